@@ -1,7 +1,7 @@
 //! Verdicts, exit codes and the block that describes a failure.
 
 use crate::compat::detail_field;
-use crate::story::Story;
+use crate::sequence_diagram::SequenceDiagram;
 use crate::text::{LABEL, listed, wrapped_after};
 use serde::{Deserialize, Serialize, Serializer};
 use std::cmp::Reverse;
@@ -106,7 +106,7 @@ pub struct Failure {
     pub repeat: Option<String>,
     /// The events that led to the failure, for the HTML report.
     #[serde(skip)]
-    pub story: Option<Story>,
+    pub story: Option<SequenceDiagram>,
 }
 
 fn as_object<S: Serializer>(details: &[(&'static str, String)], serializer: S) -> Result<S::Ok, S::Error> {

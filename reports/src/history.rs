@@ -1,5 +1,8 @@
 //! The entries of the nightly history, an append-only file of JSON lines.
 
+#[doc(hidden)]
+pub use crate::compat::history_names::*;
+
 use crate::failure::{Exit, Failure};
 use crate::format::{count, duration};
 use crate::report::ScenarioFacts;
@@ -10,7 +13,7 @@ use std::collections::BTreeMap;
 
 /// The results of one nightly run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Night {
+pub struct NightlyRun {
     /// The end time, such as 2026-12-21T05:00:00Z.
     pub at: String,
     /// The commit under test, if known.
@@ -25,16 +28,16 @@ pub struct Night {
     /// The number of seeds that it took to detect each injected bug.
     pub detected_after: BTreeMap<String, u64>,
     /// Results by scenario.
-    pub scenarios: BTreeMap<String, OfScenario>,
+    pub scenarios: BTreeMap<String, ScenarioResults>,
     /// For each coverage point with a target in any scenario, how often it was reached.
     pub coverage: BTreeMap<String, u64>,
     /// The reasons why it did not pass.
-    pub failures: Vec<Seen>,
+    pub failures: Vec<RecordedFailure>,
 }
 
 /// One scenario's results in a nightly run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OfScenario {
+pub struct ScenarioResults {
     /// The number of seeds that ran.
     pub seeds: u64,
     /// The number of seeds that did not pass.
@@ -49,7 +52,7 @@ pub struct OfScenario {
 
 /// A failure in a nightly run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Seen {
+pub struct RecordedFailure {
     /// The invariant, limit or coverage point that failed.
     pub what: String,
     /// A description of the failure.
@@ -63,16 +66,16 @@ pub struct Seen {
 const UNFINISHED: [&str; 7] =
     ["regression cases", "baselines", "self-test", "random settings", "seeds", "night", "interrupted"];
 
-impl Seen {
+impl RecordedFailure {
     /// Whether this reports a time limit, an interruption or a lost shard. No commit is to blame for those.
     pub fn is_unfinished_work(&self) -> bool {
         self.what.split(" with ").next().is_some_and(|name| UNFINISHED.contains(&name))
     }
 }
 
-impl Night {
+impl NightlyRun {
     /// The failures of the code under test, without unfinished work.
-    pub fn findings(&self) -> impl Iterator<Item = &Seen> {
+    pub fn findings(&self) -> impl Iterator<Item = &RecordedFailure> {
         self.failures.iter().filter(|seen| !seen.is_unfinished_work())
     }
 
@@ -84,8 +87,8 @@ impl Night {
             *coverage.entry(point.id.to_owned()).or_default() += point.reached;
         }
         let run = scenarios.iter().filter(|scenario| scenario.totals.seeds > 0);
-        let scenarios = run.map(|scenario| (scenario.totals.scenario.clone(), OfScenario::of(scenario)));
-        let seen = |failure: &Failure| Seen {
+        let scenarios = run.map(|scenario| (scenario.totals.scenario.clone(), ScenarioResults::of(scenario)));
+        let seen = |failure: &Failure| RecordedFailure {
             what: failure.what.clone(),
             saw: failure.saw.clone(),
             repeat: failure.repeat.clone(),
@@ -96,7 +99,7 @@ impl Night {
     }
 
     /// The failure with this name.
-    pub fn saw(&self, what: &str) -> Option<&Seen> {
+    pub fn saw(&self, what: &str) -> Option<&RecordedFailure> {
         self.failures.iter().find(|seen| seen.what == what)
     }
 
@@ -111,13 +114,13 @@ impl Night {
     }
 }
 
-/// Formats a value from [`OfScenario::figures`] with its unit.
+/// Formats a value from [`ScenarioResults::figures`] with its unit.
 pub fn figure_words(figure: &str, value: u64) -> String {
     let is_latency = LADDER.iter().any(|step| figure.ends_with(&format!(" {}", step.label)));
     if is_latency { duration(value) } else { count(value) }
 }
 
-impl OfScenario {
+impl ScenarioResults {
     fn of(scenario: &ScenarioFacts) -> Self {
         let totals = &scenario.totals;
         let mut figures = BTreeMap::new();
@@ -150,21 +153,21 @@ impl OfScenario {
 
 /// The most recent period in which a failure occurred.
 #[derive(Clone, Copy, Debug)]
-pub struct Trouble<'h> {
+pub struct FailurePeriod<'h> {
     /// The last nightly run with the failure.
-    pub last: &'h Night,
+    pub last: &'h NightlyRun,
     /// The first nightly run with the failure after the last good commit.
-    pub since: &'h Night,
+    pub since: &'h NightlyRun,
     /// The last nightly run of that good commit, or `None` if there was no good commit.
-    pub without: Option<&'h Night>,
+    pub without: Option<&'h NightlyRun>,
 }
 
-impl<'h> Trouble<'h> {
+impl<'h> FailurePeriod<'h> {
     /// Searches `nights`, oldest first. A commit counts as bad if any run of it had the failure.
-    pub fn find(nights: &'h [Night], what: &str) -> Option<Self> {
-        let has_failure = |night: &Night| night.saw(what).is_some();
+    pub fn find(nights: &'h [NightlyRun], what: &str) -> Option<Self> {
+        let has_failure = |night: &NightlyRun| night.saw(what).is_some();
         let last = nights.iter().rposition(has_failure)?;
-        let is_bad = |night: &Night| {
+        let is_bad = |night: &NightlyRun| {
             night.commit.is_some()
                 && nights.iter().any(|other| other.commit == night.commit && has_failure(other))
         };
@@ -179,10 +182,10 @@ impl<'h> Trouble<'h> {
 mod tests {
     use super::*;
 
-    fn night(commit: &str, names: &[&str]) -> Night {
-        let seen = |what: &&str| Seen { what: (*what).to_owned(), ..Seen::default() };
+    fn night(commit: &str, names: &[&str]) -> NightlyRun {
+        let seen = |what: &&str| RecordedFailure { what: (*what).to_owned(), ..RecordedFailure::default() };
         let commit = Some(commit.to_owned());
-        Night { commit, failures: names.iter().map(seen).collect(), ..Night::default() }
+        NightlyRun { commit, failures: names.iter().map(seen).collect(), ..NightlyRun::default() }
     }
 
     #[test]
@@ -197,8 +200,8 @@ mod tests {
             night("e", &[]),
         ];
         let found = |what: &str| {
-            let found = Trouble::find(&nights, what)?;
-            let commit = |night: &Night| night.commit.clone().unwrap_or_default();
+            let found = FailurePeriod::find(&nights, what)?;
+            let commit = |night: &NightlyRun| night.commit.clone().unwrap_or_default();
             Some((commit(found.last), commit(found.since), found.without.map(commit)))
         };
         let owned = |text: &str| text.to_owned();
@@ -206,6 +209,6 @@ mod tests {
         assert_eq!(found("y"), Some((owned("c"), owned("c"), Some(owned("b")))));
         assert_eq!(found("z"), None);
         let always = [night("a", &["x"]), night("b", &["x"])];
-        assert!(Trouble::find(&always, "x").is_some_and(|found| found.without.is_none()));
+        assert!(FailurePeriod::find(&always, "x").is_some_and(|found| found.without.is_none()));
     }
 }

@@ -7,10 +7,10 @@
 //! use groundhog_reports::{Exit, Report, ScenarioFacts, Totals, summary, write};
 //! use groundhog_sim::plan::Crypto;
 //! use groundhog_sim::run::{RunOptions, run};
-//! use groundhog_sim::streams::yardstick;
+//! use groundhog_sim::streams::benchmark_plans;
 //!
 //! let started = std::time::Instant::now();
-//! let plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
+//! let plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
 //! let outcome = run(&plan, RunOptions::default())?;
 //!
 //! let totals = Totals::of_run(&plan, &outcome, false);
@@ -61,9 +61,9 @@ mod page;
 mod plot;
 mod report;
 mod sections;
+mod sequence_diagram;
 #[doc(hidden)]
 pub mod sizing;
-mod story;
 mod summary;
 mod terminal;
 mod text;
@@ -77,10 +77,10 @@ mod write;
 pub use compare::{CompareError, Comparison, Measured, compare, measured};
 pub use failure::{Exit, Failure, block, exit};
 pub use folder::{ReportError, RunFolder};
-pub use report::{Part, PointRate, Report, Run, ScenarioFacts, Standing};
+pub use report::{CoverageStatus, Part, PointRate, Report, Run, ScenarioFacts};
 pub use summary::{FORMAT, summary};
-pub use terminal::{Look, terminal};
-pub use totals::{Broken, Cause, CutTotal, DeviationUse, FigureTotal, Totals};
+pub use terminal::{TerminalOptions, terminal};
+pub use totals::{Cause, CutTotal, DeviationUse, FigureTotal, InvariantViolations, Totals};
 pub use trace::Trace;
 pub use write::write;
 
@@ -97,7 +97,7 @@ pub use {
     groundhog_sim::latency::{LADDER, percentile},
     page::{of_nights as nights_page, of_sizing as sizing_page},
     sections::adjusted::adjustment_lines,
-    story::{Mark, Place, Step, Story},
+    sequence_diagram::{Mark, Place, SequenceDiagram, Step},
     terminal::{terminal_about, terminal_nightly},
     text::{labelled, table, wrapped},
     totals::cut_id,

@@ -68,7 +68,7 @@ pub struct Part {
 /// How a coverage point compares with its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Standing {
+pub enum CoverageStatus {
     /// The point has a target and was never reached.
     Unreached,
     /// The point was reached less often than its target.
@@ -100,7 +100,7 @@ pub struct PointRate<'a> {
     #[serde(rename = "at_least")]
     pub due: u64,
     /// Whether the target was met.
-    pub standing: Standing,
+    pub standing: CoverageStatus,
 }
 
 impl PointRate<'_> {
@@ -130,10 +130,10 @@ impl ScenarioFacts {
             let due_per_thousand = self.coverage.get(id).copied();
             let due = due_per_thousand.unwrap_or(0).saturating_mul(seeds) / 1_000;
             let standing = match due_per_thousand {
-                None => Standing::NotDue,
-                Some(_) if reached == 0 => Standing::Unreached,
-                Some(_) if reached < due => Standing::BelowShare,
-                Some(_) => Standing::Reached,
+                None => CoverageStatus::NotDue,
+                Some(_) if reached == 0 => CoverageStatus::Unreached,
+                Some(_) if reached < due => CoverageStatus::BelowShare,
+                Some(_) => CoverageStatus::Reached,
             };
             let per_thousand = rounded(reached, 1_000, seeds);
             PointRate { id, reached, seeds, per_thousand, due_per_thousand, due, standing }
@@ -173,12 +173,12 @@ mod tests {
         let found: Vec<_> =
             facts.point_rates().iter().map(|point| (point.id, point.rate(), point.standing)).collect();
         let expected = [
-            ("a", "45.0", Standing::BelowShare),
-            ("b", "50.0", Standing::Reached),
-            ("c", "5.0", Standing::Reached),
-            ("free", "200,000", Standing::NotDue),
-            ("never", "0.0", Standing::Unreached),
-            ("never-often", "0.0", Standing::Unreached),
+            ("a", "45.0", CoverageStatus::BelowShare),
+            ("b", "50.0", CoverageStatus::Reached),
+            ("c", "5.0", CoverageStatus::Reached),
+            ("free", "200,000", CoverageStatus::NotDue),
+            ("never", "0.0", CoverageStatus::Unreached),
+            ("never-often", "0.0", CoverageStatus::Unreached),
         ];
         assert_eq!(found, expected.map(|(id, rate, standing)| (id, rate.to_owned(), standing)));
     }

@@ -22,7 +22,7 @@ const WORDS: usize = 17;
 
 /// Options for the terminal summary.
 #[derive(Clone, Copy, Debug)]
-pub struct Look {
+pub struct TerminalOptions {
     /// The line width in columns.
     pub width: u16,
     /// Whether to use ANSI colours.
@@ -34,7 +34,7 @@ pub struct Look {
 struct Lines {
     text: String,
     width: usize,
-    look: Look,
+    look: TerminalOptions,
 }
 
 impl Lines {
@@ -125,13 +125,13 @@ impl Lines {
 }
 
 /// Renders the terminal summary. Use [`block`](crate::block) for the failures.
-pub fn terminal(report: &Report<'_>, look: Look) -> String {
+pub fn terminal(report: &Report<'_>, look: TerminalOptions) -> String {
     terminal_about(report, look, &BTreeMap::new())
 }
 
 /// Like [`terminal`], but prints each scenario's description before its metrics. `about` maps scenario names
 /// to descriptions.
-pub fn terminal_about(report: &Report<'_>, look: Look, about: &BTreeMap<&str, &str>) -> String {
+pub fn terminal_about(report: &Report<'_>, look: TerminalOptions, about: &BTreeMap<&str, &str>) -> String {
     let width = usize::from(look.width.max(MIN_WIDTH));
     let mut lines = Lines { text: String::new(), width, look };
     let verdict = report.exit.coloured(look.colour);
@@ -204,7 +204,7 @@ pub fn terminal_about(report: &Report<'_>, look: Look, about: &BTreeMap<&str, &s
 }
 
 /// The summary of a nightly run, which fits on one screen if it passed: a row for each phase and for each scenario that did not pass.
-pub fn terminal_nightly(report: &Report<'_>, look: Look) -> String {
+pub fn terminal_nightly(report: &Report<'_>, look: TerminalOptions) -> String {
     let mut lines = Lines { text: String::new(), width: usize::from(look.width.max(MIN_WIDTH)), look };
     for part in report.parts {
         lines.row(part.what, part.verdict, &format!("{} of {}", count(part.passed), count(part.of)));

@@ -4,7 +4,7 @@ use crate::curves::Sizing;
 use crate::folder::{ReportError, write_files};
 use crate::format::hex;
 use crate::histograms::histograms;
-use crate::history::Night;
+use crate::history::NightlyRun;
 use crate::junit::junit;
 use crate::page::{Attachment, curves_page, history_page, page_of, search_page};
 use crate::plot::Charts;
@@ -94,7 +94,7 @@ pub fn write_sizing(folder: &Path, sizing: &Sizing<'_>, repeat: &str) -> Result<
 ///
 /// # Errors
 /// [`ReportError`] if a file cannot be written.
-pub fn write_nights(folder: &Path, nights: &[Night]) -> Result<PathBuf, ReportError> {
+pub fn write_nights(folder: &Path, nights: &[NightlyRun]) -> Result<PathBuf, ReportError> {
     write_page(folder, "nightly.html", |charts| history_page(nights, charts))
 }
 

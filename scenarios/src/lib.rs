@@ -62,7 +62,7 @@ pub use support::registration::Own;
 
 use groundhog_sim::protection;
 use std::process::ExitCode;
-use support::registration::BROUGHT;
+use support::registration::REGISTERED;
 
 /// Runs the command line with the built-in protections, scenarios and regression cases.
 #[cfg(feature = "builtin")]
@@ -81,7 +81,7 @@ pub fn main_with(own: Own) -> ExitCode {
 fn start(own: Option<Own>) -> ExitCode {
     if let Some(own) = cli::exec::registration().or(own) {
         protection::bring(own.protections.clone());
-        BROUGHT.set(own).expect("main_with is called only once");
+        REGISTERED.set(own).expect("main_with is called only once");
     }
     let code = cli::main();
     groundhog_sim::external::shut_down();

@@ -1,5 +1,8 @@
 //! Self-describing metrics, which reports can combine and render without knowing what they measure.
 
+#[doc(hidden)]
+pub use crate::compat::renamed::figures::*;
+
 use crate::latency::Latency;
 use crate::units::SimTime;
 use indexmap::IndexMap;
@@ -135,7 +138,7 @@ impl LimitUse {
 /// A named value that differs between two outcomes.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unlike {
+pub struct Difference {
     /// The value's name.
     pub name: String,
     /// Its value in the first outcome, if present.
@@ -146,9 +149,12 @@ pub struct Unlike {
 
 /// The first value that differs.
 #[doc(hidden)]
-pub fn first_unlike(left: &BTreeMap<String, String>, right: &BTreeMap<String, String>) -> Option<Unlike> {
+pub fn first_difference(
+    left: &BTreeMap<String, String>,
+    right: &BTreeMap<String, String>,
+) -> Option<Difference> {
     let name = left.keys().chain(right.keys()).find(|name| left.get(*name) != right.get(*name))?;
-    Some(Unlike { name: name.clone(), left: left.get(name).cloned(), right: right.get(name).cloned() })
+    Some(Difference { name: name.clone(), left: left.get(name).cloned(), right: right.get(name).cloned() })
 }
 
 /// Inserts a row, or combines it cell by cell with the row that has the same key.
@@ -193,7 +199,7 @@ mod tests {
             values.iter().map(|(name, value)| ((*name).to_owned(), value.to_string())).collect()
         };
         let left = values(&[("a", 1), ("b", 2), ("c", 3)]);
-        assert_eq!(first_unlike(&left, &left.clone()), None);
+        assert_eq!(first_difference(&left, &left.clone()), None);
         let cases = [
             (values(&[("a", 1), ("b", 7), ("c", 9)]), "b", Some("2"), Some("7")),
             (values(&[("a", 1), ("c", 3)]), "b", Some("2"), None),
@@ -201,7 +207,7 @@ mod tests {
             (values(&[]), "a", Some("1"), None),
         ];
         for (right, name, in_left, in_right) in cases {
-            let unlike = first_unlike(&left, &right).expect("they differ");
+            let unlike = first_difference(&left, &right).expect("they differ");
             let values = (unlike.left.as_deref(), unlike.right.as_deref());
             assert_eq!((unlike.name.as_str(), values), (name, (in_left, in_right)));
         }

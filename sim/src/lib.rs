@@ -70,8 +70,6 @@ pub mod accounts;
 pub mod cases;
 mod compat;
 #[doc(hidden)]
-pub mod draw;
-#[doc(hidden)]
 pub mod executor;
 #[doc(hidden)]
 pub mod explore;
@@ -89,6 +87,8 @@ pub mod plan;
 pub mod program;
 pub mod protection;
 pub mod protections;
+#[doc(hidden)]
+pub mod random;
 mod recovery;
 pub mod run;
 #[doc(hidden)]
@@ -98,6 +98,9 @@ pub mod units;
 pub mod words;
 #[doc(hidden)]
 pub mod world;
+
+#[doc(hidden)]
+pub use crate::compat::renamed::root::*;
 
 #[doc(hidden)]
 pub use crate::compat::modules::ring;

@@ -10,9 +10,9 @@ use crate::invariants::{About, Deviation, InvariantSelection, Point};
 use crate::ledger::Readers;
 use crate::ledger::mask::EventMask;
 use crate::metrics::Instrument;
-use crate::plan::draw::crash_replays::CrashReplayKeys;
-use crate::plan::draw::disk_model::DiskModelKeys;
-use crate::plan::{Draft, Entry, Fault, Key, LinkPlan, Plan, PlanError, Scenario, Section, Told};
+use crate::plan::generator::crash_replays::CrashReplayKeys;
+use crate::plan::generator::disk_model::DiskModelKeys;
+use crate::plan::{Draft, Entry, Fault, FaultDescription, Key, LinkPlan, Plan, PlanError, Scenario, Section};
 use crate::recovery::READY;
 use crate::units::{NodeId, SimTime};
 use crate::world::network::{Connection, Frame, Outgoing};
@@ -93,8 +93,8 @@ pub trait Protection: Send + Sync + 'static {
     }
 
     /// Describes a protection-specific fault.
-    fn told_fault(&self, _plan: &Plan, _fault: &Fault, own: &Entry) -> Told {
-        Told::lasting("fault", NodeId(own.number("node") as u16), format!("{own:?}"))
+    fn told_fault(&self, _plan: &Plan, _fault: &Fault, own: &Entry) -> FaultDescription {
+        FaultDescription::lasting("fault", NodeId(own.number("node") as u16), format!("{own:?}"))
     }
 
     /// The link to create on demand between two nodes that the plan does not link, if there is one.

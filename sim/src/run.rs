@@ -3,6 +3,9 @@
 //! Each run has its own thread, so runs can execute in parallel. Panics are caught and returned as a
 //! violation or an error.
 
+#[doc(hidden)]
+pub use crate::compat::renamed::run::*;
+
 #[cfg(feature = "streams")]
 #[doc(hidden)]
 pub use crate::compat::paths::run::*;
@@ -12,11 +15,11 @@ use crate::invariants::Explanation;
 use crate::outcome::Outcome;
 use crate::plan::{Plan, PlanError};
 use crate::world::World;
+use crate::world::nondeterminism::InjectedNondeterminism;
+#[doc(hidden)]
+pub use crate::world::nondeterminism::Nondeterminism;
 pub use crate::world::options::{POLL_BUDGET, RunOptions};
 use crate::world::panics::{THREAD_NAME, caught, keep_panics_of_runs};
-#[doc(hidden)]
-pub use crate::world::plants::Plant;
-use crate::world::plants::Planted;
 use crate::world::probe::{Probe, Probed};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -37,7 +40,7 @@ pub enum RunError {
 
 /// An outcome and the observations of a probe.
 #[doc(hidden)]
-pub type Ran = Result<(Outcome, Probed), RunError>;
+pub type ProbedRun = Result<(Outcome, Probed), RunError>;
 
 /// Runs a plan to its end.
 ///
@@ -80,7 +83,7 @@ enum Logs {
 /// # Errors
 /// See [`RunError`].
 #[doc(hidden)]
-pub fn run_probed(plan: &Plan, options: RunOptions, probe: Probe) -> Ran {
+pub fn run_probed(plan: &Plan, options: RunOptions, probe: Probe) -> ProbedRun {
     run_with(plan, options, Some(probe), Logs::Ignored).map(|finished| (finished.outcome, finished.probed))
 }
 
@@ -93,7 +96,7 @@ fn run_with(
     plan.check()?;
     let plan = Arc::new(plan.clone());
     // Set up injected nondeterminism on the calling thread, before the run's thread starts.
-    let planted = options.plant.map(Planted::before_the_run);
+    let planted = options.plant.map(InjectedNondeterminism::before_the_run);
     let thread = std::thread::Builder::new().name(THREAD_NAME.to_owned());
     keep_panics_of_runs();
     let running = thread.spawn(move || {
@@ -110,7 +113,7 @@ fn run_with(
 fn simulate(
     plan: Arc<Plan>,
     options: RunOptions,
-    planted: Option<Planted>,
+    planted: Option<InjectedNondeterminism>,
     probe: Option<Probe>,
     logs: Logs,
 ) -> Result<Finished, RunError> {
@@ -130,7 +133,7 @@ fn simulate(
         });
         // The protection's final checks can still abort the run.
         let failure = shared.with(|world| world.failure.take());
-        crate::world::bury(&shared).await;
+        crate::world::stop_all_nodes(&shared).await;
         failure.map_or(Ok(seen), |failure| Err(RunError::Simulator(failure)))
     };
     let ran = match logs {

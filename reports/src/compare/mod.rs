@@ -12,7 +12,7 @@ pub use thresholds::threshold_names;
 use crate::compat::summary_format_1::UNKNOWN_FINGERPRINT;
 use crate::failure::{Exit, Failure};
 use groundhog_sim::latency::LADDER;
-use groundhog_sim::ledger::compare::first_unlike_interval;
+use groundhog_sim::ledger::compare::first_differing_interval;
 use groundhog_sim::plan::Plan;
 use key::MetricKey;
 use serde::Serialize;
@@ -126,7 +126,7 @@ impl<'a> ScenarioPair<'a> {
             first_seed: if has_fingerprints { after.fingerprints.iter().find_map(differs) } else { None },
             last_known: if has_more { after.fingerprints.keys().next_back().copied() } else { None },
             divergent_events: (same_seeds && both_have_checkpoints)
-                .then(|| first_unlike_interval(&before.checkpoints, &after.checkpoints))
+                .then(|| first_differing_interval(&before.checkpoints, &after.checkpoints))
                 .flatten(),
             figures,
             new_metrics: new_metrics.iter().map(|pair| pair.figure).collect(),

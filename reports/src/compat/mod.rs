@@ -1,5 +1,6 @@
 //! Compatibility with earlier releases.
 
+pub(crate) mod history_names;
 pub(crate) mod output_folder;
 pub(crate) mod summary_format_1;
 
@@ -7,6 +8,11 @@ use crate::{PointRate, ScenarioFacts, Totals};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 
+#[doc(hidden)]
+pub use crate::{
+    CoverageStatus as Standing, InvariantViolations as Broken, SequenceDiagram as Story,
+    TerminalOptions as Look,
+};
 #[doc(hidden)]
 pub use groundhog_sim::latency::{Percentile, SAMPLES_ABOVE};
 

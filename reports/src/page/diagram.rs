@@ -3,7 +3,7 @@
 //!
 //! Expanding and filtering need no script: style rules select rows by the state of the form controls.
 
-use crate::story::{Mark, Place, Step};
+use crate::sequence_diagram::{Mark, Place, Step};
 use crate::timeline::{Entry, Fold, Part, Timeline};
 use groundhog_sim::units::{NodeId, SimTime};
 use maud::{Markup, html};

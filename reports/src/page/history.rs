@@ -3,7 +3,7 @@
 use super::frame::{facts, page, section, verdict_line};
 use crate::failure::Exit;
 use crate::format::{count, counted, simulated};
-use crate::history::{Night, OfScenario, Trouble, figure_words};
+use crate::history::{FailurePeriod, NightlyRun, ScenarioResults, figure_words};
 use crate::plot::{self, Charts};
 use crate::sections::Section;
 use crate::sections::style::{StyledCell, Tone};
@@ -24,15 +24,15 @@ const AGE_SCRIPT: &str = "const age = document.getElementById('age'), days = (Da
     if (days > 1.5) age.textContent = `No nightly run for ${Math.round(days)} days.`;";
 
 /// Renders the HTML report of these nightly runs, which must be sorted oldest first.
-pub fn of_nights(nights: &[Night]) -> String {
+pub fn of_nights(nights: &[NightlyRun]) -> String {
     history_page(nights, &mut Charts::default())
 }
 
-pub(crate) fn history_page(nights: &[Night], charts: &mut Charts) -> String {
+pub(crate) fn history_page(nights: &[NightlyRun], charts: &mut Charts) -> String {
     let title = counted(nights.len() as u64, "nightly run");
     let Some(last) = nights.last() else { return page(&title, &html! { h1 { (title) } }) };
     let all = || nights.iter().flat_map(|night| night.scenarios.values());
-    let sum = |of: fn(&OfScenario) -> u64| all().map(of).fold(0_u64, u64::saturating_add);
+    let sum = |of: fn(&ScenarioResults) -> u64| all().map(of).fold(0_u64, u64::saturating_add);
     let commits: BTreeSet<_> = nights.iter().filter_map(|night| night.commit.as_ref()).collect();
     let known = [
         ("Last", html! { (last.day()) ", " (last.commit_words()) }),
@@ -60,13 +60,13 @@ pub(crate) fn history_page(nights: &[Night], charts: &mut Charts) -> String {
     page(&title, &body)
 }
 
-fn stored_verdict(night: &Night) -> StyledCell {
+fn stored_verdict(night: &NightlyRun) -> StyledCell {
     let exit = [Exit::Passed, Exit::Broken].into_iter().find(|exit| exit.verdict() == night.verdict);
     StyledCell::coloured(&night.verdict, exit.map_or(Tone::Incomplete, Tone::of))
 }
 
 /// How many runs ago a condition last held.
-fn ago(nights: &[Night], condition: impl Fn(&Night) -> bool) -> StyledCell {
+fn ago(nights: &[NightlyRun], condition: impl Fn(&NightlyRun) -> bool) -> StyledCell {
     match nights.iter().rev().position(condition) {
         None => StyledCell::coloured("stale: never", Tone::Failed),
         Some(0) => "latest run".to_owned().into(),
@@ -75,15 +75,15 @@ fn ago(nights: &[Night], condition: impl Fn(&Night) -> bool) -> StyledCell {
     }
 }
 
-fn failure_periods(nights: &[Night]) -> Section {
+fn failure_periods(nights: &[NightlyRun]) -> Section {
     let names: BTreeSet<&str> =
-        nights.iter().flat_map(Night::findings).map(|seen| seen.what.as_str()).collect();
+        nights.iter().flat_map(NightlyRun::findings).map(|seen| seen.what.as_str()).collect();
     let mut found: Vec<_> =
-        names.into_iter().filter_map(|what| Some((what, Trouble::find(nights, what)?))).collect();
+        names.into_iter().filter_map(|what| Some((what, FailurePeriod::find(nights, what)?))).collect();
     found.sort_by_key(|(_, trouble)| Reverse(&trouble.last.at));
-    let row = |(what, Trouble { last, since, without }): &(&str, Trouble<'_>)| {
+    let row = |(what, FailurePeriod { last, since, without }): &(&str, FailurePeriod<'_>)| {
         let repeat = last.saw(what).and_then(|seen| seen.repeat.clone()).unwrap_or_default();
-        let without = without.map_or("none", Night::commit_words).to_owned();
+        let without = without.map_or("none", NightlyRun::commit_words).to_owned();
         vec![format!("{what}: {repeat}"), last.day().to_owned(), since.commit_words().to_owned(), without]
     };
     let head = vec!["failure and repeat command", "last", "first bad commit", "last good"];
@@ -91,13 +91,14 @@ fn failure_periods(nights: &[Night]) -> Section {
         .noted("The first bad commit is the first one with the failure after the last one without it.")
 }
 
-fn trends(nights: &[Night], charts: &mut Charts) -> Markup {
-    let line = |name: &str, of: &dyn Fn(&Night) -> u64| (name.to_owned(), nights.iter().map(of).collect());
-    let all = |of: fn(&OfScenario) -> u64| {
-        move |night: &Night| night.scenarios.values().map(of).fold(0, u64::saturating_add)
+fn trends(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
+    let line =
+        |name: &str, of: &dyn Fn(&NightlyRun) -> u64| (name.to_owned(), nights.iter().map(of).collect());
+    let all = |of: fn(&ScenarioResults) -> u64| {
+        move |night: &NightlyRun| night.scenarios.values().map(of).fold(0, u64::saturating_add)
     };
-    let reached = |night: &Night| night.coverage.values().filter(|times| **times > 0).count() as u64;
-    let days: Vec<&str> = nights.iter().map(Night::day).collect();
+    let reached = |night: &NightlyRun| night.coverage.values().filter(|times| **times > 0).count() as u64;
+    let days: Vec<&str> = nights.iter().map(NightlyRun::day).collect();
     let mut chart = |title, lines| charts.add(&plot::by_night(title, &days, lines));
     html! {
         (chart("Seeds per nightly run", vec![line("seeds", &all(|scenario| scenario.seeds))]))
@@ -112,13 +113,13 @@ fn trends(nights: &[Night], charts: &mut Charts) -> Markup {
 }
 
 /// The metrics of the latest run that differ most from the median of the earlier runs.
-fn changes(nights: &[Night]) -> Section {
+fn changes(nights: &[NightlyRun]) -> Section {
     let (last, before) = nights.split_last().expect("the history is not empty");
     let before = &before[before.len().saturating_sub(COMPARED_RUNS)..];
     let mut changes = Vec::new();
     for (scenario, facts) in &last.scenarios {
         for (figure, now) in &facts.figures {
-            let value = |night: &Night| night.scenarios.get(scenario)?.figures.get(figure).copied();
+            let value = |night: &NightlyRun| night.scenarios.get(scenario)?.figures.get(figure).copied();
             let mut values: Vec<u64> = before.iter().filter_map(value).collect();
             values.sort_unstable();
             let Some(median) = values.get(values.len() / 2).copied().filter(|one| *one > 0) else { continue };
@@ -138,7 +139,7 @@ fn changes(nights: &[Night]) -> Section {
     ))
 }
 
-fn coverage(nights: &[Night]) -> Section {
+fn coverage(nights: &[NightlyRun]) -> Section {
     let last = nights.last().map(|night| &night.coverage);
     let reached = |point: &String| ago(nights, |night| night.coverage.get(point) > Some(&0));
     let missed = last.into_iter().flatten().filter(|(_, times)| **times == 0);
@@ -146,7 +147,7 @@ fn coverage(nights: &[Night]) -> Section {
     Section::styled(vec!["point", "last reached"], rows).noted("Coverage points that the latest run missed.")
 }
 
-fn detections(nights: &[Night]) -> Section {
+fn detections(nights: &[NightlyRun]) -> Section {
     let mut seeds: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for (bug, after) in nights.iter().flat_map(|night| &night.detected_after) {
         let (last, most) = seeds.entry(bug).or_default();
@@ -161,11 +162,11 @@ fn detections(nights: &[Night]) -> Section {
         .noted("Number of seeds needed to detect each injected bug.")
 }
 
-fn scenarios(nights: &[Night]) -> Section {
+fn scenarios(nights: &[NightlyRun]) -> Section {
     let names: BTreeSet<&String> = nights.iter().flat_map(|night| night.scenarios.keys()).collect();
     let row = |name: &String| {
         let all = || nights.iter().filter_map(|night| night.scenarios.get(name));
-        let sum = |of: fn(&OfScenario) -> u64| all().map(of).fold(0, u64::saturating_add);
+        let sum = |of: fn(&ScenarioResults) -> u64| all().map(of).fold(0, u64::saturating_add);
         let run = ago(nights, |night| night.scenarios.contains_key(name));
         let seeds = sum(|scenario| scenario.seeds);
         let failed = sum(|scenario| scenario.failed);

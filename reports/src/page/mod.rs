@@ -16,7 +16,7 @@ use crate::report::{Report, Run, ScenarioFacts};
 use crate::sections::{Section, coverage_of, coverage_of_run, spans, swarm};
 use crate::terminal::{message_words, size};
 use crate::timeline::Timeline;
-use crate::totals::{Broken, Totals};
+use crate::totals::{InvariantViolations, Totals};
 use crate::trace::Trace;
 use frame::{facts, failures, page, section, verdict_line};
 use groundhog_sim::outcome::{Outcome, Violation};
@@ -203,8 +203,8 @@ fn of_scenario<'r>(
 
 /// The first violation of each invariant and, for a single run, a collapsed list of all violations.
 fn violations_table(totals: &Totals, outcome: Option<&Outcome>) -> Markup {
-    let row = |broken: &Broken| {
-        let Broken { invariant, violations, first_seed, first, .. } = broken;
+    let row = |broken: &InvariantViolations| {
+        let InvariantViolations { invariant, violations, first_seed, first, .. } = broken;
         let first_seed = if outcome.is_none() { format!("seed {first_seed}, ") } else { String::new() };
         vec![format!("{invariant}: {}", first.saw), count(*violations), format!("{first_seed}{}", first.at)]
     };

@@ -3,7 +3,7 @@
 use super::*;
 use groundhog_sim::figures::LimitUse;
 use groundhog_sim::plan::Crypto;
-use groundhog_sim::streams::yardstick;
+use groundhog_sim::streams::benchmark_plans;
 use groundhog_sim::units::SimTime;
 
 const SLICE_NS: u64 = NS_PER_S / 10;
@@ -13,7 +13,7 @@ fn charts(of: fn(Run<'_>) -> TimeCharts, figures: Vec<(&'static str, Shape)>) ->
     let figures = figures.into_iter().map(|(id, shape)| (id, Figure::new(id, "things", shape))).collect();
     let outcome =
         Outcome { covered: SimTime(1_000 * SLICE_NS), slice_ns: SLICE_NS, figures, ..Outcome::default() };
-    of((&yardstick::admissions(9, 1, Crypto::KeyedHash), &outcome))
+    of((&benchmark_plans::admissions(9, 1, Crypto::KeyedHash), &outcome))
 }
 
 fn limit(over_time: Vec<u64>) -> Shape {

@@ -6,7 +6,7 @@ pub(crate) mod style;
 
 use crate::format::{count, counted, duration};
 use crate::overview;
-use crate::report::{PointRate, ScenarioFacts, Standing};
+use crate::report::{CoverageStatus, PointRate, ScenarioFacts};
 use crate::totals::{DeviationUse, FigureTotal, Totals};
 use groundhog_sim::figures::{ByName, Cell, LimitUse, Shape};
 use groundhog_sim::latency::{LADDER, Latency, percentile};
@@ -108,9 +108,9 @@ pub(crate) fn coverage_of(scenario: &ScenarioFacts) -> Section {
     let row = |point: &PointRate<'_>| {
         let due = point.due_per_thousand.map_or_else(|| "-".to_owned(), count);
         let missing = match point.standing {
-            Standing::Unreached => StyledCell::coloured("not reached", Tone::Incomplete),
-            Standing::BelowShare => StyledCell::coloured("below target", Tone::Incomplete),
-            Standing::Reached | Standing::NotDue => StyledCell::default(),
+            CoverageStatus::Unreached => StyledCell::coloured("not reached", Tone::Incomplete),
+            CoverageStatus::BelowShare => StyledCell::coloured("below target", Tone::Incomplete),
+            CoverageStatus::Reached | CoverageStatus::NotDue => StyledCell::default(),
         };
         StyledCell::row([point.id.to_owned(), count(point.reached), point.rate(), due], missing)
     };

@@ -1,7 +1,7 @@
 //! The text and position of one event in a diagram.
 
 use super::rows::Role;
-use crate::story::{Mark, Place};
+use crate::sequence_diagram::{Mark, Place};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_sim::ledger::event::Copy as CopyNumber;
 use groundhog_sim::ledger::observer::{Line, Subject};

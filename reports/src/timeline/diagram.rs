@@ -7,7 +7,7 @@ use super::names::MessageNames;
 use super::rows::{Role, Row, Rows};
 use super::selection::Selection;
 use crate::format::{count, first_of};
-use crate::story::{Place, Story};
+use crate::sequence_diagram::{Place, SequenceDiagram};
 use crate::text::wrapped;
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::{Outcome, Violation};
@@ -132,7 +132,7 @@ impl Diagram {
     }
 
     /// Selects the steps that fit one screen of `width` columns.
-    pub fn story(self, outcome: &Outcome, width: usize) -> Story {
+    pub fn story(self, outcome: &Outcome, width: usize) -> SequenceDiagram {
         self.timeline(outcome, width).story
     }
 
@@ -165,8 +165,11 @@ impl Diagram {
             });
         }
         let parts = selection.parts(&rows, &indexes);
-        let mut timeline =
-            Timeline::new(Story { planned: self.planned(), nodes, ..Story::default() }, parts, messages);
+        let mut timeline = Timeline::new(
+            SequenceDiagram { planned: self.planned(), nodes, ..SequenceDiagram::default() },
+            parts,
+            messages,
+        );
 
         let mut notes = self.legend(&timeline.story);
         let has_hidden_disk = |node: &&NodeId| {
@@ -221,7 +224,7 @@ impl Diagram {
     }
 
     /// Explains the names of records, and the ambiguous ids, that appear in `story`.
-    fn legend(&self, story: &Story) -> Vec<String> {
+    fn legend(&self, story: &SequenceDiagram) -> Vec<String> {
         let records = self.rows.records.iter().map(|(record, content)| (record.short(), content));
         let named = records.filter(|(name, _)| story.steps.iter().any(|step| step.words.contains(name)));
         let records = named.map(|(name, content)| format!("{name} is the {content}."));
@@ -256,12 +259,12 @@ impl Diagram {
 }
 
 /// Whether the columns of a diagram fit `width`.
-pub fn fits(story: &Story, width: usize) -> bool {
+pub fn fits(story: &SequenceDiagram, width: usize) -> bool {
     story.nodes.len() <= layout::max_columns(width)
 }
 
 /// Renders a diagram with its legend in `width` columns.
-pub fn picture(story: &Story, width: usize) -> String {
+pub fn picture(story: &SequenceDiagram, width: usize) -> String {
     let legend = "X crash, o boot, * fault, ! error, !!! violated invariant, --> delivery";
     let notes = [&story.notes, legend].map(|note| wrapped(note, width, 0));
     let notes = notes.iter().filter(|note| !note.is_empty()).map(|note| format!("\n{note}\n"));

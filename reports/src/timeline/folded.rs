@@ -1,13 +1,13 @@
 //! A sequence diagram together with the events that it hides.
 
 use crate::format::counted;
-use crate::story::{Place, Step, Story};
+use crate::sequence_diagram::{Place, SequenceDiagram, Step};
 use groundhog_sim::units::SimTime;
 
-/// A [`Story`] with its hidden events, which the HTML report can expand and filter.
+/// A [`SequenceDiagram`] with its hidden events, which the HTML report can expand and filter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Timeline {
-    pub(crate) story: Story,
+    pub(crate) story: SequenceDiagram,
     pub(crate) parts: Vec<Part>,
     /// The names of the messages, most relevant first.
     pub(crate) messages: Vec<String>,
@@ -53,7 +53,7 @@ impl Fold {
 
 impl Timeline {
     /// Completes `story` with the steps in `parts`.
-    pub(super) fn new(mut story: Story, parts: Vec<Part>, messages: Vec<String>) -> Self {
+    pub(super) fn new(mut story: SequenceDiagram, parts: Vec<Part>, messages: Vec<String>) -> Self {
         for part in &parts {
             let step = match part {
                 Part::Shown(entry) => entry.step.clone(),
@@ -75,7 +75,7 @@ impl Timeline {
     }
 
     /// A timeline without the hidden events.
-    pub(crate) fn of_story(story: &Story) -> Self {
+    pub(crate) fn of_story(story: &SequenceDiagram) -> Self {
         let gap = |events| Part::Hidden(Fold { events, ..Fold::default() });
         let mut parts = Vec::new();
         for step in &story.steps {
@@ -87,7 +87,7 @@ impl Timeline {
     }
 
     /// The steps that are shown.
-    pub const fn story(&self) -> &Story {
+    pub const fn story(&self) -> &SequenceDiagram {
         &self.story
     }
 }

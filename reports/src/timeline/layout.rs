@@ -1,7 +1,7 @@
 //! Draws a sequence diagram in ASCII, for any width from [`MIN_WIDTH`] up.
 
 use super::rows::Row;
-use crate::story::{Mark, Place, Step, Story};
+use crate::sequence_diagram::{Mark, Place, SequenceDiagram, Step};
 use crate::text::wrapped;
 use groundhog_sim::units::{NodeId, SimTime};
 use std::collections::BTreeSet;
@@ -31,7 +31,7 @@ pub fn lines_of(row: &Row, nodes: &[NodeId], width: usize) -> usize {
     sheet.lines
 }
 
-pub fn text(story: &Story, width: usize) -> String {
+pub fn text(story: &SequenceDiagram, width: usize) -> String {
     let mut sheet = Sheet::new(&story.nodes, width);
     story.steps.iter().for_each(|step| sheet.step(step));
     sheet.gap(story.passed);
@@ -229,7 +229,7 @@ mod tests {
             width,
             height: None,
         };
-        let story = Story { nodes: nodes.to_vec(), ..Story::default() };
+        let story = SequenceDiagram { nodes: nodes.to_vec(), ..SequenceDiagram::default() };
         text(Timeline::new(story, selection.parts(&rows, &Default::default()), Vec::new()).story(), width)
     }
 

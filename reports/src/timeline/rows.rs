@@ -2,7 +2,7 @@
 
 use super::caption::{Caption, Describer, SequenceNumbers, copy_suffix, plain, spaced};
 use super::names::MessageNames;
-use crate::story::{Mark, Place, Step};
+use crate::sequence_diagram::{Mark, Place, Step};
 use groundhog_engine::host::observe::{CommitEvent, RecordName};
 use groundhog_sim::ledger::event::{Event, LastStep};
 use groundhog_sim::ledger::observer::Line;
@@ -86,7 +86,7 @@ struct Frame {
 
 /// The column and the label of a fault. A crash has none, because its own event shows it.
 fn fault_label(plan: &Plan, fault: &Fault) -> Option<(NodeId, String)> {
-    let description = plan.told(fault);
+    let description = plan.describe_fault(fault);
     match (&fault.kind, &fault.kind.nodes()[..]) {
         (FaultKind::Crash { .. }, _) | (_, []) => None,
         (_, [node]) => Some((*node, spaced(description.kind) + &description.detail)),

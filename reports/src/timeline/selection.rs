@@ -3,7 +3,7 @@
 use super::folded::{Entry, Fold, Part};
 use super::layout;
 use super::rows::{Role, Row};
-use crate::story::{Mark, Place};
+use crate::sequence_diagram::{Mark, Place};
 use groundhog_sim::units::{MessageId, NodeId};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -180,7 +180,7 @@ fn fold(rows: &[Row], visibility: &[Visibility], messages: &BTreeMap<MessageId, 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::story::Story;
+    use crate::sequence_diagram::SequenceDiagram;
     use crate::timeline::Timeline;
     use groundhog_sim::units::{ActionId, SimTime};
 
@@ -206,7 +206,8 @@ mod tests {
             width: 80,
             height,
         };
-        let timeline = Timeline::new(Story::default(), selection.parts(&rows, &BTreeMap::new()), Vec::new());
+        let timeline =
+            Timeline::new(SequenceDiagram::default(), selection.parts(&rows, &BTreeMap::new()), Vec::new());
         timeline.story.steps.into_iter().map(|step| step.words).collect()
     }
 

@@ -24,7 +24,7 @@ pub(crate) const MAX_FINGERPRINTS: usize = 100;
 
 /// The violations of one invariant over many seeds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Broken {
+pub struct InvariantViolations {
     /// The invariant's id.
     pub invariant: &'static str,
     /// The total number of violations.
@@ -44,7 +44,7 @@ pub struct Cause {
     /// The number of such runs.
     pub seeds: u64,
     /// All invariants violated in these runs.
-    pub broken: BTreeMap<&'static str, Broken>,
+    pub broken: BTreeMap<&'static str, InvariantViolations>,
 }
 
 /// The runs that one limit stopped early.
@@ -133,7 +133,7 @@ pub struct Totals {
     pub unexplained: u64,
     /// Violations by invariant.
     #[serde(rename = "invariants_broken", serialize_with = "listed")]
-    pub broken: BTreeMap<&'static str, Broken>,
+    pub broken: BTreeMap<&'static str, InvariantViolations>,
     /// Failing runs by their first violated invariant.
     pub causes: BTreeMap<&'static str, Cause>,
     /// Stopped runs by the id of the limit.
@@ -195,7 +195,13 @@ impl Totals {
         for first in &outcome.violations {
             let invariant = first.invariant;
             let first_seed = plan.seed;
-            let none = || Broken { invariant, violations: 0, seeds: 1, first_seed, first: first.clone() };
+            let none = || InvariantViolations {
+                invariant,
+                violations: 0,
+                seeds: 1,
+                first_seed,
+                first: first.clone(),
+            };
             broken.entry(invariant).or_insert_with(none).violations += 1;
         }
         let cause = |first: &Violation| (first.invariant, Cause { seeds: 1, broken: broken.clone() });
@@ -391,13 +397,16 @@ fn sum<K: Copy + Ord>(into: &mut BTreeMap<K, u64>, from: &BTreeMap<K, u64>) {
     }
 }
 
-fn add_broken(into: &mut BTreeMap<&'static str, Broken>, from: BTreeMap<&'static str, Broken>) {
+fn add_broken(
+    into: &mut BTreeMap<&'static str, InvariantViolations>,
+    from: BTreeMap<&'static str, InvariantViolations>,
+) {
     for (invariant, mut broken) in from {
         if let Some(known) = into.remove(invariant) {
             let violations = known.violations + broken.violations;
             let seeds = known.seeds + broken.seeds;
             let first = if known.first_seed <= broken.first_seed { known } else { broken };
-            broken = Broken { violations, seeds, ..first };
+            broken = InvariantViolations { violations, seeds, ..first };
         }
         into.insert(invariant, broken);
     }

@@ -2,7 +2,7 @@
 
 use crate::samples::{of_run, scenario};
 use groundhog_reports::{
-    Exit, FORMAT, Failure, Mark, Part, Place, Report, ReportError, Step, Story, Totals, write,
+    Exit, FORMAT, Failure, Mark, Part, Place, Report, ReportError, SequenceDiagram, Step, Totals, write,
 };
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
@@ -176,7 +176,7 @@ fn the_html_report_starts_with_the_failure_and_is_self_contained() {
 }
 
 /// A diagram with a message, a crash and a violation.
-fn story() -> Story {
+fn story() -> SequenceDiagram {
     let [one, two] = [1, 2].map(NodeId);
     let places = [
         (Place::At(one, Mark::Plain), "sends <control#0>"),
@@ -193,7 +193,12 @@ fn story() -> Story {
         passed: at as u64 / 4,
     };
     let steps = places.into_iter().enumerate().map(step).collect();
-    Story { planned: vec!["node 1 sends".to_owned()], nodes: vec![one, two], steps, ..Story::default() }
+    SequenceDiagram {
+        planned: vec!["node 1 sends".to_owned()],
+        nodes: vec![one, two],
+        steps,
+        ..SequenceDiagram::default()
+    }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Tests of the terminal summary.
 
 use crate::samples::{of_run, scenario};
-use groundhog_reports::{Exit, Failure, Look, Part, Report, Totals, terminal};
+use groundhog_reports::{Exit, Failure, Part, Report, TerminalOptions, Totals, terminal};
 use groundhog_sim::figures::{Shape, Span};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
@@ -12,9 +12,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use unicode_width::UnicodeWidthStr;
 
-const LOOK: Look = Look { width: 80, colour: false, verbose: true };
+const LOOK: TerminalOptions = TerminalOptions { width: 80, colour: false, verbose: true };
 
-fn shown(plan: &Plan, outcome: &Outcome, exit: Exit, look: Look) -> String {
+fn shown(plan: &Plan, outcome: &Outcome, exit: Exit, look: TerminalOptions) -> String {
     let failure = Failure::new(exit, "streams/at-most-once", "twice");
     let failures = if exit == Exit::Passed { Vec::new() } else { vec![failure] };
     of_run(plan, outcome, &failures, |report| terminal(report, look))
@@ -35,7 +35,7 @@ fn the_verdict_is_first_and_every_line_fits_eighty_columns() {
         [(crate::samples::held(1), Exit::Passed), (crate::samples::failed(2), Exit::Broken)]
     {
         for verbose in [false, true] {
-            let text = shown(&plan, &outcome, exit, Look { verbose, ..LOOK });
+            let text = shown(&plan, &outcome, exit, TerminalOptions { verbose, ..LOOK });
             assert_fits(&text, 80);
             assert!(text.starts_with(&format!("{}   crash-mid-batch   seed ", exit.verdict())), "{text}");
             assert!(text.contains("  injected bugs   early-release\n") && !text.contains('\x1b'));
@@ -70,7 +70,7 @@ fn losses_without_a_cause_are_reported() {
 fn colour_changes_nothing_but_colour() {
     let plan = crate::samples::plan("a", 7);
     let outcome = crate::samples::failed(7);
-    let of = |colour| shown(&plan, &outcome, Exit::Broken, Look { colour, ..LOOK });
+    let of = |colour| shown(&plan, &outcome, Exit::Broken, TerminalOptions { colour, ..LOOK });
     assert_ne!(of(false), of(true));
     assert_eq!(of(true).replace("\x1b[1;31m", "").replace("\x1b[0m", ""), of(false));
 }
@@ -96,7 +96,7 @@ fn a_campaign_has_a_line_for_each_thing_checked_and_the_verdict_last() {
         trace: None,
     };
     assert_eq!(
-        terminal(&report, Look { verbose: false, ..LOOK }),
+        terminal(&report, TerminalOptions { verbose: false, ..LOOK }),
         "  regression cases        PASSED           57 of 57
   crash-mid-batch         FAILED           3 of 4 seeds passed
   a-scenario-with-a-very-long-name
@@ -105,7 +105,7 @@ fn a_campaign_has_a_line_for_each_thing_checked_and_the_verdict_last() {
 FAILED   6 of 8 seeds of 2 scenarios passed, in 1.00 s of real time
 "
     );
-    let narrow = terminal(&report, Look { verbose: false, width: 40, ..LOOK });
+    let narrow = terminal(&report, TerminalOptions { verbose: false, width: 40, ..LOOK });
     assert!(narrow.contains("  crash-mid-batch\n    FAILED           3 of 4 seeds passed\n"), "{narrow}");
     let text = terminal(&report, LOOK);
     assert_fits(&text, 80);
@@ -127,7 +127,7 @@ proptest! {
         let label = format!("{name}{control}end");
         let stall = Span { label, from: SimTime(0), until: SimTime(5) };
         outcome.figures["custody-stalls"].shape = Shape::Spans(vec![stall]);
-        let text = shown(&plan, &outcome, Exit::Broken, Look { width, ..LOOK });
+        let text = shown(&plan, &outcome, Exit::Broken, TerminalOptions { width, ..LOOK });
         for line in text.lines().filter(|line| !line.starts_with("fingerprint ")) {
             prop_assert!(line.width() <= usize::from(width), "{}", line);
             prop_assert!(!line.chars().any(char::is_control));
@@ -140,7 +140,7 @@ fn excused_violations_are_counted_by_deviation_for_a_run_and_for_a_campaign() {
     let plan = crate::samples::plan("crash-mid-batch", 1);
     let deviations = BTreeMap::from([("cancelled-caller", 1), ("failed-batch-landed", 3)]);
     let outcome = Outcome { deviations, ..crate::samples::held(1) };
-    let look = Look { width: 100, verbose: false, ..LOOK };
+    let look = TerminalOptions { width: 100, verbose: false, ..LOOK };
     let check = |report: &Report<'_>, expected: &str| {
         let text = terminal(report, look);
         assert!(text.contains(&format!("  excused         {expected}\n")), "{text}");

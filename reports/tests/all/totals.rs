@@ -1,6 +1,6 @@
 //! Tests of aggregating many outcomes into `Totals`.
 
-use groundhog_reports::{FigureTotal, Standing, Totals};
+use groundhog_reports::{CoverageStatus, FigureTotal, Totals};
 use groundhog_sim::figures::{Figure, Shape, Span};
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::units::SimTime;
@@ -171,7 +171,8 @@ fn missed_and_unreached_coverage_points_are_listed() {
     let missed: Vec<_> = scenario.missed().iter().map(|point| (point.id, point.reached, point.due)).collect();
     assert_eq!(missed, [("death/process/sender/directory-flush", 0, 1)]);
     let rates = scenario.point_rates();
-    let unreached = rates.iter().filter(|point| point.standing == Standing::Unreached).map(|point| point.id);
+    let unreached =
+        rates.iter().filter(|point| point.standing == CoverageStatus::Unreached).map(|point| point.id);
     let expected = ["death/process/sender/directory-flush", "failed-batch-with-another-on-top"];
     assert_eq!(unreached.collect::<Vec<_>>(), expected);
 }

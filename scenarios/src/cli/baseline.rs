@@ -3,7 +3,7 @@
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::campaign::series::Seeds;
-use crate::runner::exit::{answered, interrupted, print_failures};
+use crate::runner::exit::{interrupted, print_answer, print_failures};
 use crate::runner::options::Jobs;
 use crate::runner::seed_list;
 use crate::runner::slowdowns::{self, FixedSeeds, Measurements};
@@ -12,7 +12,7 @@ use crate::support::file_names::{hashed_stem, stem_among};
 use crate::support::invocation::command;
 use crate::support::print::text::{self, wrapped};
 use crate::support::registration::own_folder;
-use crate::support::simulate::Manner;
+use crate::support::simulate::RunSettings;
 use crate::support::target::Target;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
@@ -102,10 +102,10 @@ fn check(arguments: &Check) -> Result<Exit> {
 /// Runs all of `work`. An interrupt is reported as a failure.
 fn measure(targets: &[Target], work: &[FixedSeeds], jobs: Jobs) -> Result<Measurements> {
     let monitor = Monitor::listen(Limits::NONE)?;
-    let manner = Manner::stopped_by(&monitor.stop);
+    let run_settings = RunSettings::stopped_by(&monitor.stop);
     let give_up = || print_failures(&[interrupted("before completion")], false);
-    let mut found =
-        monitor.during(&give_up, || slowdowns::measure(targets, work, jobs.threads(), &manner, &monitor));
+    let mut found = monitor
+        .during(&give_up, || slowdowns::measure(targets, work, jobs.threads(), &run_settings, &monitor));
     if monitor.is_stopped() {
         found.failures.push(interrupted("before completion"));
     }
@@ -173,7 +173,7 @@ fn save(folder: &Path, after: &[Measured], Update { reason, verbose, .. }: &Upda
     let names: Vec<&str> = files.iter().map(|(name, _)| name.as_str()).collect();
     let wrote = format!("wrote {} to {}", counted(files.len() as u64, "baseline"), folder.display());
     let colon = if names.is_empty() { "" } else { ": " };
-    answered(&format!(
+    print_answer(&format!(
         "{}\n",
         wrapped(&format!("{wrote}{colon}{}", text::first_of(&names, 10)), text::width(), 2)
     ))

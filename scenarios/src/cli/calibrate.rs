@@ -2,7 +2,7 @@
 
 use crate::runner::calibration::{DEFAULT_ROUNDS, calibrate, warn_of_debug_build};
 use crate::runner::campaign::monitor::{Limits, Monitor};
-use crate::runner::exit::{answered, interrupted, now, print_failures};
+use crate::runner::exit::{interrupted, now, print_answer, print_failures};
 use crate::runner::scratch_directory;
 use crate::support::Result;
 use clap::Args;
@@ -36,7 +36,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     }
     let profile = profile?.to_toml(&comment);
     // Printed first, so that the measurement is not lost if the file cannot be written.
-    let exit = answered(&profile)?;
+    let exit = print_answer(&profile)?;
     if let Some(path) = &arguments.out {
         std::fs::write(path, &profile)
             .map_err(|error| format!("--out: cannot write {}: {error}", path.display()))?;

@@ -1,10 +1,10 @@
 //! `groundhog compare`: reports the differences between two versions.
 
 use crate::runner::campaign::check;
-use crate::runner::exit::{at_once, print_failures};
+use crate::runner::exit::{exit_on_interrupt, print_failures};
 use crate::support::invocation::this_call;
 use crate::support::print::text;
-use crate::support::simulate::Manner;
+use crate::support::simulate::RunSettings;
 use crate::support::{Result, target};
 use clap::Args;
 use groundhog_reports::{Comparison, Exit, Failure, Measured, compare, counted, exit, labelled, measured};
@@ -94,7 +94,8 @@ fn find_divergence(comparison: &Comparison<'_>, after: &[Measured], program: &Pa
         Some(plan) => Plan::from_json(plan)?,
         None => target::find(scenario, &[])?.remove(0).plan(seed, &[]),
     };
-    let compared = at_once(&this_call(), || check::event_by_event(program, &plan, &Manner::default()))?;
+    let compared =
+        exit_on_interrupt(&this_call(), || check::event_by_event(program, &plan, &RunSettings::default()))?;
     let run_name = format!("{scenario} seed {seed}");
     match compared.map_err(failed)? {
         None => {

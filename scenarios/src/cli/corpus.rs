@@ -2,14 +2,14 @@
 
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::corpus::{self, Corpus, RegressionCase};
-use crate::runner::exit::{answered, at_once, print_failures, print_with_statistics};
+use crate::runner::exit::{exit_on_interrupt, print_answer, print_failures, print_with_statistics};
 use crate::runner::options::Jobs;
 use crate::support::Result;
 use crate::support::external::{self, with_program};
 use crate::support::invocation::{command, this_call};
 use crate::support::print::text;
-use crate::support::registration::BROUGHT;
-use crate::support::simulate::{self, Manner};
+use crate::support::registration::REGISTERED;
+use crate::support::simulate::{self, RunSettings};
 use crate::support::target::{self, unknown_in};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
@@ -60,7 +60,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     match &arguments.what {
         None => run(&arguments.run),
         Some(What::Run(arguments)) => run(arguments),
-        Some(What::List(folders)) => answered(&listed(&corpus::all(&folders.corpus)?)),
+        Some(What::List(folders)) => print_answer(&listed(&corpus::all(&folders.corpus)?)),
         Some(What::Add(arguments)) => add(arguments),
     }
 }
@@ -75,8 +75,8 @@ fn run(arguments: &Run) -> Result<Exit> {
     let monitor = Monitor::listen(Limits::NONE)?;
     let left = |cases| corpus::left(cases, "interrupted before").repeat(this_call());
     let give_up = || print_failures(&[left(corpus.cases.len() as u64)], false);
-    let manner = Manner::stopped_by(&monitor.stop);
-    let check = || corpus::check_all(&corpus, arguments.jobs.threads(), &manner, || {});
+    let run_settings = RunSettings::stopped_by(&monitor.stop);
+    let check = || corpus::check_all(&corpus, arguments.jobs.threads(), &run_settings, || {});
     let mut results = monitor.during(&give_up, check);
     let part = results.part();
     let cases = format!("{} of {}", count(part.passed), counted(part.of, "regression case"));
@@ -127,7 +127,7 @@ fn add(arguments: &Add) -> Result<Exit> {
     if plan.actions.is_empty() {
         return Err(format!("{} has no action, so it would check nothing", arguments.plan).into());
     }
-    let invariant = at_once(&this_call(), || invariant(&plan, arguments))??;
+    let invariant = exit_on_interrupt(&this_call(), || invariant(&plan, arguments))??;
     let name = arguments.name.as_deref().map_or_else(|| corpus::name_of(&plan, &invariant), file_stem);
     let added = jiff::Timestamp::now().strftime("%Y-%m-%d").to_string();
     let regression = Some(Regression { added, reason: arguments.reason.clone() });
@@ -140,7 +140,7 @@ fn add(arguments: &Add) -> Result<Exit> {
     };
     let runs = if here.is_some_and(|here| path.starts_with(here)) {
         "automatically after the next build, or now with"
-    } else if BROUGHT.get().is_some() && !external::is_active() {
+    } else if REGISTERED.get().is_some() && !external::is_active() {
         "automatically once `Own.corpus` lists it, or now with"
     } else {
         "with"
@@ -150,13 +150,13 @@ fn add(arguments: &Add) -> Result<Exit> {
     let expects = item("expects", format!("{invariant} must {must}, under {SCHEDULE_SEEDS} schedule seeds"));
     let runs = item("runs", runs.to_owned());
     // Commands are not wrapped, so that they can be pasted.
-    answered(&format!("added     {}\n{expects}{runs}          {run}\n", path.display()))
+    print_answer(&format!("added     {}\n{expects}{runs}          {run}\n", path.display()))
 }
 
 /// The invariant of a new case: the one given with `--invariant`, else the one that the plan was shrunk for,
 /// else the only one that it violates.
 fn invariant(plan: &Plan, arguments: &Add) -> Result<String> {
-    let outcome = simulate::simulate(plan, &Manner::default())?;
+    let outcome = simulate::simulate(plan, &RunSettings::default())?;
     let broken: BTreeSet<&str> = outcome.violations.iter().map(|violation| violation.invariant).collect();
     let broken: Vec<&str> = broken.into_iter().collect();
     let named = arguments.invariant.clone().or_else(|| plan.shows.clone());

@@ -1,12 +1,12 @@
 //! `groundhog explain`: prints every definition of a term.
 
-use crate::runner::exit::answered;
+use crate::runner::exit::print_answer;
 use crate::runner::incidents::{self, Compared, Incident};
 use crate::support::Result;
 use crate::support::behaviours;
-use crate::support::names::{self, Named};
+use crate::support::names::{self, Term};
 use crate::support::print::text::{self, wrapped};
-use crate::support::registration::BROUGHT;
+use crate::support::registration::REGISTERED;
 use crate::support::target::unknown;
 use clap::Args;
 use groundhog_reports::{Exit, table};
@@ -21,7 +21,7 @@ pub struct Arguments {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let asked = arguments.word.join(" ");
     let known = names::everything();
-    let find = |asked: &str| -> Vec<&Named> {
+    let find = |asked: &str| -> Vec<&Term> {
         let matches = |name: &str| normalised(name) == normalised(asked);
         known
             .iter()
@@ -42,7 +42,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     for incident in incidents::all().iter().filter(|incident| incident.bug == asked) {
         sections.push(describe_incident(incident)?);
     }
-    answered(&sections.join("\n"))
+    print_answer(&sections.join("\n"))
 }
 
 /// Normalises case and hyphens.
@@ -50,13 +50,13 @@ fn normalised(name: &str) -> String {
     name.to_lowercase().replace('-', " ")
 }
 
-fn unknown_term_error(asked: &str, known: &[Named]) -> String {
+fn unknown_term_error(asked: &str, known: &[Term]) -> String {
     let unknown = unknown("term", asked, known.iter().map(|named| named.name));
     let reasons = "for the refusal reasons of a third-party protection, see its source";
-    if BROUGHT.get().is_some() { format!("{unknown}; {reasons}") } else { unknown }
+    if REGISTERED.get().is_some() { format!("{unknown}; {reasons}") } else { unknown }
 }
 
-fn explained(Named { sense, name, about, more }: &Named) -> String {
+fn explained(Term { category, name, about, more }: &Term) -> String {
     let width = text::width();
     let more = more.iter().map(|(what, which)| {
         // Commands are not wrapped, so that they can be pasted.
@@ -65,7 +65,7 @@ fn explained(Named { sense, name, about, more }: &Named) -> String {
     });
     let more = more.collect::<String>();
     let gap = if more.is_empty() { "" } else { "\n" };
-    format!("{name}   {sense}\n\n{}\n{gap}{more}", wrapped(about, width, 0))
+    format!("{name}   {category}\n\n{}\n{gap}{more}", wrapped(about, width, 0))
 }
 
 /// Compares a published incident with its simulation.

@@ -1,11 +1,11 @@
 //! `groundhog history`: queries the nightly history.
 
-use crate::runner::exit::answered;
+use crate::runner::exit::print_answer;
 use crate::runner::results::history_file::History;
 use crate::support::Result;
 use crate::support::print::text;
 use clap::Args;
-use groundhog_reports::history::{Night, OfScenario, Seen, Trouble, figure_words};
+use groundhog_reports::history::{FailurePeriod, NightlyRun, RecordedFailure, ScenarioResults, figure_words};
 use groundhog_reports::{Exit, count, counted, labelled, simulated, table};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -46,7 +46,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         }
         (Some(name), None) => describe_failures(&nights, name)?,
     };
-    answered(&(answer + &notes))
+    print_answer(&(answer + &notes))
 }
 
 /// Names the entries that were skipped because a crash truncated them.
@@ -61,14 +61,14 @@ fn truncation_notes(history: &History) -> String {
 }
 
 /// The names of all failures in the history.
-fn failure_names(nights: &[Night]) -> BTreeSet<&str> {
-    nights.iter().flat_map(Night::findings).map(|seen| seen.what.as_str()).collect()
+fn failure_names(nights: &[NightlyRun]) -> BTreeSet<&str> {
+    nights.iter().flat_map(NightlyRun::findings).map(|seen| seen.what.as_str()).collect()
 }
 
 /// Describes the failures with this name, including those of runs with an injected bug.
-fn describe_failures(nights: &[Night], name: &str) -> Result<String> {
+fn describe_failures(nights: &[NightlyRun], name: &str) -> Result<String> {
     let is_named = |what: &&str| what.split(" with ").next() == Some(name) || *what == name;
-    let one = |what| Some(describe_failure(what, &Trouble::find(nights, what)?, nights.len()));
+    let one = |what| Some(describe_failure(what, &FailurePeriod::find(nights, what)?, nights.len()));
     let all: Vec<String> = failure_names(nights).into_iter().filter(is_named).filter_map(one).collect();
     if !all.is_empty() {
         return Ok(all.join("\n"));
@@ -85,26 +85,26 @@ fn item(label: &str, words: &str) -> String {
 }
 
 /// The date and commit of a nightly run.
-fn when(night: &Night) -> String {
+fn when(night: &NightlyRun) -> String {
     format!("{}, {}", night.day(), night.commit_words())
 }
 
-fn overview(nights: &[Night], last: &Night) -> String {
-    let sum = |of: fn(&OfScenario) -> u64| {
+fn overview(nights: &[NightlyRun], last: &NightlyRun) -> String {
+    let sum = |of: fn(&ScenarioResults) -> u64| {
         nights.iter().flat_map(|night| night.scenarios.values()).map(of).fold(0, u64::saturating_add)
     };
     let mut lines = format!("{}\n", counted(nights.len() as u64, "nightly run"));
     lines += &item("last", &format!("{} on {}", last.verdict, when(last)));
     lines += &item("seeds run", &count(sum(|scenario| scenario.seeds)));
     lines += &item("simulated", &simulated(sum(|scenario| scenario.simulated_ms)));
-    let is_unfinished = |night: &&Night| night.failures.iter().any(Seen::is_unfinished_work);
-    let unfinished: Vec<&Night> = nights.iter().filter(is_unfinished).collect();
+    let is_unfinished = |night: &&NightlyRun| night.failures.iter().any(RecordedFailure::is_unfinished_work);
+    let unfinished: Vec<&NightlyRun> = nights.iter().filter(is_unfinished).collect();
     if let Some(latest) = unfinished.last() {
         let runs = counted(unfinished.len() as u64, "run");
         lines += &item("unfinished", &format!("{runs} timed out or stopped early, last on {}", latest.day()));
     }
     let row = |what: &str| {
-        let trouble = Trouble::find(nights, what)?;
+        let trouble = FailurePeriod::find(nights, what)?;
         Some(vec![what.to_owned(), trouble.last.day().to_owned(), trouble.since.commit_words().to_owned()])
     };
     let rows: Vec<_> = failure_names(nights).into_iter().filter_map(row).collect();
@@ -115,7 +115,11 @@ fn overview(nights: &[Night], last: &Night) -> String {
 }
 
 /// Describes when a failure was last seen, and its first bad and last good commit.
-fn describe_failure(what: &str, Trouble { last, since, without }: &Trouble<'_>, nights: usize) -> String {
+fn describe_failure(
+    what: &str,
+    FailurePeriod { last, since, without }: &FailurePeriod<'_>,
+    nights: usize,
+) -> String {
     let seen = last.saw(what).expect("the failure was found in this run");
     let mut lines = format!("{what}\n") + &item("last", &when(last)) + &item("", &seen.saw);
     lines += &item("first bad commit", &when(since));
@@ -127,10 +131,11 @@ fn describe_failure(what: &str, Trouble { last, since, without }: &Trouble<'_>, 
 }
 
 /// A scenario's total seeds, and its metrics in the last nightly run that included it.
-fn describe_scenario(nights: &[Night], name: &str) -> String {
+fn describe_scenario(nights: &[NightlyRun], name: &str) -> String {
     let mut all = nights.iter().filter_map(|night| Some((night, night.scenarios.get(name)?)));
-    let sum =
-        |of: fn(&OfScenario) -> u64| count(all.clone().map(|(_, one)| of(one)).fold(0, u64::saturating_add));
+    let sum = |of: fn(&ScenarioResults) -> u64| {
+        count(all.clone().map(|(_, one)| of(one)).fold(0, u64::saturating_add))
+    };
     let seeds = item("seeds run", &format!("{}, {} failed", sum(|one| one.seeds), sum(|one| one.failed)));
     let (night, last) = all.next_back().expect("some nightly run included the scenario");
     let row = |(figure, value): (&String, &u64)| vec![figure.clone(), figure_words(figure, *value)];
@@ -140,9 +145,9 @@ fn describe_scenario(nights: &[Night], name: &str) -> String {
 }
 
 /// One metric of a scenario in each nightly run.
-fn trend(nights: &[Night], scenario: &str, figure: &str) -> Result<String> {
+fn trend(nights: &[NightlyRun], scenario: &str, figure: &str) -> Result<String> {
     let all = nights.iter().filter_map(|night| Some((night, night.scenarios.get(scenario)?)));
-    let row = |(night, one): (&Night, &OfScenario)| {
+    let row = |(night, one): (&NightlyRun, &ScenarioResults)| {
         let value = figure_words(figure, *one.figures.get(figure)?);
         Some(vec![night.day().to_owned(), night.commit_words().to_owned(), value])
     };

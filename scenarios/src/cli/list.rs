@@ -1,10 +1,10 @@
 //! `groundhog list`: lists scenarios, invariants and other topics.
 
-use crate::runner::exit::answered;
+use crate::runner::exit::print_answer;
 use crate::support::Result;
 use crate::support::behaviours;
 use crate::support::invocation::command;
-use crate::support::names::{self, Kind, Named};
+use crate::support::names::{self, Kind, Term};
 use crate::support::print::text::{self, wrapped};
 use clap::Args;
 use groundhog_reports::Exit;
@@ -31,7 +31,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         // A third-party protection may have empty topics.
         kinds.retain(|kind| Some(*kind) == arguments.kind || !names::all(*kind).is_empty());
     }
-    answered(&match (arguments.json, arguments.kind) {
+    print_answer(&match (arguments.json, arguments.kind) {
         (true, _) => json(&kinds),
         (false, None) => overview(&kinds, width),
         (false, Some(_)) => lines(&kinds, width),
@@ -64,7 +64,7 @@ fn lines(kinds: &[Kind], width: usize) -> String {
         let (note, shown) = note_and_details(*kind);
         let note =
             if note.is_empty() { String::new() } else { format!("  {}\n", wrapped(note, width - 2, 2)) };
-        let one = |Named { name, about, more, .. }: Named| {
+        let one = |Term { name, about, more, .. }: Term| {
             let more = more.into_iter().filter(|(what, _)| shown.contains(what));
             let lines = std::iter::once(about).chain(more.map(|(what, which)| format!("{what} {which}")));
             let lines = lines.map(|line| format!("      {}\n", wrapped(&line, width - 6, 6)));
@@ -97,7 +97,7 @@ const fn note_and_details(kind: Kind) -> (&'static str, &'static [&'static str])
 }
 
 fn json(kinds: &[Kind]) -> String {
-    let one = |kind: Kind, named: &Named| {
+    let one = |kind: Kind, named: &Term| {
         let mut one = serde_json::json!({ "name": named.name, "about": named.about });
         if let Some(id) = behaviours::released_id(named.name) {
             one["name"] = id.into();

@@ -2,14 +2,14 @@
 
 use crate::cli::nightly;
 use crate::runner::campaign::monitor::{Limits, Monitor};
-use crate::runner::exit::{is_within, taken};
+use crate::runner::exit::{claim_folder, is_within};
 use crate::runner::results::history::{self, HistoryTarget};
 use crate::runner::results::run_identity::Share;
 use crate::runner::results::saved::{self, Saved};
-use crate::runner::results::{Results, Shown};
+use crate::runner::results::{Results, SummaryOptions};
 use crate::support::external::with_program;
 use crate::support::print::text;
-use crate::support::simulate::Manner;
+use crate::support::simulate::RunSettings;
 use crate::support::{Result, target};
 use clap::Args;
 use groundhog_reports::Exit;
@@ -27,7 +27,7 @@ pub struct Arguments {
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
     #[command(flatten)]
-    shown: Shown,
+    summary_options: SummaryOptions,
     #[command(flatten)]
     limits: Limits,
 }
@@ -44,7 +44,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     }
     history::check_location(arguments.history.as_deref(), &arguments.out)?;
     // Archive the previous report first, so that a merge that fails does not leave an old verdict in place.
-    let out = taken(&arguments.out, None)?;
+    let out = claim_folder(&arguments.out, None)?;
     history::check(arguments.history.as_deref(), &arguments.out)?;
     let mut shards = Vec::new();
     let mut errors = Vec::new();
@@ -71,7 +71,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let results = Results {
         whole: share.whole.clone(),
         out: Some(out),
-        shown: arguments.shown,
+        summary_options: arguments.summary_options,
         share: Some(share),
         history: arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: true }),
         ..Results::new(&targets, &bugs, &repeat, false)
@@ -88,7 +88,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             }
         }
         results.add_unfinished(missing.into_iter(), of, "is missing");
-        results.write_failing(&Manner::stopped_by(&monitor.stop), &monitor);
+        results.write_failing(&RunSettings::stopped_by(&monitor.stop), &monitor);
     });
     Ok(results.finish(monitor.reason().as_ref()))
 }

@@ -31,7 +31,7 @@ use crate::builtin::streams::bench::admissions;
 use crate::compat::command_line;
 use crate::runner::campaign::check;
 use crate::runner::diagnosis;
-use crate::runner::exit::{answered, print_failures};
+use crate::runner::exit::{print_answer, print_failures};
 use crate::runner::options;
 use crate::support::catalogue::CATALOGUE;
 use crate::support::print::text;
@@ -192,7 +192,7 @@ pub fn main() -> ExitCode {
         None => {
             let introduction = INTRODUCTION.replace("groundhog ", &format!("{} ", invocation::program()));
             let first = CATALOGUE.first().map_or("scenario.toml", |first| first.name);
-            answered(&introduction.replace("SCENARIO", first))
+            print_answer(&introduction.replace("SCENARIO", first))
         }
     });
     let exit = match done {
@@ -216,7 +216,7 @@ fn completions(shell: Shell) -> Result<Exit> {
         .args(all.get_arguments().cloned())
         .subcommands(invocation::subcommands().cloned());
     clap_complete::generate(shell, &mut command, "groundhog", &mut script);
-    answered(&String::from_utf8(script)?)
+    print_answer(&String::from_utf8(script)?)
 }
 
 fn manual(folder: &Path) -> Result<Exit> {

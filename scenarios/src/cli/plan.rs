@@ -1,7 +1,7 @@
 //! `groundhog plan`: prints the plan of one seed as JSON.
 
-use crate::runner::exit::answered;
-use crate::runner::options::Drawing;
+use crate::runner::exit::print_answer;
+use crate::runner::options::PlanOptions;
 use crate::support::Result;
 use crate::support::print::text;
 use clap::Args;
@@ -15,13 +15,13 @@ pub struct Arguments {
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
     #[command(flatten)]
-    drawing: Drawing,
+    plan_options: PlanOptions,
 }
 
-pub fn main(Arguments { scenario, seed, drawing }: &Arguments) -> Result<Exit> {
-    let target = drawing.target(scenario, seed.unwrap_or(0))?;
+pub fn main(Arguments { scenario, seed, plan_options }: &Arguments) -> Result<Exit> {
+    let target = plan_options.target(scenario, seed.unwrap_or(0))?;
     if let Err(why) = target.draws("--seed", seed.is_some()) {
         text::err(format_args!("note: {why}\n"));
     }
-    answered(&target.plan(seed.unwrap_or(0), &drawing.bug).to_json())
+    print_answer(&target.plan(seed.unwrap_or(0), &plan_options.bug).to_json())
 }

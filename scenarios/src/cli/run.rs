@@ -6,9 +6,9 @@ use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::campaign::series::Seeds;
 use crate::runner::campaign::tally::Tally;
 use crate::runner::corpus;
-use crate::runner::exit::taken;
-use crate::runner::options::{Drawing, Jobs, Polls, enough_seeds};
-use crate::runner::results::{Results, Shown, causes, failures};
+use crate::runner::exit::claim_folder;
+use crate::runner::options::{Jobs, PlanOptions, Polls, enough_seeds};
+use crate::runner::results::{Results, SummaryOptions, causes, failures};
 use crate::runner::shrinking::Budget;
 use crate::support::Result;
 use crate::support::catalogue::{SEEDS, scenario_of};
@@ -17,7 +17,7 @@ use crate::support::external::with_program;
 use crate::support::invocation::{command, given};
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
-use crate::support::simulate::{Invariants, Manner};
+use crate::support::simulate::{Invariants, RunSettings};
 use crate::support::sizing::requirement::Requirement;
 use crate::support::target::{self, Source, Target};
 use clap::Args;
@@ -26,7 +26,7 @@ use groundhog_reports::{Exit, Failure};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::protection::detected_by;
-use groundhog_sim::run::Plant;
+use groundhog_sim::run::Nondeterminism;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,7 +51,7 @@ pub struct Arguments {
     #[command(flatten)]
     pub jobs: Jobs,
     #[command(flatten)]
-    pub drawing: Drawing,
+    pub plan_options: PlanOptions,
     /// Exit with 5 unless a metric, over all seeds, meets a requirement such as 'p99<100ms'; repeatable
     #[arg(long, value_name = "EXPR", value_parser = Requirement::parse)]
     require: Vec<Requirement>,
@@ -71,14 +71,14 @@ pub struct Arguments {
     #[command(flatten)]
     pub folders: Folders,
     #[command(flatten)]
-    pub shown: Shown,
+    pub summary_options: SummaryOptions,
     #[command(flatten)]
     pub polls: Polls,
     #[command(flatten)]
     pub limits: Limits,
-    /// Inject nondeterminism or a hang, to test Groundhog's own checks (see `groundhog list plants`).
+    /// Inject nondeterminism or a hang, to test Groundhog's own checks (see `groundhog list nondeterminism`).
     #[arg(long, value_name = "ID", value_parser = target::plant, hide = true)]
-    pub plant: Option<Plant>,
+    pub plant: Option<Nondeterminism>,
 }
 
 /// The options that a repeat command must include.
@@ -93,7 +93,7 @@ impl Arguments {
 
     /// The targets to run, omitting those whose protection has none of the selected invariants.
     fn targets(&self) -> Result<Vec<Target>> {
-        let mut targets = self.drawing.targets(&self.target)?;
+        let mut targets = self.plan_options.targets(&self.target)?;
         let selection = self.invariants.selection();
         let has_any = |target: &Target| {
             let protection = target.protection();
@@ -127,11 +127,11 @@ impl Arguments {
 
     /// The command that repeats one seed of one target, with every option that affects the result.
     pub fn repeat(&self, target: &Target, seed: u64) -> String {
-        if self.drawing.bug.is_empty() && is_minimal_case(target) {
-            return with_program(command(["replay", &target.spelled]));
+        if self.plan_options.bug.is_empty() && is_minimal_case(target) {
+            return with_program(command(["replay", &target.argument]));
         }
         let options = given(&REPEATED_OPTIONS.split(' ').collect::<Vec<_>>());
-        with_program(command(["run", &target.spelled]) + &target.seed_option(seed) + &options)
+        with_program(command(["run", &target.argument]) + &target.seed_option(seed) + &options)
     }
 }
 
@@ -144,28 +144,30 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let targets = arguments.targets()?;
     let seeds = arguments.series();
     // Archive old results first, so that they cannot be mistaken for this run's.
-    let out = arguments.out.as_ref().map(|folder| taken(folder, None)).transpose()?;
-    targets.iter().try_for_each(|target| arguments.drawing.check(target, seeds.first))?;
+    let out = arguments.out.as_ref().map(|folder| claim_folder(folder, None)).transpose()?;
+    targets.iter().try_for_each(|target| arguments.plan_options.check(target, seeds.first))?;
     let corpus = (arguments.target == "all").then(|| corpus::all(&arguments.folders.corpus)).transpose()?;
     let corpus = corpus.filter(|corpus| !corpus.is_empty());
     let monitor = Monitor::listen(arguments.limits)?;
     let (invariants, max_polls, plant) = (arguments.invariants, arguments.polls.max_polls, arguments.plant);
     let campaign = Campaign {
         targets,
-        bugs: arguments.drawing.bug.clone(),
+        bugs: arguments.plan_options.bug.clone(),
         jobs: arguments.jobs.threads(),
-        manner: Manner { invariants, max_polls, plant, ..Manner::default() },
+        run_settings: RunSettings { invariants, max_polls, plant, ..RunSettings::default() },
         check_every: arguments.check.then_some(1),
     };
     let repeat = |target: usize, seed| arguments.repeat(&campaign.targets[target], seed);
     let is_series = arguments.seeds.is_some() || arguments.for_time.is_some();
     let is_one = !is_series && campaign.targets.len() == 1;
-    let shown = Shown { invariants, is_checked: arguments.check, ..arguments.shown };
-    let results = Results { out, shown, ..Results::new(&campaign.targets, &campaign.bugs, &repeat, is_one) };
+    let summary_options =
+        SummaryOptions { invariants, is_checked: arguments.check, ..arguments.summary_options };
+    let results =
+        Results { out, summary_options, ..Results::new(&campaign.targets, &campaign.bugs, &repeat, is_one) };
     results.write_so_far();
     let bar = if is_one {
         let end_us = campaign.targets[0].plan(seeds.first, &campaign.bugs).end_us;
-        Progress::of_run(Arc::clone(&campaign.manner.reached_us), end_us)
+        Progress::of_run(Arc::clone(&campaign.run_settings.reached_us), end_us)
     } else {
         Progress::new(seeds.run_count(&campaign.shares()), "runs")
     };
@@ -173,12 +175,12 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         bar.finish();
         results.give_up(&monitor)
     };
-    let (end, stop) = (results.began + arguments.for_time.unwrap_or(YEAR), &campaign.manner.stop);
+    let (end, stop) = (results.began + arguments.for_time.unwrap_or(YEAR), &campaign.run_settings.stop);
     let runs = || {
         if let Some(corpus) = &corpus {
             // Regression cases ignore the other options.
-            let manner = Manner::stopped_by(stop);
-            results.add_corpus(corpus::check_all(corpus, campaign.jobs, &manner, || {}));
+            let run_settings = RunSettings::stopped_by(stop);
+            results.add_corpus(corpus::check_all(corpus, campaign.jobs, &run_settings, || {}));
         }
         let runs = seeds.runs(campaign.shares());
         let cut_short = campaign.run(runs, &results.tally, &monitor, || {
@@ -199,10 +201,10 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         results.shrink_causes(None, &budget, &give_up);
     }
     // Failures are reported even after the time limit.
-    let manner = Manner { stop: Arc::clone(&monitor.stop), ..campaign.manner.clone() };
-    monitor.during(&give_up, || results.write_failing(&manner, &monitor));
+    let run_settings = RunSettings { stop: Arc::clone(&monitor.stop), ..campaign.run_settings.clone() };
+    monitor.during(&give_up, || results.write_failing(&run_settings, &monitor));
     let exit = results.finish(reason.as_ref());
-    if !shown.json && exit == Exit::Passed {
+    if !summary_options.json && exit == Exit::Passed {
         for requirement in met {
             text::out(&format!("met {}\n", text::wrapped(&requirement, text::width() - 4, 4)));
         }
@@ -220,12 +222,12 @@ pub fn failures_of_one(
 ) -> Vec<Failure> {
     let mut tally = Tally::new(std::iter::once(plan.scenario.as_str()), false);
     tally.add(0, plan.clone(), Ok((outcome.clone(), None)));
-    let causes = causes::of(&tally.lanes, plan.shows.as_deref());
+    let causes = causes::of(&tally.by_target, plan.shows.as_deref());
     let broken = causes.iter().map(|cause| describe(failures::of_violation(&cause.violation, repeat), cause));
-    let cut = failures::of_lane(&tally.lanes[0], false, &|_| repeat.to_owned());
+    let cut = failures::of_target(&tally.by_target[0], false, &|_| repeat.to_owned());
     let mut failures: Vec<Failure> = broken.chain(cut).collect();
     if failures.is_empty() {
-        failures.extend(failures::unchecked(&tally.lanes[0].totals));
+        failures.extend(failures::unchecked(&tally.by_target[0].totals));
     }
     failures
 }

@@ -2,7 +2,7 @@
 
 use crate::runner::campaign::monitor::watched;
 use crate::runner::campaign::{pool, signals};
-use crate::runner::exit::{interrupted, print_failures, taken};
+use crate::runner::exit::{claim_folder, interrupted, print_failures};
 use crate::runner::options::{Jobs, enough_seeds};
 use crate::runner::self_test::{Case, Controls, SEARCH_SPACING, SelfTestConfig, test_bug};
 use crate::support::catalogue::{SEEDS, scenario_of};
@@ -71,7 +71,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let (began, width) = (Instant::now(), text::width());
     let give_up = || print_failures(&[interrupted("before completion")], json);
     let (jobs, stop) = (arguments.jobs.threads(), Arc::default());
-    let folder = arguments.out.as_deref().map(|out| taken(out, None)).transpose()?;
+    let folder = arguments.out.as_deref().map(|out| claim_folder(out, None)).transpose()?;
     let out = folder.as_ref().map(|folder| folder.path());
     let config = SelfTestConfig { seeds, from, starts, swarm, shrinks, out, jobs, stop, give_up: &give_up };
     let cases = check_all(bugs, &config, |case| {

@@ -2,7 +2,7 @@
 
 use crate::runner::campaign::signals;
 use crate::runner::diagnosis;
-use crate::runner::exit::{Unwritten, print_failures, print_with_statistics};
+use crate::runner::exit::{WriteErrors, print_failures, print_with_statistics};
 use crate::runner::explanation::Explanation;
 use crate::runner::options::{Jobs, Polls};
 use crate::runner::results::failures::of_violation;
@@ -11,12 +11,12 @@ use crate::support::durations::time;
 use crate::support::external::with_program;
 use crate::support::invocation::command;
 use crate::support::print::text;
-use crate::support::simulate::{self, Manner};
+use crate::support::simulate::{self, RunSettings};
 use crate::support::{Result, target};
 use clap::Args;
 use groundhog_reports::input::without_gz;
 use groundhog_reports::{Exit, Failure, count, hex};
-use groundhog_sim::explore::shrink::{Seen, ShrinkError};
+use groundhog_sim::explore::shrink::{CandidateResult, ShrinkError};
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
 use std::path::{Path, PathBuf};
@@ -63,7 +63,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         let failure = Failure::new(Exit::Incomplete, path, saw).repeat(with_program(command(["run", path])));
         Ok(print_failures(&[failure], *json))
     };
-    let outcome = simulate::simulate(&plan, &Manner { max_polls: *max_polls, ..Manner::default() })?;
+    let outcome =
+        simulate::simulate(&plan, &RunSettings { max_polls: *max_polls, ..RunSettings::default() })?;
     if let Some(cut) = &outcome.cut {
         return stopped(cut);
     }
@@ -74,8 +75,10 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         text::err("error: a candidate run hangs and cannot be stopped; nothing was written\n");
         Exit::Incomplete
     };
-    let first =
-        FirstRun { fingerprint: Some(outcome.fingerprint), seen: Some(Seen::of(&outcome, invariant)) };
+    let first = FirstRun {
+        fingerprint: Some(outcome.fingerprint),
+        seen: Some(CandidateResult::of(&outcome, invariant)),
+    };
     let small = match shrinking::shrink_from(&plan, invariant, first, &budget, &give_up) {
         Ok(small) => small,
         Err(ShrinkError::Cut(cut)) => return stopped(&cut),
@@ -86,10 +89,10 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             return Ok(print_failures(&[failure], *json));
         }
     };
-    let mut unwritten = Unwritten::default();
+    let mut write_errors = WriteErrors::default();
     let explanation = small.explain();
     let written =
-        unwritten.take(small.write(&file, explanation.as_ref())).map(|()| file.display().to_string());
+        write_errors.record(small.write(&file, explanation.as_ref())).map(|()| file.display().to_string());
     let repeat = with_program(command(["replay", written.as_deref().unwrap_or(path)]));
     let mut failure = of_violation(&small.shrunk.violation, repeat);
     let known = explanation.as_ref().and_then(Explanation::diagnosis);
@@ -98,7 +101,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         failure = explanation.add_to(failure);
     }
     let mut failures = vec![failure];
-    unwritten.tell(&mut failures);
+    write_errors.append_to(&mut failures);
     Ok(print_with_statistics(&failures, *json, || {
         if *json {
             print_json(&small, explanation.as_ref(), &file, written.is_some());

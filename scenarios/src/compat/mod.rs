@@ -29,7 +29,7 @@ pub fn scenario_key<'a>(key: &str, mut known_sections: impl Iterator<Item = &'a 
 /// The current id of an invariant. Prints a note if it replaces a removed one.
 pub fn invariant(id: &str) -> &str {
     match REPLACED_INVARIANTS.iter().find(|(old, _)| *old == id) {
-        Some((_, new)) if crate::support::registration::BROUGHT.get().is_none() => {
+        Some((_, new)) if crate::support::registration::REGISTERED.get().is_none() => {
             text::err(format_args!("note: the invariant {id} was removed; using {new} instead\n"));
             new
         }

@@ -1,7 +1,7 @@
 //! Finds the baseline of a scenario: in the folder that the user named, or else among the built-in ones.
 
 use crate::support::Result;
-use crate::support::registration::BROUGHT;
+use crate::support::registration::REGISTERED;
 use crate::support::target::Target;
 use groundhog_reports::{Measured, measured};
 use std::path::Path;
@@ -30,7 +30,7 @@ impl Baselines {
             }
         }
         let mut built_in = Vec::new();
-        if BROUGHT.get().is_none() {
+        if REGISTERED.get().is_none() {
             for (file, text) in BUILT_IN {
                 built_in.push(serde_json::from_str(text).map_err(|error| format!("{file}: {error}"))?);
             }

@@ -10,8 +10,8 @@ use crate::runner::explanation::explained;
 use crate::support::Result;
 use crate::support::external::with_program;
 use crate::support::invocation::command;
-use crate::support::registration::{BROUGHT, own_folder};
-use crate::support::simulate::{self, Manner};
+use crate::support::registration::{REGISTERED, own_folder};
+use crate::support::simulate::{self, RunSettings};
 use crate::support::target::unusable;
 use groundhog_reports::input::{has_extension, read_text, without_gz};
 use groundhog_reports::{Exit, Failure, Part, counted, exit, file_stem, write_files};
@@ -72,7 +72,7 @@ pub fn name_of(plan: &Plan, invariant: &str) -> String {
 
 /// The regression cases that are compiled into the command.
 fn built_in() -> Result<Vec<RegressionCase>> {
-    let cases = BROUGHT.get().map_or(BUILT_IN, |own| own.corpus);
+    let cases = REGISTERED.get().map_or(BUILT_IN, |own| own.corpus);
     cases.iter().map(|(file, text)| case(Path::new(file), text, None)).collect()
 }
 
@@ -153,9 +153,14 @@ pub struct CorpusResults {
 }
 
 /// Runs every case, calling `progress` after each.
-pub fn check_all(corpus: &Corpus, jobs: usize, manner: &Manner, progress: impl Fn() + Sync) -> CorpusResults {
+pub fn check_all(
+    corpus: &Corpus,
+    jobs: usize,
+    run_settings: &RunSettings,
+    progress: impl Fn() + Sync,
+) -> CorpusResults {
     let mut results = CorpusResults { of: corpus.cases.len() as u64, ..CorpusResults::default() };
-    let work = |_, case: &&RegressionCase| check_case(case, manner);
+    let work = |_, case: &&RegressionCase| check_case(case, run_settings);
     pool::run(jobs, corpus.cases.iter(), work, |case, checked| {
         match checked {
             None => results.left.push(case.name.clone()),
@@ -179,13 +184,13 @@ pub fn check_all(corpus: &Corpus, jobs: usize, manner: &Manner, progress: impl F
 }
 
 /// Returns the number of runs and any failure, or `None` if stopped.
-fn check_case(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Failure>)> {
+fn check_case(case: &RegressionCase, run_settings: &RunSettings) -> Option<(u64, Option<Failure>)> {
     let RegressionCase { name, plan, shows, folder, .. } = case;
     let folder = folder.iter().flat_map(|folder| ["--corpus".to_owned(), folder.display().to_string()]);
     let repeat = with_program(command(["corpus", "run", name].map(str::to_owned).into_iter().chain(folder)));
     let failed = |exit, what: &str, saw: String| Some(Failure::new(exit, what, saw).repeat(&repeat));
     let mut runs = 0;
-    let is_stopped = || manner.stop.load(Ordering::Relaxed);
+    let is_stopped = || run_settings.stop.load(Ordering::Relaxed);
     // Tries one schedule seed after another, until an invariant is violated.
     let mut judge = |plan: &Plan, must_violate: bool| {
         for schedule_seed in schedule_seeds(plan.schedule_seed).take(SCHEDULE_SEEDS) {
@@ -195,7 +200,7 @@ fn check_case(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Fai
             runs += 1;
             let run = format!("{name} under schedule seed {schedule_seed}");
             let scheduled = Plan { schedule_seed, ..plan.clone() };
-            let outcome = match simulate::simulate(&scheduled, manner) {
+            let outcome = match simulate::simulate(&scheduled, run_settings) {
                 Ok(outcome) => outcome,
                 Err(error) => {
                     let saw = format!("regression case {name}: {error}");
@@ -211,7 +216,7 @@ fn check_case(case: &RegressionCase, manner: &Manner) -> Option<(u64, Option<Fai
                     let failure = explained(
                         failed(Exit::Broken, broken.invariant, broken.saw.clone())?,
                         &scheduled,
-                        manner,
+                        run_settings,
                         None,
                     );
                     return Some(Failure {
@@ -303,7 +308,7 @@ mod tests {
     #[test]
     fn without_any_case_nothing_was_checked() {
         let none = Corpus { cases: Vec::new(), empty: Vec::new() };
-        let results = check_all(&none, 1, &Manner::default(), || {});
+        let results = check_all(&none, 1, &RunSettings::default(), || {});
         assert_eq!(
             (results.part().verdict, exit(&results.failures)),
             (Exit::NothingChecked, Exit::NothingChecked)

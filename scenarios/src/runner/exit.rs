@@ -58,7 +58,7 @@ pub fn with_verdict(kind: &str, mut body: Value, failures: &[Failure]) -> Value 
 }
 
 /// Prints `answer` and succeeds.
-pub fn answered(answer: &str) -> Result<Exit> {
+pub fn print_answer(answer: &str) -> Result<Exit> {
     text::out(answer);
     Ok(Exit::Passed)
 }
@@ -68,12 +68,12 @@ pub fn interrupted(saw: impl Into<String>) -> Failure {
 }
 
 /// Runs `work` that has no partial results. An interrupt prints `repeat` and exits immediately.
-pub fn at_once<T>(repeat: &str, work: impl FnOnce() -> T) -> Result<T> {
-    at_once_within(Limits::NONE.memory_bytes, repeat, work)
+pub fn exit_on_interrupt<T>(repeat: &str, work: impl FnOnce() -> T) -> Result<T> {
+    exit_on_interrupt_within(Limits::NONE.memory_bytes, repeat, work)
 }
 
-/// Like [`at_once`], and also exits if the process exceeds a memory limit.
-pub fn at_once_within<T>(memory_bytes: u64, repeat: &str, work: impl FnOnce() -> T) -> Result<T> {
+/// Like [`exit_on_interrupt`], and also exits if the process exceeds a memory limit.
+pub fn exit_on_interrupt_within<T>(memory_bytes: u64, repeat: &str, work: impl FnOnce() -> T) -> Result<T> {
     let monitor = Monitor::listen(Limits { memory_bytes, ..Limits::NONE })?;
     let give_up = || {
         let failure = match monitor.reason() {
@@ -97,7 +97,7 @@ pub fn is_within(folder: &Path, out: &Path) -> bool {
 }
 
 /// Locks an output folder and archives its contents, unless it contains the file `kept`.
-pub fn taken(folder: &Path, kept: Option<&str>) -> Result<RunFolder> {
+pub fn claim_folder(folder: &Path, kept: Option<&str>) -> Result<RunFolder> {
     RunFolder::begin(folder, &now(), kept).map_err(|error| format!("--out: {error}").into())
 }
 
@@ -108,16 +108,16 @@ pub fn now() -> String {
 
 /// Collects write errors. They fail a passing command, but never replace another verdict.
 #[derive(Debug, Default)]
-pub struct Unwritten(Vec<String>);
+pub struct WriteErrors(Vec<String>);
 
-impl Unwritten {
+impl WriteErrors {
     /// Returns the value or records the error.
-    pub fn take<T>(&mut self, written: Result<T, impl Display>) -> Option<T> {
+    pub fn record<T>(&mut self, written: Result<T, impl Display>) -> Option<T> {
         written.map_err(|error| self.0.push(error.to_string())).ok()
     }
 
     /// Prints the errors, then calls [`Self::amend`].
-    pub fn tell(&self, failures: &mut Vec<Failure>) {
+    pub fn append_to(&self, failures: &mut Vec<Failure>) {
         for why in self.0.iter().take(MAX_LISTED) {
             text::err(format_args!("error: not written: {why}\n"));
         }
@@ -145,15 +145,15 @@ mod tests {
 
     #[test]
     fn write_errors_fail_only_a_command_that_would_pass() {
-        let (mut unwritten, mut none) = (Unwritten::default(), Vec::new());
-        unwritten.tell(&mut none);
+        let (mut write_errors, mut none) = (WriteErrors::default(), Vec::new());
+        write_errors.append_to(&mut none);
         assert_eq!(exit(&none), Exit::Passed);
-        assert_eq!(unwritten.take(Err::<(), _>("no space")), None);
-        unwritten.tell(&mut none);
+        assert_eq!(write_errors.record(Err::<(), _>("no space")), None);
+        write_errors.append_to(&mut none);
         assert_eq!(exit(&none), Exit::Wrong);
         for found in [Exit::Broken, Exit::Incomplete, Exit::Uncovered] {
             let mut failures = vec![Failure::new(found, "it", "broke")];
-            unwritten.tell(&mut failures);
+            write_errors.append_to(&mut failures);
             assert_eq!(exit(&failures), found);
         }
     }

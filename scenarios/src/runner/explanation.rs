@@ -1,7 +1,7 @@
 //! Explains a violation: the plan in words, what faults did to its subject, and the sequence diagram.
 
 use crate::runner::{diagnosis, timeline};
-use crate::support::simulate::{Manner, gather_explained};
+use crate::support::simulate::{RunSettings, gather_explained};
 use groundhog_reports::Failure;
 use groundhog_reports::timeline::{Diagram, Timeline, Until};
 use groundhog_sim::external::{Diagnosis, Investigation};
@@ -52,7 +52,7 @@ pub struct Explanation {
 
 impl Explanation {
     /// Runs `plan` again. Returns `None` if it does not violate `invariant` this time.
-    pub fn of(plan: &Plan, invariant: &str, manner: &Manner) -> Result<Option<Self>, RunError> {
+    pub fn of(plan: &Plan, invariant: &str, run_settings: &RunSettings) -> Result<Option<Self>, RunError> {
         let diagram = timeline::diagram(plan, Until::Invariant(invariant.to_owned()), BTreeSet::new());
         let investigation = plan.protection.is_external().then(|| Investigation::new(invariant));
         let take = |(diagram, unplanned, investigation): &mut Gathered, line: &Line<'_>| {
@@ -65,7 +65,7 @@ impl Explanation {
             }
         };
         let ((outcome, records), (diagram, unplanned, investigation)) =
-            gather_explained(plan, manner, (diagram, BTreeMap::new(), investigation), take)?;
+            gather_explained(plan, run_settings, (diagram, BTreeMap::new(), investigation), take)?;
         let mut violations = outcome.violations.iter().zip(&records);
         let Some((violation, record)) = violations.find(|(violation, _)| violation.invariant == invariant)
         else {
@@ -95,8 +95,8 @@ impl Explanation {
     }
 
     /// Like [`of`](Self::of), for callers that report the violation even if it cannot be explained.
-    pub fn attempt(plan: &Plan, invariant: &str, manner: &Manner) -> Option<Self> {
-        Self::of(plan, invariant, manner).ok().flatten()
+    pub fn attempt(plan: &Plan, invariant: &str, run_settings: &RunSettings) -> Option<Self> {
+        Self::of(plan, invariant, run_settings).ok().flatten()
     }
 
     /// The invariant that [`add_to`](Self::add_to) names as violated first.
@@ -124,8 +124,13 @@ impl Explanation {
 
 /// Adds the explanation of `failure`, which is a violation in `plan`. The files that a crash left to an external program are kept
 /// below `folder`.
-pub fn explained(mut failure: Failure, plan: &Plan, manner: &Manner, folder: Option<&Path>) -> Failure {
-    let explanation = Explanation::attempt(plan, &failure.what, manner);
+pub fn explained(
+    mut failure: Failure,
+    plan: &Plan,
+    run_settings: &RunSettings,
+    folder: Option<&Path>,
+) -> Failure {
+    let explanation = Explanation::attempt(plan, &failure.what, run_settings);
     let known = explanation.as_ref().and_then(Explanation::diagnosis);
     failure.details.extend(diagnosis::details(plan, &failure.what, known, folder));
     match explanation {

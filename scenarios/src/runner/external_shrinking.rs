@@ -4,8 +4,10 @@
 //! never run the same way twice, so the result is measured instead of being required to repeat.
 
 use crate::runner::campaign::signals;
-use crate::support::simulate::{Manner, gather};
-use groundhog_sim::explore::shrink::{Over, Plans, Runner, Seen, ShrinkError, Shrunk, Size, shrink_observed};
+use crate::support::simulate::{RunSettings, gather};
+use groundhog_sim::explore::shrink::{
+    CandidateResult, OutOfTime, Plans, Runner, ShrinkError, Shrunk, Size, shrink_observed,
+};
 use groundhog_sim::external::OperationLog;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
@@ -51,9 +53,9 @@ impl fmt::Display for Reproduction {
 pub fn shrink(
     plan: &Plan,
     invariant: &str,
-    observed: Option<Seen>,
+    observed: Option<CandidateResult>,
     runner: &mut dyn Runner,
-    manner: &Manner,
+    run_settings: &RunSettings,
 ) -> Result<(Shrunk, Reproduction), ShrinkError> {
     let observed = observed.map_or_else(|| observe_failure(plan, invariant, runner), Ok)?;
     if let Some(cut) = observed.cut {
@@ -61,7 +63,7 @@ pub fn shrink(
     }
     let not_broken = || ShrinkError::NotBroken { invariant: invariant.to_owned() };
     let mut first = shrink_observed(plan, invariant, runner, observed.clone()).ok_or_else(not_broken)?;
-    let reproduction = measure(&mut first, manner)?;
+    let reproduction = measure(&mut first, run_settings)?;
     // A candidate can fail by luck, which leads the search to plans that rarely do. Without time left, a second search is futile.
     if !reproduction.is_rare() || !first.one_minimal {
         return Ok((first, reproduction));
@@ -69,12 +71,16 @@ pub fn shrink(
     let mut second =
         shrink_observed(plan, invariant, &mut Insistent(runner), observed).ok_or_else(not_broken)?;
     second.runs += first.runs;
-    let improved = measure(&mut second, manner)?;
+    let improved = measure(&mut second, run_settings)?;
     Ok(if improved.failures > reproduction.failures { (second, improved) } else { (first, reproduction) })
 }
 
 /// Runs a plan until it violates the invariant, or for [`SAMPLE_RUNS`].
-fn observe_failure(plan: &Plan, invariant: &str, runner: &mut dyn Runner) -> Result<Seen, RunError> {
+fn observe_failure(
+    plan: &Plan,
+    invariant: &str,
+    runner: &mut dyn Runner,
+) -> Result<CandidateResult, RunError> {
     let mut seen = runner.run(invariant, plan)?;
     for _ in 1..SAMPLE_RUNS {
         if seen.broken.is_none() && seen.cut.is_none() && !signals::is_interrupted() {
@@ -85,7 +91,7 @@ fn observe_failure(plan: &Plan, invariant: &str, runner: &mut dyn Runner) -> Res
 }
 
 /// Runs a result again, and gives it the fingerprint and the violation of a run that failed.
-fn measure(shrunk: &mut Shrunk, manner: &Manner) -> Result<Reproduction, RunError> {
+fn measure(shrunk: &mut Shrunk, run_settings: &RunSettings) -> Result<Reproduction, RunError> {
     let mut reproduction = Reproduction::default();
     // The time ran out before the first step, so there is no result.
     if shrunk.from == shrunk.to && !shrunk.one_minimal {
@@ -93,10 +99,11 @@ fn measure(shrunk: &mut Shrunk, manner: &Manner) -> Result<Reproduction, RunErro
     }
     let mut first: Option<([u8; 32], OperationLog)> = None;
     while reproduction.runs < SAMPLE_RUNS {
-        let (outcome, log) = gather(&shrunk.plan, manner, OperationLog::default(), OperationLog::follow)?;
+        let (outcome, log) =
+            gather(&shrunk.plan, run_settings, OperationLog::default(), OperationLog::follow)?;
         reproduction.runs += 1;
         shrunk.runs += 1;
-        if let Some(violation) = Seen::of(&outcome, shrunk.violation.invariant).broken {
+        if let Some(violation) = CandidateResult::of(&outcome, shrunk.violation.invariant).broken {
             reproduction.failures += 1;
             shrunk.violation = violation;
             shrunk.fingerprint = outcome.fingerprint;
@@ -119,7 +126,7 @@ fn measure(shrunk: &mut Shrunk, manner: &Manner) -> Result<Reproduction, RunErro
 struct Insistent<'r>(&'r mut dyn Runner);
 
 impl Insistent<'_> {
-    fn keeps_failing(&mut self, invariant: &str, plan: &Plan) -> Result<bool, Over> {
+    fn keeps_failing(&mut self, invariant: &str, plan: &Plan) -> Result<bool, OutOfTime> {
         for _ in 1..REQUIRED_FAILURES {
             if self.0.first_broken(invariant, &mut std::iter::once(plan.clone()))?.is_none() {
                 return Ok(false);
@@ -134,7 +141,7 @@ impl Runner for Insistent<'_> {
         &mut self,
         invariant: &str,
         plans: &mut Plans<'_>,
-    ) -> Result<Option<(usize, Seen)>, Over> {
+    ) -> Result<Option<(usize, CandidateResult)>, OutOfTime> {
         let plans: Vec<Plan> = plans.collect();
         let mut start = 0;
         loop {
@@ -149,7 +156,7 @@ impl Runner for Insistent<'_> {
         }
     }
 
-    fn run(&mut self, invariant: &str, plan: &Plan) -> Result<Seen, RunError> {
+    fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError> {
         self.0.run(invariant, plan)
     }
 
@@ -162,35 +169,44 @@ impl Runner for Insistent<'_> {
 mod tests {
     use super::*;
     use groundhog_sim::plan::Crypto;
-    use groundhog_sim::streams::yardstick;
+    use groundhog_sim::streams::benchmark_plans;
     use groundhog_sim::units::SimTime;
 
     /// The plan with schedule seed N fails in its first N runs.
     struct Fading([u64; 5]);
 
     impl Runner for Fading {
-        fn first_broken(&mut self, _: &str, plans: &mut Plans<'_>) -> Result<Option<(usize, Seen)>, Over> {
+        fn first_broken(
+            &mut self,
+            _: &str,
+            plans: &mut Plans<'_>,
+        ) -> Result<Option<(usize, CandidateResult)>, OutOfTime> {
             for (index, plan) in plans.enumerate() {
                 let runs = &mut self.0[plan.schedule_seed as usize];
                 *runs += 1;
                 if *runs <= plan.schedule_seed {
                     let began = Default::default();
-                    let seen =
-                        Seen { fingerprint: [0; 32], broken: None, began, covered: SimTime(0), cut: None };
+                    let seen = CandidateResult {
+                        fingerprint: [0; 32],
+                        broken: None,
+                        began,
+                        covered: SimTime(0),
+                        cut: None,
+                    };
                     return Ok(Some((index, seen)));
                 }
             }
             Ok(None)
         }
 
-        fn run(&mut self, _: &str, _: &Plan) -> Result<Seen, RunError> {
+        fn run(&mut self, _: &str, _: &Plan) -> Result<CandidateResult, RunError> {
             unreachable!("only candidates are run")
         }
     }
 
     #[test]
     fn the_second_attempt_skips_candidates_that_fail_by_luck() {
-        let plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
+        let plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         let mut plans = (0..5).map(move |schedule_seed| Plan { schedule_seed, ..plan.clone() });
         let mut runner = Fading([0; 5]);
         let found = Insistent(&mut runner).first_broken("any", &mut plans).unwrap();

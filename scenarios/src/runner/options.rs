@@ -62,7 +62,7 @@ pub struct Polls {
 
 /// Options for generating plans from a scenario.
 #[derive(Args, Clone)]
-pub struct Drawing {
+pub struct PlanOptions {
     /// Override a scenario key, such as nodes=1000 (see `groundhog list keys`); repeatable
     #[arg(long, value_name = "KEY=VALUE", value_parser = target::setting)]
     pub set: Vec<Setting>,
@@ -77,7 +77,7 @@ pub struct Drawing {
     swarm: bool,
 }
 
-impl Drawing {
+impl PlanOptions {
     /// `--profile` and every `--set`, as settings.
     pub fn settings(&self) -> Vec<Setting> {
         self.profile.as_deref().map(profile::setting).into_iter().chain(self.set.iter().cloned()).collect()
@@ -114,7 +114,7 @@ impl Drawing {
         let settings = self.settings();
         let is_culprit = |index: &usize| {
             let fewer = [&settings[..*index], &settings[index + 1..]].concat();
-            let found = target::find(&target.spelled, &fewer).ok().and_then(|mut found| found.pop());
+            let found = target::find(&target.argument, &fewer).ok().and_then(|mut found| found.pop());
             let found = found.map(|found| Target { swarm: target.swarm, ..found });
             found.is_some_and(|found| found.plan(seed, &self.bug).check().is_ok())
         };
@@ -124,13 +124,13 @@ impl Drawing {
             .chain(0..first_set)
             .find(is_culprit)
             .map(|index| &settings[index..=index]);
-        let spelled = |setting: &Setting| match setting.key.as_str() {
+        let argument = |setting: &Setting| match setting.key.as_str() {
             profile::KEY => format!("--profile {}", setting.value),
             key => format!("--set {key}={}", setting.value),
         };
         let culprit = match culprits.unwrap_or(&settings) {
-            [] => target.spelled.clone(),
-            settings => settings.iter().map(spelled).collect::<Vec<_>>().join(" "),
+            [] => target.argument.clone(),
+            settings => settings.iter().map(argument).collect::<Vec<_>>().join(" "),
         };
         Err(format!("{culprit} produces a plan that cannot be run: {why}; use a different value").into())
     }
@@ -153,8 +153,8 @@ mod tests {
 
     fn refused(scenario: &str, settings: &[&str]) -> Option<String> {
         let set = settings.iter().map(|setting| target::setting(setting).expect("it is a setting")).collect();
-        let drawing = Drawing { set, profile: None, bug: Vec::new(), swarm: false };
-        drawing.target(scenario, 0).err().map(|error| error.to_string())
+        let plan_options = PlanOptions { set, profile: None, bug: Vec::new(), swarm: false };
+        plan_options.target(scenario, 0).err().map(|error| error.to_string())
     }
 
     #[test]

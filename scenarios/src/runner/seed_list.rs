@@ -12,7 +12,7 @@ use std::path::Path;
 
 /// Determines the runs, identically on every machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Night {
+pub struct NightlySpec {
     /// The first seed, which every scenario runs.
     pub first_seed: u64,
     /// The number of seeds, or `None` if only time limits them.
@@ -49,7 +49,10 @@ const FAILURE_WEIGHT: u64 = 4;
 const MIN_SHARE: u64 = 10;
 
 /// Adjusts the shares so that scenarios get similar numbers of events, and recently failing ones get more.
-pub fn weighted_by_history(mut shares: Vec<(String, u64)>, nights: &[history::Night]) -> Vec<(String, u64)> {
+pub fn weighted_by_history(
+    mut shares: Vec<(String, u64)>,
+    nights: &[history::NightlyRun],
+) -> Vec<(String, u64)> {
     let recent = &nights[nights.len().saturating_sub(RECENT_RUNS)..];
     // Weighted seeds per million events.
     let weight = |name: &str| {
@@ -96,9 +99,9 @@ pub fn select(names: &[String]) -> Result<Vec<Target>, String> {
             }
             match targets.iter().find(|known| known.scenario() == target.scenario()) {
                 None => targets.push(target),
-                Some(known) if known.spelled == target.spelled => {}
+                Some(known) if known.argument == target.argument => {}
                 Some(known) => {
-                    let both = format!("{} and {}", known.spelled, target.spelled);
+                    let both = format!("{} and {}", known.argument, target.argument);
                     return Err(format!("{both} have the same name, {}; rename one", target.scenario()));
                 }
             }
@@ -106,8 +109,8 @@ pub fn select(names: &[String]) -> Result<Vec<Target>, String> {
     }
     // Shards must agree on the order, whichever order their arguments have.
     targets.sort_by_cached_key(|target| {
-        let index = CATALOGUE.iter().position(|entry| entry.name == target.spelled);
-        (index.unwrap_or(usize::MAX), target.spelled.clone())
+        let index = CATALOGUE.iter().position(|entry| entry.name == target.argument);
+        (index.unwrap_or(usize::MAX), target.argument.clone())
     });
     Ok(targets)
 }
@@ -132,7 +135,7 @@ fn expand(name: &str) -> Result<Vec<String>, String> {
     Ok(files)
 }
 
-impl Night {
+impl NightlySpec {
     /// Resolves the scenarios, with swarm testing enabled.
     ///
     /// # Errors
@@ -223,23 +226,31 @@ mod tests {
 
     const WHOLE: Shard = Shard { number: 1, of: 1 };
 
-    fn night(seeds: Option<u64>) -> Night {
+    fn night(seeds: Option<u64>) -> NightlySpec {
         let shares = [("a", 1_000), ("b", 100), ("c", 999)];
         let shares = shares.map(|(name, share)| (name.to_owned(), share)).into();
-        Night { first_seed: 5, seeds, shares, bugs: Vec::new(), commit: None, backlog: Backlog::default() }
+        NightlySpec {
+            first_seed: 5,
+            seeds,
+            shares,
+            bugs: Vec::new(),
+            commit: None,
+            backlog: Backlog::default(),
+        }
     }
 
     #[test]
     fn huge_counts_in_a_history_do_not_overflow() {
-        let counts = history::OfScenario { seeds: u64::MAX, events: 1, failed: 1, ..Default::default() };
-        let run = history::Night { scenarios: [("a".to_owned(), counts)].into(), ..Default::default() };
+        let counts = history::ScenarioResults { seeds: u64::MAX, events: 1, failed: 1, ..Default::default() };
+        let run = history::NightlyRun { scenarios: [("a".to_owned(), counts)].into(), ..Default::default() };
         let shares = weighted_by_history(vec![("a".to_owned(), 1_000)], &[run.clone(), run]);
         assert!((MIN_SHARE..=1_000).contains(&shares[0].1), "{shares:?}");
     }
 
     #[test]
     fn failing_scenarios_get_more_seeds_and_expensive_ones_fewer() {
-        let of = |seeds, events, failed| history::OfScenario { seeds, events, failed, ..Default::default() };
+        let of =
+            |seeds, events, failed| history::ScenarioResults { seeds, events, failed, ..Default::default() };
         let scenarios = [
             ("cheap", of(10, 100, 0)),
             ("usual", of(10, 1_000, 0)),
@@ -249,7 +260,7 @@ mod tests {
             ("endless", of(1, 1_000_000, 0)),
         ];
         let scenarios = scenarios.map(|(name, one)| (name.to_owned(), one)).into();
-        let nights = [history::Night { scenarios, ..Default::default() }];
+        let nights = [history::NightlyRun { scenarios, ..Default::default() }];
         let names = ["cheap", "usual", "also", "dear", "found", "endless", "new"];
         let shares = |nights| weighted_by_history(names.map(|name| (name.to_owned(), 70)).into(), nights);
         let weighted: Vec<u64> = shares(&nights).into_iter().map(|(_, share)| share).collect();

@@ -9,10 +9,12 @@ use crate::runner::explanation::{Explanation, TEXT_COLUMNS, saw};
 use crate::runner::external_shrinking::{self, Reproduction, SAMPLE_RUNS};
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
-use crate::support::simulate::Manner;
+use crate::support::simulate::RunSettings;
 use groundhog_reports::timeline::picture;
 use groundhog_reports::{Failure, ReportError, counted, write_files};
-use groundhog_sim::explore::shrink::{self, Over, Plans, Runner, Seen, ShrinkError, Shrunk, Size};
+use groundhog_sim::explore::shrink::{
+    self, CandidateResult, OutOfTime, Plans, Runner, ShrinkError, Shrunk, Size,
+};
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::outcome::Cut;
@@ -84,7 +86,7 @@ pub fn shrink(
 pub struct FirstRun {
     pub fingerprint: Option<[u8; 32]>,
     /// It saves running an external program again.
-    pub seen: Option<Seen>,
+    pub seen: Option<CandidateResult>,
 }
 
 /// Like [`shrink`], for a caller that has kept more of the first run.
@@ -124,8 +126,8 @@ pub fn shrink_from(
     };
     let (shrunk, reproduction) = watched(GRACE, poll_stop, give_up, || {
         if plan.protection.is_external() {
-            let manner = Manner { max_polls: budget.max_polls, ..Manner::default() };
-            let shrunk = external_shrinking::shrink(plan, invariant, first.seen, &mut runner, &manner);
+            let run_settings = RunSettings { max_polls: budget.max_polls, ..RunSettings::default() };
+            let shrunk = external_shrinking::shrink(plan, invariant, first.seen, &mut runner, &run_settings);
             shrunk.map(|(shrunk, reproduction)| (shrunk, Some(reproduction)))
         } else {
             shrink::shrink(plan, invariant, &mut runner, first.fingerprint).map(|shrunk| (shrunk, None))
@@ -172,7 +174,7 @@ impl ShrunkPlan {
     pub fn explain(&self) -> Option<Explanation> {
         let Shrunk { plan, violation, .. } = &self.shrunk;
         let attempts = if self.reproduction.is_some() { SAMPLE_RUNS } else { 1 };
-        (0..attempts).find_map(|_| Explanation::attempt(plan, violation.invariant, &Manner::default()))
+        (0..attempts).find_map(|_| Explanation::attempt(plan, violation.invariant, &RunSettings::default()))
     }
 
     /// The text file next to the plan: the violation, the plan in words, the cause and the diagram.
@@ -256,15 +258,15 @@ pub struct CandidateRunner<'a> {
 
 impl CandidateRunner<'_> {
     /// Runs one candidate, checking only `invariant`. Returns `None` if time ran out.
-    fn candidate(&self, invariant: &str, plan: &Plan) -> Option<Result<Seen, RunError>> {
+    fn candidate(&self, invariant: &str, plan: &Plan) -> Option<Result<CandidateResult, RunError>> {
         if self.stop.load(Ordering::Relaxed) || Instant::now() >= self.deadline {
             return None;
         }
         let ledger = LedgerOptions { invariants: only(invariant), unhashed: true, ..Default::default() };
         let (stop, poll_budget) = (Arc::clone(&self.stop), self.candidate_polls);
         let outcome = run(plan, RunOptions { ledger, poll_budget, stop, ..RunOptions::default() });
-        let seen = outcome.map(|outcome| Seen::of(&outcome, invariant));
-        Some(seen).filter(|seen| !matches!(seen, Ok(Seen { cut: Some(Cut::Interrupted), .. })))
+        let seen = outcome.map(|outcome| CandidateResult::of(&outcome, invariant));
+        Some(seen).filter(|seen| !matches!(seen, Ok(CandidateResult { cut: Some(Cut::Interrupted), .. })))
     }
 }
 
@@ -273,7 +275,11 @@ fn only(invariant: &str) -> InvariantSelection {
 }
 
 impl Runner for CandidateRunner<'_> {
-    fn first_broken(&mut self, invariant: &str, runs: &mut Plans<'_>) -> Result<Option<(usize, Seen)>, Over> {
+    fn first_broken(
+        &mut self,
+        invariant: &str,
+        runs: &mut Plans<'_>,
+    ) -> Result<Option<(usize, CandidateResult)>, OutOfTime> {
         // The result is decided by the first candidate, in order, that violates the invariant or runs out of
         // time.
         let mut decision = Ok(None);
@@ -287,7 +293,7 @@ impl Runner for CandidateRunner<'_> {
             |_, seen| {
                 match seen {
                     _ if decided.load(Ordering::Relaxed) => {}
-                    None => decision = Err(Over),
+                    None => decision = Err(OutOfTime),
                     Some(Ok(seen)) if seen.breaks() => decision = Ok(Some((number, seen))),
                     Some(Ok(_) | Err(RunError::Plan(_))) => {}
                     Some(Err(error)) => defect = Some(error.to_string()),
@@ -300,12 +306,12 @@ impl Runner for CandidateRunner<'_> {
         decision
     }
 
-    fn run(&mut self, invariant: &str, plan: &Plan) -> Result<Seen, RunError> {
+    fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError> {
         let ledger = LedgerOptions { invariants: only(invariant), ..LedgerOptions::default() };
         let outcome = run(plan, RunOptions { ledger, poll_budget: self.max_polls, ..RunOptions::default() })?;
         let polls = outcome.events.saturating_mul(POLLS_PER_EVENT).saturating_add(BASE_POLLS);
         self.candidate_polls = polls.min(self.max_polls);
-        Ok(Seen::of(&outcome, invariant))
+        Ok(CandidateResult::of(&outcome, invariant))
     }
 
     fn at(&mut self, now: Size, runs: u64) {
@@ -317,13 +323,13 @@ impl Runner for CandidateRunner<'_> {
 mod tests {
     use super::*;
     use groundhog_sim::plan::Crypto;
-    use groundhog_sim::streams::yardstick;
+    use groundhog_sim::streams::benchmark_plans;
     use std::time::Duration;
 
     const INVARIANT: &str = "commit/release";
 
     fn shrunk(fingerprint: Option<[u8; 32]>, time: Duration) -> Result<ShrunkPlan, ShrinkError> {
-        let mut plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
+        let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         plan.actions.truncate(6);
         plan.bugs.push("early-release".to_owned());
         let budget = Budget { time, jobs: 2, max_polls: 10_000_000, shown: false };
@@ -349,7 +355,7 @@ mod tests {
 
     #[test]
     fn the_first_candidate_in_order_wins_on_any_number_of_cores_and_none_after_the_deadline() {
-        let mut sound = yardstick::admissions(9, 1, Crypto::KeyedHash);
+        let mut sound = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         sound.actions.truncate(2);
         let mut buggy = sound.clone();
         buggy.bugs.push("early-release".to_owned());
@@ -372,7 +378,7 @@ mod tests {
             let (number, seen) = found.expect("the injected bug shows");
             assert_eq!((number, seen.broken.map(|broken| broken.invariant)), (2, Some("commit/release")));
             assert_eq!(in_time.first_broken("streams/one-digest", &mut batch()), Ok(None));
-            assert_eq!(runner(Duration::ZERO).first_broken("commit/release", &mut batch()), Err(Over));
+            assert_eq!(runner(Duration::ZERO).first_broken("commit/release", &mut batch()), Err(OutOfTime));
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::support::external::with_program;
 use crate::support::invocation::{command, given};
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
-use crate::support::simulate::Manner;
+use crate::support::simulate::RunSettings;
 use crate::support::target::Target;
 use groundhog_reports::{Exit, Failure, Measured, Totals, compare, counted, first_of};
 use std::sync::Mutex;
@@ -31,17 +31,22 @@ pub struct Measurements {
     pub failures: Vec<Failure>,
 }
 
-/// Runs `work` in order, without swarm testing or injected bugs, until the stop flag of `manner` is set.
+/// Runs `work` in order, without swarm testing or injected bugs, until the stop flag of `run_settings` is set.
 pub fn measure(
     targets: &[Target],
     work: &[FixedSeeds],
     jobs: usize,
-    manner: &Manner,
+    run_settings: &RunSettings,
     monitor: &Monitor,
 ) -> Measurements {
     let plain = targets.iter().map(|target| Target { swarm: false, ..target.clone() }).collect();
-    let campaign =
-        Campaign { targets: plain, bugs: Vec::new(), jobs, manner: manner.clone(), check_every: None };
+    let campaign = Campaign {
+        targets: plain,
+        bugs: Vec::new(),
+        jobs,
+        run_settings: run_settings.clone(),
+        check_every: None,
+    };
     let mut tally = Tally::new(targets.iter().map(Target::scenario), false);
     tally.is_resumable = true;
     let tally = Mutex::new(tally);
@@ -50,21 +55,22 @@ pub fn measure(
     let progress = Progress::new(Some(runs.len() as u64), "baseline seeds");
     campaign.run(runs.into_iter(), &tally, monitor, || progress.step(|| 0));
     progress.finish();
-    let lanes = tally.into_inner().expect("the tally's holders do not panic").lanes;
+    let by_target = tally.into_inner().expect("the tally's holders do not panic").by_target;
 
     let repeat = |target: usize, seed: u64| {
-        with_program(command(["run", &targets[target].spelled, "--seed", &seed.to_string()]))
+        with_program(command(["run", &targets[target].argument, "--seed", &seed.to_string()]))
     };
     let mut found = Measurements { finished: Vec::new(), failures: Vec::new() };
-    for cause in causes::of(&lanes, None) {
+    for cause in causes::of(&by_target, None) {
         found.failures.push(failures::of_violation(&cause.violation, repeat(cause.target, cause.seed)));
     }
     for (index, seeds) in work {
-        let lane = &lanes[*index];
-        found.failures.extend(failures::of_lane(lane, true, &|seed| repeat(*index, seed)));
-        if lane.totals.seeds == seeds.len() as u64 && lane.totals.cuts.is_empty() {
+        let target_results = &by_target[*index];
+        found.failures.extend(failures::of_target(target_results, true, &|seed| repeat(*index, seed)));
+        if target_results.totals.seeds == seeds.len() as u64 && target_results.totals.cuts.is_empty() {
             let target = &targets[*index];
-            let totals = Totals { may_rise_percent: target.may_rise_percent(), ..lane.totals.clone() };
+            let totals =
+                Totals { may_rise_percent: target.may_rise_percent(), ..target_results.totals.clone() };
             // It is stored in baselines, so it must not depend on how the program was called.
             let command = format!("groundhog baseline check {}", target.scenario());
             found.finished.push(Measured::of_totals(&totals, &command));
@@ -143,7 +149,7 @@ pub fn judge(before: &[Measured], after: &[Measured], targets: &[Target]) -> (u6
         for (label, slowdown) in ["worst", "second", "third"].into_iter().zip(&slowdowns) {
             failure = failure.detail(label, format!("{} {}", slowdown.what, slowdown.saw));
         }
-        let names = named(&slower).map(|target| target.spelled.as_str());
+        let names = named(&slower).map(|target| target.argument.as_str());
         let repeat = command(["baseline", "check"].into_iter().chain(names)) + &given(&["baselines"]);
         failures.push(Failure { keep: Some(accept(&slower)), ..failure.repeat(with_program(repeat)) });
     }
@@ -159,7 +165,7 @@ fn named<'t>(targets: &'t [&'t Target]) -> impl Iterator<Item = &'t Target> {
 
 /// The command that makes the current results of `targets` their baselines.
 fn accept(targets: &[&Target]) -> String {
-    let scenarios = named(targets).flat_map(|target| ["--scenario", &target.spelled]);
+    let scenarios = named(targets).flat_map(|target| ["--scenario", &target.argument]);
     let words = ["baseline", "update"].into_iter().chain(scenarios).chain(["--reason", "Intended change"]);
     with_program(command(words) + &given(&["baselines"]))
 }

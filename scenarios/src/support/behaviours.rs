@@ -1,6 +1,6 @@
 //! Known behaviours of the modelled systems that the self-test does not cover, for `groundhog list behaviours`.
 
-use crate::support::registration::BROUGHT;
+use crate::support::registration::REGISTERED;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -34,7 +34,7 @@ impl Behaviour {
 pub fn all() -> &'static [Behaviour] {
     static FILE: LazyLock<BTreeMap<String, Vec<Behaviour>>> =
         LazyLock::new(|| toml::from_str(include_str!("behaviours.toml")).expect("a test parses this file"));
-    if BROUGHT.get().is_some() { &[] } else { &FILE["behaviour"] }
+    if REGISTERED.get().is_some() { &[] } else { &FILE["behaviour"] }
 }
 
 /// The name that earlier releases used for a behaviour, if it was different.

@@ -1,6 +1,6 @@
 //! The scenarios and plans that come with the command.
 
-use crate::support::registration::BROUGHT;
+use crate::support::registration::REGISTERED;
 use groundhog_engine::bugs::Bug;
 use std::sync::LazyLock;
 
@@ -42,7 +42,7 @@ macro_rules! catalogue {
 }
 
 /// Every scenario, in the order in which `all` runs them.
-pub static CATALOGUE: LazyLock<Vec<Entry>> = LazyLock::new(|| match BROUGHT.get() {
+pub static CATALOGUE: LazyLock<Vec<Entry>> = LazyLock::new(|| match REGISTERED.get() {
     Some(own) => own.scenarios.iter().map(|(name, text)| Entry { name, text, about: "" }).collect(),
     None => BUILT_IN.to_vec(),
 });
@@ -77,7 +77,7 @@ pub fn scenario_of(bug: Bug) -> Result<&'static str, String> {
 
 /// The built-in plans. `all` excludes them, and third-party commands have none.
 pub fn plans() -> &'static [Entry] {
-    BROUGHT.get().map_or(PLANS, |_| &[])
+    REGISTERED.get().map_or(PLANS, |_| &[])
 }
 
 const PLANS: &[Entry] = catalogue! { "plans" ".json"
@@ -95,7 +95,7 @@ const PLANS: &[Entry] = catalogue! { "plans" ".json"
 
 /// The shipped sizing questions: scenarios with a `[question]` section, which `run all` and nightly runs leave out.
 pub fn questions() -> &'static [Entry] {
-    BROUGHT.get().map_or(QUESTIONS, |_| &[])
+    REGISTERED.get().map_or(QUESTIONS, |_| &[])
 }
 
 const QUESTIONS: &[Entry] = catalogue! { "questions" ".toml"

@@ -2,7 +2,7 @@
 
 use crate::support::catalogue::{CATALOGUE, Entry, SEEDS, plans, questions, scenario_of};
 use crate::support::invocation::{command, subcommands};
-use crate::support::registration::{BROUGHT, documented};
+use crate::support::registration::{REGISTERED, documented};
 use crate::support::{behaviours, keys, scenario_file};
 use clap::ValueEnum;
 use groundhog_engine::bugs::Bug;
@@ -10,7 +10,7 @@ use groundhog_reports::{count, counted};
 use groundhog_sim::invariants::{About, Deviation, InvariantKind, Point};
 use groundhog_sim::latency::{LADDER, Percentile};
 use groundhog_sim::protection::{self, detected_by};
-use groundhog_sim::run::Plant;
+use groundhog_sim::run::Nondeterminism;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
@@ -65,9 +65,9 @@ impl Kind {
 
 /// A name and its description.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Named {
+pub struct Term {
     /// The category, such as "invariant".
-    pub sense: &'static str,
+    pub category: &'static str,
     pub name: &'static str,
     pub about: String,
     /// Further lines for `explain`, as label and text.
@@ -91,22 +91,22 @@ const BUILT_IN_CATEGORIES: [&str; 8] = [
 ];
 
 /// Everything that `groundhog explain` knows.
-pub fn everything() -> Vec<Named> {
+pub fn everything() -> Vec<Term> {
     let listed = Kind::value_variants().iter().copied().flat_map(all);
-    let is_printed = |sense: &str| BROUGHT.get().is_none() || !BUILT_IN_CATEGORIES.contains(&sense);
-    let words = GLOSSARY.iter().filter(|(sense, _)| is_printed(sense)).flat_map(|(sense, words)| {
-        words.iter().map(|(name, about)| Named { sense, name, about: about.clone(), more: Vec::new() })
+    let is_printed = |category: &str| REGISTERED.get().is_none() || !BUILT_IN_CATEGORIES.contains(&category);
+    let words = GLOSSARY.iter().filter(|(category, _)| is_printed(category)).flat_map(|(category, words)| {
+        words.iter().map(|(name, about)| Term { category, name, about: about.clone(), more: Vec::new() })
     });
-    let registered = BROUGHT.get().into_iter().flat_map(|own| &own.protections).map(|protection| {
+    let registered = REGISTERED.get().into_iter().flat_map(|own| &own.protections).map(|protection| {
         let invariants = protection.vocabulary().invariants.iter().map(|one| one.id).collect::<Vec<_>>();
         let about = "A third-party protection that is registered with this command.".to_owned();
         let more = vec![("invariants", invariants.join(", "))];
-        Named { sense: "replay protection", name: protection.id(), about, more }
+        Term { category: "replay protection", name: protection.id(), about, more }
     });
     let commands = subcommands().map(|typed| {
         let about = typed.get_about().expect("every command has a description").to_string();
         let more = vec![("options", command([typed.get_name(), "--help"]))];
-        Named { sense: "command", name: typed.get_name(), about, more }
+        Term { category: "command", name: typed.get_name(), about, more }
     });
     listed
         .chain(unlisted_invariants())
@@ -118,11 +118,11 @@ pub fn everything() -> Vec<Named> {
 }
 
 /// The invariants of `exec`, if this invocation has no external program.
-fn unlisted_invariants() -> Vec<Named> {
+fn unlisted_invariants() -> Vec<Term> {
     let listed = protection::invariants();
     let all = documented().iter().flat_map(|protection| protection.vocabulary().all_invariants());
-    let named = |about: About| Named {
-        sense: Kind::Invariants.one(),
+    let named = |about: About| Term {
+        category: Kind::Invariants.one(),
         name: about.id,
         about: about.states.to_owned(),
         more: invariant_details(&about),
@@ -130,20 +130,20 @@ fn unlisted_invariants() -> Vec<Named> {
     all.filter(|about| !listed.contains(about)).map(named).collect()
 }
 
-fn percentile(step: &Percentile) -> Named {
+fn percentile(step: &Percentile) -> Term {
     let (mut parts, mut whole) = (step.per_100_000, 100_000);
     while parts % 10 == 0 {
         (parts, whole) = (parts / 10, whole / 10);
     }
     let (parts, whole) = (count(parts.into()), count(whole));
     let about = format!("The latency that {parts} of {whole} messages did not exceed.");
-    Named { sense: "line of output", name: step.label, about, more: Vec::new() }
+    Term { category: "line of output", name: step.label, about, more: Vec::new() }
 }
 
 /// All names of one topic, in declaration order.
-pub fn all(kind: Kind) -> Vec<Named> {
-    let sense = kind.one();
-    let named = |name, about: &str, more| Named { sense, name, about: about.trim().to_owned(), more };
+pub fn all(kind: Kind) -> Vec<Term> {
+    let category = kind.one();
+    let named = |name, about: &str, more| Term { category, name, about: about.trim().to_owned(), more };
     match kind {
         Kind::Scenarios => {
             let scenario = |entry: &Entry| named(entry.name, entry.about(), scenario_coverage(entry.name));
@@ -181,7 +181,7 @@ pub fn all(kind: Kind) -> Vec<Named> {
         }
         Kind::Faults => {
             let all = protection::all();
-            let mut kinds: Vec<Named> = Vec::new();
+            let mut kinds: Vec<Term> = Vec::new();
             // Protections can share a kind of fault, with the same key or with different ones.
             for key in all.iter().flat_map(|protection| protection.vocabulary().keys()) {
                 let Some(kind) = key.kind.as_ref() else { continue };
@@ -199,25 +199,25 @@ pub fn all(kind: Kind) -> Vec<Named> {
         }
         Kind::Keys => keys(),
         Kind::Plants => {
-            let planted = |plant: &Plant| {
+            let planted = |plant: &Nondeterminism| {
                 let run = command(["run", "crash-mid-batch", "--plant", plant.id(), "--check"]);
-                named(plant.id(), plant.says(), vec![("planted by", run)])
+                named(plant.id(), plant.description(), vec![("planted by", run)])
             };
-            Plant::ALL.iter().map(planted).collect()
+            Nondeterminism::ALL.iter().map(planted).collect()
         }
     }
 }
 
 /// The top-level keys and those of every protection. All definitions of one path share an entry.
-fn keys() -> Vec<Named> {
-    let sense = Kind::Keys.one();
-    let of_head = |(name, about, values): (_, &str, _)| Named {
-        sense,
+fn keys() -> Vec<Term> {
+    let category = Kind::Keys.one();
+    let of_head = |(name, about, values): (_, &str, _)| Term {
+        category,
         name,
         about: about.to_owned(),
         more: vec![("values", values)],
     };
-    let mut keys: Vec<Named> = scenario_file::head().into_iter().map(of_head).collect();
+    let mut keys: Vec<Term> = scenario_file::head().into_iter().map(of_head).collect();
     for keys::SharedKey { key, protections } in keys::all() {
         let values = format!("{}, default {}", keys::range(key), key.format(key.default));
         let mut more = vec![("for", protections.join(", ")), ("values", values)];
@@ -228,7 +228,7 @@ fn keys() -> Vec<Named> {
                 }
                 named.more.extend(more);
             }
-            None => keys.push(Named { sense, name: key.path, about: key.about.to_owned(), more }),
+            None => keys.push(Term { category, name: key.path, about: key.about.to_owned(), more }),
         }
     }
     keys
@@ -246,7 +246,7 @@ fn detected(bug: Bug) -> Vec<(&'static str, String)> {
         }
         Err(why) => more.push(("scenario", why)),
     }
-    if !bug.entry.is_empty() && BROUGHT.get().is_none() {
+    if !bug.entry.is_empty() && REGISTERED.get().is_none() {
         more.push(("see", bug.entry.to_owned()));
     }
     more
@@ -297,7 +297,7 @@ mod tests {
 
     #[test]
     fn names_are_unique_and_described() {
-        let names: Vec<Named> = Kind::value_variants().iter().copied().flat_map(all).collect();
+        let names: Vec<Term> = Kind::value_variants().iter().copied().flat_map(all).collect();
         for (index, named) in names.iter().enumerate() {
             assert!(names[..index].iter().all(|other| other.name != named.name), "{} twice", named.name);
             assert!(named.about.len() > 10, "{}", named.name);
@@ -316,7 +316,7 @@ mod tests {
             let scenario =
                 scenario_file::read("test", &head, &kinds.map(some).collect::<Vec<_>>()).expect(id);
             for plan in (0..10).map(|seed| generate(&scenario, seed)) {
-                drawn.extend(plan.faults.iter().map(|fault| plan.told(fault).kind));
+                drawn.extend(plan.faults.iter().map(|fault| plan.describe_fault(fault).kind));
             }
         }
         assert!(drawn.len() > 30, "{drawn:?}");

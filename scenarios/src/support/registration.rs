@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::{LazyLock, OnceLock};
 
 /// Set in a third-party command.
-pub static BROUGHT: OnceLock<Own> = OnceLock::new();
+pub static REGISTERED: OnceLock<Own> = OnceLock::new();
 
 /// The protections, scenarios and regression cases of a third-party command.
 #[derive(Debug)]
@@ -23,10 +23,10 @@ pub struct Own {
 pub fn documented() -> &'static [Protected] {
     static WITH_EXEC: LazyLock<Vec<Protected>> =
         LazyLock::new(|| [protection::all(), &[external::protection()]].concat());
-    if BROUGHT.get().is_some() { protection::all() } else { &WITH_EXEC }
+    if REGISTERED.get().is_some() { protection::all() } else { &WITH_EXEC }
 }
 
 /// A folder of Groundhog's repository, if it exists here. Third-party commands never write to it.
 pub fn own_folder(folder: &str) -> Option<PathBuf> {
-    Some(PathBuf::from(folder)).filter(|folder| BROUGHT.get().is_none() && folder.is_dir())
+    Some(PathBuf::from(folder)).filter(|folder| REGISTERED.get().is_none() && folder.is_dir())
 }

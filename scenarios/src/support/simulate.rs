@@ -5,7 +5,7 @@ use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::ledger::observer::{Line, Sink};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
-use groundhog_sim::run::{self, Plant, RunError, RunOptions};
+use groundhog_sim::run::{self, Nondeterminism, RunError, RunOptions};
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex};
 
@@ -33,7 +33,7 @@ impl Invariants {
 
 /// The options of one run.
 #[derive(Clone, Debug)]
-pub struct Manner {
+pub struct RunSettings {
     /// Which invariants are checked.
     pub invariants: Invariants,
     /// Polls that one run may use.
@@ -43,17 +43,17 @@ pub struct Manner {
     /// Receives the simulated time of the run that advanced most recently.
     pub reached_us: Arc<AtomicU64>,
     /// Nondeterminism or a hang to inject, to test Groundhog's own checks.
-    pub plant: Option<Plant>,
+    pub plant: Option<Nondeterminism>,
 }
 
-impl Default for Manner {
+impl Default for RunSettings {
     fn default() -> Self {
         let RunOptions { poll_budget: max_polls, stop, reached_us, plant, .. } = RunOptions::default();
         Self { invariants: Invariants::All, max_polls, stop, reached_us, plant }
     }
 }
 
-impl Manner {
+impl RunSettings {
     /// The default options, with this stop flag.
     pub fn stopped_by(stop: &Arc<AtomicBool>) -> Self {
         Self { stop: Arc::clone(stop), ..Self::default() }
@@ -64,34 +64,35 @@ impl Manner {
 ///
 /// # Errors
 /// [`RunError`].
-pub fn simulate(plan: &Plan, manner: &Manner) -> Result<Outcome, RunError> {
-    run::run(plan, run_options(manner, None))
+pub fn simulate(plan: &Plan, run_settings: &RunSettings) -> Result<Outcome, RunError> {
+    run::run(plan, run_options(run_settings, None))
 }
 
-fn run_options(manner: &Manner, sink: Option<Sink>) -> RunOptions {
-    let ledger = LedgerOptions { invariants: manner.invariants.selection(), sink, ..Default::default() };
-    let Manner { max_polls: poll_budget, stop, reached_us, plant, .. } = manner.clone();
+fn run_options(run_settings: &RunSettings, sink: Option<Sink>) -> RunOptions {
+    let ledger =
+        LedgerOptions { invariants: run_settings.invariants.selection(), sink, ..Default::default() };
+    let RunSettings { max_polls: poll_budget, stop, reached_us, plant, .. } = run_settings.clone();
     RunOptions { ledger, poll_budget, stop, reached_us, plant }
 }
 
 /// Runs a plan and folds its events into `gatherer`.
 pub fn gather<T: Send + 'static>(
     plan: &Plan,
-    manner: &Manner,
+    run_settings: &RunSettings,
     gatherer: T,
     take: impl Fn(&mut T, &Line<'_>) + Send + 'static,
 ) -> Result<(Outcome, T), RunError> {
-    gather_from(run::run, plan, manner, gatherer, take)
+    gather_from(run::run, plan, run_settings, gatherer, take)
 }
 
 /// Like [`gather`], and also passes the log lines of node code to `take`.
 pub fn gather_with_logs<T: Send + 'static>(
     plan: &Plan,
-    manner: &Manner,
+    run_settings: &RunSettings,
     gatherer: T,
     take: impl Fn(&mut T, &Line<'_>) + Send + 'static,
 ) -> Result<(Outcome, T), RunError> {
-    gather_from(run::run_with_logs, plan, manner, gatherer, take)
+    gather_from(run::run_with_logs, plan, run_settings, gatherer, take)
 }
 
 /// An outcome, and an explanation for each of its violations.
@@ -100,17 +101,17 @@ pub type Explained = (Outcome, Vec<Explanation>);
 /// Like [`gather_with_logs`], and also returns what faults did to the subject of each violation.
 pub fn gather_explained<T: Send + 'static>(
     plan: &Plan,
-    manner: &Manner,
+    run_settings: &RunSettings,
     gatherer: T,
     take: impl Fn(&mut T, &Line<'_>) + Send + 'static,
 ) -> Result<(Explained, T), RunError> {
-    gather_from(run::run_explained, plan, manner, gatherer, take)
+    gather_from(run::run_explained, plan, run_settings, gatherer, take)
 }
 
 fn gather_from<R, T: Send + 'static>(
     run: fn(&Plan, RunOptions) -> Result<R, RunError>,
     plan: &Plan,
-    manner: &Manner,
+    run_settings: &RunSettings,
     gatherer: T,
     take: impl Fn(&mut T, &Line<'_>) + Send + 'static,
 ) -> Result<(R, T), RunError> {
@@ -121,7 +122,7 @@ fn gather_from<R, T: Send + 'static>(
             take(gatherer, line);
         }
     });
-    let outcome = run(plan, run_options(manner, Some(sink)))?;
+    let outcome = run(plan, run_options(run_settings, Some(sink)))?;
     let gathered = gatherer.lock().expect("gathering does not panic").take();
     Ok((outcome, gathered.expect("it is taken once")))
 }

@@ -8,7 +8,7 @@ use groundhog_engine::bugs::Bug;
 use groundhog_reports::input::{has_extension, read_text};
 use groundhog_sim::plan::{Plan, Scenario, generate, generate_swarm};
 use groundhog_sim::protection::{self, Protected};
-use groundhog_sim::run::Plant;
+use groundhog_sim::run::Nondeterminism;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -16,7 +16,7 @@ use std::path::Path;
 #[derive(Clone, Debug)]
 pub struct Target {
     /// The name or path, as given on the command line.
-    pub spelled: String,
+    pub argument: String,
     pub source: Source,
     /// Whether this is an unmodified catalogue scenario.
     pub pristine: bool,
@@ -91,7 +91,7 @@ impl Target {
         if !is_given || self.drawn().is_some() {
             return Ok(());
         }
-        let plan = &self.spelled;
+        let plan = &self.argument;
         Err(format!("{option} applies only to scenarios, but {plan} is a fixed plan"))
     }
 }
@@ -126,8 +126,9 @@ pub fn bug(id: &str) -> Result<Bug, String> {
 }
 
 /// Reads the id of a plant.
-pub fn plant(id: &str) -> Result<Plant, String> {
-    Plant::from_id(id).ok_or_else(|| unknown("plant", id, Plant::ALL.iter().map(|plant| plant.id())))
+pub fn plant(id: &str) -> Result<Nondeterminism, String> {
+    Nondeterminism::from_id(id)
+        .ok_or_else(|| unknown("plant", id, Nondeterminism::ALL.iter().map(|plant| plant.id())))
 }
 
 /// Reads `key=value`.
@@ -150,7 +151,7 @@ pub fn plan(name: &str) -> Result<Plan, String> {
 
 /// Resolves a catalogue name, `all` or a file path.
 pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
-    let target = |spelled, source, pristine| Target { spelled, source, pristine, swarm: false };
+    let target = |argument, source, pristine| Target { argument, source, pristine, swarm: false };
     let scenario = |file: &str, text: &str| -> Result<Source, String> {
         let scenario = scenario_file::read(file, text, settings).map_err(|error| error.to_string())?;
         Ok(Source::Scenario(Box::new(scenario)))

@@ -306,7 +306,8 @@ fn assert_nothing_is_hidden(cases: &[Case], uses_disk: bool) {
             }
             for fault in &faulty.faults[control.faults.len()..] {
                 if uses_disk || !matches!(fault.kind, FaultKind::Disk { .. }) {
-                    *has_struck.entry(faulty.told(fault).kind).or_default() |= struck.contains(&fault.id);
+                    *has_struck.entry(faulty.describe_fault(fault).kind).or_default() |=
+                        struck.contains(&fault.id);
                 }
             }
         }

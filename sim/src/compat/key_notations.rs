@@ -1,7 +1,7 @@
 //! The keys whose values are not written as integers. This would be a field of [`Key`] if a released struct could gain one.
 
 use crate::plan::disk_model::Eviction;
-use crate::plan::draw::disk_model::DISK_MODEL;
+use crate::plan::generator::disk_model::DISK_MODEL;
 use crate::plan::traffic::{ARRIVALS, TRAFFIC};
 use crate::plan::{Key, Notation};
 use crate::program::guarantee::{GUARANTEE, HORIZON_STARTS, NEW_PACKET_RULES, SCOPES};

@@ -18,7 +18,7 @@ pub mod streams {
     pub use crate::protections::streams::event::{link as link_event, loss, transaction as passing};
     pub use crate::protections::streams::metrics::lanes;
     pub use crate::protections::streams::model::{batches, deliveries as fates, interning as numbers};
-    pub use crate::protections::streams::workload::{acts, yardstick};
+    pub use crate::protections::streams::workload::{acts, benchmark_plans as yardstick};
     pub use crate::protections::streams::{checkers as book, metrics as collector, model as known};
 }
 

@@ -75,7 +75,7 @@ pub mod event {
 }
 
 pub mod plan {
-    pub use crate::protections::streams::workload::yardstick;
+    pub use crate::protections::streams::workload::benchmark_plans as yardstick;
     pub use crate::protections::streams::{
         Accounts, Act, Burst, ChunksPlan, Flood, Forgery, FrameName, HOP_BUDGET, LinkTemplate, LinksPlan,
         MailAct, MailPlan, NamespacePlan, Quota, RecordOf, ReferencesPlan, RingPlan, Route, StoreAct,

@@ -2,15 +2,15 @@
 //! longer needs them, because its models reload what each open has read.
 
 use crate::protections::streams::event::{Event, World};
-use crate::protections::streams::model::interning::Numbers;
-use crate::protections::streams::model::reference_custody::{CustodyBook, Memory};
+use crate::protections::streams::model::interning::Interner;
+use crate::protections::streams::model::reference_custody::{RecordState, ReferenceCustody};
 use crate::protections::streams::model::reference_slots::ReferenceSlots;
-use crate::protections::streams::model::store_acts::{StoreActs, Touch};
+use crate::protections::streams::model::store_acts::{StoreActs, StoreChange};
 use groundhog_engine::streams::key::Table;
 
-impl CustodyBook {
+impl ReferenceCustody {
     /// Reads one event: arrivals, answers, mail, and what an act removes from a store.
-    pub fn event(&mut self, event: &Event<'_>, numbers: &Numbers, acts: &StoreActs) {
+    pub fn event(&mut self, event: &Event<'_>, numbers: &Interner, acts: &StoreActs) {
         self.observe(event, numbers);
         let Event::World(World::FaultBegan { fault }) = event else { return };
         let Some(touch) = acts.get(fault) else { return };
@@ -20,8 +20,8 @@ impl CustodyBook {
             let is_damaged = touch.changes_records() && touch.names(stream, Table::Receiver);
             if is_forgotten && !touch.while_it_runs {
                 delivery.restore(false);
-            } else if is_forgotten || is_damaged && delivery.memory == Memory::Kept {
-                delivery.memory = Memory::Unsure;
+            } else if is_forgotten || is_damaged && delivery.memory == RecordState::Kept {
+                delivery.memory = RecordState::Unsure;
             }
         }
     }
@@ -29,7 +29,7 @@ impl CustodyBook {
 
 impl ReferenceSlots {
     /// Makes the charges of the records that an act changes uncertain.
-    pub fn touched(&mut self, touch: &Touch, numbers: &Numbers) {
+    pub fn touched(&mut self, touch: &StoreChange, numbers: &Interner) {
         for (record, stream) in numbers.receiver_records(touch.node) {
             if touch.is_of_all() || touch.changes_records() && touch.names(stream, Table::Receiver) {
                 self.doubt(record);

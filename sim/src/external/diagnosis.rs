@@ -86,7 +86,7 @@ impl History {
             }
             _ => {}
         }
-        if let Some(Seen::Acted { message, .. }) = line.event.seen() {
+        if let Some(NodeEvent::Acted { message, .. }) = line.event.seen() {
             self.occurs(Unique::Acceptance(message), "accepted the message");
         }
         let Some((_, step)) = ProgramEvent::of(line.event) else { return };

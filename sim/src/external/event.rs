@@ -3,7 +3,7 @@
 use super::directory::Directory;
 use super::losses::{Loss, RequestWork};
 use super::operation::Operation;
-use crate::ledger::event::{Event, Seen};
+use crate::ledger::event::{Event, Observation};
 use crate::units::{Life, NodeId};
 use groundhog_engine::host::observe::{self, Encode, Reported, Whose};
 use std::fmt;
@@ -90,7 +90,7 @@ impl Reported for ProgramEvent {
     }
 }
 
-impl Seen for ProgramEvent {
+impl Observation for ProgramEvent {
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         (Some(self.node), Some(self.life))
     }

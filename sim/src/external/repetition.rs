@@ -30,7 +30,7 @@ impl Repetitions {
             Event::FrameSent { message: Some(message), copy: 1.., .. } => _ = self.retried.insert(message),
             _ => {}
         }
-        let Seen::Acted { message, node, copy, .. } = event.seen::<Seen>()? else { return None };
+        let NodeEvent::Acted { message, node, copy, .. } = event.seen::<NodeEvent>()? else { return None };
         let sender = *self.senders.get(&message)?;
         let accepted = self.accepted.entry(node).or_default();
         *accepted.entry(sender).or_default() += 1;

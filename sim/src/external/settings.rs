@@ -3,7 +3,7 @@
 use super::ExternalProgram;
 use crate::plan::check::ensure;
 use crate::plan::crash_model::Point;
-use crate::plan::draw::clocks::TOLERANCE_MS;
+use crate::plan::generator::clocks::TOLERANCE_MS;
 use crate::plan::scenario::WAIT_US;
 use crate::plan::{Death, DiskFault, FaultKind, Plan, PlanError, Scenario, When};
 use crate::program::Act;

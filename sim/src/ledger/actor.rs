@@ -1,5 +1,8 @@
 //! Identifies the cause of an event: a node's task or the world. Names are the same in every run of a plan.
 
+#[doc(hidden)]
+pub use crate::compat::renamed::actor::*;
+
 use crate::units::{Life, NodeId};
 use groundhog_engine::host::observe::Encode;
 use std::fmt;
@@ -46,7 +49,7 @@ impl Encode for Task {
 
 /// The cause of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Doer {
+pub enum Actor {
     /// A task of a node.
     Task {
         /// The node.
@@ -60,7 +63,7 @@ pub enum Doer {
     World(&'static str),
 }
 
-impl Doer {
+impl Actor {
     /// The node and incarnation, if this is a task.
     pub const fn place(&self) -> Option<(NodeId, Life)> {
         match self {
@@ -96,11 +99,11 @@ mod tests {
             (Task::Engine("commit-writer"), "commit-writer (of the engine)"),
         ];
         for (task, name) in names {
-            let doer = Doer::Task { node, life, task };
-            assert_eq!(doer.task(), name);
-            assert_eq!(doer.place(), Some((node, life)));
+            let actor = Actor::Task { node, life, task };
+            assert_eq!(actor.task(), name);
+            assert_eq!(actor.place(), Some((node, life)));
         }
-        let world = Doer::World("a frame arrives");
+        let world = Actor::World("a frame arrives");
         assert_eq!((world.task().as_str(), world.place()), ("none: a frame arrives", None));
     }
 }

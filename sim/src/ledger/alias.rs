@@ -2,7 +2,7 @@
 //!
 //! An alias reaches the sink as a log line of [`run_with_logs`](crate::run::run_with_logs). It is not an event.
 
-use super::event::{Event, EventKind, Seen};
+use super::event::{Event, EventKind, Observation};
 use super::observer::Line;
 use crate::units::{Life, MessageId, NodeId};
 use groundhog_engine::host::observe::{self, Encode, Reported, Whose};
@@ -50,7 +50,7 @@ impl Line<'_> {
     }
 }
 
-impl Seen for Alias {
+impl Observation for Alias {
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         (Some(self.node), None)
     }

@@ -1,5 +1,8 @@
 //! Finds the first event whose encoding differs between two runs.
 
+#[doc(hidden)]
+pub use crate::compat::renamed::compare::*;
+
 use super::fingerprint::CHECKPOINT_EVENTS;
 use super::observer::Line;
 use crate::units::{Life, NodeId, SimTime};
@@ -29,8 +32,8 @@ impl RecordedEvent {
     /// Makes an owned copy of a timeline line.
     pub fn of(line: &Line<'_>) -> Self {
         let (node, life) = line.place();
-        let Line { index, at, doer, encoded, text, .. } = *line;
-        Self { index, at, node, life, task: doer.task(), encoded: encoded.to_vec(), line: text.to_owned() }
+        let Line { index, at, doer: actor, encoded, text, .. } = *line;
+        Self { index, at, node, life, task: actor.task(), encoded: encoded.to_vec(), line: text.to_owned() }
     }
 }
 
@@ -47,7 +50,7 @@ pub struct Divergence {
 
 /// The range of event indices in which two runs first differ, or `None` if their checkpoints are equal. Each
 /// checkpoint covers all earlier events, so the first unequal one gives the range.
-pub fn first_unlike_interval(left: &[[u8; 8]], right: &[[u8; 8]]) -> Option<Range<u64>> {
+pub fn first_differing_interval(left: &[[u8; 8]], right: &[[u8; 8]]) -> Option<Range<u64>> {
     let common = left.iter().zip(right).take_while(|(left, right)| left == right).count();
     let first = common as u64 * CHECKPOINT_EVENTS;
     (common < left.len().max(right.len())).then_some(first..first + CHECKPOINT_EVENTS)

@@ -1,4 +1,4 @@
-//! Delivery accounting for all protections: each message of the workload has exactly one [`Ending`].
+//! Delivery accounting for all protections: each message of the workload has exactly one [`DeliveryStatus`].
 //!
 //! A message is dispatched if any copy of it was. Otherwise the strongest cause of loss that a copy met counts.
 
@@ -13,7 +13,7 @@ pub const STILL_HELD: &str = "still-held";
 
 /// The result of a message if the run ended now.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Ending {
+pub enum DeliveryStatus {
     /// The workload has not offered it.
     #[default]
     NotIntended,
@@ -28,7 +28,7 @@ pub enum Ending {
     Unexplained,
 }
 
-impl Ending {
+impl DeliveryStatus {
     /// Records that a copy was dispatched. Returns whether it was the first.
     pub(crate) fn dispatch(&mut self) -> bool {
         std::mem::replace(self, Self::Dispatched) != Self::Dispatched
@@ -45,16 +45,16 @@ impl Ending {
 }
 
 /// The number of dispatched messages, and of all other offered messages by cause.
-pub(crate) fn tally(endings: impl Iterator<Item = Ending>) -> (u64, BTreeMap<&'static str, u64>) {
+pub(crate) fn tally(endings: impl Iterator<Item = DeliveryStatus>) -> (u64, BTreeMap<&'static str, u64>) {
     let mut dispatched = 0;
     let mut losses = BTreeMap::new();
     for ending in endings {
         match ending {
-            Ending::NotIntended => {}
-            Ending::Dispatched => dispatched += 1,
-            Ending::Held => *losses.entry(STILL_HELD).or_default() += 1,
-            Ending::Lost(cause) => *losses.entry(cause.id()).or_default() += 1,
-            Ending::Unexplained => *losses.entry("unexplained").or_default() += 1,
+            DeliveryStatus::NotIntended => {}
+            DeliveryStatus::Dispatched => dispatched += 1,
+            DeliveryStatus::Held => *losses.entry(STILL_HELD).or_default() += 1,
+            DeliveryStatus::Lost(cause) => *losses.entry(cause.id()).or_default() += 1,
+            DeliveryStatus::Unexplained => *losses.entry("unexplained").or_default() += 1,
         }
     }
     (dispatched, losses)

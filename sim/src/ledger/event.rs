@@ -1,6 +1,9 @@
 //! Events that the simulator observes or an engine reports. They contain nothing that differs between
 //! processes.
 
+#[doc(hidden)]
+pub use crate::compat::renamed::event::*;
+
 #[cfg(feature = "streams")]
 #[doc(hidden)]
 pub use crate::compat::paths::event::*;
@@ -103,11 +106,11 @@ groundhog_engine::events! {
     /// A protection-specific report from an engine. Read it with [`Event::reported`].
     Engine = 63 "engine" { node: NodeId, life: Life, event: &'a dyn Reported, };
     /// A protection-specific observation. Read it with [`Event::seen`].
-    Seen = 60 "seen" { event: &'a dyn Seen, };
+    Seen = 60 "seen" { event: &'a dyn Observation, };
 }
 
 /// A protection-specific observation of a node.
-pub trait Seen: Reported {
+pub trait Observation: Reported {
     /// The node and incarnation involved, if known.
     fn place(&self) -> (Option<NodeId>, Option<Life>);
 
@@ -120,7 +123,7 @@ pub trait Seen: Reported {
 
 impl Event<'_> {
     /// The observation in this event, if it has type `T`.
-    pub fn seen<T: Seen + Clone>(&self) -> Option<T> {
+    pub fn seen<T: Observation + Clone>(&self) -> Option<T> {
         let Self::Seen { event } = self else { return None };
         let event: &dyn Any = *event;
         event.downcast_ref().cloned()
@@ -232,14 +235,14 @@ impl Event<'_> {
             Self::FrameSent { frame, message, copy, to, lane, channel, bytes, .. } => {
                 let lane = names.lane(lane);
                 write!(out, "frame {} to n{} {lane} ch {channel} {bytes} B", frame.0, to.0)?;
-                write!(out, "{}{}", OfMessage(message), Copy(copy))
+                write!(out, "{}{}", MessageSuffix(message), Copy(copy))
             }
             Self::FrameLost { frame, message, cause } => {
-                write!(out, "frame {}: {}{}", frame.0, cause.id(), OfMessage(message))
+                write!(out, "frame {}: {}{}", frame.0, cause.id(), MessageSuffix(message))
             }
             Self::FrameDelivered { frame, message, duplicate, .. } => {
                 let duplicate = if duplicate { " (duplicate)" } else { "" };
-                write!(out, "frame {}{duplicate}{}", frame.0, OfMessage(message))
+                write!(out, "frame {}{duplicate}{}", frame.0, MessageSuffix(message))
             }
             Self::ReplayMissed { .. } => {
                 out.write_str("no such frame was recorded, or there is no connection")
@@ -269,9 +272,9 @@ impl Event<'_> {
 
 /// Formats an optional message id as the suffix of a timeline line.
 #[doc(hidden)]
-pub struct OfMessage(pub Option<MessageId>);
+pub struct MessageSuffix(pub Option<MessageId>);
 
-impl fmt::Display for OfMessage {
+impl fmt::Display for MessageSuffix {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.map_or(Ok(()), |message| write!(f, " message {message}"))
     }

@@ -36,7 +36,7 @@ pub use crate::compat::paths::ledger::*;
 
 use crate::outcome::{Outcome, Violation};
 use crate::units::{NodeId, SimTime};
-use actor::Doer;
+use actor::Actor;
 use alias::Alias;
 use event::Event;
 use fingerprint::Fingerprint;
@@ -113,7 +113,7 @@ impl Ledger {
     }
 
     /// Whether there is a sink, which needs to know the current task.
-    pub fn asks_who(&self) -> bool {
+    pub fn needs_actor(&self) -> bool {
         self.sink.is_some()
     }
 
@@ -142,22 +142,22 @@ impl Ledger {
 
     /// Passes an alias to the sink. `alias` is called only if aliases are enabled.
     #[inline]
-    pub(crate) fn show_alias(&mut self, at: SimTime, doer: &Doer, alias: impl FnOnce(&Names) -> Alias) {
+    pub(crate) fn show_alias(&mut self, at: SimTime, actor: &Actor, alias: impl FnOnce(&Names) -> Alias) {
         if self.shows_aliases {
             let alias = alias(&self.readers.names);
-            self.show(at, &Event::Seen { event: &alias }, doer);
+            self.show(at, &Event::Seen { event: &alias }, actor);
         }
     }
 
     /// Passes a line to the sink without recording it.
-    pub(crate) fn show(&mut self, at: SimTime, event: &Event<'_>, doer: &Doer) {
+    pub(crate) fn show(&mut self, at: SimTime, event: &Event<'_>, actor: &Actor) {
         let Some(sink) = &mut self.sink else { return };
         let names = &self.readers.names;
         sink(&Line {
             index: self.fingerprint.events(),
             at,
             node: event.place().0,
-            doer: *doer,
+            doer: *actor,
             subjects: &[],
             lanes: names.lanes,
             event,
@@ -167,9 +167,9 @@ impl Ledger {
         });
     }
 
-    /// Records an event that `doer` caused at `at`.
+    /// Records an event that `actor` caused at `at`.
     #[inline]
-    pub fn record(&mut self, at: SimTime, event: &Event<'_>, doer: &Doer, view: &dyn View) {
+    pub fn record(&mut self, at: SimTime, event: &Event<'_>, actor: &Actor, view: &dyn View) {
         if self.hashed {
             self.fingerprint.record(at, event);
         } else {
@@ -183,7 +183,7 @@ impl Ledger {
                 index: self.fingerprint.events() - 1,
                 at,
                 node: event.place().0,
-                doer: *doer,
+                doer: *actor,
                 subjects: subjects.of(at, event, names),
                 lanes: names.lanes,
                 event,

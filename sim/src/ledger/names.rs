@@ -25,7 +25,7 @@ pub struct Names {
 impl Names {
     /// Creates the names for a run of `plan`.
     pub fn new(account_of: AccountOf, lanes: &'static [&'static str], plan: &Plan) -> Self {
-        let labels = plan.faults.iter().map(|fault| (fault.id, plan.told(fault).label()));
+        let labels = plan.faults.iter().map(|fault| (fault.id, plan.describe_fault(fault).label()));
         Self { account_of, lanes, faults: labels.collect() }
     }
 

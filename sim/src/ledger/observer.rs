@@ -1,6 +1,6 @@
 //! The timeline lines that an observer receives. Without an observer, nothing is formatted.
 
-use super::actor::Doer;
+use super::actor::Actor;
 use super::event::Event;
 use super::names::{Names, line_head};
 use crate::outcome::Violation;
@@ -16,7 +16,7 @@ pub struct Line<'a> {
     /// Where it happened, if at one node.
     pub node: Option<NodeId>,
     /// The task or world step that caused it.
-    pub doer: Doer,
+    pub doer: Actor,
     /// The traffic that it concerns, in order. Empty for most disk events.
     pub subjects: &'a [Subject],
     /// The protection's lane names, by number.

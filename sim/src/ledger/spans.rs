@@ -38,7 +38,7 @@ impl FaultSpans {
 
     fn began(&mut self, at: SimTime, id: FaultId, plan: &Plan) {
         let Some(fault) = plan.faults.iter().find(|fault| fault.id == id) else { return };
-        let description = plan.told(fault);
+        let description = plan.describe_fault(fault);
         let (crashed, is_over) = match fault.kind {
             FaultKind::Crash { node, .. } => (Some(node), false),
             FaultKind::Disk { fault: DiskFault::WriteBack, .. } => (None, true),

@@ -1,6 +1,6 @@
 //! The parts of an outcome that are counted in the same way for every protection.
 
-use super::deliveries::{Ending, tally};
+use super::deliveries::{DeliveryStatus, tally};
 use super::event::Event;
 use super::spans::FaultSpans;
 use crate::figures::{Figure, Shape};
@@ -49,7 +49,7 @@ impl RunTotals {
         }
     }
 
-    pub fn finish(&mut self, at: SimTime, endings: impl Iterator<Item = Ending>) -> Outcome {
+    pub fn finish(&mut self, at: SimTime, endings: impl Iterator<Item = DeliveryStatus>) -> Outcome {
         let (dispatched, losses) = tally(endings);
         let crashes = Figure::new("Crashes", "crashes", Shape::Counts(std::mem::take(&mut self.crashes)));
         let operations = Shape::Counts([("flushes", self.flushes), ("writes", self.writes)].into());

@@ -7,7 +7,7 @@ use crate::words::{nth, time};
 
 /// The parts of a fault's description.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Told {
+pub struct FaultDescription {
     /// The id under which it is counted, such as `power-failure`.
     pub kind: &'static str,
     /// A suffix of its label that distinguishes it from others of its kind, such as ` x4`.
@@ -22,7 +22,7 @@ pub struct Told {
     pub lasts: bool,
 }
 
-impl Told {
+impl FaultDescription {
     /// Describes a fault with a duration at one node.
     pub fn lasting(kind: &'static str, node: NodeId, what: String) -> Self {
         Self { kind, detail: String::new(), whom: node.to_string(), what, more: String::new(), lasts: true }
@@ -58,16 +58,16 @@ impl Plan {
 
     /// The clock faults that are properties of nodes, and therefore not in [`Plan::faults`].
     #[doc(hidden)]
-    pub fn initial_clock_faults(&self) -> Vec<Told> {
+    pub fn initial_clock_faults(&self) -> Vec<FaultDescription> {
         let mut faults = Vec::new();
         for &NodePlan { id, clock, .. } in &self.nodes {
             if clock.offset_ms != 0 {
                 let what = format!("the wall clock of {id} starts {:+} ms off", clock.offset_ms);
-                faults.push(Told::lasting("clock-offset", id, what));
+                faults.push(FaultDescription::lasting("clock-offset", id, what));
             }
             if clock.drift_ppm != 0 {
                 let what = format!("the clocks of {id} always run {:+} ppm off", clock.drift_ppm);
-                faults.push(Told::lasting("clock-rate", id, what));
+                faults.push(FaultDescription::lasting("clock-rate", id, what));
             }
             if clock.wrong_at_boot_ms != 0 && clock.corrected_after_us != 0 {
                 let lasts = time(clock.corrected_after_us);
@@ -75,14 +75,14 @@ impl Plan {
                     "the wall clock of {id} is {:+} ms off for {lasts} after each boot",
                     clock.wrong_at_boot_ms
                 );
-                faults.push(Told::lasting("clock-wrong-at-boot", id, what));
+                faults.push(FaultDescription::lasting("clock-wrong-at-boot", id, what));
             }
         }
         faults
     }
 
     fn sentence(&self, fault: &Fault) -> String {
-        let Told { what, more, lasts, .. } = self.told(fault);
+        let FaultDescription { what, more, lasts, .. } = self.describe_fault(fault);
         let until = || format!(", until {}", time(fault.until_us.unwrap_or(self.quiesce_us)));
         let waits_for_boot =
             matches!(fault.kind, FaultKind::Clock { fault: ClockFault::BehindAtBoot { .. }, .. });

@@ -10,7 +10,7 @@ use std::num::NonZeroUsize;
 /// The resolution of a quantile: the median is at half of this.
 pub(crate) const QUANTILES: u64 = 1_000_000;
 
-/// Each field is documented at the scenario key that sets it, in `draw::disk_model`.
+/// Each field is documented at the scenario key that sets it, in `generator::disk_model`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct DiskModel {

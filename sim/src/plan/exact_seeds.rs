@@ -56,12 +56,12 @@ fn is_same_double(number: &Value, exact: u64) -> bool {
 #[cfg(all(test, feature = "streams"))]
 mod tests {
     use crate::plan::{Crypto, Plan};
-    use crate::protections::streams::workload::yardstick;
+    use crate::protections::streams::workload::benchmark_plans;
 
     const LARGE: u64 = 3_428_755_793_296_536_961;
 
     fn plan(seed: u64) -> Plan {
-        Plan { seed, schedule_seed: seed, ..yardstick::admissions(9, 1, Crypto::KeyedHash) }
+        Plan { seed, schedule_seed: seed, ..benchmark_plans::admissions(9, 1, Crypto::KeyedHash) }
     }
 
     #[test]

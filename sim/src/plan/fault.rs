@@ -4,7 +4,7 @@ mod disk;
 
 pub use disk::{DiskFault, DiskOperation};
 
-use super::{Entry, Plan, PlanError, Told};
+use super::{Entry, FaultDescription, Plan, PlanError};
 use crate::units::{FaultId, Life, NodeId};
 use crate::words::{count, time};
 use groundhog_engine::host::observe::Step;
@@ -204,7 +204,7 @@ impl FaultKind {
 impl Plan {
     /// Describes a fault.
     #[doc(hidden)]
-    pub fn told(&self, fault: &Fault) -> Told {
+    pub fn describe_fault(&self, fault: &Fault) -> FaultDescription {
         match &fault.kind {
             FaultKind::Crash { node, death, down_us, survivors } => {
                 let mut whom = node.to_string();
@@ -215,7 +215,12 @@ impl Plan {
                     more.push_str(&format!(", {kept} of {of} unflushed changes survive"));
                 }
                 let what = format!("{} at {node}", death.id().replace('-', " "));
-                Told { whom, more, lasts: false, ..Told::lasting(death.id(), *node, what) }
+                FaultDescription {
+                    whom,
+                    more,
+                    lasts: false,
+                    ..FaultDescription::lasting(death.id(), *node, what)
+                }
             }
             FaultKind::Disk { node, fault, operations, skip, count } => {
                 let (kind, effect, default_operations) = fault.describe();
@@ -225,9 +230,10 @@ impl Plan {
                     (*skip).into(),
                     (*count).into(),
                 );
-                let told = Told::lasting(kind, *node, format!("{which} at the disk of {node} {effect}"));
+                let told =
+                    FaultDescription::lasting(kind, *node, format!("{which} at the disk of {node} {effect}"));
                 let DiskFault::Slow { factor } = fault else { return told };
-                Told { detail: format!(" x{factor}"), ..told }
+                FaultDescription { detail: format!(" x{factor}"), ..told }
             }
             FaultKind::Link { from, to, number, one_way, fault } => {
                 let other = if from == to { "itself".to_owned() } else { to.to_string() };
@@ -241,16 +247,19 @@ impl Plan {
                     way = format!("on link {number} {way}");
                 }
                 let (kind, detail, what) = fault.describe(&way);
-                Told { detail, whom, ..Told::lasting(kind, *from, what) }
+                FaultDescription { detail, whom, ..FaultDescription::lasting(kind, *from, what) }
             }
             FaultKind::Clock { node, fault } => {
                 let (kind, what) = fault.describe(*node);
                 let lasts = !matches!(fault, ClockFault::Step { .. } | ClockFault::BehindAtBoot { .. });
-                Told { lasts, ..Told::lasting(kind, *node, what) }
+                FaultDescription { lasts, ..FaultDescription::lasting(kind, *node, what) }
             }
             FaultKind::SlowProcessor { node, factor } => {
                 let what = format!("the processors of {node} are {factor} times slower");
-                Told { detail: format!(" x{factor}"), ..Told::lasting("slow-processor", *node, what) }
+                FaultDescription {
+                    detail: format!(" x{factor}"),
+                    ..FaultDescription::lasting("slow-processor", *node, what)
+                }
             }
             FaultKind::Own(own) => self.protection.told_fault(self, fault, own),
         }

@@ -9,11 +9,11 @@ pub(crate) mod crash_model;
 mod describe;
 mod dice;
 pub(crate) mod disk_model;
-#[doc(hidden)]
-pub mod draw;
 mod exact_seeds;
 mod extensions;
 pub(crate) mod fault;
+#[doc(hidden)]
+pub mod generator;
 mod json_text;
 pub(crate) mod message_limits;
 mod notation;
@@ -29,6 +29,9 @@ mod time_bounds;
 #[doc(hidden)]
 pub mod traffic;
 
+#[doc(hidden)]
+pub use crate::compat::renamed::plan::*;
+
 #[cfg(feature = "streams")]
 #[doc(hidden)]
 pub use crate::compat::paths::plan::*;
@@ -36,17 +39,17 @@ pub use crate::compat::paths::plan::*;
 pub use adjustment::Adjustment;
 pub use check::PlanError;
 #[doc(hidden)]
-pub use describe::Told;
+pub use describe::FaultDescription;
 #[doc(hidden)]
 pub use dice::Dice;
 pub use dice::Draw;
 #[doc(hidden)]
-pub use draw::{Draft, Span};
-pub use draw::{generate, generate_swarm};
-#[doc(hidden)]
 pub use fault::{
     ClockFault, Death, DiskFault, DiskOperation, Fault, FaultKind, LinkFault, Phase, Survivors, Table, When,
 };
+#[doc(hidden)]
+pub use generator::{Draft, Span};
+pub use generator::{generate, generate_swarm};
 pub use groundhog_engine::identity::signing::Crypto;
 #[doc(hidden)]
 pub use notation::Notation;
@@ -195,7 +198,7 @@ impl Entry {
     ///
     /// # Panics
     /// If it is not a valid `T`.
-    pub fn said<T: DeserializeOwned>(&self) -> T {
+    pub fn read_validated<T: DeserializeOwned>(&self) -> T {
         self.read().unwrap_or_else(|error| panic!("{self:?}: {error}"))
     }
 
@@ -204,7 +207,7 @@ impl Entry {
     /// # Panics
     /// If it is not a valid `T`.
     pub fn change<T: Serialize + DeserializeOwned>(&mut self, change: impl FnOnce(&mut T)) {
-        let mut value = self.said();
+        let mut value = self.read_validated();
         change(&mut value);
         self.text = self.keep_options::<T>(Self::of(&value)).text;
     }

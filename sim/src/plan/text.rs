@@ -49,11 +49,11 @@ fn write(text: &mut String, value: &Value, depth: usize) {
 mod tests {
     use super::*;
     use crate::plan::Crypto;
-    use crate::protections::streams::workload::yardstick;
+    use crate::protections::streams::workload::benchmark_plans;
 
     #[test]
     fn a_plan_has_one_line_per_item_and_round_trips() {
-        let plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
+        let plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         let text = plan.to_json();
         assert_eq!(Plan::from_json(&text).expect("the output parses"), plan);
         let lines_with = |word: &str| text.lines().filter(|line| line.contains(word)).count();

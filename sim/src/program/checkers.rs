@@ -7,7 +7,7 @@ use crate::invariants::View;
 use crate::invariants::checker::Checkers;
 use crate::latency::Latency;
 use crate::ledger::Monitor;
-use crate::ledger::deliveries::{Ending, PerMessage};
+use crate::ledger::deliveries::{DeliveryStatus, PerMessage};
 use crate::ledger::loss::LossCause;
 use crate::ledger::totals::RunTotals;
 use crate::outcome::{Outcome, Violation};
@@ -22,7 +22,7 @@ pub(super) struct Tally {
     /// Violations found in observations. They are reported with the next event, which gives them a line in the timeline.
     unreported: Vec<Violation>,
     totals: RunTotals,
-    endings: PerMessage<Ending>,
+    endings: PerMessage<DeliveryStatus>,
     /// Tracks the backlog, whether or not the invariant is selected.
     backlog: Explained,
     refused: BTreeMap<&'static str, u64>,
@@ -53,14 +53,14 @@ impl Tally {
     }
 
     fn count_decision(&mut self, at: SimTime, event: &Event<'_>) {
-        match event.seen::<Seen>() {
-            Some(Seen::Acted { message, intended_ns, sent_ns, .. }) => {
+        match event.seen::<NodeEvent>() {
+            Some(NodeEvent::Acted { message, intended_ns, sent_ns, .. }) => {
                 self.totals.arrived += 1;
-                if self.endings.get_mut(message).is_some_and(Ending::dispatch) {
+                if self.endings.get_mut(message).is_some_and(DeliveryStatus::dispatch) {
                     self.latency.record(at.0 - intended_ns, at.0 - sent_ns);
                 }
             }
-            Some(Seen::Refused { message, copy, why, .. }) => {
+            Some(NodeEvent::Refused { message, copy, why, .. }) => {
                 self.totals.arrived += 1;
                 *self.refused.entry(why).or_default() += 1;
                 if copy != REPLAYED {
@@ -89,7 +89,7 @@ impl Monitor for Tally {
             tried.event(event);
         }
         match *event {
-            Event::Intended { message, .. } => *self.endings.entry(message) = Ending::Unexplained,
+            Event::Intended { message, .. } => *self.endings.entry(message) = DeliveryStatus::Unexplained,
             Event::NotSent { message, cause, .. }
             | Event::FrameLost { message: Some(message), cause, .. } => self.lose(message, cause),
             _ => self.count_decision(at, event),

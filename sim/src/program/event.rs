@@ -1,6 +1,6 @@
 //! The events that record a program's decisions.
 
-use crate::ledger::event::{Copy, Event, Seen as SeenByWorld};
+use crate::ledger::event::{Copy, Event, Observation};
 use crate::ledger::names::Names;
 use crate::ledger::observer::{Subject, Subjects as Reader};
 use crate::units::{Lane, Life, MessageId, NodeId, SimTime};
@@ -18,9 +18,9 @@ groundhog_engine::events! {
     /// A decision by `node`, in the boot `life`, about one copy of `message`. `copy` is
     /// [`REPLAYED`](crate::units::REPLAYED) if an attacker sent the packet.
     #[expect(missing_docs, reason = "each variant describes its fields")]
-    Seen,
+    NodeEvent,
     /// The kinds of decisions.
-    SeenKind;
+    ObservedKind;
 
     /// The node acted on a packet. The workload requested the message at `intended_ns`, and it was sent at `sent_ns`.
     Acted = 13 "act" { message: MessageId, node: NodeId, life: Life, copy: u32, intended_ns: u64, sent_ns: u64, };
@@ -33,7 +33,7 @@ groundhog_engine::events! {
     Noted = 18 "note" { message: MessageId, node: NodeId, life: Life, copy: u32, what: &'static str, };
 }
 
-impl Seen {
+impl NodeEvent {
     /// The message, the deciding node, its boot and the copy number.
     pub(crate) const fn subjects(&self) -> (MessageId, NodeId, Life, u32) {
         match *self {
@@ -45,7 +45,7 @@ impl Seen {
     }
 }
 
-impl SeenByWorld for Seen {
+impl Observation for NodeEvent {
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         let (_, node, life, _) = self.subjects();
         (Some(node), Some(life))
@@ -57,7 +57,7 @@ impl SeenByWorld for Seen {
     }
 }
 
-impl Reported for Seen {
+impl Reported for NodeEvent {
     fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
         let (message, _, _, copy) = self.subjects();
         let copy = Copy(copy);
@@ -89,7 +89,7 @@ impl Reader for Subjects {
             Event::FrameSent { message, .. }
             | Event::FrameLost { message, .. }
             | Event::FrameDelivered { message, .. } => message,
-            _ => event.seen::<Seen>().map(|seen| seen.subjects().0),
+            _ => event.seen::<NodeEvent>().map(|seen| seen.subjects().0),
         };
         self.found = message.and_then(|message| self.messages.get(&message).copied());
         self.found.as_slice()

@@ -6,7 +6,7 @@ use super::plan_fields::PlanFields;
 use super::{Accepted, ActedOnce, Judge};
 use crate::invariants::About;
 use crate::plan::check::ensure;
-use crate::plan::draw::adjust::Dependency;
+use crate::plan::generator::adjust::Dependency;
 use crate::plan::scenario::TIME_MS;
 use crate::plan::{Draft, Entry, Key, Notation, Plan, PlanError, Section};
 use serde::{Deserialize, Serialize};

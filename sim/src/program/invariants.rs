@@ -20,9 +20,9 @@ use std::any::Any;
 ///     const STATES: &'static str = "A node never blames a peer for the first copy of a message.";
 ///
 ///     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-///         match event.seen::<Seen>() {
-///             Some(Seen::Acted { copy: 0, .. } | Seen::Refused { copy: 0, .. }) => found.checked(),
-///             Some(Seen::Blamed { node, message, copy: 0, .. }) => {
+///         match event.seen::<NodeEvent>() {
+///             Some(NodeEvent::Acted { copy: 0, .. } | NodeEvent::Refused { copy: 0, .. }) => found.checked(),
+///             Some(NodeEvent::Blamed { node, message, copy: 0, .. }) => {
 ///                 found.did_wrong(node, format!("blamed the sender of message {message}"));
 ///             }
 ///             _ => {}
@@ -138,13 +138,13 @@ impl Found<'_> {
     }
 
     /// Reports a violation, optionally at a node.
-    pub fn broken(&mut self, node: impl Into<Option<NodeId>>, saw: String) {
+    pub fn violation(&mut self, node: impl Into<Option<NodeId>>, saw: String) {
         self.broken.push(Violation { invariant: self.invariant, at: self.at, node: node.into(), saw });
     }
 
     /// Reports a violation whose description is the node's name followed by `did`.
     pub fn did_wrong(&mut self, node: NodeId, did: String) {
-        self.broken(node, format!("{node} {did}"));
+        self.violation(node, format!("{node} {did}"));
     }
 
     /// Like [`did_wrong`](Self::did_wrong), and names the `subject` of the violation, such as `the log of node 1`. Reports

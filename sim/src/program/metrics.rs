@@ -17,9 +17,9 @@ impl Instrument for ProgramInstrument {
     }
 
     fn event(&mut self, event: &Event<'_>, metrics: &mut Metrics) {
-        match event.seen::<Seen>() {
-            Some(Seen::Acted { message, .. }) => _ = metrics.delivered(message),
-            Some(Seen::Refused { message, copy, why, .. }) if copy != REPLAYED => {
+        match event.seen::<NodeEvent>() {
+            Some(NodeEvent::Acted { message, .. }) => _ = metrics.delivered(message),
+            Some(NodeEvent::Refused { message, copy, why, .. }) if copy != REPLAYED => {
                 metrics.refused(message, why)
             }
             _ => {}

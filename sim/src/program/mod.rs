@@ -23,23 +23,29 @@ pub(crate) mod tried;
 mod work;
 mod workload;
 
+#[doc(hidden)]
+pub use crate::compat::renamed::program::*;
+
 pub use abilities::{Abilities, Forge};
 pub use checks::{Accepted, ActedOnce, Explained, REFUSED_NEW, WITHHELD};
-pub use event::Seen;
+pub use event::NodeEvent;
 pub use guarantee::GUARANTEE_SECTION;
 pub use invariants::{Found, Judge, judged};
 pub use peer::{CHALLENGE, Peer};
-pub use work::{Message, Packet, Told, Work};
+pub use work::{ControlMessage, Message, Packet, Work};
 #[cfg(feature = "external")]
 pub(crate) use workload::add_action;
 #[cfg(feature = "guard")]
 pub(crate) use workload::has_replays;
 #[doc(hidden)]
-pub use workload::{Act, Burst, Manner, PutBack, Recorded};
+pub use workload::{Act, Burst, DiskRollback, RecordedPacket, ReplayMode};
 
 /// The imports that most programs and their invariants need.
 pub mod prelude {
-    pub use super::{Explained, Found, Judge, Peer, Program, Seen, Work, judged};
+    #[doc(hidden)]
+    pub use crate::compat::renamed::prelude::*;
+
+    pub use super::{Explained, Found, Judge, NodeEvent, Peer, Program, Work, judged};
     pub use crate::figures::{Cell, Figure, Shape, add_row};
     pub use crate::invariants::{About, Deviation, Invariant, Point};
     pub use crate::ledger::event::Event;
@@ -63,7 +69,7 @@ use crate::plan::scenario::{Scenario, merged};
 use crate::plan::series::FIT_SECTION;
 use crate::plan::series::keys::with_series_keys;
 use crate::plan::traffic::{self, Traffic};
-use crate::plan::{Draft, FaultKind, Key, PlanError, draw};
+use crate::plan::{Draft, FaultKind, Key, PlanError, generator};
 use crate::protection::{Detectors, Protected, Protection, Setup, Vocabulary};
 use crate::recovery::{READY, RESOURCES};
 use crate::world::network::Frame;
@@ -194,15 +200,15 @@ const WITHOUT_EFFECT: [&str; 2] = ["machines.handler_ns", "links.channels"];
 /// Wraps a [`Program`] as a [`Protection`].
 pub fn protected<P: Program>(program: P) -> Protected {
     let sections = [
-        draw::Time::SECTION,
+        generator::Time::SECTION,
         FIT_SECTION,
-        draw::machines::Machines::SECTION,
-        draw::links::Links::SECTION,
+        generator::machines::Machines::SECTION,
+        generator::links::Links::SECTION,
         workload::Load::SECTION,
-        draw::crashes::Crashes::SECTION,
-        draw::disks::Disks::SECTION,
-        draw::links::Network::SECTION,
-        draw::clocks::Clocks::SECTION,
+        generator::crashes::Crashes::SECTION,
+        generator::disks::Disks::SECTION,
+        generator::links::Network::SECTION,
+        generator::clocks::Clocks::SECTION,
         workload::Stores::SECTION,
     ];
     let with_effect = |section: &Section| {

@@ -2,15 +2,15 @@
 
 use super::attacks::forgeries::{Forgery, ForgeryStep};
 use super::attacks::retries;
-use super::event::Seen;
+use super::event::NodeEvent;
 use super::transport::{self, Transport};
-use super::work::{Message, Packet, Told, Work};
+use super::work::{ControlMessage, Message, Packet, Work};
 use crate::accounts::{account, key_pair};
-use crate::draw::{Draws, Purpose};
 use crate::ledger::actor::Task;
 use crate::ledger::alias::{Alias, AliasKind};
-use crate::ledger::event::{Event, Seen as SeenByWorld};
+use crate::ledger::event::{Event, Observation};
 use crate::ledger::loss::LossCause;
+use crate::random::{Purpose, RandomSource};
 use crate::units::{Life, MessageId, NodeId};
 use crate::world::disk::Disk;
 use crate::world::{Node, World};
@@ -68,7 +68,7 @@ impl Peer {
     /// # Panics
     /// If `T` does not match those keys.
     pub fn config<T: DeserializeOwned>(&self) -> T {
-        self.0.shared().with(|world| world.plan.config.clone()).said()
+        self.0.shared().with(|world| world.plan.config.clone()).read_validated()
     }
 
     /// The [injected bugs](super::Program::BUGS) that are enabled in this run.
@@ -86,7 +86,11 @@ impl Peer {
     pub fn account_of(&self, node: NodeId) -> Did {
         self.0.shared().with(|world| {
             let seed = world.plan.seed;
-            *world.kept_mut::<Transport>().accounts.entry(node).or_insert_with(|| account(seed, node))
+            *world
+                .protection_state_mut::<Transport>()
+                .accounts
+                .entry(node)
+                .or_insert_with(|| account(seed, node))
         })
     }
 
@@ -100,7 +104,7 @@ impl Peer {
     pub fn random(&self, purpose: u64) -> u64 {
         let words = [u64::from(self.id().0) << 32 | u64::from(self.life().0), purpose];
         let seed = self.0.shared().with(|world| world.plan.seed);
-        Draws::new(seed).draw(Purpose::Program, words).below(u64::MAX)
+        RandomSource::new(seed).draw(Purpose::Program, words).below(u64::MAX)
     }
 
     /// Reports that the node has started, and connects it to its linked nodes. Messages to or from it are lost until then.
@@ -135,7 +139,7 @@ impl Peer {
     }
 
     /// Waits for the next control message from [`tell`](Self::tell). It is cancel safe. Only one task may wait at a time.
-    pub async fn next_told(&self) -> Told {
+    pub async fn next_told(&self) -> ControlMessage {
         self.wait_for(|world, waker| transport::inbox(world, self.id()).told.pop(waker)).await
     }
 
@@ -213,13 +217,15 @@ impl Peer {
 
     /// The receiver's [`reply`](Self::reply) to the previous copy of a message that is being retried.
     pub fn take_reply(&self, message: &Message) -> Option<Bytes> {
-        self.0.alive(|world| world.kept_mut::<Transport>().retries.take_reply(message.id)).flatten()
+        self.0
+            .alive(|world| world.protection_state_mut::<Transport>().retries.take_reply(message.id))
+            .flatten()
     }
 
-    /// Records [`Seen::Blamed`] for custom invariants: the node penalizes a peer because of this packet, which must still be
+    /// Records [`NodeEvent::Blamed`] for custom invariants: the node penalizes a peer because of this packet, which must still be
     /// decided. `what` is a kebab-case label.
     pub fn blame(&self, packet: &Packet, what: &'static str) {
-        let event = Seen::Blamed {
+        let event = NodeEvent::Blamed {
             message: packet.id(),
             node: self.id(),
             life: self.life(),
@@ -229,15 +235,15 @@ impl Peer {
         self.see(&event);
     }
 
-    /// Records [`Seen::Noted`] about one copy of a message, for custom invariants and the timeline. `what` is a kebab-case
+    /// Records [`NodeEvent::Noted`] about one copy of a message, for custom invariants and the timeline. `what` is a kebab-case
     /// label.
     pub fn note(&self, message: MessageId, copy: u32, what: &'static str) {
-        self.see(&Seen::Noted { message, node: self.id(), life: self.life(), copy, what });
+        self.see(&NodeEvent::Noted { message, node: self.id(), life: self.life(), copy, what });
     }
 
     /// Records a custom event, which invariants read with [`Event::seen`]. Outcome invariants trust it, so report what the
     /// application did, not what the protection believes.
-    pub fn see(&self, event: &dyn SeenByWorld) {
+    pub fn see(&self, event: &dyn Observation) {
         self.0.alive(|world| world.see(event));
     }
 
@@ -274,10 +280,10 @@ impl Peer {
         let message = packet.id();
         let life = self.life();
         world.see(&match refusal {
-            Some(why) => Seen::Refused { message, node, life, copy, in_order, why },
+            Some(why) => NodeEvent::Refused { message, node, life, copy, in_order, why },
             None => {
                 let intended_ns = sent.message.intended.0;
-                Seen::Acted { message, node, life, copy, intended_ns, sent_ns: sent.at.0 }
+                NodeEvent::Acted { message, node, life, copy, intended_ns, sent_ns: sent.at.0 }
             }
         });
     }
@@ -287,7 +293,9 @@ impl Peer {
 impl Peer {
     /// Declares this node's abilities before it becomes ready. Those of an external program are not known earlier.
     pub(crate) fn declare(&self, abilities: super::Abilities) {
-        self.0.alive(|world| world.kept_mut::<Transport>().abilities[self.id().index()] = abilities);
+        self.0.alive(|world| {
+            world.protection_state_mut::<Transport>().abilities[self.id().index()] = abilities
+        });
     }
 
     /// Makes violations and timelines call a message by the name that the program knows.

@@ -6,18 +6,18 @@ use super::abilities::Abilities;
 use super::attacks::history::{self, History};
 use super::attacks::retries::{self, Retries};
 use super::attacks::{forgeries, gaps};
-use super::event::{RETRY_REQUESTED, Seen, TAKEN};
+use super::event::{NodeEvent, RETRY_REQUESTED, TAKEN};
 use super::guarantee::Guarantee;
 use super::tried::TopicReport;
-use super::work::{Message, OnWire, Packet, Sent, Tampering, Told, Work};
-use super::workload::{Burst, Manner, PutBack, Step};
+use super::work::{ControlMessage, Message, OnWire, Packet, Sent, Tampering, Work};
+use super::workload::{Burst, DiskRollback, ReplayMode, Step};
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::plan::{Action, Plan};
 use crate::units::{ActionId, FrameNumber, Lane, MessageId, NodeId, SimTime};
 use crate::world::World;
 use crate::world::disk::Disk;
-use crate::world::network::{Carried, Connection, Frame, Outgoing, REPLAYED};
+use crate::world::network::{Connection, Frame, FrameMetadata, Outgoing, REPLAYED};
 use crate::world::recently_accepted::RecentlyAccepted;
 use bytes::Bytes;
 use groundhog_engine::identity::Did;
@@ -71,7 +71,7 @@ pub(super) struct Transport {
 #[derive(Default)]
 pub(super) struct Inbox {
     pub work: Queue<Work>,
-    pub told: Queue<Told>,
+    pub told: Queue<ControlMessage>,
     /// Messages that the program has taken and not sent.
     pub messages: BTreeSet<MessageId>,
     /// Packets that the program has taken and not decided.
@@ -162,7 +162,7 @@ impl Transport {
 
 /// Work that a run with replays of accepted packets must wait for. Replays are not part of the backlog of messages.
 pub(super) fn unfinished(world: &World) -> u64 {
-    let transport = world.kept::<Transport>();
+    let transport = world.protection_state::<Transport>();
     if !transport.history.is_kept {
         return 0;
     }
@@ -172,7 +172,7 @@ pub(super) fn unfinished(world: &World) -> u64 {
 }
 
 pub(super) fn inbox(world: &mut World, node: NodeId) -> &mut Inbox {
-    &mut world.kept_mut::<Transport>().nodes[node.index()]
+    &mut world.protection_state_mut::<Transport>().nodes[node.index()]
 }
 
 /// Hands the next item to a program, or registers `waker`.
@@ -190,7 +190,7 @@ pub(super) fn next_work(world: &mut World, node: NodeId, waker: &Waker) -> Optio
             if !packet.duplicate {
                 inbox.packets.insert(packet.frame, packet.message());
             }
-            if world.kept::<Transport>().has_horizon && packet.is_authentic() {
+            if world.protection_state::<Transport>().has_horizon && packet.is_authentic() {
                 note(world, node, packet, TAKEN);
             }
         }
@@ -200,12 +200,12 @@ pub(super) fn next_work(world: &mut World, node: NodeId, waker: &Waker) -> Optio
 
 fn note(world: &mut World, node: NodeId, packet: &Packet, what: &'static str) {
     let life = world.life(node);
-    world.see(&Seen::Noted { message: packet.id(), node, life, copy: packet.copy, what });
+    world.see(&NodeEvent::Noted { message: packet.id(), node, life, copy: packet.copy, what });
 }
 
 /// When an action is first due. For a restore, that is when its snapshot is taken.
 pub(super) fn first_due_us(world: &World, index: u32) -> u64 {
-    match &world.kept::<Transport>().acts[index as usize] {
+    match &world.protection_state::<Transport>().acts[index as usize] {
         Step::Restore(put_back) => put_back.taken_us,
         _ => world.plan.actions[index as usize].at_us,
     }
@@ -216,10 +216,10 @@ pub(super) fn act(world: &mut World, index: u32, ordinal: u32) {
     let plan = Arc::clone(&world.plan);
     let action = &plan.actions[index as usize];
     let node = action.node;
-    match world.kept::<Transport>().acts[index as usize].clone() {
+    match world.protection_state::<Transport>().acts[index as usize].clone() {
         Step::Send(burst) => offer(world, index, ordinal, &burst, None),
         Step::NumberGaps { to, count, every_us } => {
-            let bits = world.kept::<Transport>().abilities[node.index()].number_bits;
+            let bits = world.protection_state::<Transport>().abilities[node.index()].number_bits;
             if let skip_to @ Some(_) = bits.and_then(|bits| gaps::number(bits, ordinal)) {
                 offer(
                     world,
@@ -232,27 +232,36 @@ pub(super) fn act(world: &mut World, index: u32, ordinal: u32) {
         }
         Step::ReplayAccepted(selection) => history::arm(world, action.id, node, selection),
         Step::Forge { to, ahead } => {
-            world.kept_mut::<Transport>().forgeries.push(forgeries::Armed { from: node, to, ahead });
+            world.protection_state_mut::<Transport>().forgeries.push(forgeries::Armed {
+                from: node,
+                to,
+                ahead,
+            });
         }
         Step::Retry { to, after_us } => {
-            world.kept_mut::<Transport>().retries.armed.push(retries::Armed { from: node, to, after_us });
+            world.protection_state_mut::<Transport>().retries.armed.push(retries::Armed {
+                from: node,
+                to,
+                after_us,
+            });
         }
         Step::Restore(_) if ordinal == 0 => {
             let copy = Box::new(world.disk(node).clone());
-            world.kept_mut::<Transport>().snapshots.insert(action.id, copy);
+            world.protection_state_mut::<Transport>().snapshots.insert(action.id, copy);
             world.act_again(SimTime::from_us(action.at_us), index, 1);
         }
-        Step::Restore(PutBack { down_us, .. }) => {
-            let copy = world.kept_mut::<Transport>().snapshots.remove(&action.id);
+        Step::Restore(DiskRollback { down_us, .. }) => {
+            let copy = world.protection_state_mut::<Transport>().snapshots.remove(&action.id);
             world.restore_disk(node, *copy.expect("the snapshot is taken first"), down_us);
         }
         Step::Replay { recorded, target } => {
             let name = (recorded.from, recorded.to, recorded.number);
-            let transport = world.kept::<Transport>();
+            let transport = world.protection_state::<Transport>();
             let Some(packet) = transport.recorded[&name].clone() else {
                 return world.record(&Event::ReplayMissed { node });
             };
-            let packet = if recorded.manner == Manner::Altered { transport.altered(packet) } else { packet };
+            let packet =
+                if recorded.manner == ReplayMode::Altered { transport.altered(packet) } else { packet };
             replay(world, (node, target), u64::from(action.id.0) + 1, packet);
         }
     }
@@ -279,7 +288,7 @@ fn offer(world: &mut World, index: u32, ordinal: u32, burst: &Burst, skip_to: Op
 
 /// Releases a packet that a node has decided, and remembers it for replays if the node acts on it.
 pub(super) fn decided(world: &mut World, node: NodeId, packet: Packet, is_accepted: bool) {
-    let transport = world.kept_mut::<Transport>();
+    let transport = world.protection_state_mut::<Transport>();
     transport.nodes[node.index()].packets.remove(&packet.frame);
     if is_accepted && packet.is_authentic() {
         transport.accepted.record(node, || (packet.from, packet.on_wire()));
@@ -295,11 +304,11 @@ pub(super) fn decided(world: &mut World, node: NodeId, packet: Packet, is_accept
 
 /// Shows a node's abilities to the invariants. If it has restarted from a crash, replays the packets that it accepted last.
 pub(super) fn ready(world: &mut World, node: NodeId) {
-    let abilities = world.kept::<Transport>().abilities[node.index()].clone();
+    let abilities = world.protection_state::<Transport>().abilities[node.index()].clone();
     if abilities.declares_anything() || world.plan.protection.is_external() {
         world.observe(node, &abilities);
     }
-    if world.kept::<Transport>().counts_topics {
+    if world.protection_state::<Transport>().counts_topics {
         for topic in abilities.undeclared_topics() {
             world.observe(node, &TopicReport::Unavailable(topic));
         }
@@ -308,7 +317,7 @@ pub(super) fn ready(world: &mut World, node: NodeId) {
         return;
     }
     let salt = RECENT_REPLAY_SALT + u64::from(world.life(node).0);
-    for (from, packet) in world.kept::<Transport>().accepted.of(node) {
+    for (from, packet) in world.protection_state::<Transport>().accepted.of(node) {
         replay(world, (from, node), salt, packet);
     }
 }
@@ -328,7 +337,7 @@ pub(super) fn send_frame(
     (from, to): (NodeId, NodeId),
     (message, copy): (Option<MessageId>, u32),
     [number, salt]: [u64; 2],
-    carried: Carried,
+    carried: FrameMetadata,
     bytes: Bytes,
 ) -> bool {
     let Some(Connection { generation, .. }) = world.connection(from, to) else { return false };
@@ -351,7 +360,7 @@ pub(super) fn send_frame(
 pub(super) fn send(world: &mut World, from: NodeId, message: &Message, bytes: Bytes) {
     let now = world.now();
     let to = message.to;
-    let kept = world.kept_mut::<Transport>();
+    let kept = world.protection_state_mut::<Transport>();
     kept.nodes[from.index()].messages.remove(&message.id);
     let (passed, _) = kept.passed.entry((from, to)).or_default();
     let number = *passed;
@@ -371,7 +380,7 @@ pub(super) fn tell(world: &mut World, from: NodeId, to: NodeId, bytes: Bytes) {
     if world.connection(from, to).is_none() {
         return;
     }
-    let told = world.kept_mut::<Transport>().told.entry((from, to)).or_default();
+    let told = world.protection_state_mut::<Transport>().told.entry((from, to)).or_default();
     let number = *told;
     *told += 1;
     send_frame(world, (from, to), (None, 0), [number, CONTROL_SALT], Arc::new(()), bytes);
@@ -384,7 +393,7 @@ pub(super) fn request_retry(world: &mut World, node: NodeId, packet: &Packet, to
     }
     let Sent { message, by: sender, number, .. } = *packet.sent;
     // If a copy has overtaken the packet, this would retry an accepted message. Only a program that declares retries can detect that.
-    let transport = world.kept::<Transport>();
+    let transport = world.protection_state::<Transport>();
     if transport.accepted_as_copy.contains(&(node, message.id))
         && !transport.abilities[sender.index()].retries
     {
@@ -425,10 +434,10 @@ pub(super) fn received(world: &mut World, frame: Frame, duplicate: bool) {
         return;
     }
     let Ok(sent) = carried.downcast::<Sent>() else {
-        return inbox(world, to).told.push(Told { from, bytes });
+        return inbox(world, to).told.push(ControlMessage { from, bytes });
     };
     let from_life = world.life(from);
-    let kept = world.kept_mut::<Transport>();
+    let kept = world.protection_state_mut::<Transport>();
     let (_, highest) = kept.passed.entry((sent.by, to)).or_default();
     let is_forged = sent.tampering == Some(Tampering::Forged);
     let copy = if is_forged { REPLAYED } else { copy };

@@ -65,7 +65,7 @@ impl Tried {
             _ => {}
         }
         // In a pass, such a refusal was excused, although the forgery may have caused it.
-        if let Some(Seen::Refused { message, node, in_order: true, why, .. }) = event.seen::<Seen>()
+        if let Some(NodeEvent::Refused { message, node, in_order: true, why, .. }) = event.seen::<NodeEvent>()
             && why != CHALLENGE
             && self.nodes[node.index()].has_decided_forgery
             && !self.accepted.contains_key(&(node, message))

@@ -16,7 +16,7 @@ pub enum Work {
 
 /// A control message from [`Peer::tell`](super::Peer::tell). The network may duplicate it.
 #[derive(Debug)]
-pub struct Told {
+pub struct ControlMessage {
     /// The peer that sent it.
     pub from: NodeId,
     /// The bytes that were sent.

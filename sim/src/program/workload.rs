@@ -2,7 +2,7 @@
 
 use super::attacks::{Attack, Selection};
 use crate::plan::check::{MAX_RUN_US, ensure, within};
-use crate::plan::draw::adjust::{Dependency, LONGER_CHAOS};
+use crate::plan::generator::adjust::{Dependency, LONGER_CHAOS};
 use crate::plan::message_limits::{MessageTotal, check_message_size};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
 use crate::plan::traffic::Sender;
@@ -75,15 +75,15 @@ pub enum Act {
     /// The node sends messages.
     Send(Burst),
     /// An attacker replays a packet over one of the node's connections.
-    Replay(Recorded),
+    Replay(RecordedPacket),
     /// The node's disk is restored from a snapshot.
-    PutBack(PutBack),
+    PutBack(DiskRollback),
 }
 
 /// Identifies a packet to replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Recorded {
+pub struct RecordedPacket {
     /// The original sender.
     pub from: NodeId,
     /// The original receiver.
@@ -92,13 +92,13 @@ pub struct Recorded {
     pub number: u64,
     /// How the packet is replayed. Plans omit the default.
     #[serde(default, skip_serializing_if = "is_usual")]
-    pub manner: Manner,
+    pub manner: ReplayMode,
 }
 
 /// How an attacker replays a packet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Manner {
+pub enum ReplayMode {
     /// Unchanged, to its original receiver.
     #[default]
     Plain,
@@ -125,7 +125,7 @@ pub struct Burst {
 /// Stops a node and restarts it from an earlier snapshot of its disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct PutBack {
+pub struct DiskRollback {
     /// When the snapshot is taken, in microseconds.
     pub taken_us: u64,
     /// How long the node is down.
@@ -140,16 +140,16 @@ impl Act {
                 let messages = counted((*count).into(), "message");
                 format!("{node} sends {messages} to {to}, {bytes} B each{}", apart(*count, *every_us))
             }
-            Self::Replay(Recorded { from, to, number, manner }) => {
+            Self::Replay(RecordedPacket { from, to, number, manner }) => {
                 let how = match manner {
-                    Manner::Plain => "again",
-                    Manner::Altered => "again, with its unsigned parts altered",
-                    Manner::Returned => "back to its sender",
+                    ReplayMode::Plain => "again",
+                    ReplayMode::Altered => "again, with its unsigned parts altered",
+                    ReplayMode::Returned => "back to its sender",
                 };
                 let nth = nth(number.saturating_add(1));
                 format!("an attacker at {node} sends the {nth} message from {from} to {to} {how}")
             }
-            Self::PutBack(PutBack { taken_us, down_us }) => {
+            Self::PutBack(DiskRollback { taken_us, down_us }) => {
                 let (taken, down) = (time(*taken_us), time(*down_us));
                 format!(
                     "the disk of {node} is restored to its state at {taken}, and the node is down for {down}"
@@ -163,8 +163,8 @@ impl Act {
 #[derive(Clone)]
 pub(super) enum Step {
     Send(Burst),
-    Replay { recorded: Recorded, target: NodeId },
-    Restore(PutBack),
+    Replay { recorded: RecordedPacket, target: NodeId },
+    Restore(DiskRollback),
     ReplayAccepted(Selection),
     Forge { to: NodeId, ahead: u64 },
     Retry { to: NodeId, after_us: u64 },
@@ -174,9 +174,10 @@ pub(super) enum Step {
 impl From<Attack> for Step {
     fn from(attack: Attack) -> Self {
         match attack {
-            Attack::Redirect { from, to, number, target } => {
-                Self::Replay { recorded: Recorded { from, to, number, manner: Manner::Plain }, target }
-            }
+            Attack::Redirect { from, to, number, target } => Self::Replay {
+                recorded: RecordedPacket { from, to, number, manner: ReplayMode::Plain },
+                target,
+            },
             Attack::ReplayAccepted(selection) => Self::ReplayAccepted(selection),
             Attack::Forge { to, ahead } => Self::Forge { to, ahead },
             Attack::Retry { to, after_us } => Self::Retry { to, after_us },
@@ -191,7 +192,8 @@ impl Step {
             Ok(Act::Send(burst)) => Ok(Self::Send(burst)),
             Ok(Act::PutBack(snapshot)) => Ok(Self::Restore(snapshot)),
             Ok(Act::Replay(recorded)) => {
-                let target = if recorded.manner == Manner::Returned { recorded.from } else { recorded.to };
+                let target =
+                    if recorded.manner == ReplayMode::Returned { recorded.from } else { recorded.to };
                 Ok(Self::Replay { recorded, target })
             }
             Err(_)
@@ -231,7 +233,7 @@ pub(super) fn acts_of(plan: &Plan) -> Result<Vec<Step>, PlanError> {
                 *to
             }
             Step::ReplayAccepted(_) => return Ok(act),
-            Step::Restore(PutBack { taken_us, .. }) => {
+            Step::Restore(DiskRollback { taken_us, .. }) => {
                 ensure(*taken_us <= action.at_us, place, "`taken_us` must not be after `at_us`")?;
                 return Ok(act);
             }
@@ -330,14 +332,14 @@ pub(super) fn generate_replays(draft: &mut Draft, routes: &BurstsByRoute) {
             draft.adjusted(&LOAD.replay_after_ms, after_us / 1_000, applied_ms, LONGER_CHAOS);
         }
         let manner = if draft.chance(&LOAD.altered_per_mille, &mut dice) {
-            Manner::Altered
+            ReplayMode::Altered
         } else if draft.chance(&LOAD.returned_per_mille, &mut dice) {
             node = dice.pick(&draft.neighbours(from)).copied().unwrap_or(to);
-            Manner::Returned
+            ReplayMode::Returned
         } else {
-            Manner::Plain
+            ReplayMode::Plain
         };
-        add_action(draft, at_us, node, &Act::Replay(Recorded { from, to, number, manner }));
+        add_action(draft, at_us, node, &Act::Replay(RecordedPacket { from, to, number, manner }));
     }
 }
 
@@ -360,7 +362,7 @@ pub(super) fn generate_store_faults(draft: &mut Draft) {
             let operations = operations.clone();
             draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip: 0, count: 0 });
             let at = When::Time { us: span.until_us.saturating_sub(1) };
-            draft.die(at, node, death, &mut dice);
+            draft.add_crash(at, node, death, &mut dice);
         }
     }
     for mut dice in draft.each_fault(&STORES.put_backs, "put-back") {
@@ -370,6 +372,6 @@ pub(super) fn generate_store_faults(draft: &mut Draft) {
         let age_ms: u64 = draft.roll(&STORES.put_back_ms, &mut dice);
         let taken_us = at_us.saturating_sub(age_ms * 1_000);
         draft.adjusted(&STORES.put_back_ms, age_ms, (at_us - taken_us) / 1_000, LONGER_CHAOS);
-        add_action(draft, at_us, node, &Act::PutBack(PutBack { taken_us, down_us: 1_000 }));
+        add_action(draft, at_us, node, &Act::PutBack(DiskRollback { taken_us, down_us: 1_000 }));
     }
 }

@@ -4,8 +4,8 @@ use super::World;
 use super::clock::Clock;
 use super::disk::Disk;
 use super::network::Network;
-use super::plants::Planted;
-use crate::ledger::actor::Doer;
+use super::nondeterminism::InjectedNondeterminism;
+use crate::ledger::actor::Actor;
 use crate::plan::{Death, LinkPlan};
 use crate::units::{Life, NodeId};
 use std::sync::Arc;
@@ -50,7 +50,7 @@ impl World {
         self.network.on_demand(link);
     }
 
-    /// Like [`World::die`], but attributes the crash to the fault at `index` in the plan.
+    /// Like [`World::crash_and_reboot`], but attributes the crash to the fault at `index` in the plan.
     ///
     /// # Panics
     /// If the node is down.
@@ -65,11 +65,11 @@ impl World {
 
     /// Describes the current callback. If two runs diverge during it, the determinism check prints the description.
     pub fn describe_step(&mut self, description: &'static str) {
-        self.doer = Doer::World(description);
+        self.actor = Actor::World(description);
     }
 
     /// The nondeterminism that this run injects to test the determinism check, if any.
-    pub const fn planted(&self) -> Option<&Arc<Planted>> {
+    pub const fn nondeterminism(&self) -> Option<&Arc<InjectedNondeterminism>> {
         self.planted.as_ref()
     }
 }

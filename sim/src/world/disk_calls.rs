@@ -10,10 +10,10 @@ use super::disk::Request;
 use super::faults::DiskEffect;
 use super::survival::Survival;
 use super::timeline::Due;
-use crate::draw::{Draws, Identity};
 use crate::ledger::event::Event;
 use crate::ledger::narrator::Annotation;
 use crate::plan::{DiskFault, DiskOperation, Phase};
+use crate::random::{Identity, RandomSource};
 use crate::units::{FaultId, Life, NodeId};
 
 /// A disk operation in flight.
@@ -40,7 +40,7 @@ pub struct DiskCallMeta {
 impl DiskCallMeta {
     /// The key for its random values.
     pub(super) fn identity(&self, seed: u64) -> Identity {
-        Draws::new(seed).identity([self.node.0.into(), self.life.0.into(), self.number])
+        RandomSource::new(seed).identity([self.node.0.into(), self.life.0.into(), self.number])
     }
 }
 
@@ -211,13 +211,13 @@ impl World {
 mod tests {
     use super::*;
     use crate::plan::Crypto;
-    use crate::protections::streams::workload::yardstick;
+    use crate::protections::streams::workload::benchmark_plans;
     use crate::world::{DATA_DIRECTORY, new_disk};
     use groundhog_engine::host::disk::{DiskAnswer, DiskPath, DiskRequest};
 
     #[test]
     fn a_file_takes_as_long_to_read_as_to_write() {
-        let mut plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
+        let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         plan.profile.disk_latency.jitter_per_mille = 0;
         let path = DiskPath::new(DATA_DIRECTORY).join("file");
         let mut disk = new_disk(&plan, &path);

@@ -4,7 +4,7 @@ use super::clock::{Clock, EPOCH_MS};
 use super::timeline::Due;
 use super::{Shared, World};
 use crate::executor::{self, StdClocks};
-use crate::ledger::actor::Doer;
+use crate::ledger::actor::Actor;
 use crate::outcome::Cut;
 use crate::units::SimTime;
 use std::sync::Arc;
@@ -68,7 +68,7 @@ pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -
 }
 
 /// Kills every node and waits for the executor to drop their tasks, so that nothing outlives the run.
-pub async fn bury(shared: &Shared) {
+pub async fn stop_all_nodes(shared: &Shared) {
     shared.with(World::kill_all);
     executor::drop_killed_tasks().await;
 }
@@ -94,7 +94,7 @@ impl World {
     /// Handles one entry of the queue.
     fn process_entry(&mut self, due: Due) {
         if self.ready.tracks_task {
-            self.doer = Doer::World(due.word());
+            self.actor = Actor::World(due.word());
         }
         if let Some(node) = self.node_of(due)
             && self.node(node).clock.is_paused()

@@ -10,9 +10,9 @@ use super::disk_calls::DiskCallMeta;
 use super::lifecycle::Status;
 use super::survival::survives;
 use super::timeline::Due;
-use crate::draw::Purpose;
 use crate::ledger::event::Event;
 use crate::plan::{Death, DiskFault, Fault, FaultKind, Phase, Plan, Table, When};
+use crate::random::Purpose;
 use crate::units::{FaultId, Life, NodeId, SimTime};
 use groundhog_engine::host::observe::{Roles, Step};
 use std::collections::{BTreeMap, BTreeSet};
@@ -324,7 +324,7 @@ impl World {
         self.connect_ready();
         for node in cannot_open {
             if self.is_up(node) {
-                self.die(node, Death::Process, 0);
+                self.crash_and_reboot(node, Death::Process, 0);
             }
         }
         for node in (0..).map(NodeId).take(self.nodes.len()) {
@@ -359,7 +359,7 @@ impl World {
         }
         self.disks[node.index()].heal();
         if self.disks[node.index()].is_read_only() && self.nodes[node.index()].status != Status::Down {
-            self.die(node, Death::Process, 0);
+            self.crash_and_reboot(node, Death::Process, 0);
         }
         if self.nodes[node.index()].status == Status::Down {
             self.boot_at(self.now(), node);

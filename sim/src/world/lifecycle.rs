@@ -10,7 +10,7 @@ use super::panics::Panic;
 use super::processor::Processor;
 use super::record::NodeRecord;
 use super::survival::Survival;
-use super::tasks::LifeState;
+use super::tasks::IncarnationState;
 use super::timeline::Due;
 use super::{Shared, World};
 use crate::executor;
@@ -40,7 +40,7 @@ pub enum Status {
 }
 
 /// A callback that returns the state that a node publishes to invariants, or `None` while it is unavailable.
-pub type Asked = Box<dyn Fn() -> Option<Box<dyn Any>> + Send>;
+pub type StateProvider = Box<dyn Fn() -> Option<Box<dyn Any>> + Send>;
 
 /// The handle through which a protection's code uses one incarnation of a node. Cheap to clone for each task.
 #[derive(Clone)]
@@ -95,7 +95,7 @@ impl Node {
 
     /// Marks the node as ready, connects it and starts its workload. `asked` publishes its state to
     /// invariants.
-    pub fn ready(&self, asked: Option<Asked>) {
+    pub fn ready(&self, asked: Option<StateProvider>) {
         let (node, life) = (self.id(), self.life());
         self.alive(|world| {
             let state = world.node(node);
@@ -118,7 +118,7 @@ impl Node {
         let (node, life) = (self.id(), self.life());
         self.alive(|world| {
             world.record(&Event::OpenFailed { node, life, reason });
-            world.die(node, Death::Process, REOPEN_AFTER_US);
+            world.crash_and_reboot(node, Death::Process, REOPEN_AFTER_US);
         });
     }
 
@@ -132,7 +132,7 @@ impl Node {
 pub struct NodeState {
     pub(crate) life: Life,
     pub(crate) status: Status,
-    pub(crate) state: Arc<LifeState>,
+    pub(crate) state: Arc<IncarnationState>,
     pub(crate) executor: executor::NodeId,
     pub(crate) clock: Clock,
     pub(crate) processor: Processor,
@@ -152,7 +152,7 @@ pub struct NodeState {
     /// The plan index of the fault that ends when the node next boots.
     pub(crate) down_for: Option<usize>,
     /// Returns the state that this incarnation publishes. `None` until it is ready.
-    pub(crate) asked: Option<Asked>,
+    pub(crate) asked: Option<StateProvider>,
     /// The engine's tasks when the node became ready, and those that the application has since blocked for good.
     pub(super) lasting_engine_tasks: u64,
     pub(super) record: NodeRecord,
@@ -216,7 +216,7 @@ impl World {
         let executor = executor::restart(&self.executor, state.executor);
         let life = state.life;
         state.status = Status::Opening;
-        state.state = LifeState::new(self.faults.next_poll(node, life, 0));
+        state.state = IncarnationState::new(self.faults.next_poll(node, life, 0));
         state.next_operation = 0;
         state.record.reads.start_boot();
         let change = state.clock.boot(now, state.last_death);
@@ -249,7 +249,7 @@ impl World {
     }
 
     /// Crashes a node for a reason other than a fault in the plan. It reboots after `down_us`.
-    pub fn die(&mut self, node: NodeId, death: Death, down_us: u64) {
+    pub fn crash_and_reboot(&mut self, node: NodeId, death: Death, down_us: u64) {
         self.end_life(death, down_us, Survival::seeded(&self.plan, node, self.nodes[node.index()].life));
     }
 
@@ -258,7 +258,7 @@ impl World {
     /// scheduled boot.
     pub fn restore_disk(&mut self, node: NodeId, mut copy: Disk, down_us: u64) {
         if self.is_up(node) {
-            self.die(node, Death::Process, down_us);
+            self.crash_and_reboot(node, Death::Process, down_us);
         }
         copy.process_crash();
         self.with_effects(node, self.stamp(node, None), |disk| disk.restore(copy));
@@ -309,7 +309,7 @@ impl World {
             Panic::Thread => self.record(&Event::ThreadStarted { node, life, task }),
             Panic::Other(message) => self.record(&Event::Panicked { node, life, message }),
         }
-        self.die(node, Death::Process, REOPEN_AFTER_US);
+        self.crash_and_reboot(node, Death::Process, REOPEN_AFTER_US);
     }
 
     /// Records an event from a running node's store or group commit, and starts any fault that it triggers.

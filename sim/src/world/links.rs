@@ -5,7 +5,7 @@
 
 use super::World;
 use super::completions::SlotKey;
-use super::network::{Connection, Delivery, Frame, FrameHandle, Outgoing, Scheduled, Sent, Unnoticed};
+use super::network::{Connection, Delivery, Frame, FrameHandle, Outgoing, Scheduled, Sent, UnnoticedClose};
 use super::timeline::Due;
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
@@ -65,7 +65,7 @@ impl World {
         let (node, connection) = connection.other_end(node);
         let life = self.nodes[node.index()].life;
         let closed_at = self.now();
-        self.notice(Unnoticed { node, life, connection, closed_at });
+        self.notice(UnnoticedClose { node, life, connection, closed_at });
     }
 
     pub(super) fn notice_now(&mut self, key: SlotKey) {
@@ -74,8 +74,8 @@ impl World {
     }
 
     /// Notifies a node that a connection has closed, or schedules another check if it cannot know yet.
-    fn notice(&mut self, unnoticed: Unnoticed) {
-        let Unnoticed { node, life, connection, .. } = unnoticed;
+    fn notice(&mut self, unnoticed: UnnoticedClose) {
+        let UnnoticedClose { node, life, connection, .. } = unnoticed;
         if !self.is_alive(node, life) {
             return;
         }
@@ -156,7 +156,7 @@ impl World {
 
     /// Closes a crashed node's connections and records their frames as lost.
     pub(super) fn end_traffic(&mut self, node: NodeId) {
-        let closed = self.network.die(node);
+        let closed = self.network.disconnect_crashed(node);
         for (frame, cause) in closed.lost {
             self.record_loss(&frame, cause);
         }

@@ -4,7 +4,7 @@
 
 use super::{Shared, World};
 use crate::ledger::alias::Alias;
-use crate::ledger::event::{Event, Seen};
+use crate::ledger::event::{Event, Observation};
 use crate::ledger::names::Names;
 use crate::ledger::narrator::Annotation;
 use crate::ledger::observer::Line;
@@ -55,7 +55,7 @@ impl World {
     pub(crate) fn alias(&mut self, alias: impl FnOnce(Whose<'_>) -> Alias) {
         if !self.ended {
             let with_names = |names: &Names| alias(&|did| (names.account_of)(did).map(|node| node.0));
-            self.ledger.show_alias(self.timeline.now(), &self.doer, with_names);
+            self.ledger.show_alias(self.timeline.now(), &self.actor, with_names);
         }
     }
 
@@ -73,11 +73,11 @@ impl io::Write for TimelineWriter {
         // The world is locked while invariants run. Their logs belong to no node.
         if let Ok(mut guard) = self.0.0.try_lock()
             && let Some(world) = guard.as_deref_mut()
-            && let Some((node, life)) = world.doer.place()
+            && let Some((node, life)) = world.actor.place()
         {
             let text = String::from_utf8_lossy(bytes).trim().replace('\n', "\\n");
             let event = Event::Seen { event: &Log { node, life, text } };
-            world.ledger.show(world.timeline.now(), &event, &world.doer);
+            world.ledger.show(world.timeline.now(), &event, &world.actor);
         }
         Ok(bytes.len())
     }
@@ -102,7 +102,7 @@ impl Line<'_> {
     }
 }
 
-impl Seen for Log {
+impl Observation for Log {
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         (Some(self.node), Some(self.life))
     }

@@ -4,7 +4,7 @@
 use super::completions::SlotKey;
 use super::disk::Request;
 use super::processor::cost_ns;
-use super::tasks::{LifeState, Polled, ReadyTasks};
+use super::tasks::{IncarnationState, Polled, ReadyTasks};
 use super::{Shared, World};
 use crate::executor;
 use crate::ledger::actor::Task;
@@ -27,7 +27,7 @@ pub struct SimMachine {
     pub(super) shared: Shared,
     pub(super) node: NodeId,
     pub(super) life: Life,
-    pub(super) state: Arc<LifeState>,
+    pub(super) state: Arc<IncarnationState>,
     pub(super) ready: Arc<ReadyTasks>,
     /// Spawns its tasks.
     pub(super) executor: executor::NodeHandle,

@@ -18,10 +18,10 @@ mod links;
 pub(crate) mod logs;
 mod machine;
 pub mod network;
+pub mod nondeterminism;
 pub(crate) mod options;
 mod pacer;
 pub(crate) mod panics;
-pub mod plants;
 pub mod probe;
 pub mod processor;
 mod readiness;
@@ -35,12 +35,15 @@ pub(crate) mod timeline;
 mod timers;
 pub(crate) mod view;
 
+#[doc(hidden)]
+pub use crate::compat::renamed::world::*;
+
 #[cfg(feature = "streams")]
 #[doc(hidden)]
 pub use crate::compat::paths::world::*;
 
-pub use driver::{bury, drive};
-pub use lifecycle::{Asked, Node, Status};
+pub use driver::{drive, stop_all_nodes};
+pub use lifecycle::{Node, StateProvider, Status};
 pub use links::Direction;
 pub use machine::Wait;
 
@@ -51,10 +54,10 @@ use self::disk_timing::DiskQueues;
 use self::drain::Drain;
 use self::faults::ActiveFaults;
 use self::lifecycle::NodeState;
-use self::network::{Frame, Network, Unnoticed};
+use self::network::{Frame, Network, UnnoticedClose};
+use self::nondeterminism::InjectedNondeterminism;
 use self::options::RunOptions;
 use self::pacer::Pacer;
-use self::plants::Planted;
 use self::probe::{Probe, Prober};
 use self::record::LinkDelays;
 use self::resources::ResourceAudit;
@@ -63,9 +66,9 @@ use self::timeline::{Due, Timeline};
 use self::timers::Timer;
 use self::view::{DiskView, Explanations};
 use crate::executor;
-use crate::ledger::actor::Doer;
+use crate::ledger::actor::Actor;
 use crate::ledger::effects::Explanation;
-use crate::ledger::event::{Event, Seen};
+use crate::ledger::event::{Event, Observation};
 use crate::ledger::{Ledger, LedgerOptions};
 use crate::metrics::{CapacityMeter, Gauge, Meter};
 use crate::outcome::{Cut, Outcome};
@@ -106,7 +109,7 @@ impl Shared {
     /// Frees the world, even if node code has leaked a handle to it or holds one in a reference cycle.
     pub(crate) fn release(&self) {
         // These closures own node state, whose destructors may still call into the world.
-        let callbacks: Vec<Asked> =
+        let callbacks: Vec<StateProvider> =
             self.with(|world| world.nodes.iter_mut().filter_map(|node| node.asked.take()).collect());
         drop(callbacks);
         // The lock must be free while the world is dropped, for the same reason.
@@ -144,7 +147,7 @@ pub struct World {
     disk_answers: Slots<DiskCallMeta, Result<DiskAnswer, DiskError>>,
     disk_queues: BTreeMap<NodeId, DiskQueues>,
     timers: Slots<Timer, ()>,
-    unnoticed: Slots<Unnoticed, ()>,
+    unnoticed: Slots<UnnoticedClose, ()>,
     quiesced: bool,
     recovery: Recovery,
     link_delays: LinkDelays,
@@ -158,8 +161,8 @@ pub struct World {
     last_arrival_due: SimTime,
     ended: bool,
     /// The task being polled, or else the latest queue entry. Tracked only if the ledger has a sink.
-    doer: Doer,
-    planted: Option<Arc<Planted>>,
+    actor: Actor,
+    planted: Option<Arc<InjectedNondeterminism>>,
     store_root: DiskPath,
     /// Why the run was aborted, such as the message of a panic in the simulator.
     pub(crate) failure: Option<String>,
@@ -176,7 +179,7 @@ impl World {
         plan: Arc<Plan>,
         executor: executor::Handle,
         options: RunOptions,
-        planted: Option<Planted>,
+        planted: Option<InjectedNondeterminism>,
         probe: Option<Probe>,
     ) -> Result<Shared, PlanError> {
         let LedgerOptions { invariants, unhashed, sink } = options.ledger;
@@ -193,7 +196,7 @@ impl World {
             Mutex::new(Some(Box::new(World {
                 kept,
                 shared: shared.clone(),
-                ready: ReadyTasks::new(options.poll_budget, ledger.asks_who()),
+                ready: ReadyTasks::new(options.poll_budget, ledger.needs_actor()),
                 executor,
                 timeline: Timeline::default(),
                 nodes,
@@ -220,7 +223,7 @@ impl World {
                 drain: None,
                 last_arrival_due: SimTime(0),
                 ended: false,
-                doer: Doer::World("nothing was due yet"),
+                actor: Actor::World("nothing was due yet"),
                 planted: planted.map(Arc::new),
                 store_root,
                 failure: None,
@@ -285,7 +288,7 @@ impl World {
     /// # Panics
     /// If the state is not a `T`.
     #[inline]
-    pub fn kept<T: Any>(&self) -> &T {
+    pub fn protection_state<T: Any>(&self) -> &T {
         self.kept.downcast_ref().expect("a run has one protection")
     }
 
@@ -294,7 +297,7 @@ impl World {
     /// # Panics
     /// If the state is not a `T`.
     #[inline]
-    pub fn kept_mut<T: Any>(&mut self) -> &mut T {
+    pub fn protection_state_mut<T: Any>(&mut self) -> &mut T {
         self.kept.downcast_mut().expect("a run has one protection")
     }
 
@@ -309,7 +312,7 @@ impl World {
         }
         let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
             .with_record(&self.link_delays, &self.explanations);
-        self.ledger.record(self.timeline.now(), event, &self.doer, &view);
+        self.ledger.record(self.timeline.now(), event, &self.actor, &view);
         let wall_now = |node: NodeId| self.nodes[node.index()].clock.wall_now(self.timeline.now());
         self.capacity.event(self.timeline.now(), event, |one, other| wall_now(one) != wall_now(other));
         if let Some(meter) = &mut self.meter {
@@ -328,7 +331,7 @@ impl World {
     }
 
     /// Records a protection-specific observation.
-    pub fn see(&mut self, event: &dyn Seen) {
+    pub fn see(&mut self, event: &dyn Observation) {
         self.record(&Event::Seen { event });
     }
 

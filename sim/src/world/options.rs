@@ -1,6 +1,6 @@
 //! The options of a run that are not part of its plan.
 
-use super::plants::Plant;
+use super::nondeterminism::Nondeterminism;
 use crate::ledger::LedgerOptions;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -22,7 +22,7 @@ pub struct RunOptions {
     /// Nondeterminism to inject, to test the determinism check. Unlike the other options, it can change
     /// events.
     #[doc(hidden)]
-    pub plant: Option<Plant>,
+    pub plant: Option<Nondeterminism>,
 }
 
 impl Default for RunOptions {

@@ -1,9 +1,12 @@
 //! Lists the crash points of one incarnation and the disk states that each can leave. Probing changes no
 //! event, and a plan can reproduce every listed point and state.
 
+#[doc(hidden)]
+pub use crate::compat::renamed::probe::*;
+
 use super::World;
 use super::completions::SlotKey;
-use super::disk::{Ends, Images, Request, State, Unread};
+use super::disk::{CrashStates, Images, IsDeletedUnread, Request, State};
 use super::lifecycle::Status;
 use super::survival::Survival;
 use crate::ledger::event::Event;
@@ -22,12 +25,12 @@ use std::ops::Range;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Probe {
     /// The incarnation whose crash points are listed.
-    pub life: Option<ProbedLife>,
+    pub life: Option<ProbedIncarnation>,
 }
 
 /// An incarnation whose crash points are listed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ProbedLife {
+pub struct ProbedIncarnation {
     /// The node.
     pub node: NodeId,
     /// The incarnation.
@@ -48,8 +51,8 @@ pub struct Probed {
     /// The crash points, in order of occurrence.
     pub points: Vec<Point>,
     /// The crashes whose survivors the plan lists, in order of occurrence.
-    pub deaths: Vec<DeathSeen>,
-    /// Whether quiescence came before the engines were open, with [`ProbedLife::opening`] set. The rest of
+    pub deaths: Vec<ObservedCrash>,
+    /// Whether quiescence came before the engines were open, with [`ProbedIncarnation::opening`] set. The rest of
     /// the startup then has no crash points, because no fault may follow quiescence.
     pub late: bool,
 }
@@ -66,17 +69,17 @@ pub struct Point {
     /// The plan's own crashes that strike at this point.
     pub own: Vec<FaultId>,
     /// What a process crash would leave.
-    pub process: Left,
+    pub process: CrashImages,
     /// What a power failure would leave.
-    pub power: Left,
+    pub power: CrashImages,
 }
 
 /// The disk states that one crash could leave.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Left {
+pub struct CrashImages {
     /// The number of distinct states.
     pub seen: u64,
-    /// The states. With [`ProbedLife::once`], only those that no earlier point could leave.
+    /// The states. With [`ProbedIncarnation::once`], only those that no earlier point could leave.
     pub images: BTreeMap<State, Survivors>,
     /// Whether states were omitted because of a limit.
     pub more: bool,
@@ -84,7 +87,7 @@ pub struct Left {
 
 /// The result of a crash whose survivors the plan lists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DeathSeen {
+pub struct ObservedCrash {
     /// The crash's id.
     pub fault: FaultId,
     /// The number of changes that it decided.
@@ -99,7 +102,7 @@ type InterruptedOperations = Vec<u64>;
 /// The probe of one run.
 #[derive(Debug, Default)]
 pub(super) struct Prober {
-    life: Option<ProbedLife>,
+    life: Option<ProbedIncarnation>,
     /// The kinds of event that are externally visible, and so commit the node to something.
     gives_out: EventMask,
     probed: Probed,
@@ -109,7 +112,7 @@ pub(super) struct Prober {
     steps: BTreeMap<Step, u32>,
     seen: BTreeSet<(Death, State)>,
     /// Caches the states of the previous point until the disk changes.
-    last: Option<(InterruptedOperations, Ends)>,
+    last: Option<(InterruptedOperations, CrashStates)>,
 }
 
 impl Prober {
@@ -119,7 +122,7 @@ impl Prober {
 
     /// Tracks the probed incarnation's lifecycle and externally visible events.
     pub(super) fn event(&mut self, at: SimTime, event: &Event<'_>) {
-        let Some(ProbedLife { node, life, opening, .. }) = self.life else { return };
+        let Some(ProbedIncarnation { node, life, opening, .. }) = self.life else { return };
         let is_of_life = event.place() == (Some(node), Some(life));
         match event {
             Event::Booted { .. } if is_of_life => {
@@ -142,10 +145,10 @@ impl Prober {
         }
     }
 
-    fn left(&mut self, death: Death, Images { mut images, complete }: Images, once: bool) -> Left {
+    fn left(&mut self, death: Death, Images { mut images, complete }: Images, once: bool) -> CrashImages {
         let seen = images.len() as u64;
         images.retain(|state, _| !once || self.seen.insert((death, *state)));
-        Left { seen, images, more: !complete }
+        CrashImages { seen, images, more: !complete }
     }
 }
 
@@ -196,10 +199,10 @@ impl World {
         else {
             return;
         };
-        let unread: Unread<'_> = &|path| deleted_unread(&self.store_root, path);
+        let unread: IsDeletedUnread<'_> = &|path| deleted_unread(&self.store_root, path);
         let of = u32::try_from(decided).unwrap_or(u32::MAX);
         let state = self.disks[death.node.index()].state(unread);
-        prober.probed.deaths.push(DeathSeen { fault, of, state });
+        prober.probed.deaths.push(ObservedCrash { fault, of, state });
     }
 
     /// Invalidates the cached states. Call this when a disk changes other than by a node's operation.
@@ -226,7 +229,7 @@ impl World {
         let own = own.collect();
         let time = self.now();
         let given_out = prober.given_out;
-        let (mut process, mut power) = (Left::default(), Left::default());
+        let (mut process, mut power) = (CrashImages::default(), CrashImages::default());
         if life.images_of.contains(&(prober.probed.points.len() as u64)) {
             let ends = self.crash_states(&mut prober, &life, at);
             process = prober.left(Death::Process, ends.process, life.once);
@@ -236,7 +239,7 @@ impl World {
         self.prober = Some(prober);
     }
 
-    fn crash_states(&mut self, prober: &mut Prober, life: &ProbedLife, at: When) -> Ends {
+    fn crash_states(&mut self, prober: &mut Prober, life: &ProbedIncarnation, at: When) -> CrashStates {
         let mut interrupted: Vec<(u64, Request)> = Vec::new();
         for (number, key) in self.outstanding_disk_calls(life.node, life.life) {
             let Some(call) = self.disk_answers.waiting(key) else { continue };
@@ -258,7 +261,7 @@ impl World {
         {
             return ends.clone();
         }
-        let unread: Unread<'_> = &|path| deleted_unread(&self.store_root, path);
+        let unread: IsDeletedUnread<'_> = &|path| deleted_unread(&self.store_root, path);
         let disk = &self.disks[life.node.index()];
         let ends = if self.protection().is_external() {
             disk.sampled_crash_states(&requests, unread, life.most_images)

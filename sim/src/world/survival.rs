@@ -3,8 +3,8 @@
 use super::World;
 use super::disk::{Choice, Disk, PowerLossReport, Request};
 use super::disk_calls::DiskCallMeta;
-use crate::draw::{Draws, Purpose};
 use crate::plan::{Fault, FaultKind, Plan, Survivors};
+use crate::random::{Purpose, RandomSource};
 use crate::units::{FaultId, Life, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -100,7 +100,7 @@ pub(super) fn survives(seed: u64, purpose: Purpose, node: NodeId, life: Life, ch
         Choice::Effect { operation } => (3, operation, 0, 0),
     };
     let crash = u64::from(node.0) << 40 | u64::from(life.0) << 8;
-    let draws = Draws::new(seed);
+    let draws = RandomSource::new(seed);
     // A fair coin alone would leave a long chain of ordered changes almost always short: some crashes must lose
     // little, and some nearly everything.
     let kept_per_mille = [500, 500, 900, 100][draws.draw(purpose, [crash]).below(4) as usize];
@@ -122,7 +122,7 @@ fn surviving_versions(seed: u64, node: NodeId, life: Life, pending: Vec<Choice>)
         units.entry(unit).or_default().push(choice);
     }
     let crash = u64::from(node.0) << 32 | u64::from(life.0);
-    let draws = Draws::new(seed);
+    let draws = RandomSource::new(seed);
     let kept_per_mille = KEPT_PER_MILLE
         [draws.draw(Purpose::DiskSurvival, [crash]).below(KEPT_PER_MILLE.len() as u64) as usize];
     let mut kept = BTreeSet::new();

@@ -4,7 +4,7 @@
 use super::Shared;
 use super::machine::SimMachine;
 use super::panics::caught;
-use crate::ledger::actor::{Doer, Task};
+use crate::ledger::actor::{Actor, Task};
 use crate::outcome::{Cut, LastPoll};
 use crate::units::{Life, NodeId};
 use futures_util::future::BoxFuture;
@@ -104,14 +104,14 @@ impl ReadyTasks {
 
 /// The state that an incarnation's tasks share with the world.
 #[derive(Debug, Default)]
-pub struct LifeState {
+pub struct IncarnationState {
     dead: AtomicBool,
     polls: AtomicU64,
     strike_at_poll: AtomicU64,
     engine_tasks: AtomicU64,
 }
 
-impl LifeState {
+impl IncarnationState {
     /// `strike_at_poll` is the first poll that triggers a fault, or `u64::MAX` for none.
     pub fn new(strike_at_poll: u64) -> Arc<Self> {
         Arc::new(Self { strike_at_poll: strike_at_poll.into(), ..Self::default() })
@@ -171,7 +171,7 @@ pub struct Polled {
     node: NodeId,
     life: Life,
     task: Task,
-    state: Arc<LifeState>,
+    state: Arc<IncarnationState>,
     wake: Arc<TaskWake>,
     waker: Waker,
 }
@@ -234,9 +234,9 @@ impl Future for Polled {
             self.wake.ready.leave();
         }
         let tracks_task = self.wake.ready.tracks_task;
-        let previous_doer = tracks_task.then(|| {
-            let doer = Doer::Task { node: self.node, life: self.life, task: self.task };
-            self.shared.with(|world| std::mem::replace(&mut world.doer, doer))
+        let previous_actor = tracks_task.then(|| {
+            let actor = Actor::Task { node: self.node, life: self.life, task: self.task };
+            self.shared.with(|world| std::mem::replace(&mut world.actor, actor))
         });
         let poll = self.run();
         if poll.is_ready() {
@@ -245,8 +245,8 @@ impl Future for Polled {
                 self.state.engine_tasks.fetch_sub(1, Ordering::Relaxed);
             }
         }
-        if let Some(previous_doer) = previous_doer {
-            self.shared.with(|world| world.doer = previous_doer);
+        if let Some(previous_actor) = previous_actor {
+            self.shared.with(|world| world.actor = previous_actor);
         }
         self.wake.ready.wake_driver_if_idle();
         poll

@@ -84,7 +84,7 @@ fn image_of(content: Option<Option<Bytes>>) -> RecordImage {
 impl View for DiskView<'_> {
     fn surviving_generations(&self, node: NodeId, record: RecordName, into: &mut Vec<Option<u64>>) {
         // This is a hot path: it runs for every released result.
-        let found = with_record_path(self.root, record, |path| self.disk(node).certain(path));
+        let found = with_record_path(self.root, record, |path| self.disk(node).possible_contents(path));
         into.extend(found.iter().map(|found| found.generation()));
     }
 

@@ -2,14 +2,14 @@
 
 use crate::support::{burst, counts, fault, quiet_plan, record_run};
 use groundhog_engine::streams::key::Class;
-use groundhog_sim::figures::first_unlike;
+use groundhog_sim::figures::first_difference;
 use groundhog_sim::invariants::{InvariantKind, InvariantSelection};
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::outcome::{Cut, LastPoll, Outcome};
 use groundhog_sim::plan::{
     Action, ClockFault, Crypto, Death, DiskFault, Fault, FaultKind, LinkFault, Plan, When,
 };
-use groundhog_sim::run::{Plant, RunOptions, run};
+use groundhog_sim::run::{Nondeterminism, RunOptions, run};
 use groundhog_sim::streams::{Act, FrameName, OwnFault, Replay};
 use groundhog_sim::units::{ActionId, FaultId, Life, NodeId};
 use std::collections::BTreeMap;
@@ -133,7 +133,7 @@ fn an_event_sink_does_not_change_the_outcome() {
     let baseline = outcome_of(&plan);
     let ledger = LedgerOptions { sink: Some(Box::new(|_| {})), ..LedgerOptions::default() };
     let observed = run(&plan, RunOptions { ledger, ..RunOptions::default() }).expect("the plan runs");
-    assert_eq!(first_unlike(&observed.values(), &baseline.values()), None);
+    assert_eq!(first_difference(&observed.values(), &baseline.values()), None);
     assert!(observed == baseline);
 }
 
@@ -157,11 +157,11 @@ fn invariant_selection_and_hashing_change_no_event_or_other_metric() {
         let ledger = LedgerOptions { invariants, ..LedgerOptions::default() };
         let judged = run(&plan, RunOptions { ledger, ..RunOptions::default() }).expect("the plan runs");
         assert_eq!((judged.fingerprint, &judged.checkpoints), (baseline.fingerprint, &baseline.checkpoints));
-        assert_eq!(first_unlike(&others(&judged), &others(&baseline)), None);
+        assert_eq!(first_difference(&others(&judged), &others(&baseline)), None);
     }
     let ledger = LedgerOptions { unhashed: true, ..LedgerOptions::default() };
     let unhashed = run(&plan, RunOptions { ledger, ..RunOptions::default() }).expect("the plan runs");
-    assert_eq!(first_unlike(&unhashed.values(), &baseline.values()), None);
+    assert_eq!(first_difference(&unhashed.values(), &baseline.values()), None);
 }
 
 /// Every event is attributed to the world, or to a task of the node that the event names.
@@ -201,14 +201,14 @@ fn one_sender_plan() -> Plan {
     plan
 }
 
-fn run_with_nondeterminism(plant: Plant) -> Outcome {
+fn run_with_nondeterminism(plant: Nondeterminism) -> Outcome {
     let options = RunOptions { plant: Some(plant), ..RunOptions::default() };
     run(&one_sender_plan(), options).expect("the plan runs")
 }
 
 #[test]
 fn a_livelocked_task_stops_the_run_and_is_named() {
-    let outcome = run_with_nondeterminism(Plant::TaskWithoutEnd);
+    let outcome = run_with_nondeterminism(Nondeterminism::TaskWithoutEnd);
     let last = LastPoll { node: NodeId(0), life: Life(0), task: "sender of control".to_owned() };
     assert!(
         matches!(&outcome.cut, Some(Cut::Livelock { last: Some(by), .. }) if *by == last),
@@ -216,18 +216,21 @@ fn a_livelocked_task_stops_the_run_and_is_named() {
         outcome.cut
     );
     assert!(!outcome.held() && outcome.events > 0);
-    assert!(run_with_nondeterminism(Plant::TaskWithoutEnd) == outcome, "at the same event each time");
+    assert!(
+        run_with_nondeterminism(Nondeterminism::TaskWithoutEnd) == outcome,
+        "at the same event each time"
+    );
 }
 
 #[test]
 fn a_thread_started_by_a_task_is_refused_and_reported() {
-    let outcome = run_with_nondeterminism(Plant::ThreadInside);
+    let outcome = run_with_nondeterminism(Nondeterminism::ThreadInside);
     let [broken] = &outcome.violations[..] else { panic!("{:?}", outcome.violations) };
     assert_eq!((broken.invariant, broken.node), ("engine/no-thread", Some(NodeId(0))));
     assert_eq!(broken.saw, "an operating-system thread was started by task `sender of control`, in boot 0");
     assert_eq!(outcome.cut, None);
     assert!(
-        run_with_nondeterminism(Plant::ThreadInside) == outcome,
+        run_with_nondeterminism(Nondeterminism::ThreadInside) == outcome,
         "a refused thread leaves the run deterministic"
     );
 }
@@ -247,11 +250,11 @@ fn a_thread_started_by_the_simulator_aborts_the_run() {
 fn injected_nondeterminism_changes_runs_unless_madsim_intercepts_it() {
     let outcome = |plant| run(&busy_plan(1), RunOptions { plant: Some(plant), ..RunOptions::default() });
     for (plant, equal) in [
-        (Plant::MapBefore, false),
-        (Plant::CounterBefore, false),
-        (Plant::EntropyInside, false),
-        (Plant::MapInside, true),
-        (Plant::ClockInside, true),
+        (Nondeterminism::MapBefore, false),
+        (Nondeterminism::CounterBefore, false),
+        (Nondeterminism::EntropyInside, false),
+        (Nondeterminism::MapInside, true),
+        (Nondeterminism::ClockInside, true),
     ] {
         let [one, other] = [(); 2].map(|()| outcome(plant).expect("the plan runs"));
         assert_eq!(one == other, equal, "{}", plant.id());

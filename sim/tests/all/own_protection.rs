@@ -6,7 +6,7 @@ mod vpn;
 mod window;
 
 use groundhog_engine::bugs::Bugs;
-use groundhog_sim::explore::shrink::{Over, Plans, Runner, Seen, shrink};
+use groundhog_sim::explore::shrink::{CandidateResult, OutOfTime, Plans, Runner, shrink};
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Draw, Fault, FaultKind, LinkFault, Plan, Scenario, generate};
@@ -29,16 +29,16 @@ impl Runner for SequentialRunner {
         &mut self,
         invariant: &str,
         plans: &mut Plans<'_>,
-    ) -> Result<Option<(usize, Seen)>, Over> {
+    ) -> Result<Option<(usize, CandidateResult)>, OutOfTime> {
         let plans = plans.enumerate();
         let seen = plans.filter_map(|(number, plan)| Some((number, self.run(invariant, &plan).ok()?)));
         Ok(seen.into_iter().find(|(_, seen)| seen.breaks()))
     }
 
-    fn run(&mut self, invariant: &str, plan: &Plan) -> Result<Seen, RunError> {
+    fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError> {
         let mut options = RunOptions::default();
         options.ledger.invariants = InvariantSelection::Ids([invariant.to_owned()].into());
-        Ok(Seen::of(&run(plan, options)?, invariant))
+        Ok(CandidateResult::of(&run(plan, options)?, invariant))
     }
 }
 

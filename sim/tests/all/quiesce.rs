@@ -12,7 +12,7 @@ use groundhog_sim::plan::{
     Phase, Plan, When,
 };
 use groundhog_sim::run::{RunOptions, run};
-use groundhog_sim::streams::event::{Event, Seen, World};
+use groundhog_sim::streams::event::{Event, Observed, World};
 use groundhog_sim::streams::{Act, OwnFault, RecordOf, StoreAct};
 use groundhog_sim::units::{ActionId, FaultId, FrameNumber, Life, MessageId, NodeId, SimTime};
 use groundhog_sim::world::clock::EPOCH_MS;
@@ -373,14 +373,14 @@ impl RecoveryChecker {
                 at >= SimTime::from_us(QUIESCE_US + READY_WITHIN_US) && !self.damaged.contains(&node)
             }
             Event::World(World::Booted { wall, node, .. })
-            | Event::Seen(Seen::Arrived { wall, node, .. }) => self.clock(at, node, wall.0),
+            | Event::Seen(Observed::Arrived { wall, node, .. }) => self.clock(at, node, wall.0),
             Event::World(World::Intended { message, node, to, .. }) => {
                 if at >= SimTime::from_us(QUIESCE_US + READY_WITHIN_US) {
                     self.due.insert(message, (at, node, to));
                 }
                 false
             }
-            Event::Seen(Seen::Dispatched { message: Some(message), .. }) => {
+            Event::Seen(Observed::Dispatched { message: Some(message), .. }) => {
                 let sent = self.due.remove(&message);
                 sent.is_some_and(|(sent, ..)| at > sent.plus_ns(DISPATCHED_WITHIN_US * 1_000))
             }

@@ -4,7 +4,7 @@ use groundhog_sim::explore::shrink::*;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::{Action, Crypto, Death, Fault, FaultKind, Plan, When};
 use groundhog_sim::protections::streams::Act;
-use groundhog_sim::protections::streams::workload::yardstick;
+use groundhog_sim::protections::streams::workload::benchmark_plans;
 use groundhog_sim::run::RunError;
 use groundhog_sim::units::{FaultId, NodeId, SimTime};
 use proptest::prelude::*;
@@ -27,12 +27,12 @@ impl<'f> FakeRunner<'f> {
         Self { violates, fingerprint: &|_, _| 1, runs: 0, run_limit: u64::MAX }
     }
 
-    fn seen(&mut self, invariant: &str, plan: &Plan) -> Seen {
+    fn seen(&mut self, invariant: &str, plan: &Plan) -> CandidateResult {
         assert!(plan.check().is_ok(), "only plans are run: {:?}", plan.check());
         self.runs += 1;
         let at = SimTime::from_us(plan.end_us / 2);
         let saw = |invariant| Violation { invariant, at, node: None, saw: "twice".to_owned() };
-        Seen {
+        CandidateResult {
             fingerprint: [(self.fingerprint)(plan, self.runs); 32],
             broken: (self.violates)(plan).filter(|broken| *broken == invariant).map(saw),
             began: plan.faults.iter().map(|fault| (fault.id, SimTime(1))).collect(),
@@ -47,10 +47,10 @@ impl Runner for FakeRunner<'_> {
         &mut self,
         invariant: &str,
         plans: &mut Plans<'_>,
-    ) -> Result<Option<(usize, Seen)>, Over> {
+    ) -> Result<Option<(usize, CandidateResult)>, OutOfTime> {
         for (number, plan) in plans.enumerate() {
             if self.runs >= self.run_limit {
-                return Err(Over);
+                return Err(OutOfTime);
             }
             let seen = self.seen(invariant, &plan);
             if seen.breaks() {
@@ -60,14 +60,14 @@ impl Runner for FakeRunner<'_> {
         Ok(None)
     }
 
-    fn run(&mut self, invariant: &str, plan: &Plan) -> Result<Seen, RunError> {
+    fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError> {
         Ok(self.seen(invariant, plan))
     }
 }
 
 /// 24 bursts among nine nodes, and eight crashes.
 fn plan() -> Plan {
-    let mut plan = yardstick::admissions(9, 3, Crypto::Ed25519);
+    let mut plan = benchmark_plans::admissions(9, 3, Crypto::Ed25519);
     plan.actions.truncate(24);
     plan.schedule_seed = 7_777;
     plan.quiesce_us = plan.end_us / 2;
@@ -235,15 +235,15 @@ fn a_violation_at_the_end_of_the_run_keeps_the_time_after_quiescence() {
             &mut self,
             invariant: &str,
             plans: &mut Plans<'_>,
-        ) -> Result<Option<(usize, Seen)>, Over> {
+        ) -> Result<Option<(usize, CandidateResult)>, OutOfTime> {
             let found = self.0.first_broken(invariant, plans)?;
             Ok(found.map(|(number, seen)| (number, at_the_end(seen))))
         }
-        fn run(&mut self, invariant: &str, plan: &Plan) -> Result<Seen, RunError> {
+        fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError> {
             self.0.run(invariant, plan).map(at_the_end)
         }
     }
-    fn at_the_end(mut seen: Seen) -> Seen {
+    fn at_the_end(mut seen: CandidateResult) -> CandidateResult {
         let covered = seen.covered;
         if let Some(broken) = &mut seen.broken {
             broken.at = covered;

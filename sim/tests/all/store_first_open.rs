@@ -17,7 +17,7 @@ use groundhog_engine::store::{FileStore, OpenError, Put, Record, StoreConfig, fr
 use groundhog_engine::streams::key::Table;
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use groundhog_sim::plan::{DiskFault, DiskProfile};
-use groundhog_sim::world::disk::{Disk, DiskConfig, Found};
+use groundhog_sim::world::disk::{Disk, DiskConfig, RecordContent};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -167,7 +167,7 @@ fn open(machine: &Arc<DiskMachine>, bugs: Bugs) -> Option<Result<FileStore, Open
 
 /// Opens the store without faults and commits a record. Returns the states in which a power failure could
 /// leave that record.
-fn commit_without_faults(machine: &Arc<DiskMachine>, bugs: Bugs) -> Vec<Found> {
+fn commit_without_faults(machine: &Arc<DiskMachine>, bugs: Bugs) -> Vec<RecordContent> {
     machine.begin(None);
     let mut store = open(machine, bugs).expect("no crash is injected").expect("the store opens");
     let name = record_name("key");
@@ -176,7 +176,7 @@ fn commit_without_faults(machine: &Arc<DiskMachine>, bugs: Bugs) -> Vec<Found> {
     let written =
         store.write_batch(BatchNumber(1), &[put], &[]).now_or_never().expect("no crash is injected");
     written.expect("the batch is written");
-    machine.node().disk.certain(record_path(&root(), name).as_str()).into_vec()
+    machine.node().disk.possible_contents(record_path(&root(), name).as_str()).into_vec()
 }
 
 /// Runs one boot that opens the store with this fault. Returns whether the faulty operation was reached.
@@ -200,7 +200,7 @@ fn sweep(profile: DiskProfile) -> u64 {
     let mut histories = 0;
     let survives = |machine: &Arc<DiskMachine>, boots: &[FaultyBoot]| {
         let certain = commit_without_faults(machine, Bugs::NONE);
-        assert_eq!(certain, [Found::Generation(1)], "{profile:?}, after {boots:?}");
+        assert_eq!(certain, [RecordContent::Generation(1)], "{profile:?}, after {boots:?}");
     };
     for operation in 0.. {
         let machine = DiskMachine::new(profile);

@@ -5,7 +5,8 @@ use crate::support::{burst, quiet_plan};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::explore::sweep::{
-    Done, Job, Level, Probe, ProbedLife, Runner, Settings, Stopped, Survey, Tally, explore, struck,
+    Job, JobResult, Level, Probe, ProbedIncarnation, Runner, Settings, Survey, SweepError, Tally, explore,
+    struck,
 };
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::plan::{Action, Death, DiskProfile, Fault, FaultKind, Phase, Plan, Survivors, When};
@@ -56,7 +57,7 @@ impl SequentialRunner {
 }
 
 impl Runner for SequentialRunner {
-    fn run(&mut self, jobs: Vec<Job>) -> Option<Vec<Result<Done, RunError>>> {
+    fn run(&mut self, jobs: Vec<Job>) -> Option<Vec<Result<JobResult, RunError>>> {
         if self.stops_at_first && self.broken {
             return None;
         }
@@ -129,7 +130,7 @@ fn every_point_of_a_group_commit_holds_on_an_ordered_disk() {
 
 /// The crash points of a node's first incarnation.
 fn points(plan: &Plan, node: NodeId) -> Vec<Point> {
-    let life = ProbedLife {
+    let life = ProbedIncarnation {
         node,
         life: Life(0),
         opening: false,
@@ -176,8 +177,14 @@ fn probing_does_not_change_the_fingerprint() {
     let alone = run(&plan, RunOptions::default()).expect("the plan runs");
     for node in [SENDER, RECEIVER] {
         for (life, opening) in [(Life(0), false), (Life(0), true), (Life(1), true)] {
-            let life =
-                ProbedLife { node, life, opening, images_of: 0..u64::MAX, once: opening, most_images: 9 };
+            let life = ProbedIncarnation {
+                node,
+                life,
+                opening,
+                images_of: 0..u64::MAX,
+                once: opening,
+                most_images: 9,
+            };
             let probe = Probe { life: Some(life) };
             let (seen, _) = run_probed(&plan, RunOptions::default(), probe).expect("the plan runs");
             assert_eq!(seen.fingerprint, alone.fingerprint);
@@ -261,7 +268,7 @@ fn a_sweep_can_be_interrupted_and_its_parts_add_up() {
     let whole = explore_checked(&plan, RECEIVER, 60..66, 1);
     let mut interrupted = SequentialRunner { left: 9, ..SequentialRunner::all() };
     let (_, stopped) = explore(&plan, &Survey::default(), &settings(1), RECEIVER, 60..66, &mut interrupted);
-    assert_eq!(stopped, Some(Stopped::Interrupted));
+    assert_eq!(stopped, Some(SweepError::Interrupted));
     let mut sum = Tally::default();
     for part in [60..62, 62..65, 65..66] {
         sum.add(Tally { levels: explore_checked(&plan, RECEIVER, part, 1), ..Tally::default() });
@@ -321,7 +328,7 @@ fn a_violation_without_a_crash_is_reported_once_and_not_at_every_point() {
     let mut plan = plan_of(DiskProfile::Strict);
     let nobody = Settings { nodes: vec![NodeId(2)], ..settings(0) };
     let refused = Survey::of(&plan, &nobody, &mut SequentialRunner::all());
-    assert_eq!(refused, Err(Stopped::NoNode(NodeId(2))));
+    assert_eq!(refused, Err(SweepError::NoNode(NodeId(2))));
     plan.bugs = vec!["early-release".to_owned()];
     let survey = Survey::of(&plan, &settings(0), &mut SequentialRunner::all()).expect("it runs");
     assert!(survey.breaks("commit/release"));

@@ -1,7 +1,7 @@
 //! `groundhog store` for the store of a guard.
 
 use super::{describe, directory};
-use crate::runner::exit::{answered, print_failures};
+use crate::runner::exit::{print_answer, print_failures};
 use crate::support::Result;
 use crate::support::invocation::this_call;
 use crate::support::print::text::{self, width, wrapped};
@@ -106,7 +106,7 @@ pub fn clear(files: &Look, path: &Path, target: &str, is_confirmed: bool) -> Res
     for record in &records {
         directory::cleared(path, record.record)?;
     }
-    answered(&format!("\nremoved {}\n", counted(records.len() as u64, "record")))
+    print_answer(&format!("\nremoved {}\n", counted(records.len() as u64, "record")))
 }
 
 const fn regime_name(regime: Regime) -> &'static str {

@@ -7,7 +7,7 @@ mod guard;
 
 pub use describe::charged_to;
 
-use crate::runner::exit::{answered, print_failures};
+use crate::runner::exit::{print_answer, print_failures};
 use crate::support::Result;
 use crate::support::invocation::this_call;
 use crate::support::print::text::{self, width, wrapped};
@@ -186,7 +186,7 @@ fn clear(arguments: &Clear) -> Result<Exit> {
         (true, false) => "the record, which had no marker",
         (false, _) => "the marker; the record was already missing",
     };
-    answered(&format!("\nremoved {what}\n"))
+    print_answer(&format!("\nremoved {what}\n"))
 }
 
 /// The record that the call names, and its table where the call says it.

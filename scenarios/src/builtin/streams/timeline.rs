@@ -5,7 +5,7 @@ use groundhog_reports::Mark;
 use groundhog_reports::timeline::{Caption, Message, SequenceNumbers, spaced};
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::streams::event::transaction::{Answer, Transaction};
-use groundhog_sim::streams::event::{Event, Report, Seen};
+use groundhog_sim::streams::event::{Event, Observed, Report};
 use groundhog_sim::units::NodeId;
 
 pub fn describe(line: &Line<'_>, _: &mut SequenceNumbers) -> Option<Caption> {
@@ -54,16 +54,16 @@ fn record_of(line: &Line<'_>, side: &str) -> String {
     }
 }
 
-fn of_node(line: &Line<'_>, event: &Seen) -> Option<Caption> {
+fn of_node(line: &Line<'_>, event: &Observed) -> Option<Caption> {
     let message_of = |transaction: Transaction, copy| Message::new(line, Some(transaction.sequence.0), copy);
     Some(match *event {
-        Seen::Exposed { message, node, transaction, .. } => {
+        Observed::Exposed { message, node, transaction, .. } => {
             Caption::of_message(node, message_of(transaction, 0), "signs ", &format!(" (message {message})"))
         }
-        Seen::Dispatched { node, transaction, .. } => {
+        Observed::Dispatched { node, transaction, .. } => {
             Caption::of_message(node, message_of(transaction, 0), "dispatches ", "")
         }
-        Seen::Answered { node, transaction, passage, answer, .. } => {
+        Observed::Answered { node, transaction, passage, answer, .. } => {
             let answer = match answer {
                 // The engine's transition already shows the verdict.
                 Answer::Verdict(_) => return None,
@@ -73,12 +73,12 @@ fn of_node(line: &Line<'_>, event: &Seen) -> Option<Caption> {
             };
             Caption::of_message(node, message_of(transaction, passage.copy), "", &answer)
         }
-        Seen::Link { .. } => Caption::new(line, Mark::Plain, line.description().to_owned()),
-        Seen::ReserveAnswered { refusal: None, .. }
-        | Seen::ConnectionAdmitted { .. }
-        | Seen::ConnectionRetired { .. }
-        | Seen::Arrived { .. }
-        | Seen::Handled { .. } => return None,
+        Observed::Link { .. } => Caption::new(line, Mark::Plain, line.description().to_owned()),
+        Observed::ReserveAnswered { refusal: None, .. }
+        | Observed::ConnectionAdmitted { .. }
+        | Observed::ConnectionRetired { .. }
+        | Observed::Arrived { .. }
+        | Observed::Handled { .. } => return None,
         _ => Caption::verbatim(line, Mark::Plain),
     })
 }
@@ -86,7 +86,7 @@ fn of_node(line: &Line<'_>, event: &Seen) -> Option<Caption> {
 #[cfg(test)]
 mod tests {
     use crate::runner::timeline::diagram;
-    use crate::support::simulate::{Manner, gather_with_logs};
+    use crate::support::simulate::{RunSettings, gather_with_logs};
     use crate::support::target;
     use groundhog_reports::timeline::{Until, picture};
     use groundhog_sim::plan::Plan;
@@ -96,7 +96,9 @@ mod tests {
         crate::builtin::register();
         let diagram = diagram(plan, until, Default::default());
         let (outcome, diagram) =
-            gather_with_logs(plan, &Manner::default(), diagram, |diagram, line| diagram.take(line, true))?;
+            gather_with_logs(plan, &RunSettings::default(), diagram, |diagram, line| {
+                diagram.take(line, true)
+            })?;
         Ok(picture(&diagram.story(&outcome, width), width))
     }
 

@@ -1,7 +1,7 @@
 //! `groundhog bench swarm`: how many seeds detect each injected bug, with and without swarm testing.
 
 use crate::runner::campaign::pool;
-use crate::runner::exit::{answered, at_once};
+use crate::runner::exit::{exit_on_interrupt, print_answer};
 use crate::runner::options::{Jobs, enough_seeds};
 use crate::support::Result;
 use crate::support::catalogue::scenario_of;
@@ -49,14 +49,14 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     enough_seeds(from, seeds)?;
     let bugs = if arguments.bugs.is_empty() { protection::bugs() } else { arguments.bugs.clone() };
     let measure = |bug: &Bug| Ok([arguments.detect(*bug, false)?, arguments.detect(*bug, true)?]);
-    let results = at_once(&this_call(), || bugs.iter().map(measure).collect::<Result<Vec<_>>>())??;
+    let results = exit_on_interrupt(&this_call(), || bugs.iter().map(measure).collect::<Result<Vec<_>>>())??;
     if !arguments.json {
         let row = |(bug, [plain, swarm]): (&Bug, &[Detections; 2])| {
             vec![bug.id().to_owned(), count(seeds), count(plain.seeds), count(swarm.seeds)]
         };
         let rows: Vec<_> = bugs.iter().zip(&results).map(row).collect();
         let head = ["injected bug", "seeds", "detected without swarm", "detected with swarm"];
-        return answered(&table(&head, &rows, text::width()));
+        return print_answer(&table(&head, &rows, text::width()));
     }
     let mut rows = Vec::new();
     for (bug, result) in bugs.iter().zip(&results) {

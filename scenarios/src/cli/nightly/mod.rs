@@ -13,14 +13,14 @@ use crate::runner::baselines::Baselines;
 use crate::runner::campaign::executable;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::corpus;
-use crate::runner::exit::taken;
+use crate::runner::exit::claim_folder;
 use crate::runner::options::{Jobs, enough_seeds};
 use crate::runner::results::history::{self, HistoryTarget};
 use crate::runner::results::history_file::History;
 use crate::runner::results::run_identity::Share;
 use crate::runner::results::saved::{self, Saved};
-use crate::runner::results::{Results, Shown};
-use crate::runner::seed_list::{self, Night, SEEDS_PER_DAY, Shard};
+use crate::runner::results::{Results, SummaryOptions};
+use crate::runner::seed_list::{self, NightlySpec, SEEDS_PER_DAY, Shard};
 use crate::support::Result;
 use crate::support::catalogue::{CATALOGUE, scenario_of};
 use crate::support::durations::{YEAR, time};
@@ -88,7 +88,7 @@ pub struct Arguments {
     #[command(flatten)]
     jobs: Jobs,
     #[command(flatten)]
-    shown: Shown,
+    summary_options: SummaryOptions,
     #[command(flatten)]
     limits: Limits,
 }
@@ -97,7 +97,7 @@ pub struct Arguments {
 #[derive(Serialize, Deserialize)]
 struct List {
     #[serde(flatten)]
-    night: Night,
+    night: NightlySpec,
     /// The value of `--for`, rounded up. Recipes derive their scheduler's deadline from it. Older files do not have it.
     #[serde(default)]
     time_limit_s: Option<u64>,
@@ -111,7 +111,7 @@ fn shard(text: &str) -> Result<Shard, String> {
 pub fn repeat(target: &Target, seed: u64, bugs: &[Bug]) -> String {
     let bugs: Vec<&str> = bugs.iter().flat_map(|bug| ["--bug", bug.id()]).collect();
     with_program(
-        command(["run", &target.spelled, "--seed", &seed.to_string(), "--swarm"].iter().chain(&bugs))
+        command(["run", &target.argument, "--seed", &seed.to_string(), "--swarm"].iter().chain(&bugs))
             + &given(&["max-memory", "watchdog"]),
     )
 }
@@ -141,7 +141,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         share.as_ref().ok().is_none_or(|share| resumes(arguments, time, share, &saved.share))
     });
     // Archive the previous report before returning any error, so that its verdict is not taken for this run's.
-    let out = taken(&arguments.out, interrupted.as_ref().map(|_| saved::FILE))?;
+    let out = claim_folder(&arguments.out, interrupted.as_ref().map(|_| saved::FILE))?;
     let mut share = share?;
     history::check(arguments.history.as_deref(), &arguments.out)?;
     if let Some(saved) = &interrupted {
@@ -169,7 +169,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let results = Results {
         whole: share.whole.clone(),
         out: Some(out),
-        shown: arguments.shown,
+        summary_options: arguments.summary_options,
         share: Some(share),
         history: arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: false }),
         ..Results::new(&targets, &bugs, &repeat, false)
@@ -188,7 +188,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 }
 
 /// The work that this call does if it starts from the beginning.
-fn requested_share(arguments: &Arguments, night: Night, time: Duration, now_s: u64) -> Share {
+fn requested_share(arguments: &Arguments, night: NightlySpec, time: Duration, now_s: u64) -> Share {
     let whole = whole_run_command(arguments, &night, time);
     let Shard { number, of } = arguments.shard;
     let warn = |error: &_| text::err(format_args!("warning: cannot identify this build: {error}\n"));
@@ -265,7 +265,7 @@ fn load_list(arguments: &Arguments, now_s: u64) -> Result<List> {
         nights.iter().map(|night| night.next_seed).filter(|next| (day..day + SEEDS_PER_DAY).contains(next));
     let first_seed = arguments.from.unwrap_or_else(|| today.max().unwrap_or(day));
     enough_seeds(first_seed, arguments.seeds.unwrap_or(SEEDS_PER_DAY))?;
-    let night = Night {
+    let night = NightlySpec {
         first_seed,
         seeds: arguments.seeds,
         shares,
@@ -287,7 +287,7 @@ fn unweighted_shares(arguments: &Arguments) -> Result<Vec<(String, u64)>> {
     let targets = seed_list::select(&arguments.scenarios)?;
     let share =
         |target: &Target| if runs_every_seed(arguments) { 1_000 } else { target.seeds_per_thousand() };
-    let shares = targets.iter().map(|target| (target.spelled.clone(), share(target))).collect();
+    let shares = targets.iter().map(|target| (target.argument.clone(), share(target))).collect();
     if arguments.seeds.is_some() {
         return Ok(shares);
     }
@@ -303,7 +303,7 @@ fn current_commit() -> Option<String> {
 }
 
 /// The command that repeats this whole nightly run.
-fn whole_run_command(arguments: &Arguments, night: &Night, time: Duration) -> String {
+fn whole_run_command(arguments: &Arguments, night: &NightlySpec, time: Duration) -> String {
     let ms = time.as_millis();
     let time = if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") };
     if arguments.list.is_some() {

@@ -10,13 +10,13 @@ use crate::runner::baselines::Baselines;
 use crate::runner::campaign::monitor::Monitor;
 use crate::runner::corpus::{self, Corpus};
 use crate::runner::results::Results;
-use crate::runner::seed_list::Night;
+use crate::runner::seed_list::NightlySpec;
 use crate::runner::self_test::SelfTestConfig;
 use crate::runner::slowdowns::{self, FixedSeeds};
 use crate::support::durations::YEAR;
 use crate::support::invocation::command;
 use crate::support::print::progress::Progress;
-use crate::support::simulate::Manner;
+use crate::support::simulate::RunSettings;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure, Part, exit, first_of};
 use std::sync::Arc;
@@ -43,7 +43,7 @@ const SELF_TEST: &str = "self-test";
 /// Runs one shard.
 pub struct Worker<'a> {
     pub arguments: &'a Arguments,
-    pub night: Night,
+    pub night: NightlySpec,
     /// The time limit. It is ignored if the run has a fixed number of seeds.
     pub time: Duration,
     pub baselines: Baselines,
@@ -63,8 +63,10 @@ impl Worker<'_> {
         self.self_test(injected);
         self.requested_random_runs(self.deadline(1_000));
         self.fresh_seeds(self.deadline(SEEDS_END), pace);
-        let manner = Manner::default();
-        self.until(self.deadline(1_000), &manner.stop, || self.results.write_failing(&manner, self.monitor));
+        let run_settings = RunSettings::default();
+        self.until(self.deadline(1_000), &run_settings.stop, || {
+            self.results.write_failing(&run_settings, self.monitor)
+        });
     }
 
     pub fn jobs(&self) -> usize {
@@ -88,10 +90,10 @@ impl Worker<'_> {
             return;
         }
         self.backlog.prioritise(corpus::PART, &mut corpus.cases, |case| case.name.clone());
-        let manner = Manner::default();
+        let run_settings = RunSettings::default();
         let progress = Progress::new(Some(corpus.cases.len() as u64), "regression cases");
-        let check = || corpus::check_all(&corpus, self.jobs(), &manner, || progress.step(|| 0));
-        self.results.add_corpus(self.until(self.deadline(CORPUS_END), &manner.stop, check));
+        let check = || corpus::check_all(&corpus, self.jobs(), &run_settings, || progress.step(|| 0));
+        self.results.add_corpus(self.until(self.deadline(CORPUS_END), &run_settings.stop, check));
         progress.finish();
     }
 
@@ -118,9 +120,9 @@ impl Worker<'_> {
         let seeds = |item: &Item| work.iter().find(|(target, _)| *target == item.target).cloned();
         let started: Vec<_> = items.iter().filter(|item| pace.allows(item, left)).filter_map(seeds).collect();
 
-        let manner = Manner::default();
-        let measure = || slowdowns::measure(targets, &started, self.jobs(), &manner, self.monitor);
-        let found = self.until(end, &manner.stop, measure);
+        let run_settings = RunSettings::default();
+        let measure = || slowdowns::measure(targets, &started, self.jobs(), &run_settings, self.monitor);
+        let found = self.until(end, &run_settings.stop, measure);
         let before = slowdowns::baselines_of(&found.finished, targets, &self.baselines);
         let (passed, mut failures) = slowdowns::judge(&before, &found.finished, targets);
         failures.extend(found.failures);

@@ -5,7 +5,7 @@ use super::phases::Worker;
 use crate::cli::random_settings::NightlyPhase;
 use crate::runner::campaign::Campaign;
 use crate::support::print::progress::Progress;
-use crate::support::simulate::Manner;
+use crate::support::simulate::RunSettings;
 use crate::support::target::Target;
 use std::time::{Duration, Instant};
 
@@ -45,7 +45,14 @@ impl Worker<'_> {
 
     /// Runs one seed of each scenario before the first long one, and returns the speed at which they ran.
     pub fn first_seeds(&self, end: Instant) -> Pace {
-        let events = || self.results.tally().lanes.iter().map(|lane| lane.totals.events).sum::<u64>();
+        let events = || {
+            self.results
+                .tally()
+                .by_target
+                .iter()
+                .map(|target_results| target_results.totals.events)
+                .sum::<u64>()
+        };
         let events_before = events();
         let began = Instant::now();
         let short = self.first_round().into_iter().take_while(|item| !item.is_long());
@@ -60,13 +67,13 @@ impl Worker<'_> {
     fn record_scenarios_without_seed(&self) {
         let mut items = self.first_round();
         let total = items.len();
-        items.retain(|item| self.results.tally().lanes[item.target].totals.seeds == 0);
+        items.retain(|item| self.results.tally().by_target[item.target].totals.seeds == 0);
         self.results.set_skipped(PHASE, items.into_iter().map(|item| item.name).collect(), total);
     }
 
     /// False for a seed that an earlier phase, or the attempt that this run resumes, has completed.
     fn is_pending(&self, (seed, target): &(u64, usize)) -> bool {
-        self.results.tally().lanes[*target].is_pending(*seed)
+        self.results.tally().by_target[*target].is_pending(*seed)
     }
 
     fn run_seeds(&self, runs: impl Iterator<Item = (u64, usize)> + Send, end: Instant, progress: &Progress) {
@@ -75,10 +82,10 @@ impl Worker<'_> {
             targets: results.targets.to_vec(),
             bugs: results.bugs.to_vec(),
             jobs: self.jobs(),
-            manner: Manner::default(),
+            run_settings: RunSettings::default(),
             check_every: Some(CHECKED_EVERY),
         };
-        self.until(end, &campaign.manner.stop, || {
+        self.until(end, &campaign.run_settings.stop, || {
             // The monitor reports why a run was cut short.
             campaign.run(runs, &results.tally, self.monitor, || {
                 progress.step(|| results.tally().failed());

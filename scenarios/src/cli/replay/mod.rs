@@ -8,7 +8,7 @@ pub use filter::plan_node;
 use crate::cli::run::failures_of_one;
 use crate::runner::campaign::monitor::{DEFAULT_MEMORY_MIB, mebibytes};
 use crate::runner::diagnosis;
-use crate::runner::exit::{at_once_within, print_failures};
+use crate::runner::exit::{exit_on_interrupt_within, print_failures};
 use crate::runner::explanation::Explanation;
 use crate::runner::options::Polls;
 use crate::runner::results::failures::also_broke;
@@ -18,7 +18,7 @@ use crate::support::external::with_program;
 use crate::support::invocation::{command, given};
 use crate::support::print::text::{self, wrapped};
 use crate::support::quantity::Unit;
-use crate::support::simulate::{self, Manner};
+use crate::support::simulate::{self, RunSettings};
 use crate::support::{Result, target};
 use clap::Args;
 use filter::{Filter, StreamPattern, Traffic};
@@ -83,12 +83,13 @@ fn events(text: &str) -> Result<usize, String> {
 
 impl Arguments {
     /// Runs the plan once to find its streams, the names of its messages and the verdict's invariant.
-    fn prepare(&self, plan: &Plan, manner: &Manner) -> Result<(Filter, Until, MessageNames)> {
+    fn prepare(&self, plan: &Plan, run_settings: &RunSettings) -> Result<(Filter, Until, MessageNames)> {
         let take = |(traffic, names): &mut (Traffic, MessageNames), line: &Line<'_>| {
             traffic.take(line);
             names.take(line);
         };
-        let (outcome, (traffic, names)) = simulate::gather_with_logs(plan, manner, Default::default(), take)?;
+        let (outcome, (traffic, names)) =
+            simulate::gather_with_logs(plan, run_settings, Default::default(), take)?;
         let until = if let Some(invariant) = &self.invariant {
             Until::Invariant(invariant.clone())
         } else if self.all || self.around.is_some() {
@@ -135,43 +136,47 @@ impl Arguments {
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let plan = target::plan(&arguments.plan)?;
-    let manner = Manner { max_polls: arguments.polls.max_polls, ..Manner::default() };
-    let shown = at_once_within(arguments.memory_bytes, &arguments.repeat_command(&arguments.stream), || {
-        let (filter, until, names) = arguments.prepare(&plan, &manner)?;
-        let repeat = arguments.repeat_command(&filter.streams);
-        let outcome = if arguments.draws_diagram(&plan) {
-            print_diagram(&plan, &manner, filter, until)?
-        } else {
-            print_listing(
-                arguments,
-                &plan,
-                &manner,
-                Printer::new(filter, names, until, arguments.last(&plan), arguments.json),
-            )?
-        };
-        let failures = failures_of_one(&plan, &outcome, &repeat, |mut failure, cause| {
-            let explanation = Explanation::attempt(&plan, cause.invariant, &manner);
-            failure.details.extend(diagnosis::details(
-                &plan,
-                cause.invariant,
-                explanation.as_ref().and_then(Explanation::diagnosis),
-                None,
-            ));
-            if let Some(explanation) = &explanation {
-                failure = explanation.add_to(failure);
-            }
-            failure = also_broke(failure, &cause.also, explanation.as_ref());
-            if !plan.bugs.is_empty() {
-                failure.details.push(("injected bugs", plan.bugs.join(", ")));
-            }
-            failure
-        });
-        Result::<_>::Ok(failures)
-    });
+    let run_settings = RunSettings { max_polls: arguments.polls.max_polls, ..RunSettings::default() };
+    let shown = exit_on_interrupt_within(
+        arguments.memory_bytes,
+        &arguments.repeat_command(&arguments.stream),
+        || {
+            let (filter, until, names) = arguments.prepare(&plan, &run_settings)?;
+            let repeat = arguments.repeat_command(&filter.streams);
+            let outcome = if arguments.draws_diagram(&plan) {
+                print_diagram(&plan, &run_settings, filter, until)?
+            } else {
+                print_listing(
+                    arguments,
+                    &plan,
+                    &run_settings,
+                    Printer::new(filter, names, until, arguments.last(&plan), arguments.json),
+                )?
+            };
+            let failures = failures_of_one(&plan, &outcome, &repeat, |mut failure, cause| {
+                let explanation = Explanation::attempt(&plan, cause.invariant, &run_settings);
+                failure.details.extend(diagnosis::details(
+                    &plan,
+                    cause.invariant,
+                    explanation.as_ref().and_then(Explanation::diagnosis),
+                    None,
+                ));
+                if let Some(explanation) = &explanation {
+                    failure = explanation.add_to(failure);
+                }
+                failure = also_broke(failure, &cause.also, explanation.as_ref());
+                if !plan.bugs.is_empty() {
+                    failure.details.push(("injected bugs", plan.bugs.join(", ")));
+                }
+                failure
+            });
+            Result::<_>::Ok(failures)
+        },
+    );
     Ok(print_failures(&shown??, arguments.json))
 }
 
-fn print_diagram(plan: &Plan, manner: &Manner, filter: Filter, until: Until) -> Result<Outcome> {
+fn print_diagram(plan: &Plan, run_settings: &RunSettings, filter: Filter, until: Until) -> Result<Outcome> {
     let mut columns = timeline::diagram(plan, until, filter.columns().clone());
     if plan.shows.is_some() {
         columns = columns.unabridged();
@@ -179,7 +184,8 @@ fn print_diagram(plan: &Plan, manner: &Manner, filter: Filter, until: Until) -> 
     let take = |(columns, filter): &mut (Diagram, Filter), line: &Line<'_>| {
         columns.take(line, filter.wants(line));
     };
-    let (outcome, (columns, filter)) = simulate::gather_with_logs(plan, manner, (columns, filter), take)?;
+    let (outcome, (columns, filter)) =
+        simulate::gather_with_logs(plan, run_settings, (columns, filter), take)?;
     let width = text::width();
     let mut visible = outcome.clone();
     visible.violations.retain(|violation| filter.is_near(violation.at));
@@ -193,8 +199,13 @@ fn print_diagram(plan: &Plan, manner: &Manner, filter: Filter, until: Until) -> 
     Ok(outcome)
 }
 
-fn print_listing(arguments: &Arguments, plan: &Plan, manner: &Manner, printer: Printer) -> Result<Outcome> {
-    let (outcome, mut printer) = simulate::gather_with_logs(plan, manner, printer, Printer::take)?;
+fn print_listing(
+    arguments: &Arguments,
+    plan: &Plan,
+    run_settings: &RunSettings,
+    printer: Printer,
+) -> Result<Outcome> {
+    let (outcome, mut printer) = simulate::gather_with_logs(plan, run_settings, printer, Printer::take)?;
     printer.finish(outcome.events, &outcome.violations);
     if arguments.json {
         text::out(&final_json_line(&outcome));

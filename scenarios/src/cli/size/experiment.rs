@@ -2,7 +2,7 @@
 
 use super::Arguments;
 use super::sampling::Sampling;
-use crate::runner::options::{Drawing, enough_seeds};
+use crate::runner::options::{PlanOptions, enough_seeds};
 use crate::support::Result;
 use crate::support::catalogue::{CATALOGUE, questions};
 use crate::support::quantity::Unit;
@@ -43,14 +43,14 @@ pub struct Experiment<'a> {
     pub options: Options,
     /// Whether the scenario's bound on refusals is checked as a requirement instead of an invariant.
     lifts_refusal_bound: bool,
-    drawing: &'a Drawing,
+    plan_options: &'a PlanOptions,
     first_seed: u64,
 }
 
 impl<'a> Experiment<'a> {
     /// Combines the command line with the scenario's own question, and rejects what cannot be run.
     pub fn new(name: &'a str, arguments: &'a Arguments) -> Result<Self> {
-        let drawing = &arguments.drawing;
+        let plan_options = &arguments.plan_options;
         let question = combined_question(name, arguments)?;
         let vary = question.vary.ok_or_else(|| {
             format!(
@@ -62,7 +62,7 @@ impl<'a> Experiment<'a> {
         {
             return Err("--precision and --confirm-seeds apply only to a range, KEY=LO..HI".into());
         }
-        let mut taken: Vec<String> = drawing.settings().into_iter().map(|setting| setting.key).collect();
+        let mut taken: Vec<String> = plan_options.settings().into_iter().map(|setting| setting.key).collect();
         for Axis { key, .. } in question.by.iter().chain([&vary]) {
             if taken.contains(key) {
                 return Err(format!("{key} can be in only one of --vary, --by and --set").into());
@@ -99,7 +99,7 @@ impl<'a> Experiment<'a> {
                 precision_percent,
                 confirm: vary.is_range && sampling.confirm_seeds != Some(0),
             },
-            drawing,
+            plan_options,
             first_seed: arguments.from,
         })
     }
@@ -115,14 +115,14 @@ impl<'a> Experiment<'a> {
         if self.lifts_refusal_bound {
             settings.push(Setting { key: REFUSAL_BOUND.to_owned(), value: "100".to_owned() });
         }
-        target_with(self.name, self.drawing, &settings, self.first_seed)
+        target_with(self.name, self.plan_options, &settings, self.first_seed)
     }
 
     /// Whether the command line or the question sets a key, as opposed to the scenario.
     pub fn sets(&self, key: &str) -> bool {
         key == self.varied.path()
             || self.by.iter().any(|by| by.key == key)
-            || self.drawing.set.iter().any(|setting| setting.key == key)
+            || self.plan_options.set.iter().any(|setting| setting.key == key)
     }
 
     /// Whether the verdicts of a phase are the ones that the answer rests on.
@@ -196,7 +196,7 @@ impl VariedKey {
 
 /// The options of the command line, with the scenario's `[question]` as their defaults.
 fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> {
-    let settings = arguments.drawing.settings();
+    let settings = arguments.plan_options.settings();
     let entries = || questions().iter().chain(CATALOGUE.iter());
     let text = match entries().find(|entry| entry.name == name) {
         Some(entry) => entry.text.to_owned(),
@@ -219,7 +219,7 @@ fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> {
     let given = arguments.question.clone();
     if defaults.vary.is_none() && given.vary.is_none() {
         // A misspelled key explains the missing question better than its absence does.
-        arguments.drawing.targets(name)?;
+        arguments.plan_options.targets(name)?;
     }
     // Setting or varying the file's `by` key replaces the file's list of values.
     let overridden: Vec<&String> =
@@ -236,7 +236,7 @@ fn read_values(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) -> R
         values.clear();
         for setting in vary.settings() {
             let settings: Vec<Setting> = case.iter().cloned().chain([setting]).collect();
-            let target = target_with(name, &arguments.drawing, &settings, arguments.from)?;
+            let target = target_with(name, &arguments.plan_options, &settings, arguments.from)?;
             let (key, value) = VariedKey::read(scenario_of(&target), &vary.key).ok_or_else(|| {
                 format!("--vary {}: expected a numeric key and numbers; --by takes any key", vary.key)
             })?;
@@ -254,7 +254,7 @@ fn read_values(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) -> R
 /// The scenario's bound on refused new messages. A search has to cross it, so it must not count as a violation.
 fn refusal_bound(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) -> Result<Option<Requirement>> {
     let settings: Vec<Setting> = by.iter().chain([vary]).flat_map(|axis| axis.settings().take(1)).collect();
-    let target = target_with(name, &arguments.drawing, &settings, arguments.from)?;
+    let target = target_with(name, &arguments.plan_options, &settings, arguments.from)?;
     let scenario = scenario_of(&target);
     let Some(key) = key_of(scenario, REFUSAL_BOUND) else { return Ok(None) };
     let is_varied = settings.iter().any(|setting| setting.key == REFUSAL_BOUND);
@@ -278,10 +278,10 @@ fn cases(by: &[Axis]) -> Vec<Vec<Setting>> {
     cases(others).into_iter().flat_map(extended).collect()
 }
 
-fn target_with(name: &str, drawing: &Drawing, settings: &[Setting], seed: u64) -> Result<Target> {
-    let mut drawing = drawing.clone();
-    drawing.set.extend_from_slice(settings);
-    drawing
+fn target_with(name: &str, plan_options: &PlanOptions, settings: &[Setting], seed: u64) -> Result<Target> {
+    let mut plan_options = plan_options.clone();
+    plan_options.set.extend_from_slice(settings);
+    plan_options
         .target(name, seed)
         .map_err(|error| format!("trial with {}: {error}", assignments(settings)).into())
 }

@@ -1,6 +1,6 @@
 //! `size --metrics`: the metrics of a scenario, each with its value in one run and a description.
 
-use crate::support::names::{self, Named};
+use crate::support::names::{self, Term};
 use crate::support::print::text;
 use crate::support::sizing::column::Selector;
 use crate::support::sizing::metrics::{Metric, Metrics};
@@ -39,7 +39,7 @@ const COUNTS_BY_KIND: [(&str, &str, &[&str]); 9] = [
 ];
 
 /// The glossary categories that explain all other metrics, the most specific first.
-const SENSES: [&str; 3] = ["metric", "limit", "column of a table"];
+const CATEGORIES: [&str; 3] = ["metric", "limit", "column of a table"];
 
 pub fn render(metrics: &Metrics) -> String {
     let words = names::everything();
@@ -73,15 +73,15 @@ fn value(metrics: &Metrics, name: &str) -> Option<String> {
 }
 
 /// Describes a metric from the glossary. A third-party metric has no entry there, and gets its figure's heading.
-fn describe(metrics: &Metrics, name: &str, words: &[Named]) -> String {
-    let explain = |word: &str, senses: &[&str]| {
-        let is_named = |named: &&Named| named.name.replace(' ', "-") == word;
-        let find = |sense: &&str| words.iter().filter(is_named).find(|named| named.sense == *sense);
-        senses.iter().find_map(find).map(|named| named.about.clone())
+fn describe(metrics: &Metrics, name: &str, words: &[Term]) -> String {
+    let explain = |word: &str, categories: &[&str]| {
+        let is_named = |term: &&Term| term.name.replace(' ', "-") == word;
+        let find = |category: &&str| words.iter().filter(is_named).find(|term| term.category == *category);
+        categories.iter().find_map(find).map(|term| term.about.clone())
     };
     let (id, part) = name.split_once('.').unwrap_or((name, ""));
-    if let Some((_, counted, senses)) = COUNTS_BY_KIND.iter().find(|(total, ..)| *total == id) {
-        return match explain(part, senses) {
+    if let Some((_, counted, categories)) = COUNTS_BY_KIND.iter().find(|(total, ..)| *total == id) {
+        return match explain(part, categories) {
             Some(about) => format!("{counted} of this kind. {about}"),
             None if part.is_empty() => format!("{counted}, in total."),
             None => format!("{counted} of the kind `{part}`."),
@@ -91,11 +91,11 @@ fn describe(metrics: &Metrics, name: &str, words: &[Named]) -> String {
         let statistic = if statistic == "max" { "highest" } else { statistic };
         return format!("The {statistic} latency of the class `{class}`.");
     }
-    if let Some(about) = explain(name, &SENSES) {
+    if let Some(about) = explain(name, &CATEGORIES) {
         return about;
     }
-    let is_built_in = words.iter().any(|named| named.name == id);
-    match (explain(part, &SENSES), metrics.title(id).unwrap_or(id)) {
+    let is_built_in = words.iter().any(|term| term.name == id);
+    match (explain(part, &CATEGORIES), metrics.title(id).unwrap_or(id)) {
         (Some(about), _) if is_built_in => about,
         (_, title) if part.is_empty() => format!("{title}."),
         (_, title) => format!("{title}: {}.", part.replace(['.', '-'], " ")),

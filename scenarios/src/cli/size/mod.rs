@@ -16,8 +16,8 @@ mod summary;
 mod trials;
 
 use crate::runner::campaign::monitor::{Limits, Monitor};
-use crate::runner::exit::{Unwritten, print_failures, taken};
-use crate::runner::options::{Drawing, Jobs, Polls};
+use crate::runner::exit::{WriteErrors, claim_folder, print_failures};
+use crate::runner::options::{Jobs, PlanOptions, Polls};
 use crate::support::Result;
 use crate::support::print::text;
 use crate::support::scenario_file::question::Question;
@@ -47,7 +47,7 @@ pub struct Arguments {
     #[arg(long, value_name = "N", default_value_t = 0)]
     from: u64,
     #[command(flatten)]
-    drawing: Drawing,
+    plan_options: PlanOptions,
     /// Run the scenario once and list the metrics that a requirement can name
     #[arg(long, conflicts_with_all = ["Question", "json", "csv", "out"])]
     metrics: bool,
@@ -80,7 +80,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
 fn answer(name: &str, arguments: &Arguments) -> Result<Exit> {
     let experiment = Experiment::new(name, arguments)?;
-    let folder = arguments.out.as_ref().map(|folder| taken(folder, None)).transpose()?;
+    let folder = arguments.out.as_ref().map(|folder| claim_folder(folder, None)).transpose()?;
     let is_machine_readable = arguments.json || arguments.csv;
     let monitor = Monitor::listen(arguments.limits)?;
     let give_up = || print_failures(&[stopped(&monitor, name)], is_machine_readable);
@@ -88,11 +88,11 @@ fn answer(name: &str, arguments: &Arguments) -> Result<Exit> {
         monitor.during(&give_up, || trials::conduct(&Runner::new(arguments, &monitor), &experiment))?;
 
     let mut results = Results::new(&experiment, record);
-    let mut unwritten = Unwritten::default();
+    let mut write_errors = WriteErrors::default();
     if let Some(folder) = &folder {
-        unwritten.take(results.write(folder.path()));
+        write_errors.record(results.write(folder.path()));
     }
-    unwritten.tell(&mut results.failures);
+    write_errors.append_to(&mut results.failures);
     if arguments.json {
         text::json(&summary::of_search(&results));
     } else if arguments.csv {
@@ -106,7 +106,7 @@ fn answer(name: &str, arguments: &Arguments) -> Result<Exit> {
 }
 
 fn list_metrics(name: &str, arguments: &Arguments) -> Result<Exit> {
-    let target = arguments.drawing.target(name, arguments.from)?;
+    let target = arguments.plan_options.target(name, arguments.from)?;
     target.draws("--from", arguments.from > 0)?;
     let monitor = Monitor::listen(arguments.limits)?;
     let give_up = || print_failures(&[stopped(&monitor, name)], false);

@@ -4,13 +4,13 @@ use super::Arguments;
 use super::experiment::assignment;
 use crate::runner::campaign::Campaign;
 use crate::runner::campaign::monitor::{Monitor, Reason};
-use crate::runner::campaign::tally::{Lane, Tally};
+use crate::runner::campaign::tally::{Tally, TargetResults};
 use crate::runner::results::{causes, failures};
 use crate::support::external::with_program;
 use crate::support::invocation::{command, given, quote, this_call};
 use crate::support::print::progress::Progress;
 use crate::support::scenario_file::Setting;
-use crate::support::simulate::Manner;
+use crate::support::simulate::RunSettings;
 use crate::support::sizing::metrics::Metrics;
 use crate::support::target::Target;
 use groundhog_reports::{Exit, Failure};
@@ -33,33 +33,36 @@ impl<'a> Runner<'a> {
 
     /// Runs one seed of a target.
     pub fn sample(self, target: Target) -> (Metrics, Vec<Failure>) {
-        let name = target.spelled.clone();
-        let lane = self.run(vec![(target, 0)]).remove(0);
-        (Metrics::of(&lane.totals), self.failures(&lane, &name, &[]))
+        let name = target.argument.clone();
+        let target_results = self.run(vec![(target, 0)]).remove(0);
+        (Metrics::of(&target_results.totals), self.failures(&target_results, &name, &[]))
     }
 
     /// Runs each target with one seed, counted from `--from`, and returns their results separately.
-    pub fn run(&self, runs: Vec<(Target, u64)>) -> Vec<Lane> {
-        let Arguments { drawing, jobs, polls, from, .. } = self.arguments;
+    pub fn run(&self, runs: Vec<(Target, u64)>) -> Vec<TargetResults> {
+        let Arguments { plan_options, jobs, polls, from, .. } = self.arguments;
         let (targets, seeds): (Vec<Target>, Vec<u64>) = runs.into_iter().unzip();
         let tally = Mutex::new(Tally::new(targets.iter().map(Target::scenario), false));
         let runs = seeds.into_iter().map(|seed| from + seed).zip(0..);
         let campaign = Campaign {
             targets,
-            bugs: drawing.bug.clone(),
+            bugs: plan_options.bug.clone(),
             jobs: jobs.threads(),
-            manner: Manner { max_polls: polls.max_polls, ..Manner::stopped_by(&self.monitor.stop) },
+            run_settings: RunSettings {
+                max_polls: polls.max_polls,
+                ..RunSettings::stopped_by(&self.monitor.stop)
+            },
             check_every: None,
         };
         campaign.run(runs, &tally, self.monitor, || self.progress.step(|| 0));
-        tally.into_inner().expect("no worker panics while it holds the tally").lanes
+        tally.into_inner().expect("no worker panics while it holds the tally").by_target
     }
 
-    pub fn failures(&self, lane: &Lane, name: &str, settings: &[Setting]) -> Vec<Failure> {
+    pub fn failures(&self, target_results: &TargetResults, name: &str, settings: &[Setting]) -> Vec<Failure> {
         let repeat = |seed| run_command(name, settings, &format!(" --seed {seed}"));
         let is_stopped = self.monitor.is_stopped();
-        let mut found = failures::of_lane(lane, is_stopped, &repeat);
-        for cause in causes::of(std::slice::from_ref(lane), None) {
+        let mut found = failures::of_target(target_results, is_stopped, &repeat);
+        for cause in causes::of(std::slice::from_ref(target_results), None) {
             found.push(failures::also_broke(
                 failures::of_violation(&cause.violation, repeat(cause.seed)),
                 &cause.also,

@@ -4,7 +4,7 @@ use super::confirmation;
 use super::experiment::{Experiment, Values, scenario_of};
 use super::runs::{Runner, run_command};
 use super::sampling::{Randomness, SeedRange};
-use crate::runner::campaign::tally::Lane;
+use crate::runner::campaign::tally::TargetResults;
 use crate::support::invocation::given;
 use crate::support::scenario_file::Setting;
 use crate::support::sizing::column::{Column, Selector};
@@ -191,7 +191,7 @@ struct OpenTrial {
     settings: Vec<Setting>,
     target: Target,
     /// The results of its seeds so far.
-    pooled: Option<Lane>,
+    pooled: Option<TargetResults>,
     /// For each requirement, what each seed measured.
     samples: Vec<Vec<Sample>>,
 }
@@ -256,18 +256,22 @@ impl Simulation<'_> {
         if runs.is_empty() {
             return Ok(false);
         }
-        let lanes = self.runner.run(runs);
-        let is_complete = lanes.iter().all(|lane| lane.totals.seeds == 1 && lane.totals.cuts.is_empty());
-        let measured: Vec<Metrics> = lanes.iter().map(|lane| Metrics::of(&lane.totals)).collect();
-        for (owner, lane) in owners.iter().zip(lanes) {
+        let by_target = self.runner.run(runs);
+        let is_complete = by_target
+            .iter()
+            .all(|target_results| target_results.totals.seeds == 1 && target_results.totals.cuts.is_empty());
+        let measured: Vec<Metrics> =
+            by_target.iter().map(|target_results| Metrics::of(&target_results.totals)).collect();
+        for (owner, target_results) in owners.iter().zip(by_target) {
             match &mut open[*owner].pooled {
-                Some(pooled) => pooled.add(lane),
-                none => *none = Some(lane),
+                Some(pooled) => pooled.add(target_results),
+                none => *none = Some(target_results),
             }
         }
         for OpenTrial { pooled, settings, .. } in open.iter() {
-            let failures =
-                pooled.iter().flat_map(|lane| self.runner.failures(lane, self.experiment.name, settings));
+            let failures = pooled.iter().flat_map(|target_results| {
+                self.runner.failures(target_results, self.experiment.name, settings)
+            });
             self.record.add_failures(failures.collect());
         }
         if !is_complete {

@@ -7,8 +7,8 @@ mod report;
 use crate::cli::replay::plan_node;
 use crate::runner::campaign::monitor::{Limits, Monitor, Reason};
 use crate::runner::campaign::pool;
-use crate::runner::exit::taken;
-use crate::runner::options::{Drawing, Jobs};
+use crate::runner::exit::claim_folder;
+use crate::runner::options::{Jobs, PlanOptions};
 use crate::support::Result;
 use crate::support::durations::seconds;
 use crate::support::external;
@@ -17,7 +17,9 @@ use crate::support::simulate::Invariants;
 use crate::support::target::{Target, unusable};
 use clap::Args;
 use groundhog_reports::{Exit, RunFolder, count, moved};
-use groundhog_sim::explore::sweep::{self, Done, Job, MOST_DEPTH, Runner, Settings, Stopped, Survey, Tally};
+use groundhog_sim::explore::sweep::{
+    self, Job, JobResult, MOST_DEPTH, Runner, Settings, Survey, SweepError, Tally,
+};
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::plan::{Crypto, FaultKind, Plan};
 use groundhog_sim::run::{RunError, RunOptions};
@@ -52,7 +54,7 @@ pub struct Arguments {
     #[arg(long, value_name = "N")]
     node: Vec<u16>,
     #[command(flatten)]
-    drawing: Drawing,
+    plan_options: PlanOptions,
     /// Check only invariants of one kind.
     #[arg(long, value_enum, default_value_t)]
     invariants: Invariants,
@@ -115,13 +117,13 @@ struct SweepState {
     /// The number of runs in this process, and how many of them violated an invariant.
     runs: u64,
     broken: u64,
-    stopped: Option<Stopped>,
+    stopped: Option<SweepError>,
     /// The attacks and faults that the runs of the finished parts exercised.
     tested: Tested,
     /// The same for the current part.
     tested_in_part: Tested,
     /// The error from writing the journal, which ends the sweep.
-    unwritten: Option<String>,
+    write_error: Option<String>,
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
@@ -144,11 +146,11 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
 impl<'a> Sweep<'a> {
     fn new(arguments: &'a Arguments) -> Result<Self> {
-        let (drawing, seed) = (&arguments.drawing, arguments.seed.unwrap_or(0));
-        let target = drawing.target(&arguments.target, seed)?;
+        let (plan_options, seed) = (&arguments.plan_options, arguments.seed.unwrap_or(0));
+        let target = plan_options.target(&arguments.target, seed)?;
         target.draws("--seed", arguments.seed.is_some())?;
         // A keyed hash is faster and produces the same verdicts.
-        let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(seed, &drawing.bug) };
+        let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(seed, &plan_options.bug) };
         let nodes: BTreeSet<NodeId> =
             arguments.node.iter().map(|node| plan_node(&plan, *node)).collect::<Result<_, _>>()?;
         let at = |us: Option<u64>, none| SimTime(us.map_or(none, |us| us.saturating_mul(1_000)));
@@ -161,7 +163,7 @@ impl<'a> Sweep<'a> {
         // An interrupted sweep resumes in its existing folder.
         let default_folder = || PathBuf::from("out").join(format!("sweep-{}-{}", plan.scenario, plan.seed));
         let name = journal_name(&plan, &settings, arguments);
-        let folder = taken(&arguments.out.clone().unwrap_or_else(default_folder), Some(&name))?;
+        let folder = claim_folder(&arguments.out.clone().unwrap_or_else(default_folder), Some(&name))?;
         let journal = folder.path().join(name);
         if let (false, Some(earlier)) = (journal.exists(), moved(&journal)) {
             std::fs::rename(earlier, &journal).map_err(unusable(&journal))?;
@@ -242,14 +244,14 @@ impl<'a> Sweep<'a> {
         let written = append_part(journal, &part);
         let mut state = self.state();
         state.add(part);
-        state.unwritten = written.err().map(|error| error.to_string());
+        state.write_error = written.err().map(|error| error.to_string());
         let broken = match state.broken {
             0 => String::new(),
             broken => format!(", {broken} runs violated an invariant"),
         };
         let points = format!("{} of {} points{broken}", count(state.points), count(survey.points()));
         self.progress.at(state.runs, &points);
-        state.unwritten.is_none()
+        state.write_error.is_none()
     }
 
     /// An empty sweep is an error, because it would always pass.
@@ -274,7 +276,7 @@ impl SweepState {
 
 /// Executes the runs of a sweep in parallel.
 impl Runner for &Sweep<'_> {
-    fn run(&mut self, jobs: Vec<Job>) -> Option<Vec<Result<Done, RunError>>> {
+    fn run(&mut self, jobs: Vec<Job>) -> Option<Vec<Result<JobResult, RunError>>> {
         if self.arguments.first && self.state().broken > 0 {
             return None;
         }
@@ -286,7 +288,7 @@ impl Runner for &Sweep<'_> {
                 RunOptions { ledger, stop: Arc::clone(&self.monitor.stop), ..RunOptions::default() };
             self.monitor.run(worker, 0, job.plan.seed, || job.run_counting(options))
         };
-        let mut all: Vec<Result<(Done, Tested), RunError>> = Vec::with_capacity(jobs.len());
+        let mut all: Vec<Result<(JobResult, Tested), RunError>> = Vec::with_capacity(jobs.len());
         let jobs = jobs.into_iter().take_while(|_| !self.monitor.is_stopped());
         let jobs = jobs.map(|job| Job { plan: self.with_downtime(job.plan), ..job });
         pool::run(self.arguments.jobs.threads(), jobs, work, |_, done| all.push(done));

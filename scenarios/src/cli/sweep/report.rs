@@ -3,17 +3,17 @@
 use super::{Sweep, SweepState};
 use crate::runner::campaign::monitor::{GiveUp, Reason};
 use crate::runner::diagnosis;
-use crate::runner::exit::{Unwritten, print_with_statistics};
+use crate::runner::exit::{WriteErrors, print_with_statistics};
 use crate::runner::explanation::{Explanation, saw};
-use crate::runner::results::failures::{Smallest, also_broke};
+use crate::runner::results::failures::{ShrinkResult, also_broke};
 use crate::runner::results::overlap;
 use crate::runner::shrinking::shrink;
 use crate::support::external::with_program;
 use crate::support::invocation::{command, given, this_call};
 use crate::support::print::text;
-use crate::support::simulate::{Manner, simulate};
+use crate::support::simulate::{RunSettings, simulate};
 use groundhog_reports::{Exit, Failure, count, counted, exit, labelled, real, write_files};
-use groundhog_sim::explore::sweep::{Broken, Stopped, struck};
+use groundhog_sim::explore::sweep::{Broken, SweepError, struck};
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::protection;
@@ -41,19 +41,19 @@ impl Sweep<'_> {
     /// Writes and reports failing plans. They are shrunk only if `give_up` is set.
     pub fn finish(&self, reason: Option<&Reason>, give_up: Option<GiveUp<'_>>) -> Exit {
         let state = self.state().clone();
-        let mut unwritten = Unwritten::default();
+        let mut write_errors = WriteErrors::default();
         // The most severe finding comes last.
         let findings = self.findings(&state);
         let findings = findings.iter().enumerate().rev();
         let points = findings
-            .flat_map(|(index, finding)| self.of_finding(index + 1, finding, give_up, &mut unwritten))
+            .flat_map(|(index, finding)| self.of_finding(index + 1, finding, give_up, &mut write_errors))
             .collect();
         let mut failures = self.failures(&state, reason, points);
         if failures.is_empty() && self.plan.actions.is_empty() {
             let saw = "the plan has no action, so no message is sent";
             failures.push(Failure::new(Exit::NothingChecked, self.target.scenario(), saw));
         }
-        unwritten.tell(&mut failures);
+        write_errors.append_to(&mut failures);
         let exit = exit(&failures);
         let untested = if exit == Exit::Passed { state.tested.untested(Caller::Sweep) } else { Vec::new() };
         print_with_statistics(&failures, self.arguments.json, || {
@@ -101,7 +101,7 @@ impl Sweep<'_> {
                 Location::Plan(_) => state.survey.broken.clone(),
                 Location::Point(_) if self.monitor.is_stopped() => Vec::new(),
                 Location::Point(broken) => {
-                    let outcome = simulate(&self.plan_of(broken), &self.manner());
+                    let outcome = simulate(&self.plan_of(broken), &self.run_settings());
                     outcome.map(|outcome| outcome.violations).unwrap_or_default()
                 }
             };
@@ -122,8 +122,8 @@ impl Sweep<'_> {
         self.with_downtime(struck(&self.plan, &broken.deaths))
     }
 
-    fn manner(&self) -> Manner {
-        Manner { invariants: self.arguments.invariants, ..Manner::stopped_by(&self.monitor.stop) }
+    fn run_settings(&self) -> RunSettings {
+        RunSettings { invariants: self.arguments.invariants, ..RunSettings::stopped_by(&self.monitor.stop) }
     }
 
     /// The command that runs the swept plan itself.
@@ -156,20 +156,20 @@ impl Sweep<'_> {
             incomplete("images", saw, &again);
         }
         match (&state.stopped, reason) {
-            (Some(Stopped::Cut(cut)), _) => {
+            (Some(SweepError::Cut(cut)), _) => {
                 incomplete("the plan itself", format!("the run was stopped early: {cut:?}"), &run);
             }
-            (Some(stopped @ (Stopped::Run(_) | Stopped::NoNode(_))), _) => {
+            (Some(stopped @ (SweepError::Run(_) | SweepError::NoNode(_))), _) => {
                 incomplete(diagnosis::abort_subject(), stopped.to_string(), &run);
             }
-            (Some(Stopped::Interrupted) | None, Some(reason)) => {
+            (Some(SweepError::Interrupted) | None, Some(reason)) => {
                 let done = format!("{} of {} points", count(state.points), count(survey.points()));
                 let (what, saw) = reason.words(&done, |_| self.target.scenario());
                 incomplete(what, format!("{saw}; repeat the command to resume"), &again);
             }
-            (Some(Stopped::Interrupted) | None, None) => {}
+            (Some(SweepError::Interrupted) | None, None) => {}
         }
-        failures.extend(state.unwritten.as_ref().map(|why| {
+        failures.extend(state.write_error.as_ref().map(|why| {
             let saw = format!("not written, so the sweep ended early: {why}");
             Failure::new(Exit::Wrong, "journal", saw).repeat(again)
         }));
@@ -182,7 +182,7 @@ impl Sweep<'_> {
         number: usize,
         finding: &Finding<'_>,
         give_up: Option<GiveUp<'_>>,
-        unwritten: &mut Unwritten,
+        write_errors: &mut WriteErrors,
     ) -> Vec<Failure> {
         let Finding { invariant, also, location } = finding;
         let folder = self.folder.path();
@@ -192,8 +192,8 @@ impl Sweep<'_> {
             }
             Location::Point(broken) => {
                 let plan = Plan { shows: Some((*invariant).to_owned()), ..self.plan_of(broken) };
-                let written =
-                    unwritten.take(write_files(folder, &[(format!("sweep-{number}.json"), plan.to_json())]));
+                let written = write_errors
+                    .record(write_files(folder, &[(format!("sweep-{number}.json"), plan.to_json())]));
                 let replay = |written: Vec<PathBuf>| {
                     with_program(command(["replay", &written[0].display().to_string()]))
                 };
@@ -205,11 +205,11 @@ impl Sweep<'_> {
         let budget = self.arguments.jobs.budget();
         let give_up = give_up.filter(|_| number <= MAX_SHRUNK);
         let smallest =
-            give_up.map(|give_up| Smallest::of(shrink(&plan, invariant, None, &budget, give_up), folder));
+            give_up.map(|give_up| ShrinkResult::of(shrink(&plan, invariant, None, &budget, give_up), folder));
         let mut unshrunk = None;
         if !self.monitor.is_stopped() {
-            if !matches!(smallest, Some(Smallest::Case { .. })) {
-                unshrunk = Explanation::attempt(&plan, invariant, &self.manner());
+            if !matches!(smallest, Some(ShrinkResult::Case { .. })) {
+                unshrunk = Explanation::attempt(&plan, invariant, &self.run_settings());
             }
             let explanation = unshrunk.as_ref().or_else(|| smallest.as_ref()?.explanation());
             let known_diagnosis = explanation.and_then(Explanation::diagnosis);
@@ -224,7 +224,7 @@ impl Sweep<'_> {
         let explanation = unshrunk.as_ref().or_else(|| smallest.as_ref()?.explanation());
         let failure = also_broke(failure.detail("first found", found), also, explanation);
         let flaky =
-            if let Some(Smallest::Flaky(flaky)) = smallest { Some(flaky.repeat(repeat)) } else { None };
+            if let Some(ShrinkResult::Flaky(flaky)) = smallest { Some(flaky.repeat(repeat)) } else { None };
         flaky.into_iter().chain([failure]).collect()
     }
 

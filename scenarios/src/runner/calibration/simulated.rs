@@ -2,7 +2,7 @@
 
 use super::Result;
 use crate::support::scenario_file::{self, Setting};
-use crate::support::simulate::{Manner, simulate};
+use crate::support::simulate::{RunSettings, simulate};
 use futures_util::future::BoxFuture;
 use groundhog_engine::host::Host;
 use groundhog_engine::host::disk::DiskPath;
@@ -61,7 +61,7 @@ impl SimulatedMachine {
         plan.faults.clear();
         plan.nodes[0].clock = Default::default();
         plan.end_us = TIME_LIMIT_US;
-        simulate(&plan, &Manner::stopped_by(stop))?;
+        simulate(&plan, &RunSettings::stopped_by(stop))?;
         receiver.try_recv().map_err(|_| "the simulated task did not finish")?
     }
 }

@@ -6,16 +6,16 @@
 use super::monitor::POLL_INTERVAL;
 use crate::support::external;
 use crate::support::print::text::id;
-use crate::support::simulate::{self, Invariants, Manner};
+use crate::support::simulate::{self, Invariants, RunSettings};
 use crate::support::{Result, target};
 use clap::Args;
 use groundhog_reports::{Exit, Failure, count, hex};
-use groundhog_sim::figures::{Unlike, first_unlike};
-use groundhog_sim::ledger::compare::{Divergence, Lockstep, RecordedEvent, first_unlike_interval};
+use groundhog_sim::figures::{Difference, first_difference};
+use groundhog_sim::ledger::compare::{Divergence, Lockstep, RecordedEvent, first_differing_interval};
 use groundhog_sim::ledger::names::without_time_and_place;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
-use groundhog_sim::run::Plant;
+use groundhog_sim::run::Nondeterminism;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -40,7 +40,7 @@ pub struct Arguments {
     #[arg(long, value_enum)]
     invariants: Invariants,
     #[arg(long, value_parser = target::plant)]
-    plant: Option<Plant>,
+    plant: Option<Nondeterminism>,
 }
 
 /// The child's result.
@@ -52,10 +52,14 @@ enum ChildResult {
 }
 
 /// Reruns `plan` in a child process and returns any difference from `outcome`.
-pub fn rerun_and_compare(plan: &Plan, outcome: &Outcome, manner: &Manner) -> io::Result<Option<Failure>> {
+pub fn rerun_and_compare(
+    plan: &Plan,
+    outcome: &Outcome,
+    run_settings: &RunSettings,
+) -> io::Result<Option<Failure>> {
     let program = super::executable::path()?;
-    let (process, input) = start_child(&program, plan, manner, false)?;
-    let output = wait_for_output(process, input, &manner.stop)?;
+    let (process, input) = start_child(&program, plan, run_settings, false)?;
+    let output = wait_for_output(process, input, &run_settings.stop)?;
     let run_name = run_name(plan);
     let (fingerprint, checkpoints, figures) = match records(&output.stdout[..]).last() {
         Some(ChildResult::Outcome { fingerprint, checkpoints, figures }) => {
@@ -65,16 +69,16 @@ pub fn rerun_and_compare(plan: &Plan, outcome: &Outcome, manner: &Manner) -> io:
         None => return Err(child_error(&output.status, String::from_utf8_lossy(&output.stderr).trim())),
     };
     if fingerprint == hex(&outcome.fingerprint) {
-        return Ok(first_unlike(&outcome.values(), &figures).map(|unlike| of_figure(&run_name, unlike)));
+        return Ok(first_difference(&outcome.values(), &figures).map(|unlike| of_figure(&run_name, unlike)));
     }
     for _ in 0..MAX_PAIRS {
-        let difference = event_by_event(&program, plan, manner)?;
-        if difference.is_some() || manner.stop.load(Ordering::Relaxed) {
+        let difference = event_by_event(&program, plan, run_settings)?;
+        if difference.is_some() || run_settings.stop.load(Ordering::Relaxed) {
             return Ok(difference);
         }
     }
     // Different fingerprints imply a different checkpoint, because the last checkpoint covers every event.
-    let among = first_unlike_interval(&outcome.checkpoints, &checkpoints).unwrap_or(0..outcome.events);
+    let among = first_differing_interval(&outcome.checkpoints, &checkpoints).unwrap_or(0..outcome.events);
     let among = format!("events {} to {}", count(among.start), count(among.end.saturating_sub(1)));
     let failure = nondeterminism_failure(format!("{run_name}, intermittently"))
         .detail("first", format!("two runs diverged within {among}"))
@@ -122,12 +126,16 @@ fn child_error(status: &std::process::ExitStatus, message: &str) -> io::Error {
 }
 
 /// Runs the plan in lockstep here and in `program`. Returns `None` if the runs are identical or were interrupted.
-pub fn event_by_event(program: &Path, plan: &Plan, manner: &Manner) -> io::Result<Option<Failure>> {
-    let (mut process, input) = start_child(program, plan, manner, true)?;
+pub fn event_by_event(
+    program: &Path,
+    plan: &Plan,
+    run_settings: &RunSettings,
+) -> io::Result<Option<Failure>> {
+    let (mut process, input) = start_child(program, plan, run_settings, true)?;
     let events =
         records::<RecordedEvent>(BufReader::new(process.stdout.take().expect("its output is piped")));
-    let (stop_requested, stop_here) = (Arc::clone(&manner.stop), Arc::new(AtomicBool::new(false)));
-    let here = Manner { stop: Arc::clone(&stop_here), ..manner.clone() };
+    let (stop_requested, stop_here) = (Arc::clone(&run_settings.stop), Arc::new(AtomicBool::new(false)));
+    let here = RunSettings { stop: Arc::clone(&stop_here), ..run_settings.clone() };
     let run = simulate::gather(plan, &here, Lockstep::beside(events), move |lockstep, line| {
         if !lockstep.event(line) || stop_requested.load(Ordering::Relaxed) {
             stop_here.store(true, Ordering::Relaxed);
@@ -136,7 +144,7 @@ pub fn event_by_event(program: &Path, plan: &Plan, manner: &Manner) -> io::Resul
     // Whether the child's output ended first, because its run finished or it crashed.
     let mut child_ended_first = false;
     let difference = match run {
-        _ if manner.stop.load(Ordering::Relaxed) => None,
+        _ if run_settings.stop.load(Ordering::Relaxed) => None,
         Ok((_, lockstep)) => lockstep.end().map(|divergence| {
             child_ended_first = divergence.right.is_none();
             with_usual_causes(of_event(&run_name(plan), &divergence))
@@ -158,13 +166,13 @@ pub fn event_by_event(program: &Path, plan: &Plan, manner: &Manner) -> io::Resul
 fn start_child(
     program: &Path,
     plan: &Plan,
-    manner: &Manner,
+    run_settings: &RunSettings,
     events: bool,
 ) -> io::Result<(Child, ChildStdin)> {
     let mut command = Command::new(program);
-    let polls = manner.max_polls.to_string();
-    command.args(["say-checkpoints", "--max-polls", &polls, "--invariants", &id(&manner.invariants)]);
-    command.args(manner.plant.iter().flat_map(|plant| ["--plant", plant.id()]));
+    let polls = run_settings.max_polls.to_string();
+    command.args(["say-checkpoints", "--max-polls", &polls, "--invariants", &id(&run_settings.invariants)]);
+    command.args(run_settings.plant.iter().flat_map(|plant| ["--plant", plant.id()]));
     // In lockstep nothing drains standard error, so a pipe could fill up.
     command.args(events.then_some("--events"));
     command.args(external::arguments());
@@ -195,12 +203,12 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     };
     std::thread::Builder::new().name("groundhog-asked".to_owned()).spawn(listen)?;
     let Arguments { events, max_polls, invariants, plant } = *arguments;
-    let manner = Manner { invariants, max_polls, plant, ..Manner::default() };
+    let run_settings = RunSettings { invariants, max_polls, plant, ..RunSettings::default() };
     let mut output = BufWriter::new(io::stdout());
     if events {
-        let stop = Arc::clone(&manner.stop);
+        let stop = Arc::clone(&run_settings.stop);
         // The parent sees a failed run as the end of the events.
-        let _ = simulate::gather(&plan, &manner, output, move |output, line| {
+        let _ = simulate::gather(&plan, &run_settings, output, move |output, line| {
             if write_record(output, &RecordedEvent::of(line)).is_err() {
                 // The parent has stopped reading.
                 stop.store(true, Ordering::Relaxed);
@@ -208,7 +216,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         });
         return Ok(Exit::Passed);
     }
-    let reply = simulate::simulate(&plan, &manner).map_or_else(
+    let reply = simulate::simulate(&plan, &run_settings).map_or_else(
         |error| ChildResult::Failed(error.to_string()),
         |outcome| ChildResult::Outcome {
             fingerprint: hex(&outcome.fingerprint),
@@ -244,7 +252,7 @@ fn of_outcome(run_name: &str, there: String) -> Failure {
 }
 
 /// Reports identical events with different metrics, which is a bug in the ledger.
-fn of_figure(run_name: &str, Unlike { name, left, right }: Unlike) -> Failure {
+fn of_figure(run_name: &str, Difference { name, left, right }: Difference) -> Failure {
     let value = |value: Option<String>| value.unwrap_or_else(|| "nothing".to_owned());
     let saw = format!("{run_name}: identical events, but different metrics");
     let failure = Failure::new(Exit::NotDeterministic, "defect of the ledger", saw);
@@ -349,7 +357,8 @@ mod tests {
 
     #[test]
     fn a_differing_metric_is_reported_with_both_values_as_a_ledger_defect() {
-        let unlike = Unlike { name: "messages intended".to_owned(), left: Some("3".to_owned()), right: None };
+        let unlike =
+            Difference { name: "messages intended".to_owned(), left: Some("3".to_owned()), right: None };
         let failure = of_figure("a seed 1", unlike);
         assert_eq!(failure.what, "defect of the ledger");
         let details = expected(&[("figure", "messages intended"), ("here", "3"), ("there", "nothing")]);

@@ -10,7 +10,7 @@ pub mod tally;
 
 use crate::runner::diagnosis;
 use crate::support::external;
-use crate::support::simulate::{self, Manner};
+use crate::support::simulate::{self, RunSettings};
 use crate::support::target::Target;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure};
@@ -37,7 +37,7 @@ pub struct Campaign {
     pub bugs: Vec<Bug>,
     pub jobs: usize,
     /// How each plan is run.
-    pub manner: Manner,
+    pub run_settings: RunSettings,
     /// One seed in this many is checked for determinism.
     pub check_every: Option<u64>,
 }
@@ -70,7 +70,7 @@ fn claim_portable_check() -> bool {
     static CLAIMED: AtomicBool = AtomicBool::new(false);
     if executor::INTERCEPTS_STD
         || external::is_active()
-        || crate::support::registration::BROUGHT.get().is_none()
+        || crate::support::registration::REGISTERED.get().is_none()
         || CLAIMED.swap(true, Ordering::Relaxed)
     {
         return false;
@@ -93,7 +93,7 @@ impl Campaign {
     ) -> bool {
         let cut_short = AtomicBool::new(false);
         let is_stopped = || {
-            let is_stopped = self.manner.stop.load(Ordering::Relaxed);
+            let is_stopped = self.run_settings.stop.load(Ordering::Relaxed);
             cut_short.fetch_or(is_stopped, Ordering::Relaxed);
             is_stopped
         };
@@ -128,10 +128,10 @@ impl Campaign {
                 let mut tally = tally.lock().expect("the tally's holders do not panic");
                 match result {
                     Ok(Some((plan_seed, summary))) => tally.add_summary(target, plan_seed, summary),
-                    Ok(None) => tally.lanes[target].postpone(seed),
+                    Ok(None) => tally.by_target[target].postpone(seed),
                     Err(panic) => {
                         let failure = panic_failure(self.targets[target].scenario(), seed, &*panic);
-                        tally.lanes[target].fail(seed, failure);
+                        tally.by_target[target].fail(seed, failure);
                     }
                 }
                 drop(tally);
@@ -150,7 +150,7 @@ impl Campaign {
 
     fn run_one(&self, target: usize, plan: &Plan) -> RunResult {
         let failed = |exit, what: &str, saw: String| Box::new(Failure::new(exit, what, saw));
-        let outcome = simulate::simulate(plan, &self.manner).map_err(|error| match error {
+        let outcome = simulate::simulate(plan, &self.run_settings).map_err(|error| match error {
             RunError::Plan(why) if !self.targets[target].pristine => {
                 let saw = format!("the plan of seed {} cannot be run: {why}; change the settings", plan.seed);
                 failed(Exit::Wrong, &plan.scenario, saw)
@@ -166,10 +166,10 @@ impl Campaign {
         if !is_checked || !is_repeatable {
             return Ok((outcome, None));
         }
-        match check::rerun_and_compare(plan, &outcome, &self.manner) {
+        match check::rerun_and_compare(plan, &outcome, &self.run_settings) {
             Ok(difference) => Ok((outcome, difference)),
             // The interrupt may have killed the child too.
-            Err(_) if self.manner.stop.load(Ordering::Relaxed) => Ok((outcome, None)),
+            Err(_) if self.run_settings.stop.load(Ordering::Relaxed) => Ok((outcome, None)),
             Err(error) => Err(failed(Exit::Incomplete, "groundhog itself", format!("--check: {error}"))),
         }
     }
@@ -191,14 +191,14 @@ mod tests {
             targets: target::find("lane-interleaving", &settings).expect("it is in the catalogue"),
             bugs: Vec::new(),
             jobs: 1,
-            manner: Manner::stopped_by(&monitor.stop),
+            run_settings: RunSettings::stopped_by(&monitor.stop),
             check_every: None,
         };
         let tally = Mutex::new(Tally::new(std::iter::once("lane-interleaving"), false));
         let done = std::sync::atomic::AtomicU64::new(0);
         let cut_short = campaign.run([(0, 0), (1, 0)].into_iter(), &tally, &monitor, || {
             if done.fetch_add(1, Ordering::Relaxed) == 1 {
-                campaign.manner.stop.store(true, Ordering::Relaxed);
+                campaign.run_settings.stop.store(true, Ordering::Relaxed);
             }
         });
         (cut_short, done.into_inner())

@@ -3,7 +3,7 @@
 use super::RunResult;
 use crate::support::external;
 use groundhog_reports::{Failure, Totals};
-use groundhog_sim::explore::shrink::Seen;
+use groundhog_sim::explore::shrink::CandidateResult;
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The results of one target.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
-pub struct Lane {
+pub struct TargetResults {
     /// Sums and first failures.
     pub totals: Totals,
     /// The seed after the highest one that has finished.
@@ -30,7 +30,7 @@ pub struct Lane {
     pub failed: Option<(u64, Failure)>,
     /// The seed and the run in which an external program first violated each invariant. Shrinking starts from there.
     #[serde(skip)]
-    first_violations: BTreeMap<&'static str, (u64, Seen)>,
+    first_violations: BTreeMap<&'static str, (u64, CandidateResult)>,
 }
 
 /// The part of a run that a tally needs. Workers prepare it in parallel, because the tally is updated under a lock.
@@ -41,7 +41,7 @@ pub(super) struct RunSummary {
     /// Whether the run was interrupted before it found anything.
     is_inconclusive: bool,
     /// Empty unless the run is of an external program.
-    violations: BTreeMap<&'static str, Seen>,
+    violations: BTreeMap<&'static str, CandidateResult>,
     run: Option<(Plan, Outcome)>,
 }
 
@@ -51,7 +51,7 @@ impl RunSummary {
         let mut violations = BTreeMap::new();
         if plan.protection.is_external() {
             for invariant in outcome.violations.iter().map(|violation| violation.invariant) {
-                violations.entry(invariant).or_insert_with(|| Seen::of(&outcome, invariant));
+                violations.entry(invariant).or_insert_with(|| CandidateResult::of(&outcome, invariant));
             }
         }
         Ok(Self {
@@ -67,7 +67,7 @@ impl RunSummary {
 
 /// The results of a campaign, with one entry per target.
 pub struct Tally {
-    pub lanes: Vec<Lane>,
+    pub by_target: Vec<TargetResults>,
     /// The plan and outcome, if the command has a single run.
     pub only: Option<(Plan, Outcome)>,
     pub(super) keep_only: bool,
@@ -78,7 +78,7 @@ pub struct Tally {
 impl Tally {
     /// Creates an empty tally. `keep_only` retains the plan and outcome of a single run.
     pub fn new<'n>(scenarios: impl Iterator<Item = &'n str>, keep_only: bool) -> Self {
-        let lane = |scenario| Lane {
+        let target_results = |scenario| TargetResults {
             totals: Totals::new(scenario),
             next_seed: 0,
             postponed: BTreeSet::new(),
@@ -87,7 +87,12 @@ impl Tally {
             failed: None,
             first_violations: BTreeMap::new(),
         };
-        Self { lanes: scenarios.map(lane).collect(), only: None, keep_only, is_resumable: false }
+        Self {
+            by_target: scenarios.map(target_results).collect(),
+            only: None,
+            keep_only,
+            is_resumable: false,
+        }
     }
 
     /// Adds one run. The runs of one target must come in order of seed.
@@ -102,55 +107,55 @@ impl Tally {
         seed: u64,
         summary: Result<RunSummary, Box<Failure>>,
     ) {
-        let lane = &mut self.lanes[target];
+        let target_results = &mut self.by_target[target];
         let summary = match summary {
             Ok(summary) => summary,
-            Err(failure) => return lane.fail(seed, *failure),
+            Err(failure) => return target_results.fail(seed, *failure),
         };
         if self.is_resumable && summary.is_inconclusive {
-            return lane.postpone(seed);
+            return target_results.postpone(seed);
         }
-        lane.mark_done(seed);
-        lane.totals.add(summary.totals);
-        lane.fingerprints.update(seed.to_le_bytes());
-        lane.fingerprints.update(summary.fingerprint);
+        target_results.mark_done(seed);
+        target_results.totals.add(summary.totals);
+        target_results.fingerprints.update(seed.to_le_bytes());
+        target_results.fingerprints.update(summary.fingerprint);
         if let Some(difference) = summary.difference {
-            lane.differs.get_or_insert((seed, difference));
+            target_results.differs.get_or_insert((seed, difference));
         }
         for (invariant, seen) in summary.violations {
-            lane.first_violations.entry(invariant).or_insert((seed, seen));
+            target_results.first_violations.entry(invariant).or_insert((seed, seen));
         }
         self.only = summary.run;
     }
 
     /// The number of runs so far.
     pub fn runs(&self) -> u64 {
-        self.lanes.iter().map(|lane| lane.totals.seeds).sum()
+        self.by_target.iter().map(|target_results| target_results.totals.seeds).sum()
     }
 
     /// Whether a run of an external program was aborted. No more seeds start then, because a hang costs one timeout per seed.
     pub fn has_aborted_program(&self) -> bool {
-        external::is_active() && self.lanes.iter().any(|lane| lane.failed.is_some())
+        external::is_active() && self.by_target.iter().any(|target_results| target_results.failed.is_some())
     }
 
     /// The number of failed runs, excluding those that were only stopped.
     pub fn failed(&self) -> u64 {
-        let of = |lane: &Lane| {
-            let broken: u64 = lane.totals.causes.values().map(|cause| cause.seeds).sum();
-            broken + lane.totals.differ + u64::from(lane.failed.is_some())
+        let of = |target_results: &TargetResults| {
+            let broken: u64 = target_results.totals.causes.values().map(|cause| cause.seeds).sum();
+            broken + target_results.totals.differ + u64::from(target_results.failed.is_some())
         };
-        self.lanes.iter().map(of).sum()
+        self.by_target.iter().map(of).sum()
     }
 }
 
-impl Lane {
+impl TargetResults {
     fn mark_done(&mut self, seed: u64) {
         self.next_seed = self.next_seed.max(seed.saturating_add(1));
         self.postponed.remove(&seed);
     }
 
     /// The run of `seed`, if it is the one in which an external program first violated `invariant`.
-    pub fn first_violation(&self, invariant: &str, seed: u64) -> Option<Seen> {
+    pub fn first_violation(&self, invariant: &str, seed: u64) -> Option<CandidateResult> {
         let (first_seed, seen) = self.first_violations.get(invariant)?;
         (*first_seed == seed).then(|| seen.clone())
     }

@@ -11,7 +11,7 @@ use crate::runner::campaign::monitor::{GiveUp, Monitor};
 use crate::runner::campaign::pool;
 use crate::runner::explanation::{explained, saw, severity};
 use crate::support::scenario_file::Setting;
-use crate::support::simulate::{Manner, simulate};
+use crate::support::simulate::{RunSettings, simulate};
 use crate::support::target::{self, Source, Target};
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::{Exit, Failure, Totals};
@@ -80,7 +80,7 @@ impl RandomRuns<'_> {
                 sample::sample(scenario, seed, &mut settings);
             }
             // Read the settings as `run --set` does, so that the repeat command gives the same plan.
-            target::find(&base.spelled, &settings).map(|targets| targets[0].plan(seed, self.bugs))
+            target::find(&base.argument, &settings).map(|targets| targets[0].plan(seed, self.bugs))
         }));
         let mut verdict = match plan {
             Ok(Ok(plan)) => self.judge(plan),
@@ -97,19 +97,22 @@ impl RandomRuns<'_> {
     fn judge(&self, mut plan: Plan) -> Verdict {
         // Ceilings change no event. Without them, every violation is one that no tolerated deviation explains.
         let ceilings = std::mem::take(&mut plan.deviations);
-        let manner = Manner { max_polls: MAX_POLLS, ..Manner::default() };
+        let run_settings = RunSettings { max_polls: MAX_POLLS, ..RunSettings::default() };
         let deadline = self.deadline.min(Instant::now() + MAX_REAL_TIME);
-        let outcome =
-            match self.monitor.until(deadline, &manner.stop, self.give_up, || simulate(&plan, &manner)) {
-                Ok(outcome) => outcome,
-                Err(RunError::Plan(error)) => return Verdict::Contradictory(error.to_string()),
-                Err(error) => return incomplete("groundhog itself", &error.to_string()),
-            };
+        let outcome = match self
+            .monitor
+            .until(deadline, &run_settings.stop, self.give_up, || simulate(&plan, &run_settings))
+        {
+            Ok(outcome) => outcome,
+            Err(RunError::Plan(error)) => return Verdict::Contradictory(error.to_string()),
+            Err(error) => return incomplete("groundhog itself", &error.to_string()),
+        };
         // The repeat command reports the most severe violation too.
         if let Some(worst) = outcome.violations.iter().min_by_key(|violation| severity(violation.invariant)) {
             let failure = Failure::new(Exit::Broken, worst.invariant, saw(worst));
-            let manner = Manner { max_polls: MAX_POLLS, ..Manner::stopped_by(&self.monitor.stop) };
-            return Verdict::Failed(Box::new(explained(failure, &plan, &manner, None)));
+            let run_settings =
+                RunSettings { max_polls: MAX_POLLS, ..RunSettings::stopped_by(&self.monitor.stop) };
+            return Verdict::Failed(Box::new(explained(failure, &plan, &run_settings, None)));
         }
         match outcome.cut {
             Some(Cut::Livelock { .. }) => {
@@ -130,7 +133,7 @@ impl RandomRuns<'_> {
     }
 
     fn repeat(&self, base: &Target, seed: u64, settings: &[Setting]) -> String {
-        let mut words = vec!["run".to_owned(), base.spelled.clone(), "--seed".to_owned(), seed.to_string()];
+        let mut words = vec!["run".to_owned(), base.argument.clone(), "--seed".to_owned(), seed.to_string()];
         for Setting { key, value } in settings {
             words.extend(["--set".to_owned(), format!("{key}={value}")]);
         }

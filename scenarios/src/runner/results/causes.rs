@@ -4,7 +4,7 @@
 //! cause if they violate a common invariant.
 
 use super::overlap;
-use crate::runner::campaign::tally::Lane;
+use crate::runner::campaign::tally::TargetResults;
 use crate::runner::explanation::severity;
 use groundhog_sim::outcome::Violation;
 
@@ -40,11 +40,11 @@ struct Part<'l> {
 }
 
 /// All causes, most severe last. The invariant `shows` takes priority over all others.
-pub fn of(lanes: &[Lane], shows: Option<&str>) -> Vec<Cause> {
+pub fn of(by_target: &[TargetResults], shows: Option<&str>) -> Vec<Cause> {
     let rank = |id: &str| (Some(id) != shows, severity(id));
     let mut parts = Vec::new();
-    for (target, lane) in lanes.iter().enumerate() {
-        parts.extend(lane.totals.causes.iter().map(|(first, runs)| Part { target, first, runs }));
+    for (target, target_results) in by_target.iter().enumerate() {
+        parts.extend(target_results.totals.causes.iter().map(|(first, runs)| Part { target, first, runs }));
     }
     let cause = |parts: Vec<Part<'_>>| {
         let broken = || parts.iter().flat_map(|part| part.runs.broken.keys().copied());
@@ -77,12 +77,12 @@ mod tests {
     use crate::runner::campaign::tally::Tally;
     use groundhog_sim::plan::{Crypto, Plan};
     use groundhog_sim::run::{RunOptions, run};
-    use groundhog_sim::streams::yardstick;
+    use groundhog_sim::streams::benchmark_plans;
     use groundhog_sim::units::SimTime;
 
     /// The causes of these runs, each given as a target and the invariants that it violated, in order.
     fn causes(runs: &[(usize, &[&'static str])], shows: Option<&str>) -> Vec<Cause> {
-        let mut plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
+        let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         plan.actions.truncate(1);
         let outcome = run(&plan, RunOptions::default()).expect("the plan runs");
         let mut tally = Tally::new(["a", "b"].into_iter(), false);
@@ -97,7 +97,7 @@ mod tests {
             outcome.violations = broken.iter().map(violation).collect();
             tally.add(*target, Plan { seed, ..plan.clone() }, Ok((outcome, None)));
         }
-        of(&tally.lanes, shows)
+        of(&tally.by_target, shows)
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Converts violations, stopped runs and missed coverage to failures.
 
-use crate::runner::campaign::tally::Lane;
+use crate::runner::campaign::tally::TargetResults;
 use crate::runner::corpus::repository_folder;
 use crate::runner::explanation::{Explanation, saw};
 use crate::runner::shrinking::{self, ShrunkPlan};
@@ -28,13 +28,19 @@ pub fn also_broke(failure: Failure, also: &[&str], explanation: Option<&Explanat
 /// The failures of one target other than violations: plans that cannot be run, nondeterminism, and runs that
 /// were cut short. If the monitor `stopped` all runs, the caller reports that once, so those runs are
 /// omitted.
-pub fn of_lane(lane: &Lane, stopped: bool, repeat: &dyn Fn(u64) -> String) -> Vec<Failure> {
-    let first = lane.failed.iter().chain(&lane.differs);
+pub fn of_target(
+    target_results: &TargetResults,
+    stopped: bool,
+    repeat: &dyn Fn(u64) -> String,
+) -> Vec<Failure> {
+    let first = target_results.failed.iter().chain(&target_results.differs);
     let first = first.map(|(seed, failure)| failure.clone().repeat(repeat(*seed)));
     let is_reported =
         |cut: &&CutTotal| !stopped || matches!(cut.first, Cut::Polls { .. } | Cut::Livelock { .. });
-    let cuts = lane.totals.cuts.values().filter(is_reported);
-    first.chain(cuts.map(|cut| of_cut(&cut.first, &lane.totals).repeat(repeat(cut.first_seed)))).collect()
+    let cuts = target_results.totals.cuts.values().filter(is_reported);
+    first
+        .chain(cuts.map(|cut| of_cut(&cut.first, &target_results.totals).repeat(repeat(cut.first_seed))))
+        .collect()
 }
 
 /// The failure for a run that did not finish.
@@ -79,7 +85,7 @@ pub fn uncovered(scenario: &ScenarioFacts, whole: &str) -> Vec<Failure> {
 /// The result of shrinking a failing run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
-pub enum Smallest {
+pub enum ShrinkResult {
     Case {
         words: String,
         violation: Violation,
@@ -94,7 +100,7 @@ pub enum Smallest {
     No(String),
 }
 
-impl Smallest {
+impl ShrinkResult {
     /// Writes a shrunk plan to `folder`.
     pub fn of(shrunk: Result<ShrunkPlan, ShrinkError>, folder: &Path) -> Self {
         match shrunk {
@@ -106,11 +112,11 @@ impl Smallest {
                 let name = small.shrunk.violation.invariant.rsplit('/').next().unwrap_or_default();
                 let file = folder.join(name).with_extension("json");
                 let explanation = small.explain().map(Box::new);
-                let (path, unwritten) = match small.write(&file, explanation.as_deref()) {
+                let (path, write_note) = match small.write(&file, explanation.as_deref()) {
                     Ok(()) => (Some(file), String::new()),
                     Err(error) => (None, format!(", not written: {error}")),
                 };
-                let words = format!("{}{unwritten}", small.line());
+                let words = format!("{}{write_note}", small.line());
                 Self::Case { words, violation: small.shrunk.violation, path, explanation }
             }
             Err(error @ ShrinkError::Flaky(_)) => Self::Flaky(shrinking::flaky(&error)),

@@ -2,10 +2,10 @@
 
 use super::history_file::{Entry, HistoryWriter};
 use super::{ReportContents, Results, State};
-use crate::runner::exit::{Unwritten, is_within};
+use crate::runner::exit::{WriteErrors, is_within};
 use crate::runner::shrinking::folder_of;
 use crate::support::Result;
-use groundhog_reports::history::Night;
+use groundhog_reports::history::NightlyRun;
 use groundhog_reports::{exit, write_nights};
 use std::path::{Path, PathBuf};
 
@@ -45,25 +45,25 @@ impl Results<'_> {
         &self,
         target: &HistoryTarget,
         state: State<'_>,
-        unwritten: &mut Unwritten,
+        write_errors: &mut WriteErrors,
     ) {
-        let Some(writer) = unwritten.take(HistoryWriter::open(&target.file)) else { return };
-        let new_entry = |unwritten: &Unwritten| {
+        let Some(writer) = write_errors.record(HistoryWriter::open(&target.file)) else { return };
+        let new_entry = |write_errors: &WriteErrors| {
             let mut contents = self.contents(state);
-            unwritten.amend(&mut contents.2);
+            write_errors.amend(&mut contents.2);
             let entry = self.history_entry(&contents);
             let is_skipped = target.skips_duplicate && writer.history.contains(&entry.night);
             (!is_skipped).then_some(entry)
         };
         if let Some(folder) = &self.out {
             let mut history = writer.history.clone();
-            if let Some(entry) = new_entry(unwritten) {
+            if let Some(entry) = new_entry(write_errors) {
                 history.push(entry);
             }
-            unwritten.take(write_nights(folder.path(), &history.into_nights()));
+            write_errors.record(write_nights(folder.path(), &history.into_nights()));
         }
-        let Some(entry) = new_entry(unwritten) else { return };
-        if unwritten.take(writer.append(&entry)).is_none()
+        let Some(entry) = new_entry(write_errors) else { return };
+        if write_errors.record(writer.append(&entry)).is_none()
             && let Some(folder) = &self.out
         {
             // The report would show an entry that the history does not have.
@@ -72,7 +72,8 @@ impl Results<'_> {
     }
 
     fn history_entry(&self, (scenarios, _, failures): &ReportContents) -> Entry {
-        let mut next_seed = self.tally().lanes.iter().map(|lane| lane.next_seed).max().unwrap_or(0);
+        let mut next_seed =
+            self.tally().by_target.iter().map(|target_results| target_results.next_seed).max().unwrap_or(0);
         let extra = self.extra();
         // Random settings take one seed per run, so they get further than any single scenario.
         if let Some(share) = &self.share
@@ -81,13 +82,13 @@ impl Results<'_> {
             next_seed = next_seed.max(share.night.first_seed.saturating_add(extra.random.runs));
         }
         let real = self.ran(&extra);
-        let night = Night {
+        let night = NightlyRun {
             at: jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
             commit: self.share.as_ref().and_then(|share| share.night.commit.clone()),
             next_seed,
             real_ms: u64::try_from(real.as_millis()).unwrap_or(u64::MAX),
             detected_after: extra.detected_after.clone(),
-            ..Night::default()
+            ..NightlyRun::default()
         };
         let backlog = extra.backlog.clone();
         drop(extra);

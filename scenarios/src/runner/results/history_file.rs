@@ -6,7 +6,7 @@ use crate::runner::backlog::Backlog;
 use crate::support::print::text;
 use crate::support::target::unusable;
 use groundhog_reports::Exit;
-use groundhog_reports::history::Night;
+use groundhog_reports::history::NightlyRun;
 use groundhog_reports::input::{self, TextFormat};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File, OpenOptions};
@@ -21,7 +21,7 @@ const ENTRY_START: &str = r#"{"at":""#;
 pub struct Entry {
     /// The results.
     #[serde(flatten)]
-    pub night: Night,
+    pub night: NightlyRun,
     /// Shared by all attempts at the same nightly run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run_id: Option<String>,
@@ -101,9 +101,12 @@ impl History {
     }
 
     /// Whether the same results are already recorded, apart from their times.
-    pub fn contains(&self, night: &Night) -> bool {
-        let with_same_times =
-            |entry: &Entry| Night { at: night.at.clone(), real_ms: night.real_ms, ..entry.night.clone() };
+    pub fn contains(&self, night: &NightlyRun) -> bool {
+        let with_same_times = |entry: &Entry| NightlyRun {
+            at: night.at.clone(),
+            real_ms: night.real_ms,
+            ..entry.night.clone()
+        };
         self.entries.iter().any(|entry| with_same_times(entry) == *night)
     }
 
@@ -113,7 +116,7 @@ impl History {
     }
 
     /// The nightly runs, oldest first.
-    pub fn into_nights(self) -> Vec<Night> {
+    pub fn into_nights(self) -> Vec<NightlyRun> {
         self.entries.into_iter().map(|entry| entry.night).collect()
     }
 }
@@ -181,10 +184,12 @@ mod tests {
     use super::*;
 
     fn entry(verdict: &str, next_seed: u64) -> Entry {
-        let night =
-            Night {
-                commit: Some("é\"\u{1}".into()), verdict: verdict.into(), next_seed, ..Night::default()
-            };
+        let night = NightlyRun {
+            commit: Some("é\"\u{1}".into()),
+            verdict: verdict.into(),
+            next_seed,
+            ..NightlyRun::default()
+        };
         Entry { night, run_id: Some("run".into()), backlog: Backlog::default() }
     }
 

@@ -21,7 +21,7 @@ use crate::runner::campaign::signals;
 use crate::runner::campaign::tally::Tally;
 use crate::runner::corpus::{self, CorpusResults};
 use crate::runner::diagnosis::{self, Details};
-use crate::runner::exit::{Unwritten, now, print_with_statistics};
+use crate::runner::exit::{WriteErrors, now, print_with_statistics};
 use crate::runner::explanation::Explanation;
 use crate::runner::random_settings::RandomTally;
 use crate::runner::shrinking::{Budget, FirstRun, shrink_from};
@@ -29,10 +29,10 @@ use crate::support::Result;
 use crate::support::file_names::stem_among;
 use crate::support::invocation::this_call;
 use crate::support::print::{github, text};
-use crate::support::simulate::{Invariants, Manner, gather};
+use crate::support::simulate::{Invariants, RunSettings, gather};
 use crate::support::target::{self, Source, Target};
 use causes::Cause;
-use failures::Smallest;
+use failures::ShrinkResult;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::timeline::Timeline;
 use groundhog_reports::{
@@ -45,7 +45,7 @@ use groundhog_sim::run::RunError;
 use history::HistoryTarget;
 use report::ReportContents;
 use run_identity::Share;
-use saved::SmallestCases;
+use saved::MinimalCases;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
@@ -64,7 +64,7 @@ const SAVE_EVERY: Duration = Duration::from_secs(10);
 
 /// Options for the printed summary.
 #[derive(clap::Args, Clone, Copy, Default)]
-pub struct Shown {
+pub struct SummaryOptions {
     /// Print all metrics.
     #[arg(long, short)]
     pub verbose: bool,
@@ -95,7 +95,7 @@ pub struct Results<'a> {
     pub out: Option<RunFolder>,
     /// Whether the command has a single run, which is written directly to the output folder.
     pub is_one: bool,
-    pub shown: Shown,
+    pub summary_options: SummaryOptions,
     /// The nightly run and shards that these results belong to, if any.
     pub share: Option<Share>,
     /// The history to which a nightly run is appended at the end.
@@ -113,7 +113,7 @@ pub struct ExtraResults {
     parts: Vec<Part>,
     /// The failures of those parts.
     failures: Vec<Failure>,
-    smallest: SmallestCases,
+    smallest: MinimalCases,
     /// What an external program lost, by target, seed and invariant.
     diagnoses: BTreeMap<(usize, u64, &'static str), Details>,
     /// Explanations of the runs that have no minimal case, by target, seed and invariant.
@@ -134,7 +134,7 @@ pub struct ExtraResults {
     pages: BTreeMap<(usize, u64), PathBuf>,
     /// The numbers of causes and failed seeds at the last write, and its time.
     written: (usize, u64, Option<Instant>),
-    unwritten: Unwritten,
+    write_errors: WriteErrors,
 }
 
 #[derive(Clone, Copy)]
@@ -153,7 +153,7 @@ impl ExtraResults {
         self.failures.dedup();
     }
 
-    fn smallest(&self, cause: &Cause) -> Option<&Smallest> {
+    fn smallest(&self, cause: &Cause) -> Option<&ShrinkResult> {
         self.smallest.get(&cause.key()).map(|(.., smallest)| smallest)
     }
 
@@ -169,7 +169,7 @@ impl<'a> Results<'a> {
         let tally = Mutex::new(Tally::new(targets.iter().map(Target::scenario), is_one));
         let whole = this_call();
         let began = Instant::now();
-        let shown = Shown::default();
+        let summary_options = SummaryOptions::default();
         let (out, share, history) = (None, None, None);
         let extra = Mutex::default();
         let writing = Mutex::new(false);
@@ -180,7 +180,7 @@ impl<'a> Results<'a> {
             repeat,
             out,
             is_one,
-            shown,
+            summary_options,
             share,
             history,
             began,
@@ -205,7 +205,7 @@ impl<'a> Results<'a> {
     }
 
     fn causes(&self) -> Vec<Cause> {
-        causes::of(&self.tally().lanes, self.shows())
+        causes::of(&self.tally().by_target, self.shows())
     }
 
     /// The plan of a cause's reported run.
@@ -314,17 +314,17 @@ impl<'a> Results<'a> {
             }
             let plan = self.plan(cause);
             let fingerprint = self.tally().only.as_ref().map(|(_, outcome)| outcome.fingerprint);
-            let seen = self.tally().lanes[cause.target].first_violation(cause.invariant, cause.seed);
+            let seen = self.tally().by_target[cause.target].first_violation(cause.invariant, cause.seed);
             let smallest = match self.folder(&plan) {
                 _ if end.is_none() && done >= MAX_SHRUNK => {
-                    Smallest::No(format!("at most {MAX_SHRUNK} causes are shrunk per command"))
+                    ShrinkResult::No(format!("at most {MAX_SHRUNK} causes are shrunk per command"))
                 }
-                Err(error) => Smallest::No(error.to_string()),
+                Err(error) => ShrinkResult::No(error.to_string()),
                 Ok(folder) => {
                     let budget = Budget { time: budget.time.min(left), ..*budget };
                     let shrunk =
                         shrink_from(&plan, cause.invariant, FirstRun { fingerprint, seen }, &budget, give_up);
-                    Smallest::of(shrunk, &folder)
+                    ShrinkResult::of(shrunk, &folder)
                 }
             };
             self.extra().smallest.insert(cause.key(), (cause.target, cause.seed, smallest));
@@ -355,24 +355,24 @@ impl<'a> Results<'a> {
     /// Writes and prints the final results.
     pub fn finish(&self, stopped: Option<&Reason>) -> Exit {
         let state = stopped.map_or(State::Done, State::Stopped);
-        let mut unwritten = std::mem::take(&mut self.extra().unwritten);
+        let mut write_errors = std::mem::take(&mut self.extra().write_errors);
         let only = self.tally().only.take();
         let mut report_path = None;
         if let Some((plan, outcome)) = &only {
             let failures = self.contents(state).2;
             if self.out.is_some() || self.writes() && exit(&failures).is_failed() {
                 let trace = self.extra().trace.take();
-                unwritten.take(self.write_run_report((plan, outcome), 0, failures, trace.as_deref()));
+                write_errors.record(self.write_run_report((plan, outcome), 0, failures, trace.as_deref()));
             }
         } else {
-            report_path = unwritten.take(self.write(state)).flatten();
+            report_path = write_errors.record(self.write(state)).flatten();
         }
         if let Some(history) = &self.history {
-            self.append_to_history(history, state, &mut unwritten);
+            self.append_to_history(history, state, &mut write_errors);
         }
         let mut contents = self.contents(state);
         let written_exit = exit(&contents.2);
-        unwritten.tell(&mut contents.2);
+        write_errors.append_to(&mut contents.2);
         if exit(&contents.2) != written_exit {
             self.correct_verdict(&contents);
         }
@@ -383,7 +383,7 @@ impl<'a> Results<'a> {
         if self.share.is_some() {
             github::publish(&report);
         }
-        print_with_statistics(&contents.2, self.shown.json, || {
+        print_with_statistics(&contents.2, self.summary_options.json, || {
             self.print_statistics(&report, report_path.as_deref())
         })
     }
@@ -403,16 +403,16 @@ impl<'a> Results<'a> {
     }
 
     /// Reruns the first failing seed of each cause with tracing, and writes its report.
-    pub fn write_failing(&self, manner: &Manner, monitor: &Monitor) {
+    pub fn write_failing(&self, run_settings: &RunSettings, monitor: &Monitor) {
         for cause in self.causes().iter().rev().take_while(|_| !monitor.is_stopped()) {
-            self.explain_unshrunk(cause, manner, monitor);
+            self.explain_unshrunk(cause, run_settings, monitor);
             self.diagnose(cause);
         }
         let only = self.tally().only.as_ref().map(|(plan, outcome)| (plan.clone(), outcome.events));
         if let Some((plan, events)) = only {
             let is_written = self.out.is_some() || self.writes() && self.tally().failed() > 0;
             if is_written && events <= Trace::MOST_EVENTS && !monitor.is_stopped() {
-                let again = monitor.run(0, 0, plan.seed, || traced(&plan, manner));
+                let again = monitor.run(0, 0, plan.seed, || traced(&plan, run_settings));
                 self.extra().trace =
                     again.ok().filter(|_| !monitor.is_stopped()).and_then(|(_, trace)| trace);
             } else if is_written && events > Trace::MOST_EVENTS {
@@ -420,32 +420,32 @@ impl<'a> Results<'a> {
             }
             return;
         }
-        let causes = causes::of(&self.tally().lanes, None);
+        let causes = causes::of(&self.tally().by_target, None);
         for cause in causes.iter().rev().take(MAX_RUN_REPORTS) {
             let plan = self.plan(cause);
-            let outcome = monitor.run(0, cause.target, cause.seed, || traced(&plan, manner));
+            let outcome = monitor.run(0, cause.target, cause.seed, || traced(&plan, run_settings));
             // An interrupted rerun differs from the original run.
-            if monitor.is_stopped() || manner.stop.load(Ordering::Relaxed) {
+            if monitor.is_stopped() || run_settings.stop.load(Ordering::Relaxed) {
                 break;
             }
             let written = outcome.map_err(Into::into).and_then(|(outcome, trace)| {
                 let failures = vec![self.failure(cause, &self.tally(), &self.extra())];
                 self.write_run_report((&plan, &outcome), cause.target, failures, trace.as_deref())
             });
-            self.extra().unwritten.take(written);
+            self.extra().write_errors.record(written);
         }
     }
 
     /// Explains the original run of a cause that has no minimal case.
-    fn explain_unshrunk(&self, cause: &Cause, manner: &Manner, monitor: &Monitor) {
+    fn explain_unshrunk(&self, cause: &Cause, run_settings: &RunSettings, monitor: &Monitor) {
         let is_long =
             self.tally().only.as_ref().is_some_and(|(_, outcome)| outcome.events > Trace::MOST_EVENTS);
-        if is_long || matches!(self.extra().smallest(cause), Some(Smallest::Case { .. })) {
+        if is_long || matches!(self.extra().smallest(cause), Some(ShrinkResult::Case { .. })) {
             return;
         }
         let plan = self.plan(cause);
-        let explanation =
-            monitor.run(0, cause.target, cause.seed, || Explanation::of(&plan, cause.invariant, manner));
+        let explanation = monitor
+            .run(0, cause.target, cause.seed, || Explanation::of(&plan, cause.invariant, run_settings));
         if let Ok(Some(explanation)) = explanation {
             self.extra().explanations.insert((cause.target, cause.seed, cause.invariant), explanation);
         }
@@ -459,13 +459,13 @@ impl<'a> Results<'a> {
         let plan = self.plan(cause);
         let folder = if self.writes() { self.folder(&plan).ok() } else { None };
         let minimal = match self.extra().smallest(cause) {
-            Some(Smallest::Case { path: Some(path), .. }) => target::plan(&path.to_string_lossy()).ok(),
+            Some(ShrinkResult::Case { path: Some(path), .. }) => target::plan(&path.to_string_lossy()).ok(),
             _ => None,
         };
         let key = (cause.target, cause.seed, cause.invariant);
         let extra = self.extra();
         let explanation =
-            extra.smallest(cause).and_then(Smallest::explanation).or(extra.explanations.get(&key));
+            extra.smallest(cause).and_then(ShrinkResult::explanation).or(extra.explanations.get(&key));
         let known = explanation.and_then(Explanation::diagnosis);
         drop(extra);
         let details = diagnosis::details(&minimal.unwrap_or(plan), cause.invariant, known, folder.as_deref());
@@ -481,7 +481,8 @@ impl<'a> Results<'a> {
         trace: Option<&str>,
     ) -> Result<()> {
         let (plan, outcome) = run;
-        let differs = self.tally().lanes[target].differs.as_ref().is_some_and(|(seed, _)| *seed == plan.seed);
+        let differs =
+            self.tally().by_target[target].differs.as_ref().is_some_and(|(seed, _)| *seed == plan.seed);
         let may_rise_percent = self.targets[target].may_rise_percent();
         let totals = Totals { may_rise_percent, ..Totals::of_run(plan, outcome, differs) };
         let scenario = ScenarioFacts { totals, coverage: BTreeMap::new(), not_judged: None };
@@ -495,8 +496,8 @@ impl<'a> Results<'a> {
 }
 
 /// Reruns a plan to record its trace. A run with too many events has none.
-fn traced(plan: &Plan, manner: &Manner) -> Result<(Outcome, Option<String>), RunError> {
-    let (outcome, trace) = gather(plan, manner, Trace::default(), Trace::take)?;
+fn traced(plan: &Plan, run_settings: &RunSettings) -> Result<(Outcome, Option<String>), RunError> {
+    let (outcome, trace) = gather(plan, run_settings, Trace::default(), Trace::take)?;
     let trace = trace.finish(plan, &outcome);
     Ok((outcome, trace))
 }

@@ -1,11 +1,11 @@
 //! Builds the one `Report` from which all outputs are rendered.
 
 use super::causes::Cause;
-use super::failures::{self, Smallest};
+use super::failures::{self, ShrinkResult};
 use super::run_identity::Share;
 use super::{ExtraResults, Results, State};
 use crate::runner::campaign::monitor::Reason;
-use crate::runner::campaign::tally::{Lane, Tally};
+use crate::runner::campaign::tally::{Tally, TargetResults};
 use crate::runner::seed_list::Shard;
 use crate::support::names;
 use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, Totals, count, counted, exit, first_of};
@@ -19,28 +19,33 @@ pub(super) type ReportContents = (Vec<ScenarioFacts>, Vec<Part>, Vec<Failure>);
 impl Results<'_> {
     /// The results of each scenario. Coverage targets apply only to unmodified scenarios.
     fn scenarios(&self, state: State<'_>) -> Vec<ScenarioFacts> {
-        let scenario = |(index, lane): (usize, &Lane)| {
+        let scenario = |(index, target_results): (usize, &TargetResults)| {
             let target = &self.targets[index];
             let not_judged = [
                 (!target.pristine, "targets not checked: the scenario differs from the catalogue"),
                 (!self.bugs.is_empty(), "targets not checked: an injected bug is enabled"),
                 (!matches!(state, State::Done), "targets not checked: the runs were stopped"),
-                (lane.totals.seeds < SEEDS_FOR_COVERAGE, "targets not checked: fewer than 200 seeds"),
+                (
+                    target_results.totals.seeds < SEEDS_FOR_COVERAGE,
+                    "targets not checked: fewer than 200 seeds",
+                ),
             ];
             let not_judged =
                 not_judged.into_iter().find(|(applies, _)| *applies).map(|(_, why)| why.to_owned());
-            let mut coverage = names::coverage_due(&lane.totals.scenario);
-            if !lane.totals.swarm.is_empty() {
+            let mut coverage = names::coverage_due(&target_results.totals.scenario);
+            if !target_results.totals.swarm.is_empty() {
                 for (point, due) in &mut coverage {
                     *due = names::swarm_target(point).unwrap_or(*due);
                 }
             }
-            let totals = Totals { may_rise_percent: target.may_rise_percent(), ..lane.totals.clone() };
+            let totals =
+                Totals { may_rise_percent: target.may_rise_percent(), ..target_results.totals.clone() };
             ScenarioFacts { totals, coverage, not_judged }
         };
-        let is_reported =
-            |(index, lane): &(usize, &Lane)| lane.totals.seeds > 0 || self.has_first_seed(*index);
-        self.tally().lanes.iter().enumerate().filter(is_reported).map(scenario).collect()
+        let is_reported = |(index, target_results): &(usize, &TargetResults)| {
+            target_results.totals.seeds > 0 || self.has_first_seed(*index)
+        };
+        self.tally().by_target.iter().enumerate().filter(is_reported).map(scenario).collect()
     }
 
     /// Whether the first seed of a target belongs to these shards. Always true outside a nightly run.
@@ -57,7 +62,7 @@ impl Results<'_> {
             return ceilings;
         }
         for deviation in &self.targets[cause.target].protection().vocabulary().deviations {
-            if let Some(used) = tally.lanes[cause.target].totals.deviations.get(deviation.id)
+            if let Some(used) = tally.by_target[cause.target].totals.deviations.get(deviation.id)
                 && used.ceiling.is_some_and(|ceiling| used.most > ceiling)
                 && deviation.invariants.contains(&cause.invariant)
             {
@@ -100,26 +105,30 @@ impl Results<'_> {
     /// All failures of the command.
     fn failures(&self, scenarios: &[ScenarioFacts], state: State<'_>) -> Vec<Failure> {
         let (causes, tally, extra) = (self.causes(), self.tally(), self.extra());
-        let (runs, lanes) = (tally.runs(), &tally.lanes);
+        let (runs, by_target) = (tally.runs(), &tally.by_target);
         let mut failures = Vec::new();
         for cause in causes {
-            if let Some(Smallest::Flaky(flaky)) = extra.smallest(&cause) {
+            if let Some(ShrinkResult::Flaky(flaky)) = extra.smallest(&cause) {
                 failures.push(flaky.clone().repeat((self.repeat)(cause.target, cause.seed)));
             }
             failures.push(self.failure(&cause, &tally, &extra));
         }
         let is_stopped = matches!(state, State::Stopped(_));
-        for (target, lane) in lanes.iter().enumerate() {
-            failures.extend(failures::of_lane(lane, is_stopped, &|seed| (self.repeat)(target, seed)));
+        for (target, target_results) in by_target.iter().enumerate() {
+            failures
+                .extend(failures::of_target(target_results, is_stopped, &|seed| (self.repeat)(target, seed)));
         }
         failures.extend(scenarios.iter().flat_map(|scenario| failures::uncovered(scenario, &self.whole)));
         failures.extend(extra.failures.iter().cloned());
         failures.extend(extra.random.failures());
-        let is_left = |(target, lane): &(usize, &Lane)| {
-            self.has_first_seed(*target) && lane.totals.seeds == 0 && lane.failed.is_none()
+        let is_left = |(target, target_results): &(usize, &TargetResults)| {
+            self.has_first_seed(*target)
+                && target_results.totals.seeds == 0
+                && target_results.failed.is_none()
         };
-        let without = lanes.iter().enumerate().filter(is_left);
-        let without: Vec<&str> = without.map(|(_, lane)| lane.totals.scenario.as_str()).collect();
+        let without = by_target.iter().enumerate().filter(is_left);
+        let without: Vec<&str> =
+            without.map(|(_, target_results)| target_results.totals.scenario.as_str()).collect();
         if runs > 0 && !without.is_empty() && matches!(state, State::Done) {
             let saw = format!("time ran out before any seed of {}; increase --for", first_of(&without, 3));
             failures.push(Failure::new(Exit::Incomplete, "seeds", saw).repeat(&self.whole));
@@ -133,7 +142,9 @@ impl Results<'_> {
                 let saw = "no seed completed within the time limit";
                 failures.push(Failure::new(Exit::NothingChecked, "seeds", saw).repeat(&self.whole));
             }
-            failures.extend(lanes.iter().filter_map(|lane| failures::unchecked(&lane.totals)));
+            failures.extend(
+                by_target.iter().filter_map(|target_results| failures::unchecked(&target_results.totals)),
+            );
         }
         failures
     }

@@ -12,9 +12,11 @@ impl Results<'_> {
             return Vec::new();
         }
         // A scenario whose runs did not finish has its own failure, and no metrics to judge.
-        let measured: Vec<(String, Metrics)> = (self.tally().lanes.iter())
-            .filter(|lane| lane.totals.seeds > 0 && lane.totals.cuts.is_empty())
-            .map(|lane| (lane.totals.scenario.clone(), Metrics::of(&lane.totals)))
+        let measured: Vec<(String, Metrics)> = (self.tally().by_target.iter())
+            .filter(|target_results| target_results.totals.seeds > 0 && target_results.totals.cuts.is_empty())
+            .map(|target_results| {
+                (target_results.totals.scenario.clone(), Metrics::of(&target_results.totals))
+            })
             .collect();
         if measured.is_empty() {
             return Vec::new();

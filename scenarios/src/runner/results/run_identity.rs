@@ -1,6 +1,6 @@
 //! Identifies the nightly run that saved results belong to, and decides which results may be merged.
 
-use crate::runner::seed_list::{Night, first_seed_of_day};
+use crate::runner::seed_list::{NightlySpec, first_seed_of_day};
 use crate::support::print::text;
 use groundhog_reports::hex;
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,7 @@ pub const SAME_RUN_WINDOW: Duration = Duration::from_hours(12);
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Share {
     /// The run's work list.
-    pub night: Night,
+    pub night: NightlySpec,
     /// The command that repeats the whole run.
     pub whole: String,
     /// The shard numbers, from 1.
@@ -63,7 +63,7 @@ impl Share {
             let both = format!("{} and {}", first_folder.display(), folder.display());
             let seed = share.night.first_seed;
             let is_same_work =
-                share.of == first.of && Night { first_seed, ..share.night.clone() } == first.night;
+                share.of == first.of && NightlySpec { first_seed, ..share.night.clone() } == first.night;
             if !is_same_work || (seed != first_seed && !spans_midnight(shares, first_seed, seed)) {
                 return Err(format!(
                     "{both} belong to different nightly runs: {} and {}",

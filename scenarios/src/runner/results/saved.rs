@@ -1,15 +1,15 @@
 //! Saves the state of a nightly run or shard, with everything needed to resume or merge it.
 
-use super::failures::Smallest;
+use super::failures::ShrinkResult;
 use super::run_identity::{SAME_RUN_WINDOW, Share};
 use super::{Results, State};
 use crate::runner::backlog::Backlog;
 use crate::runner::campaign::monitor::Reason;
-use crate::runner::campaign::tally::Lane;
+use crate::runner::campaign::tally::TargetResults;
 use crate::runner::explanation::Explanation;
 use crate::runner::random_settings::RandomTally;
 use crate::support::Result;
-use crate::support::simulate::Manner;
+use crate::support::simulate::RunSettings;
 use crate::support::target::unusable;
 use groundhog_reports::input::{self, read_text};
 use groundhog_reports::{Exit, Failure, Part, write_files};
@@ -23,7 +23,7 @@ use std::time::Duration;
 pub const FILE: &str = "night.msgpack";
 
 /// Minimal cases by cause, each with its original target and seed.
-pub type SmallestCases = BTreeMap<(&'static str, &'static str), (usize, u64, Smallest)>;
+pub type MinimalCases = BTreeMap<(&'static str, &'static str), (usize, u64, ShrinkResult)>;
 
 /// The content of the state file.
 #[derive(Serialize, Deserialize)]
@@ -32,13 +32,14 @@ pub struct Saved {
     pub share: Share,
     /// Real time that all runs took.
     ran: Duration,
-    lanes: Vec<Lane>,
+    #[serde(rename = "lanes")]
+    by_target: Vec<TargetResults>,
     parts: Vec<Part>,
     /// The failures of the parts, and the reason for a stop.
     failures: Vec<Failure>,
     /// False if the run was killed or interrupted.
     is_over: bool,
-    smallest: SmallestCases,
+    smallest: MinimalCases,
     detected_after: BTreeMap<String, u64>,
     #[serde(default)]
     random: RandomTally,
@@ -88,7 +89,7 @@ impl Results<'_> {
         let saved = Saved {
             share,
             ran: self.ran(&extra),
-            lanes: tally.lanes.clone(),
+            by_target: tally.by_target.clone(),
             parts: extra.parts.clone(),
             failures: extra.failures.iter().cloned().chain(stopped).collect(),
             is_over,
@@ -117,7 +118,11 @@ impl Results<'_> {
 
     /// Adds what another process saved in `folder`.
     pub fn add_saved(&self, saved: Saved, folder: &Path) {
-        self.tally().lanes.iter_mut().zip(saved.lanes).for_each(|(lane, other)| lane.add(other));
+        self.tally()
+            .by_target
+            .iter_mut()
+            .zip(saved.by_target)
+            .for_each(|(target_results, other)| target_results.add(other));
         let mut extra = self.extra();
         extra.ran = extra.ran.max(Some(saved.ran));
         for part in saved.parts {
@@ -167,8 +172,8 @@ impl Results<'_> {
     }
 
     /// Copies a minimal case to this output folder and rebuilds its explanation.
-    fn import_case(&self, smallest: Smallest, plan: &Plan, invariant: &str, from: &Path) -> Smallest {
-        let Smallest::Case { words, violation, path: Some(path), .. } = smallest else { return smallest };
+    fn import_case(&self, smallest: ShrinkResult, plan: &Plan, invariant: &str, from: &Path) -> ShrinkResult {
+        let ShrinkResult::Case { words, violation, path: Some(path), .. } = smallest else { return smallest };
         let copy = || -> Result<(PathBuf, Option<Explanation>)> {
             let from = from.join(path.parent().and_then(Path::file_name).unwrap_or_default());
             let name = path.file_name().unwrap_or_default();
@@ -180,12 +185,12 @@ impl Results<'_> {
             let small = Plan::from_json(&files[0].1)?;
             // Read the files first: locking the folder archives its contents.
             let path = write_files(&self.folder(plan)?, &files)?.swap_remove(0);
-            Ok((path, Explanation::attempt(&small, invariant, &Manner::default())))
+            Ok((path, Explanation::attempt(&small, invariant, &RunSettings::default())))
         };
         let (path, explanation, why) = match copy() {
             Ok((path, explanation)) => (Some(path), explanation.map(Box::new), String::new()),
             Err(error) => (None, None, format!(", not copied: {error}")),
         };
-        Smallest::Case { words: words + &why, violation, path, explanation }
+        ShrinkResult::Case { words: words + &why, violation, path, explanation }
     }
 }

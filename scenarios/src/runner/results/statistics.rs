@@ -4,17 +4,19 @@ use super::Results;
 use crate::support::print::text;
 use crate::support::simulate::Invariants;
 use crate::support::target::Target;
-use groundhog_reports::{Exit, Look, Report, hex, not_tested, summary, terminal_about, terminal_nightly};
+use groundhog_reports::{
+    Exit, Report, TerminalOptions, hex, not_tested, summary, terminal_about, terminal_nightly,
+};
 use sha2::{Digest, Sha256};
 use std::path::Path;
 
 impl Results<'_> {
     pub(super) fn print_statistics(&self, report: &Report<'_>, report_path: Option<&Path>) {
-        if self.shown.json {
+        if self.summary_options.json {
             text::out(&summary(report));
         } else {
             let (width, colour) = (text::width() as u16, text::colour());
-            let look = Look { width, colour, verbose: self.shown.verbose };
+            let look = TerminalOptions { width, colour, verbose: self.summary_options.verbose };
             let mut facts = report.scenarios.to_vec();
             // What a shipped scenario adjusts is not the user's concern.
             if !look.verbose && self.targets.iter().all(|target| target.pristine) {
@@ -39,10 +41,13 @@ impl Results<'_> {
             {
                 text::out(&format!("report   {}\n", path.display()));
             }
-            if self.shown.invariants != Invariants::All {
-                text::out(&format!("checked only {} invariants\n", text::id(&self.shown.invariants)));
+            if self.summary_options.invariants != Invariants::All {
+                text::out(&format!(
+                    "checked only {} invariants\n",
+                    text::id(&self.summary_options.invariants)
+                ));
             }
-            if self.shown.is_checked && report.exit == Exit::Passed {
+            if self.summary_options.is_checked && report.exit == Exit::Passed {
                 text::out("deterministic: a second process produced identical results\n");
             }
             text::not_tested(&not_tested(report));
@@ -52,15 +57,19 @@ impl Results<'_> {
     /// One fingerprint over all runs. With `--verbose`, also one for each scenario.
     fn fingerprints(&self) -> String {
         let tally = self.tally();
-        if let [lane] = &tally.lanes[..] {
-            return format!("fingerprint {}\n", hex(&lane.fingerprint()));
+        if let [target_results] = &tally.by_target[..] {
+            return format!("fingerprint {}\n", hex(&target_results.fingerprint()));
         }
         let mut text = String::new();
         let mut all = Sha256::new_with_prefix(b"groundhog campaigns\0");
-        for lane in &tally.lanes {
-            all.update(lane.fingerprint());
-            if self.shown.verbose {
-                text += &format!("  {:<24}{}\n", lane.totals.scenario, hex(&lane.fingerprint()));
+        for target_results in &tally.by_target {
+            all.update(target_results.fingerprint());
+            if self.summary_options.verbose {
+                text += &format!(
+                    "  {:<24}{}\n",
+                    target_results.totals.scenario,
+                    hex(&target_results.fingerprint())
+                );
             }
         }
         text + &format!("fingerprint {}\n", hex(&all.finalize()))

@@ -2,14 +2,14 @@
 
 use super::SimTestError;
 use crate::runner::campaign::check::{nondeterminism_failure, of_event, with_usual_causes};
-use crate::support::simulate::{Manner, gather, simulate};
+use crate::support::simulate::{RunSettings, gather, simulate};
 use groundhog_sim::ledger::compare::{Lockstep, RecordedEvent};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::Plan;
 
 /// Runs `plan` again. If the result differs from `outcome`, two more runs locate the first differing event.
 pub fn check(plan: &Plan, outcome: &Outcome) -> Result<(), SimTestError> {
-    let options = Manner::default();
+    let options = RunSettings::default();
     if simulate(plan, &options)?.fingerprint == outcome.fingerprint {
         return Ok(());
     }

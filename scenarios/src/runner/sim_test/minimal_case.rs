@@ -4,7 +4,7 @@ use super::error::WIDTH;
 use super::{SimTest, SimTestError};
 use crate::runner::explanation::{Explanation, saw};
 use crate::runner::shrinking::{self, CandidateRunner};
-use crate::support::simulate::{Manner, simulate};
+use crate::support::simulate::{RunSettings, simulate};
 use groundhog_reports::timeline::picture;
 use groundhog_reports::{Exit, Failure, file_stem, hex, write_files};
 use groundhog_sim::explore::shrink::{ShrinkError, Shrunk, shrink};
@@ -28,7 +28,7 @@ pub fn report(test: &SimTest, plan: &Plan, violation: &Violation) -> Result<SimT
         }
         None => (plan.clone(), violation.clone(), "not shrunk".to_owned()),
     };
-    let explanation = Explanation::of(&plan, violation.invariant, &Manner::default())?;
+    let explanation = Explanation::of(&plan, violation.invariant, &RunSettings::default())?;
     let mut failure = Failure::new(Exit::Broken, violation.invariant, saw(&violation))
         .detail("case", size)
         .detail("seed", seed.to_string());
@@ -42,7 +42,7 @@ pub fn report(test: &SimTest, plan: &Plan, violation: &Violation) -> Result<SimT
         description = format!("\n{}", picture(explanation.timeline.story(), WIDTH));
     }
     if let Some(directory) = &test.out {
-        description += &save(directory, &plan, seed, &simulate(&plan, &Manner::default())?.fingerprint);
+        description += &save(directory, &plan, seed, &simulate(&plan, &RunSettings::default())?.fingerprint);
     }
     Ok(SimTestError::of(failure).with_case(violation.invariant, plan, &description))
 }

@@ -4,7 +4,7 @@ use super::reader::Reader;
 use super::values::{distribution, string, whole};
 use super::{FORMAT, ScenarioError, Setting, nearest};
 use groundhog_reports::input;
-use groundhog_sim::plan::draw::machines::Machines;
+use groundhog_sim::plan::generator::machines::Machines;
 use groundhog_sim::plan::{Draw, Key, Scenario};
 use std::path::Path;
 

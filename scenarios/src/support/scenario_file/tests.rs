@@ -3,7 +3,7 @@
 use super::{Setting, read};
 use crate::support::catalogue::CATALOGUE;
 use groundhog_sim::plan::Notation;
-use groundhog_sim::plan::draw::TIME;
+use groundhog_sim::plan::generator::TIME;
 use groundhog_sim::plan::{Draw, generate, generate_swarm};
 use groundhog_sim::protection::all;
 

@@ -2,7 +2,7 @@
 
 use super::metrics::{Metric, Metrics, metric_name};
 use crate::support::names;
-use crate::support::registration::BROUGHT;
+use crate::support::registration::REGISTERED;
 use crate::support::scenario_file::nearest;
 use groundhog_reports::{duration, measurement, simulated};
 use serde::Serialize;
@@ -97,12 +97,12 @@ fn uncounted(name: &str, samples: &[&Metrics]) -> Result<Metric, String> {
     let words = names::everything();
     let mut countable = Vec::new();
     for counter in &counters {
-        let words = words.iter().filter(|word| word_kinds(counter).contains(&word.sense));
+        let words = words.iter().filter(|word| word_kinds(counter).contains(&word.category));
         countable.extend(words.map(|word| metric_name(&format!("{counter}.{}", word.name))));
     }
     // A third-party protection does not declare what it counts, so any name is possible.
     let is_undeclared =
-        BROUGHT.get().is_some() && name.split_once('.').is_some_and(|(id, _)| counters.contains(id));
+        REGISTERED.get().is_some() && name.split_once('.').is_some_and(|(id, _)| counters.contains(id));
     if is_undeclared || countable.iter().any(|known| known == name) {
         return Ok(Metric::Count { count: 0.0, messages: 0.0, seconds: 0.0 });
     }

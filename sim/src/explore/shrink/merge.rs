@@ -3,14 +3,14 @@
 
 use super::nodes::of_action;
 use super::search::Search;
-use super::{Over, times};
+use super::{OutOfTime, times};
 use crate::plan::{Action, Entry, Plan};
 
 /// The maximum number of bursts to pair up. Larger plans are reduced by removal first.
 const MAX_BURSTS: usize = 24;
 
 /// Merges pairs of bursts of one kind among the same nodes.
-pub(super) fn bursts(search: &mut Search<'_>) -> Result<(), Over> {
+pub(super) fn bursts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     loop {
         let plan = &search.best;
         let is_burst = |index: &usize| plan.actions[*index].act.number("count") > 0;
@@ -28,7 +28,7 @@ pub(super) fn bursts(search: &mut Search<'_>) -> Result<(), Over> {
 }
 
 /// Replaces an action that is not a burst, such as a replay, with one more message of an earlier burst of its node.
-pub(super) fn into_bursts(search: &mut Search<'_>) -> Result<(), Over> {
+pub(super) fn into_bursts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let plan = &search.best;
     if plan.actions.len() > MAX_BURSTS {
         return Ok(());
@@ -89,12 +89,12 @@ fn merged(plan: &Plan, first: usize, second: usize) -> Vec<Plan> {
 mod tests {
     use super::*;
     use crate::plan::Crypto;
-    use crate::protections::streams::workload::yardstick;
+    use crate::protections::streams::workload::benchmark_plans;
     use serde_json::json;
 
     #[test]
     fn bursts_with_only_a_count_are_merged() {
-        let mut plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
+        let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         let burst = Action { act: Entry::of(&json!({"count": 2})), ..plan.actions[0].clone() };
         plan.actions = vec![burst.clone(), burst];
         let merged = merged(&plan, 0, 1);

@@ -14,6 +14,9 @@ mod search;
 mod times;
 mod values;
 
+#[doc(hidden)]
+pub use crate::compat::renamed::shrink::*;
+
 pub use observed::shrink_observed;
 pub use values::Size;
 
@@ -35,15 +38,18 @@ pub trait Runner {
     /// `invariant`. The result must not depend on how many run in parallel.
     ///
     /// # Errors
-    /// [`Over`] if the deadline passes before the result is known.
-    fn first_broken(&mut self, invariant: &str, plans: &mut Plans<'_>)
-    -> Result<Option<(usize, Seen)>, Over>;
+    /// [`OutOfTime`] if the deadline passes before the result is known.
+    fn first_broken(
+        &mut self,
+        invariant: &str,
+        plans: &mut Plans<'_>,
+    ) -> Result<Option<(usize, CandidateResult)>, OutOfTime>;
 
     /// Runs one plan and computes its fingerprint, even after the deadline.
     ///
     /// # Errors
     /// [`RunError`] if the run has no outcome.
-    fn run(&mut self, invariant: &str, plan: &Plan) -> Result<Seen, RunError>;
+    fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError>;
 
     /// Reports progress after every step: the size of the smallest failing plan and the number of runs so
     /// far.
@@ -52,7 +58,7 @@ pub trait Runner {
 
 /// The deadline has passed, or the search was interrupted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Over;
+pub struct OutOfTime;
 
 /// The plan that turned out to be nondeterministic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -124,7 +130,7 @@ impl Flaky {
 
 /// What the shrinker needs to know of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Seen {
+pub struct CandidateResult {
     /// SHA-256 over all events. Runs in a batch may skip hashing, and then have the fingerprint of an empty
     /// run.
     pub fingerprint: [u8; 32],
@@ -138,7 +144,7 @@ pub struct Seen {
     pub cut: Option<Cut>,
 }
 
-impl Seen {
+impl CandidateResult {
     /// Summarises an outcome with respect to one invariant.
     pub fn of(outcome: &Outcome, invariant: &str) -> Self {
         Self {
@@ -227,7 +233,7 @@ fn confirm_failure(
     runner: &mut dyn Runner,
     stage: Stage,
     known: Option<[u8; 32]>,
-) -> Result<Seen, ShrinkError> {
+) -> Result<CandidateResult, ShrinkError> {
     let (first, broke_first) = match known {
         Some(fingerprint) => (fingerprint, true),
         None => {
@@ -252,7 +258,7 @@ fn confirm_failure(
     })))
 }
 
-fn run_to_end(plan: &Plan, invariant: &str, runner: &mut dyn Runner) -> Result<Seen, ShrinkError> {
+fn run_to_end(plan: &Plan, invariant: &str, runner: &mut dyn Runner) -> Result<CandidateResult, ShrinkError> {
     let seen = runner.run(invariant, plan)?;
     match seen.cut {
         Some(cut) => Err(ShrinkError::Cut(cut)),
@@ -272,7 +278,7 @@ fn may_be_local_minimum(search: &Search<'_>) -> bool {
 }
 
 /// Makes large cuts first, then repeats all passes until none makes progress.
-fn reduce(search: &mut Search<'_>) -> Result<(), Over> {
+fn reduce(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     search.pass(remove::coarse)?;
     while search.is_costly() && search.pass(remove_work)? {}
     // An external program has one task per node, so other schedules rarely justify their cost.
@@ -288,7 +294,7 @@ fn reduce(search: &mut Search<'_>) -> Result<(), Over> {
 }
 
 /// The passes that are worthwhile even if runs are costly.
-fn remove_work(search: &mut Search<'_>) -> Result<(), Over> {
+fn remove_work(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     merge::bursts(search)?;
     values::lower_counts(search)?;
     values::fewer_recent_replays(search)?;
@@ -296,13 +302,13 @@ fn remove_work(search: &mut Search<'_>) -> Result<(), Over> {
     nodes::merged(search)
 }
 
-fn remove_parts(search: &mut Search<'_>) -> Result<(), Over> {
+fn remove_parts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     remove::fine(search)?;
     merge::bursts(search)?;
     nodes::merged(search)
 }
 
-fn refine(search: &mut Search<'_>) -> Result<(), Over> {
+fn refine(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     times::end_after_failure(search)?;
     remove_parts(search)?;
     times::simpler_triggers(search)?;
@@ -311,7 +317,7 @@ fn refine(search: &mut Search<'_>) -> Result<(), Over> {
 }
 
 /// Other schedules multiply the cost, so they are tried last, and only to remove something.
-fn remove_under_other_schedules(search: &mut Search<'_>) -> Result<(), Over> {
+fn remove_under_other_schedules(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     search.small_schedule_seed()?;
     if !search.is_costly() {
         search.with_schedules(COMPOUND_SCHEDULE_SEEDS, merge::into_bursts)?;

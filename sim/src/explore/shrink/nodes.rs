@@ -1,7 +1,7 @@
 //! Shrinking passes that remove and merge nodes and links. A node's id is its index, so the remaining nodes
 //! are renumbered.
 
-use super::Over;
+use super::OutOfTime;
 use super::search::Search;
 use crate::plan::{Action, Fault, FaultKind, LinkPlan, NodePlan, Plan};
 use crate::units::NodeId;
@@ -119,7 +119,7 @@ pub(super) fn without(plan: &Plan, node: NodeId) -> Plan {
 
 /// Removes unused links and nodes. Renumbering changes the nodes' random values, so if the failure
 /// disappears, small seeds are tried as well.
-pub(super) fn remove_unused(search: &mut Search<'_>) -> Result<(), Over> {
+pub(super) fn remove_unused(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let named = named(&search.best);
     let mut fewer_links = search.best.clone();
     // An item that needs a link refers to both of its ends.
@@ -149,7 +149,7 @@ pub(super) fn remove_unused(search: &mut Search<'_>) -> Result<(), Over> {
 }
 
 /// Repeatedly gives the highest used node the id of an unused one, and drops the nodes above it.
-fn move_last_to_unused_id(search: &mut Search<'_>) -> Result<(), Over> {
+fn move_last_to_unused_id(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     loop {
         let plan = &search.best;
         let named: BTreeSet<NodeId> = named(plan).into_iter().flatten().collect();
@@ -167,7 +167,7 @@ fn move_last_to_unused_id(search: &mut Search<'_>) -> Result<(), Over> {
 }
 
 /// Tries to merge each node into another.
-pub(super) fn merged(search: &mut Search<'_>) -> Result<(), Over> {
+pub(super) fn merged(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     // A step removes at most node `from`, so going downwards keeps the remaining ids valid.
     for from in (1..search.best.nodes.len() as u16).rev().map(NodeId) {
         let plan = &search.best;

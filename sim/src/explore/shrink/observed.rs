@@ -1,7 +1,7 @@
 //! Shrinks a plan whose runs may differ from each other.
 
 use super::search::Search;
-use super::{Runner, Seen, Shrunk, Size, reduce};
+use super::{CandidateResult, Runner, Shrunk, Size, reduce};
 use crate::plan::Plan;
 
 /// Like [`shrink`](super::shrink), but starts from a run that was already `observed`, and does not require runs to repeat.
@@ -12,7 +12,7 @@ pub fn shrink_observed(
     plan: &Plan,
     invariant: &str,
     runner: &mut dyn Runner,
-    observed: Seen,
+    observed: CandidateResult,
 ) -> Option<Shrunk> {
     if !observed.breaks() {
         return None;

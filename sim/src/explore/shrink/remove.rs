@@ -5,7 +5,7 @@
 //! trigger. Each candidate is therefore tried both with adjusted incarnation numbers and unchanged.
 
 use super::search::Search;
-use super::{Over, Seen, nodes, times, values};
+use super::{CandidateResult, OutOfTime, nodes, times, values};
 use crate::plan::{Crypto, Entry, Fault, FaultKind, Plan, When};
 use crate::units::{ActionId, FaultId, Life, NodeId, SimTime};
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +31,7 @@ enum Item {
 }
 
 /// All items in the order in which they occurred. Faults that never began come last.
-fn items(plan: &Plan, seen: &Seen) -> Vec<Item> {
+fn items(plan: &Plan, seen: &CandidateResult) -> Vec<Item> {
     let actions = plan.actions.iter().map(|action| (SimTime::from_us(action.at_us), Item::Action(action.id)));
     let faults = plan.faults.iter().map(|fault| {
         let began = seen.began.get(&fault.id).copied();
@@ -50,7 +50,7 @@ fn items_by_nodes(plan: &Plan, wanted: impl Fn(&BTreeSet<NodeId>) -> bool) -> BT
 
 /// Candidates without the `removed` items: first with adjusted incarnation numbers, then unadjusted if that
 /// differs.
-fn without(plan: &Plan, seen: &Seen, removed: &BTreeSet<Item>) -> Vec<Plan> {
+fn without(plan: &Plan, seen: &CandidateResult, removed: &BTreeSet<Item>) -> Vec<Plan> {
     let mut rest = plan.clone();
     rest.actions.retain(|action| !removed.contains(&Item::Action(action.id)));
     rest.faults.retain(|fault| !removed.contains(&Item::Fault(fault.id)));
@@ -73,7 +73,7 @@ fn without(plan: &Plan, seen: &Seen, removed: &BTreeSet<Item>) -> Vec<Plan> {
 
 /// Lowers the incarnation that a fault is aimed at by the number of removed crashes that preceded it on its
 /// node.
-fn adjust_incarnation(fault: &mut Fault, removed_faults: &[&Fault], seen: &Seen) {
+fn adjust_incarnation(fault: &mut Fault, removed_faults: &[&Fault], seen: &CandidateResult) {
     let Some(began) = seen.began.get(&fault.id) else { return };
     let (When::Operation { node, life, .. } | When::Step { node, life, .. } | When::Poll { node, life, .. }) =
         &mut fault.at
@@ -88,7 +88,7 @@ fn adjust_incarnation(fault: &mut Fault, removed_faults: &[&Fault], seen: &Seen)
 }
 
 /// Cheap steps that remove a lot. They run once, at the start.
-pub(super) fn coarse(search: &mut Search<'_>) -> Result<(), Over> {
+pub(super) fn coarse(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     // Keyed hashes give the same verdicts as signatures in a tenth of the time.
     if !search.best.protection.is_external() {
         search.try_one(Plan { crypto: Crypto::KeyedHash, ..search.best.clone() })?;
@@ -124,7 +124,7 @@ pub(super) fn coarse(search: &mut Search<'_>) -> Result<(), Over> {
 
 /// Shrinks in few runs, assuming that the failure needs about one item of each kind. Faults go first, because
 /// every crash starts another process.
-fn remove_in_few_runs(search: &mut Search<'_>) -> Result<(), Over> {
+fn remove_in_few_runs(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let faults = search.best.faults.iter().map(|fault| Item::Fault(fault.id)).collect();
     for group in std::iter::once(faults).chain(kinds(&search.best).into_iter().rev()) {
         while keep_half(search, &group)? {}
@@ -137,7 +137,7 @@ fn remove_in_few_runs(search: &mut Search<'_>) -> Result<(), Over> {
 }
 
 /// Keeps only the later or the earlier half of what remains of `group`.
-fn keep_half(search: &mut Search<'_>, group: &BTreeSet<Item>) -> Result<bool, Over> {
+fn keep_half(search: &mut Search<'_>, group: &BTreeSet<Item>) -> Result<bool, OutOfTime> {
     let mut remaining = items(&search.best, &search.seen);
     remaining.retain(|item| group.contains(item));
     if remaining.len() < 2 {
@@ -151,7 +151,7 @@ fn keep_half(search: &mut Search<'_>, group: &BTreeSet<Item>) -> Result<bool, Ov
 }
 
 /// Fine-grained removals: items, nodes and links with everything that depends on them, and injected bugs.
-pub(super) fn fine(search: &mut Search<'_>) -> Result<(), Over> {
+pub(super) fn fine(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let all = items(&search.best, &search.seen).len();
     chunks(search, if all > FEW { all.div_ceil(2) } else { 4.min(all) })?;
     trim_burst_starts(search)?;
@@ -161,7 +161,7 @@ pub(super) fn fine(search: &mut Search<'_>) -> Result<(), Over> {
 }
 
 /// Removes each action, fault, node, link and injected bug on its own.
-pub(super) fn single_parts(search: &mut Search<'_>) -> Result<(), Over> {
+pub(super) fn single_parts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     chunks(search, 1)?;
     whole_nodes(search)?;
     whole_links(search)?;
@@ -185,14 +185,14 @@ fn kinds(plan: &Plan) -> Vec<BTreeSet<Item>> {
     kinds
 }
 
-fn try_without(search: &mut Search<'_>, items: &BTreeSet<Item>) -> Result<bool, Over> {
+fn try_without(search: &mut Search<'_>, items: &BTreeSet<Item>) -> Result<bool, OutOfTime> {
     let candidates = without(&search.best, &search.seen, items);
     Ok(search.try_any(candidates)?.is_some())
 }
 
 /// Removes chunks of consecutive items, halving `size` down to 1, and then single items until none can be
 /// removed. By default the latest go first.
-fn chunks(search: &mut Search<'_>, mut size: usize) -> Result<(), Over> {
+fn chunks(search: &mut Search<'_>, mut size: usize) -> Result<(), OutOfTime> {
     while size > 0 && (remove_chunks_once(search, size)? || size > 1) {
         size = size.div_ceil(2);
     }
@@ -200,7 +200,7 @@ fn chunks(search: &mut Search<'_>, mut size: usize) -> Result<(), Over> {
 }
 
 /// Tries to remove each chunk of `size` items once, and returns whether any removal was accepted.
-fn remove_chunks_once(search: &mut Search<'_>, size: usize) -> Result<bool, Over> {
+fn remove_chunks_once(search: &mut Search<'_>, size: usize) -> Result<bool, OutOfTime> {
     let mut end = items(&search.best, &search.seen).len();
     let mut progress = false;
     while end > 0 {
@@ -229,7 +229,7 @@ fn remove_chunks_once(search: &mut Search<'_>, size: usize) -> Result<bool, Over
 
 /// Removes the first messages of each burst, such as those sent before any node was ready. The value passes
 /// remove the last ones by lowering the count.
-fn trim_burst_starts(search: &mut Search<'_>) -> Result<(), Over> {
+fn trim_burst_starts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     if search.best.actions.len() > FEW {
         return Ok(());
     }
@@ -254,7 +254,7 @@ fn trim_burst_starts(search: &mut Search<'_>) -> Result<(), Over> {
 
 /// Removes single items while shifting the triggers of the remaining faults slightly, because removing a
 /// message renumbers the operations after it.
-fn remove_and_retarget(search: &mut Search<'_>) -> Result<(), Over> {
+fn remove_and_retarget(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let all = items(&search.best, &search.seen);
     if all.len() > FEW {
         return Ok(());
@@ -273,7 +273,7 @@ fn remove_and_retarget(search: &mut Search<'_>) -> Result<(), Over> {
 }
 
 /// Removes each node, together with the items that refer to it.
-fn whole_nodes(search: &mut Search<'_>) -> Result<(), Over> {
+fn whole_nodes(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     for node in (0..search.best.nodes.len() as u16).rev().map(NodeId) {
         let plan = &search.best;
         let removed = items_by_nodes(plan, |nodes| nodes.contains(&node));
@@ -284,7 +284,7 @@ fn whole_nodes(search: &mut Search<'_>) -> Result<(), Over> {
 }
 
 /// Removes each link: alone if possible, and otherwise with the items that refer to both of its ends.
-fn whole_links(search: &mut Search<'_>) -> Result<(), Over> {
+fn whole_links(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     for index in (0..search.best.links.len()).rev() {
         let plan = &search.best;
         let ends = [plan.links[index].a, plan.links[index].b];

@@ -4,7 +4,7 @@
 //! injected bugs, so does the result of every pass. A candidate that passed is not run again with the same schedule.
 
 use super::values::{Size, Weight};
-use super::{Over, Runner, SCHEDULE_SEEDS, Seen, schedule_seeds};
+use super::{CandidateResult, OutOfTime, Runner, SCHEDULE_SEEDS, schedule_seeds};
 use crate::plan::Plan;
 use crate::units::SimTime;
 use crate::world::clock;
@@ -32,7 +32,7 @@ fn clocks_within_tolerance(plan: &Plan) -> bool {
 /// A plan and its run, to which a search can return.
 pub(super) struct Checkpoint {
     plan: Plan,
-    seen: Seen,
+    seen: CandidateResult,
 }
 
 /// A search for a smaller plan.
@@ -42,7 +42,7 @@ pub(super) struct Search<'r> {
     pub(super) best: Plan,
     weight: Weight,
     /// The result of running the best plan.
-    pub(super) seen: Seen,
+    pub(super) seen: CandidateResult,
     /// Whether the original's clocks always differ by at most the tolerance.
     clocks_within_tolerance: bool,
     /// The original's [`patience_us`], which candidates must not go below. Set if the violation was found at
@@ -70,7 +70,12 @@ pub(super) struct Search<'r> {
 
 impl<'r> Search<'r> {
     /// Starts a search from a plan whose run, `seen`, violated the invariant.
-    pub(super) fn new(plan: &Plan, invariant: &'r str, seen: Seen, runner: &'r mut dyn Runner) -> Self {
+    pub(super) fn new(
+        plan: &Plan,
+        invariant: &'r str,
+        seen: CandidateResult,
+        runner: &'r mut dyn Runner,
+    ) -> Self {
         let mut search = Self {
             invariant,
             runner,
@@ -105,7 +110,7 @@ impl<'r> Search<'r> {
     ///
     /// Few candidates fail without the injected bugs, so only the result is checked for that. If it does fail, the pass is
     /// undone and repeated with a check of each step.
-    pub(super) fn pass(&mut self, pass: fn(&mut Self) -> Result<(), Over>) -> Result<bool, Over> {
+    pub(super) fn pass(&mut self, pass: fn(&mut Self) -> Result<(), OutOfTime>) -> Result<bool, OutOfTime> {
         let steps = self.steps;
         let before = self.checkpoint();
         let mut result = pass(self);
@@ -131,7 +136,7 @@ impl<'r> Search<'r> {
     pub(super) fn retry_earliest_first(
         &mut self,
         start: Checkpoint,
-        attempt: fn(&mut Self) -> Result<(), Over>,
+        attempt: fn(&mut Self) -> Result<(), OutOfTime>,
     ) {
         let first = self.checkpoint();
         let first_weight = self.weight;
@@ -146,8 +151,8 @@ impl<'r> Search<'r> {
     pub(super) fn with_schedules(
         &mut self,
         count: usize,
-        pass: fn(&mut Self) -> Result<(), Over>,
-    ) -> Result<(), Over> {
+        pass: fn(&mut Self) -> Result<(), OutOfTime>,
+    ) -> Result<(), OutOfTime> {
         self.schedule_count = count;
         let result = pass(self);
         self.schedule_count = 1;
@@ -166,13 +171,13 @@ impl<'r> Search<'r> {
     }
 
     /// Tries one candidate.
-    pub(super) fn try_one(&mut self, candidate: Plan) -> Result<(), Over> {
+    pub(super) fn try_one(&mut self, candidate: Plan) -> Result<(), OutOfTime> {
         self.try_any(vec![candidate]).map(drop)
     }
 
     /// Accepts the first candidate that violates the invariant, and returns its index. All candidates are tried with the
     /// plan's own schedule before any is tried with another.
-    pub(super) fn try_any(&mut self, candidates: Vec<Plan>) -> Result<Option<usize>, Over> {
+    pub(super) fn try_any(&mut self, candidates: Vec<Plan>) -> Result<Option<usize>, OutOfTime> {
         let mut digests = BTreeSet::new();
         let mut distinct = Vec::new();
         for (index, plan) in candidates.iter().enumerate().filter(|(_, plan)| self.is_eligible(plan)) {
@@ -209,7 +214,7 @@ impl<'r> Search<'r> {
         &mut self,
         count: usize,
         candidate: impl Fn(usize) -> Option<Plan>,
-    ) -> Result<bool, Over> {
+    ) -> Result<bool, OutOfTime> {
         let eligible =
             |index| candidate(index).filter(|plan| self.is_eligible(plan)).map(|plan| (index, plan));
         let Some((mut rejected, boldest)) = (0..count).find_map(eligible) else { return Ok(false) };
@@ -228,7 +233,7 @@ impl<'r> Search<'r> {
     }
 
     /// Switches to a small schedule seed, if the invariant is violated under one.
-    pub(super) fn small_schedule_seed(&mut self) -> Result<(), Over> {
+    pub(super) fn small_schedule_seed(&mut self) -> Result<(), OutOfTime> {
         if self.best.schedule_seed < SCHEDULE_SEEDS as u64 {
             return Ok(());
         }
@@ -254,7 +259,7 @@ impl<'r> Search<'r> {
     fn first_broken(
         &mut self,
         mut plans: impl ExactSizeIterator<Item = Plan> + Send,
-    ) -> Result<Option<(usize, Seen)>, Over> {
+    ) -> Result<Option<(usize, CandidateResult)>, OutOfTime> {
         let all = plans.len();
         if all == 0 {
             return Ok(None);
@@ -265,7 +270,7 @@ impl<'r> Search<'r> {
     }
 
     /// Whether the plan violates the invariant without its injected bugs.
-    fn breaks_without_bugs(&mut self, plan: &Plan) -> Result<bool, Over> {
+    fn breaks_without_bugs(&mut self, plan: &Plan) -> Result<bool, OutOfTime> {
         let without = Plan { bugs: Vec::new(), ..plan.clone() };
         Ok(self.first_broken(std::iter::once(without))?.is_some())
     }
@@ -275,12 +280,12 @@ impl<'r> Search<'r> {
         let without = Plan { bugs: Vec::new(), ..self.best.clone() };
         match self.breaks_without_bugs(&without) {
             Ok(breaks) => !breaks,
-            Err(Over) => self.runner.run(self.invariant, &without).is_ok_and(|seen| !seen.breaks()),
+            Err(OutOfTime) => self.runner.run(self.invariant, &without).is_ok_and(|seen| !seen.breaks()),
         }
     }
 
     /// Accepts a violating candidate, unless it is found not to need the injected bugs that the original needs.
-    fn accepts(&mut self, candidate: Plan, seen: Seen) -> Result<bool, Over> {
+    fn accepts(&mut self, candidate: Plan, seen: CandidateResult) -> Result<bool, OutOfTime> {
         if self.needs_bugs && self.checks_each_step && self.breaks_without_bugs(&candidate)? {
             return Ok(false);
         }
@@ -289,7 +294,7 @@ impl<'r> Search<'r> {
         Ok(true)
     }
 
-    fn replace_best(&mut self, mut plan: Plan, seen: Seen) {
+    fn replace_best(&mut self, mut plan: Plan, seen: CandidateResult) {
         plan.drop_unused_triggers();
         self.weight = Weight::of(&plan);
         self.best = plan;

@@ -5,7 +5,7 @@
 //! to follow the removal of earlier work.
 
 use super::search::Search;
-use super::{Over, Seen, remove};
+use super::{CandidateResult, OutOfTime, remove};
 use crate::plan::{Entry, Fault, FaultKind, Phase, Plan, When};
 use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::host::observe::Step;
@@ -19,7 +19,7 @@ const SPEEDUPS: [u64; 5] = [1_000, 100, 10, 5, 2];
 const GAP_DIVISORS: [u64; 8] = [1_000_000_000, 1_000, 100, 30, 10, 5, 3, 2];
 
 /// Ends the run at the violation, or as soon after it as still reproduces it.
-pub(super) fn end_after_failure(search: &mut Search<'_>) -> Result<(), Over> {
+pub(super) fn end_after_failure(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let Some(broken) = &search.seen.broken else { return Ok(()) };
     let at_us = broken.at.0.div_ceil(1_000);
     let plan = &search.best;
@@ -103,7 +103,7 @@ pub(super) fn slower(plan: &Plan) -> Plan {
 }
 
 /// Speeds up the whole plan, then shortens each idle gap, earliest first.
-pub(super) fn gaps(search: &mut Search<'_>) -> Result<(), Over> {
+pub(super) fn gaps(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let plan = search.best.clone();
     search.bisect(SPEEDUPS.len(), |index| Some(faster(&plan, SPEEDUPS[index])))?;
     let mut before_us = 0;
@@ -132,7 +132,7 @@ const NEARBY: i32 = 4;
 const TRIGGER_ROUNDS: u32 = 2;
 
 /// Tries simpler triggers for every fault.
-pub(super) fn simpler_triggers(search: &mut Search<'_>) -> Result<(), Over> {
+pub(super) fn simpler_triggers(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let rounds =
         search.trigger_rounds.entry(search.best.actions.len() + search.best.faults.len()).or_default();
     if *rounds == TRIGGER_ROUNDS {
@@ -201,7 +201,7 @@ fn times(began: SimTime) -> [When; 2] {
 }
 
 /// Candidates in which one fault waits for a nearby trigger, or for the time at which it struck in `seen`.
-pub(super) fn with_shifted_triggers(plan: &Plan, seen: &Seen) -> Vec<Plan> {
+pub(super) fn with_shifted_triggers(plan: &Plan, seen: &CandidateResult) -> Vec<Plan> {
     let mut found = Vec::new();
     for (index, fault) in plan.faults.iter().enumerate().filter(|(_, fault)| fault.at.life().is_some()) {
         let began = seen.began.get(&fault.id).into_iter().flat_map(|began| times(*began));

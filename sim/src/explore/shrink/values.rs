@@ -4,7 +4,7 @@
 //!
 //! A plan is treated as one JSON tree, in which a field's default depends only on its name.
 
-use super::Over;
+use super::OutOfTime;
 use super::search::Search;
 use crate::plan::{Fault, FaultKind, Phase, Plan, When};
 use crate::protection::Vocabulary;
@@ -124,7 +124,7 @@ fn number(value: &Value) -> Option<i128> {
 }
 
 /// Makes every value as simple as the failure allows.
-pub(super) fn simpler(search: &mut Search<'_>) -> Result<(), Over> {
+pub(super) fn simpler(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     if search.best.actions.len() + search.best.faults.len() > FEW {
         return Ok(());
     }
@@ -133,14 +133,14 @@ pub(super) fn simpler(search: &mut Search<'_>) -> Result<(), Over> {
 }
 
 /// Lowers the number of messages in each burst.
-pub(super) fn lower_counts(search: &mut Search<'_>) -> Result<(), Over> {
+pub(super) fn lower_counts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     // A burst cannot become shorter than the number of a packet that is replayed from it.
     simplify_fields(search, |field| PACKET_NUMBERS.contains(&field))?;
     simplify_fields(search, |field| field == "count")
 }
 
 /// Applies what an action does to every Nth message to all of them, so that the failure may need fewer messages and no fault.
-pub(super) fn shortest_periods(search: &mut Search<'_>) -> Result<(), Over> {
+pub(super) fn shortest_periods(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let mut tree = tree(&search.best);
     visit_fields(&["actions"], &mut tree, &[], &mut |field, value| {
         if field.ends_with("_every") && value.as_u64() > Some(1) {
@@ -164,7 +164,7 @@ pub(super) fn renumbered(plan: &Plan, removed: u64) -> Option<Plan> {
     parse_tree(plan, tree)
 }
 
-fn simplify_fields(search: &mut Search<'_>, is_wanted: fn(&str) -> bool) -> Result<(), Over> {
+fn simplify_fields(search: &mut Search<'_>, is_wanted: fn(&str) -> bool) -> Result<(), OutOfTime> {
     let mut required = BTreeSet::new();
     let mut values = values_of(&search.best);
     let mut index = 0;
@@ -184,7 +184,7 @@ fn simplify_value(
     field: &str,
     value: &Value,
     required: &mut BTreeSet<String>,
-) -> Result<bool, Over> {
+) -> Result<bool, OutOfTime> {
     let plan = search.best.clone();
     let default = Defaults::of(&plan).value(field, value);
     let with = |other: &Value| replaced(&plan, index, other);
@@ -214,7 +214,7 @@ fn simplify_number(
     value: i128,
     default: i128,
     with: &dyn Fn(i128) -> Option<Plan>,
-) -> Result<bool, Over> {
+) -> Result<bool, OutOfTime> {
     let (mut lower, rounded_up): (Vec<i128>, Vec<i128>) =
         simpler_than(value, default).into_iter().partition(|other| other.abs() < value.abs());
     lower.sort_by_key(|other| other.abs());
@@ -231,7 +231,7 @@ fn lower_repetitions(
     value: i128,
     lower: &[i128],
     with: &dyn Fn(i128) -> Option<Plan>,
-) -> Result<bool, Over> {
+) -> Result<bool, OutOfTime> {
     let (counts, candidates): (Vec<i128>, Vec<Plan>) = lower
         .iter()
         .filter(|count| **count <= value / 2)
@@ -245,7 +245,7 @@ fn lower_repetitions(
 }
 
 /// Replays fewer packets after each crash, or none if the plan's own replays suffice.
-pub(super) fn fewer_recent_replays(search: &mut Search<'_>) -> Result<(), Over> {
+pub(super) fn fewer_recent_replays(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let with = |count| {
         let mut plan = search.best.clone();
         plan.change_crash_model(|model| model.recent_replays = count);
@@ -255,7 +255,7 @@ pub(super) fn fewer_recent_replays(search: &mut Search<'_>) -> Result<(), Over> 
 }
 
 /// Resets whole groups of values to their defaults.
-fn reset_groups(search: &mut Search<'_>) -> Result<(), Over> {
+fn reset_groups(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let plan = &search.best;
     let mut default = Plan { config: plan.protection.vocabulary().config.clone(), ..plan.clone() };
     default.deviations.clear();

@@ -4,13 +4,13 @@
 //! added crashes is an ordinary plan, which can be run, shrunk and stored without the sweep.
 
 use super::survey::{Survey, first_life, require_complete};
-use super::{Broken, Done, Job, Probe, ProbedLife, Runner, Settings, Stopped, Tally};
+use super::{Job, JobResult, Probe, ProbedIncarnation, Runner, Settings, SweepError, SweepFinding, Tally};
 use crate::outcome::Cut;
 use crate::plan::{Death, Fault, FaultKind, Phase, Plan, Survivors, When};
 use crate::run::RunError;
 use crate::units::{FaultId, Life, NodeId};
 use crate::world::disk::State;
-use crate::world::probe::{DeathSeen, Left, Point};
+use crate::world::probe::{CrashImages, ObservedCrash, Point};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -24,7 +24,7 @@ pub const DOWN_US: u64 = 20_000;
 
 /// A crash that a sweep adds to a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SweptDeath {
+pub struct SweptCrash {
     /// Where it strikes.
     pub at: When,
     /// The kind of crash.
@@ -37,14 +37,14 @@ pub struct SweptDeath {
     pub instead_of: Vec<FaultId>,
 }
 
-impl SweptDeath {
+impl SweptCrash {
     /// The node and incarnation that it ends.
     fn life(&self) -> (NodeId, Life) {
         self.at.life().expect("a swept crash has a trigger in an incarnation")
     }
 }
 
-impl fmt::Display for SweptDeath {
+impl fmt::Display for SweptCrash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (node, Life(life)) = self.life();
         let death = self.death.id().replace('-', " ");
@@ -69,7 +69,7 @@ impl fmt::Display for SweptDeath {
 }
 
 /// Returns the plan with these crashes added.
-pub fn struck(plan: &Plan, deaths: &[SweptDeath]) -> Plan {
+pub fn struck(plan: &Plan, deaths: &[SweptCrash]) -> Plan {
     let ids = first_free_id(plan)..;
     let mut plan = plan.clone();
     plan.faults.retain(|fault| !deaths.iter().any(|death| death.instead_of.contains(&fault.id)));
@@ -93,7 +93,7 @@ struct Branch {
     first: usize,
     /// A digest of the externally visible events of the later incarnations, or 0 if there were none.
     given_out: u128,
-    deaths: Vec<SweptDeath>,
+    deaths: Vec<SweptCrash>,
 }
 
 struct Explorer<'a> {
@@ -116,7 +116,7 @@ pub fn explore(
     node: NodeId,
     points: Range<u64>,
     runner: &mut dyn Runner,
-) -> (Tally, Option<Stopped>) {
+) -> (Tally, Option<SweepError>) {
     let mut explorer =
         Explorer { plan, survey, settings, runner, visited: BTreeSet::new(), tally: Tally::default() };
     let stopped = explorer.all(node, points).err();
@@ -124,7 +124,7 @@ pub fn explore(
 }
 
 impl Explorer<'_> {
-    fn all(&mut self, node: NodeId, points: Range<u64>) -> Result<(), Stopped> {
+    fn all(&mut self, node: NodeId, points: Range<u64>) -> Result<(), SweepError> {
         let mut branches = self.first_crashes(node, points)?;
         for depth in 0..=usize::from(self.settings.depth) {
             branches = self.run_depth(depth, branches)?;
@@ -133,10 +133,10 @@ impl Explorer<'_> {
     }
 
     /// One branch for each disk state that either kind of crash can leave at each of the points.
-    fn first_crashes(&mut self, node: NodeId, points: Range<u64>) -> Result<Vec<Branch>, Stopped> {
-        let life = ProbedLife { images_of: points.clone(), ..first_life(node, self.settings) };
+    fn first_crashes(&mut self, node: NodeId, points: Range<u64>) -> Result<Vec<Branch>, SweepError> {
+        let life = ProbedIncarnation { images_of: points.clone(), ..first_life(node, self.settings) };
         let job = Job { plan: self.plan.clone(), probe: Probe { life: Some(life) } };
-        let done = self.runner.run(vec![job]).ok_or(Stopped::Interrupted)?.pop();
+        let done = self.runner.run(vec![job]).ok_or(SweepError::Interrupted)?.pop();
         let seen = require_complete(done.expect("a job has a result")?)?.probed.points;
         let mut branches = Vec::new();
         let struck = seen.into_iter().skip(points.start as usize).take((points.end - points.start) as usize);
@@ -147,11 +147,11 @@ impl Explorer<'_> {
     }
 
     /// Runs the branches of one depth, and returns those of the next.
-    fn run_depth(&mut self, depth: usize, branches: Vec<Branch>) -> Result<Vec<Branch>, Stopped> {
+    fn run_depth(&mut self, depth: usize, branches: Vec<Branch>) -> Result<Vec<Branch>, SweepError> {
         let mut next = Vec::new();
         for batch in branches.chunks(JOBS_AT_ONCE) {
             let jobs = batch.iter().map(|branch| self.job(depth, branch)).collect();
-            let done = self.runner.run(jobs).ok_or(Stopped::Interrupted)?;
+            let done = self.runner.run(jobs).ok_or(SweepError::Interrupted)?;
             for (branch, done) in batch.iter().zip(done) {
                 self.tally.level(depth).runs += 1;
                 for point in self.tally_run(depth, branch, done) {
@@ -165,18 +165,19 @@ impl Explorer<'_> {
     fn job(&self, depth: usize, branch: &Branch) -> Job {
         let (node, Life(life)) = branch.deaths[0].life();
         let life = Life(life + branch.deaths.len() as u32);
-        let recovery = ProbedLife { life, opening: true, once: true, ..first_life(node, self.settings) };
+        let recovery =
+            ProbedIncarnation { life, opening: true, once: true, ..first_life(node, self.settings) };
         let life = (depth < usize::from(self.settings.depth)).then_some(recovery);
         Job { plan: struck(self.plan, &branch.deaths), probe: Probe { life } }
     }
 
     /// Adds a run's result to the tally. Returns the crash points of its recovery, or none if the run failed.
-    fn tally_run(&mut self, depth: usize, branch: &Branch, done: Result<Done, RunError>) -> Vec<Point> {
+    fn tally_run(&mut self, depth: usize, branch: &Branch, done: Result<JobResult, RunError>) -> Vec<Point> {
         let is_mispredicted =
             done.as_ref().is_ok_and(|done| !self.crashes_match_prediction(branch, &done.probed.deaths));
         let tally = &mut self.tally;
-        let finding = |saw: String| Broken { runs: 0, deaths: branch.deaths.clone(), saw };
-        let Done { violations, cut, probed } = match done {
+        let finding = |saw: String| SweepFinding { runs: 0, deaths: branch.deaths.clone(), saw };
+        let JobResult { violations, cut, probed } = match done {
             Ok(done) => done,
             Err(error) => {
                 tally.failed.get_or_insert_with(|| finding(error.to_string())).runs += 1;
@@ -203,11 +204,11 @@ impl Explorer<'_> {
     }
 
     /// Whether every crash occurred and left the predicted state.
-    fn crashes_match_prediction(&self, branch: &Branch, seen: &[DeathSeen]) -> bool {
+    fn crashes_match_prediction(&self, branch: &Branch, seen: &[ObservedCrash]) -> bool {
         let ids = (first_free_id(self.plan)..).map(FaultId);
         let predicted = branch.deaths.iter().zip(ids).map(|(death, fault)| {
-            let SweptDeath { survivors, state, .. } = death;
-            DeathSeen { fault, of: survivors.of, state: *state }
+            let SweptCrash { survivors, state, .. } = death;
+            ObservedCrash { fault, of: survivors.of, state: *state }
         });
         if self.plan.protection.is_external() {
             // Its files may contain random bytes, so states cannot be compared between runs.
@@ -224,7 +225,7 @@ impl Explorer<'_> {
         level.points += 1;
         let given_out = if depth == 0 { 0 } else { from.given_out.rotate_left(1) ^ point.given_out };
         for (death, left) in [(Death::Process, point.process), (Death::Power, point.power)] {
-            let Left { seen, images, more } = left;
+            let CrashImages { seen, images, more } = left;
             level.images += seen;
             level.beyond += u64::from(more);
             for (state, survivors) in images {
@@ -232,7 +233,7 @@ impl Explorer<'_> {
                 if depth == 0 || is_new {
                     let mut deaths = from.deaths.clone();
                     let instead_of = point.own.clone();
-                    deaths.push(SweptDeath { at: point.at, death, survivors, state, instead_of });
+                    deaths.push(SweptCrash { at: point.at, death, survivors, state, instead_of });
                     next.push(Branch { first: from.first, given_out, deaths });
                 }
             }

@@ -23,8 +23,11 @@
 mod explore;
 mod survey;
 
-pub use crate::world::probe::{Point, Probe, ProbedLife};
-pub use explore::{DOWN_US, SweptDeath, explore, struck};
+#[doc(hidden)]
+pub use crate::compat::renamed::sweep::*;
+
+pub use crate::world::probe::{Point, Probe, ProbedIncarnation};
+pub use explore::{DOWN_US, SweptCrash, explore, struck};
 pub use survey::{Survey, SweptNode};
 
 use crate::outcome::{Cut, Outcome, Violation};
@@ -78,7 +81,7 @@ pub struct Job {
 
 /// The result of a [`Job`].
 #[derive(Clone, Debug)]
-pub struct Done {
+pub struct JobResult {
     /// The violations, in order of time.
     pub violations: Vec<Violation>,
     /// Why it ended early, if it did.
@@ -92,7 +95,7 @@ impl Job {
     ///
     /// # Errors
     /// [`RunError`] if the run has no outcome.
-    pub fn run(&self, options: RunOptions) -> Result<Done, RunError> {
+    pub fn run(&self, options: RunOptions) -> Result<JobResult, RunError> {
         self.run_counting(options).map(|(done, _)| done)
     }
 
@@ -101,11 +104,11 @@ impl Job {
     /// # Errors
     /// [`RunError`].
     #[doc(hidden)]
-    pub fn run_counting(&self, options: RunOptions) -> Result<(Done, Tested), RunError> {
+    pub fn run_counting(&self, options: RunOptions) -> Result<(JobResult, Tested), RunError> {
         let (outcome, probed) = run_probed(&self.plan, options, self.probe.clone())?;
         let tested = Tested::from_figures(|id| outcome.figures.get(id));
         let Outcome { violations, cut, .. } = outcome;
-        Ok((Done { violations, cut, probed }, tested))
+        Ok((JobResult { violations, cut, probed }, tested))
     }
 }
 
@@ -113,12 +116,12 @@ impl Job {
 pub trait Runner {
     /// Runs all jobs, in any order and on any threads. Returns their results in the order of `jobs`, or
     /// `None` if interrupted.
-    fn run(&mut self, jobs: Vec<Job>) -> Option<Vec<Result<Done, RunError>>>;
+    fn run(&mut self, jobs: Vec<Job>) -> Option<Vec<Result<JobResult, RunError>>>;
 }
 
 /// Why a sweep has no result.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Stopped {
+pub enum SweepError {
     /// The runner was interrupted.
     #[error("it was interrupted")]
     Interrupted,
@@ -151,11 +154,11 @@ pub struct Level {
 
 /// A finding, and the runs that showed it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Broken {
+pub struct SweepFinding {
     /// The number of runs.
     pub runs: u64,
     /// The crashes of the first such run.
-    pub deaths: Vec<SweptDeath>,
+    pub deaths: Vec<SweptCrash>,
     /// A one-line description of what that run showed.
     pub saw: String,
 }
@@ -167,11 +170,11 @@ pub struct Tally {
     /// By depth.
     pub levels: Vec<Level>,
     /// The violated invariants, by id.
-    pub broken: BTreeMap<String, Broken>,
+    pub broken: BTreeMap<String, SweepFinding>,
     /// Runs that a limit cut short.
-    pub cut: Option<Broken>,
+    pub cut: Option<SweepFinding>,
     /// Runs in which Groundhog itself failed, or a crash did not occur as predicted.
-    pub failed: Option<Broken>,
+    pub failed: Option<SweepFinding>,
 }
 
 impl Tally {
@@ -191,12 +194,12 @@ impl Tally {
             level.beyond += beyond;
             level.late += late;
         }
-        for (invariant, Broken { runs, deaths, saw }) in later.broken {
-            self.broken.entry(invariant).or_insert(Broken { runs: 0, deaths, saw }).runs += runs;
+        for (invariant, SweepFinding { runs, deaths, saw }) in later.broken {
+            self.broken.entry(invariant).or_insert(SweepFinding { runs: 0, deaths, saw }).runs += runs;
         }
         for (mine, theirs) in [(&mut self.cut, later.cut), (&mut self.failed, later.failed)] {
-            if let Some(Broken { runs, deaths, saw }) = theirs {
-                mine.get_or_insert(Broken { runs: 0, deaths, saw }).runs += runs;
+            if let Some(SweepFinding { runs, deaths, saw }) = theirs {
+                mine.get_or_insert(SweepFinding { runs: 0, deaths, saw }).runs += runs;
             }
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! The sweep crashes exactly these points, so their count is the total in its `N of N`.
 
-use super::{Done, Job, Probe, ProbedLife, Runner, Settings, Stopped};
+use super::{Job, JobResult, Probe, ProbedIncarnation, Runner, Settings, SweepError};
 use crate::outcome::Violation;
 use crate::plan::{Plan, When};
 use crate::units::{Life, NodeId};
@@ -41,21 +41,21 @@ impl Survey {
     /// incarnation.
     ///
     /// # Errors
-    /// [`Stopped`] if a node does not exist, or a run does not complete.
-    pub fn of(plan: &Plan, settings: &Settings, runner: &mut dyn Runner) -> Result<Self, Stopped> {
+    /// [`SweepError`] if a node does not exist, or a run does not complete.
+    pub fn of(plan: &Plan, settings: &Settings, runner: &mut dyn Runner) -> Result<Self, SweepError> {
         if let Some(node) = settings.nodes.iter().find(|node| node.index() >= plan.nodes.len()) {
-            return Err(Stopped::NoNode(*node));
+            return Err(SweepError::NoNode(*node));
         }
         let all: Vec<NodeId> = plan.nodes.iter().map(|node| node.id).collect();
         let nodes = if settings.nodes.is_empty() { &all } else { &settings.nodes };
         let probe_job = |node: &NodeId| {
-            let life = ProbedLife { images_of: 0..0, ..first_life(*node, settings) };
+            let life = ProbedIncarnation { images_of: 0..0, ..first_life(*node, settings) };
             Job { plan: plan.clone(), probe: Probe { life: Some(life) } }
         };
-        let seen = runner.run(nodes.iter().map(probe_job).collect()).ok_or(Stopped::Interrupted)?;
+        let seen = runner.run(nodes.iter().map(probe_job).collect()).ok_or(SweepError::Interrupted)?;
         let mut survey = Self::default();
         for (node, done) in nodes.iter().zip(seen) {
-            let Done { violations, probed, .. } = require_complete(done?)?;
+            let JobResult { violations, probed, .. } = require_complete(done?)?;
             survey.nodes.extend(points_in_interval(*node, &probed.points, settings));
             for violation in violations {
                 if !survey.breaks(violation.invariant) {
@@ -97,8 +97,8 @@ fn points_in_interval(node: NodeId, points: &[Point], settings: &Settings) -> Op
 }
 
 /// A probe of all crash points in a node's first incarnation.
-pub(super) fn first_life(node: NodeId, settings: &Settings) -> ProbedLife {
-    ProbedLife {
+pub(super) fn first_life(node: NodeId, settings: &Settings) -> ProbedIncarnation {
+    ProbedIncarnation {
         node,
         life: Life(0),
         opening: false,
@@ -109,9 +109,9 @@ pub(super) fn first_life(node: NodeId, settings: &Settings) -> ProbedLife {
 }
 
 /// Fails if a run of the unmodified plan ended early.
-pub(super) fn require_complete(done: Done) -> Result<Done, Stopped> {
+pub(super) fn require_complete(done: JobResult) -> Result<JobResult, SweepError> {
     match done.cut {
-        Some(cut) => Err(Stopped::Cut(cut)),
+        Some(cut) => Err(SweepError::Cut(cut)),
         None => Ok(done),
     }
 }

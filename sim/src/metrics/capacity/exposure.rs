@@ -119,7 +119,7 @@ impl Exposure {
             }
         }
         for fault in &plan.faults {
-            let told = plan.told(fault);
+            let told = plan.describe_fault(fault);
             let site = match fault.kind {
                 FaultKind::Link { from, to, .. } => Site::link(from, to),
                 _ => Site::Node(fault.kind.nodes()[0]),

@@ -3,7 +3,7 @@
 use super::Series;
 use super::keys::{SeriesKeys, Target};
 use super::kinds::{DOWN, Length, Subject};
-use crate::plan::draw::TIME;
+use crate::plan::generator::TIME;
 use crate::plan::traffic::{self, TRAFFIC};
 use crate::plan::{Draft, Draw, Scenario, Section};
 use crate::words::{count, time};

@@ -2,8 +2,8 @@
 
 use super::schedule::{Arrivals, Schedule};
 use super::{AMOUNT_KEYS, MAX_MESSAGES, TRAFFIC};
-use crate::plan::draw::TIME;
-use crate::plan::draw::adjust::Dependency;
+use crate::plan::generator::TIME;
+use crate::plan::generator::adjust::Dependency;
 use crate::plan::series::{self, Steady};
 use crate::plan::{Draft, Entry, Key, Notation, Scenario};
 use crate::units::NodeId;

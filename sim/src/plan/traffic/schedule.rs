@@ -1,6 +1,6 @@
 //! When the messages of one sender are due. Uses integer arithmetic only, so that every platform agrees.
 
-use crate::draw::{Draws, Purpose};
+use crate::random::{Purpose, RandomSource};
 use serde::{Deserialize, Serialize};
 
 /// The arrival process of one sender.
@@ -38,7 +38,7 @@ impl Schedule {
     pub fn send_times(self, seed: u64) -> SendTimes {
         SendTimes {
             schedule: self,
-            draws: Draws::new(seed),
+            draws: RandomSource::new(seed),
             ordinal: 0,
             nominal_ns: self.phase_ns,
             last_ns: 0,
@@ -49,7 +49,7 @@ impl Schedule {
 /// The send times of an open loop in nanoseconds, ascending and endless.
 pub(crate) struct SendTimes {
     schedule: Schedule,
-    draws: Draws,
+    draws: RandomSource,
     ordinal: u64,
     /// The last send time without its jitter.
     nominal_ns: u64,

@@ -1,6 +1,6 @@
 //! Sends a forged packet just before a genuine one, to a receiver that declares that it authenticates packets.
 
-use crate::ledger::event::Seen;
+use crate::ledger::event::Observation;
 use crate::program::transport::{self, Transport};
 use crate::program::work::{Sent, Tampering};
 use crate::units::{Life, NodeId};
@@ -49,7 +49,7 @@ pub(in crate::program) fn describe_number(ahead: u64) -> String {
 pub(in crate::program) fn precede(world: &mut World, genuine: &Sent, bytes: &Bytes) {
     let from = genuine.by;
     let to = genuine.message.to;
-    let transport = world.kept::<Transport>();
+    let transport = world.protection_state::<Transport>();
     let Some(forge) = transport.abilities[to.index()].forge else { return };
     let Some(index) = transport.forgeries.iter().position(|armed| armed.from == from && armed.to == to)
     else {
@@ -58,13 +58,13 @@ pub(in crate::program) fn precede(world: &mut World, genuine: &Sent, bytes: &Byt
     if world.connection(from, to).is_none() {
         return;
     }
-    let Armed { ahead, .. } = world.kept_mut::<Transport>().forgeries.remove(index);
+    let Armed { ahead, .. } = world.protection_state_mut::<Transport>().forgeries.remove(index);
     world.see(&Forgery { from, to, step: ForgeryStep::Sent { ahead } });
     let forged = Arc::new(Sent { tampering: Some(Tampering::Forged), ..*genuine });
     transport::send_frame(world, (from, to), (None, 0), [genuine.number, SALT], forged, forge(bytes, ahead));
 }
 
-impl Seen for Forgery {
+impl Observation for Forgery {
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         let is_sent = matches!(self.step, ForgeryStep::Sent { .. });
         (Some(if is_sent { self.from } else { self.to }), None)

@@ -1,7 +1,7 @@
 //! The `[attacks]` section of a scenario, and the actions that it generates.
 
 use super::{Attack, Selection, gaps};
-use crate::plan::draw::machines::MACHINES;
+use crate::plan::generator::machines::MACHINES;
 use crate::plan::scenario::COUNT;
 use crate::plan::{Dice, Draft, Key};
 use crate::program::workload::{BurstsByRoute, LOAD, Step, add_action, sample_packet};

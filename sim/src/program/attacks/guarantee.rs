@@ -5,7 +5,7 @@ use crate::plan::check::MAX_RUN_US;
 use crate::plan::{Dice, Draft};
 use crate::program::guarantee::{Guarantee, HorizonStart, Scope};
 use crate::program::workload::{BurstsByRoute, LOAD, add_action, sample_packet};
-use crate::program::{Act, Manner, Recorded};
+use crate::program::{Act, RecordedPacket, ReplayMode};
 use crate::units::NodeId;
 use serde::Serialize;
 
@@ -31,7 +31,7 @@ pub(in crate::program) fn generate(draft: &mut Draft, guarantee: Guarantee, rout
         }
         if horizon_us > 0 {
             let replays = if guarantee.horizon_from == HorizonStart::LastSeen { RENEWING_REPLAYS } else { 1 };
-            let replay = Act::Replay(Recorded { from, to, number, manner: Manner::Plain });
+            let replay = Act::Replay(RecordedPacket { from, to, number, manner: ReplayMode::Plain });
             let mut at_us = sent_us;
             for _ in 0..replays {
                 at_us = at_us.saturating_add(delay_within(horizon_us, &mut dice));

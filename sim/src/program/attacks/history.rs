@@ -72,26 +72,28 @@ impl History {
 }
 
 pub(in crate::program) fn arm(world: &mut World, action: ActionId, node: NodeId, selection: Selection) {
-    world.kept_mut::<Transport>().history.armed.push((action, node, selection));
+    world.protection_state_mut::<Transport>().history.armed.push((action, node, selection));
     replay_to_idle_nodes(world);
 }
 
 /// Carries out the armed replays whose target is idle and connected to all of its senders.
 pub(in crate::program) fn replay_to_idle_nodes(world: &mut World) {
-    for (action, node, selection) in std::mem::take(&mut world.kept_mut::<Transport>().history.armed) {
-        let transport = world.kept::<Transport>();
+    for (action, node, selection) in
+        std::mem::take(&mut world.protection_state_mut::<Transport>().history.armed)
+    {
+        let transport = world.protection_state::<Transport>();
         let is_connected =
             transport.history.senders(node).all(|(from, _)| world.connection(*from, node).is_some());
         if is_connected && transport.is_idle(node) {
             replay(world, action, node, selection);
         } else {
-            world.kept_mut::<Transport>().history.armed.push((action, node, selection));
+            world.protection_state_mut::<Transport>().history.armed.push((action, node, selection));
         }
     }
 }
 
 fn replay(world: &mut World, action: ActionId, node: NodeId, selection: Selection) {
-    let transport = world.kept::<Transport>();
+    let transport = world.protection_state::<Transport>();
     let mut replays = Vec::new();
     for (from, packets) in transport.history.senders(node) {
         for index in selection.indices(packets.len()) {

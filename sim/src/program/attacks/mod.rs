@@ -19,7 +19,7 @@ pub(crate) use history::Selection;
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) enum Attack {
-    /// Replays a packet, identified as in [`Recorded`](super::Recorded), to `target` instead of its receiver.
+    /// Replays a packet, identified as in [`RecordedPacket`](super::Recorded), to `target` instead of its receiver.
     Redirect { from: NodeId, to: NodeId, number: u64, target: NodeId },
     /// Replays packets that the node has accepted, as soon as it is ready and idle.
     ReplayAccepted(Selection),

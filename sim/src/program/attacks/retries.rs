@@ -48,7 +48,7 @@ fn can_retry(transport: &Transport, packet: &Packet) -> bool {
 }
 
 pub(in crate::program) fn reply(world: &mut World, packet: &Packet, reply: Bytes) {
-    let transport = world.kept_mut::<Transport>();
+    let transport = world.protection_state_mut::<Transport>();
     if can_retry(transport, packet) {
         transport.retries.replies.insert(packet.id(), (packet.frame, reply));
     }
@@ -56,13 +56,13 @@ pub(in crate::program) fn reply(world: &mut World, packet: &Packet, reply: Bytes
 
 /// Schedules a retry of a packet that was just accepted or refused, if one is armed or the receiver has replied.
 pub(in crate::program) fn after_decision(world: &mut World, packet: &Packet, is_accepted: bool) {
-    if !can_retry(world.kept(), packet) {
+    if !can_retry(world.protection_state(), packet) {
         return;
     }
     let sender = packet.sent.by;
     let message = packet.sent.message;
     let seed = world.plan.seed;
-    let retries = &mut world.kept_mut::<Transport>().retries;
+    let retries = &mut world.protection_state_mut::<Transport>().retries;
     let has_reply = retries.replies.get(&message.id).is_some_and(|(frame, _)| *frame == packet.frame);
     let packet_key = u64::from(sender.0) << 48 | u64::from(message.to.0) << 32 | packet.sent.number;
     let after_us = if is_accepted && let Some(after_us) = retries.take_armed(sender, message.to) {
@@ -85,7 +85,7 @@ pub(in crate::program) fn after_decision(world: &mut World, packet: &Packet, is_
 
 /// Hands a scheduled retry to its sender, unless that has crashed since.
 pub(in crate::program) fn due(world: &mut World, timer: u32) {
-    let scheduled = world.kept_mut::<Transport>().retries.scheduled.remove(&timer);
+    let scheduled = world.protection_state_mut::<Transport>().retries.scheduled.remove(&timer);
     let (sender, life, retry) = scheduled.expect("only retries set timers");
     if world.is_alive(sender, life) {
         transport::inbox(world, sender).work.push(Work::Send(retry));

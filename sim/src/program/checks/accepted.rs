@@ -17,10 +17,12 @@ impl Judge for Accepted {
         crashes and restarts, unless the scenario's guarantee allows it or the program declares the reason.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        if let Some(Seen::Acted { .. } | Seen::Refused { .. }) = event.seen::<Seen>() {
+        if let Some(NodeEvent::Acted { .. } | NodeEvent::Refused { .. }) = event.seen::<NodeEvent>() {
             found.checked();
         }
-        if let Some(Seen::Refused { message, node, copy, in_order: true, why, .. }) = event.seen::<Seen>() {
+        if let Some(NodeEvent::Refused { message, node, copy, in_order: true, why, .. }) =
+            event.seen::<NodeEvent>()
+        {
             report_refusal(found, node, (message, copy), why, &ForgeryLog::default());
         }
     }
@@ -75,17 +77,17 @@ struct Boot {
 
 impl AcceptedAsGuaranteed {
     fn track(&mut self, event: &Event<'_>) {
-        match (*event, event.seen::<Seen>()) {
+        match (*event, event.seen::<NodeEvent>()) {
             (Event::Intended { message, node, to, .. }, _) => {
                 self.pending.insert(message, Route { sender: node, receiver: to });
             }
             (Event::Died { node, .. }, _) => {
                 self.boots.remove(&node);
             }
-            (_, Some(Seen::Noted { message, node, what: RETRY_REQUESTED, .. })) => {
+            (_, Some(NodeEvent::Noted { message, node, what: RETRY_REQUESTED, .. })) => {
                 self.boots.entry(node).or_default().challenged.insert(message);
             }
-            (_, Some(Seen::Acted { message, node, .. })) => {
+            (_, Some(NodeEvent::Acted { message, node, .. })) => {
                 let Some(route) = self.pending.get(&message).copied() else { return };
                 self.boots.entry(node).or_default().accepted_senders.insert(route.sender);
                 if node == route.receiver || self.guarantee.scope == Scope::Group {
@@ -135,7 +137,8 @@ impl Judge for AcceptedAsGuaranteed {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         self.forgeries.follow(found.at, event);
         self.track(event);
-        let Some(Seen::Refused { message, node, copy, in_order: true, why, .. }) = event.seen::<Seen>()
+        let Some(NodeEvent::Refused { message, node, copy, in_order: true, why, .. }) =
+            event.seen::<NodeEvent>()
         else {
             return Accepted.event(event, found);
         };

@@ -150,13 +150,13 @@ impl Judge for ActedOnce {
             }
             _ => {}
         }
-        match event.seen::<Seen>() {
-            Some(Seen::Noted { message, node, what: TAKEN, .. }) => {
+        match event.seen::<NodeEvent>() {
+            Some(NodeEvent::Noted { message, node, what: TAKEN, .. }) => {
                 let first = Undecided { since: found.at, packets: 0 };
                 self.undecided.entry((node, message)).or_insert(first).packets += 1;
             }
-            Some(Seen::Acted { message, node, .. }) => self.acted(node, message, found),
-            Some(Seen::Refused { message, node, .. }) => self.refused(node, message, found.at),
+            Some(NodeEvent::Acted { message, node, .. }) => self.acted(node, message, found),
+            Some(NodeEvent::Refused { message, node, .. }) => self.refused(node, message, found.at),
             _ => {}
         }
     }

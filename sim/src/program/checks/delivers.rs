@@ -85,14 +85,16 @@ impl Delivers {
             };
             return Some((message, fate));
         }
-        match event.seen::<Seen>()? {
-            Seen::Acted { message, .. } => Some((message, Fate::Delivered)),
-            Seen::Refused { copy: REPLAYED, .. } | Seen::Blamed { .. } | Seen::Noted { .. } => None,
-            Seen::Refused { message, node, in_order: true, why, .. } => {
+        match event.seen::<NodeEvent>()? {
+            NodeEvent::Acted { message, .. } => Some((message, Fate::Delivered)),
+            NodeEvent::Refused { copy: REPLAYED, .. }
+            | NodeEvent::Blamed { .. }
+            | NodeEvent::Noted { .. } => None,
+            NodeEvent::Refused { message, node, in_order: true, why, .. } => {
                 Some((message, self.refusal(node, why, found)))
             }
             // An overtaken message may be refused, but refusing a duplicate does not excuse refusing the original.
-            Seen::Refused { message, .. } => match self.messages.get(&message)?.fate {
+            NodeEvent::Refused { message, .. } => match self.messages.get(&message)?.fate {
                 Fate::Refused(_) => None,
                 _ => Some((message, Fate::Excused)),
             },
@@ -133,7 +135,7 @@ impl Judge for Delivers {
         self.forgeries.follow(found.at, event);
         let Some(quiesced_at) = self.recovery.quiesced_at else { return };
         // The retry decides the fate of a challenged message.
-        if let Some(Seen::Noted { message, what: RETRY_REQUESTED, .. }) = event.seen::<Seen>()
+        if let Some(NodeEvent::Noted { message, what: RETRY_REQUESTED, .. }) = event.seen::<NodeEvent>()
             && let Some(NewMessage { fate: fate @ Fate::Refused(_), .. }) = self.messages.get_mut(&message)
         {
             *fate = Fate::Unresolved;

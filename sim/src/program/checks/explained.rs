@@ -14,15 +14,15 @@ pub struct Explained(FxHashSet<MessageId>);
 impl Explained {
     /// Updates the set of messages that are neither decided nor lost.
     pub(in crate::program) fn track(&mut self, event: &Event<'_>) {
-        match (*event, event.seen::<Seen>()) {
+        match (*event, event.seen::<NodeEvent>()) {
             (Event::Intended { message, .. }, _)
-            | (_, Some(Seen::Noted { message, what: RETRY_REQUESTED, .. })) => {
+            | (_, Some(NodeEvent::Noted { message, what: RETRY_REQUESTED, .. })) => {
                 self.0.insert(message);
             }
             (Event::NotSent { message, .. } | Event::FrameLost { message: Some(message), .. }, _) => {
                 self.0.remove(&message);
             }
-            (_, Some(Seen::Acted { message, copy, .. } | Seen::Refused { message, copy, .. }))
+            (_, Some(NodeEvent::Acted { message, copy, .. } | NodeEvent::Refused { message, copy, .. }))
                 if copy != REPLAYED =>
             {
                 self.0.remove(&message);
@@ -56,7 +56,7 @@ impl Judge for Explained {
             let first = found.name(*first);
             let text =
                 format!("message {first} was not acted on, refused or lost ({total} unresolved in total)");
-            found.broken(None::<NodeId>, text);
+            found.violation(None::<NodeId>, text);
             found.attach(Explanation::new(format!("message {first}"), Vec::new()));
         }
     }

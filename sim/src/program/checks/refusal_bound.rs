@@ -50,15 +50,15 @@ impl Judge for RefusalBound {
     }
 
     fn event(&mut self, event: &Event<'_>, _: &mut Found<'_>) {
-        let Some(seen) = event.seen::<Seen>() else { return };
+        let Some(seen) = event.seen::<NodeEvent>() else { return };
         let (message, _, _, copy) = seen.subjects();
         let decision = match (seen, self.decisions.get(&message)) {
-            (Seen::Acted { .. }, _) => Decision::Acted,
+            (NodeEvent::Acted { .. }, _) => Decision::Acted,
             (_, Some(Decision::Acted)) => return,
             // Refusing a duplicate of the challenged copy does not decide the retry.
             (_, Some(Decision::Challenged(challenged))) if copy <= *challenged => return,
-            (Seen::Refused { why, .. }, _) if copy != REPLAYED => Decision::Refused(why),
-            (Seen::Noted { what: RETRY_REQUESTED, .. }, _) => Decision::Challenged(copy),
+            (NodeEvent::Refused { why, .. }, _) if copy != REPLAYED => Decision::Refused(why),
+            (NodeEvent::Noted { what: RETRY_REQUESTED, .. }, _) => Decision::Challenged(copy),
             _ => return,
         };
         self.decisions.insert(message, decision);
@@ -80,7 +80,7 @@ impl Judge for RefusalBound {
                 counted(decided, "new message"),
                 GUARANTEE.max_refused_percent.format(self.max_micropercent),
             );
-            found.broken(None::<NodeId>, text);
+            found.violation(None::<NodeId>, text);
             found.attach(Explanation::new("the refused messages".to_owned(), Vec::new()));
         }
     }

@@ -56,10 +56,10 @@ fn id(ordinal: u32) -> MessageId {
     MessageId { action: ActionId(0), ordinal }
 }
 
-fn decisions(input: Input, node: NodeId) -> Vec<Seen> {
+fn decisions(input: Input, node: NodeId) -> Vec<NodeEvent> {
     let life = Life(0);
-    let noted = |(ordinal, copy), what| Seen::Noted { message: id(ordinal), node, life, copy, what };
-    let refused = |(ordinal, copy), in_order, why| Seen::Refused {
+    let noted = |(ordinal, copy), what| NodeEvent::Noted { message: id(ordinal), node, life, copy, what };
+    let refused = |(ordinal, copy), in_order, why| NodeEvent::Refused {
         message: id(ordinal),
         node,
         life,
@@ -69,7 +69,7 @@ fn decisions(input: Input, node: NodeId) -> Vec<Seen> {
     };
     match input {
         Act((ordinal, copy)) => {
-            vec![Seen::Acted { message: id(ordinal), node, life, copy, intended_ns: 0, sent_ns: 0 }]
+            vec![NodeEvent::Acted { message: id(ordinal), node, life, copy, intended_ns: 0, sent_ns: 0 }]
         }
         Take(packet) => vec![noted(packet, TAKEN)],
         Refuse(packet) => vec![refused(packet, false, "replay")],

@@ -15,7 +15,7 @@ pub use node::Observed;
 
 use crate::metrics::Instrument;
 use crate::plan::Scenario;
-use crate::plan::draw::clocks::TOLERANCE_MS;
+use crate::plan::generator::clocks::TOLERANCE_MS;
 use crate::program::has_replays;
 use crate::program::prelude::*;
 use crate::program::settle_time::work_ms;
@@ -133,7 +133,7 @@ impl Program for Guard {
     /// Waiting messages share a commit, so each one waits for at most two records at its sender and two at
     /// its receiver: the one in flight and its own.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
-        let config: Config = plan.config.said();
+        let config: Config = plan.config.read_validated();
         let records = 4 + u64::from(config.probe_floods) * probes::FLOOD_RECORDS;
         let copies_ms = u64::from(config.copies - 1) * config.again_ms;
         work_ms(plan, messages.saturating_mul(config.load_factor()), records).saturating_add(copies_ms)
@@ -155,7 +155,7 @@ impl Program for Guard {
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
-        Some(Box::new(metrics::GuardInstrument::new(plan.config.said())))
+        Some(Box::new(metrics::GuardInstrument::new(plan.config.read_validated())))
     }
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {

@@ -5,7 +5,7 @@ use super::format::LEGACY_VERSION;
 use super::tampering::Tampering;
 use super::{Config, inherited, probes};
 use crate::ledger::alias::AliasKind;
-use crate::ledger::event::{Copy, Seen};
+use crate::ledger::event::{Copy, Observation};
 use crate::program::{Message, Packet, Peer, Work};
 use crate::units::{EPOCH_MS, Life, MessageId, NodeId};
 use crate::world::DATA_DIRECTORY;
@@ -39,7 +39,7 @@ groundhog_engine::events! {
     Arrived = 47 "arrive" { message: MessageId, node: NodeId, life: Life, copy: u32, now: WallMs, };
 }
 
-impl Seen for Observed {
+impl Observation for Observed {
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         match *self {
             Self::Signed { node, life, .. } | Self::Arrived { node, life, .. } => (Some(node), Some(life)),

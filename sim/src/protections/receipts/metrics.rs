@@ -113,7 +113,7 @@ impl Instrument for ReceiptsInstrument {
         if let Some((node, report)) = event.reported() {
             self.count_send(report);
             self.update_gauges(node, report, metrics);
-        } else if let Some(Seen::Noted { message, what: note::WAITS_FULL, .. }) = event.seen() {
+        } else if let Some(NodeEvent::Noted { message, what: note::WAITS_FULL, .. }) = event.seen() {
             metrics.refused(message, note::WAITS_FULL);
         } else if let Event::Died { node, .. } = event {
             self.devices.remove(node);

@@ -138,7 +138,7 @@ impl Program for Receipts {
     ];
 
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
-        let Config { handler_ms, handlers, timing, faults, .. } = plan.config.said();
+        let Config { handler_ms, handlers, timing, faults, .. } = plan.config.read_validated();
         let in_a_row = if handlers == 0 { 1 } else { messages.div_ceil(handlers.into()) };
         // A stalled receipt delays its handler by a whole window.
         let stall_ms = if faults.failed_writes_per_mille > 0 { timing.longest_window_ms() } else { 0 };
@@ -154,7 +154,7 @@ impl Program for Receipts {
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
-        Some(Box::new(metrics::ReceiptsInstrument::new(plan.config.said())))
+        Some(Box::new(metrics::ReceiptsInstrument::new(plan.config.read_validated())))
     }
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {

@@ -11,7 +11,7 @@ pub use node::server::Observed;
 
 use crate::metrics::Instrument;
 use crate::plan::Scenario;
-use crate::plan::draw::clocks::TOLERANCE_MS;
+use crate::plan::generator::clocks::TOLERANCE_MS;
 use crate::program::prelude::*;
 use crate::protections::probes::PROBER;
 use calls::ProbedRegistry;
@@ -147,7 +147,7 @@ impl Program for Registry {
 
     fn work_ms(&self, plan: &Plan, _: u64) -> u64 {
         let Config { tries, again_ms, authentication_ms, handler_ms, late_copies, valid_for_s, .. } =
-            plan.config.said();
+            plan.config.read_validated();
         let late_copies_ms =
             if late_copies == 0 { 0 } else { valid_for_s * 1_000 + late_copies * LATE_COPY_INTERVAL_MS };
         tries.saturating_mul(again_ms).max(late_copies_ms).saturating_add(authentication_ms + handler_ms)
@@ -165,7 +165,7 @@ impl Program for Registry {
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
-        Some(Box::new(metrics::RegistryInstrument(plan.config.said())))
+        Some(Box::new(metrics::RegistryInstrument(plan.config.read_validated())))
     }
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {

@@ -1,5 +1,8 @@
 //! Runs the monitors of streams as checkers, and keeps the model that they share up to date.
 
+#[doc(hidden)]
+pub use crate::compat::renamed::streams::checkers::*;
+
 use super::conformance::Audit;
 use super::coverage;
 use super::invariants::at_most_once::AtMostOnce;
@@ -15,8 +18,8 @@ use super::invariants::slots::Slots;
 use super::invariants::store_limits::StoreLimits;
 use super::invariants::verdict::Verdict;
 use super::metrics::{self, Collector};
-use super::model::Known;
-use super::model::deliveries::Ending;
+use super::model::SharedModel;
+use super::model::deliveries::DeliveryStatus;
 use super::model::reference_quota::DueCharge;
 use super::model::store_budget::OpenedWithBudget;
 use crate::cases::{CHECKED, CaseCounts};
@@ -132,14 +135,14 @@ impl Checker for MonitorChecker {
 }
 
 /// Receives the events of a streams run from the ledger, and produces its outcome.
-pub struct Book {
-    known: Known,
+pub struct StreamsMonitor {
+    known: SharedModel,
     collector: Collector,
     checkers: Checkers<MonitorChecker>,
     audit: Arc<Audit>,
 }
 
-impl Book {
+impl StreamsMonitor {
     /// Prepares the selected `invariants`, the metrics and the coverage points for one run.
     pub fn new(
         plan: &Arc<Plan>,
@@ -152,7 +155,7 @@ impl Book {
         let counters = metrics::monitors().into_iter().chain(coverage::monitors());
         let counters = counters.map(|monitor| MonitorChecker::new(plan, "", monitor));
         Self {
-            known: Known::new(Arc::clone(plan), names.clone()),
+            known: SharedModel::new(Arc::clone(plan), names.clone()),
             collector: Collector::default(),
             checkers: Checkers::new(invariants.chain(counters)),
             audit: Audit::new(&InvariantSelection::None),
@@ -165,9 +168,9 @@ impl Book {
     }
 }
 
-impl ledger::Monitor for Book {
+impl ledger::Monitor for StreamsMonitor {
     fn backlog(&self) -> u64 {
-        self.known.fates.endings().filter(|(_, ending)| *ending == Ending::Unexplained).count() as u64
+        self.known.fates.endings().filter(|(_, ending)| *ending == DeliveryStatus::Unexplained).count() as u64
     }
 
     #[inline]

@@ -6,7 +6,7 @@ use super::workload::draft::prelude::*;
 use super::workload::{link_features, mail};
 use super::{LinksPlan, MailPlan};
 use crate::plan::check::within;
-use crate::plan::draw::clocks::TOLERANCE_MS;
+use crate::plan::generator::clocks::TOLERANCE_MS;
 use crate::plan::{Entry, PlanError};
 use groundhog_engine::streams::Tuning;
 use groundhog_engine::streams::lanes::MAX_LANE_WINDOW;

@@ -25,6 +25,7 @@ pub use world::transport::run_transport_alone;
 
 pub use config::{Config, Quota};
 pub use workload::acts::{Accounts, Act, Burst, Flood, Forgery, FrameName, Replay, Route};
+pub use workload::benchmark_plans;
 pub use workload::fault::OwnFault;
 pub use workload::link_features::{ChunksPlan, LinksPlan, NamespacePlan, ReferencesPlan};
 pub use workload::mail::{MailAct, MailPlan};
@@ -35,7 +36,7 @@ use crate::plan::fault::unknown_fault;
 use crate::plan::scenario::merged;
 use crate::plan::series::FIT_SECTION;
 use crate::plan::series::keys::with_series_keys;
-use crate::plan::{Entry, Fault, FaultKind, PlanError, draw};
+use crate::plan::{Entry, Fault, FaultKind, PlanError, generator};
 use crate::protection::Vocabulary;
 use crate::recovery::{READY, RESOURCES};
 use crate::units::{ActionId, FaultId, NodeId};
@@ -51,19 +52,19 @@ pub struct Streams;
 
 static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
     sections: merged(with_series_keys(&[
-        draw::Time::SECTION,
+        generator::Time::SECTION,
         FIT_SECTION,
-        draw::machines::Machines::SECTION,
+        generator::machines::Machines::SECTION,
         config::ConfigKeys::SECTION,
         config::LaneKeys::SECTION,
-        draw::links::Links::SECTION,
+        generator::links::Links::SECTION,
         workload::load::Load::SECTION,
-        draw::crashes::Crashes::SECTION,
-        draw::disks::Disks::SECTION,
-        draw::links::Network::SECTION,
+        generator::crashes::Crashes::SECTION,
+        generator::disks::Disks::SECTION,
+        generator::links::Network::SECTION,
         workload::overtaking::Scenes::SECTION,
         workload::fault::Handlers::SECTION,
-        draw::clocks::Clocks::SECTION,
+        generator::clocks::Clocks::SECTION,
         workload::link_features::Peers::SECTION,
         workload::hostile::HostileKeys::SECTION,
         workload::adversaries::Adversaries::SECTION,

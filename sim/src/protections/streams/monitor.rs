@@ -2,7 +2,7 @@
 
 use super::coverage::{COVERAGE_POINTS, CoveragePoint};
 use super::event::Event;
-use super::model::Known;
+use super::model::SharedModel;
 use super::subject::Subject;
 use crate::cases::CaseCounts;
 use crate::figures::Figure;
@@ -53,13 +53,13 @@ pub struct Now<'a> {
     pub at: SimTime,
     /// The nodes' stores, clocks and published state.
     pub view: &'a dyn View,
-    pub(super) known: &'a Known,
+    pub(super) known: &'a SharedModel,
 }
 
 impl Deref for Now<'_> {
-    type Target = Known;
+    type Target = SharedModel;
 
-    fn deref(&self) -> &Known {
+    fn deref(&self) -> &SharedModel {
         self.known
     }
 }
@@ -108,7 +108,7 @@ impl Found {
     }
 
     /// Reports a violation with the description `saw`, optionally at a node. Does nothing if `saw` is `None`.
-    pub fn broken(&mut self, node: impl Into<Option<NodeId>>, saw: impl Into<Option<String>>) {
+    pub fn violation(&mut self, node: impl Into<Option<NodeId>>, saw: impl Into<Option<String>>) {
         if let Some(saw) = saw.into() {
             self.pending
                 .push((Violation { invariant: self.invariant, at: self.at, node: node.into(), saw }, None));

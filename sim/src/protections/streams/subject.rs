@@ -1,6 +1,6 @@
 //! Names the record that a violation is about, and describes what faults did to it.
 
-use super::model::Known;
+use super::model::SharedModel;
 use crate::invariants::{EffectKind, Explanation, FileId, View};
 use crate::ledger::subject::ViolationSubject;
 use crate::units::{Life, NodeId, SimTime};
@@ -18,7 +18,7 @@ pub(crate) struct Subject {
 
 impl Subject {
     /// The record during the node's current incarnation.
-    pub fn of(node: NodeId, record: RecordName, known: &Known) -> Self {
+    pub fn of(node: NodeId, record: RecordName, known: &SharedModel) -> Self {
         Self { node, record, since: known.life(node) }
     }
 
@@ -28,7 +28,7 @@ impl Subject {
     }
 
     /// Describes what faults did to the record, its marker, its temporary file and the store's directory.
-    pub fn explain(self, known: &Known, view: &dyn View, now: SimTime) -> Explanation {
+    pub fn explain(self, known: &SharedModel, view: &dyn View, now: SimTime) -> Explanation {
         let Self { node, record, since } = self;
         let title = known.record_title(node, record);
         let effects_on = |file| view.effects_on(node, file, since);

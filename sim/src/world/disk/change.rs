@@ -2,7 +2,7 @@
 
 use super::choice::Choice;
 use super::platter::{Platter, SECTOR_BYTES, edit};
-use crate::draw::{Draws, Purpose};
+use crate::random::{Purpose, RandomSource};
 use bytes::Bytes;
 use smallvec::{SmallVec, smallvec};
 use std::ops::Range;
@@ -122,7 +122,7 @@ impl ContentChange {
     }
 
     /// Fills the appended bytes of a lost sector with garbage, except for the first `intact` bytes of the file.
-    pub fn put_garbage(&self, sector: u32, intact: usize, garbage: Draws, platter: &mut Platter) {
+    pub fn put_garbage(&self, sector: u32, intact: usize, garbage: RandomSource, platter: &mut Platter) {
         let offset = sector as usize * SECTOR_BYTES;
         let start = offset.max(self.old_length).max(intact);
         let end = offset + self.sector(sector).len();

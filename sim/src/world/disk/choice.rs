@@ -53,7 +53,7 @@ pub struct PowerLossReport {
 
 /// The content of a path in one state of the disk, interpreted as a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Found {
+pub enum RecordContent {
     /// No file has that name.
     Absent,
     /// A file that is unreadable or not a complete record.
@@ -62,12 +62,12 @@ pub enum Found {
     Generation(u64),
 }
 
-impl Found {
+impl RecordContent {
     /// The generation, if the record is complete.
     pub const fn generation(self) -> Option<u64> {
         match self {
-            Found::Generation(generation) => Some(generation),
-            Found::Absent | Found::Torn => None,
+            RecordContent::Generation(generation) => Some(generation),
+            RecordContent::Absent | RecordContent::Torn => None,
         }
     }
 }

@@ -4,11 +4,11 @@
 //! enumeration of crash images both use [`FileContent::resolve`], so they cannot disagree.
 
 use super::change::{ContentChange, Damage, Part, Parts};
-use super::choice::{Choice, Choose, Found, PowerLossReport};
+use super::choice::{Choice, Choose, PowerLossReport, RecordContent};
 use super::operations::OpFault;
 use super::platter::{Platter, SECTOR_BYTES, edit, pad, shorten};
-use crate::draw::Draws;
 use crate::plan::{DiskFault, DiskProfile};
+use crate::random::RandomSource;
 use bytes::Bytes;
 use std::ops::Range;
 
@@ -31,14 +31,14 @@ pub(super) struct FileContent {
     pub number: u64,
     pub profile: DiskProfile,
     /// The source of garbage for torn appends, if that fault is enabled.
-    pub garbage: Option<Draws>,
+    pub garbage: Option<RandomSource>,
     tag: Tag,
     /// The page cache, which is what a reader sees.
     pub visible: Bytes,
     /// The content of the medium.
     pub durable: Platter,
     /// `durable` parsed as a record. Updated whenever the medium changes.
-    pub durable_record: Found,
+    pub durable_record: RecordContent,
     /// The pending changes, oldest first.
     pub changes: Vec<ContentChange>,
     /// The operations that renamed this file over another and are still pending, in order. On the `ordered`
@@ -50,7 +50,7 @@ pub(super) struct FileContent {
 
 impl FileContent {
     /// An empty file.
-    pub fn new(number: u64, profile: DiskProfile, garbage: Option<Draws>, tag: Tag) -> Self {
+    pub fn new(number: u64, profile: DiskProfile, garbage: Option<RandomSource>, tag: Tag) -> Self {
         let durable = Platter::default();
         Self {
             number,

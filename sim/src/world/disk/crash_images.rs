@@ -9,7 +9,7 @@
 
 use super::names::NameChange;
 use super::state_digest::{
-    Scope, State, Unread, directory_part, file_part, platter_content, unread_only_part,
+    IsDeletedUnread, Scope, State, directory_part, file_part, platter_content, unread_only_part,
 };
 use super::{Choice, Disk, PowerLossReport, Request};
 use crate::plan::{DiskProfile, Survivors};
@@ -41,7 +41,7 @@ pub struct Images {
 
 /// The states that a crash could leave.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ends {
+pub struct CrashStates {
     /// After a process crash.
     pub process: Images,
     /// After a power failure.
@@ -56,7 +56,7 @@ struct Branch {
 
 /// Enumerates the outcomes of the interrupted operations.
 struct InterruptionWalk<'a> {
-    unread: Unread<'a>,
+    unread: IsDeletedUnread<'a>,
     /// The number of choices so far.
     decided: u32,
     complete: bool,
@@ -98,13 +98,18 @@ type Kept = Vec<u32>;
 impl Disk {
     /// The states that a crash now could leave, up to `most` for each kind of crash. `cut` lists the
     /// interrupted operations in the order in which the crash decides them.
-    pub fn ends(&self, cut: &[DiskRequest], unread: Unread<'_>, most: usize) -> Ends {
+    pub fn ends(&self, cut: &[DiskRequest], unread: IsDeletedUnread<'_>, most: usize) -> CrashStates {
         let cut: Vec<_> = cut.iter().cloned().map(Request::Basic).collect();
         self.crash_states(&cut, unread, most)
     }
 
     /// Like [`Disk::ends`], for any kind of request.
-    pub(crate) fn crash_states(&self, cut: &[Request], unread: Unread<'_>, most: usize) -> Ends {
+    pub(crate) fn crash_states(
+        &self,
+        cut: &[Request],
+        unread: IsDeletedUnread<'_>,
+        most: usize,
+    ) -> CrashStates {
         let mut walk = InterruptionWalk { unread, decided: 0, complete: true };
         let mut branches = vec![Branch { disk: self.clone(), kept: Vec::new() }];
         // A file with an irrelevant name still matters if another operation in flight is about to rename it.
@@ -130,14 +135,14 @@ impl Disk {
             let survivors = Survivors { of: decided, kept };
             insert_smallest(&mut process.images, disk.state(unread), survivors, usize::MAX, count);
         }
-        Ends { process, power }
+        CrashStates { process, power }
     }
 
     /// The distinct states that a power failure now could leave: at most `most` of them.
     ///
     /// # Panics
     /// If any file is still open. Call [`Disk::process_crash`] first.
-    pub fn images(&self, unread: Unread<'_>, most: usize) -> Images {
+    pub fn images(&self, unread: IsDeletedUnread<'_>, most: usize) -> Images {
         assert!(self.handles.is_empty(), "the process must crash before the power fails");
         let choices = self.pending_choices();
         let scope = Scope::of(self, unread);

@@ -3,7 +3,7 @@
 //! Inspection changes nothing. The cost of inspecting a path is proportional to its pending changes.
 
 use super::Disk;
-use super::choice::Found;
+use super::choice::RecordContent;
 use super::content::FileContent;
 use super::names::{NameChange, parent_path};
 use bytes::Bytes;
@@ -17,10 +17,10 @@ impl Disk {
     ///
     /// If a file has more than ten pending sizes and sectors, only the states after each whole operation are
     /// examined, and a torn state is assumed to be possible too.
-    pub fn certain(&self, path: &str) -> SmallVec<[Found; 4]> {
+    pub fn possible_contents(&self, path: &str) -> SmallVec<[RecordContent; 4]> {
         let mut found = SmallVec::new();
         self.each_survivor(path, &mut |inode, whole_up_to| match inode {
-            None => found.push(Found::Absent),
+            None => found.push(RecordContent::Absent),
             Some(inode) => self.add_surviving_records(inode, whole_up_to, &mut found),
         });
         found.sort_unstable();
@@ -30,7 +30,7 @@ impl Disk {
     }
 
     /// The distinct contents that the path could have after a power failure now, sorted. `None` is a missing
-    /// file and `Some(None)` an unreadable one. The limit of [`Disk::certain`] applies.
+    /// file and `Some(None)` an unreadable one. The limit of [`Disk::possible_contents`] applies.
     pub fn surviving(&self, path: &DiskPath) -> Vec<Option<Option<Bytes>>> {
         self.surviving_at(path.as_str())
     }
@@ -162,13 +162,13 @@ impl Disk {
     }
 
     /// Adds the records that an inode could hold after a power failure to `found`.
-    fn add_surviving_records(&self, inode: u32, whole_up_to: u64, found: &mut SmallVec<[Found; 4]>) {
-        let Some(content) = &self.inodes[inode].file else { return found.push(Found::Torn) };
+    fn add_surviving_records(&self, inode: u32, whole_up_to: u64, found: &mut SmallVec<[RecordContent; 4]>) {
+        let Some(content) = &self.inodes[inode].file else { return found.push(RecordContent::Torn) };
         if content.changes.is_empty() {
             return found.push(content.durable_record);
         }
         if !content.images(whole_up_to, &mut |platter| found.push(platter.found(self.tag))) {
-            found.push(Found::Torn);
+            found.push(RecordContent::Torn);
         }
     }
 }

@@ -37,21 +37,24 @@ mod state_digest;
 #[cfg(test)]
 mod tests;
 
-pub use choice::{Choice, Choose, Found, PowerLossReport};
+#[doc(hidden)]
+pub use crate::compat::renamed::disk::*;
+
+pub use choice::{Choice, Choose, PowerLossReport, RecordContent};
 pub use content::Tag;
-pub use crash_images::{Ends, Images};
+pub use crash_images::{CrashStates, Images};
 pub(crate) use history::{Stamp, kept};
 pub use lost_operations::{LostKind, LostOperation};
 pub use operations::{OpFault, changes_the_disk};
 pub use platter::SECTOR_BYTES;
 pub(crate) use request::Request;
-pub use state_digest::{State, Unread};
+pub use state_digest::{IsDeletedUnread, State};
 
 use super::slab::Slab;
-use crate::draw::Draws;
 use crate::plan::DiskProfile;
 use crate::plan::crash_model::CrashModel;
 use crate::plan::disk_model::{DiskModel, Eviction};
+use crate::random::RandomSource;
 use content::FileContent;
 use groundhog_engine::host::disk::{DiskPath, FileHandle};
 use history::History;
@@ -128,7 +131,7 @@ pub struct Disk {
     /// The directory and name filter set by [`Disk::count_files`].
     counts: Option<(DiskPath, NameFilter)>,
     /// The source of garbage for torn appends, if that fault is enabled.
-    garbage: Option<Draws>,
+    garbage: Option<RandomSource>,
     eviction: Eviction,
     /// See [`CrashModel::page_prefixes`].
     page_prefixes: bool,
@@ -207,7 +210,7 @@ impl Disk {
 
     /// Enables the optional faults of a model. Call this before creating files.
     pub(crate) fn set_model(&mut self, model: &DiskModel, seed: u64) {
-        self.garbage = model.garbage_appends.then(|| Draws::new(seed));
+        self.garbage = model.garbage_appends.then(|| RandomSource::new(seed));
         self.eviction = model.evict_failed_pages;
     }
 

@@ -3,7 +3,7 @@
 //! Blocks and size change independently, as on a real disk. A size without its blocks exposes old data or
 //! zeros.
 
-use super::choice::Found;
+use super::choice::RecordContent;
 use super::content::Tag;
 use bytes::{Bytes, BytesMut};
 
@@ -37,9 +37,9 @@ impl Platter {
     }
 
     /// Parses the file as a record.
-    pub fn found(&self, tag: Tag) -> Found {
+    pub fn found(&self, tag: Tag) -> RecordContent {
         let generation = if self.is_readable() { tag(&self.content()) } else { None };
-        generation.map_or(Found::Torn, Found::Generation)
+        generation.map_or(RecordContent::Torn, RecordContent::Generation)
     }
 
     /// Sets the size and frees everything beyond it.

@@ -1,6 +1,6 @@
 //! A few of the states that a crash can leave, for programs whose page-sized writes make enumeration infeasible.
 
-use super::{Choice, Disk, Ends, Images, Request, Unread};
+use super::{Choice, CrashStates, Disk, Images, IsDeletedUnread, Request};
 use crate::plan::{Dice, Survivors};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,7 +34,7 @@ impl Sample {
         move |choice| kept.contains(&choice)
     }
 
-    fn add_to(&self, images: &mut Images, disk: &Disk, unread: Unread<'_>) {
+    fn add_to(&self, images: &mut Images, disk: &Disk, unread: IsDeletedUnread<'_>) {
         images.images.entry(disk.state(unread)).or_insert_with(|| self.survivors.clone());
         images.complete &= self.survivors.of <= self.bits;
     }
@@ -45,9 +45,9 @@ impl Disk {
     pub(crate) fn sampled_crash_states(
         &self,
         interrupted: &[Request],
-        unread: Unread<'_>,
+        unread: IsDeletedUnread<'_>,
         most: usize,
-    ) -> Ends {
+    ) -> CrashStates {
         let mut process = Images { images: BTreeMap::new(), complete: true };
         let mut power = process.clone();
         let bits = most.max(1).ilog2();
@@ -63,6 +63,6 @@ impl Disk {
             disk.power_failure(&mut sample.decide(disk.pending_choices()));
             sample.add_to(&mut power, &disk, unread);
         }
-        Ends { process, power }
+        CrashStates { process, power }
     }
 }

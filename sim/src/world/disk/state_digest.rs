@@ -22,7 +22,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 /// Returns whether a boot deletes a path without reading it.
-pub type Unread<'a> = &'a dyn Fn(&DiskPath) -> bool;
+pub type IsDeletedUnread<'a> = &'a dyn Fn(&DiskPath) -> bool;
 
 /// The entries that can affect the next boot.
 pub(super) struct Scope {
@@ -36,7 +36,7 @@ pub(super) struct Scope {
 }
 
 impl Scope {
-    pub(super) fn of(disk: &Disk, unread: Unread<'_>) -> Self {
+    pub(super) fn of(disk: &Disk, unread: IsDeletedUnread<'_>) -> Self {
         let is_read = |path: &DiskPath| path.as_str().is_empty() || !unread(path);
         let mut read = BTreeSet::new();
         let mut unread = Vec::new();
@@ -166,7 +166,7 @@ fn content(bytes: &[u8], bad: impl Iterator<Item = u32>) -> u128 {
 
 impl Disk {
     /// The digest of the state that the next boot would find if the process crashed now.
-    pub fn state(&self, unread: Unread<'_>) -> State {
+    pub fn state(&self, unread: IsDeletedUnread<'_>) -> State {
         let scope = Scope::of(self, unread);
         let mut state = State::default();
         let (mut with_read_names, mut with_unread_names) = (BTreeSet::new(), BTreeSet::new());
@@ -191,7 +191,7 @@ impl Disk {
     }
 
     /// Whether executing this operation now could affect the next boot.
-    pub(super) fn affects_next_boot(&self, unread: Unread<'_>, request: &Request) -> bool {
+    pub(super) fn affects_next_boot(&self, unread: IsDeletedUnread<'_>, request: &Request) -> bool {
         let Request::Basic(request) = request else { return request.changes_the_disk() };
         let scope = Scope::of(self, unread);
         let is_relevant = |path: &DiskPath| match self.entry_id(path.as_str()) {

@@ -101,7 +101,7 @@ impl Network {
 
     /// Closes the connections of a crashed node, losing the frames in flight or held on them. Does nothing if
     /// the node was not ready.
-    pub fn die(&mut self, node: NodeId) -> Closed {
+    pub fn disconnect_crashed(&mut self, node: NodeId) -> Closed {
         let mut closed = Closed::default();
         if !std::mem::replace(&mut self.ready[node.index()], false) {
             return closed;

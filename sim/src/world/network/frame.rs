@@ -3,7 +3,7 @@
 //! Each frame in flight is in exactly one [`Chain`], in send order, and is removed once. Its handle becomes
 //! stale when it is removed or rescheduled.
 
-use crate::draw::Identity;
+use crate::random::Identity;
 pub use crate::units::REPLAYED;
 use crate::units::{FrameNumber, Lane, MessageId, NodeId, SimTime};
 use crate::world::slab::Slab;
@@ -26,7 +26,7 @@ impl LinkGeneration {
 }
 
 /// The sender's metadata for a frame. The network only carries it, and the protection downcasts it.
-pub type Carried = Arc<dyn Any + Send + Sync>;
+pub type FrameMetadata = Arc<dyn Any + Send + Sync>;
 
 /// A frame to send.
 #[derive(Clone, Debug)]
@@ -49,7 +49,7 @@ pub struct Outgoing {
     /// its endpoints.
     pub identity: [u64; 4],
     /// The sender's metadata.
-    pub carried: Carried,
+    pub carried: FrameMetadata,
     /// The bytes on the wire.
     pub bytes: Bytes,
 }

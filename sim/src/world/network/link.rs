@@ -1,8 +1,8 @@
 //! The state of one link: its two directions, its channels and its active faults.
 
 use super::frame::{Chain, LinkGeneration};
-use crate::draw::Identity;
 use crate::plan::{LinkFault, LinkPlan};
+use crate::random::Identity;
 use crate::units::{FaultId, NodeId, SimTime};
 
 /// The maximum number of channels in a connection.

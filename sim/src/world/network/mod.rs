@@ -16,14 +16,19 @@ mod signal;
 #[cfg(test)]
 mod tests;
 
-pub use connection::{Closed, Connection};
-pub use frame::{Carried, Frame, FrameHandle, LinkGeneration, Outgoing, REPLAYED, ReturnPath, Scheduled};
-pub use link::MAX_CHANNELS;
-pub use signal::{IDLE_TIMEOUT_NS, RETRY_NS, Signal, SignalArrival, SignalKind, Unnoticed};
+#[doc(hidden)]
+pub use crate::compat::renamed::network::*;
 
-use crate::draw::{Draws, Purpose};
+pub use connection::{Closed, Connection};
+pub use frame::{
+    Frame, FrameHandle, FrameMetadata, LinkGeneration, Outgoing, REPLAYED, ReturnPath, Scheduled,
+};
+pub use link::MAX_CHANNELS;
+pub use signal::{IDLE_TIMEOUT_NS, RETRY_NS, Signal, SignalArrival, SignalKind, UnnoticedClose};
+
 use crate::ledger::loss::LossCause;
 use crate::plan::LinkPlan;
+use crate::random::{Purpose, RandomSource};
 use crate::units::{FaultId, FrameNumber, NodeId, SimTime};
 use frame::{Frames, Transit};
 use link::{Direction, Link};
@@ -85,7 +90,7 @@ pub enum Delivery {
 /// All links and all frames in flight.
 #[derive(Debug)]
 pub struct Network {
-    draws: Draws,
+    draws: RandomSource,
     links: Vec<Link>,
     /// For each node, its links in order of peers and numbers.
     peers: Vec<Vec<((NodeId, u8), u32)>>,
@@ -102,7 +107,7 @@ impl Network {
     /// Creates the network of a plan with `nodes` nodes. None is ready or connected yet.
     pub fn new(seed: u64, nodes: usize, plan: &[LinkPlan]) -> Self {
         let mut network = Self {
-            draws: Draws::new(seed),
+            draws: RandomSource::new(seed),
             links: Vec::with_capacity(plan.len()),
             peers: vec![Vec::new(); nodes],
             ready: vec![false; nodes],

@@ -6,7 +6,7 @@
 use super::frame::ReturnPath;
 use super::link::Link;
 use super::{Connection, Network};
-use crate::draw::Purpose;
+use crate::random::Purpose;
 use crate::units::{Life, NodeId, SimTime};
 
 /// The retransmission interval: 200 ms, the usual minimum timeout of a stream transport. It also bounds how
@@ -50,7 +50,7 @@ pub enum SignalArrival {
 
 /// A connection that was closed by its other end, which `node` has not noticed yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Unnoticed {
+pub struct UnnoticedClose {
     /// The node that has yet to notice.
     pub node: NodeId,
     /// Its incarnation.
@@ -94,8 +94,8 @@ impl Network {
     /// When to check again whether a node has noticed that its peer closed a connection, or `None` if it has.
     /// It notices when the peer's notification arrives. If the link is partitioned or the peer is `mute`, it
     /// notices after [`IDLE_TIMEOUT_NS`].
-    pub fn notices_later(&self, now: SimTime, unnoticed: &Unnoticed, mute: bool) -> Option<SimTime> {
-        let Unnoticed { node, connection, closed_at, .. } = *unnoticed;
+    pub fn notices_later(&self, now: SimTime, unnoticed: &UnnoticedClose, mute: bool) -> Option<SimTime> {
+        let UnnoticedClose { node, connection, closed_at, .. } = *unnoticed;
         let mut links = self.between(node, connection.peer);
         let (_, link) = links.find(|(_, link)| link.plan.number == connection.number)?;
         let inbound = &link.directions[1 - link.side(node, connection.generation)].effective;

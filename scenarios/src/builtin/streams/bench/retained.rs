@@ -3,7 +3,7 @@
 //! Each sample is the difference between two runs, one with twice the admissions, so setup costs cancel out.
 
 use super::world::timed;
-use crate::runner::exit::{at_once, print_failures};
+use crate::runner::exit::{exit_on_interrupt, print_failures};
 use crate::support::Result;
 use crate::support::invocation::this_call;
 use crate::support::print::text;
@@ -14,7 +14,7 @@ use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::ledger::LedgerOptions;
 use groundhog_sim::plan::{Action, Crypto, Entry, Plan};
 use groundhog_sim::run::{RunOptions, run};
-use groundhog_sim::streams::{Config, yardstick};
+use groundhog_sim::streams::{Config, benchmark_plans};
 use groundhog_sim::units::{ActionId, NodeId};
 use serde::Serialize;
 use serde_json::json;
@@ -59,7 +59,7 @@ struct AdmissionCost {
 
 /// Runs the benchmark.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    let costs = match at_once(&this_call(), || arguments.medians())? {
+    let costs = match exit_on_interrupt(&this_call(), || arguments.medians())? {
         Ok(costs) => costs,
         Err(failure) => return Ok(print_failures(&[failure.repeat(this_call())], arguments.json)),
     };
@@ -128,8 +128,11 @@ fn measure(retained: u32, admissions: u32) -> Result<(u64, Duration), Box<Failur
 
 /// A flood opens the retained streams at the receiver, and then the timed messages follow.
 fn plan(retained: u32, admissions: u32) -> Plan {
-    let mut plan =
-        yardstick::admissions(yardstick::FEWEST_NODES, admissions / ACTIVE_STREAMS, Crypto::KeyedHash);
+    let mut plan = benchmark_plans::admissions(
+        benchmark_plans::FEWEST_NODES,
+        admissions / ACTIVE_STREAMS,
+        Crypto::KeyedHash,
+    );
     plan.actions.retain(|action| action.act.number("to") == RECEIVER);
     for (action, id) in plan.actions.iter_mut().zip(1..) {
         action.id = ActionId(id);

@@ -2,7 +2,7 @@
 
 use super::per_second;
 use crate::compat;
-use crate::runner::exit::{answered, at_once, print_failures};
+use crate::runner::exit::{exit_on_interrupt, print_answer, print_failures};
 use crate::support::Result;
 use crate::support::invocation::command;
 use crate::support::print::text;
@@ -11,7 +11,7 @@ use groundhog_reports::{Exit, Failure, count, table};
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Crypto, Plan};
 use groundhog_sim::run::{RunError, RunOptions, run};
-use groundhog_sim::streams::{run_transport_alone, yardstick};
+use groundhog_sim::streams::{benchmark_plans, run_transport_alone};
 use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
 use std::time::Duration;
@@ -57,7 +57,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { repeat, messages, json } = arguments;
     let repeat = format!("bench world --repeat {repeat} --messages {messages}");
     let repeat = command(repeat.split(' '));
-    let figures = match at_once(&repeat, || arguments.figures())? {
+    let figures = match exit_on_interrupt(&repeat, || arguments.figures())? {
         Ok(figures) => figures,
         Err(failure) => return Ok(print_failures(&[failure.repeat(repeat)], *json)),
     };
@@ -70,7 +70,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     };
     let rows: Vec<_> = figures.iter().map(row).collect();
     let table = table(&["what", "nodes", "measured"], &rows, text::width());
-    answered(&format!("Simulator speed on one core of this machine\n\n{table}"))
+    print_answer(&format!("Simulator speed on one core of this machine\n\n{table}"))
 }
 
 /// A way to run a plan.
@@ -94,7 +94,7 @@ impl Arguments {
         for nodes in [10, 1_000] {
             let streams = u32::from(nodes) * STREAMS_PER_NODE;
             let per_stream = (self.messages / 10 / streams).max(FEWEST_PER_STREAM);
-            let plan = yardstick::admissions(nodes, per_stream, Crypto::KeyedHash);
+            let plan = benchmark_plans::admissions(nodes, per_stream, Crypto::KeyedHash);
             let (outcome, time) = self.fastest(&plan, run)?;
             let reached = per_second(outcome.dispatched, time);
             figures.push(Figure { what: "durable admissions/s", nodes, reached });
@@ -104,7 +104,7 @@ impl Arguments {
 
     /// The number of messages sent and delivered without a protection engine, and the CPU time that took.
     fn network_alone(&self, nodes: u16, every_us: u64) -> Result<(u64, Duration), Box<Failure>> {
-        let plan = yardstick::messages(nodes, self.messages / u32::from(nodes), every_us);
+        let plan = benchmark_plans::messages(nodes, self.messages / u32::from(nodes), every_us);
         let (outcome, time) = self.fastest(&plan, run_transport_alone)?;
         Ok((outcome.events / 2, time))
     }

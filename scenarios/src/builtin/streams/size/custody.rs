@@ -13,7 +13,7 @@ use groundhog_sim::figures::Shape;
 use groundhog_sim::plan::{Action, Crypto, Death, Fault, FaultKind, Plan, When};
 use groundhog_sim::run::{RunError, RunOptions, run};
 use groundhog_sim::streams::invariants::stall_ends::CUSTODY_FULL;
-use groundhog_sim::streams::{Act, Burst, Config, MailAct, MailPlan, yardstick};
+use groundhog_sim::streams::{Act, Burst, Config, MailAct, MailPlan, benchmark_plans};
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
 use serde::Serialize;
 
@@ -124,8 +124,11 @@ impl Point {
             if let Some(Shape::Limit { used, .. }) = shape("mail-in-custody") { used.most } else { 0 };
         let stall =
             if let Some(Shape::Spans(stalls)) = shape("custody-stalls") { stalls.last() } else { None };
-        let tolerance_ms =
-            plan.config.read::<Config>().expect("the yardstick has limits of streams").clock_tolerance_ms;
+        let tolerance_ms = plan
+            .config
+            .read::<Config>()
+            .expect("a benchmark plan has a streams configuration")
+            .clock_tolerance_ms;
         let (held, stalls_ms) = formula(lost, lifetime_ms, tolerance_ms);
         // A stall that lasts until the end of the run has no measured end.
         let over = stall.filter(|stall| stall.until < outcome.covered);
@@ -212,7 +215,7 @@ fn answer_sentence(points: &[Point]) -> String {
 
 /// The plan for one load. It has no other traffic or faults, and all clocks are accurate.
 fn plan(seed: u64, lost: u32, lifetime_ms: u64) -> Plan {
-    let mut plan = yardstick::admissions(yardstick::FEWEST_NODES, 1, Crypto::KeyedHash);
+    let mut plan = benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, 1, Crypto::KeyedHash);
     "size custody".clone_into(&mut plan.scenario);
     (plan.seed, plan.schedule_seed) = (seed, seed);
     plan.config.change(|config: &mut Config| {

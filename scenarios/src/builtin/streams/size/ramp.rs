@@ -1,6 +1,6 @@
 //! The options, runs and output that `size slot-floor` and `size custody` share.
 
-use crate::runner::exit::{Unwritten, at_once, print_failures, taken, with_verdict};
+use crate::runner::exit::{WriteErrors, claim_folder, exit_on_interrupt, print_failures, with_verdict};
 use crate::support::Result;
 use crate::support::invocation::this_call;
 use crate::support::print::progress::Progress;
@@ -59,11 +59,11 @@ impl Output {
             let limit = format!("the chart supports at most {MAX_CURVES}");
             return Err(format!("{option}: got {} different values, but {limit}", curves.len()).into());
         }
-        let folder = self.out.as_ref().map(|folder| taken(folder, None)).transpose()?;
+        let folder = self.out.as_ref().map(|folder| claim_folder(folder, None)).transpose()?;
         let progress = Progress::new(Some((curves.len() * loads.len()) as u64), "runs");
         let all = curves.iter().flat_map(|curve| loads.iter().map(|load| (**curve, **load)));
         let point = |(curve, load)| run(curve, load).inspect(|_| progress.step(|| 0));
-        let points = at_once(&this_call(), || all.map(point).collect::<Result<_>>())??;
+        let points = exit_on_interrupt(&this_call(), || all.map(point).collect::<Result<_>>())??;
         Ok((folder, points))
     }
 
@@ -76,15 +76,15 @@ impl Output {
         mut failures: Vec<Failure>,
     ) -> Result<Exit> {
         let summary = |failures: &[Failure]| with_verdict("size-ramp", data.clone(), failures);
-        let mut unwritten = Unwritten::default();
+        let mut write_errors = WriteErrors::default();
         if let Some(folder) = &self.out {
-            unwritten.take(write_sizing(folder, sizing, &this_call()));
-            unwritten.take(write_files(
+            write_errors.record(write_sizing(folder, sizing, &this_call()));
+            write_errors.record(write_files(
                 folder,
                 &[("summary.json".to_owned(), text::as_json(&summary(&failures)))],
             ));
         }
-        unwritten.tell(&mut failures);
+        write_errors.append_to(&mut failures);
         if self.json {
             text::json(&summary(&failures));
         } else {

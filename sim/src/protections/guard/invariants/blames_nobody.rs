@@ -16,14 +16,14 @@ impl Judge for BlamesNobody {
     const STATES: &'static str = "A peer is never penalised for a third party's replay, a slow network, or the receiver's own disk or clock.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.0 = plan.config.said();
+        self.0 = plan.config.read_validated();
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        if let Some(Seen::Refused { .. }) = event.seen::<Seen>() {
+        if let Some(NodeEvent::Refused { .. }) = event.seen::<NodeEvent>() {
             found.checked();
         }
-        if let Some(Seen::Blamed { message, node, copy, what, .. }) = event.seen::<Seen>()
+        if let Some(NodeEvent::Blamed { message, node, copy, what, .. }) = event.seen::<NodeEvent>()
             && matches!(self.0.tampering(message, copy), None | Some(Tampering::Loopback))
         {
             let did = format!("blamed an honest peer for {what}, because of message {message}");

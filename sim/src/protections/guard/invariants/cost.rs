@@ -76,7 +76,7 @@ impl Judge for CommitCost {
     const COUNTS_CASES: bool = true;
 
     fn begin(&mut self, plan: &Plan) {
-        self.config = plan.config.said();
+        self.config = plan.config.read_validated();
         self.signature_ns = plan.profile.work_ns((1, 1), packet_bytes(plan));
     }
 

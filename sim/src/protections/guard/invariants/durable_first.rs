@@ -40,7 +40,7 @@ impl Judge for DurableFirst {
 
     fn begin(&mut self, plan: &Plan) {
         self.record_names = peer_record_names(plan);
-        self.config = plan.config.said();
+        self.config = plan.config.read_validated();
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -52,7 +52,7 @@ impl Judge for DurableFirst {
                 found.violated(lease.subject(found.view, SimTime(0)), did);
             }
         }
-        let Some(Seen::Acted { message, node, life, .. }) = event.seen::<Seen>() else { return };
+        let Some(NodeEvent::Acted { message, node, life, .. }) = event.seen::<NodeEvent>() else { return };
         let (by, sequence, stamped, signed_at) = self.signed[&message];
         // The commit took so long that the same batch may have dropped the number, which is stale now.
         let stale_after = WallMs(stamped.0 + self.config.limits.max_age_ms);

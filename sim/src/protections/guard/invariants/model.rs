@@ -160,7 +160,7 @@ struct Copies {
 impl History {
     /// Creates the empty history of a run.
     pub fn new(plan: &Plan) -> Self {
-        let config: Config = plan.config.said();
+        let config: Config = plan.config.read_validated();
         Self {
             config,
             work_ns: plan.profile.work_ns((1, 1), packet_bytes(plan)) * config.load_factor(),
@@ -208,14 +208,14 @@ impl History {
             }
             None => {}
         }
-        let seen = event.seen::<Seen>()?;
+        let seen = event.seen::<NodeEvent>()?;
         let refused = match seen {
-            Seen::Acted { .. } => None,
+            NodeEvent::Acted { .. } => None,
             // A tampered copy must be refused, and leaves no trace.
-            Seen::Refused { message, copy, .. } if self.config.tampering(message, copy).is_some() => {
+            NodeEvent::Refused { message, copy, .. } if self.config.tampering(message, copy).is_some() => {
                 return None;
             }
-            Seen::Refused { why, .. } => Some(why),
+            NodeEvent::Refused { why, .. } => Some(why),
             _ => return None,
         };
         Some(self.decided(at, &seen, refused, view))
@@ -225,7 +225,7 @@ impl History {
     fn decided(
         &mut self,
         at: SimTime,
-        seen: &Seen,
+        seen: &NodeEvent,
         refused: Option<&'static str>,
         view: &dyn View,
     ) -> Decision {

@@ -22,7 +22,7 @@ impl Judge for NewNumbers {
         "A node with a durable counter never reuses a sequence number, even after a crash.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.config = plan.config.said();
+        self.config = plan.config.read_validated();
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {

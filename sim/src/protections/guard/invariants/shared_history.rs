@@ -25,7 +25,7 @@ pub(super) struct SharedHistory {
 
 impl SharedHistory {
     pub fn begin(&mut self, plan: &Plan) {
-        self.config = plan.config.said();
+        self.config = plan.config.read_validated();
         *self.latest.lock().expect(NEVER_POISONED) =
             Latest { history: History::new(plan), ..Latest::default() };
     }

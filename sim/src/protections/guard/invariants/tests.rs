@@ -4,9 +4,9 @@ use super::all;
 use crate::invariants::{
     Effect, EffectCause, EffectKind, FileId, FileVersion, LoadedRecord, RecordImage, StoreUse, View,
 };
-use crate::ledger::event::{Event, Seen as SeenByWorld};
+use crate::ledger::event::{Event, Observation};
 use crate::plan::{Crypto, Death, DiskProfile, Draw, Plan, Scenario, generate};
-use crate::program::{Seen, protected};
+use crate::program::{NodeEvent, protected};
 use crate::protections::guard::{Guard, Observed};
 use crate::units::{ActionId, Life, MessageId, NodeId, SimTime};
 use groundhog_engine::guard::record::{SEMANTICS, encode, encode_own};
@@ -143,7 +143,7 @@ fn check_history(effect: Option<Effect>, steps: &[Step]) -> (Vec<&'static str>, 
             let life = Life(incarnation);
             let copy = 0;
             let id = |ordinal| MessageId { action: ActionId(0), ordinal };
-            let mut see = |seen: &dyn SeenByWorld| emit(now, &Event::Seen { event: seen });
+            let mut see = |seen: &dyn Observation| emit(now, &Event::Seen { event: seen });
             let wall = |after_s: u64| WallMs(1_000_000 + after_s * 1_000);
             let arrived = |message, node, after_s| Observed::Arrived {
                 message: id(message),
@@ -152,7 +152,7 @@ fn check_history(effect: Option<Effect>, steps: &[Step]) -> (Vec<&'static str>, 
                 copy,
                 now: wall(after_s),
             };
-            let acted = |message, node| Seen::Acted {
+            let acted = |message, node| NodeEvent::Acted {
                 message: id(message),
                 node,
                 life,
@@ -178,14 +178,20 @@ fn check_history(effect: Option<Effect>, steps: &[Step]) -> (Vec<&'static str>, 
                 Refuses(message, after_s, why) => {
                     see(&arrived(message, RECEIVER, after_s));
                     let message = id(message);
-                    see(&Seen::Refused { message, node: RECEIVER, life, copy, in_order: false, why });
+                    see(&NodeEvent::Refused { message, node: RECEIVER, life, copy, in_order: false, why });
                 }
                 ActsOnOwn(message) => {
                     see(&arrived(message, SENDER, 0));
                     see(&acted(message, SENDER));
                 }
                 Blames(message) => {
-                    see(&Seen::Blamed { message: id(message), node: RECEIVER, life, copy, what: "replay" });
+                    see(&NodeEvent::Blamed {
+                        message: id(message),
+                        node: RECEIVER,
+                        life,
+                        copy,
+                        what: "replay",
+                    });
                 }
                 Restarts => {
                     let (death, during) = (Death::Process, None);

@@ -36,7 +36,7 @@ impl Judge for Answered {
     const STATES: &'static str = "A node sends one receipt for each copy that it accepts, before it starts the handler. It never sends one for a dropped message.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.timing = plan.config.said();
+        self.timing = plan.config.read_validated();
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -106,12 +106,15 @@ impl Judge for FirstContact {
     const STATES: &'static str = "A node never drops a message as unauthenticated if it came from its own sender, even on first contact.";
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        if let Some(Seen::Acted { copy, .. } | Seen::Refused { copy, .. }) = event.seen::<Seen>()
+        if let Some(NodeEvent::Acted { copy, .. } | NodeEvent::Refused { copy, .. }) =
+            event.seen::<NodeEvent>()
             && copy != REPLAYED
         {
             found.checked();
         }
-        let Some(Seen::Refused { message, node, copy, why: "not-bound", .. }) = event.seen::<Seen>() else {
+        let Some(NodeEvent::Refused { message, node, copy, why: "not-bound", .. }) =
+            event.seen::<NodeEvent>()
+        else {
             return;
         };
         if copy != REPLAYED {

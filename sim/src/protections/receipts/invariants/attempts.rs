@@ -178,7 +178,7 @@ impl Judge for Retries {
          after the second. Each delay has up to 0.2 s of jitter.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.timing = plan.config.said();
+        self.timing = plan.config.read_validated();
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -189,12 +189,12 @@ impl Judge for Retries {
             if let Some(&last) = copy.checked_sub(1).and_then(|last| self.sent.get(&(message, last))) {
                 found.checked();
                 if let Some(saw) = self.check_retry(found, from, copy, last) {
-                    found.broken(from, saw);
+                    found.violation(from, saw);
                     found.explain(ViolationSubject::message(from, message).with_clocks(last));
                 }
             }
         }
-        let Some(Seen::Noted { message, copy, what, .. }) = event.seen::<Seen>() else { return };
+        let Some(NodeEvent::Noted { message, copy, what, .. }) = event.seen::<NodeEvent>() else { return };
         let Some(sent) = self.sent.get(&(message, copy)) else { return };
         let took_ns = found.at.0 - sent.0;
         let number = self.by_attempt.entry(u64::from(copy) + 1).or_default();

@@ -73,7 +73,7 @@ impl Judge for LoadFalls {
     const POINTS: &'static [&'static str] = &[FELL];
 
     fn begin(&mut self, plan: &Plan) {
-        self.timing = plan.config.said();
+        self.timing = plan.config.read_validated();
         // A receipt that waits for a slow handler is as good as lost.
         self.is_lossy = self.timing.is_receipt_after_handler();
         self.window_ns = u64::MAX;
@@ -99,7 +99,7 @@ impl Judge for LoadFalls {
             Event::Died { node, .. } => drop(self.nodes.remove(&node)),
             _ => {}
         }
-        if let Some(Seen::Noted { what: note::ANSWER_FAILED, .. }) = event.seen::<Seen>() {
+        if let Some(NodeEvent::Noted { what: note::ANSWER_FAILED, .. }) = event.seen::<NodeEvent>() {
             self.is_lossy |= self.quiesced.is_some();
         }
         let Some((step, node, message, _)) = step(event) else { return };

@@ -176,16 +176,17 @@ enum Step {
 
 /// Classifies an event. Returns its step, node, message and zero-based attempt number.
 fn step(event: &Event<'_>) -> Option<(Step, NodeId, MessageId, u32)> {
-    let seen = event.seen::<Seen>()?;
+    let seen = event.seen::<NodeEvent>()?;
     let step = match seen {
-        Seen::Acted { .. } => Step::HandlerStarted,
-        Seen::Refused { why: note::COPY, .. } => Step::Duplicate,
-        Seen::Refused { why: "introduction-abandoned" | "held-too-long" | "deferred-queue-full", .. } => {
-            Step::Abandoned
-        }
-        Seen::Noted { what: note::TAKEN, .. } => Step::Accepted,
-        Seen::Noted { what: note::ANSWERED | note::ANSWER_FAILED, .. } => Step::Answered,
-        Seen::Noted { what: note::DONE | note::FAILED, .. } => Step::Finished,
+        NodeEvent::Acted { .. } => Step::HandlerStarted,
+        NodeEvent::Refused { why: note::COPY, .. } => Step::Duplicate,
+        NodeEvent::Refused {
+            why: "introduction-abandoned" | "held-too-long" | "deferred-queue-full",
+            ..
+        } => Step::Abandoned,
+        NodeEvent::Noted { what: note::TAKEN, .. } => Step::Accepted,
+        NodeEvent::Noted { what: note::ANSWERED | note::ANSWER_FAILED, .. } => Step::Answered,
+        NodeEvent::Noted { what: note::DONE | note::FAILED, .. } => Step::Finished,
         _ => return None,
     };
     let (message, node, _, copy) = seen.subjects();

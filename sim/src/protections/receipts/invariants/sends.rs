@@ -36,7 +36,7 @@ impl Judge for SendsEnd {
     const POINTS: &'static [&'static str] = &[RECOVERED];
 
     fn begin(&mut self, plan: &Plan) {
-        self.timing = plan.config.said();
+        self.timing = plan.config.read_validated();
         self.limit = plan.config.number("waits") as usize;
     }
 
@@ -50,7 +50,7 @@ impl Judge for SendsEnd {
             Event::Died { node, .. } => self.sends.retain(|(owner, _), _| *owner != node),
             _ => {}
         }
-        let Some(Seen::Noted { message, node, what, .. }) = event.seen::<Seen>() else { return };
+        let Some(NodeEvent::Noted { message, node, what, .. }) = event.seen::<NodeEvent>() else { return };
         if !matches!(
             what,
             note::ACKNOWLEDGED
@@ -114,7 +114,7 @@ impl Judge for Proven {
     const POINTS: &'static [&'static str] = &[SLOW];
 
     fn begin(&mut self, plan: &Plan) {
-        self.timing = plan.config.said();
+        self.timing = plan.config.read_validated();
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -122,11 +122,11 @@ impl Judge for Proven {
         if let Event::FrameSent { message: Some(message), copy, .. } = *event {
             self.sent.insert((message, copy), at);
         }
-        match event.seen::<Seen>() {
-            Some(Seen::Noted { message, copy, what: note::TAKEN, .. }) => {
+        match event.seen::<NodeEvent>() {
+            Some(NodeEvent::Noted { message, copy, what: note::TAKEN, .. }) => {
                 self.accepted.insert((message, copy));
             }
-            Some(Seen::Noted { message, node, copy, what: note::ACKNOWLEDGED, .. }) => {
+            Some(NodeEvent::Noted { message, node, copy, what: note::ACKNOWLEDGED, .. }) => {
                 self.acknowledged.insert(message);
                 // The arrival and the deadline are one case each.
                 found.checked();
@@ -143,10 +143,10 @@ impl Judge for Proven {
                     found.violated(subject.with_clocks(sent), format!("{did} after {ms} ms"));
                 }
             }
-            Some(Seen::Acted { message, node, copy, .. }) => {
+            Some(NodeEvent::Acted { message, node, copy, .. }) => {
                 self.handler_starts.insert((node, message, copy), at);
             }
-            Some(Seen::Noted { message, node, copy, what: note::DONE | note::FAILED, .. }) => {
+            Some(NodeEvent::Noted { message, node, copy, what: note::DONE | note::FAILED, .. }) => {
                 let worked_ns =
                     self.handler_starts.remove(&(node, message, copy)).map_or(0, |began| at.0 - began.0);
                 if worked_ns > self.timing.window_ns() && self.acknowledged.contains(&message) {

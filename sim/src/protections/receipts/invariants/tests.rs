@@ -65,7 +65,7 @@ fn count_violations(invariant: &mut dyn Invariant, view: &AbandonedCount, events
     for (ms, test_event) in events {
         let at = SimTime(ms * 1_000_000);
         let mut emit = |event: &Event<'_>| invariant.event(at, event, view, &mut found);
-        let note = |node, what, ordinal, copy| Seen::Noted {
+        let note = |node, what, ordinal, copy| NodeEvent::Noted {
             message: message(ordinal),
             node,
             life: LIFE,
@@ -77,9 +77,9 @@ fn count_violations(invariant: &mut dyn Invariant, view: &AbandonedCount, events
             Learns(what, ordinal, copy) => note(SENDER, what, ordinal, copy),
             Acts(ordinal, copy) => {
                 let message = message(ordinal);
-                Seen::Acted { message, node: RECEIVER, life: LIFE, copy, intended_ns: 0, sent_ns: 0 }
+                NodeEvent::Acted { message, node: RECEIVER, life: LIFE, copy, intended_ns: 0, sent_ns: 0 }
             }
-            Refuses(why, ordinal, copy) => Seen::Refused {
+            Refuses(why, ordinal, copy) => NodeEvent::Refused {
                 message: message(ordinal),
                 node: RECEIVER,
                 life: LIFE,

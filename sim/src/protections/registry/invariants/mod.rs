@@ -339,7 +339,7 @@ impl Judge for OneAnswer {
     const STATES: &'static str = "Each submission gets exactly one answer, unless its server crashes first.";
 
     fn begin(&mut self, plan: &Plan) {
-        let Config { handler_ms, .. } = plan.config.said();
+        let Config { handler_ms, .. } = plan.config.read_validated();
         self.handler_ns = handler_ms * 1_000_000;
     }
 
@@ -347,8 +347,8 @@ impl Judge for OneAnswer {
         if let Event::Died { node, .. } = event {
             self.due.retain(|(owner, _), _| owner != node);
         }
-        if let Some(Seen::Acted { message, node, .. } | Seen::Refused { message, node, .. }) =
-            event.seen::<Seen>()
+        if let Some(NodeEvent::Acted { message, node, .. } | NodeEvent::Refused { message, node, .. }) =
+            event.seen::<NodeEvent>()
         {
             self.due.entry((node, message)).or_default().push(found.at);
         }

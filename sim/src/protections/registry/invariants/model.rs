@@ -89,7 +89,7 @@ impl SharedHistory {
 
     pub fn begin(&mut self, plan: &Plan) {
         self.events_read = 0;
-        *self.lock() = History { config: plan.config.said(), ..History::default() };
+        *self.lock() = History { config: plan.config.read_validated(), ..History::default() };
     }
 
     /// Returns the decision in this event, if any. All handles must read an event before any reads the next.
@@ -141,9 +141,9 @@ impl History {
             }
             return None;
         }
-        let (message, refused) = match event.seen::<Seen>()? {
-            Seen::Acted { message, .. } => (message, None),
-            Seen::Refused { message, why, .. } => (message, Some(why)),
+        let (message, refused) = match event.seen::<NodeEvent>()? {
+            NodeEvent::Acted { message, .. } => (message, None),
+            NodeEvent::Refused { message, why, .. } => (message, Some(why)),
             _ => return None,
         };
         let checked = self.checked.take().expect("a `Checked` event precedes each decision");

@@ -40,7 +40,7 @@ impl Judge for MatchesModel {
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
 
     fn begin(&mut self, plan: &Plan) {
-        self.config = plan.config.said();
+        self.config = plan.config.read_validated();
     }
 
     fn event(&mut self, event: &Event<'_>, _: &mut Found<'_>) {

@@ -1,9 +1,9 @@
 //! Passing and violating histories for each invariant of the registry.
 
 use super::{BUGS, all};
-use crate::ledger::event::{Event, Seen as SeenByWorld};
+use crate::ledger::event::{Event, Observation};
 use crate::plan::{Crypto, DiskProfile, Draw, Plan, Scenario, generate};
-use crate::program::{Seen, protected};
+use crate::program::{NodeEvent, protected};
 use crate::protections::registry::{Observed, Registry};
 use crate::units::{ActionId, Life, MessageId, NodeId, SimTime};
 use crate::world::disk::Disk;
@@ -73,7 +73,7 @@ fn check_history(plan: &Plan, releases: bool, steps: &[Step]) -> (Vec<&'static s
     let mut tolerated = BTreeMap::new();
     for mut invariant in all() {
         invariant.begin(plan);
-        let mut see = |at, seen: &dyn SeenByWorld| {
+        let mut see = |at, seen: &dyn Observation| {
             invariant.event(SimTime::from_us(at), &Event::Seen { event: seen }, &view, &mut violations);
         };
         let id = |ordinal| MessageId { action: ActionId(0), ordinal };
@@ -98,8 +98,12 @@ fn check_history(plan: &Plan, releases: bool, steps: &[Step]) -> (Vec<&'static s
                     see(
                         at,
                         &match refused {
-                            None => Seen::Acted { message, node, life, copy, intended_ns: 0, sent_ns: 0 },
-                            Some(why) => Seen::Refused { message, node, life, copy, in_order: false, why },
+                            None => {
+                                NodeEvent::Acted { message, node, life, copy, intended_ns: 0, sent_ns: 0 }
+                            }
+                            Some(why) => {
+                                NodeEvent::Refused { message, node, life, copy, in_order: false, why }
+                            }
                         },
                     );
                 }

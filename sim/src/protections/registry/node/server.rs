@@ -3,7 +3,7 @@
 
 use super::submission::Submission;
 use crate::ledger::alias::AliasKind;
-use crate::ledger::event::{OfMessage, Seen};
+use crate::ledger::event::{MessageSuffix, Observation};
 use crate::program::{Packet, Peer};
 use crate::protections::registry::Config;
 use crate::protections::registry::calls::{self, RegistryId, Verdict, wall_s};
@@ -40,7 +40,7 @@ groundhog_engine::events! {
     Answered = 45 "answer" { message: units::MessageId, node: NodeId, life: Life, releases: bool, answer: &'static str, };
 }
 
-impl Seen for Observed {
+impl Observation for Observed {
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         match *self {
             Self::Checked { node, life, .. } | Self::Answered { node, life, .. } => (Some(node), Some(life)),
@@ -61,7 +61,9 @@ impl Reported for Observed {
                     _ => write!(out, "valid for {left_s} s more"),
                 }
             }
-            Self::Answered { message, answer, .. } => write!(out, "{answer} to{}", OfMessage(Some(message))),
+            Self::Answered { message, answer, .. } => {
+                write!(out, "{answer} to{}", MessageSuffix(Some(message)))
+            }
         }
     }
 }

@@ -150,11 +150,11 @@ impl Monitor for Combined {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
         match *event {
-            Event::Seen(Seen::Arrived { node, message, wall, transaction, passage, .. }) => {
+            Event::Seen(Observed::Arrived { node, message, wall, transaction, passage, .. }) => {
                 let is_honest = message.is_some() && passage.copy != REPLAYED && !passage.is_from_inbox();
                 self.arrived(node, wall, now.names.node(&transaction.stream.origin), is_honest, now);
             }
-            Event::Seen(Seen::Answered { node, passage, answer, .. }) if passage.is_from_inbox() => {
+            Event::Seen(Observed::Answered { node, passage, answer, .. }) if passage.is_from_inbox() => {
                 if answer == Answer::Refused(CUSTODY_FULL) {
                     self.nodes.at(node).is_custody_stalled = true;
                     self.count(node, REFUSAL, now);
@@ -162,7 +162,7 @@ impl Monitor for Combined {
                     self.nodes.at(node).is_custody_stalled = false;
                 }
             }
-            Event::Seen(Seen::Dispatched { node, message: Some(_), transaction, .. }) => {
+            Event::Seen(Observed::Dispatched { node, message: Some(_), transaction, .. }) => {
                 self.note_stalls(node, |stall| stall == Stall::Handler(node, transaction.stream.class), now);
             }
             Event::World(World::FrameSent { message: Some(_), from, to, channel, .. }) => {

@@ -53,8 +53,8 @@ impl Monitor for Restarts {
                     self.at(*node).clock_fault_at = Some(now.at);
                 }
             }
-            Event::Seen(Seen::Left { node, .. }) => self.at(node).left = true,
-            Event::Seen(Seen::Joined { node }) => {
+            Event::Seen(Observed::Left { node, .. }) => self.at(node).left = true,
+            Event::Seen(Observed::Joined { node }) => {
                 found.reached_if(std::mem::take(&mut self.at(node).left), Point::Rejoined);
             }
             Event::Engine { node, event: Report::Commit(CommitEvent::BatchFailed { batch, .. }), .. } => {

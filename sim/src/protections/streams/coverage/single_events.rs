@@ -6,7 +6,7 @@ use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::events::{CustodyChange, CustodyStall};
 use groundhog_engine::streams::slots::CapacityLimit;
 
-/// The `reason` in `Seen::Unverified` if a delegation has expired by the verifier's clock.
+/// The `reason` in `Observed::Unverified` if a delegation has expired by the verifier's clock.
 pub const DELEGATION_EXPIRED: &str = "delegation-expired";
 
 /// Maps each event to the coverage points that it reaches.
@@ -29,12 +29,12 @@ impl Monitor for SingleEvents {
             Event::World(World::FrameLost { cause: LossCause::REFERENCE_MISS, .. }) => Point::ReferenceMissed,
             Event::World(_) => return,
             Event::Seen(event) => match event {
-                Seen::Link { event, .. } => return count_link_event(event, found),
-                Seen::Routed { hops, stale, .. } => {
+                Observed::Link { event, .. } => return count_link_event(event, found),
+                Observed::Routed { hops, stale, .. } => {
                     found.reached_if(*stale, Point::StaleHop);
                     return found.reached_if(*hops == 4, Point::RelayedThrice);
                 }
-                Seen::Arrived { message, introducer, .. } => {
+                Observed::Arrived { message, introducer, .. } => {
                     let has_namespace = now.plan.config.links.namespace.is_some() && now.link.is_none();
                     let burst =
                         if has_namespace { message.and_then(|message| now.burst(message)) } else { None };
@@ -42,18 +42,20 @@ impl Monitor for SingleEvents {
                     found.reached_if(is_namespace_traffic, Point::LinkLocalRelayed);
                     return found.reached_if(*introducer == Introducer::Own, Point::SelfCharged);
                 }
-                Seen::Unverified { reason: DELEGATION_EXPIRED, .. } => Point::DelegationExpired,
-                Seen::Answered { answer: Answer::Refused(reason), .. } => match *reason {
+                Observed::Unverified { reason: DELEGATION_EXPIRED, .. } => Point::DelegationExpired,
+                Observed::Answered { answer: Answer::Refused(reason), .. } => match *reason {
                     "message-rate-exhausted" => Point::QuotaMessages,
                     "byte-rate-exhausted" => Point::QuotaBytes,
                     "quota-table-capacity-exhausted" => Point::QuotaRecords,
                     _ => return,
                 },
-                Seen::Relayed { message: None, .. } => Point::AdversaryRelayed,
-                Seen::Left { hand_off: true, .. } => Point::LeftWithHandOff,
-                Seen::Left { .. } => Point::LeftWithoutHandOff,
-                Seen::HandedOff { mails: 1.., .. } => Point::MailHandedOff,
-                Seen::ConnectionRetired { freed: Freed { under_way: 1.., .. }, .. } => Point::RetiredUnderWay,
+                Observed::Relayed { message: None, .. } => Point::AdversaryRelayed,
+                Observed::Left { hand_off: true, .. } => Point::LeftWithHandOff,
+                Observed::Left { .. } => Point::LeftWithoutHandOff,
+                Observed::HandedOff { mails: 1.., .. } => Point::MailHandedOff,
+                Observed::ConnectionRetired { freed: Freed { under_way: 1.., .. }, .. } => {
+                    Point::RetiredUnderWay
+                }
                 _ => return,
             },
             Event::Engine { event: Report::Commit(event), .. } => match event {

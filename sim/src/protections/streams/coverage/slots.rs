@@ -26,12 +26,12 @@ impl Monitor for Slots {
                 let records = now.plan.config.quota.map_or(usize::MAX, |quota| quota.records as usize);
                 found.reached_if(is_new && charged.len() > records, Point::QuotaVictim);
             }
-            Event::Seen(Seen::ConnectionAdmitted { node, slot, .. }) => {
+            Event::Seen(Observed::ConnectionAdmitted { node, slot, .. }) => {
                 let charged =
                     now.slots.get(node).and_then(|slots| slots.surely().get(&Introducer::Slot(slot)));
                 found.reached_if(charged.is_some_and(|charged| *charged > 0), Point::SlotInheritedDirty);
             }
-            Event::Seen(Seen::Answered { node, answer: Answer::Verdict(VerdictKind::First), .. }) => {
+            Event::Seen(Observed::Answered { node, answer: Answer::Verdict(VerdictKind::First), .. }) => {
                 let floor = u64::from(now.limits.floor);
                 let charged = now.slots.get(node).into_iter().flat_map(|slots| slots.surely());
                 let is_over = |(introducer, charged): &(&Introducer, &u64)| {

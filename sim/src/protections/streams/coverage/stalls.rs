@@ -30,10 +30,10 @@ impl Monitor for Stalls {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match *event {
             Event::World(World::Booted { node, .. }) => *self.unhandled.at(node) = [0; 4],
-            Event::Seen(Seen::Dispatched { node, transaction, .. }) => {
+            Event::Seen(Observed::Dispatched { node, transaction, .. }) => {
                 self.unhandled.at(node)[transaction.stream.class.index()] += 1;
             }
-            Event::Seen(Seen::Handled { node, class, .. }) => {
+            Event::Seen(Observed::Handled { node, class, .. }) => {
                 let unhandled = self.unhandled.at(node);
                 unhandled[class.index()] = unhandled[class.index()].saturating_sub(1);
                 let passed = now.stalls.iter().any(|(_, stall)| match stall {

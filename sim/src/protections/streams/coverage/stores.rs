@@ -23,8 +23,8 @@ struct NodeStore {
 #[derive(Default)]
 pub struct Stores {
     nodes: PerNode<NodeStore>,
-    signed: Each<RecordNumber, bool>,
-    admitted: Each<TransactionNumber, bool>,
+    signed: DenseMap<RecordNumber, bool>,
+    admitted: DenseMap<TransactionNumber, bool>,
 }
 
 impl Monitor for Stores {
@@ -57,13 +57,13 @@ impl Monitor for Stores {
                 state.count_effect(event, found);
             }
             _ if now.acts.is_empty() => {}
-            Event::Seen(Seen::Exposed { node, transaction, .. }) => {
+            Event::Seen(Observed::Exposed { node, transaction, .. }) => {
                 let again = std::mem::replace(self.signed.at(now.record()), true);
                 let is_first = again && transaction.sequence.0 == 0;
                 let began_again = || now.begun_again(node, &transaction.stream, Table::Sender) > 0;
                 found.reached_if(is_first && began_again(), Point::SenderBeganAgain);
             }
-            Event::Seen(Seen::Answered { node, transaction, passage, answer, .. }) if answer.admits() => {
+            Event::Seen(Observed::Answered { node, transaction, passage, answer, .. }) if answer.admits() => {
                 if passage.is_from_inbox() {
                     let was_reset = std::mem::take(&mut self.nodes.at(node).was_reset);
                     found.reached_if(was_reset, Point::CustodyReset);

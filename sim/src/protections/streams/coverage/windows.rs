@@ -19,7 +19,7 @@ struct StreamProgress {
 /// Counts the coverage points of windows and leases.
 #[derive(Default)]
 pub struct Windows {
-    streams: Each<RecordNumber, StreamProgress>,
+    streams: DenseMap<RecordNumber, StreamProgress>,
     /// The node that first signed each sequence. `None` unless two runtimes share an account.
     signed: Option<FxHashMap<(StreamNumber, u64), NodeId>>,
 }
@@ -34,7 +34,7 @@ impl Monitor for Windows {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match *event {
-            Event::Seen(Seen::Exposed { node, life, transaction, .. }) => {
+            Event::Seen(Observed::Exposed { node, life, transaction, .. }) => {
                 let sequence = transaction.sequence.0;
                 let before = self.streams.at(now.record()).exposed.replace((sequence, life));
                 let skips =
@@ -45,7 +45,7 @@ impl Monitor for Windows {
                     found.reached_if(first != node && now.fates.life(first).is_some(), Point::TwoAtOnce);
                 }
             }
-            Event::Seen(Seen::Answered { message, node, life, transaction, answer, .. }) => {
+            Event::Seen(Observed::Answered { message, node, life, transaction, answer, .. }) => {
                 let Answer::Verdict(verdict) = answer else { return };
                 self.streams.at(now.record()).count_verdict(transaction.sequence.0, verdict, now.link, found);
                 if verdict == VerdictKind::Replay {

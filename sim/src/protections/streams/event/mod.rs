@@ -5,8 +5,11 @@ pub mod loss;
 pub(super) mod subjects;
 pub mod transaction;
 
+#[doc(hidden)]
+pub use crate::compat::renamed::streams::event::*;
+
 pub use crate::ledger::event::Event as World;
-use crate::ledger::event::{OfMessage, Seen as SeenByWorld};
+use crate::ledger::event::{MessageSuffix, Observation};
 use crate::units::{Lane, Life, MessageId, NodeId};
 use groundhog_engine::host::observe::{CommitEvent, RecordName, Reported, Whose};
 use groundhog_engine::streams::events::EngineEvent;
@@ -23,9 +26,9 @@ use transaction::{Answer, MailStep, Passage, Transaction};
 groundhog_engine::events! {
     /// An event of a streams node that is observed outside its engine.
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
-    Seen,
-    /// The kinds of [`Seen`] event.
-    SeenKind;
+    Observed,
+    /// The kinds of [`Observed`] event.
+    ObservedKind;
 
     /// A reservation was answered.
     ReserveAnswered = 13 "reserve" {
@@ -140,7 +143,7 @@ pub const LANES: &[&str] =
 /// Builds the `EventMask` of the listed event kinds.
 macro_rules! kinds {
     (@ World $event:ident) => { $crate::ledger::event::EventKind::$event as u8 };
-    (@ Seen $event:ident) => { $crate::protections::streams::event::SeenKind::$event as u8 };
+    (@ Seen $event:ident) => { $crate::protections::streams::event::ObservedKind::$event as u8 };
     (@ Commit $event:ident) => { groundhog_engine::host::observe::CommitKind::$event as u8 };
     (@ Engine $event:ident) => { groundhog_engine::streams::events::EngineKind::$event as u8 };
     ($($set:ident :: $event:ident),* $(,)?) => {
@@ -169,7 +172,7 @@ pub enum Event<'a> {
     /// An event that all protections share.
     World(World<'a>),
     /// An event that was observed outside the engine.
-    Seen(Seen),
+    Seen(Observed),
     /// An event that a node's engine reported.
     Engine {
         /// The reporting node.
@@ -226,7 +229,7 @@ impl<'a> Event<'a> {
     }
 }
 
-impl SeenByWorld for Seen {
+impl Observation for Observed {
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         match *self {
             Self::ReserveAnswered { node, life, .. }
@@ -256,7 +259,7 @@ impl SeenByWorld for Seen {
     }
 }
 
-impl Reported for Seen {
+impl Reported for Observed {
     fn say(&self, out: &mut dyn fmt::Write, whose: Whose<'_>) -> fmt::Result {
         match *self {
             Self::ReserveAnswered { message, answer, refusal, .. } => {
@@ -265,10 +268,10 @@ impl Reported for Seen {
                 refusal.map_or(Ok(()), |refusal| write!(out, " refused: {refusal}"))
             }
             Self::Exposed { message, transaction, .. } => {
-                write!(out, "{}{}", transaction.named(whose), OfMessage(Some(message)))
+                write!(out, "{}{}", transaction.named(whose), MessageSuffix(Some(message)))
             }
-            Self::Relayed { message, .. } => write!(out, "{}", OfMessage(message)),
-            Self::Unverified { message, reason, .. } => write!(out, "{reason}{}", OfMessage(message)),
+            Self::Relayed { message, .. } => write!(out, "{}", MessageSuffix(message)),
+            Self::Unverified { message, reason, .. } => write!(out, "{reason}{}", MessageSuffix(message)),
             Self::Arrived { wall, transaction, passage, .. } => {
                 let honest = if passage.honest { " honest" } else { "" };
                 write!(out, "{}{honest}{} wall {wall}", transaction.named(whose), passage.copied())
@@ -280,14 +283,14 @@ impl Reported for Seen {
             Self::Dispatched { transaction, verdict, .. } => {
                 write!(out, "{} {}", transaction.named(whose), verdict.id())
             }
-            Self::Handled { message, class, .. } => write!(out, "{class}{}", OfMessage(message)),
+            Self::Handled { message, class, .. } => write!(out, "{class}{}", MessageSuffix(message)),
             Self::ConnectionAdmitted { peer, slot, .. } => write!(out, "to n{} on {slot}", peer.0),
             Self::ConnectionRetired { peer, freed: Freed { slot, under_way }, .. } => {
                 write!(out, "from n{}, {slot} is free", peer.0)?;
                 if under_way > 0 { write!(out, ", {under_way} under way") } else { Ok(()) }
             }
             Self::Mail { message, transaction, step, .. } => {
-                write!(out, "{} {step}{}", transaction.named(whose), OfMessage(message))
+                write!(out, "{} {step}{}", transaction.named(whose), MessageSuffix(message))
             }
             Self::Link { event, .. } => match event.message() {
                 Some(message) => write!(out, "message {message}: {event}"),
@@ -299,7 +302,7 @@ impl Reported for Seen {
             }
             Self::Routed { message, next, hops, stale, .. } => {
                 let view = if stale { ", outdated view" } else { "" };
-                write!(out, "{} to n{}, hop {hops}{view}", OfMessage(message), next.0)
+                write!(out, "{} to n{}, hop {hops}{view}", MessageSuffix(message), next.0)
             }
             Self::HandedOff { to, mails, .. } => write!(out, "to n{}, with {mails} mails", to.0),
             Self::SecondRuntime { of, .. } => write!(out, "a copy of n{}", of.0),

@@ -65,26 +65,26 @@ impl Subjects {
             | Event::World(World::FrameDelivered { frame, message: None, .. }) => {
                 self.found.extend(self.replayed.get(&frame));
             }
-            Event::Seen(Seen::Exposed { transaction, .. })
-            | Event::Seen(Seen::Arrived { transaction, .. })
-            | Event::Seen(Seen::Answered { transaction, .. })
-            | Event::Seen(Seen::AdmissionAbandoned { transaction, .. })
-            | Event::Seen(Seen::Mail { transaction, .. })
-            | Event::Seen(Seen::Dispatched { transaction, .. }) => {
+            Event::Seen(Observed::Exposed { transaction, .. })
+            | Event::Seen(Observed::Arrived { transaction, .. })
+            | Event::Seen(Observed::Answered { transaction, .. })
+            | Event::Seen(Observed::AdmissionAbandoned { transaction, .. })
+            | Event::Seen(Observed::Mail { transaction, .. })
+            | Event::Seen(Observed::Dispatched { transaction, .. }) => {
                 self.found.extend(subject_of(&transaction.stream, account_of));
             }
             Event::World(World::NotSent { message, .. })
             | Event::World(World::FrameSent { message: Some(message), .. })
             | Event::World(World::FrameLost { message: Some(message), .. })
             | Event::World(World::FrameDelivered { message: Some(message), .. })
-            | Event::Seen(Seen::ReserveAnswered { message, .. })
-            | Event::Seen(Seen::Routed { message: Some(message), .. })
-            | Event::Seen(Seen::Relayed { message: Some(message), .. })
-            | Event::Seen(Seen::Unverified { message: Some(message), .. })
-            | Event::Seen(Seen::Handled { message: Some(message), .. }) => {
+            | Event::Seen(Observed::ReserveAnswered { message, .. })
+            | Event::Seen(Observed::Routed { message: Some(message), .. })
+            | Event::Seen(Observed::Relayed { message: Some(message), .. })
+            | Event::Seen(Observed::Unverified { message: Some(message), .. })
+            | Event::Seen(Observed::Handled { message: Some(message), .. }) => {
                 self.found.extend(self.messages.get(&message));
             }
-            Event::Seen(Seen::Link { event, .. }) => {
+            Event::Seen(Observed::Link { event, .. }) => {
                 self.found.extend(event.message().and_then(|message| self.messages.get(&message)));
             }
             Event::World(World::Booted { node, .. }) => *self.engines.at(node) = EngineStreams::default(),
@@ -209,7 +209,7 @@ mod tests {
         let frame = FrameNumber(0);
         for event in [
             Event::World(World::FrameDelivered { frame, message: Some(message), to, duplicate: false }),
-            Event::Seen(Seen::Handled { message: Some(message), node: to, life: LIFE, class }),
+            Event::Seen(Observed::Handled { message: Some(message), node: to, life: LIFE, class }),
         ] {
             assert_eq!(subjects.streams_of(SimTime(2), &event, &accounts), [stream], "{event:?}");
         }
@@ -285,7 +285,7 @@ mod tests {
     fn a_stream_of_unknown_accounts_has_no_subject() {
         let mut subjects = Subjects::new(&samples::read(samples::plan(4, 8, vec![])));
         let accounts: AccountOf = Box::new(|_| None);
-        let event = Event::Seen(Seen::Exposed {
+        let event = Event::Seen(Observed::Exposed {
             message: message(1),
             node: NODE,
             life: LIFE,

@@ -11,17 +11,17 @@ type MessageCopy = (MessageId, u32, NodeId);
 
 struct DeliveredFrame {
     frame: FrameNumber,
-    lane: Ends,
+    lane: StreamEndpoints,
     position: u64,
 }
 
 /// Numbers each lane's frames as they are delivered, and checks that they reach admission in that order.
 #[derive(Default)]
 pub struct ArrivalOrder {
-    in_flight: FxHashMap<FrameNumber, (Ends, MessageCopy)>,
+    in_flight: FxHashMap<FrameNumber, (StreamEndpoints, MessageCopy)>,
     delivered: FxHashMap<MessageCopy, VecDeque<DeliveredFrame>>,
     /// For each lane, the number of delivered frames and the position of the last one that reached admission.
-    lanes: FxHashMap<Ends, (u64, u64)>,
+    lanes: FxHashMap<StreamEndpoints, (u64, u64)>,
 }
 
 impl ArrivalOrder {
@@ -50,7 +50,7 @@ impl Monitor for ArrivalOrder {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         if now.plan.config.links.chunks.is_some() {
-            if let Event::Seen(Seen::Arrived { .. }) = event {
+            if let Event::Seen(Observed::Arrived { .. }) = event {
                 found.skipped();
             }
             return;
@@ -75,9 +75,9 @@ impl Monitor for ArrivalOrder {
                     delivered.retain(|delivered| delivered.frame != frame);
                 }
             }
-            Event::Seen(Seen::Arrived { node, message: Some(message), passage, .. }) => {
+            Event::Seen(Observed::Arrived { node, message: Some(message), passage, .. }) => {
                 let wrong = self.arrived((message, passage.copy, node), found);
-                found.broken(node, wrong);
+                found.violation(node, wrong);
             }
             _ => {}
         }
@@ -133,7 +133,7 @@ mod tests {
             }));
         }
         for ordinal in order {
-            ledger.event(&Event::Seen(Seen::Arrived {
+            ledger.event(&Event::Seen(Observed::Arrived {
                 message: Some(message(*ordinal)),
                 node: to,
                 life: Life(0),

@@ -27,7 +27,7 @@ pub struct Dispatches {
 }
 
 /// Checks each dispatch against the earlier dispatches of its transaction.
-pub type AtMostOnce = Each<TransactionNumber, Dispatches>;
+pub type AtMostOnce = DenseMap<TransactionNumber, Dispatches>;
 
 /// A second dispatch is excused only if the first was in a lost version, and a later boot has restored the stream without it.
 fn excuse(subject: Subject, life: Life, transaction: &Transaction, now: &Now<'_>) -> excuses::Excuse {
@@ -50,24 +50,26 @@ impl Monitor for AtMostOnce {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
-            Event::Seen(Seen::Answered { node, life, transaction, passage, answer: REDELIVERED, .. }) => {
+            Event::Seen(Observed::Answered {
+                node, life, transaction, passage, answer: REDELIVERED, ..
+            }) => {
                 found.checked();
                 let delivery = now.custody.get(*node, now.transaction());
                 let is_held = delivery.is_some_and(|delivery| delivery.may_be_held(*life, delivery.wall));
                 if !passage.is_from_inbox() || !is_held {
                     let sent = now.names.transaction(transaction);
                     let saw = "again as mail in custody, but it was not in custody";
-                    found.broken(*node, format!("{node} dispatched {sent} {saw}"));
+                    found.violation(*node, format!("{node} dispatched {sent} {saw}"));
                 }
             }
-            Event::Seen(Seen::Arrived { node, wall, transaction, .. }) => {
+            Event::Seen(Observed::Arrived { node, wall, transaction, .. }) => {
                 let spent = spent(transaction);
                 let is_excursion = *wall <= spent && now.lifespans.is_past(*node, spent);
                 self.at(now.transaction()).excursion |= is_excursion;
             }
             // A redelivery is checked at its answer, above.
-            Event::Seen(Seen::Dispatched { verdict: VerdictKind::Redelivered, .. }) => {}
-            Event::Seen(Seen::Dispatched { node, life, transaction, .. }) => {
+            Event::Seen(Observed::Dispatched { verdict: VerdictKind::Redelivered, .. }) => {}
+            Event::Seen(Observed::Dispatched { node, life, transaction, .. }) => {
                 found.checked();
                 let known = self.at(now.transaction());
                 let Some((before, since)) = known.dispatched.replace((now.at, *life)) else { return };

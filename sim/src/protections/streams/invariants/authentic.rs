@@ -47,13 +47,13 @@ impl Monitor for Authentic {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
-            Event::Seen(Seen::Unverified { message: None, .. }) => found.checked(),
-            Event::Seen(Seen::Arrived { message: None, node, transaction, .. }) => {
+            Event::Seen(Observed::Unverified { message: None, .. }) => found.checked(),
+            Event::Seen(Observed::Arrived { message: None, node, transaction, .. }) => {
                 found.checked();
                 if let Some(forgery) = self.forgers.get(&transaction.stream.origin) {
                     let name = now.names.transaction(transaction);
                     let proof = kebab(forgery);
-                    found.broken(
+                    found.violation(
                         *node,
                         format!("{name} reached admission at {node} with a forged {proof} signature"),
                     );

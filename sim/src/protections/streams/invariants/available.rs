@@ -21,7 +21,7 @@ pub struct Available {
     /// The earliest instant at which anything that arrived at a node is spent.
     first_spent: PerNode<Option<WallMs>>,
     /// The clock at the first arrival of each transaction.
-    arrived: Each<TransactionNumber, Option<WallMs>>,
+    arrived: DenseMap<TransactionNumber, Option<WallMs>>,
 }
 
 impl Available {
@@ -59,7 +59,7 @@ impl Available {
             let saw = format!(
                 "{node} refused a new stream for lack of room, but its store holds {records} records and no limit is reached before {required}"
             );
-            found.broken(node, saw);
+            found.violation(node, saw);
         }
     }
 }
@@ -107,31 +107,33 @@ impl Monitor for Available {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let capacity = u64::from(now.plan.config.stream_capacity);
         match event {
-            Event::Seen(Seen::Arrived { node, wall, transaction, .. }) => {
+            Event::Seen(Observed::Arrived { node, wall, transaction, .. }) => {
                 self.arrived.at(now.transaction()).get_or_insert(*wall);
                 let first_spent = self.first_spent.at(*node).get_or_insert(spent(transaction));
                 *first_spent = spent(transaction).min(*first_spent);
                 let latest = self.latest.at(*node);
                 *latest = (*latest).max(*wall);
             }
-            Event::Seen(Seen::Answered { node, transaction, answer: Answer::Refused(SPENT), .. }) => {
+            Event::Seen(Observed::Answered { node, transaction, answer: Answer::Refused(SPENT), .. }) => {
                 let saw = "refused a transaction as expired, but its clock never passed the expiry time";
                 found.checked();
                 let is_early = *self.latest.at(*node) <= spent(transaction);
-                found.broken(*node, is_early.then(|| format!("{node} {saw}")));
+                found.violation(*node, is_early.then(|| format!("{node} {saw}")));
             }
-            Event::Seen(Seen::Answered { node, answer: Answer::Refused(CAPACITY), .. }) => {
+            Event::Seen(Observed::Answered { node, answer: Answer::Refused(CAPACITY), .. }) => {
                 let required = capacity.min(fewest_streams_at_a_limit(&now.limits));
                 let may_have_shrunk = self.may_have_retired_since_arrival(*node, now);
                 self.refused_as_full(*node, required, may_have_shrunk, now, found);
             }
-            Event::Seen(Seen::ReserveAnswered { node, refusal: Some(CAPACITY), .. }) => {
+            Event::Seen(Observed::ReserveAnswered { node, refusal: Some(CAPACITY), .. }) => {
                 self.refused_as_full(*node, capacity, false, now, found);
             }
-            Event::Seen(Seen::Answered { node, record, answer: Answer::Refused(UNAVAILABLE), .. }) => {
+            Event::Seen(Observed::Answered {
+                node, record, answer: Answer::Refused(UNAVAILABLE), ..
+            }) => {
                 refused_as_unavailable(*node, Some(*record), now, found);
             }
-            Event::Seen(Seen::ReserveAnswered { message, node, refusal: Some(UNAVAILABLE), .. }) => {
+            Event::Seen(Observed::ReserveAnswered { message, node, refusal: Some(UNAVAILABLE), .. }) => {
                 let record = now.stream_of(*message).map(|stream| record_name_of(Table::Sender, &stream));
                 refused_as_unavailable(*node, record, now, found);
             }
@@ -174,7 +176,13 @@ mod tests {
             let node = NodeId(3);
             let life = ledger.life(3);
             let refusal = Some(CAPACITY);
-            ledger.event(&Event::Seen(Seen::ReserveAnswered { message, node, life, answer: None, refusal }));
+            ledger.event(&Event::Seen(Observed::ReserveAnswered {
+                message,
+                node,
+                life,
+                answer: None,
+                refusal,
+            }));
             assert_eq!(ledger.finish().len(), expected_violations, "{records}");
         }
     }

@@ -80,22 +80,22 @@ impl Monitor for BadRecords {
                     DiskOperation::Open | DiskOperation::Read | DiskOperation::List | DiskOperation::Length,
                 ..
             }) if now.ready.contains(node) => {
-                found.broken(*node, format!("{node} read its store again after it had opened it"));
+                found.violation(*node, format!("{node} read its store again after it had opened it"));
             }
             // A connection's window needs no store.
-            Event::Seen(Seen::Arrived { node, transaction, .. })
+            Event::Seen(Observed::Arrived { node, transaction, .. })
                 if now.link.is_none()
                     && now.is_store_removed(*node, now.view)
                     && now.arrivals(DigestKey::word(&transaction.digest)) == 0 =>
             {
                 self.at(*node).arrived_without_store.insert(now.transaction());
             }
-            Event::Seen(Seen::Answered { node, transaction, record, answer, .. }) => {
+            Event::Seen(Observed::Answered { node, transaction, record, answer, .. }) => {
                 // Mail that is already in custody is dispatched again without a write.
                 if answer.admits() && self.at(*node).arrived_without_store.contains(&now.transaction()) {
                     let name = now.names.transaction(transaction);
                     let saw = format!("{node} accepted {name}, but the directory of its store is gone");
-                    return found.broken(*node, saw);
+                    return found.violation(*node, saw);
                 }
                 let refusal = match answer {
                     Answer::Verdict(_) => None,
@@ -104,7 +104,7 @@ impl Monitor for BadRecords {
                 };
                 check_answer(Subject::of(*node, *record, now), &transaction.stream, refusal, now, found);
             }
-            Event::Seen(Seen::ReserveAnswered { message, node, refusal, .. })
+            Event::Seen(Observed::ReserveAnswered { message, node, refusal, .. })
                 if *refusal == Some(UNAVAILABLE)
                     || now.store(*node).is_some_and(|store| !store.bad.is_empty()) =>
             {

@@ -18,18 +18,18 @@ pub struct Entry {
     pub detects: &'static [Bug],
 }
 
-/// Builds `INVARIANTS` and an `ID` constant for each invariant. An `OfAll` entry wraps a
+/// Builds `INVARIANTS` and an `ID` constant for each invariant. An `UniversalMonitor` entry wraps a
 /// protection-independent invariant, which supplies its own id and statement.
 macro_rules! invariants {
     ($(
-        $file:ident::$Invariant:ident $(<$OfAll:ident>)?
+        $file:ident::$Invariant:ident $(<$UniversalMonitor:ident>)?
             $(, $kind:ident, $id:literal, $states:literal $(, detects $($bug:ident)+)?)?;
     )*) => {
         /// Every invariant, outcome invariants first.
         pub const INVARIANTS: &[Entry] = &[$(
             Entry {
-                about: $($OfAll::ABOUT)? $(About { id: $id, kind: InvariantKind::$kind, states: $states })?,
-                build: || Box::<$file::$Invariant $(<$OfAll>)?>::default(),
+                about: $($UniversalMonitor::ABOUT)? $(About { id: $id, kind: InvariantKind::$kind, states: $states })?,
+                build: || Box::<$file::$Invariant $(<$UniversalMonitor>)?>::default(),
                 detects: &[$($($(Bug::$bug),+)?)?],
             },
         )*];
@@ -118,8 +118,8 @@ invariants! {
         "A transaction never reaches admission if the signature of its origin, its last hop or its delegation is forged.";
     store_required::StoreRequired, Outcome, "streams/store-required",
         "A node without a store refuses every reservation and admission. No other node refuses for lack of a store.";
-    universal::OfAll<NoPanic>;
-    universal::OfAll<NoThread>;
+    universal::UniversalMonitor<NoPanic>;
+    universal::UniversalMonitor<NoThread>;
     link_local::LinkLocal, Outcome, "streams/link-local",
         "A window that one connection keeps in memory judges only what came over that connection, and lets each transaction through at \
          most once.",

@@ -36,10 +36,10 @@ impl Monitor for Chunks {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match *event {
-            Event::Seen(Seen::Exposed { message, transaction, .. }) => {
+            Event::Seen(Observed::Exposed { message, transaction, .. }) => {
                 self.exposed.entry(message).or_insert_with(|| DigestKey::of(&transaction.digest));
             }
-            Event::Seen(Seen::Dispatched {
+            Event::Seen(Observed::Dispatched {
                 message: Some(message),
                 node,
                 life,
@@ -61,15 +61,17 @@ impl Monitor for Chunks {
                     && found.checked_if(earlier_life == life && !is_excused)
                 {
                     let saw = format!("{node} dispatched message {message} twice (t={before}, t={at})");
-                    found.broken(node, saw);
+                    found.violation(node, saw);
                 } else if self.exposed.get(&message).is_some_and(|exposed| *exposed != digest) {
                     let name = now.names.transaction(&transaction);
-                    found.broken(node, format!("{node} dispatched {name}, but it is not what was sent"));
+                    found.violation(node, format!("{node} dispatched {name}, but it is not what was sent"));
                 }
             }
-            Event::Seen(Seen::Link { node, event: LinkEvent::Chunk { cost_bytes, pending, .. }, .. }) => {
+            Event::Seen(Observed::Link {
+                node, event: LinkEvent::Chunk { cost_bytes, pending, .. }, ..
+            }) => {
                 found.checked();
-                found.broken(node, exceeded_limit(node, cost_bytes, pending, &now.plan));
+                found.violation(node, exceeded_limit(node, cost_bytes, pending, &now.plan));
             }
             _ => {}
         }
@@ -123,7 +125,7 @@ mod tests {
         let life = Life(0);
         let verdict = VerdictKind::First;
         let sent = transaction(1, 3, 41, 7);
-        ledger.event(&Event::Seen(Seen::Exposed {
+        ledger.event(&Event::Seen(Observed::Exposed {
             message: message(0),
             node: NodeId(1),
             life,
@@ -134,7 +136,7 @@ mod tests {
             let message = Some(message(0));
             let intended_ns = 0;
             let sent_ns = 0;
-            ledger.event(&Event::Seen(Seen::Dispatched {
+            ledger.event(&Event::Seen(Observed::Dispatched {
                 message,
                 node,
                 life,
@@ -161,7 +163,7 @@ mod tests {
             let expired = 0;
             let overflowed = 0;
             let event = LinkEvent::Chunk { message, outcome, cost_bytes, pending, expired, overflowed };
-            ledger.event(&Event::Seen(Seen::Link { node: NodeId(3), life: Life(0), event }));
+            ledger.event(&Event::Seen(Observed::Link { node: NodeId(3), life: Life(0), event }));
             ledger.finish().len()
         };
         assert_eq!((violations(5_000, 4), violations(5_001, 4), violations(5_000, 5)), (0, 1, 1));

@@ -2,7 +2,7 @@
 //! exactly one known cause.
 
 use super::prelude::*;
-use crate::protections::streams::model::deliveries::Ending;
+use crate::protections::streams::model::deliveries::DeliveryStatus;
 
 /// The tolerated deviation for a message that is lost because its caller cancelled the request.
 pub const CANCELLED_CALLER: &str = "cancelled-caller";
@@ -19,13 +19,16 @@ impl Monitor for Conservation {
     fn end(&mut self, now: &Now<'_>, found: &mut Found) {
         let mut unexplained = Vec::new();
         for (message, ending) in now.fates.endings() {
-            if ending != Ending::NotIntended {
+            if ending != DeliveryStatus::NotIntended {
                 found.checked();
             }
             match ending {
-                Ending::Unexplained => unexplained.push(message),
-                Ending::Lost(LossCause::CALLER_GONE) => found.tolerated(CANCELLED_CALLER),
-                Ending::NotIntended | Ending::Dispatched | Ending::Held | Ending::Lost(_) => {}
+                DeliveryStatus::Unexplained => unexplained.push(message),
+                DeliveryStatus::Lost(LossCause::CALLER_GONE) => found.tolerated(CANCELLED_CALLER),
+                DeliveryStatus::NotIntended
+                | DeliveryStatus::Dispatched
+                | DeliveryStatus::Held
+                | DeliveryStatus::Lost(_) => {}
             }
         }
         if let Some(first) = unexplained.first() {
@@ -33,7 +36,7 @@ impl Monitor for Conservation {
                 "message {first} was neither dispatched nor lost for a known cause; {} in total",
                 unexplained.len()
             );
-            found.broken(None::<NodeId>, saw);
+            found.violation(None::<NodeId>, saw);
         }
     }
 }
@@ -41,7 +44,7 @@ impl Monitor for Conservation {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::event::{Seen, World};
+    use crate::protections::streams::event::{Observed, World};
     use crate::protections::streams::invariants::fake::{Ledger, message, plan_of_a_burst, transaction};
     use crate::units::{Life, NodeId};
     use groundhog_engine::streams::key::Class;
@@ -71,7 +74,7 @@ mod tests {
         let life = Life(0);
         let intended_ns = 0;
         let sent_ns = 0;
-        ledger.event(&Event::Seen(Seen::Dispatched {
+        ledger.event(&Event::Seen(Observed::Dispatched {
             message: message_0,
             node,
             life,

@@ -209,8 +209,8 @@ impl NodeCost {
                 _ => {}
             },
             Event::Seen(
-                Seen::Answered { answer: Answer::Refused(OVERLOADED), .. }
-                | Seen::ReserveAnswered { refusal: Some(OVERLOADED), .. },
+                Observed::Answered { answer: Answer::Refused(OVERLOADED), .. }
+                | Observed::ReserveAnswered { refusal: Some(OVERLOADED), .. },
             ) => {
                 found.checked();
                 if !self.was_full {
@@ -245,13 +245,13 @@ impl Monitor for Cost {
         let (Event::World(
             World::Booted { node, .. } | World::Ready { node, .. } | World::DiskAnswered { node, .. },
         )
-        | Event::Seen(Seen::Answered { node, .. } | Seen::ReserveAnswered { node, .. })
+        | Event::Seen(Observed::Answered { node, .. } | Observed::ReserveAnswered { node, .. })
         | Event::Engine { node, .. }) = *event
         else {
             return;
         };
         if let Err(mistake) = self.at(node).check(node, event, now, found) {
-            found.broken(node, format!("{node} {mistake}"));
+            found.violation(node, format!("{node} {mistake}"));
         }
     }
 }

@@ -123,7 +123,7 @@ impl Counters {
             && let Some(mismatch) = state.first_mismatch(&counted)
         {
             state.is_reported = true;
-            found.broken(node, format!("{node} {mismatch}"));
+            found.violation(node, format!("{node} {mismatch}"));
         }
     }
 }
@@ -136,8 +136,8 @@ impl Monitor for Counters {
             Event::World(World::Booted { node, .. }) => *self.at(*node) = Node::default(),
             Event::World(World::Died { node, .. }) => self.check_node(*node, now, found),
             Event::World(World::Quiesced) => self.end(now, found),
-            Event::Seen(Seen::Arrived { node, .. }) => self.at(*node).arrived += 1,
-            Event::Seen(Seen::Answered { node, transaction, answer, .. }) => {
+            Event::Seen(Observed::Arrived { node, .. }) => self.at(*node).arrived += 1,
+            Event::Seen(Observed::Answered { node, transaction, answer, .. }) => {
                 let state = self.at(*node);
                 let lane = Some(transaction.stream.class);
                 state.answered += 1;
@@ -148,10 +148,10 @@ impl Monitor for Counters {
                     Answer::Unscheduled => {}
                 }
             }
-            Event::Seen(Seen::ReserveAnswered { node, refusal: Some(refusal), .. }) => {
+            Event::Seen(Observed::ReserveAnswered { node, refusal: Some(refusal), .. }) => {
                 self.at(*node).count_result(refusal, None);
             }
-            Event::Seen(Seen::Mail { node, step, .. }) => self.at(*node).mail(now.transaction(), *step),
+            Event::Seen(Observed::Mail { node, step, .. }) => self.at(*node).mail(now.transaction(), *step),
             _ => {}
         }
     }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::plan::Death;
-use crate::protections::streams::event::{Seen, World};
+use crate::protections::streams::event::{Observed, World};
 use crate::protections::streams::invariants::fake::{HONEST, Ledger, message, transaction};
 use crate::units::NodeId;
 use groundhog_engine::streams::quota::QuotaCounters;
@@ -105,7 +105,13 @@ fn refused_reservations_are_counted() {
             let refusal = Some(refusal);
             let message = message(0);
             let node = NodeId(3);
-            ledger.event(&Event::Seen(Seen::ReserveAnswered { message, node, life, answer: None, refusal }));
+            ledger.event(&Event::Seen(Observed::ReserveAnswered {
+                message,
+                node,
+                life,
+                answer: None,
+                refusal,
+            }));
             let mut counted = Counted::default();
             *counter(&mut counted) += counts;
             ledger.view.counters.insert(node, counted);
@@ -124,7 +130,7 @@ fn mail_that_is_taken_is_counted_once() {
             let transaction = &transaction(1, 3, 1, 1);
             for step in &steps[..returned] {
                 let step = *step;
-                ledger.event(&Event::Seen(Seen::Mail {
+                ledger.event(&Event::Seen(Observed::Mail {
                     message: None,
                     node: NodeId(3),
                     life,

@@ -8,7 +8,7 @@
 
 use super::excuses;
 use super::prelude::*;
-use crate::protections::streams::model::deliveries::{Ending, STILL_HELD};
+use crate::protections::streams::model::deliveries::{DeliveryStatus, STILL_HELD};
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
 use crate::protections::streams::world::SET_UP_BEFORE_MS;
 use groundhog_engine::host::disk::DiskErrorKind;
@@ -27,7 +27,7 @@ const SETTLING_NS: u64 = 10_000_000;
 /// A message that must be dispatched.
 struct DueMessage {
     message: MessageId,
-    ends: Ends,
+    ends: StreamEndpoints,
     intended: SimTime,
     relay: Option<NodeId>,
 }
@@ -71,7 +71,9 @@ impl Delivered {
             Event::World(World::NotSent { node, message, cause: LossCause::FAILED_BATCH }) => {
                 (node, Some(message))
             }
-            Event::Seen(Seen::Answered { node, message, answer: Answer::FailedBatch, .. }) => (node, message),
+            Event::Seen(Observed::Answered { node, message, answer: Answer::FailedBatch, .. }) => {
+                (node, message)
+            }
             _ => return,
         };
         if self.failing.remove(&node) {
@@ -210,20 +212,23 @@ impl Monitor for Delivered {
                 }
             }
             Event::World(World::Intended { .. }) if self.settled.is_some() => found.skipped(),
-            Event::Seen(Seen::Unverified { message: Some(message), reason, .. })
+            Event::Seen(Observed::Unverified { message: Some(message), reason, .. })
                 if self.settled.is_some() =>
             {
                 self.rejected.insert(*message, (now.at, reason));
             }
-            Event::Seen(Seen::Answered {
-                message: Some(message), node, answer: Answer::FailedBatch, ..
+            Event::Seen(Observed::Answered {
+                message: Some(message),
+                node,
+                answer: Answer::FailedBatch,
+                ..
             })
-            | Event::Seen(Seen::ReserveAnswered { message, node, refusal: Some(_), .. })
+            | Event::Seen(Observed::ReserveAnswered { message, node, refusal: Some(_), .. })
                 if self.settled.is_some() && now.budget.may_exceed(*node, now.view) =>
             {
                 self.over_budget.insert(*message);
             }
-            Event::Seen(Seen::Answered {
+            Event::Seen(Observed::Answered {
                 message: Some(message),
                 transaction,
                 answer: Answer::Verdict(verdict),
@@ -240,26 +245,28 @@ impl Monitor for Delivered {
     fn end(&mut self, now: &Now<'_>, found: &mut Found) {
         for due in std::mem::take(&mut self.due) {
             let ending = now.fates.ending(due.message);
-            let has_met_fault = ending == Ending::Lost(LossCause::FAILED_BATCH)
+            let has_met_fault = ending == DeliveryStatus::Lost(LossCause::FAILED_BATCH)
                 && (self.over_budget.contains(&due.message) || self.joined_failing_batch(&due));
             if !found.checked_if(!has_met_fault) {
                 continue;
             }
             let lost_by = match ending {
-                Ending::NotIntended | Ending::Dispatched => continue,
-                Ending::Held => STILL_HELD,
-                Ending::Lost(LossCause::UNVERIFIED) if self.is_rightly_rejected(&due, now, found) => continue,
-                Ending::Lost(LossCause::VERDICT) if self.reused.contains_key(&due.message) => {
+                DeliveryStatus::NotIntended | DeliveryStatus::Dispatched => continue,
+                DeliveryStatus::Held => STILL_HELD,
+                DeliveryStatus::Lost(LossCause::UNVERIFIED) if self.is_rightly_rejected(&due, now, found) => {
+                    continue;
+                }
+                DeliveryStatus::Lost(LossCause::VERDICT) if self.reused.contains_key(&due.message) => {
                     found.tolerated(self.reused[&due.message]);
                     continue;
                 }
-                Ending::Lost(cause) if is_permitted(&due, cause, &now.plan) => continue,
-                Ending::Lost(cause) => cause.id(),
-                Ending::Unexplained => "no known cause",
+                DeliveryStatus::Lost(cause) if is_permitted(&due, cause, &now.plan) => continue,
+                DeliveryStatus::Lost(cause) => cause.id(),
+                DeliveryStatus::Unexplained => "no known cause",
             };
             let DueMessage { message, ends: (from, to, class), .. } = due;
             let saw = "was not dispatched, though it was due after all faults had ended";
-            found.broken(to, format!("{class} message {message} from {from} to {to} {saw}: {lost_by}"));
+            found.violation(to, format!("{class} message {message} from {from} to {to} {saw}: {lost_by}"));
         }
     }
 }
@@ -268,7 +275,7 @@ impl Monitor for Delivered {
 mod tests {
     use super::*;
     use crate::protections::streams::Config;
-    use crate::protections::streams::event::Seen;
+    use crate::protections::streams::event::Observed;
     use crate::protections::streams::invariants::fake::{Ledger, message, plan_of_a_burst, transaction};
     use groundhog_engine::streams::window::VerdictKind;
 
@@ -300,7 +307,7 @@ mod tests {
             let node = NodeId(3);
             let life = ledger.life(3);
             let verdict = VerdictKind::First;
-            ledger.event(&Event::Seen(Seen::Dispatched {
+            ledger.event(&Event::Seen(Observed::Dispatched {
                 message,
                 node,
                 life,
@@ -367,7 +374,7 @@ mod tests {
             let unverified = |ledger: &mut Ledger| {
                 let message = Some(message(1));
                 let life = ledger.life(3);
-                ledger.event(&Event::Seen(Seen::Unverified { message, node: NodeId(3), life, reason }));
+                ledger.event(&Event::Seen(Observed::Unverified { message, node: NodeId(3), life, reason }));
             };
             assert_eq!(violations_with_plan(plan, unverified).len(), expected_violations, "{lifetime_ms}");
         }

@@ -1,5 +1,8 @@
 //! The deviations that the invariants of streams tolerate. [`super::excuses`] decides when a fault excuses a violation.
 
+#[doc(hidden)]
+pub use crate::compat::renamed::streams::deviations::*;
+
 use crate::invariants::Deviation;
 
 /// Sequences were signed twice, or transactions dispatched twice, because of a second runtime or a restored backup.
@@ -15,7 +18,7 @@ pub(super) use super::delivered::CLEARED_SENDER;
 
 /// The kind of effect that leads to a deviation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Licence {
+pub enum DeviationCause {
     /// A flush reported success without making a change durable.
     LyingFlush,
     /// A flipped bit, a bad sector or a misdirected write damaged a file.
@@ -35,9 +38,9 @@ pub enum Licence {
 macro_rules! deviations {
     ($($id:expr, $(under $licence:ident,)? $means:literal, from $($invariant:literal)+;)*) => {
         /// Every tolerated deviation, with the kind of effect on a file that leads to it, if there is a single one.
-        pub const DEVIATIONS: &[(Option<Licence>, Deviation)] = &[$(
+        pub const DEVIATIONS: &[(Option<DeviationCause>, Deviation)] = &[$(
             (
-                [$(Some(Licence::$licence),)? None][0],
+                [$(Some(DeviationCause::$licence),)? None][0],
                 Deviation { id: $id, means: $means, invariants: &[$($invariant),+] },
             ),
         )*];

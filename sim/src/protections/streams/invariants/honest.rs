@@ -16,11 +16,11 @@ use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
 #[derive(Default)]
 pub struct Honest {
     /// Whether the first arrival of a transaction at its destination was the honest one.
-    first_was_honest: Each<TransactionNumber, Option<bool>>,
+    first_was_honest: DenseMap<TransactionNumber, Option<bool>>,
     /// The highest sequence of a stream whose first arrival at its destination was not the honest one.
-    highest_out_of_lane: Each<RecordNumber, Option<u64>>,
+    highest_out_of_lane: DenseMap<RecordNumber, Option<u64>>,
     /// The streams that the plan sends over more than one route.
-    multi_route: BTreeSet<Ends>,
+    multi_route: BTreeSet<StreamEndpoints>,
 }
 
 impl Monitor for Honest {
@@ -41,7 +41,7 @@ impl Monitor for Honest {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
-            Event::Seen(Seen::Arrived { transaction, passage, .. }) => {
+            Event::Seen(Observed::Arrived { transaction, passage, .. }) => {
                 let first = self.first_was_honest.at(now.transaction());
                 if first.is_none() && !passage.honest {
                     let ahead = self.highest_out_of_lane.at(now.record());
@@ -49,7 +49,7 @@ impl Monitor for Honest {
                 }
                 first.get_or_insert(passage.honest);
             }
-            Event::Seen(Seen::Answered { node, transaction, passage, answer, .. }) if passage.honest => {
+            Event::Seen(Observed::Answered { node, transaction, passage, answer, .. }) if passage.honest => {
                 let Answer::Verdict(verdict) = answer else { return };
                 if verdict.dispatches() {
                     return found.checked();

@@ -135,8 +135,8 @@ impl Monitor for Lease {
                 let state = self.nodes.at(*node);
                 return state.restarts = state.inherited + u64::from(life.0);
             }
-            Event::Seen(Seen::SecondRuntime { node, of }) => return self.second_runtime(*node, *of),
-            Event::Seen(Seen::Exposed { node, life, transaction, .. }) => {
+            Event::Seen(Observed::SecondRuntime { node, of }) => return self.second_runtime(*node, *of),
+            Event::Seen(Observed::Exposed { node, life, transaction, .. }) => {
                 found.checked();
                 self.check_covered(*node, *life, transaction, now, found);
                 (*node, self.skipped_too_many(*node, transaction, now))
@@ -152,7 +152,7 @@ impl Monitor for Lease {
             }
             _ => return,
         };
-        found.broken(node, wrong.map(|wrong| format!("{node} {wrong}")));
+        found.violation(node, wrong.map(|wrong| format!("{node} {wrong}")));
     }
 }
 

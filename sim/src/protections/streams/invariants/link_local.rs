@@ -21,12 +21,12 @@ impl Monitor for LinkLocal {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let Some(link) = now.link else { return };
         match event {
-            Event::Seen(Seen::Arrived { life, transaction, passage, .. }) => {
+            Event::Seen(Observed::Arrived { life, transaction, passage, .. }) => {
                 let window = self.windows.entry((now.record(), link));
                 let window = window.or_insert_with(|| WindowModel::in_memory(*life));
                 window.push_in_memory(transaction.sequence.0, DigestKey::word(&transaction.digest), *passage);
             }
-            Event::Seen(Seen::Answered { node, transaction, passage, answer, .. }) => {
+            Event::Seen(Observed::Answered { node, transaction, passage, answer, .. }) => {
                 let Some(window) = self.windows.get_mut(&(now.record(), link)) else { return };
                 let sequence = transaction.sequence.0;
                 let word = DigestKey::word(&transaction.digest);
@@ -38,13 +38,13 @@ impl Monitor for LinkLocal {
                 let saw = format!(
                     "{node} judged {stream}#{sequence} as {actual} on connection {link}, but earlier traffic on that connection makes it {expected}"
                 );
-                found.broken(*node, saw);
+                found.violation(*node, saw);
             }
-            Event::Seen(Seen::Dispatched { node, transaction, .. })
+            Event::Seen(Observed::Dispatched { node, transaction, .. })
                 if !self.dispatched.insert((now.transaction(), link)) =>
             {
                 let name = now.names.transaction(transaction);
-                found.broken(*node, format!("{node} dispatched {name} twice on connection {link}"));
+                found.violation(*node, format!("{node} dispatched {name} twice on connection {link}"));
             }
             _ => {}
         }

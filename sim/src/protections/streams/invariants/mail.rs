@@ -8,7 +8,7 @@
 use super::excuses;
 use super::prelude::*;
 use crate::protections::streams::event::transaction::MailGone;
-use crate::protections::streams::model::reference_custody::{Delivery, Memory};
+use crate::protections::streams::model::reference_custody::{Delivery, RecordState};
 
 /// The fewest carriers that must be asked to hold a mail: the owner, and a successor if there is one. More
 /// are asked if more are up.
@@ -99,15 +99,14 @@ fn check_verdict(node: NodeId, verdict: VerdictKind, now: &Now<'_>) -> Option<&'
         VerdictKind::Replay => {
             let other_way = now.custody.other_way.get(now.transaction()) == Some(&true);
             let explained = delivery.taking
-                || delivery.memory != Memory::Kept
+                || delivery.memory != RecordState::Kept
                 || other_way
                 || delivery.wall > delivery.spent;
             (!explained).then_some("as a replay, though nobody had taken it")
         }
         VerdictKind::Stale => delivery.is_held(delivery.wall).then_some("as stale, though it was in custody"),
-        _ if verdict.admits() => {
-            (delivery.taken && delivery.memory == Memory::Kept).then_some("as new, though it had been taken")
-        }
+        _ if verdict.admits() => (delivery.taken && delivery.memory == RecordState::Kept)
+            .then_some("as new, though it had been taken"),
         _ => None,
     }
 }
@@ -137,7 +136,7 @@ impl Monitor for Mail {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let (node, transaction, saw) = match event {
-            Event::Seen(Seen::Answered { node, transaction, passage, answer, .. })
+            Event::Seen(Observed::Answered { node, transaction, passage, answer, .. })
                 if passage.is_from_inbox() =>
             {
                 let Answer::Verdict(verdict) = answer else { return };
@@ -148,18 +147,18 @@ impl Monitor for Mail {
                 let saw = wrong.map(|wrong| format!("came out of the relay inbox and was judged {wrong}"));
                 (*node, transaction, saw)
             }
-            Event::Seen(Seen::Mail { node, transaction, step, .. }) => (
+            Event::Seen(Observed::Mail { node, transaction, step, .. }) => (
                 *node,
                 transaction,
                 self.check_step(*node, transaction, *step, now, found).map(str::to_owned),
             ),
             _ => return,
         };
-        if !matches!(event, Event::Seen(Seen::Mail { step: MailStep::Held { .. }, .. })) {
+        if !matches!(event, Event::Seen(Observed::Mail { step: MailStep::Held { .. }, .. })) {
             found.checked();
         }
         let named = |saw| format!("mail {} for {node} {saw}", now.names.transaction(transaction));
-        found.broken(node, saw.map(named));
+        found.violation(node, saw.map(named));
     }
 
     fn end(&mut self, now: &Now<'_>, found: &mut Found) {
@@ -170,7 +169,7 @@ impl Monitor for Mail {
                 held.gone == Some(MailGone::CarrierLost) && usize::from(held.asked) < MIN_CARRIERS;
             found.checked_if(!is_single_copy_lost || now.plan.ring.is_none());
             let why = held.unexplained_loss(*number, now);
-            found.broken(node, why.map(|why| format!("mail {name} for {node}: {why}")));
+            found.violation(node, why.map(|why| format!("mail {name} for {node}: {why}")));
         }
     }
 }

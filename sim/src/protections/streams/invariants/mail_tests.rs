@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::plan::{ClockPlan, Death, NodePlan};
-use crate::protections::streams::event::Seen;
+use crate::protections::streams::event::Observed;
 use crate::protections::streams::invariants::fake::{COPY, Image, Ledger, receiver_record, transaction};
 use groundhog_engine::units::WallMs;
 
@@ -64,7 +64,7 @@ fn violations_with_holder(has_admitted: bool, history: &[Action]) -> Vec<String>
         let life = ledger.life(3);
         match action {
             Action::Mail(step) => {
-                ledger.event(&Event::Seen(Seen::Mail {
+                ledger.event(&Event::Seen(Observed::Mail {
                     message,
                     node,
                     life,

@@ -100,11 +100,11 @@ impl Monitor for Markers {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
-            Event::Seen(Seen::Arrived { node, .. }) => {
+            Event::Seen(Observed::Arrived { node, .. }) => {
                 let state = self.at(*node);
                 state.pending.entry(now.transaction()).or_insert(state.epoch);
             }
-            Event::Seen(Seen::Answered { node, record, answer, .. }) => {
+            Event::Seen(Observed::Answered { node, record, answer, .. }) => {
                 let state = self.at(*node);
                 let arrived = state.pending.remove(&now.transaction());
                 // Mail that is already in custody is dispatched again without a batch.

@@ -29,7 +29,7 @@ impl Monitor for NamespaceOnce {
     reads!(Seen { Link });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
-        let Event::Seen(Seen::Link { node, event, .. }) = event else { return };
+        let Event::Seen(Observed::Link { node, event, .. }) = event else { return };
         if let LinkEvent::Acted { .. } = event {
             found.checked();
         }
@@ -59,7 +59,7 @@ mod tests {
         let mut ledger = Ledger::over(NamespaceOnce::ID, Ledger::plan());
         for (node, life, payload, refused) in acts {
             let event = LinkEvent::Acted { message: None, payload: [*payload; 32], refused: *refused };
-            ledger.event(&Event::Seen(Seen::Link { node: NodeId(*node), life: Life(*life), event }));
+            ledger.event(&Event::Seen(Observed::Link { node: NodeId(*node), life: Life(*life), event }));
         }
         ledger.finish().len()
     }

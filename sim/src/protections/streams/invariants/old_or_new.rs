@@ -155,10 +155,10 @@ impl Monitor for OldOrNew {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
-            Event::Seen(Seen::Exposed { node, transaction, .. }) => {
+            Event::Seen(Observed::Exposed { node, transaction, .. }) => {
                 self.exposed(*node, transaction.sequence.0, now);
             }
-            Event::Seen(Seen::Answered { node, transaction, answer, .. }) => match answer {
+            Event::Seen(Observed::Answered { node, transaction, answer, .. }) => match answer {
                 Answer::Verdict(verdict) if verdict.dispatches() || *verdict == VerdictKind::Replay => {
                     self.received(*node, transaction, now);
                     if !self.failed.is_empty() {

@@ -16,14 +16,14 @@ struct Exposure {
 #[derive(Default)]
 pub struct OneDigest {
     /// Sorted by sequence. Sequences nearly always rise, so this grows at its end.
-    exposed: Each<StreamNumber, Vec<Exposure>>,
+    exposed: DenseMap<StreamNumber, Vec<Exposure>>,
 }
 
 impl Monitor for OneDigest {
     reads!(Seen { Exposed });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
-        let Event::Seen(Seen::Exposed { node, transaction, .. }) = event else { return };
+        let Event::Seen(Observed::Exposed { node, transaction, .. }) = event else { return };
         let sequence = transaction.sequence.0;
         let digest = DigestKey::of(&transaction.digest);
         let new = Exposure { sequence, digest, at: now.at, reserved_in: now.signers.reserved_in };

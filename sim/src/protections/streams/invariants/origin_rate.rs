@@ -127,7 +127,7 @@ impl Monitor for OriginRate {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
             Event::World(World::Booted { node, .. }) => *self.at(*node) = Node::default(),
-            Event::Seen(Seen::Arrived { node, transaction, .. }) if now.plan.config.quota.is_some() => {
+            Event::Seen(Observed::Arrived { node, transaction, .. }) if now.plan.config.quota.is_some() => {
                 let Node { streams, of_class } = self.at(*node);
                 let seen = streams.entry(payer(&transaction.stream)).or_insert_with(|| {
                     of_class[transaction.stream.class.index()] += 1;
@@ -136,14 +136,14 @@ impl Monitor for OriginRate {
                 seen.arrivals += 1;
             }
             // Mail in custody was charged when it was first admitted.
-            Event::Seen(Seen::Dispatched { verdict: VerdictKind::Redelivered, .. }) => {}
-            Event::Seen(Seen::Dispatched { node, transaction, .. }) => {
+            Event::Seen(Observed::Dispatched { verdict: VerdictKind::Redelivered, .. }) => {}
+            Event::Seen(Observed::Dispatched { node, transaction, .. }) => {
                 if now.plan.config.quota.is_some() {
                     found.checked();
                 }
-                found.broken(*node, self.check_dispatch(*node, &transaction.stream, now));
+                found.violation(*node, self.check_dispatch(*node, &transaction.stream, now));
             }
-            Event::Seen(Seen::Answered { node, transaction, answer, .. }) if !answer.dispatches() => {
+            Event::Seen(Observed::Answered { node, transaction, answer, .. }) if !answer.dispatches() => {
                 if let Answer::Refused(reason) = answer {
                     match *reason {
                         "message-rate-exhausted" => found.checked(),
@@ -155,7 +155,7 @@ impl Monitor for OriginRate {
                         "byte-rate-exhausted" => found.skipped(),
                         _ => {}
                     }
-                    found.broken(*node, self.check_refusal(*node, &transaction.stream, reason, now));
+                    found.violation(*node, self.check_refusal(*node, &transaction.stream, reason, now));
                 }
                 // Replays, forks, stale transactions and refusals are not charged, and a failed batch refunds
                 // its charges.

@@ -20,14 +20,17 @@ impl Monitor for Quota {
         let actual = charge.refused;
         found.checked_if(now.quota_answer.is_some());
         if now.plan.config.quota.is_none() {
-            found.broken(*node, format!("{node} used a quota, but the plan sets none"));
+            found.violation(*node, format!("{node} used a quota, but the plan sets none"));
         } else if actual == Some("quota-clock-regressed") {
-            found.broken(*node, format!("{node} refused {stream} because the clock of its quota went back"));
+            found.violation(
+                *node,
+                format!("{node} refused {stream} because the clock of its quota went back"),
+            );
         } else if let Some(expected) = now.quota_answer.filter(|expected| *expected != actual) {
             let [actual, expected] = [actual, expected].map(|refused| refused.unwrap_or("charged"));
             let saw =
                 format!("answered {actual} for the quota of {stream}; exact token buckets give {expected}");
-            found.broken(*node, format!("{node} {saw}"));
+            found.violation(*node, format!("{node} {saw}"));
         }
     }
 }

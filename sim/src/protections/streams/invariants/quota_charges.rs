@@ -34,7 +34,7 @@ impl Monitor for QuotaCharges {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let (node, report) = match *event {
-            Event::Seen(Seen::Arrived { node, .. }) => return *self.at(node) = false,
+            Event::Seen(Observed::Arrived { node, .. }) => return *self.at(node) = false,
             Event::Engine { node, event: Report::Own(report), .. } => (node, report),
             _ => return,
         };
@@ -58,7 +58,7 @@ impl Monitor for QuotaCharges {
             _ => return,
         };
         found.checked();
-        found.broken(node, mistake.map(|mistake| format!("{node} {mistake}")));
+        found.violation(node, mistake.map(|mistake| format!("{node} {mistake}")));
     }
 }
 

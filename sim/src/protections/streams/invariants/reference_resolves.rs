@@ -73,7 +73,7 @@ impl Monitor for ReferenceResolves {
                         "{to} dropped frame {} because it no longer knew the delegation that it refers to, though the frame was in transit for {transit_ms} ms, less than {least_ms} ms",
                         number.0
                     );
-                    found.broken(to, saw);
+                    found.violation(to, saw);
                 }
             }
             _ => {}

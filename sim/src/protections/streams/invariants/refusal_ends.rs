@@ -13,8 +13,8 @@ impl Monitor for RefusalEnds {
     reads!(Seen { Answered });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
-        let Event::Seen(Seen::Answered { node, .. }) = event else { return };
-        let Some(Told::Refused(refused)) = now.told else { return };
+        let Event::Seen(Observed::Answered { node, .. }) = event else { return };
+        let Some(SlotFinding::Refused(refused)) = now.told else { return };
         let SlotLimits { floor, inbox, self_share, .. } = now.limits;
         let RefusedNew { introducer, most_unspent: Some(most), .. } = refused else { return found.skipped() };
         let (share, what) = match introducer {
@@ -30,7 +30,7 @@ impl Monitor for RefusalEnds {
             let saw = format!(
                 "{node} refused a new stream through {introducer}, which had at most {most} unexpired streams; its {what} is {share}"
             );
-            found.broken(*node, saw);
+            found.violation(*node, saw);
         }
     }
 }

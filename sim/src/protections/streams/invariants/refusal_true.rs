@@ -23,7 +23,7 @@ impl Monitor for RefusalTrue {
     reads!(Seen { Answered });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
-        let Event::Seen(Seen::Answered { node, transaction, record, answer, .. }) = event else { return };
+        let Event::Seen(Observed::Answered { node, transaction, record, answer, .. }) = event else { return };
         let Answer::Verdict(verdict) = answer else { return };
         if verdict.dispatches() {
             return;

@@ -9,7 +9,7 @@ use super::prelude::*;
 #[derive(Default)]
 pub struct RefusalsChangeNothing {
     /// The number of arrivals in each stream that were not refused.
-    unrefused: Each<StreamNumber, u64>,
+    unrefused: DenseMap<StreamNumber, u64>,
 }
 
 impl RefusalsChangeNothing {
@@ -47,8 +47,8 @@ impl Monitor for RefusalsChangeNothing {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
-            Event::Seen(Seen::Arrived { .. }) => *self.unrefused.at(now.numbers.stream()) += 1,
-            Event::Seen(Seen::Answered { node, transaction, answer, .. }) => {
+            Event::Seen(Observed::Arrived { .. }) => *self.unrefused.at(now.numbers.stream()) += 1,
+            Event::Seen(Observed::Answered { node, transaction, answer, .. }) => {
                 if let Answer::Refused(_) = answer {
                     let unrefused = self.unrefused.at(now.numbers.stream());
                     *unrefused = unrefused.saturating_sub(1);
@@ -57,7 +57,7 @@ impl Monitor for RefusalsChangeNothing {
                 }
                 if let Some(trace) = self.find_trace(*node, transaction, now, found) {
                     let saw = format!("{node} refused {}, but {trace}", now.names.transaction(transaction));
-                    found.broken(*node, saw);
+                    found.violation(*node, saw);
                 }
             }
             _ => {}

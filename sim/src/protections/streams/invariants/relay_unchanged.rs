@@ -32,7 +32,7 @@ impl RelayUnchanged {
             // If an event has named the record at this node, the stream's route ended here.
             if belongs_to_another && now.numbers.of_name(node, record).is_none() {
                 let stream = now.names.stream(read.key());
-                found.broken(node, format!("{node} has a record of {stream}, which it only relayed"));
+                found.violation(node, format!("{node} has a record of {stream}, which it only relayed"));
             }
         }
     }
@@ -55,19 +55,19 @@ impl Monitor for RelayUnchanged {
     }
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
-        if let Event::Seen(Seen::Exposed { message, transaction, .. }) = event
+        if let Event::Seen(Observed::Exposed { message, transaction, .. }) = event
             && let Some((_, burst)) = now.burst(*message).filter(|(_, burst)| burst.route == Route::Search)
         {
             self.requests.insert(DigestKey::of(&transaction.digest), burst.to);
         }
-        if let Event::Seen(Seen::Dispatched { node, transaction, .. }) = event
+        if let Event::Seen(Observed::Dispatched { node, transaction, .. }) = event
             && let request = self.requests.get(&DigestKey::of(&transaction.digest)).copied()
             && let end = request.or_else(|| now.names.node(&transaction.stream.destination))
             && found.checked_if(end.is_some())
             && end.is_some_and(|end| end != self.accounts.of(*node))
         {
             let sent = now.names.transaction(transaction);
-            found.broken(*node, format!("{node} ran {sent}, which was signed for another node"));
+            found.violation(*node, format!("{node} ran {sent}, which was signed for another node"));
         }
         if let Event::World(World::Booted { node, life, .. }) = event
             && life.0 > 0

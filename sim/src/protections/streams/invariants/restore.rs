@@ -30,13 +30,13 @@ impl Monitor for Restore {
         let Report::Own(EngineEvent::Unrestorable { record, reason, .. }) = event else { return };
         found.checked();
         if self.last_reported.at(node).replace((life, record)) >= Some((life, record)) {
-            found.broken(node, format!("{node} reported bad record {record} twice or out of order"));
+            found.violation(node, format!("{node} reported bad record {record} twice or out of order"));
         }
         if !FILE_REASONS.contains(&reason)
             && let Some(defect) = value_defect(record, &now.view.loaded_record(node, record).image)
             && defect != reason
         {
-            found.broken(node, format!("{node} reported record {record} as {reason} instead of {defect}"));
+            found.violation(node, format!("{node} reported record {record} as {reason} instead of {defect}"));
         }
     }
 }

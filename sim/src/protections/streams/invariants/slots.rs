@@ -43,34 +43,40 @@ impl Monitor for Slots {
     reads!(Seen { Arrived Answered });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
-        let Event::Seen(Seen::Answered { node, .. } | Seen::Arrived { node, .. }) = event else { return };
+        let Event::Seen(Observed::Answered { node, .. } | Observed::Arrived { node, .. }) = event else {
+            return;
+        };
         let limits = &now.limits;
         let capacity = u64::from(now.plan.config.stream_capacity);
         let Some(slots) = now.slots.get(*node) else { return };
         match (now.told, event) {
             // Counted below.
-            (Some(Told::Refused(_)), _) => {}
+            (Some(SlotFinding::Refused(_)), _) => {}
             (Some(_), _)
-            | (_, Event::Seen(Seen::Answered { answer: Answer::Verdict(VerdictKind::First), .. })) => {
+            | (_, Event::Seen(Observed::Answered { answer: Answer::Verdict(VerdictKind::First), .. })) => {
                 found.checked()
             }
-            (None, Event::Seen(Seen::Answered { answer: Answer::Refused(CAPACITY), .. })) => found.skipped(),
+            (None, Event::Seen(Observed::Answered { answer: Answer::Refused(CAPACITY), .. })) => {
+                found.skipped()
+            }
             _ => {}
         }
         let wrong = match (now.told, event) {
-            (Some(Told::OnDirtySlot { slot, charged, cleaner }), _) => {
+            (Some(SlotFinding::OnDirtySlot { slot, charged, cleaner }), _) => {
                 let other = match cleaner {
                     (None, _) => "a free slot has none".to_owned(),
                     (Some(other), most) => format!("{other} is free and has at most {most}"),
                 };
                 Some(format!("put a connection on {slot}, which uses {charged} of its floor, though {other}"))
             }
-            (Some(Told::BegunBeyond(over)), _) => Some(format!("admitted a new stream through {over}")),
-            (Some(Told::Refused(refused)), _) => {
+            (Some(SlotFinding::BegunBeyond(over)), _) => {
+                Some(format!("admitted a new stream through {over}"))
+            }
+            (Some(SlotFinding::Refused(refused)), _) => {
                 let most = refused.most;
                 let introducer = refused.introducer;
                 let floor = u64::from(limits.floor);
-                let is_honest = matches!(event, Event::Seen(Seen::Answered { message: Some(_), .. }));
+                let is_honest = matches!(event, Event::Seen(Observed::Answered { message: Some(_), .. }));
                 if is_honest && refused.own < floor && most >= floor {
                     found.tolerated(NEWCOMER);
                 }
@@ -88,12 +94,12 @@ impl Monitor for Slots {
                 found.checked_if(capacity >= sum_of_shares(limits) && refused.moved == 0 && !is_crowded_out);
                 if is_crowded_out { None } else { wrong }
             }
-            (None, Event::Seen(Seen::Answered { answer: Answer::Verdict(VerdictKind::First), .. })) => {
+            (None, Event::Seen(Observed::Answered { answer: Answer::Verdict(VerdictKind::First), .. })) => {
                 exceeded_limit(slots, limits, capacity)
             }
             _ => None,
         };
-        found.broken(*node, wrong.map(|wrong| format!("{node} {wrong}")));
+        found.violation(*node, wrong.map(|wrong| format!("{node} {wrong}")));
     }
 }
 

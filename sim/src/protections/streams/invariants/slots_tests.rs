@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::protections::streams::Config;
-use crate::protections::streams::event::Seen;
+use crate::protections::streams::event::Observed;
 use crate::protections::streams::invariants::available::CAPACITY;
 use crate::protections::streams::invariants::fake::{COPY, Ledger, short_lived};
 use crate::units::NodeId;
@@ -99,7 +99,7 @@ fn a_connection_gets_the_least_used_free_slot() {
             admitted(&mut ledger, origin, Introducer::Slot(slot(*index)));
         }
         for index in slots {
-            ledger.event(&Event::Seen(Seen::ConnectionAdmitted {
+            ledger.event(&Event::Seen(Observed::ConnectionAdmitted {
                 node,
                 life,
                 peer: NodeId(1),

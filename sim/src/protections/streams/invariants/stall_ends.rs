@@ -44,7 +44,7 @@ impl Monitor for StallEnds {
     reads!(Seen { Answered });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
-        let Event::Seen(Seen::Answered { node, life, transaction, passage, answer, .. }) = event else {
+        let Event::Seen(Observed::Answered { node, life, transaction, passage, answer, .. }) = event else {
             return;
         };
         if !passage.is_from_inbox() {
@@ -55,14 +55,14 @@ impl Monitor for StallEnds {
             found.checked();
             let wrong = check_refusal(*node, *life, now);
             let saw = |wrong| format!("{node} refused {} because custody was full, but {wrong}", named());
-            found.broken(*node, wrong.map(saw));
+            found.violation(*node, wrong.map(saw));
         } else if answer.admits() {
             let Some(current) = now.custody.get(*node, now.transaction()) else { return };
             found.checked();
             let held = now.custody.of_node(*node).filter(|delivery| delivery.is_held(current.wall)).count();
             if !current.is_held(current.wall) && held >= now.plan.tuning.custody_entries.get() {
                 let saw = format!("from its relay inbox, but custody was full with {held} mails");
-                found.broken(*node, format!("{node} admitted {} {saw}", named()));
+                found.violation(*node, format!("{node} admitted {} {saw}", named()));
             }
         }
     }

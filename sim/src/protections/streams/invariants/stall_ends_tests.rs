@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::invariants::EffectCause;
-use crate::protections::streams::event::Seen;
+use crate::protections::streams::event::Observed;
 use crate::protections::streams::event::transaction::{MailStep, Passage, Transaction};
 use crate::protections::streams::invariants::fake::{Image, Ledger, receiver_record, transaction};
 use crate::protections::streams::model::lifespan::spent;
@@ -36,7 +36,13 @@ fn after(held: u8, taken: bool, wall: u64, answer: Answer) -> usize {
         let node = NodeId(3);
         let life = ledger.life(3);
         for step in [MailStep::Taking, MailStep::Taken] {
-            ledger.event(&Event::Seen(Seen::Mail { message, node, life, transaction: mail(2, 2_000), step }));
+            ledger.event(&Event::Seen(Observed::Mail {
+                message,
+                node,
+                life,
+                transaction: mail(2, 2_000),
+                step,
+            }));
         }
     }
     deliver(&mut ledger, wall, &mail(200, 9_000_000_000), answer);

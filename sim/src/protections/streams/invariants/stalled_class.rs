@@ -26,12 +26,12 @@ pub struct StalledClass {
     /// When each node last became ready.
     ready_at: PerNode<SimTime>,
     /// The send time and stream of each message that is being timed.
-    sent: IndexMap<MessageId, (SimTime, Ends), FxBuildHasher>,
+    sent: IndexMap<MessageId, (SimTime, StreamEndpoints), FxBuildHasher>,
 }
 
 impl StalledClass {
     /// Whether a fault other than the stall has held up work between the two nodes recently enough to delay the message.
-    fn was_disturbed(&self, sent: SimTime, (from, to, _): Ends, now: &Now<'_>) -> bool {
+    fn was_disturbed(&self, sent: SimTime, (from, to, _): StreamEndpoints, now: &Now<'_>) -> bool {
         let since = SimTime(sent.0.saturating_sub(self.bound_ns));
         let was_stopped = |node| {
             self.ready_at.get(node).is_some_and(|ready_at| *ready_at > since)
@@ -43,7 +43,7 @@ impl StalledClass {
     fn check_delay(
         &self,
         message: MessageId,
-        (sent, ends): (SimTime, Ends),
+        (sent, ends): (SimTime, StreamEndpoints),
         now: &Now<'_>,
         found: &mut Found,
     ) {
@@ -58,13 +58,13 @@ impl StalledClass {
             let saw = format!(
                 "{class} message {message} from {from} to {to} took over {waited_ms} ms while another channel was stalled; at most {bound_ms} ms is allowed"
             );
-            found.broken(to, saw);
+            found.violation(to, saw);
         }
     }
 }
 
 /// Whether a stall is active between the two nodes, and no active stall blocks the class.
-fn bypasses_stall(now: &Now<'_>, (from, to, class): Ends) -> bool {
+fn bypasses_stall(now: &Now<'_>, (from, to, class): StreamEndpoints) -> bool {
     let nodes = (from.min(to), from.max(to));
     let Some(link) = now.plan.links.iter().find(|link| (link.a, link.b) == nodes) else { return false };
     let channels = usize::from(link.channels);
@@ -105,16 +105,16 @@ impl Monitor for StalledClass {
                 }
             }
             _ if self.sent.is_empty() => {}
-            Event::Seen(Seen::Dispatched { message: Some(message), .. }) => {
+            Event::Seen(Observed::Dispatched { message: Some(message), .. }) => {
                 if let Some(sent) = self.sent.swap_remove(message) {
                     self.check_delay(*message, sent, now, found);
                 }
             }
-            Event::Seen(Seen::Answered { answer, .. }) if answer.dispatches() => {}
+            Event::Seen(Observed::Answered { answer, .. }) if answer.dispatches() => {}
             Event::World(World::FrameLost { message: Some(message), .. })
-            | Event::Seen(Seen::Unverified { message: Some(message), .. })
-            | Event::Seen(Seen::Answered { message: Some(message), .. })
-            | Event::Seen(Seen::AdmissionAbandoned { message: Some(message), .. }) => {
+            | Event::Seen(Observed::Unverified { message: Some(message), .. })
+            | Event::Seen(Observed::Answered { message: Some(message), .. })
+            | Event::Seen(Observed::AdmissionAbandoned { message: Some(message), .. }) => {
                 self.sent.swap_remove(message);
             }
             _ => {}
@@ -246,7 +246,7 @@ mod tests {
         let life = Life(0);
         let verdict = VerdictKind::First;
         if dispatched {
-            ledger.event(&Event::Seen(Seen::Dispatched {
+            ledger.event(&Event::Seen(Observed::Dispatched {
                 message,
                 node,
                 life,

@@ -51,9 +51,12 @@ fn check_size(node: NodeId, now: &Now<'_>, found: &mut Found) {
     }
     let added = added_by_faults(node, now);
     if records > most_records + leftovers(node, now) + added.records {
-        found.broken(node, format!("{node} has {records} records in its store; the limit is {most_records}"));
+        found.violation(
+            node,
+            format!("{node} has {records} records in its store; the limit is {most_records}"),
+        );
     } else if bytes > budget + added.bytes {
-        found.broken(
+        found.violation(
             node,
             format!("{node} has {bytes} bytes of records in its store; its budget is {budget}"),
         );

@@ -12,10 +12,10 @@ impl Monitor for StoreRequired {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let (node, is_refused) = match *event {
-            Event::Seen(Seen::Answered { node, answer, .. }) => {
+            Event::Seen(Observed::Answered { node, answer, .. }) => {
                 (node, answer == Answer::Refused(STORAGE_UNAVAILABLE))
             }
-            Event::Seen(Seen::ReserveAnswered { node, refusal, .. }) => {
+            Event::Seen(Observed::ReserveAnswered { node, refusal, .. }) => {
                 (node, refusal == Some(STORAGE_UNAVAILABLE))
             }
             _ => return,
@@ -25,9 +25,9 @@ impl Monitor for StoreRequired {
             found.checked();
         }
         if is_refused && has_store {
-            found.broken(node, format!("{node} refused a call for lack of a store, but it has one"));
+            found.violation(node, format!("{node} refused a call for lack of a store, but it has one"));
         } else if !is_refused && !has_store {
-            found.broken(node, format!("{node} has no store, but did not refuse a call for that reason"));
+            found.violation(node, format!("{node} has no store, but did not refuse a call for that reason"));
         }
     }
 }

@@ -60,7 +60,7 @@ impl Monitor for TwoBatches {
                     found.checked();
                 }
                 let wrong = self.at(*node).check(event);
-                found.broken(*node, wrong.map(|wrong| format!("{node} {wrong}")));
+                found.violation(*node, wrong.map(|wrong| format!("{node} {wrong}")));
             }
             _ => {}
         }

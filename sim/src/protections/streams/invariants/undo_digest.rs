@@ -89,7 +89,7 @@ impl Monitor for UndoDigest {
                     .any(|record| state.durable.contains_key(&record));
                 if found.checked_if(rebuilt.is_some() && !is_changed) {
                     let saw = "but its tables do not match what was durable before it";
-                    found.broken(*node, format!("{node} undid batch {}, {saw}", batch.0));
+                    found.violation(*node, format!("{node} undid batch {}, {saw}", batch.0));
                 }
             }
             _ => {}

@@ -1,13 +1,16 @@
 //! Adapts `engine/no-panic` and `engine/no-thread` to streams.
 
+#[doc(hidden)]
+pub use crate::compat::renamed::streams::universal::*;
+
 use super::prelude::*;
 use crate::invariants::Invariant;
 
 /// Wraps a protection-independent invariant as a monitor.
 #[derive(Default)]
-pub struct OfAll<I>(pub I);
+pub struct UniversalMonitor<I>(pub I);
 
-impl<I: Invariant> Monitor for OfAll<I> {
+impl<I: Invariant> Monitor for UniversalMonitor<I> {
     reads!(World { Booted Panicked ThreadStarted });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
@@ -18,7 +21,7 @@ impl<I: Invariant> Monitor for OfAll<I> {
         if let Event::World(event) = event {
             self.0.event(now.at, event, now.view, &mut broken);
         }
-        broken.into_iter().for_each(|violation| found.broken(violation.node, violation.saw));
+        broken.into_iter().for_each(|violation| found.violation(violation.node, violation.saw));
     }
 }
 

@@ -255,7 +255,7 @@ impl WindowModel {
 /// Compares each verdict of a durable window with its reference window.
 #[derive(Default)]
 pub struct Verdict {
-    streams: Each<RecordNumber, Option<WindowModel>>,
+    streams: DenseMap<RecordNumber, Option<WindowModel>>,
     /// Counts the events at each node that may have failed a batch.
     errors: PerNode<u32>,
     /// Whether a disk error has occurred since the last directory flush.
@@ -267,7 +267,7 @@ impl Monitor for Verdict {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let (node, life, transaction, passage, answer) = match event {
-            Event::Seen(Seen::Arrived { node, life, wall, transaction, passage, .. }) => {
+            Event::Seen(Observed::Arrived { node, life, wall, transaction, passage, .. }) => {
                 let state = self.streams.at(now.record());
                 let state = match state {
                     Some(state) if state.life == *life => state,
@@ -290,7 +290,7 @@ impl Monitor for Verdict {
                     answer: None,
                 });
             }
-            Event::Seen(Seen::Answered { node, life, transaction, passage, answer, .. }) => {
+            Event::Seen(Observed::Answered { node, life, transaction, passage, answer, .. }) => {
                 let answer = match answer {
                     // A redelivery from custody bypasses the window.
                     Answer::Verdict(kind @ VerdictKind::Redelivered) => Answer::Refused(kind.id()),
@@ -298,7 +298,7 @@ impl Monitor for Verdict {
                 };
                 (*node, *life, transaction, Some(*passage), answer)
             }
-            Event::Seen(Seen::AdmissionAbandoned { node, life, transaction, .. }) => {
+            Event::Seen(Observed::AdmissionAbandoned { node, life, transaction, .. }) => {
                 // A batch can also fail for lack of budget, which no disk error shows.
                 *self.errors.at(*node) += u32::from(now.budget.may_exceed(*node, now.view));
                 (*node, *life, transaction, None, Answer::Unscheduled)
@@ -326,7 +326,7 @@ impl Monitor for Verdict {
         let actual = actual.id();
         let expected = expected.map_or("unavailable, because its record is damaged", |kind| kind.id());
         let saw = format!("as {actual}, but earlier arrivals make it {expected}");
-        found.broken(node, format!("{node} judged {stream}#{sequence} {saw}"));
+        found.violation(node, format!("{node} judged {stream}#{sequence} {saw}"));
     }
 
     fn end(&mut self, _: &Now<'_>, found: &mut Found) {

@@ -3,7 +3,7 @@
 use super::*;
 use crate::invariants::EffectCause;
 use crate::plan::DiskOperation;
-use crate::protections::streams::event::{Seen, World};
+use crate::protections::streams::event::{Observed, World};
 use crate::protections::streams::invariants::fake::{
     COPY, HONEST, Image, Ledger, receiver_record, record_of, short_lived, transaction,
 };
@@ -40,7 +40,7 @@ fn disk_error(ledger: &mut Ledger) {
 fn abandoned(ledger: &mut Ledger, sequence: u64) {
     let node = NodeId(3);
     let life = ledger.life(3);
-    ledger.event(&Event::Seen(Seen::AdmissionAbandoned {
+    ledger.event(&Event::Seen(Observed::AdmissionAbandoned {
         message: None,
         node,
         life,

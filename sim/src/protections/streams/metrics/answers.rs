@@ -21,7 +21,7 @@ impl Monitor for Answers {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
         match *event {
-            Event::Seen(Seen::Answered { answer, .. }) => {
+            Event::Seen(Observed::Answered { answer, .. }) => {
                 let verdict = match answer {
                     Answer::Verdict(verdict) => verdict.id(),
                     Answer::Refused(reason) => {
@@ -34,7 +34,7 @@ impl Monitor for Answers {
                 *self.verdicts.entry(verdict).or_default() += 1;
                 *self.slices.entry(&mut self.refused, now.at) += u64::from(!answer.dispatches());
             }
-            Event::Seen(Seen::ReserveAnswered { refusal: Some(reason), .. })
+            Event::Seen(Observed::ReserveAnswered { refusal: Some(reason), .. })
             | Event::World(World::OpenFailed { reason, .. }) => *self.reasons.entry(reason).or_default() += 1,
             _ => {}
         }

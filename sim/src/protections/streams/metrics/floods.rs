@@ -54,12 +54,12 @@ impl Monitor for Floods {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
         match event {
-            Event::Seen(Seen::Arrived { node, introducer, .. }) => {
+            Event::Seen(Observed::Arrived { node, introducer, .. }) => {
                 if let Some(victim) = self.victims.get_mut(node) {
                     victim.unanswered.insert(now.transaction(), *introducer);
                 }
             }
-            Event::Seen(Seen::Answered { node, message, answer, .. }) => {
+            Event::Seen(Observed::Answered { node, message, answer, .. }) => {
                 if let Some(victim) = self.victims.get_mut(node) {
                     victim.answered(message.is_some(), *answer, *node, now);
                 }
@@ -90,7 +90,7 @@ impl Monitor for Floods {
 impl Victim {
     fn answered(&mut self, is_honest: bool, answer: Answer, node: NodeId, now: &Now<'_>) {
         let introducer = self.unanswered.remove(&now.transaction());
-        if let Some(Told::Refused(refused)) = now.told {
+        if let Some(SlotFinding::Refused(refused)) = now.told {
             let is_below_floor = refused.most < now.limits.floor.into();
             let column = match (is_honest, is_below_floor) {
                 (false, _) => 1,

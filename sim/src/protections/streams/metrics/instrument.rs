@@ -9,7 +9,7 @@ use crate::metrics::token_bucket::TokenBucket;
 use crate::metrics::{Gauge, Instrument, Metrics};
 use crate::protections::streams::Config;
 use crate::protections::streams::config::{CONFIG, LANES};
-use crate::protections::streams::event::Seen;
+use crate::protections::streams::event::Observed;
 use crate::protections::streams::event::link::LinkEvent;
 use crate::protections::streams::event::transaction::{Answer, MailStep};
 use crate::protections::streams::workload::link_features::PEERS;
@@ -100,28 +100,30 @@ impl StreamsInstrument {
         }
     }
 
-    fn on_observed(&mut self, seen: &Seen, metrics: &mut Metrics) {
+    fn on_observed(&mut self, seen: &Observed, metrics: &mut Metrics) {
         match *seen {
-            Seen::Dispatched { message: Some(message), intended_ns: NO_LATENCY, .. } => {
+            Observed::Dispatched { message: Some(message), intended_ns: NO_LATENCY, .. } => {
                 if let Some(latency_ns) = metrics.delivered_in_class(message, MAIL_CLASS) {
                     self.mail_latency.record(latency_ns, latency_ns);
                 }
             }
-            Seen::Dispatched { message: Some(message), transaction, .. } => {
+            Observed::Dispatched { message: Some(message), transaction, .. } => {
                 metrics.delivered_in_class(message, transaction.stream.class.id());
             }
-            Seen::Answered { message: Some(message), answer: Answer::Refused(reason), .. }
-            | Seen::ReserveAnswered { message, refusal: Some(reason), .. }
-            | Seen::Mail { message: Some(message), step: MailStep::HoldRefused { reason }, .. }
-            | Seen::Unverified { message: Some(message), reason, .. } => metrics.refused(message, reason),
-            Seen::Answered { message: Some(message), answer, .. } if !answer.dispatches() => {
+            Observed::Answered { message: Some(message), answer: Answer::Refused(reason), .. }
+            | Observed::ReserveAnswered { message, refusal: Some(reason), .. }
+            | Observed::Mail { message: Some(message), step: MailStep::HoldRefused { reason }, .. }
+            | Observed::Unverified { message: Some(message), reason, .. } => metrics.refused(message, reason),
+            Observed::Answered { message: Some(message), answer, .. } if !answer.dispatches() => {
                 metrics.lost(message)
             }
-            Seen::AdmissionAbandoned { message: Some(message), .. }
-            | Seen::Link { event: LinkEvent::Dropped { message: Some(message) }, .. }
-            | Seen::Mail { message: Some(message), step: MailStep::Gone { .. }, .. } => metrics.lost(message),
-            Seen::ConnectionAdmitted { node, .. } => metrics.update(SLOTS, node, |slots| slots + 1),
-            Seen::ConnectionRetired { node, .. } => {
+            Observed::AdmissionAbandoned { message: Some(message), .. }
+            | Observed::Link { event: LinkEvent::Dropped { message: Some(message) }, .. }
+            | Observed::Mail { message: Some(message), step: MailStep::Gone { .. }, .. } => {
+                metrics.lost(message)
+            }
+            Observed::ConnectionAdmitted { node, .. } => metrics.update(SLOTS, node, |slots| slots + 1),
+            Observed::ConnectionRetired { node, .. } => {
                 metrics.update(SLOTS, node, |slots| slots.saturating_sub(1))
             }
             _ => {}

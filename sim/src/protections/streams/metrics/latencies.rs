@@ -13,7 +13,7 @@ impl Monitor for Latencies {
     reads!(Seen { Dispatched });
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
-        if let Event::Seen(Seen::Dispatched { transaction, intended_ns, sent_ns, .. }) = *event
+        if let Event::Seen(Observed::Dispatched { transaction, intended_ns, sent_ns, .. }) = *event
             && now.is_first_dispatch
             && intended_ns != NO_LATENCY
         {

@@ -30,7 +30,7 @@ impl Monitor for Mail {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, _: &mut Found) {
         match *event {
-            Event::Seen(Seen::Mail { step, .. }) => {
+            Event::Seen(Observed::Mail { step, .. }) => {
                 let outcome = match step {
                     MailStep::Held { .. } => "held",
                     MailStep::HoldRefused { .. } => "not held",
@@ -42,7 +42,7 @@ impl Monitor for Mail {
                 };
                 *self.counts.entry(outcome).or_default() += 1;
             }
-            Event::Seen(Seen::Answered { node, passage, answer, .. }) if passage.is_from_inbox() => {
+            Event::Seen(Observed::Answered { node, passage, answer, .. }) if passage.is_from_inbox() => {
                 match answer {
                     Answer::Refused(CUSTODY_FULL) => self.stalled.entry(node).or_insert((now.at, 0)).1 += 1,
                     Answer::Verdict(verdict) if verdict.admits() => self.end_stall(now.at, node, ""),

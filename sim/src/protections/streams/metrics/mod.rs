@@ -44,7 +44,7 @@ impl Collector {
     #[inline]
     pub fn event(&mut self, event: &Event<'_>, now: &Now<'_>) {
         match event {
-            Event::Seen(Seen::Answered { .. } | Seen::Mail { .. }) => self.0.arrived += 1,
+            Event::Seen(Observed::Answered { .. } | Observed::Mail { .. }) => self.0.arrived += 1,
             Event::World(event) => self.0.event(now.at, event, &now.plan),
             _ => {}
         }

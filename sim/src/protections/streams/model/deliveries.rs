@@ -3,7 +3,10 @@
 //! No event reports the messages that a crashed node held, so this module tracks who holds each one. It reads only events
 //! that the world observed.
 
-pub use crate::ledger::deliveries::{Ending, STILL_HELD};
+#[doc(hidden)]
+pub use crate::compat::renamed::streams::deliveries::*;
+
+pub use crate::ledger::deliveries::{DeliveryStatus, STILL_HELD};
 
 use super::prelude::*;
 use crate::ledger::deliveries::{PerMessage, tally};
@@ -37,7 +40,7 @@ struct MessageState {
     /// Whether one of its own chunks completed it.
     reassembled: bool,
     /// The dispatches and losses that events have reported.
-    reported: Ending,
+    reported: DeliveryStatus,
     /// The node that holds it at the stages `Sender` and `Receiver`, or that first dispatched it at
     /// `Dispatched`.
     holder: NodeId,
@@ -46,7 +49,7 @@ struct MessageState {
 
 /// The delivery state of every message of one plan.
 #[derive(Clone, Debug)]
-pub struct Fates {
+pub struct Deliveries {
     fates: PerMessage<MessageState>,
     /// Each node's current incarnation, or `None` while it is down.
     incarnations: PerNode<Option<Life>>,
@@ -54,7 +57,7 @@ pub struct Fates {
     by_digest: Option<BTreeMap<Digest, MessageId>>,
 }
 
-impl Fates {
+impl Deliveries {
     /// Creates an entry for each message in the bursts of `plan`.
     pub fn new(plan: &Plan) -> Self {
         let mut fates = PerMessage::default();
@@ -84,8 +87,8 @@ impl Fates {
                 self.fates.entry(message);
                 self.advance(Some(message), Stage::Sender, node, self.life(node));
             }
-            Event::Seen(Seen::ReserveAnswered { message, node, life, .. })
-            | Event::Seen(Seen::Exposed { message, node, life, .. }) => {
+            Event::Seen(Observed::ReserveAnswered { message, node, life, .. })
+            | Event::Seen(Observed::Exposed { message, node, life, .. }) => {
                 self.advance(Some(message), Stage::Sender, node, Some(life));
             }
             Event::World(World::NotSent { message, cause, .. }) => self.discard(Some(message), cause),
@@ -96,7 +99,7 @@ impl Fates {
             Event::World(World::FrameDelivered { message, to, .. }) => {
                 self.advance(message, Stage::Receiver, to, self.life(to));
             }
-            Event::Seen(Seen::Relayed { message, node, .. }) => {
+            Event::Seen(Observed::Relayed { message, node, .. }) => {
                 // The relay has forwarded its copy, which is in flight again.
                 let at_relay =
                     |fate: &&mut MessageState| fate.stage == Stage::Receiver && fate.holder == node;
@@ -104,28 +107,28 @@ impl Fates {
                     fate.stage = Stage::Network;
                 }
             }
-            Event::Seen(Seen::Unverified { message, .. }) => self.discard(message, LossCause::UNVERIFIED),
-            Event::Seen(Seen::Arrived { message, node, life, .. }) => {
+            Event::Seen(Observed::Unverified { message, .. }) => self.discard(message, LossCause::UNVERIFIED),
+            Event::Seen(Observed::Arrived { message, node, life, .. }) => {
                 self.advance(message, Stage::Receiver, node, Some(life));
             }
-            Event::Seen(Seen::Answered { message, answer, .. }) => match answer {
+            Event::Seen(Observed::Answered { message, answer, .. }) => match answer {
                 Answer::Verdict(verdict) if verdict.dispatches() => {}
                 Answer::Verdict(_) => self.discard(message, LossCause::VERDICT),
                 Answer::Refused(_) => self.discard(message, LossCause::REFUSED),
                 Answer::FailedBatch => self.discard(message, LossCause::FAILED_BATCH),
                 Answer::Unscheduled => self.discard(message, LossCause::RECEIVER_CRASH),
             },
-            Event::Seen(Seen::AdmissionAbandoned { message, .. }) => {
+            Event::Seen(Observed::AdmissionAbandoned { message, .. }) => {
                 self.discard(message, LossCause::CALLER_GONE)
             }
-            Event::Seen(Seen::Link { event: LinkEvent::Dropped { message }, .. }) => {
+            Event::Seen(Observed::Link { event: LinkEvent::Dropped { message }, .. }) => {
                 self.discard(message, LossCause::DROP_AFTER_ADMISSION);
             }
-            Event::Seen(Seen::Link { event: LinkEvent::Chunk { message, outcome, .. }, .. }) => {
+            Event::Seen(Observed::Link { event: LinkEvent::Chunk { message, outcome, .. }, .. }) => {
                 self.chunk(message, outcome);
             }
-            Event::Seen(Seen::Mail { message, step, .. }) => self.mail(message, step),
-            Event::Seen(Seen::Dispatched { message, node, life, .. }) => {
+            Event::Seen(Observed::Mail { message, step, .. }) => self.mail(message, step),
+            Event::Seen(Observed::Dispatched { message, node, life, .. }) => {
                 self.advance(message, Stage::Dispatched, node, Some(life));
                 return self.state_mut(message).is_some_and(|fate| fate.reported.dispatch());
             }
@@ -138,10 +141,10 @@ impl Fates {
     fn follow_replayed_chunks(&mut self, event: &Event<'_>) {
         let Some(by_digest) = &mut self.by_digest else { return };
         match event {
-            Event::Seen(Seen::Exposed { message, transaction, .. }) => {
+            Event::Seen(Observed::Exposed { message, transaction, .. }) => {
                 by_digest.insert(transaction.digest, *message);
             }
-            Event::Seen(Seen::Dispatched { message: None, transaction, .. }) => {
+            Event::Seen(Observed::Dispatched { message: None, transaction, .. }) => {
                 let message = by_digest.get(&transaction.digest).copied();
                 if let Some(fate) = self.state_mut(message) {
                     fate.completed_by_replay = true;
@@ -164,12 +167,12 @@ impl Fates {
     }
 
     /// What became of one message if the run ended now.
-    pub fn ending(&self, message: MessageId) -> Ending {
-        self.fates.get(message).map_or(Ending::NotIntended, |fate| self.ending_of(fate))
+    pub fn ending(&self, message: MessageId) -> DeliveryStatus {
+        self.fates.get(message).map_or(DeliveryStatus::NotIntended, |fate| self.ending_of(fate))
     }
 
     /// Every message with its ending if the run ended now, in the order of the plan.
-    pub fn endings(&self) -> impl Iterator<Item = (MessageId, Ending)> + '_ {
+    pub fn endings(&self) -> impl Iterator<Item = (MessageId, DeliveryStatus)> + '_ {
         self.fates.iter().map(|(message, fate)| (message, self.ending_of(fate)))
     }
 
@@ -179,20 +182,24 @@ impl Fates {
         tally(self.endings().map(|(_, ending)| ending))
     }
 
-    fn ending_of(&self, fate: &MessageState) -> Ending {
+    fn ending_of(&self, fate: &MessageState) -> DeliveryStatus {
         let holder_crashed = || fate.held && self.life(fate.holder) != Some(fate.life);
         let mut ending = match fate.stage {
-            Stage::Unknown => return Ending::NotIntended,
-            Stage::Dispatched => return Ending::Dispatched,
-            _ if fate.stored => return Ending::Held,
-            Stage::Sender if holder_crashed() => Ending::Lost(LossCause::SENDER_CRASH),
-            Stage::Receiver if holder_crashed() => Ending::Lost(LossCause::RECEIVER_CRASH),
-            Stage::Sender | Stage::Receiver | Stage::Network => Ending::Unexplained,
+            Stage::Unknown => return DeliveryStatus::NotIntended,
+            Stage::Dispatched => return DeliveryStatus::Dispatched,
+            _ if fate.stored => return DeliveryStatus::Held,
+            Stage::Sender if holder_crashed() => DeliveryStatus::Lost(LossCause::SENDER_CRASH),
+            Stage::Receiver if holder_crashed() => DeliveryStatus::Lost(LossCause::RECEIVER_CRASH),
+            Stage::Sender | Stage::Receiver | Stage::Network => DeliveryStatus::Unexplained,
         };
-        if let Ending::Lost(cause) = fate.reported {
+        if let DeliveryStatus::Lost(cause) = fate.reported {
             ending.lose(cause);
         }
-        if ending == Ending::Unexplained && fate.completed_by_replay { Ending::Dispatched } else { ending }
+        if ending == DeliveryStatus::Unexplained && fate.completed_by_replay {
+            DeliveryStatus::Dispatched
+        } else {
+            ending
+        }
     }
 
     #[inline]

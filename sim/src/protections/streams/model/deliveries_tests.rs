@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::plan::Death;
-use crate::protections::streams::event::Seen;
+use crate::protections::streams::event::Observed;
 use crate::protections::streams::event::transaction::Passage;
 use crate::protections::streams::samples::{RECORD, STREAM, TRANSACTION, message, plan, read};
 use crate::units::{ActionId, FrameNumber};
@@ -59,7 +59,7 @@ fn answered(answer: Answer) -> Event<'static> {
     let message = Some(message(0));
     let transaction = &TRANSACTION;
     let record = RECORD;
-    Event::Seen(Seen::Answered {
+    Event::Seen(Observed::Answered {
         message,
         node: RECEIVER,
         life: Life(0),
@@ -70,7 +70,7 @@ fn answered(answer: Answer) -> Event<'static> {
     })
 }
 fn dispatched(life: u32) -> Event<'static> {
-    Event::Seen(Seen::Dispatched {
+    Event::Seen(Observed::Dispatched {
         message: Some(message(0)),
         node: RECEIVER,
         life: Life(life),
@@ -84,26 +84,26 @@ const FIRST: Answer = Answer::Verdict(VerdictKind::First);
 const REPLAY: Answer = Answer::Verdict(VerdictKind::Replay);
 
 /// The ending of message 0 after all three nodes have booted and `events` have occurred.
-fn ending(events: &[Event<'_>]) -> Ending {
-    let mut fates = Fates::new(&read(plan(3, 2, vec![])));
+fn ending(events: &[Event<'_>]) -> DeliveryStatus {
+    let mut fates = Deliveries::new(&read(plan(3, 2, vec![])));
     [boot(SENDER, 0), boot(RECEIVER, 0), boot(NodeId(2), 0)].iter().chain(events).for_each(|event| {
         fates.event(event);
     });
-    assert_eq!(fates.ending(message(1)), Ending::NotIntended);
+    assert_eq!(fates.ending(message(1)), DeliveryStatus::NotIntended);
     fates.ending(message(0))
 }
 
 #[test]
 fn a_dispatch_of_any_copy_is_final() {
-    assert_eq!(ending(&[]), Ending::NotIntended);
-    assert_eq!(ending(&[intended()]), Ending::Unexplained);
+    assert_eq!(ending(&[]), DeliveryStatus::NotIntended);
+    assert_eq!(ending(&[intended()]), DeliveryStatus::Unexplained);
     let path = [intended(), sent(0), delivered(RECEIVER), answered(FIRST), dispatched(0)];
-    assert_eq!(ending(&path), Ending::Dispatched);
+    assert_eq!(ending(&path), DeliveryStatus::Dispatched);
     let second =
         [intended(), sent(0), lost(LossCause::LINK_LOSS), sent(1), delivered(RECEIVER), dispatched(0)];
-    assert_eq!(ending(&second), Ending::Dispatched);
+    assert_eq!(ending(&second), DeliveryStatus::Dispatched);
     let after = [&path[..], &[answered(REPLAY), crash(RECEIVER, 0), lost(LossCause::PARTITION)]].concat();
-    assert_eq!(ending(&after), Ending::Dispatched);
+    assert_eq!(ending(&after), DeliveryStatus::Dispatched);
 }
 
 #[test]
@@ -137,18 +137,18 @@ fn the_root_cause_of_a_loss_takes_precedence() {
         ),
     ];
     for (events, cause) in cases {
-        assert_eq!(ending(&[&[intended()], events].concat()), Ending::Lost(cause), "{events:?}");
+        assert_eq!(ending(&[&[intended()], events].concat()), DeliveryStatus::Lost(cause), "{events:?}");
     }
 }
 
 #[test]
 fn a_crash_loses_the_messages_that_the_node_holds() {
-    let sender = Ending::Lost(LossCause::SENDER_CRASH);
-    let receiver = Ending::Lost(LossCause::RECEIVER_CRASH);
+    let sender = DeliveryStatus::Lost(LossCause::SENDER_CRASH);
+    let receiver = DeliveryStatus::Lost(LossCause::RECEIVER_CRASH);
     assert_eq!(ending(&[intended(), crash(SENDER, 0)]), sender);
     assert_eq!(ending(&[intended(), crash(SENDER, 0), boot(SENDER, 1)]), sender);
-    assert_eq!(ending(&[intended(), crash(RECEIVER, 0)]), Ending::Unexplained);
-    assert_eq!(ending(&[intended(), sent(0), crash(SENDER, 0)]), Ending::Unexplained);
+    assert_eq!(ending(&[intended(), crash(RECEIVER, 0)]), DeliveryStatus::Unexplained);
+    assert_eq!(ending(&[intended(), sent(0), crash(SENDER, 0)]), DeliveryStatus::Unexplained);
     assert_eq!(ending(&[intended(), sent(0), delivered(RECEIVER), crash(RECEIVER, 0)]), receiver);
     let answered_first = [intended(), sent(0), delivered(RECEIVER), answered(FIRST), crash(RECEIVER, 0)];
     assert_eq!(ending(&answered_first), receiver);
@@ -158,24 +158,30 @@ fn a_crash_loses_the_messages_that_the_node_holds() {
 fn a_crash_is_not_blamed_for_messages_already_discarded() {
     let refused =
         [intended(), sent(0), delivered(RECEIVER), answered(Answer::Refused("full")), crash(RECEIVER, 0)];
-    assert_eq!(ending(&refused), Ending::Lost(LossCause::REFUSED));
+    assert_eq!(ending(&refused), DeliveryStatus::Lost(LossCause::REFUSED));
     let cancelled =
         Event::World(World::NotSent { message: message(0), node: SENDER, cause: LossCause::CALLER_GONE });
-    assert_eq!(ending(&[intended(), cancelled, crash(SENDER, 0)]), Ending::Lost(LossCause::CALLER_GONE));
+    assert_eq!(
+        ending(&[intended(), cancelled, crash(SENDER, 0)]),
+        DeliveryStatus::Lost(LossCause::CALLER_GONE)
+    );
 }
 
 #[test]
 fn a_relay_that_sent_a_message_on_no_longer_holds_it() {
     let relay = NodeId(2);
     let held = [intended(), sent(0), delivered(relay)];
-    assert_eq!(ending(&[&held[..], &[crash(relay, 0)]].concat()), Ending::Lost(LossCause::RECEIVER_CRASH));
-    let relayed = Event::Seen(Seen::Relayed { message: Some(message(0)), node: relay, life: Life(0) });
-    assert_eq!(ending(&[&held[..], &[relayed, crash(relay, 0)]].concat()), Ending::Unexplained);
+    assert_eq!(
+        ending(&[&held[..], &[crash(relay, 0)]].concat()),
+        DeliveryStatus::Lost(LossCause::RECEIVER_CRASH)
+    );
+    let relayed = Event::Seen(Observed::Relayed { message: Some(message(0)), node: relay, life: Life(0) });
+    assert_eq!(ending(&[&held[..], &[relayed, crash(relay, 0)]].concat()), DeliveryStatus::Unexplained);
 }
 
 #[test]
 fn each_message_is_tallied_once_and_its_first_dispatch_is_reported() {
-    let mut fates = Fates::new(&read(plan(2, 3, vec![])));
+    let mut fates = Deliveries::new(&read(plan(2, 3, vec![])));
     let events = [boot(SENDER, 0), boot(RECEIVER, 0), intended()];
     assert!(events.iter().all(|event| !fates.event(event)));
     assert!(fates.event(&dispatched(0)));
@@ -189,5 +195,8 @@ fn each_message_is_tallied_once_and_its_first_dispatch_is_reported() {
     }));
     assert_eq!(fates.tally(), (1, [("unexplained", 1)].into()));
     let unknown = MessageId { action: ActionId(99), ordinal: 0 };
-    assert_eq!((fates.ending(unknown), fates.ending(message(3))), (Ending::NotIntended, Ending::NotIntended));
+    assert_eq!(
+        (fates.ending(unknown), fates.ending(message(3))),
+        (DeliveryStatus::NotIntended, DeliveryStatus::NotIntended)
+    );
 }

@@ -3,6 +3,9 @@
 //!
 //! An index is stable for the run. Two nodes that share an account have separate records and transactions.
 
+#[doc(hidden)]
+pub use crate::compat::renamed::streams::interning::*;
+
 use super::prelude::*;
 use groundhog_engine::streams::events::Decision;
 use indexmap::IndexSet;
@@ -55,12 +58,12 @@ impl Number for NodeId {
 
 /// A map from dense indices to values, which are created with their default on first access.
 #[derive(Clone, Debug, Default)]
-pub struct Each<N, T>(Vec<T>, PhantomData<N>);
+pub struct DenseMap<N, T>(Vec<T>, PhantomData<N>);
 
 /// One value for each node.
-pub type PerNode<T> = Each<NodeId, T>;
+pub type PerNode<T> = DenseMap<NodeId, T>;
 
-impl<N: Number, T: Default> Each<N, T> {
+impl<N: Number, T: Default> DenseMap<N, T> {
     /// The value for `number`, which is created if necessary.
     #[inline]
     pub fn at(&mut self, number: N) -> &mut T {
@@ -92,7 +95,7 @@ struct EventIndices {
 
 /// The indices assigned so far, and those that the current event refers to.
 #[derive(Debug, Default)]
-pub struct Numbers {
+pub struct Interner {
     streams: IndexSet<StreamKey, FxBuildHasher>,
     records: FxHashMap<(NodeId, Table, StreamKey), (StreamNumber, RecordNumber)>,
     names: Vec<RecordName>,
@@ -103,7 +106,7 @@ pub struct Numbers {
     named: EventIndices,
 }
 
-impl Numbers {
+impl Interner {
     /// The receiver records that events have named at a node, with their streams.
     pub(crate) fn receiver_records(&self, node: NodeId) -> impl Iterator<Item = (RecordNumber, &StreamKey)> {
         let records = self.receiver_records.get(node).into_iter().flatten();
@@ -114,12 +117,12 @@ impl Numbers {
     #[inline]
     pub(crate) fn event(&mut self, event: &Event<'_>) {
         self.named = match event {
-            Event::Seen(Seen::Arrived { node, transaction, .. })
-            | Event::Seen(Seen::Answered { node, transaction, .. })
-            | Event::Seen(Seen::AdmissionAbandoned { node, transaction, .. })
-            | Event::Seen(Seen::Dispatched { node, transaction, .. })
-            | Event::Seen(Seen::Mail { node, transaction, .. }) => self.received(*node, transaction),
-            Event::Seen(Seen::Exposed { node, transaction, .. }) => {
+            Event::Seen(Observed::Arrived { node, transaction, .. })
+            | Event::Seen(Observed::Answered { node, transaction, .. })
+            | Event::Seen(Observed::AdmissionAbandoned { node, transaction, .. })
+            | Event::Seen(Observed::Dispatched { node, transaction, .. })
+            | Event::Seen(Observed::Mail { node, transaction, .. }) => self.received(*node, transaction),
+            Event::Seen(Observed::Exposed { node, transaction, .. }) => {
                 self.of_record(*node, Table::Sender, &transaction.stream)
             }
             Event::Engine { node, event: Report::Own(event), .. } => match event {
@@ -177,7 +180,7 @@ impl Numbers {
     /// The stream that the event names.
     ///
     /// # Panics
-    /// If the event names no stream. [`Numbers::record`] and [`Numbers::transaction`] panic likewise.
+    /// If the event names no stream. [`Interner::record`] and [`Interner::transaction`] panic likewise.
     pub fn stream(&self) -> StreamNumber {
         self.named.stream.expect("the event names a stream")
     }

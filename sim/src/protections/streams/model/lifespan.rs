@@ -27,9 +27,9 @@ pub struct Lifespans {
     latest: PerNode<WallMs>,
     latest_since_boot: PerNode<WallMs>,
     /// The spent time of each receiver record, according to the admissions answered so far.
-    spent_times: Each<RecordNumber, Option<WallMs>>,
+    spent_times: DenseMap<RecordNumber, Option<WallMs>>,
     /// The spent time of each transaction's record when the transaction first arrived.
-    at_arrival: Each<TransactionNumber, Option<WallMs>>,
+    at_arrival: DenseMap<TransactionNumber, Option<WallMs>>,
 }
 
 impl Lifespans {

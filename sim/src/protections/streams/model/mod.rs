@@ -24,14 +24,17 @@ pub(super) mod store_budget;
 pub mod stored_records;
 pub(super) mod stores;
 
+#[doc(hidden)]
+pub use crate::compat::renamed::streams::model::*;
+
 use super::{Burst, Route};
 use crate::plan::Fault;
 use batches::{Batches, NodeBatches};
-use deliveries::Fates;
-use interning::Numbers;
+use deliveries::Deliveries;
+use interning::Interner;
 use lifespan::Lifespans;
 use prelude::*;
-use reference_custody::CustodyBook;
+use reference_custody::ReferenceCustody;
 use reference_quota::{DueCharge, ReferenceQuota};
 use reference_slots::ReferenceSlots;
 use signers::Signers;
@@ -42,7 +45,7 @@ use store_budget::StoreBudget;
 use stores::{BadRecord, Store};
 
 /// The state that monitors share.
-pub struct Known {
+pub struct SharedModel {
     /// The plan: limits, links, faults.
     pub plan: Arc<Plan>,
     /// Maps accounts to nodes.
@@ -50,11 +53,11 @@ pub struct Known {
     /// What the plan does to stores. Only coverage points read this: an act may have no effect.
     pub acts: StoreActs,
     /// The indices of the stream, record and transaction that the current event refers to.
-    pub numbers: Numbers,
+    pub numbers: Interner,
     /// The nodes that had opened their engines before the event.
     pub ready: BTreeSet<NodeId>,
     /// What became of each message.
-    pub fates: Fates,
+    pub fates: Deliveries,
     /// Whether the event is the first dispatch of its message.
     pub is_first_dispatch: bool,
     /// Every node's batches.
@@ -64,9 +67,9 @@ pub struct Known {
     /// Clock readings at admissions and the spent times of records, as they were before the event.
     pub lifespans: Lifespans,
     /// Mail in custody, as it was before the event.
-    pub custody: CustodyBook,
+    pub custody: ReferenceCustody,
     /// What the event reveals about slot charges.
-    pub told: Option<Told>,
+    pub told: Option<SlotFinding>,
     /// The connection whose in-memory window judges the event's transaction, if it is link-local.
     pub link: Option<u32>,
     /// The value of `link` at each node's latest answer. The dispatch follows its answer immediately.
@@ -88,19 +91,19 @@ pub struct Known {
     arrivals: FxHashMap<u64, u32>,
 }
 
-impl Known {
+impl SharedModel {
     /// Creates the state for the start of a run.
     pub fn new(plan: Arc<Plan>, names: Names) -> Self {
         Self {
             acts: store_acts::of_run(&plan, &names),
-            numbers: Numbers::default(),
+            numbers: Interner::default(),
             ready: BTreeSet::new(),
-            fates: Fates::new(&plan),
+            fates: Deliveries::new(&plan),
             is_first_dispatch: false,
             batches: Batches::default(),
             stalls: Vec::new(),
             lifespans: Lifespans::default(),
-            custody: CustodyBook::default(),
+            custody: ReferenceCustody::default(),
             told: None,
             link: None,
             last_answer_link: PerNode::default(),
@@ -152,18 +155,18 @@ impl Known {
                 self.stalls.extend(stall.map(|stall| (*fault, stall)));
             }
             Event::World(World::FaultEnded { fault }) => self.stalls.retain(|(stall, _)| stall != fault),
-            Event::Seen(Seen::Arrived { node, passage, .. }) => {
+            Event::Seen(Observed::Arrived { node, passage, .. }) => {
                 self.link = passage.link;
                 self.update_slots(*node, event);
             }
-            Event::Seen(Seen::Answered { node, passage, .. }) => {
+            Event::Seen(Observed::Answered { node, passage, .. }) => {
                 self.link = passage.link;
                 *self.last_answer_link.at(*node) = passage.link;
                 self.update_slots(*node, event);
             }
-            Event::Seen(Seen::Dispatched { node, .. }) => self.link = *self.last_answer_link.at(*node),
-            Event::Seen(Seen::ConnectionAdmitted { node, .. })
-            | Event::Seen(Seen::ConnectionRetired { node, .. }) => self.update_slots(*node, event),
+            Event::Seen(Observed::Dispatched { node, .. }) => self.link = *self.last_answer_link.at(*node),
+            Event::Seen(Observed::ConnectionAdmitted { node, .. })
+            | Event::Seen(Observed::ConnectionRetired { node, .. }) => self.update_slots(*node, event),
             _ => {}
         }
     }
@@ -217,7 +220,7 @@ impl Known {
                 self.stores.at(*node).became_ready(at);
             }
             Event::World(World::Died { node, .. }) => _ = self.ready.remove(node),
-            Event::Seen(Seen::Arrived { node, wall, transaction, .. }) => {
+            Event::Seen(Observed::Arrived { node, wall, transaction, .. }) => {
                 // Every admission retires spent streams, even one that a link-local window judges.
                 self.lifespans.arrived(*node, *wall);
                 self.slots.at(*node).saw_clock(*wall);
@@ -227,7 +230,7 @@ impl Known {
                 }
             }
             Event::World(World::Booted { node, .. }) => self.lifespans.booted(*node),
-            Event::Seen(Seen::Answered { transaction, answer, .. })
+            Event::Seen(Observed::Answered { transaction, answer, .. })
                 if self.link.is_none() && answer.dispatches() =>
             {
                 self.lifespans.accepted(self.numbers.record(), transaction);

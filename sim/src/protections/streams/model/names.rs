@@ -2,13 +2,16 @@
 //!
 //! Names are built on demand, so they cost nothing until an invariant is violated.
 
+#[doc(hidden)]
+pub use crate::compat::renamed::streams::names::*;
+
 use super::prelude::*;
 use groundhog_engine::identity::Did;
 use groundhog_engine::streams::key::NetworkId;
 use std::sync::Arc;
 
 /// A stream by its nodes: origin, destination and class.
-pub type Ends = (NodeId, NodeId, Class);
+pub type StreamEndpoints = (NodeId, NodeId, Class);
 
 /// Maps accounts to nodes. A run has one map, which is cheap to clone.
 #[derive(Clone, Debug, Default)]
@@ -26,14 +29,14 @@ impl Names {
     }
 
     /// The stream of a class between two nodes, or `None` if either has no account of its own.
-    pub fn key(&self, plan: &Plan, (origin, destination, class): Ends) -> Option<StreamKey> {
+    pub fn key(&self, plan: &Plan, (origin, destination, class): StreamEndpoints) -> Option<StreamKey> {
         let did = |node| self.0.iter().find(|(_, of)| **of == node).map(|(did, _)| *did);
         let network_id = NetworkId(plan.config.network_id);
         Some(StreamKey { network_id, origin: did(origin)?, destination: did(destination)?, class })
     }
 
     /// The nodes and class of a stream, or `None` if either account belongs to no node.
-    pub fn ends(&self, stream: &StreamKey) -> Option<Ends> {
+    pub fn ends(&self, stream: &StreamKey) -> Option<StreamEndpoints> {
         Some((self.node(&stream.origin)?, self.node(&stream.destination)?, stream.class))
     }
 

@@ -1,8 +1,8 @@
 //! The imports that most models and monitors need.
 
 pub(crate) use super::lifespan::spent;
-pub(crate) use super::names::{DigestKey, Ends, Names};
-pub(crate) use super::reference_slots::Told;
+pub(crate) use super::names::{DigestKey, Names, StreamEndpoints};
+pub(crate) use super::reference_slots::SlotFinding;
 pub(crate) use super::stored_records::{
     ReferenceWindow, is_in_place, lease_in, read_record, record_name_of, window_in,
 };
@@ -10,9 +10,9 @@ pub(crate) use crate::invariants::{RecordImage, StoreUse, View};
 pub(crate) use crate::ledger::loss::LossCause;
 pub(crate) use crate::protections::streams::event::link::LinkEvent;
 pub(crate) use crate::protections::streams::event::transaction::{Answer, MailStep, Passage, Transaction};
-pub(crate) use crate::protections::streams::event::{Event, Report, Seen, World};
+pub(crate) use crate::protections::streams::event::{Event, Observed, Report, World};
 pub(crate) use crate::protections::streams::model::interning::{
-    Each, PerNode, RecordNumber, StreamNumber, TransactionNumber,
+    DenseMap, PerNode, RecordNumber, StreamNumber, TransactionNumber,
 };
 pub(crate) use crate::protections::streams::{Act, Plan, StoreAct};
 pub(crate) use crate::units::{FaultId, FrameNumber, Life, MessageId, NodeId, SimTime};

@@ -1,7 +1,10 @@
 //! A reference model of relay custody, built from observed events and sharing no code with the engine.
 //! Custody is unknown for mail whose result was never returned.
 
-use super::interning::Numbers;
+#[doc(hidden)]
+pub use crate::compat::renamed::streams::reference_custody::*;
+
+use super::interning::Interner;
 use super::prelude::*;
 
 /// The most mails that one record can hold in custody, and the default limit for a node.
@@ -9,11 +12,11 @@ pub const CUSTODY_MAX: usize = 64;
 
 /// Whether a fault has changed the record that holds a delivery in custody.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Memory {
+pub enum RecordState {
     /// No fault has changed it.
     #[default]
     Kept,
-    /// It may or may not hold the delivery. Only [`CustodyBook::event`] sets this.
+    /// It may or may not hold the delivery. Only [`ReferenceCustody::event`] sets this.
     Unsure,
     /// A fault has changed it, and the version that the node restored does not hold the delivery.
     Gone,
@@ -25,7 +28,7 @@ pub struct Delivery {
     /// Its stream.
     pub stream: StreamNumber,
     /// Whether a fault has changed its record.
-    pub memory: Memory,
+    pub memory: RecordState,
     /// The last instant at which it can be delivered.
     pub spent: WallMs,
     /// The node's wall clock at the mail's latest arrival from the inbox.
@@ -50,7 +53,7 @@ pub struct Delivery {
 impl Delivery {
     /// Whether it is certainly in custody when the node's clock shows `now`.
     pub fn is_held(&self, now: WallMs) -> bool {
-        self.dispatched && !self.taking && now <= self.spent && self.memory == Memory::Kept
+        self.dispatched && !self.taking && now <= self.spent && self.memory == RecordState::Kept
     }
 
     /// Like [`Self::may_be_held`], but also counts an arrival that has no answer yet.
@@ -64,9 +67,9 @@ impl Delivery {
         let landed = self.failed_in.is_some_and(|failed_in| failed_in < life);
         let entered_unseen = self.unanswered || landed;
         let is_possible = match self.memory {
-            Memory::Kept => (self.dispatched || entered_unseen) && !self.taken,
-            Memory::Unsure => self.dispatched && !self.taken || entered_unseen,
-            Memory::Gone => entered_unseen,
+            RecordState::Kept => (self.dispatched || entered_unseen) && !self.taken,
+            RecordState::Unsure => self.dispatched && !self.taken || entered_unseen,
+            RecordState::Gone => entered_unseen,
         };
         is_possible && now <= self.spent
     }
@@ -76,7 +79,7 @@ impl Delivery {
         self.pending = false;
         self.unanswered = false;
         self.failed_in = None;
-        self.memory = if is_in_custody { Memory::Kept } else { Memory::Gone };
+        self.memory = if is_in_custody { RecordState::Kept } else { RecordState::Gone };
         if is_in_custody {
             self.dispatched = true;
             self.taking = false;
@@ -91,14 +94,14 @@ impl Delivery {
                 self.dispatched = true;
                 self.unanswered = false;
                 self.failed_in = None;
-                if self.memory != Memory::Kept {
-                    self.memory = Memory::Kept;
+                if self.memory != RecordState::Kept {
+                    self.memory = RecordState::Kept;
                     self.taking = false;
                     self.taken = false;
                 }
             }
             // Neither answer shows whether an earlier arrival entered custody.
-            Answer::FailedBatch if !self.dispatched || self.memory != Memory::Kept => {
+            Answer::FailedBatch if !self.dispatched || self.memory != RecordState::Kept => {
                 self.failed_in = self.failed_in.or(Some(life))
             }
             Answer::Refused(super::refusals::UNAVAILABLE) => {}
@@ -110,18 +113,18 @@ impl Delivery {
 
 /// The custody state of every mail that has arrived from a relay inbox, by node.
 #[derive(Debug, Default)]
-pub struct CustodyBook {
+pub struct ReferenceCustody {
     nodes: PerNode<FxHashMap<TransactionNumber, Delivery>>,
     /// Whether each transaction has also arrived by a path other than the inbox, and so may have been
     /// admitted without custody.
-    pub other_way: Each<TransactionNumber, bool>,
+    pub other_way: DenseMap<TransactionNumber, bool>,
 }
 
-impl CustodyBook {
+impl ReferenceCustody {
     #[inline]
-    pub(crate) fn observe(&mut self, event: &Event<'_>, numbers: &Numbers) {
+    pub(crate) fn observe(&mut self, event: &Event<'_>, numbers: &Interner) {
         match event {
-            Event::Seen(Seen::Arrived { node, wall, transaction, passage, .. }) => {
+            Event::Seen(Observed::Arrived { node, wall, transaction, passage, .. }) => {
                 if !passage.is_from_inbox() {
                     return *self.other_way.at(numbers.transaction()) = true;
                 }
@@ -135,12 +138,14 @@ impl CustodyBook {
                 delivery.wall = *wall;
                 delivery.pending = true;
             }
-            Event::Seen(Seen::Answered { node, life, passage, answer, .. }) if passage.is_from_inbox() => {
+            Event::Seen(Observed::Answered { node, life, passage, answer, .. })
+                if passage.is_from_inbox() =>
+            {
                 if let Some(delivery) = self.nodes.at(*node).get_mut(&numbers.transaction()) {
                     delivery.answered(*life, *answer);
                 }
             }
-            Event::Seen(Seen::Mail { node, step, .. }) => {
+            Event::Seen(Observed::Mail { node, step, .. }) => {
                 if let Some(delivery) = self.nodes.at(*node).get_mut(&numbers.transaction()) {
                     delivery.taking |= *step == MailStep::Taking;
                     delivery.taken |= *step == MailStep::Taken;

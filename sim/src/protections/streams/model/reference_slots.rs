@@ -7,8 +7,11 @@
 //!   admission is past the spent time of everything that it accepted.
 //! - A stream is *possibly* charged from the arrival that may have started it, until long after it is spent.
 
+#[doc(hidden)]
+pub use crate::compat::renamed::streams::reference_slots::*;
+
 use super::fair_claim::OverClaim;
-use super::interning::Numbers;
+use super::interning::Interner;
 use super::prelude::*;
 use groundhog_engine::streams::slots::SlotIndex;
 use smallvec::SmallVec;
@@ -82,7 +85,7 @@ pub struct RefusedNew {
 
 /// What an arrival or an answer reveals about slot charges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Told {
+pub enum SlotFinding {
     /// A new stream was refused.
     Refused(RefusedNew),
     /// A new stream was admitted, although its slot had already used up its fair share when it arrived.
@@ -125,10 +128,15 @@ pub struct ReferenceSlots {
 
 impl ReferenceSlots {
     /// Reads one event of the node, and returns what it reveals about charges.
-    pub fn event(&mut self, event: &Event<'_>, limits: &SlotLimits, numbers: &Numbers) -> Option<Told> {
+    pub fn event(
+        &mut self,
+        event: &Event<'_>,
+        limits: &SlotLimits,
+        numbers: &Interner,
+    ) -> Option<SlotFinding> {
         match event {
             Event::World(World::Booted { .. }) => self.booted(),
-            Event::Seen(Seen::Arrived { wall, transaction, passage, introducer, .. }) => {
+            Event::Seen(Observed::Arrived { wall, transaction, passage, introducer, .. }) => {
                 let is_clock_behind = *wall < self.latest;
                 self.latest = self.latest.max(*wall);
                 let finding = self.apply_connection_changes(limits);
@@ -159,11 +167,11 @@ impl ReferenceSlots {
                 });
                 return finding;
             }
-            Event::Seen(Seen::Answered { transaction, passage, answer, .. }) => {
+            Event::Seen(Observed::Answered { transaction, passage, answer, .. }) => {
                 return self.answered(numbers.record(), transaction, *passage, *answer);
             }
-            Event::Seen(Seen::ConnectionAdmitted { slot, .. }) => self.changes.push((*slot, true)),
-            Event::Seen(Seen::ConnectionRetired { freed, .. }) => self.changes.push((freed.slot, false)),
+            Event::Seen(Observed::ConnectionAdmitted { slot, .. }) => self.changes.push((*slot, true)),
+            Event::Seen(Observed::ConnectionRetired { freed, .. }) => self.changes.push((freed.slot, false)),
             _ => {}
         }
         None
@@ -175,7 +183,7 @@ impl ReferenceSlots {
     }
 
     /// Applies the queued connection changes. Returns the first wrong choice of a slot, if any.
-    fn apply_connection_changes(&mut self, limits: &SlotLimits) -> Option<Told> {
+    fn apply_connection_changes(&mut self, limits: &SlotLimits) -> Option<SlotFinding> {
         let mut finding = None;
         for (slot, is_taken) in std::mem::take(&mut self.changes) {
             if is_taken {
@@ -283,7 +291,7 @@ impl ReferenceSlots {
         transaction: &Transaction,
         passage: Passage,
         answer: Answer,
-    ) -> Option<Told> {
+    ) -> Option<SlotFinding> {
         let sequence = transaction.sequence.0;
         let word = DigestKey::word(&transaction.digest);
         let (stream, _, StreamCharge { pending: arrivals, .. }) = self.streams.get_full_mut(&record)?;
@@ -311,11 +319,11 @@ impl ReferenceSlots {
             Answer::Verdict(VerdictKind::First) => {
                 self.record_start(stream, &arrival, &others);
                 self.settle();
-                return if others.is_empty() { arrival.over.map(Told::BegunBeyond) } else { None };
+                return if others.is_empty() { arrival.over.map(SlotFinding::BegunBeyond) } else { None };
             }
             Answer::Verdict(verdict) if verdict.dispatches() => self.record_continuation(stream, &arrival),
             Answer::Refused(super::refusals::CAPACITY) if others.is_empty() => {
-                return Some(Told::Refused(self.refused(&arrival)));
+                return Some(SlotFinding::Refused(self.refused(&arrival)));
             }
             Answer::FailedBatch | Answer::Unscheduled => self.may_have_landed(stream, &arrival),
             Answer::Verdict(_) | Answer::Refused(_) => {}
@@ -461,7 +469,7 @@ impl ReferenceSlots {
     }
 
     /// Looks for a free slot that certainly has fewer streams than `slot`, which is about to be taken.
-    fn find_less_used_slot(&mut self, slot: SlotIndex, limits: &SlotLimits) -> Option<Told> {
+    fn find_less_used_slot(&mut self, slot: SlotIndex, limits: &SlotLimits) -> Option<SlotFinding> {
         self.settle();
         let floor = u64::from(limits.floor);
         let charged = self.certain_counts.get(&Introducer::Slot(slot)).copied()?.min(floor);
@@ -475,10 +483,10 @@ impl ReferenceSlots {
         let mut free: BTreeMap<SlotIndex, u64> = self.at_most().filter_map(of_slot).collect();
         free.retain(|other, _| !self.taken.contains(other));
         if free.len() + self.taken.len() < usize::from(limits.slots) {
-            return Some(Told::OnDirtySlot { slot, charged, cleaner: (None, 0) });
+            return Some(SlotFinding::OnDirtySlot { slot, charged, cleaner: (None, 0) });
         }
         let (other, most) = free.into_iter().find(|(other, most)| *other != slot && *most < charged)?;
-        Some(Told::OnDirtySlot { slot, charged, cleaner: (Some(other), most) })
+        Some(SlotFinding::OnDirtySlot { slot, charged, cleaner: (Some(other), most) })
     }
 
     /// An upper bound on the streams charged to each introducer seen so far, in no particular order.

@@ -1,6 +1,6 @@
 //! Which nodes sign in each stream, and in which incarnation they reserved a sequence.
 
-use super::interning::Numbers;
+use super::interning::Interner;
 use super::prelude::*;
 
 #[derive(Clone, Copy)]
@@ -11,7 +11,7 @@ struct StreamSigners {
 
 #[derive(Default)]
 pub(crate) struct Signers {
-    streams: Each<StreamNumber, Option<StreamSigners>>,
+    streams: DenseMap<StreamNumber, Option<StreamSigners>>,
     /// Messages that have a sequence but have not left their node. They can do so after a restart.
     unsent: FxHashMap<MessageId, Life>,
     /// The incarnation that reserved the sequence of the latest exposed transaction.
@@ -20,12 +20,12 @@ pub(crate) struct Signers {
 
 impl Signers {
     #[inline]
-    pub(super) fn event(&mut self, event: &Event<'_>, numbers: &Numbers) {
+    pub(super) fn event(&mut self, event: &Event<'_>, numbers: &Interner) {
         match *event {
-            Event::Seen(Seen::ReserveAnswered { message, life, refusal: None, .. }) => {
+            Event::Seen(Observed::ReserveAnswered { message, life, refusal: None, .. }) => {
                 self.unsent.insert(message, life);
             }
-            Event::Seen(Seen::Exposed { message, node, life, .. }) => {
+            Event::Seen(Observed::Exposed { message, node, life, .. }) => {
                 self.reserved_in = self.unsent.remove(&message).unwrap_or(life);
                 let signers = self.streams.at(numbers.stream());
                 let signers = signers.get_or_insert(StreamSigners { first: node, has_second: false });

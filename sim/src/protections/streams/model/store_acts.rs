@@ -2,12 +2,15 @@
 //!
 //! Coverage points count these. Invariants must not read them, because an act may have no effect.
 
+#[doc(hidden)]
+pub use crate::compat::renamed::streams::store_acts::*;
+
 use super::prelude::*;
 use crate::protections::streams::RecordOf;
 
 /// One act on a node's store.
 #[derive(Clone, Debug)]
-pub struct Touch {
+pub struct StoreChange {
     /// The node that owns the store.
     pub node: NodeId,
     /// The act itself.
@@ -20,7 +23,7 @@ pub struct Touch {
     pub has_begun: bool,
 }
 
-impl Touch {
+impl StoreChange {
     /// Whether the act removes all of the node's records.
     pub const fn is_of_all(&self) -> bool {
         matches!(self.act, StoreAct::RemoveStore)
@@ -46,7 +49,7 @@ impl Touch {
 }
 
 /// The store acts of one plan, by fault id.
-pub type StoreActs = BTreeMap<FaultId, Touch>;
+pub type StoreActs = BTreeMap<FaultId, StoreChange>;
 
 /// Collects the store acts of `plan`, none of which has begun.
 pub fn of_run(plan: &Plan, names: &Names) -> StoreActs {
@@ -57,7 +60,7 @@ pub fn of_run(plan: &Plan, names: &Names) -> StoreActs {
     };
     let touches = plan.store_acts().map(|(fault, node, act, stopped_us)| {
         let records = act.records().iter().filter_map(key).collect();
-        (fault, Touch { node, act: *act, while_it_runs: stopped_us == 0, records, has_begun: false })
+        (fault, StoreChange { node, act: *act, while_it_runs: stopped_us == 0, records, has_begun: false })
     });
     touches.collect()
 }

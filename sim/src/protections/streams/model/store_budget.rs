@@ -27,12 +27,12 @@ impl StoreBudget {
     pub fn event(&mut self, event: &Event<'_>) {
         match *event {
             Event::World(World::Booted { node, .. }) => *self.0.at(node) = Requests::default(),
-            Event::World(World::Intended { node, .. }) | Event::Seen(Seen::Arrived { node, .. }) => {
+            Event::World(World::Intended { node, .. }) | Event::Seen(Observed::Arrived { node, .. }) => {
                 let requests = self.0.at(node);
                 requests.pending += 1;
                 requests.peak = requests.peak.max(requests.pending);
             }
-            Event::Seen(Seen::Answered { node, .. } | Seen::ReserveAnswered { node, .. }) => {
+            Event::Seen(Observed::Answered { node, .. } | Observed::ReserveAnswered { node, .. }) => {
                 let requests = self.0.at(node);
                 requests.pending = requests.pending.saturating_sub(1);
             }

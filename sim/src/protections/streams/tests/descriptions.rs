@@ -4,14 +4,14 @@ use crate::plan::{
     Action, ClockFault, Crypto, Death, DiskFault, DiskOperation, Fault, FaultKind, LinkFault, Phase, Plan,
     Survivors, Table, When,
 };
-use crate::protections::streams::workload::yardstick;
+use crate::protections::streams::workload::benchmark_plans;
 use crate::protections::streams::{Act, Burst, FrameName, Replay};
 use crate::units::{ActionId, FaultId, Life, NodeId};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
 
 fn plan() -> Plan {
-    let mut plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
+    let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
     plan.actions.clear();
     plan.quiesce_us = 60_000;
     plan
@@ -183,7 +183,8 @@ fn a_label_shows_kind_and_target() {
     ];
     for (kind, label) in cases {
         assert_eq!(
-            plan.told(&Fault { id: FaultId(0), at: When::Time { us: 0 }, until_us: None, kind }).label(),
+            plan.describe_fault(&Fault { id: FaultId(0), at: When::Time { us: 0 }, until_us: None, kind })
+                .label(),
             label
         );
     }

@@ -2,16 +2,16 @@
 
 use crate::invariants::{About, InvariantKind, InvariantSelection, MOST_VIOLATIONS_PER_INVARIANT};
 use crate::ledger::LedgerOptions;
-use crate::ledger::actor::{Doer, Task};
-use crate::ledger::compare::{Divergence, Lockstep, RecordedEvent, first_unlike_interval};
+use crate::ledger::actor::{Actor, Task};
+use crate::ledger::compare::{Divergence, Lockstep, RecordedEvent, first_differing_interval};
 use crate::ledger::event::EventKind;
 use crate::ledger::mask::{EventMask, KIND_NUMBERS};
 use crate::ledger::names::Names;
 use crate::ledger::names::{HEAD_COLUMNS, without_time_and_place};
 use crate::ledger::observer::Sink;
 use crate::outcome::Outcome;
-use crate::protections::streams::event::{Event, LANES, SeenKind};
-use crate::protections::streams::event::{Seen, World, kinds};
+use crate::protections::streams::event::{Event, LANES, ObservedKind};
+use crate::protections::streams::event::{Observed, World, kinds};
 use crate::protections::streams::monitor::{Found, Monitor, Now};
 use crate::protections::streams::samples::{
     EMPTY, TestLedger as Ledger, distinct, message, plan, read, recorded,
@@ -40,7 +40,7 @@ fn the_samples_cover_every_kind_and_kinds_have_unique_numbers_and_names() {
     let world = EventKind::ALL.iter().map(|kind| (*kind as u8, kind.word()));
     let carriers = ["commit", "engine", "seen"];
     let world = world.filter(|(_, word)| !carriers.contains(word));
-    let seen = SeenKind::ALL.iter().map(|kind| (*kind as u8, kind.word()));
+    let seen = ObservedKind::ALL.iter().map(|kind| (*kind as u8, kind.word()));
     let commit = CommitKind::ALL.iter().map(|kind| (*kind as u8, kind.word()));
     let engine = EngineKind::ALL.iter().map(|kind| (*kind as u8, kind.word()));
     let mut all: Vec<(u8, &str)> = world.chain(seen).chain(commit).chain(engine).collect();
@@ -124,7 +124,7 @@ fn run_with_sink(count: u64, replacement: Option<(u64, Event<'static>)>, sink: O
             Some((at, event)) if at == index => event,
             _ => samples[index as usize % samples.len()],
         };
-        ledger.at_work(Doer::Task { node: NodeId(2), life: Life(9), task: Task::Engine("test") });
+        ledger.at_work(Actor::Task { node: NodeId(2), life: Life(9), task: Task::Engine("test") });
         ledger.record(SimTime(index), &event, &EMPTY);
     }
     ledger.finish(SimTime(count), &EMPTY)
@@ -176,7 +176,8 @@ fn a_divergence_reports_the_exact_event_with_its_node_and_task() {
     let (first, events) = run(5_000, None);
     for at in [0, 1, 1_023, 1_024, 2_047, 3_333, 4_999] {
         let (second, others) = run(5_000, Some((at, different)));
-        let interval = first_unlike_interval(&first.checkpoints, &second.checkpoints).expect("they differ");
+        let interval =
+            first_differing_interval(&first.checkpoints, &second.checkpoints).expect("they differ");
         assert!(interval.contains(&at), "{at} in {interval:?}");
         assert_ne!(first.fingerprint, second.fingerprint);
         let divergence = first_divergence(5_000, None, others).expect("they differ");
@@ -200,7 +201,7 @@ fn a_divergence_reports_the_exact_event_with_its_node_and_task() {
 fn equal_runs_have_no_first_difference() {
     let (first, events) = run(3_000, None);
     let (second, _) = run(3_000, None);
-    assert_eq!(first_unlike_interval(&first.checkpoints, &second.checkpoints), None);
+    assert_eq!(first_differing_interval(&first.checkpoints, &second.checkpoints), None);
     assert_eq!(
         run_with_sink(3_000, None, None).fingerprint,
         first.fingerprint,
@@ -215,7 +216,7 @@ fn a_shorter_run_diverges_where_it_ends() {
     for count in [0, 1_500, 2_048] {
         let (second, fewer) = run(count, None);
         let interval =
-            first_unlike_interval(&first.checkpoints, &second.checkpoints).expect("one is shorter");
+            first_differing_interval(&first.checkpoints, &second.checkpoints).expect("one is shorter");
         assert!(interval.contains(&count), "{count} in {interval:?}");
         let this_ends = first_divergence(count, None, events.clone()).expect("one is shorter");
         assert_eq!(
@@ -272,7 +273,7 @@ fn a_line_shows_time_node_and_subject() {
         recorded(&event, |event| names.line(SimTime(8_214_031_500), event)),
         "   8.214031 s n3      intend       message 3#4 to n5 e2e"
     );
-    let event = Event::Seen(Seen::Exposed {
+    let event = Event::Seen(Observed::Exposed {
         message: message(4),
         node: NodeId(3),
         life: Life(1),
@@ -294,10 +295,10 @@ impl Monitor for AlwaysViolated {
     }
     fn event(&mut self, event: &Event<'_>, _: &Now<'_>, found: &mut Found) {
         self.seen.lock().expect("one thread").push(event.number());
-        found.broken(None::<NodeId>, String::new());
+        found.violation(None::<NodeId>, String::new());
     }
     fn end(&mut self, _: &Now<'_>, found: &mut Found) {
-        found.broken(None::<NodeId>, "end".to_owned());
+        found.violation(None::<NodeId>, "end".to_owned());
     }
 }
 

@@ -8,8 +8,8 @@ use crate::plan::{ClockFault, Death, FaultKind, LinkFault, Plan};
 use crate::protections::streams::OwnFault;
 use crate::protections::streams::coverage::{COVERAGE_POINTS, DELEGATION_EXPIRED};
 use crate::protections::streams::event::transaction::{Answer, Passage, Transaction};
-use crate::protections::streams::event::{Event, SeenKind};
-use crate::protections::streams::event::{Report, Seen, World};
+use crate::protections::streams::event::{Event, ObservedKind};
+use crate::protections::streams::event::{Observed, Report, World};
 use crate::protections::streams::samples::{
     EMPTY, OTHER_RECORD, RECORD, STREAM, Store, TRANSACTION, TestLedger as Ledger, distinct, message, plan,
 };
@@ -86,7 +86,7 @@ fn booted(life: u32, wall: u64) -> Event<'static> {
 fn answered(life: u32, transaction: &Transaction, verdict: VerdictKind) -> Event<'_> {
     let answer = Answer::Verdict(verdict);
     let message = Some(message(0));
-    Event::Seen(Seen::Answered {
+    Event::Seen(Observed::Answered {
         message,
         node: NODE,
         life: Life(life),
@@ -97,7 +97,7 @@ fn answered(life: u32, transaction: &Transaction, verdict: VerdictKind) -> Event
     })
 }
 fn dispatched(life: u32, ordinal: u32, intended_ns: u64, sent_ns: u64) -> Event<'static> {
-    Event::Seen(Seen::Dispatched {
+    Event::Seen(Observed::Dispatched {
         message: Some(message(ordinal)),
         node: NODE,
         life: Life(life),
@@ -222,7 +222,7 @@ fn windows_leases_and_replays_reach_their_coverage() {
     let at = |sequence| Transaction { sequence: Sequence(sequence), ..TRANSACTION };
     let (low, next, far) = (at(41), at(42), at(50));
     let exposed = |life, transaction| {
-        Event::Seen(Seen::Exposed { message: message(0), node: NodeId(0), life: Life(life), transaction })
+        Event::Seen(Observed::Exposed { message: message(0), node: NodeId(0), life: Life(life), transaction })
     };
     let first = answered(0, &low, VerdictKind::First);
     let none: Vec<&str> = vec![];
@@ -261,7 +261,8 @@ fn clocks_and_delegations_reach_their_coverage() {
     let events =
         [(0, booted(0, 5)), (3, Event::World(World::FaultBegan { fault: FaultId(0) })), (3, set(5, 6))];
     assert!(outcome_of(&plan, &EMPTY, &events).coverage.is_empty());
-    let refused = |reason| Event::Seen(Seen::Unverified { message: None, node: NODE, life: Life(0), reason });
+    let refused =
+        |reason| Event::Seen(Observed::Unverified { message: None, node: NODE, life: Life(0), reason });
     assert_eq!(coverage_of(&[refused(DELEGATION_EXPIRED)], vec![], 0), ["delegation/expired-refused"]);
     assert_eq!(coverage_of(&[refused("bad-signature")], vec![], 0), none);
 }
@@ -273,7 +274,7 @@ fn a_stall_is_covered_only_if_other_traffic_overtakes_it() {
         Event::World(World::FaultBegan { fault: FaultId(0) }),
         Event::World(World::FaultEnded { fault: FaultId(0) }),
     );
-    let handled = |class| Event::Seen(Seen::Handled { message: None, node: NODE, life: Life(0), class });
+    let handled = |class| Event::Seen(Observed::Handled { message: None, node: NODE, life: Life(0), class });
     let none: Vec<&str> = vec![];
     let passed = [begin, dispatched(0, 0, 0, 0), handled(Class::Control)];
     assert_eq!(coverage_of(&passed, stall(), 0), ["lane/stalled-while-others-moved"]);
@@ -416,7 +417,8 @@ fn a_fault_span_lasts_until_the_fault_ends_or_its_node_reboots() {
 fn verdicts_refusals_and_messages_are_counted() {
     let outcome = outcome(&distinct());
     assert_eq!(outcome.events, distinct().len() as u64);
-    let answers = distinct().iter().filter(|event| event.number() == SeenKind::Answered as u8).count() as u64;
+    let answers =
+        distinct().iter().filter(|event| event.number() == ObservedKind::Answered as u8).count() as u64;
     let Shape::Counts(verdicts) = &outcome.figures["verdicts"].shape else { panic!("unexpected shape") };
     assert_eq!(verdicts.values().sum::<u64>(), answers);
     assert_eq!((verdicts["stale"], verdicts["refused"], verdicts["failed-batch"]), (1, 2, 1));

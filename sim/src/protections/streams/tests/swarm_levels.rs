@@ -1,7 +1,7 @@
 //! Tests that a swarm level changes only the parts of a plan that belong to its kind.
 
 use super::generated_plans::everything;
-use crate::plan::draw::with_levels;
+use crate::plan::generator::with_levels;
 use crate::plan::swarm::{Level, Levels, levels};
 use crate::plan::{Action, Draw, Fault, FaultKind, Plan, Scenario, generate, generate_swarm};
 use crate::protection::Protection;

@@ -2,7 +2,7 @@
 
 use super::draft::prelude::*;
 use crate::plan::MAX_NODES;
-use crate::plan::draw::crashes::CRASHES;
+use crate::plan::generator::crashes::CRASHES;
 use std::collections::BTreeMap;
 
 section! {

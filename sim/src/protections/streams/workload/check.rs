@@ -135,13 +135,13 @@ impl Plan {
 mod tests {
     use super::*;
     use crate::plan::Crypto;
-    use crate::protections::streams::workload::yardstick;
+    use crate::protections::streams::workload::benchmark_plans;
     use crate::protections::streams::{Act, Config, LinksPlan, NamespacePlan};
     use groundhog_engine::streams::key::Class;
 
     /// The validation error of a plan with these link features and burst settings, if any.
     fn validation_error(links: LinksPlan, class: Class, bytes: u32, envelopes: u32) -> Option<String> {
-        let mut plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
+        let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         plan.config.change(|config: &mut Config| config.links = links);
         for action in &mut plan.actions {
             action.act.change(|act: &mut Act| {
@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn unused_link_features_are_not_serialized() {
-        let plan = yardstick::admissions(9, 1, Crypto::KeyedHash);
+        let plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         let text = plan.to_json();
         assert!(!text.contains("\"links\": {") && !text.contains("envelopes"), "{text}");
     }

@@ -1,8 +1,8 @@
 //! The keys of streams that have an effect only together with others.
 
 use super::draft::prelude::*;
-use crate::plan::draw::adjust::Dependency;
-use crate::plan::draw::dependencies::ADD_HUBS;
+use crate::plan::generator::adjust::Dependency;
+use crate::plan::generator::dependencies::ADD_HUBS;
 
 const AT_HUBS: &[&str] = &[
     "load.hub_per_mille",

@@ -15,7 +15,7 @@ use std::ops::{Deref, DerefMut};
 /// The imports that the generators of a plan's parts share.
 pub(crate) mod prelude {
     pub(crate) use super::{Draft, Sent, any_class};
-    pub(crate) use crate::plan::draw::adjust::{LONGER_CHAOS, MORE_NODES};
+    pub(crate) use crate::plan::generator::adjust::{LONGER_CHAOS, MORE_NODES};
     pub(crate) use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
     pub(crate) use crate::plan::{self, Death, Dice, FaultKind, Key, LinkFault, When};
     pub(crate) use crate::protections::streams::workload::acts::{Act, Burst, FrameName, Replay, Route};

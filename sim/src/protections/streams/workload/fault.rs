@@ -1,7 +1,7 @@
 //! Streams-specific faults, and the generation of handler stalls and slow processors.
 
 use super::draft::prelude::*;
-use crate::plan::{Entry, Span, Told};
+use crate::plan::{Entry, FaultDescription, Span};
 use crate::words::time;
 use serde::{Deserialize, Serialize};
 
@@ -30,11 +30,14 @@ pub enum OwnFault {
 
 impl OwnFault {
     /// Describes the fault. `until` is the clause for its end, which only a lowered budget appends itself.
-    pub(crate) fn told(&self, until: &str) -> Told {
+    pub(crate) fn told(&self, until: &str) -> FaultDescription {
         match self {
             OwnFault::StallHandler { node, class } => {
                 let what = format!("the {class} handler of {node} is stalled");
-                Told { whom: format!("{node} {class}"), ..Told::lasting("stalled-handler", *node, what) }
+                FaultDescription {
+                    whom: format!("{node} {class}"),
+                    ..FaultDescription::lasting("stalled-handler", *node, what)
+                }
             }
             OwnFault::Store { node, act, stopped_us } => {
                 let (kind, what) = act.words(*node);
@@ -44,7 +47,12 @@ impl OwnFault {
                     0 => ", while it runs".to_owned(),
                     stopped_us => format!(", with {node} stopped for {}", time(*stopped_us)),
                 };
-                Told { detail, more, lasts: false, ..Told::lasting(kind, *node, what) }
+                FaultDescription {
+                    detail,
+                    more,
+                    lasts: false,
+                    ..FaultDescription::lasting(kind, *node, what)
+                }
             }
         }
     }

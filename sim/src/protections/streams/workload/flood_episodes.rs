@@ -105,6 +105,6 @@ impl Episode<'_> {
     fn add_crash(&self, draft: &mut Draft<'_>, dice: &mut Dice) {
         let us = self.span.from_us + dice.between(self.length_us() / 2, self.length_us() * 3 / 4);
         let death = if dice.per_mille(500) { Death::Power } else { Death::Process };
-        draft.die(When::Time { us }, self.victim, death, dice);
+        draft.add_crash(When::Time { us }, self.victim, death, dice);
     }
 }

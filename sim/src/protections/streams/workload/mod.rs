@@ -2,6 +2,7 @@
 
 pub mod acts;
 pub(super) mod adversaries;
+pub mod benchmark_plans;
 pub(super) mod check;
 pub(super) mod dependencies;
 pub(super) mod draft;
@@ -19,4 +20,6 @@ pub(super) mod ring;
 pub(crate) mod settle_time;
 pub(super) mod steady;
 pub(super) mod store_acts;
-pub mod yardstick;
+
+#[doc(hidden)]
+pub use crate::compat::renamed::streams::workload::*;

@@ -3,8 +3,8 @@
 
 use super::draft::prelude::*;
 use super::load::LOAD;
-use crate::plan::draw::TIME;
-use crate::plan::draw::links::LINKS;
+use crate::plan::generator::TIME;
+use crate::plan::generator::links::LINKS;
 use crate::plan::{Draw, Scenario};
 
 section! {

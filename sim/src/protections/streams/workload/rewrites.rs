@@ -1,6 +1,6 @@
 //! Replacement values for stored records. The file keeps a valid checksum, so only the record's decoder can notice.
 
-use crate::plan::{Entry, FaultKind, Told};
+use crate::plan::{Entry, FaultDescription, FaultKind};
 use crate::protections::streams::model::record_format::{
     MAX_CUSTODY_ENTRIES, RECEIVER_TAG, SENDER_TAG, encode_key, parse,
 };
@@ -58,7 +58,7 @@ impl Rewrite {
     }
 
     /// Adapts the description of the fault that carries this rewrite.
-    pub fn describe(self, record: RecordOf, fault: Told) -> Told {
+    pub fn describe(self, record: RecordOf, fault: FaultDescription) -> FaultDescription {
         let content = match self {
             Self::TrailingByte => "an extra byte",
             Self::MissingByte => "its last byte missing",
@@ -69,7 +69,7 @@ impl Rewrite {
         };
         let kind = if self == Self::ExhaustedLease { "lease-exhausted" } else { "record-malformed" };
         let what = format!("the {record} at {} is rewritten with {content}", record.holder());
-        Told { kind, what, ..fault }
+        FaultDescription { kind, what, ..fault }
     }
 
     /// Returns the new value, or `None` if the old one is already invalid.

@@ -4,7 +4,7 @@
 use super::draft::prelude::*;
 use crate::accounts::account;
 use crate::plan::LinkPlan;
-use crate::plan::draw::links::LINKS;
+use crate::plan::generator::links::LINKS;
 use crate::protections::streams::ring::{Order, View};
 use serde::{Deserialize, Serialize};
 

@@ -170,11 +170,11 @@ mod tests {
     use super::*;
     use crate::plan::{Crypto, Plan};
     use crate::protections::streams;
-    use crate::protections::streams::workload::yardstick;
+    use crate::protections::streams::workload::benchmark_plans;
 
     /// The time at which a modified benchmark plan becomes idle, in milliseconds.
     fn at_rest_ms(edit: impl FnOnce(&mut Plan)) -> u64 {
-        let mut plan = yardstick::admissions(9, 10, Crypto::KeyedHash);
+        let mut plan = benchmark_plans::admissions(9, 10, Crypto::KeyedHash);
         plan.quiesce_us = 0;
         edit(&mut plan);
         at_rest_us(&streams::Plan::of(&plan.into()).unwrap()) / 1_000

@@ -379,7 +379,7 @@ fn draw_directory_faults(draft: &mut Draft<'_>, targeted: &mut Vec<NodeId>) {
         draft.fault(When::Time { us: at_us }, None, kind.into());
         resume_and_replay(draft, &used, at_us + MARGIN_US, &mut dice);
         let us = (at_us + 6 * MARGIN_US).min(draft.chaos_us - 1);
-        draft.die(When::Time { us }, node, Death::Process, &mut dice);
+        draft.add_crash(When::Time { us }, node, Death::Process, &mut dice);
         resume_and_replay(draft, &other, us + 4 * MARGIN_US, &mut dice);
     }
     report_shortfall(draft, &STORE.roots_removed, "root-removed", targeted.len() - targeted_before);
@@ -393,7 +393,7 @@ fn draw_directory_faults(draft: &mut Draft<'_>, targeted: &mut Vec<NodeId>) {
         let fault = DiskFault::Error;
         let operations = vec![DiskOperation::List];
         draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip: 0, count });
-        draft.die(When::Time { us: from_us + 1 }, node, Death::Process, &mut dice);
+        draft.add_crash(When::Time { us: from_us + 1 }, node, Death::Process, &mut dice);
         resume_and_replay(draft, &used, from_us + 8 * MARGIN_US, &mut dice);
     }
     report_shortfall(draft, &STORE.unlisted, "unlisted", targeted.len() - targeted_before);

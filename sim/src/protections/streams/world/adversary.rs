@@ -191,8 +191,9 @@ mod tests {
 
     #[test]
     fn flood_accounts_are_distinct_and_sign_deterministically() {
-        let plan = Plan::of(&crate::protections::streams::workload::yardstick::messages(10, 4, 1_000).into())
-            .unwrap();
+        let plan =
+            Plan::of(&crate::protections::streams::workload::benchmark_plans::messages(10, 4, 1_000).into())
+                .unwrap();
         let delegatee = KeyPair::from_seed(&[1; 32]);
         let by = |number| {
             let flood = Flood::one(NodeId(0), Class::Application, 3);

@@ -61,7 +61,7 @@ impl StreamsWorld<'_> {
             Due::Maintain { node, life } => self.maintain(node, life),
             Due::Gone { node, .. } => {
                 self.lose_all_peers(node);
-                self.die(node, Death::Process, 0);
+                self.crash_and_reboot(node, Death::Process, 0);
             }
             Due::HandOff { from, to } => self.run_hand_off(from, to),
         }

@@ -46,7 +46,7 @@ impl StreamsWorld<'_> {
     fn restore_budget(&mut self, node: NodeId) {
         self.node_state(node).budget_bytes = None;
         if self.is_up(node) && self.node_state(node).has_low_budget {
-            self.die(node, Death::Process, 0);
+            self.crash_and_reboot(node, Death::Process, 0);
         }
     }
 
@@ -83,7 +83,7 @@ impl StreamsWorld<'_> {
         second.identity = identity;
         second.budget_bytes = budget_bytes;
         second.belongs = true;
-        self.see(&Seen::SecondRuntime { node, of });
+        self.see(&Observed::SecondRuntime { node, of });
         let now = self.now();
         self.boot_at(now, node);
     }
@@ -92,7 +92,7 @@ impl StreamsWorld<'_> {
     pub(super) fn end_second_runtime(&mut self, node: NodeId) {
         self.node_state(node).belongs = false;
         if self.is_up(node) {
-            self.die(node, Death::Process, 0);
+            self.crash_and_reboot(node, Death::Process, 0);
         }
     }
 

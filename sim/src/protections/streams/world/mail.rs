@@ -265,7 +265,7 @@ impl StreamsWorld<'_> {
     pub(super) fn record_mail(&mut self, node: NodeId, letter: Letter, step: MailStep) {
         let Letter { message, transaction } = letter;
         let life = self.life(node);
-        self.see(&Seen::Mail { message, node, life, transaction, step });
+        self.see(&Observed::Mail { message, node, life, transaction, step });
     }
 
     /// Copies the mail that `to` is responsible for from `from`, keeping its expiry. Returns the number of new mails.

@@ -31,7 +31,7 @@ use self::references::FrameResolver;
 use self::ring::Member;
 use self::traffic::{ConnectionChange, Sending};
 use self::workload::{Job, SignedMessage};
-use super::checkers::Book;
+use super::checkers::StreamsMonitor;
 use super::conformance::carrier::CheckedCarrier;
 use super::conformance::{Audit, defaults};
 use super::event::subjects::Subjects;
@@ -46,7 +46,7 @@ use crate::invariants::InvariantSelection;
 use crate::ledger::mask::EventMask;
 use crate::ledger::{self, Readers};
 use crate::metrics::Instrument;
-use crate::plan::{self, Draft, Entry, Fault, LinkPlan, PlanError, Scenario, Told};
+use crate::plan::{self, Draft, Entry, Fault, FaultDescription, LinkPlan, PlanError, Scenario};
 use crate::protection::{Protection, Setup, Vocabulary};
 use crate::protections::streams::ring::Order;
 use crate::words::time;
@@ -75,7 +75,7 @@ mod prelude {
     pub(super) use crate::ledger::event::Event;
     pub(super) use crate::ledger::loss::LossCause;
     pub(super) use crate::protections::streams::conformance::{Auditor, Component};
-    pub(super) use crate::protections::streams::event::Seen;
+    pub(super) use crate::protections::streams::event::Observed;
     pub(super) use crate::protections::streams::event::link::LinkEvent;
     pub(super) use crate::protections::streams::metrics::buffer_gauges;
     pub(super) use crate::protections::streams::{Action, Burst, FrameName, Plan, Route};
@@ -240,7 +240,7 @@ impl Protection for Streams {
         act.read().map_or_else(|error| error.to_string(), |act: Act| act.words(node))
     }
 
-    fn told_fault(&self, plan: &plan::Plan, fault: &Fault, own: &Entry) -> Told {
+    fn told_fault(&self, plan: &plan::Plan, fault: &Fault, own: &Entry) -> FaultDescription {
         let until = format!(", until {}", time(fault.until_us.unwrap_or(plan.quiesce_us)));
         let description = own.read::<OwnFault>().expect("the plan was checked").told(&until);
         match Rewrite::of(&fault.kind) {
@@ -292,7 +292,9 @@ impl Protection for Streams {
         let accounts = plan.nodes.iter().map(|node| node.id).zip(dids.clone());
         let names = Names::new(accounts.filter(|(node, _)| owners.of(*node) == *node));
         let readers = Readers {
-            monitor: Box::new(Book::new(&plan, &names, catalogue::build_all(), selection).with_audit(&audit)),
+            monitor: Box::new(
+                StreamsMonitor::new(&plan, &names, catalogue::build_all(), selection).with_audit(&audit),
+            ),
             names: ledger::names::Names::new(Box::new(move |did| names.node(did)), LANES, &plan),
             subjects: Box::new(Subjects::new(&plan)),
         };
@@ -339,7 +341,7 @@ impl Protection for Streams {
 
     /// A restore action first runs when its backup is taken.
     fn first_due_us(&self, world: &World, index: u32) -> u64 {
-        let action = &world.kept::<RunState>().plan.actions[index as usize];
+        let action = &world.protection_state::<RunState>().plan.actions[index as usize];
         if let Act::PutBack { taken_us, .. } = action.act { taken_us } else { action.at_us }
     }
 
@@ -352,7 +354,7 @@ impl Protection for Streams {
     }
 
     fn boots(&self, world: &World, node: NodeId) -> bool {
-        world.kept::<RunState>().nodes[node.index()].belongs
+        world.protection_state::<RunState>().nodes[node.index()].belongs
     }
 
     fn ready(&self, world: &mut World, node: NodeId) {
@@ -476,12 +478,12 @@ impl DerefMut for StreamsWorld<'_> {
 impl StreamsWorld<'_> {
     #[inline]
     fn streams(&self) -> &RunState {
-        self.kept()
+        self.protection_state()
     }
 
     #[inline]
     fn streams_mut(&mut self) -> &mut RunState {
-        self.kept_mut()
+        self.protection_state_mut()
     }
 
     #[inline]

@@ -159,6 +159,6 @@ impl StreamsWorld<'_> {
     /// Records an event of a node's transport or application.
     pub(super) fn record_link(&mut self, node: NodeId, event: LinkEvent) {
         let life = self.life(node);
-        self.see(&Seen::Link { node, life, event });
+        self.see(&Observed::Link { node, life, event });
     }
 }

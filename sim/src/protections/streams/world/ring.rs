@@ -142,7 +142,7 @@ impl StreamsWorld<'_> {
     /// Makes the node a member and boots it, unless it is a member already.
     pub(super) fn join(&mut self, node: NodeId) {
         if !std::mem::replace(&mut self.node_state(node).belongs, true) {
-            self.see(&Seen::Joined { node });
+            self.see(&Observed::Joined { node });
             let now = self.now();
             self.boot_at(now, node);
         }
@@ -154,11 +154,11 @@ impl StreamsWorld<'_> {
             return;
         }
         let life = self.life(node);
-        self.see(&Seen::Left { node, life, hand_off });
+        self.see(&Observed::Left { node, life, hand_off });
         if hand_off && self.is_ready(node) {
             self.announce_departure(node, life);
         } else if self.is_up(node) {
-            self.die(node, Death::Process, 0);
+            self.crash_and_reboot(node, Death::Process, 0);
         }
     }
 
@@ -212,7 +212,7 @@ impl StreamsWorld<'_> {
     pub(super) fn run_hand_off(&mut self, from: NodeId, to: NodeId) {
         if self.member(to).present {
             let mails = self.hand_mail_over(from, to);
-            self.see(&Seen::HandedOff { from, to, mails });
+            self.see(&Observed::HandedOff { from, to, mails });
         }
     }
 
@@ -242,7 +242,7 @@ impl StreamsWorld<'_> {
             return Err(LossCause::HOP_BUDGET);
         }
         let stale = self.member(node).changes_seen != *ring_changes;
-        self.see(&Seen::Routed { message, node, next, hops: hops + 1, stale });
+        self.see(&Observed::Routed { message, node, next, hops: hops + 1, stale });
         Ok(next)
     }
 }

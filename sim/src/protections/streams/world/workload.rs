@@ -7,7 +7,7 @@ use super::prelude::*;
 use crate::ledger::alias::{Alias, AliasKind};
 use crate::protections::streams::event::transaction::Transaction;
 use crate::protections::streams::{Act, Flood, MailAct, Replay};
-use crate::world::plants::Planted;
+use crate::world::nondeterminism::InjectedNondeterminism;
 use smallvec::SmallVec;
 use std::collections::{BTreeSet, VecDeque};
 
@@ -111,7 +111,7 @@ impl StreamsWorld<'_> {
 
     /// The next job of a class for the sending task.
     pub(super) fn take_job(&mut self, node: NodeId, class: Class, waker: &Waker) -> Poll<Job> {
-        let planted = self.planted().filter(|planted| planted.reorders()).cloned();
+        let planted = self.nondeterminism().filter(|planted| planted.reorders()).cloned();
         let RunState { nodes, released, plan, .. } = self.streams_mut();
         let queue = &mut nodes[node.index()].life.jobs[class.index()];
         let Some(planted) = planted else { return queue.pop(waker) };
@@ -139,7 +139,7 @@ impl StreamsWorld<'_> {
         if !std::mem::replace(&mut signed.exposed, true) {
             let SignedMessage { from: node, transaction, .. } = *signed;
             let life = self.life(node);
-            self.see(&Seen::Exposed { message, node, life, transaction });
+            self.see(&Observed::Exposed { message, node, life, transaction });
         }
         if burst_of(&self.streams().plan, message).copies <= 1 {
             self.streams_mut().signed.remove(&message);
@@ -150,7 +150,7 @@ impl StreamsWorld<'_> {
 /// Injects nondeterminism: waits for a pair of messages from one burst and orders it by a hash map.
 /// `released` contains the pairs that are already ordered.
 fn pop_in_hash_order(
-    planted: &Planted,
+    planted: &InjectedNondeterminism,
     jobs: &mut VecDeque<Job>,
     released: &mut BTreeSet<MessageId>,
     plan: &Plan,

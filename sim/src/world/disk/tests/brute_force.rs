@@ -3,7 +3,7 @@
 use super::reference::{Image, Reference, parent, runs};
 use super::*;
 use crate::plan::Survivors;
-use crate::world::disk::Unread;
+use crate::world::disk::IsDeletedUnread;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
@@ -252,13 +252,14 @@ fn images(disk: &Disk) -> BTreeSet<Image> {
     survivors(disk).iter().map(image).collect()
 }
 
-/// Checks `certain` and `surviving` against every outcome of a power failure.
+/// Checks `possible_contents` and `surviving` against every outcome of a power failure.
 fn check_certainty(disk: &Disk) -> Result<(), TestCaseError> {
     let survivors = survivors(disk);
     for name in NAMES.into_iter().chain(["d/none"]) {
         let name = path(name);
-        let found: BTreeSet<Found> = survivors.iter().map(|survivor| survivor.visible_found(&name)).collect();
-        let reported: BTreeSet<Found> = disk.certain(name.as_str()).into_iter().collect();
+        let found: BTreeSet<RecordContent> =
+            survivors.iter().map(|survivor| survivor.visible_found(&name)).collect();
+        let reported: BTreeSet<RecordContent> = disk.possible_contents(name.as_str()).into_iter().collect();
         prop_assert_eq!(&reported, &found, "{:?}", name);
         let contents: BTreeSet<_> = survivors.iter().map(|survivor| seen(survivor, &name)).collect();
         let reported: BTreeSet<_> = disk.surviving(&name).iter().map(short).collect();
@@ -270,12 +271,12 @@ fn check_certainty(disk: &Disk) -> Result<(), TestCaseError> {
 /// The names that some tests treat as deleted unread.
 const UNREAD: [&str; 3] = ["d/t", "d/e/y", "d/e/f/z"];
 
-fn states(disk: &Disk, unread: Unread<'_>) -> BTreeSet<State> {
+fn states(disk: &Disk, unread: IsDeletedUnread<'_>) -> BTreeSet<State> {
     survivors(disk).iter().map(|survivor| survivor.state(unread)).collect()
 }
 
 /// Checks that `images` lists every state once, and that the listed survivors reproduce it.
-fn check_images(disk: &Disk, unread: Unread<'_>) -> Result<(), TestCaseError> {
+fn check_images(disk: &Disk, unread: IsDeletedUnread<'_>) -> Result<(), TestCaseError> {
     let Images { images, complete } = disk.images(unread, 65_536);
     prop_assert!(complete);
     let choices = disk.pending_choices();
@@ -444,9 +445,9 @@ proptest! {
         pair.disk.close(file);
         pair.disk.rename("d/fresh", "d/kept");
         pair.disk.flush_directory("d");
-        prop_assert_eq!(certain(&pair.disk, "d/kept"), generation(7));
+        prop_assert_eq!(possible_contents(&pair.disk, "d/kept"), generation(7));
         after.iter().for_each(|act| pair.apply_any(act));
-        prop_assert_eq!(certain(&pair.disk, "d/kept"), generation(7));
+        prop_assert_eq!(possible_contents(&pair.disk, "d/kept"), generation(7));
         pair.disk.power_failure(&mut |choice| coin(bits, choice));
         prop_assert_eq!(pair.disk.visible(&path("d/kept")), Some(record(7, 1_300)));
     }

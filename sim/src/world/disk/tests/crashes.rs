@@ -29,7 +29,7 @@ fn a_flush_makes_data_from_an_earlier_boot_durable() {
     let file = disk.open("d/a");
     disk.flush(file).expect("no fault is injected");
     disk.flush_directory("d");
-    assert_eq!(certain(&disk, "d/a"), generation(1));
+    assert_eq!(possible_contents(&disk, "d/a"), generation(1));
 }
 
 #[test]
@@ -146,7 +146,7 @@ fn a_removed_directory_comes_back_with_its_names_unless_its_parent_was_flushed()
         assert_eq!(after(&disk, "d/e/a", |_| false), Some(record(1, 10)));
         assert_eq!(after(&disk, "d/e/a", |_| true), None);
         disk.flush_directory("d");
-        assert_eq!(certain(&disk, "d/e/a"), [Found::Absent]);
+        assert_eq!(possible_contents(&disk, "d/e/a"), [RecordContent::Absent]);
         assert_eq!((disk.pending_names(), disk.inode_count()), (0, 2), "the root and `d`");
     }
 }
@@ -161,13 +161,16 @@ fn a_recreated_directory_starts_empty() {
         disk.flushed("d/e/b", record(2, 10));
         if profile == DiskProfile::Strict {
             // The old directory may come back, with the old names, and the new one is then lost with the new ones.
-            assert_eq!(certain(&disk, "d/e/a"), [Found::Absent, Found::Generation(1)]);
+            assert_eq!(
+                possible_contents(&disk, "d/e/a"),
+                [RecordContent::Absent, RecordContent::Generation(1)]
+            );
             assert_eq!(after(&disk, "d/e/b", |_| false), None);
         }
         disk.flush_directory("d/e");
         disk.flush_directory("d");
-        assert_eq!(certain(&disk, "d/e/a"), [Found::Absent]);
-        assert_eq!(certain(&disk, "d/e/b"), generation(2));
+        assert_eq!(possible_contents(&disk, "d/e/a"), [RecordContent::Absent]);
+        assert_eq!(possible_contents(&disk, "d/e/b"), generation(2));
     }
 }
 
@@ -201,13 +204,13 @@ fn a_directory_whose_flush_failed_must_be_recreated_to_become_durable() {
             let mut disk = disk.clone();
             disk.durable("d/e/a", record(1, 10));
             disk.flush_directory("d");
-            certain(&disk, "d/e/a")
+            possible_contents(&disk, "d/e/a")
         };
         assert!(believed.len() > 1, "{profile:?}: a later flush does not persist the directory");
         remove_directory(&mut disk, "d/e");
         create_directory(&mut disk, "d/e");
         disk.durable("d/e/a", record(1, 10));
         disk.flush_directory("d");
-        assert_eq!(certain(&disk, "d/e/a"), generation(1), "{profile:?}");
+        assert_eq!(possible_contents(&disk, "d/e/a"), generation(1), "{profile:?}");
     }
 }

@@ -65,12 +65,12 @@ fn after_a_failed_flush_later_flushes_succeed_without_writing() {
         disk.flush(file).expect("the retry reports success");
         disk.write_back(&mut |_| true);
         disk.flush_directory("d");
-        assert!(certain(&disk, "d/a").len() > 1, "{profile:?}");
+        assert!(possible_contents(&disk, "d/a").len() > 1, "{profile:?}");
         assert_eq!(after(&disk, "d/a", |_| false), Some(record(1, 600)));
         assert_eq!(after(&disk, "d/a", |_| true), Some(record(2, 600)));
         disk.write(file, record(3, 600));
         disk.flush(file).expect("no fault is injected");
-        assert_eq!(certain(&disk, "d/a"), generation(3), "a rewrite becomes durable");
+        assert_eq!(possible_contents(&disk, "d/a"), generation(3), "a rewrite becomes durable");
     }
 }
 
@@ -99,7 +99,7 @@ fn a_rewrite_after_a_failed_flush_also_persists_the_size() {
             .expect_err("the fault applies");
         disk.write(file, record(2, 1_300));
         disk.flush(file).expect("no fault is injected");
-        assert_eq!(certain(&disk, "d/a"), generation(2));
+        assert_eq!(possible_contents(&disk, "d/a"), generation(2));
     }
 }
 
@@ -123,13 +123,13 @@ fn later_flushes_do_not_persist_the_names_of_a_failed_directory_flush() {
         disk.create("d/b");
         disk.flush_directory("d");
         disk.write_back(&mut |_| true);
-        assert_eq!(certain(&disk, "d/b"), [Found::Torn]);
-        assert!(certain(&disk, "d/a").len() > 1, "{profile:?}");
+        assert_eq!(possible_contents(&disk, "d/b"), [RecordContent::Torn]);
+        assert!(possible_contents(&disk, "d/a").len() > 1, "{profile:?}");
         assert_eq!(after(&disk, "d/a", |_| false), None);
         disk.create("d/t");
         disk.rename("d/t", "d/a");
         disk.flush_directory("d");
-        assert_eq!(certain(&disk, "d/a"), [Found::Torn], "a rewrite becomes durable");
+        assert_eq!(possible_contents(&disk, "d/a"), [RecordContent::Torn], "a rewrite becomes durable");
     }
 }
 
@@ -171,7 +171,7 @@ fn a_lying_flush_makes_nothing_durable_and_a_later_truthful_one_does() {
         }
         assert_eq!(after(&disk, "d/a", |_| false), None);
         flushes.into_iter().for_each(|request| disk.must_succeed(request));
-        assert_eq!(certain(&disk, "d/a"), generation(1));
+        assert_eq!(possible_contents(&disk, "d/a"), generation(1));
     }
 }
 
@@ -186,7 +186,7 @@ fn a_bad_sector_cannot_be_read_until_it_is_written_again() {
     disk.flush(file).expect("the flush reports success");
     disk.flush_directory("d");
     assert_eq!(disk.read("d/a"), Err(DiskErrorKind::Io));
-    assert_eq!(certain(&disk, "d/a"), [Found::Torn]);
+    assert_eq!(possible_contents(&disk, "d/a"), [RecordContent::Torn]);
     disk.power_failure(&mut |_| false);
     disk.start_life();
     assert_eq!(disk.read("d/a"), Err(DiskErrorKind::Io), "it outlives a power failure");
@@ -194,7 +194,7 @@ fn a_bad_sector_cannot_be_read_until_it_is_written_again() {
     disk.write(file, record(2, 1_300));
     assert_eq!(disk.read("d/a"), Ok(record(2, 1_300)));
     disk.flush(file).expect("no fault is injected");
-    assert_eq!((disk.read("d/a"), certain(&disk, "d/a")), (Ok(record(2, 1_300)), generation(2)));
+    assert_eq!((disk.read("d/a"), possible_contents(&disk, "d/a")), (Ok(record(2, 1_300)), generation(2)));
 }
 
 #[test]
@@ -204,7 +204,7 @@ fn healing_repairs_bad_sectors() {
     assert!(disk.break_sector(&path("d/a"), 1) && !disk.break_sector(&path("d/b"), 1));
     assert_eq!(disk.read("d/a"), Err(DiskErrorKind::Io));
     disk.heal();
-    assert_eq!((disk.read("d/a"), certain(&disk, "d/a")), (Ok(record(1, 1_300)), generation(1)));
+    assert_eq!((disk.read("d/a"), possible_contents(&disk, "d/a")), (Ok(record(1, 1_300)), generation(1)));
 }
 
 #[test]
@@ -218,10 +218,10 @@ fn a_flipped_bit_is_durable_and_ends_when_written_again() {
     disk.flush_directory("d");
     let flipped = after(&disk, "d/a", |_| true).expect("the file exists");
     assert_eq!((flipped[598], flipped[599]), (1, 0));
-    assert_eq!(certain(&disk, "d/a"), [Found::Torn]);
+    assert_eq!(possible_contents(&disk, "d/a"), [RecordContent::Torn]);
     disk.must_succeed(write(2));
     disk.flush(file).expect("no fault is injected");
-    assert_eq!(certain(&disk, "d/a"), generation(2));
+    assert_eq!(possible_contents(&disk, "d/a"), generation(2));
 }
 
 #[test]
@@ -240,7 +240,7 @@ fn a_misdirected_sector_leaves_the_old_bytes_and_overwrites_another_file() {
     assert_eq!((&other[..512], &other[512..]), (&record(2, 1_024)[512..], &record(7, 1_024)[512..]));
     disk.must_succeed(write);
     disk.flush(file).expect("no fault is injected");
-    assert_eq!((disk.read("d/a"), certain(&disk, "d/a")), (Ok(record(2, 1_024)), generation(2)));
+    assert_eq!((disk.read("d/a"), possible_contents(&disk, "d/a")), (Ok(record(2, 1_024)), generation(2)));
 }
 
 #[test]

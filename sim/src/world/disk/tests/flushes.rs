@@ -99,8 +99,8 @@ fn a_rename_over_a_name_leaves_the_old_or_the_new_file_and_never_neither() {
         survivors.sort();
         assert_eq!(survivors, [Some(Some(record(1, 600))), Some(Some(record(2, 600)))]);
         disk.flush_directory("d");
-        assert_eq!(certain(&disk, "d/a"), generation(2));
-        assert_eq!(certain(&disk, "d/t"), [Found::Absent]);
+        assert_eq!(possible_contents(&disk, "d/a"), generation(2));
+        assert_eq!(possible_contents(&disk, "d/t"), [RecordContent::Absent]);
     }
 }
 
@@ -127,7 +127,11 @@ fn a_missing_directory_flush_can_lose_the_name() {
         let mut disk = disk(profile);
         disk.flushed("d/t", record(1, 600));
         disk.rename("d/t", "d/a");
-        assert_eq!(certain(&disk, "d/a"), [Found::Absent, Found::Generation(1)], "the name is unflushed");
+        assert_eq!(
+            possible_contents(&disk, "d/a"),
+            [RecordContent::Absent, RecordContent::Generation(1)],
+            "the name is unflushed"
+        );
     }
 }
 
@@ -138,16 +142,16 @@ fn losing_an_unflushed_directory_loses_everything_below_it() {
     disk.must_succeed(DiskRequest::CreateDirectory { path: path("d/e/f") });
     disk.durable("d/e/f/a", record(1, 600));
     let count = disk.inode_count();
-    assert!(certain(&disk, "d/e/f/a").len() > 1);
+    assert!(possible_contents(&disk, "d/e/f/a").len() > 1);
     disk.flush_directory("d/e");
-    assert!(certain(&disk, "d/e/f/a").len() > 1);
+    assert!(possible_contents(&disk, "d/e/f/a").len() > 1);
     let mut lost = disk.clone();
     lost.power_failure(&mut |_| false);
     assert_eq!((lost.visible(&path("d/e/f/a")), lost.inode_count()), (None, count - 3));
     lost.start_life();
     lost.must_succeed(DiskRequest::CreateDirectory { path: path("d/e") });
     disk.flush_directory("d");
-    assert_eq!(certain(&disk, "d/e/f/a"), generation(1));
+    assert_eq!(possible_contents(&disk, "d/e/f/a"), generation(1));
     assert_eq!(after(&disk, "d/e/f/a", |_| false), Some(record(1, 600)));
 }
 
@@ -183,8 +187,8 @@ fn a_rename_between_directories_is_durable_once_either_is_flushed() {
         disk.flushed("d/t", record(1, 10));
         disk.rename("d/t", "a");
         disk.flush_directory(flushed);
-        assert_eq!(certain(&disk, "a"), generation(1));
-        assert_eq!(certain(&disk, "d/t"), [Found::Absent]);
+        assert_eq!(possible_contents(&disk, "a"), generation(1));
+        assert_eq!(possible_contents(&disk, "d/t"), [RecordContent::Absent]);
         assert_eq!(disk.pending_names(), 0);
     }
 }
@@ -199,8 +203,8 @@ fn a_repeatedly_renamed_file_has_one_name_once_the_last_rename_is_durable() {
         disk.rename(from, to);
     }
     disk.flush_directory("e");
-    assert_eq!(certain(&disk, "d/b"), generation(1));
-    assert_eq!(certain(&disk, "d/a"), [Found::Absent]);
+    assert_eq!(possible_contents(&disk, "d/b"), generation(1));
+    assert_eq!(possible_contents(&disk, "d/a"), [RecordContent::Absent]);
 }
 
 #[test]
@@ -211,7 +215,7 @@ fn write_back_includes_the_changes_that_a_change_depends_on() {
     disk.create("d/a");
     let creation = disk.operations();
     disk.write_back(&mut |choice| choice == Choice::Name { operation: creation });
-    assert_eq!(certain(&disk, "d/a"), [Found::Torn]);
+    assert_eq!(possible_contents(&disk, "d/a"), [RecordContent::Torn]);
 }
 
 #[test]
@@ -222,8 +226,8 @@ fn write_back_persists_only_the_chosen_changes() {
         let first = disk.operations();
         disk.create("d/b");
         disk.write_back(&mut |choice| choice == Choice::Name { operation: first });
-        assert_eq!(certain(&disk, "d/a"), [Found::Torn]);
-        assert!(certain(&disk, "d/b").len() > 1);
+        assert_eq!(possible_contents(&disk, "d/a"), [RecordContent::Torn]);
+        assert!(possible_contents(&disk, "d/b").len() > 1);
         disk.write_back(&mut |_| true);
         assert!(disk.pending_choices().is_empty());
         assert_eq!(after(&disk, "d/b", |_| false), Some(Bytes::new()));

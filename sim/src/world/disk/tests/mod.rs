@@ -10,7 +10,7 @@ mod in_place;
 mod reference;
 mod space;
 
-use super::{Choice, Disk, DiskConfig, Found, Images, OpFault, State};
+use super::{Choice, Disk, DiskConfig, Images, OpFault, RecordContent, State};
 use crate::plan::DiskFault;
 use crate::plan::DiskProfile;
 use bytes::Bytes;
@@ -126,20 +126,22 @@ impl Disk {
     }
 
     /// The visible content of a file, parsed as a record.
-    pub(super) fn visible_found(&self, path: &DiskPath) -> Found {
+    pub(super) fn visible_found(&self, path: &DiskPath) -> RecordContent {
         match self.readable(path) {
-            None => Found::Absent,
-            Some(content) => content.and_then(|bytes| tag(&bytes)).map_or(Found::Torn, Found::Generation),
+            None => RecordContent::Absent,
+            Some(content) => {
+                content.and_then(|bytes| tag(&bytes)).map_or(RecordContent::Torn, RecordContent::Generation)
+            }
         }
     }
 }
 
-pub(super) fn certain(disk: &Disk, name: &str) -> Vec<Found> {
-    disk.certain(path(name).as_str()).into_vec()
+pub(super) fn possible_contents(disk: &Disk, name: &str) -> Vec<RecordContent> {
+    disk.possible_contents(path(name).as_str()).into_vec()
 }
 
-pub(super) fn generation(generation: u64) -> Vec<Found> {
-    vec![Found::Generation(generation)]
+pub(super) fn generation(generation: u64) -> Vec<RecordContent> {
+    vec![RecordContent::Generation(generation)]
 }
 
 /// A file's content after a power failure on a copy of the disk, or `None` if the file is lost.

@@ -78,7 +78,7 @@ fn a_loopback_connection_has_two_distinct_ends() {
     run.send_over(at_ms(50), 1, other, 0, 9);
     run.send_over(at_ms(50), 1, other, 0, 10);
     assert_eq!(run.lost.len(), 1, "a one-way fault spares the other direction");
-    assert_eq!(run.die(1).connections.len(), 2);
+    assert_eq!(run.disconnect_crashed(1).connections.len(), 2);
     assert_eq!(run.lost.len(), 3);
     let again = run.network.ready(node(1))[1];
     assert!(again.generation > other.generation, "generations are never reused");
@@ -110,7 +110,7 @@ fn a_dropped_connection_reopens_with_a_new_generation_when_the_fault_ends() {
     assert_eq!(lost.iter().map(|(frame, _)| frame.number.0).collect::<Vec<_>>(), [0]);
     assert!(run.network.disconnect(node(0), &first).is_none(), "the connection is already closed");
     assert_eq!((run.connections(0, 1), run.network.connect_ready().len()), (vec![second], 0));
-    run.die(1);
+    run.disconnect_crashed(1);
     let [other] = run.network.ready(node(1))[..] else { panic!("a restart does not bring the first back") };
     run.end(SimTime(0), 7);
     let [(_, again)] = run.network.connect_ready()[..] else { panic!("the first link reconnects") };
@@ -128,7 +128,7 @@ fn a_peer_notices_a_close_by_notification_or_idle_timeout() {
         if let Some(fault) = fault {
             run.begin(0, 0, 1, true, fault);
         }
-        let unnoticed = Unnoticed { node: node(1), life: Life(0), connection, closed_at: SimTime(0) };
+        let unnoticed = UnnoticedClose { node: node(1), life: Life(0), connection, closed_at: SimTime(0) };
         let mut now = SimTime(0);
         while let Some(later) = run.network.notices_later(now, &unnoticed, mute) {
             assert!(later > now);

@@ -92,7 +92,7 @@ fn nothing_passes_without_a_link_or_a_live_connection() {
     let mut run = Run::new(3, &[plain(0, 1)]);
     let lost = |sent, expected| matches!(sent, Sent::Lost { cause, .. } if cause == expected);
     assert!(lost(run.send(SimTime(0), 0, 2, 0, 0), LossCause::CONNECTION_CLOSED));
-    run.die(1);
+    run.disconnect_crashed(1);
     assert!(lost(run.send(SimTime(0), 0, 1, 0, 1), LossCause::RECEIVER_NOT_READY));
     let made = run.network.ready(node(1));
     assert_eq!(made, [Connection { peer: node(0), number: 0, generation: LinkGeneration(2), channels: 4 }]);
@@ -114,7 +114,7 @@ fn a_crash_closes_connections_and_returns_each_frame_once_with_its_cause() {
     run.send(at_ms(9), 0, 1, 0, 4);
     run.run_until(at_ms(15));
     assert_eq!(run.sequences(), [0, 1]);
-    let closed = run.die(1);
+    let closed = run.disconnect_crashed(1);
     let peers: Vec<NodeId> = closed.connections.iter().map(|connection| connection.peer).collect();
     assert_eq!(peers, [node(0), node(2)]);
     let causes: Vec<_> = closed.lost.iter().map(|(frame, cause)| (frame.number.0, *cause)).collect();
@@ -128,8 +128,8 @@ fn a_crash_closes_connections_and_returns_each_frame_once_with_its_cause() {
     run.finish();
     assert_eq!(run.sequences(), [0, 1]);
     // A node that is not ready has nothing to close.
-    run.die(1);
-    assert!(run.die(1).connections.is_empty());
+    run.disconnect_crashed(1);
+    assert!(run.disconnect_crashed(1).connections.is_empty());
 }
 
 #[test]
@@ -173,7 +173,7 @@ fn signals_return_after_the_latency_of_their_own_direction() {
         assert!((now.plus_ns(10 * MS)..=now.plus_ns(15 * MS)).contains(&at));
     }
     assert_eq!(run.network.signal_arrives(credit_at, &credit), SignalArrival::Arrived);
-    run.die(0);
+    run.disconnect_crashed(0);
     assert_eq!(run.network.signal_arrives(credit_at, &credit), SignalArrival::Gone);
     run.network.ready(node(0));
     assert_eq!(run.network.signal_arrives(credit_at, &credit), SignalArrival::Gone);

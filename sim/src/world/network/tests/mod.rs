@@ -162,8 +162,8 @@ impl Run {
         self.schedule(scheduled);
     }
 
-    fn die(&mut self, id: u16) -> Closed {
-        let closed = self.network.die(node(id));
+    fn disconnect_crashed(&mut self, id: u16) -> Closed {
+        let closed = self.network.disconnect_crashed(node(id));
         self.lost.extend(closed.lost.iter().map(|(frame, cause)| (frame.number, *cause)));
         closed
     }

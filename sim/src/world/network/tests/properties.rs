@@ -92,7 +92,7 @@ fn play(run: &mut Run, links: &[LinkPlan], steps: &[Step]) -> u64 {
             Step::End { nth } => run.end(now, nth),
             Step::Die { node } => {
                 alive[usize::from(node)] = false;
-                run.die(node);
+                run.disconnect_crashed(node);
             }
             Step::Boot { node: id } => {
                 if !std::mem::replace(&mut alive[usize::from(id)], true) {

@@ -237,7 +237,7 @@ impl Judge for Verdicts {
     const COUNTS_CASES: bool = true;
 
     fn begin(&mut self, plan: &Plan) {
-        self.config = plan.config.said();
+        self.config = plan.config.read_validated();
         self.nodes.resize_with(plan.nodes.len(), Phase::default);
         for node in (0..self.config.inherited_peers.max(plan.nodes.len() as u16)).map(NodeId) {
             let did = account(plan.seed, node);

@@ -63,7 +63,7 @@ impl Judge for MatchesModel {
          reference model. No limit is exceeded or enforced early.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.config = Some(plan.config.said());
+        self.config = Some(plan.config.read_validated());
     }
 
     fn event(&mut self, event: &Event<'_>, _: &mut Found<'_>) {

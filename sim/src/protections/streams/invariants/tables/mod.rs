@@ -78,7 +78,7 @@ impl Tables {
                 found.checked();
                 match open(node, *restored, &state.bad_records, now) {
                     Ok(model) => state.model = Some(Box::new(model)),
-                    Err(mistake) => found.broken(node, format!("{node} {mistake}")),
+                    Err(mistake) => found.violation(node, format!("{node} {mistake}")),
                 }
             }
             Report::Own(EngineEvent::Transition { .. } | EngineEvent::LinkLocal { .. }) => {
@@ -95,7 +95,7 @@ impl Tables {
             }
             _ => format!("{node} {mistake}"),
         };
-        found.broken(node, saw);
+        found.violation(node, saw);
     }
 }
 
@@ -110,10 +110,10 @@ impl Monitor for Tables {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match event {
             Event::World(World::Booted { node, .. }) => *self.nodes.at(*node) = NodeState::default(),
-            Event::Seen(Seen::Arrived { node, wall, transaction, introducer, .. }) => {
+            Event::Seen(Observed::Arrived { node, wall, transaction, introducer, .. }) => {
                 self.note_call(*node, Some(Call::new(transaction, *wall, Some(*introducer))));
             }
-            Event::Seen(Seen::Mail { node, transaction, step: MailStep::Taking, .. }) => {
+            Event::Seen(Observed::Mail { node, transaction, step: MailStep::Taking, .. }) => {
                 let wall = now.view.wall_clock(*node, now.at);
                 self.note_call(*node, wall.map(|wall| Call::new(transaction, wall, None)));
             }

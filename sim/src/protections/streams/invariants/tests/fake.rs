@@ -7,9 +7,9 @@ use crate::invariants::{EffectCause, FileId, InvariantSelection};
 use crate::ledger::Monitor;
 use crate::outcome::{Outcome, Violation};
 use crate::plan::{Action, ClockPlan, Costs, Death, DiskLatency, Entry, NodePlan, Plan, Profile};
-use crate::protections::streams::checkers::Book;
+use crate::protections::streams::checkers::StreamsMonitor;
 use crate::protections::streams::event::transaction::{Answer, Passage, Transaction};
-use crate::protections::streams::event::{Event, Report, Seen, World};
+use crate::protections::streams::event::{Event, Observed, Report, World};
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
 use crate::protections::streams::model::names::Names;
 use crate::protections::streams::model::stored_records::record_name_of;
@@ -133,7 +133,7 @@ static STREAM: std::sync::LazyLock<StreamKey> = std::sync::LazyLock::new(|| stre
 
 /// Feeds scripted events to one invariant and collects its violations.
 pub struct Ledger {
-    book: Book,
+    book: StreamsMonitor,
     at: SimTime,
     ns_per_event: u64,
     incarnations: BTreeMap<u16, u32>,
@@ -206,7 +206,7 @@ impl Ledger {
         let invariants = catalogue::build_all();
         let only = InvariantSelection::Ids([id.to_owned()].into());
         Self {
-            book: Book::new(&plan, &names, invariants, &only),
+            book: StreamsMonitor::new(&plan, &names, invariants, &only),
             at: SimTime(0),
             ns_per_event: 1_000,
             incarnations: BTreeMap::new(),
@@ -291,7 +291,7 @@ impl Ledger {
         let life = self.life(node);
         let verdict = VerdictKind::Advance;
         let node = NodeId(node);
-        self.event(&Event::Seen(Seen::Dispatched {
+        self.event(&Event::Seen(Observed::Dispatched {
             message: None,
             node,
             life,
@@ -306,7 +306,7 @@ impl Ledger {
     pub fn exposed(&mut self, node: u16, transaction: &Transaction) {
         let life = self.life(node);
         let message = message(u32::try_from(transaction.sequence.0).unwrap());
-        self.event(&Event::Seen(Seen::Exposed {
+        self.event(&Event::Seen(Observed::Exposed {
             message,
             node: NodeId(node),
             life,
@@ -334,7 +334,7 @@ impl Ledger {
     ) {
         let life = self.life(node);
         let node = NodeId(node);
-        self.event(&Event::Seen(Seen::Arrived {
+        self.event(&Event::Seen(Observed::Arrived {
             message: None,
             node,
             life,
@@ -355,7 +355,7 @@ impl Ledger {
         let life = self.life(node);
         let record = record_name_of(Table::Receiver, &transaction.stream);
         let node = NodeId(node);
-        self.event(&Event::Seen(Seen::Answered {
+        self.event(&Event::Seen(Observed::Answered {
             message: None,
             node,
             life,

@@ -3,7 +3,7 @@
 use super::*;
 
 pub(super) fn link_events() -> Vec<Event<'static>> {
-    let at = |node, life, event| Event::Seen(Seen::Link { node, life, event });
+    let at = |node, life, event| Event::Seen(Observed::Link { node, life, event });
     let acted = |message, payload, refused| LinkEvent::Acted { message, payload: [payload; 32], refused };
     let chunk = |message, outcome, cost_bytes, pending, expired, overflowed| LinkEvent::Chunk {
         message,

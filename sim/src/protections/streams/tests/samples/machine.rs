@@ -65,14 +65,14 @@ pub(super) fn machine() -> Vec<Event<'static>> {
 
 #[rustfmt::skip]
 pub(super) fn ring() -> Vec<Event<'static>> {
-    let routed = |message, node, next, hops, stale| Event::Seen(Seen::Routed { message, node, next, hops, stale });
+    let routed = |message, node, next, hops, stale| Event::Seen(Observed::Routed { message, node, next, hops, stale });
     vec![
-        Event::Seen(Seen::Joined { node: N }), Event::Seen(Seen::Joined { node: N2 }),
-        Event::Seen(Seen::Left { node: N, life: L, hand_off: true }), Event::Seen(Seen::Left { node: N2, life: L, hand_off: true }),
-        Event::Seen(Seen::Left { node: N, life: L2, hand_off: true }), Event::Seen(Seen::Left { node: N, life: L, hand_off: false }),
+        Event::Seen(Observed::Joined { node: N }), Event::Seen(Observed::Joined { node: N2 }),
+        Event::Seen(Observed::Left { node: N, life: L, hand_off: true }), Event::Seen(Observed::Left { node: N2, life: L, hand_off: true }),
+        Event::Seen(Observed::Left { node: N, life: L2, hand_off: true }), Event::Seen(Observed::Left { node: N, life: L, hand_off: false }),
         routed(Some(message(4)), N, N2, 1, false), routed(None, N, N2, 1, false), routed(Some(message(4)), N2, N2, 1, false),
         routed(Some(message(4)), N, N, 1, false), routed(Some(message(4)), N, N2, 64, false), routed(Some(message(4)), N, N2, 1, true),
-        Event::Seen(Seen::HandedOff { from: N, to: N2, mails: 0 }), Event::Seen(Seen::HandedOff { from: N2, to: N2, mails: 0 }),
-        Event::Seen(Seen::HandedOff { from: N, to: N, mails: 0 }), Event::Seen(Seen::HandedOff { from: N, to: N2, mails: 3 }),
+        Event::Seen(Observed::HandedOff { from: N, to: N2, mails: 0 }), Event::Seen(Observed::HandedOff { from: N2, to: N2, mails: 0 }),
+        Event::Seen(Observed::HandedOff { from: N, to: N, mails: 0 }), Event::Seen(Observed::HandedOff { from: N, to: N2, mails: 3 }),
     ]
 }

@@ -6,12 +6,12 @@ mod links;
 mod machine;
 mod messages;
 
-use super::checkers::Book;
+use super::checkers::StreamsMonitor;
 use super::event::LANES;
 use super::event::link::LinkEvent;
 use super::event::subjects::Subjects;
 use crate::invariants::{About, RecordImage, StoreUse, View};
-use crate::ledger::actor::{Doer, Task};
+use crate::ledger::actor::{Actor, Task};
 use crate::ledger::event::Event as Recorded;
 use crate::ledger::loss::LossCause;
 use crate::ledger::names::Names;
@@ -22,7 +22,7 @@ use crate::plan::{
     FaultKind, LinkPlan, NodePlan, Plan, Profile, When,
 };
 use crate::protections::streams::event::transaction::{Answer, MailGone, MailStep, Passage, Transaction};
-use crate::protections::streams::event::{Event, Report, Seen};
+use crate::protections::streams::event::{Event, Observed, Report};
 use crate::protections::streams::invariants;
 use crate::protections::streams::monitor::Monitor;
 use crate::protections::streams::{self, Act, Burst, Config};
@@ -59,22 +59,22 @@ pub fn recorded<T>(event: &Event<'_>, then: impl FnOnce(&Recorded<'_>) -> T) -> 
 }
 
 /// A ledger with the readers of streams and a given set of invariants.
-pub struct TestLedger(Ledger, Doer);
+pub struct TestLedger(Ledger, Actor);
 
 impl TestLedger {
     pub fn new(plan: &Plan, invariants: Vec<(About, Box<dyn Monitor>)>, options: LedgerOptions) -> Self {
         let plan = &Arc::new(read(plan.clone()));
         let accounts = invariants::Names::default();
         let readers = Readers {
-            monitor: Box::new(Book::new(plan, &accounts, invariants, &options.invariants)),
+            monitor: Box::new(StreamsMonitor::new(plan, &accounts, invariants, &options.invariants)),
             names: Names::new(Box::new(|did| Some(NodeId(u16::from(did.0[0])))), LANES, plan),
             subjects: Box::new(Subjects::new(plan)),
         };
-        Self(Ledger::new(readers, options.unhashed, options.sink), Doer::World("nothing was due yet"))
+        Self(Ledger::new(readers, options.unhashed, options.sink), Actor::World("nothing was due yet"))
     }
 
-    pub fn at_work(&mut self, doer: Doer) {
-        self.1 = doer;
+    pub fn at_work(&mut self, actor: Actor) {
+        self.1 = actor;
     }
 
     pub fn record(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View) {
@@ -249,6 +249,8 @@ pub fn distinct() -> Vec<Event<'static>> {
         [(N, L), (N2, L), (N, L2)].map(|(node, life)| Event::Engine { node, life, event })
     }));
     all.extend(ring());
-    all.extend([(N, N2), (N2, N2), (N, N)].map(|(node, of)| Event::Seen(Seen::SecondRuntime { node, of })));
+    all.extend(
+        [(N, N2), (N2, N2), (N, N)].map(|(node, of)| Event::Seen(Observed::SecondRuntime { node, of })),
+    );
     all
 }

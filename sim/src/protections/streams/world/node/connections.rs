@@ -47,14 +47,14 @@ impl Process {
         if let Some(under_way) = retired {
             if let Some((_, connection)) = connections.open.remove(&peer) {
                 let freed = Freed { slot: connection.slot(), under_way };
-                self.record(&Seen::ConnectionRetired { node, life, peer, freed });
+                self.record(&Observed::ConnectionRetired { node, life, peer, freed });
             }
             return;
         }
         let account = self.with_world(|world| world.did(peer));
         let connection =
             self.engine.connect(account).expect("no node is connected to more peers than it has slots");
-        self.record(&Seen::ConnectionAdmitted { node, life, peer, slot: connection.slot() });
+        self.record(&Observed::ConnectionAdmitted { node, life, peer, slot: connection.slot() });
         connections.sources.insert((peer, generation), (connection.slot(), connection.source()));
         connections.open.insert(peer, (generation, connection));
     }

@@ -50,7 +50,7 @@ impl Process {
                     world.observe(node, &charge);
                 }
                 let wall = world.wall_now(node);
-                world.see(&Seen::Arrived { message, node, life, wall, transaction, passage, introducer });
+                world.see(&Observed::Arrived { message, node, life, wall, transaction, passage, introducer });
             }),
             Step::Answered { message: verified, record, result, .. } => {
                 let record =
@@ -59,9 +59,17 @@ impl Process {
                     self.check_refusal(verified, error);
                 }
                 let answer = answer_of(result);
-                self.record(&Seen::Answered { message, node, life, transaction, record, passage, answer });
+                self.record(&Observed::Answered {
+                    message,
+                    node,
+                    life,
+                    transaction,
+                    record,
+                    passage,
+                    answer,
+                });
             }
-            Step::TimedOut => self.record(&Seen::AdmissionAbandoned { message, node, life, transaction }),
+            Step::TimedOut => self.record(&Observed::AdmissionAbandoned { message, node, life, transaction }),
             other => unreachable!("{other:?} is not part of an admission"),
         }
     }

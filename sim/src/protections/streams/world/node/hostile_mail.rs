@@ -39,7 +39,7 @@ pub(super) async fn drain(process: Arc<Process>) {
             expected != MailVerdict::Deferred,
         );
         if let MailVerdict::Rejected(reason) = verdict {
-            process.record(&Seen::Unverified { message: None, node, life, reason });
+            process.record(&Observed::Unverified { message: None, node, life, reason });
         }
     }
 }
@@ -82,7 +82,7 @@ impl Application<()> for RejectionRecorder<'_> {
     fn observe(&self, (): &mut (), step: Step<'_>) {
         let Process { node, life, .. } = *self.0;
         if let Step::Rejected(error) = step {
-            self.0.record(&Seen::Unverified { message: None, node, life, reason: error.id() });
+            self.0.record(&Observed::Unverified { message: None, node, life, reason: error.id() });
         }
     }
 }

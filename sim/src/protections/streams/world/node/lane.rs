@@ -141,7 +141,15 @@ impl Application<TrackedFrame> for SimLane<'_> {
         }
         let intended_ns = frame.inbound.tag.intended.0;
         let sent_ns = frame.inbound.tag.sent.0;
-        process.record(&Seen::Dispatched { message, node, life, transaction, verdict, intended_ns, sent_ns });
+        process.record(&Observed::Dispatched {
+            message,
+            node,
+            life,
+            transaction,
+            verdict,
+            intended_ns,
+            sent_ns,
+        });
         process.if_alive(|world| world.record_accepted(node, &frame.inbound, verified.payload()));
         let data = verified.transaction().data();
         if let Some(namespace) = &process.namespace
@@ -153,7 +161,7 @@ impl Application<TrackedFrame> for SimLane<'_> {
         self.spend_handler_time().await;
         process.if_alive(|world| {
             world.volatile(node).in_mailbox[stream.class.index()] -= 1;
-            world.see(&Seen::Handled { message, node, life, class: self.class });
+            world.see(&Observed::Handled { message, node, life, class: self.class });
         });
     }
 
@@ -171,7 +179,7 @@ impl Application<TrackedFrame> for SimLane<'_> {
         match step {
             Step::Rejected(error) => {
                 self.check_rejection(&frame.inbound, error);
-                process.record(&Seen::Unverified { message, node, life, reason: error.id() })
+                process.record(&Observed::Unverified { message, node, life, reason: error.id() })
             }
             Step::Chunk { .. } => process.record_chunk(message, self.peer, step),
             Step::Admitting { message: verified, connected, .. } => {
@@ -209,7 +217,7 @@ impl SimLane<'_> {
         let is_first = frame.forwarded.set(frames.clone()).is_ok();
         self.process.pipeline.compare("repeated forwarding of a frame", !is_first, false);
         self.process.if_alive(|world| {
-            world.see(&Seen::Relayed { message: frame.inbound.message, node, life });
+            world.see(&Observed::Relayed { message: frame.inbound.message, node, life });
             world.relay_on(node, &frame.inbound, &frames);
         });
     }

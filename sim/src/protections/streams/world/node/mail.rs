@@ -53,7 +53,7 @@ impl Application<Letter> for MailApplication<'_> {
         let Process { node, life, .. } = *self.process;
         let Letter { message, transaction } = *letter;
         self.process.if_alive(|world| {
-            world.see(&Seen::Dispatched {
+            world.see(&Observed::Dispatched {
                 message,
                 node,
                 life,
@@ -64,7 +64,7 @@ impl Application<Letter> for MailApplication<'_> {
             });
             let now = world.now();
             world.volatile(node).untaken.push((now, *letter));
-            world.see(&Seen::Handled { message, node, life, class: transaction.stream.class });
+            world.see(&Observed::Handled { message, node, life, class: transaction.stream.class });
         });
     }
 
@@ -89,7 +89,7 @@ impl Application<Letter> for MailApplication<'_> {
         }
         if let Step::Rejected(error) = step {
             let reason = error.id();
-            self.process.record(&Seen::Unverified { message, node, life, reason });
+            self.process.record(&Observed::Unverified { message, node, life, reason });
             self.process.if_alive(|world| world.record_mail(node, *letter, MailStep::NotTaken { reason }));
         } else {
             let admission =

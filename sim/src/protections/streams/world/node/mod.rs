@@ -24,8 +24,8 @@ use crate::protections::streams::conformance::verification::claims::Domain;
 use crate::protections::streams::model::specified;
 use crate::protections::streams::workload::hostile::Hostility;
 use crate::protections::streams::world::prelude::*;
-use crate::world::plants::Planted;
-use crate::world::{self, Asked, DATA_DIRECTORY};
+use crate::world::nondeterminism::InjectedNondeterminism;
+use crate::world::{self, DATA_DIRECTORY, StateProvider};
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::streams::node::Node;
 use groundhog_engine::streams::window::Digest;
@@ -48,7 +48,7 @@ struct Process {
     config: StreamsConfig,
     connections: Mutex<Connections>,
     plan: Arc<Plan>,
-    planted: Option<Arc<Planted>>,
+    planted: Option<Arc<InjectedNondeterminism>>,
     namespace: Option<NamespaceApplication>,
     reassembly: Mutex<ReassemblyModel>,
     oracle: Mutex<Oracle>,
@@ -69,7 +69,7 @@ impl Process {
         let shared = machine.shared().clone();
         let plan = shared.with(|world| Arc::clone(&StreamsWorld(world).streams().plan));
         let config = shared.with(|world| StreamsWorld(world).configure_boot(node));
-        let planted = shared.with(|world| world.planted().cloned());
+        let planted = shared.with(|world| world.nondeterminism().cloned());
         let opened = if plan.tuning == specified::tuning() {
             Streams::open(host, store_root(), config).await
         } else {
@@ -142,7 +142,7 @@ impl Process {
     }
 
     /// Records an event, unless this incarnation has crashed.
-    fn record(&self, event: &Seen) {
+    fn record(&self, event: &Observed) {
         self.if_alive(|world| world.see(event));
     }
 }
@@ -173,7 +173,7 @@ pub async fn live(machine: world::Node) {
         start("connections", "", Box::pin(connections::watch(Arc::clone(&process))));
     }
     let counters = process.engine.streams().watch_counters();
-    let read_counters: Asked = Box::new(move || Some(Box::new(counters()?)));
+    let read_counters: StateProvider = Box::new(move || Some(Box::new(counters()?)));
     machine.ready(Some(read_counters));
     loop {
         let (peer, class) =

@@ -88,7 +88,7 @@ fn record_not_sent(process: &Process, job: &Job, cause: LossCause) {
 fn record_refusal(process: &Process, job: &Job, error: &ReserveError) {
     let Process { node, life, .. } = *process;
     let refusal = Some(error.id());
-    process.record(&Seen::ReserveAnswered { message: job.message, node, life, answer: None, refusal });
+    process.record(&Observed::ReserveAnswered { message: job.message, node, life, answer: None, refusal });
     let cause = match error {
         ReserveError::Refused(Refusal::Commit(CommitError::Failed(_))) => LossCause::FAILED_BATCH,
         _ => LossCause::REFUSED,
@@ -102,7 +102,7 @@ async fn sign_and_send(process: &Process, job: &Job, sequence: Sequence) {
     if let Some(planted) = &process.planted {
         planted.before_signing().await;
     }
-    process.record(&Seen::ReserveAnswered { message, node, life, answer: Some(sequence), refusal: None });
+    process.record(&Observed::ReserveAnswered { message, node, life, answer: Some(sequence), refusal: None });
     let destination = process.with_world(|world| world.did(job.signed_for));
     let data = message_data(process, message);
     let draft = Draft {

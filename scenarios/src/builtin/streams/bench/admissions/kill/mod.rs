@@ -15,7 +15,7 @@ use checker::{KillChecker, Line};
 use groundhog_engine::bugs::Bug;
 use groundhog_engine::streams::SEQUENCE_LEASE;
 use groundhog_reports::{Failure, count, labelled};
-use groundhog_sim::draw::{Draws, Purpose};
+use groundhog_sim::random::{Purpose, RandomSource};
 use groundhog_sim::streams::invariants::at_most_once::AtMostOnce;
 use groundhog_sim::streams::invariants::one_digest::OneDigest;
 use serde_json::json;
@@ -47,7 +47,7 @@ const NOT_COVERED: &str = "power loss: SIGKILL leaves the page cache intact, so 
 
 pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
     let progress = Progress::new(Some(arguments.rounds.into()), "kills");
-    let draws = Draws::new(arguments.seed);
+    let draws = RandomSource::new(arguments.seed);
     let mut checker = KillChecker::default();
     let mut in_a_batch = Vec::new();
     for round in 1..=u64::from(arguments.rounds) {

@@ -48,7 +48,7 @@ pub struct Step {
 
 /// A sequence diagram.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Story {
+pub struct SequenceDiagram {
     /// A description of each action and fault. Empty for long plans.
     pub planned: Vec<String>,
     /// The nodes that have a column, from left to right.

@@ -197,7 +197,7 @@ fn faults(draft: &mut Draft, allowance: &mut Allowance) {
             }
             draft.fault(When::Time { us: span.from_us }, until_us, FaultKind::Clock { node, fault });
             if let ClockFault::BehindAtBoot { .. } = fault {
-                draft.die(When::Time { us: span.from_us + 1 }, node, Death::Power, &mut dice);
+                draft.add_crash(When::Time { us: span.from_us + 1 }, node, Death::Power, &mut dice);
             }
         }
     }

@@ -71,7 +71,7 @@ pub(super) fn draw(draft: &mut Draft) {
         let node = draft.busy_node(&mut dice);
         let us = draft.start_us(&mut dice, draft.chaos_us * 9 / 10 + 1, 0);
         let death = draft.sample_crash_kind(&mut dice);
-        draft.die(When::Time { us }, node, death, &mut dice);
+        draft.add_crash(When::Time { us }, node, death, &mut dice);
     }
 }
 
@@ -171,7 +171,7 @@ impl Draft {
         death: Death,
         dice: &mut Dice,
     ) -> FaultId {
-        self.die(When::Time { us: dice.aim.map_or(0, |aim| aim.at_us) }, node, death, dice);
+        self.add_crash(When::Time { us: dice.aim.map_or(0, |aim| aim.at_us) }, node, death, dice);
         let crash = self.faults.last_mut().expect("a crash was just added");
         crash.until_us = dice.aim.map(|aim| aim.deadline_us);
         let fault = crash.id;
@@ -181,7 +181,7 @@ impl Draft {
 
     /// Adds a crash, and limits its downtime so that the node is back well before any message must be
     /// delivered.
-    pub fn die(&mut self, at: When, node: NodeId, death: Death, dice: &mut Dice) {
+    pub fn add_crash(&mut self, at: When, node: NodeId, death: Death, dice: &mut Dice) {
         let (longest, remedy) = match at {
             When::Time { us } if self.steady.is_some() || self.restart_margin_us.is_some() => {
                 (self.chaos_us.saturating_sub(us), LONGER_CHAOS)

@@ -3,6 +3,9 @@
 //! They do not depend on call order, so removing a message or fault leaves all other values unchanged. Golden
 //! tests pin the mixing function, because changing it would change every run.
 
+#[doc(hidden)]
+pub use crate::compat::renamed::random::*;
+
 /// What a random value is used for. Values for different purposes are independent, even with the same
 /// identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -42,7 +45,7 @@ pub enum Purpose {
 
 /// The source of all random values in one run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Draws {
+pub struct RandomSource {
     seed: u64,
 }
 
@@ -52,7 +55,7 @@ pub struct Identity(u64);
 
 /// One random value. Use it for only one decision, because two decisions from the same value are correlated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Draw(u64);
+pub struct RandomValue(u64);
 
 const ODD: [u64; 4] =
     [0xa076_1d64_78bd_642f, 0xe703_7ed1_a0b4_28db, 0x8ebc_6af0_9c88_c6e3, 0x5899_65cc_7537_4cc3];
@@ -70,7 +73,7 @@ const fn avalanche(mut x: u64) -> u64 {
     x ^ (x >> 31)
 }
 
-impl Draws {
+impl RandomSource {
     /// Creates the source for a run with this seed (`Plan::seed`).
     pub const fn new(seed: u64) -> Self {
         Self { seed: avalanche(seed.wrapping_add(0x9e37_79b9_7f4a_7c15)) }
@@ -93,7 +96,7 @@ impl Draws {
 
     /// The random value for `purpose` and the identity of `words`.
     #[inline]
-    pub const fn draw<const N: usize>(self, purpose: Purpose, words: [u64; N]) -> Draw {
+    pub const fn draw<const N: usize>(self, purpose: Purpose, words: [u64; N]) -> RandomValue {
         self.identity(words).draw(purpose)
     }
 }
@@ -108,12 +111,12 @@ impl Identity {
 
     /// The random value for `purpose`.
     #[inline]
-    pub const fn draw(self, purpose: Purpose) -> Draw {
-        Draw(avalanche(self.0.wrapping_add((purpose as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15))))
+    pub const fn draw(self, purpose: Purpose) -> RandomValue {
+        RandomValue(avalanche(self.0.wrapping_add((purpose as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15))))
     }
 }
 
-impl Draw {
+impl RandomValue {
     /// All 64 bits.
     #[inline]
     pub const fn bits(self) -> u64 {
@@ -175,14 +178,14 @@ mod tests {
 
     #[test]
     fn draws_are_pinned() {
-        let draws = Draws::new(7);
+        let draws = RandomSource::new(7);
         let values = [
             draws.draw(Purpose::Latency, []).bits(),
             draws.draw(Purpose::Latency, [1]).bits(),
             draws.draw(Purpose::Loss, [1, 2]).bits(),
             draws.draw(Purpose::DiskSurvival, [1, 2, 3]).bits(),
             draws.draw(Purpose::DiskLatency, [1, 2, 3, 4, 5, 6]).bits(),
-            Draws::new(u64::MAX).draw(Purpose::Generate, [u64::MAX; 6]).bits(),
+            RandomSource::new(u64::MAX).draw(Purpose::Generate, [u64::MAX; 6]).bits(),
             draws.identity([1, 2]).with(3).draw(Purpose::DiskSurvival).bits(),
         ];
         // These values come from an independent implementation in another language.
@@ -202,7 +205,7 @@ mod tests {
 
     #[test]
     fn each_purpose_gives_a_different_value() {
-        let identity = Draws::new(1).identity([0, 0, 0]);
+        let identity = RandomSource::new(1).identity([0, 0, 0]);
         let distinct: std::collections::BTreeSet<u64> =
             ALL.iter().map(|purpose| identity.draw(*purpose).bits()).collect();
         assert_eq!(distinct.len(), ALL.len());
@@ -210,7 +213,7 @@ mod tests {
 
     #[test]
     fn the_word_count_is_part_of_an_identity() {
-        let draws = Draws::new(1);
+        let draws = RandomSource::new(1);
         assert_ne!(draws.identity([0]), draws.identity([0, 0]));
         assert_ne!(draws.identity([0, 0]), draws.identity([0, 0, 0]));
         assert_ne!(draws.identity([]), draws.identity([0]));
@@ -218,7 +221,7 @@ mod tests {
 
     #[test]
     fn small_neighbouring_identities_fill_the_range_evenly() {
-        let draws = Draws::new(3);
+        let draws = RandomSource::new(3);
         let mut buckets = [0u32; 16];
         for node in 0..64 {
             for sequence in 0..1_000 {
@@ -233,7 +236,7 @@ mod tests {
 
     #[test]
     fn chances_match_their_probability_and_are_exact_at_0_and_1000() {
-        let draws = Draws::new(11);
+        let draws = RandomSource::new(11);
         let share = |per_mille| {
             (0..10_000u64).filter(|i| draws.draw(Purpose::Loss, [*i]).chance_per_mille(per_mille)).count()
         };
@@ -244,7 +247,7 @@ mod tests {
 
     #[test]
     fn flipping_any_bit_of_any_word_flips_about_half_the_draw() {
-        let draws = Draws::new(5);
+        let draws = RandomSource::new(5);
         let words = [17u64, 4, 990, 2, 0, 1];
         let before = draws.draw(Purpose::Latency, words).bits();
         let mut flipped = 0;
@@ -263,7 +266,7 @@ mod tests {
     proptest! {
         #[test]
         fn below_and_between_stay_in_range(seed: u64, word: u64, a: u64, b: u64) {
-            let draw = Draws::new(seed).draw(Purpose::Latency, [word]);
+            let draw = RandomSource::new(seed).draw(Purpose::Latency, [word]);
             let (low, high) = (a.min(b), a.max(b));
             prop_assert!(draw.below(high.max(1)) < high.max(1));
             let within = draw.between(low, high);

@@ -159,7 +159,7 @@ pub(super) fn draw(draft: &mut Draft) {
         let operations = vec![DiskOperation::FlushDirectory];
         draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip: 0, count: 1 });
         let at = When::Time { us: span.until_us.saturating_sub(1) };
-        draft.die(at, node, Death::Process, &mut dice);
+        draft.add_crash(at, node, Death::Process, &mut dice);
     }
 }
 
@@ -190,7 +190,7 @@ fn failing_batches(draft: &mut Draft) {
         let per_mille = power.share(draft.roll(&DISKS.power_after_failure_per_mille, &mut dice));
         if dice.per_mille(per_mille) {
             let us = dice.between(span.from_us, span.until_us);
-            draft.die(When::Time { us }, node, Death::Power, &mut dice);
+            draft.add_crash(When::Time { us }, node, Death::Power, &mut dice);
         }
     }
 }
@@ -218,6 +218,6 @@ fn lost_markers(draft: &mut Draft) {
         let skip = dice.weighted(&[(1, 3), (2, 2), (3, 1)]);
         draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip, count: 1 });
         let us = good_us.saturating_add(dice.between(10_000, 60_000)).min(draft.chaos_us - 1);
-        draft.die(When::Time { us }, node, Death::Power, &mut dice);
+        draft.add_crash(When::Time { us }, node, Death::Power, &mut dice);
     }
 }

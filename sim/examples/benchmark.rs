@@ -1,13 +1,13 @@
 //! Runs one benchmark plan and nothing else, as a target for profilers.
 //!
-//! `valgrind --tool=callgrind target/release/examples/yardstick admissions <nodes> <messages per stream>`
-//! `valgrind --tool=callgrind target/release/examples/yardstick messages <nodes> <messages per node>`
+//! `valgrind --tool=callgrind target/release/examples/benchmark admissions <nodes> <messages per stream>`
+//! `valgrind --tool=callgrind target/release/examples/benchmark messages <nodes> <messages per node>`
 
 use groundhog_sim::plan::Crypto;
 
 use groundhog_sim::run::{RunOptions, run};
+use groundhog_sim::streams::benchmark_plans;
 use groundhog_sim::streams::run_transport_alone;
-use groundhog_sim::streams::yardstick;
 
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -17,11 +17,12 @@ fn main() {
     let nodes = u16::try_from(number(1, 10)).expect("a number of nodes");
     let outcome = match arguments.first().map(String::as_str) {
         Some("admissions") => {
-            run(&yardstick::admissions(nodes, number(2, 100), Crypto::KeyedHash), RunOptions::default())
+            run(&benchmark_plans::admissions(nodes, number(2, 100), Crypto::KeyedHash), RunOptions::default())
         }
-        Some("messages") => {
-            run_transport_alone(&yardstick::messages(nodes, number(2, 10_000), 100), RunOptions::default())
-        }
+        Some("messages") => run_transport_alone(
+            &benchmark_plans::messages(nodes, number(2, 10_000), 100),
+            RunOptions::default(),
+        ),
         _ => panic!("what to run: admissions or messages"),
     };
     let outcome = outcome.expect("the plan can be run");

@@ -4,6 +4,9 @@
 //! source, it does not intercept files, the process id, the environment, raw system calls, or threads that C
 //! code starts without attributes. Only a comparison of two runs reveals those.
 
+#[doc(hidden)]
+pub use crate::compat::renamed::nondeterminism::*;
+
 use crate::outcome::Outcome;
 use std::hash::{BuildHasher, RandomState};
 use std::io::Read;
@@ -16,13 +19,13 @@ macro_rules! plants {
     ($($variant:ident, $id:literal, $says:literal;)*) => {
         /// A kind of nondeterminism to inject.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum Plant {
+        pub enum Nondeterminism {
             $(#[doc = $says] $variant,)*
         }
 
-        impl Plant {
+        impl Nondeterminism {
             /// All kinds.
-            pub const ALL: &'static [Plant] = &[$(Plant::$variant,)*];
+            pub const ALL: &'static [Nondeterminism] = &[$(Nondeterminism::$variant,)*];
 
             /// Its id.
             pub const fn id(self) -> &'static str {
@@ -32,7 +35,7 @@ macro_rules! plants {
             }
 
             /// A description of what it does and of the expected result.
-            pub const fn says(self) -> &'static str {
+            pub const fn description(self) -> &'static str {
                 match self {
                     $(Self::$variant => $says,)*
                 }
@@ -62,7 +65,7 @@ plants! {
         "The size of a message comes from SystemTime and Instant read inside the run. madsim simulates both: two runs are equal.";
 }
 
-impl Plant {
+impl Nondeterminism {
     /// Looks up a kind by its id.
     pub fn from_id(id: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|plant| plant.id() == id)
@@ -77,8 +80,8 @@ const SIZES: u64 = 1_000;
 
 /// The state of the injected nondeterminism in one run.
 #[derive(Debug)]
-pub struct Planted {
-    plant: Plant,
+pub struct InjectedNondeterminism {
+    plant: Nondeterminism,
     /// The map's iteration order, once the map has been built.
     order: OnceLock<Vec<u64>>,
     /// A counter that a background thread increments until this is dropped.
@@ -86,17 +89,18 @@ pub struct Planted {
     struck: AtomicBool,
 }
 
-impl Planted {
+impl InjectedNondeterminism {
     /// Prepares the injection. Call this before the run begins, and not on the run's thread.
-    pub fn before_the_run(plant: Plant) -> Self {
-        let order = if plant == Plant::MapBefore { order_of_a_map().into() } else { OnceLock::new() };
-        let counter = (plant == Plant::CounterBefore).then(start_counting);
+    pub fn before_the_run(plant: Nondeterminism) -> Self {
+        let order =
+            if plant == Nondeterminism::MapBefore { order_of_a_map().into() } else { OnceLock::new() };
+        let counter = (plant == Nondeterminism::CounterBefore).then(start_counting);
         Self { plant, order, counter, struck: AtomicBool::new(false) }
     }
 
     /// Whether a map's iteration order decides the order in which pairs of messages are sent.
     pub fn reorders(&self) -> bool {
-        matches!(self.plant, Plant::MapBefore | Plant::MapInside)
+        matches!(self.plant, Nondeterminism::MapBefore | Nondeterminism::MapInside)
     }
 
     /// Whether the map's order swaps this pair of messages.
@@ -110,9 +114,9 @@ impl Planted {
     /// The size of the next message, if this kind of injection controls it.
     pub fn bytes(&self) -> Option<u32> {
         let drawn = match self.plant {
-            Plant::CounterBefore => self.counter.as_deref().map_or(0, next_count),
-            Plant::EntropyInside => entropy(),
-            Plant::ClockInside => time(),
+            Nondeterminism::CounterBefore => self.counter.as_deref().map_or(0, next_count),
+            Nondeterminism::EntropyInside => entropy(),
+            Nondeterminism::ClockInside => time(),
             _ => return None,
         };
         Some(1 + u32::try_from(drawn % SIZES).expect("below a thousand"))
@@ -121,15 +125,15 @@ impl Planted {
     /// Called by a sending task before it signs. Starts a thread or hangs, if that is the injection.
     pub async fn before_signing(&self) {
         match self.plant {
-            Plant::ThreadInside if !self.struck.swap(true, Ordering::Relaxed) => start_a_thread(),
-            Plant::TaskWithoutEnd => {
+            Nondeterminism::ThreadInside if !self.struck.swap(true, Ordering::Relaxed) => start_a_thread(),
+            Nondeterminism::TaskWithoutEnd => {
                 std::future::poll_fn(|task| {
                     task.waker().wake_by_ref();
                     Poll::<()>::Pending
                 })
                 .await;
             }
-            Plant::LoopWithoutEnd => loop {
+            Nondeterminism::LoopWithoutEnd => loop {
                 std::hint::spin_loop();
             },
             _ => {}
@@ -138,7 +142,7 @@ impl Planted {
 
     /// Makes a metric depend on the process id, if that is the injection.
     pub(super) fn at_the_end(&self, outcome: &mut Outcome) {
-        if self.plant == Plant::FigureOfProcess {
+        if self.plant == Nondeterminism::FigureOfProcess {
             outcome.intended += u64::from(std::process::id());
         }
     }
