@@ -1,4 +1,4 @@
-//! Names from release 84f2efc. Each module here is re-exported at the path that the release had.
+//! Names from earlier releases. Each module here is re-exported at the path that the release had.
 
 use crate::bugs::Bug;
 
@@ -62,5 +62,65 @@ impl Bug {
     #[deprecated(note = "use the field `summary`")]
     pub const fn summary(self) -> &'static str {
         self.summary
+    }
+}
+
+/// The former name of [`crate::store::inspect`].
+pub mod look {
+    pub use crate::store::inspect::{Cleared, StoreContents as Look, clear, read_contents as look};
+}
+
+pub mod registry {
+    #[doc(hidden)]
+    #[deprecated(note = "use `DEFAULT_MAX_ENTRIES`")]
+    pub const USUAL_ENTRIES: usize = crate::registry::DEFAULT_MAX_ENTRIES;
+
+    #[doc(hidden)]
+    #[deprecated(note = "use `DEFAULT_MAX_LIFETIME_S`")]
+    pub const USUAL_LIFETIME_S: u32 = crate::registry::DEFAULT_MAX_LIFETIME_S;
+}
+
+macro_rules! former_defaults {
+    ($($type:ty: $name:ident;)*) => {$(
+        #[doc(hidden)]
+        impl $type {
+            #[deprecated(note = "use `DEFAULT`")]
+            pub const $name: Self = Self::DEFAULT;
+        }
+    )*};
+}
+
+former_defaults! {
+    crate::guard::limits::Limits: USUAL;
+    crate::receipts::ReceiptsConfig: SEED;
+    crate::streams::chunks::ReassemblyLimits: SEED;
+    crate::streams::quota::LaneQuota: SEED;
+    crate::streams::quota::QuotaConfig: SEED;
+}
+
+#[doc(hidden)]
+impl crate::streams::message::MessageKind {
+    #[deprecated(note = "use `is_lookup`")]
+    pub const fn finds_its_end(self) -> bool {
+        self.is_lookup()
+    }
+}
+
+#[doc(hidden)]
+impl crate::streams::slots::SlotLimits {
+    #[deprecated(note = "use `max_streams`")]
+    pub const fn most_streams(&self) -> u64 {
+        self.max_streams()
+    }
+}
+
+#[cfg(unix)]
+#[doc(hidden)]
+impl crate::host::native::NativeMachine {
+    #[deprecated(note = "use `read_only`")]
+    pub fn only_looking(
+        base: &std::path::Path,
+    ) -> Result<std::sync::Arc<Self>, crate::host::native::NativeError> {
+        Self::read_only(base)
     }
 }

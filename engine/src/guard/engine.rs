@@ -54,7 +54,7 @@ impl GuardConfig {
             network_id,
             account,
             crypto: Crypto::Ed25519,
-            limits: Limits::USUAL,
+            limits: Limits::DEFAULT,
             semantics: SEMANTICS,
             bugs: Bugs::NONE,
         }

@@ -5,7 +5,7 @@ use super::regime::Regime;
 use crate::bugs::Bugs;
 use crate::host::observe::RecordName;
 use crate::identity::Did;
-use crate::store::look::Look;
+use crate::store::inspect::StoreContents;
 use crate::store::name::record_name;
 use crate::store::{BadReason, Record};
 use crate::units::Sequence;
@@ -55,12 +55,12 @@ pub struct Inspected {
 }
 
 /// Whether any record identifies the store as a guard's.
-pub fn is_guard_store(look: &Look) -> bool {
-    inspect(look).iter().any(|record| record.is_lease || record.peer.is_some())
+pub fn is_guard_store(contents: &StoreContents) -> bool {
+    inspect(contents).iter().any(|record| record.is_lease || record.peer.is_some())
 }
 
 /// Interprets every record of a store as the current release does. The result is sorted by name.
-pub fn inspect(look: &Look) -> Vec<Inspected> {
+pub fn inspect(contents: &StoreContents) -> Vec<Inspected> {
     let lease = record_name(OWN_KEY);
     let describe = |record, key: Option<&str>, finding| Inspected {
         record,
@@ -69,10 +69,10 @@ pub fn inspect(look: &Look) -> Vec<Inspected> {
         finding,
     };
     let mut records = Vec::new();
-    for stored in &look.scan.records {
+    for stored in &contents.scan.records {
         records.push(describe(stored.name, Some(&stored.record.storage_key), content(&stored.record)));
     }
-    for bad in &look.scan.bad {
+    for bad in &contents.scan.bad {
         // The key inside a misfiled record does not identify the peer whose record it overwrote.
         let key = if bad.reason == BadReason::Misfiled { None } else { bad.storage_key.as_deref() };
         records.push(describe(bad.name, key, Err(Defect::Store(bad.reason))));

@@ -19,13 +19,13 @@ pub struct Limits {
 
 impl Default for Limits {
     fn default() -> Self {
-        Self::USUAL
+        Self::DEFAULT
     }
 }
 
 impl Limits {
     /// The defaults: five minutes of age and of skew, and one hour of peer age.
-    pub const USUAL: Self =
+    pub const DEFAULT: Self =
         Self { max_age_ms: 300_000, max_skew_ms: 300_000, max_peer_age_ms: 3_600_000, max_peers: 4_096 };
 
     /// How long an accepted message can stay fresh: `max_skew_ms + max_age_ms`.
@@ -113,15 +113,15 @@ mod tests {
             (u64::MAX, Err(NotFresh::Future { ahead_ms: u64::MAX - NOW, max_skew_ms })),
         ];
         for (stamped, expected) in cases {
-            assert_eq!(Limits::USUAL.freshness(WallMs(stamped), WallMs(NOW)), expected, "{stamped}");
+            assert_eq!(Limits::DEFAULT.freshness(WallMs(stamped), WallMs(NOW)), expected, "{stamped}");
         }
     }
 
     #[test]
     fn the_peer_age_must_exceed_the_sum_of_age_and_skew() {
-        let of = |max_peer_age_ms| Limits { max_peer_age_ms, ..Limits::USUAL }.check();
+        let of = |max_peer_age_ms| Limits { max_peer_age_ms, ..Limits::DEFAULT }.check();
         let too_short = |max_peer_age_ms| Err(PeerAgeTooShort { max_peer_age_ms, horizon_ms: 600_000 });
-        assert_eq!(Limits::USUAL.check(), Ok(()));
+        assert_eq!(Limits::DEFAULT.check(), Ok(()));
         assert_eq!(of(600_001), Ok(()));
         assert_eq!(of(600_000), too_short(600_000));
         assert_eq!(of(301_000), too_short(301_000), "one tolerance alone is not enough");
@@ -137,7 +137,7 @@ mod tests {
             age in 0_u64..100, skew in 0_u64..100, ahead in 0_u64..100, began_ns in 0_u64..2_000_000,
             waited_ns in 0_u64..300_000_000,
         ) {
-            let limits = Limits { max_age_ms: age, max_skew_ms: skew, ..Limits::USUAL };
+            let limits = Limits { max_age_ms: age, max_skew_ms: skew, ..Limits::DEFAULT };
             let wall = |ns: u64| WallMs(1_000 + ns / 1_000_000);
             let stamped = wall(began_ns).plus_ms(ahead.min(skew));
             prop_assert!(limits.freshness(stamped, wall(began_ns)).is_ok());

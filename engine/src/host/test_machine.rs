@@ -89,13 +89,13 @@ impl TestMachine {
         self.wall_ms.store(now.0, Ordering::SeqCst);
     }
 
-    /// Blocks `verb` operations: they take effect, but do not complete until [`Self::let_go`].
+    /// Blocks `verb` operations: they take effect, but do not complete until [`Self::release_held`].
     pub(crate) fn hold(&self, verb: &'static str) {
         self.hold.send_replace(Some(verb));
     }
 
     /// Lets the blocked operations complete.
-    pub(crate) fn let_go(&self) {
+    pub(crate) fn release_held(&self) {
         self.hold.send_replace(None);
     }
 
@@ -130,7 +130,7 @@ impl TestMachine {
 
     /// Hangs the disk until the next crash, after `operations` more operations. The last of them takes effect
     /// but never completes.
-    pub(crate) fn stand_still_after(&self, operations: u32) {
+    pub(crate) fn hang_after(&self, operations: u32) {
         self.locked().left = Some(operations);
     }
 
@@ -176,7 +176,7 @@ impl TestMachine {
         self.locked().disk.put(path, Some(Bytes::copy_from_slice(content)));
     }
 
-    pub(crate) fn take_away(&self, path: &DiskPath) {
+    pub(crate) fn delete(&self, path: &DiskPath) {
         self.content(path).expect("the file is there");
         self.locked().disk.put(path, None);
     }
@@ -184,7 +184,7 @@ impl TestMachine {
     /// Removes a directory and its files.
     pub(crate) fn take_directory_away(&self, directory: &DiskPath) {
         for name in self.names(directory) {
-            self.take_away(&directory.join(&name));
+            self.delete(&directory.join(&name));
         }
         self.locked().disk.put(directory, None);
     }

@@ -40,7 +40,7 @@ pub struct ReceiptsConfig {
 
 impl ReceiptsConfig {
     /// The production configuration; see `docs/receipts.md`.
-    pub const SEED: ReceiptsConfig = ReceiptsConfig {
+    pub const DEFAULT: ReceiptsConfig = ReceiptsConfig {
         seen_capacity: NonZeroUsize::new(1_024).unwrap(),
         waits: 256,
         introduction_window_ms: 10_000,
@@ -65,6 +65,6 @@ impl ReceiptsConfig {
 
 impl Default for ReceiptsConfig {
     fn default() -> Self {
-        Self::SEED
+        Self::DEFAULT
     }
 }

@@ -91,7 +91,7 @@ mod tests {
         deferred_capacity: 2,
         deferred_ceiling_ms: 10_000,
         deferred_retry_ms: NonZeroU64::new(4_000).unwrap(),
-        ..ReceiptsConfig::SEED
+        ..ReceiptsConfig::DEFAULT
     };
 
     #[test]

@@ -7,10 +7,10 @@ use crate::units::WallMs;
 use serde::{Deserialize, Serialize};
 
 /// The default capacity, in ids.
-pub const USUAL_ENTRIES: usize = 10_000;
+pub const DEFAULT_MAX_ENTRIES: usize = 10_000;
 
 /// The default maximum lifetime of a message, in seconds.
-pub const USUAL_LIFETIME_S: u32 = 1_800;
+pub const DEFAULT_MAX_LIFETIME_S: u32 = 1_800;
 
 /// What becomes of an id whose handler rejects its message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,9 +27,9 @@ pub enum WhenRejected {
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RegistryConfig {
-    /// The capacity in ids, and in signers whose certificate number is remembered. 0 means [`USUAL_ENTRIES`], and a negative value refuses every message.
+    /// The capacity in ids, and in signers whose certificate number is remembered. 0 means [`DEFAULT_MAX_ENTRIES`], and a negative value refuses every message.
     pub max_entries: i64,
-    /// The maximum lifetime of a message, in seconds. 0 means [`USUAL_LIFETIME_S`].
+    /// The maximum lifetime of a message, in seconds. 0 means [`DEFAULT_MAX_LIFETIME_S`].
     pub max_lifetime_s: u32,
     /// What becomes of an id whose handler rejects its message.
     pub when_rejected: WhenRejected,
@@ -44,7 +44,7 @@ impl RegistryConfig {
         match self.max_entries {
             0 if self.bugs.has(Bug::ZeroIsUnlimited) => usize::MAX,
             ..0 if !self.bugs.has(Bug::NegativeIsUsual) => 0,
-            ..=0 => USUAL_ENTRIES,
+            ..=0 => DEFAULT_MAX_ENTRIES,
             entries => usize::try_from(entries).unwrap_or(usize::MAX),
         }
     }
@@ -55,7 +55,7 @@ impl RegistryConfig {
         if now_s > expires_at_s.into() && !self.bugs.has(Bug::LifetimeUnchecked) {
             return Err(NotReserved::Expired { expires_at_s, now_s });
         }
-        let longest_s = if self.max_lifetime_s == 0 { USUAL_LIFETIME_S } else { self.max_lifetime_s };
+        let longest_s = if self.max_lifetime_s == 0 { DEFAULT_MAX_LIFETIME_S } else { self.max_lifetime_s };
         if u64::from(expires_at_s) > now_s + u64::from(longest_s) {
             return Err(NotReserved::TooFarAhead { expires_at_s, now_s, longest_s });
         }

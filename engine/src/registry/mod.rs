@@ -18,7 +18,9 @@ mod reservations;
 #[cfg(test)]
 mod tests;
 
-pub use config::{RegistryConfig, USUAL_ENTRIES, USUAL_LIFETIME_S, WhenRejected};
+pub use crate::compat::registry::*;
+
+pub use config::{DEFAULT_MAX_ENTRIES, DEFAULT_MAX_LIFETIME_S, RegistryConfig, WhenRejected};
 pub use counters::Counters;
 pub use engine::Registry;
 pub use error::{NotReserved, Rejection};

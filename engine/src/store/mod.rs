@@ -11,12 +11,14 @@ pub mod bugs;
 mod claim;
 mod error;
 pub mod frame;
-pub mod look;
+pub mod inspect;
 pub mod name;
 mod open;
 #[cfg(test)]
 mod tests;
 mod write;
+
+pub use crate::compat::look;
 
 pub use error::{BatchError, OpenError, StoreError};
 pub(crate) use write::roles;

@@ -78,7 +78,7 @@ impl StreamsConfig {
             crypto: Crypto::Ed25519,
             storage: Storage::Authoritative { capacity_bytes: store::CAPACITY_BYTES },
             capacity: STREAM_CAPACITY,
-            quota: Some(QuotaConfig::SEED),
+            quota: Some(QuotaConfig::DEFAULT),
             slots: SlotLimits::for_successors(DEFAULT_SUCCESSORS),
             bugs: Bugs::NONE,
         }
@@ -179,7 +179,7 @@ impl Streams {
         let (destination, account) = (verified.transaction().destination, self.config.account);
         if destination != account {
             let refused = AdmitError::NotDestination { destination, account };
-            return Admitting { record: None, judged: Waiting(Err(Some(refused))) };
+            return Admitting { record: None, verdict: Waiting(Err(Some(refused))) };
         }
         self.admit_here(verified, arrival)
     }
@@ -194,7 +194,7 @@ impl Streams {
         let bugs = self.config.bugs;
         if transaction.kind() == MessageKind::Chunk && !bugs.has(Bug::ChunkEnvelopesAdmitted) {
             let refused = AdmitError::ChunkEnvelope { stream, sequence };
-            return Admitting { record: None, judged: Waiting(Err(Some(refused))) };
+            return Admitting { record: None, verdict: Waiting(Err(Some(refused))) };
         }
         let mut record = None;
         let treatment = self.namespaces.treatment(&stream, transaction.data(), arrival.link, bugs);
@@ -202,7 +202,7 @@ impl Streams {
             true => MonotonicNs(verified.at().0.saturating_mul(1_000_000)),
             false => self.host.monotonic_now(),
         };
-        let judged = self.transact(|tables, staging| {
+        let verdict = self.transact(|tables, staging| {
             let arriving = Arriving {
                 stream: &stream,
                 sequence,
@@ -233,7 +233,7 @@ impl Streams {
             let verdict = admitted.result?;
             PendingVerdict::new(verdict, verified, arrival.witness, &self.config)
         });
-        Admitting { record, judged }
+        Admitting { record, verdict }
     }
 
     /// Removes dispatched mail from custody. The caller owns the mail once the future succeeds, which happens
@@ -355,11 +355,11 @@ impl Streams {
     /// Returns a function that reads the counters without blocking or keeping the store open. The function
     /// returns `None` while the tables are locked and after they are closed.
     pub fn watch_counters(&self) -> impl Fn() -> Option<Counters> + use<> {
-        let look = |commit: &GroupCommit<Tables>| {
+        let read = |commit: &GroupCommit<Tables>| {
             commit.watch(|tables, persistence_failure| Counters { persistence_failure, ..*tables.counters() })
         };
-        let look = self.commit.as_ref().map(look);
-        move || look.as_ref().map_or_else(|| Some(Counters::default()), |look| look())
+        let read = self.commit.as_ref().map(read);
+        move || read.as_ref().map_or_else(|| Some(Counters::default()), |read| read())
     }
 
     /// How many streams a table holds, staged ones included.
@@ -367,8 +367,8 @@ impl Streams {
         self.read(|tables| tables.streams(table)).unwrap_or(0)
     }
 
-    fn read<T>(&self, look: impl FnOnce(&Tables) -> T) -> Option<T> {
-        self.commit.as_ref().map(|commit| commit.read(look))
+    fn read<T>(&self, read: impl FnOnce(&Tables) -> T) -> Option<T> {
+        self.commit.as_ref().map(|commit| commit.read(read))
     }
 }
 

@@ -110,7 +110,7 @@ impl ForkEvidence {
             return Err(EvidenceError::SameDigest);
         }
         let statement = statement(&self.accepted, &self.incoming, &incoming, self.witnessed, network_id);
-        if !self.seal.is_over(crypto, &statement) {
+        if !self.seal.signs(crypto, &statement) {
             return Err(EvidenceError::BadSignature);
         }
         let Transaction { destination, sequence, .. } = self.incoming;
@@ -134,7 +134,7 @@ impl ForkEvidence {
         let statement = accepted.statement(Purpose::Transaction, network_id);
         let proven = accepted.digest() == self.accepted
             && seal.delegation.is_signed(network_id, crypto)
-            && seal.is_over(crypto, &statement)
+            && seal.signs(crypto, &statement)
             && seal.delegation.delegator.did() == fork.stream.origin
             && accepted.destination == fork.stream.destination
             && accepted.class() == fork.stream.class

@@ -2,11 +2,11 @@
 
 use super::key::{StreamKey, Table};
 use super::record::{self, Stored};
-use super::tables::{BadStream, Unrestorable, believed};
+use super::tables::{BadStream, Unrestorable, decode_stream};
 use crate::host::Host;
 use crate::host::disk::DiskPath;
 use crate::host::observe::RecordName;
-use crate::store::look::{Look, look};
+use crate::store::inspect::{StoreContents, read_contents};
 use crate::store::{OpenError, StoredRecord};
 
 /// The result of inspecting one record.
@@ -38,7 +38,7 @@ pub struct Inspection {
 /// # Errors
 /// [`OpenError`]; `Locked` if a node has the store open, `RootMissing` if the directory does not exist.
 pub async fn inspect(host: &Host, root: &DiskPath) -> Result<Inspection, OpenError> {
-    let Look { scan, file_bytes, unmarked, temporaries } = look(host, root).await?;
+    let StoreContents { scan, file_bytes, unmarked, temporaries } = read_contents(host, root).await?;
     let describe = |record: RecordName, finding, spells| Inspected {
         record,
         file_bytes: file_bytes.get(&record).copied(),
@@ -47,7 +47,7 @@ pub async fn inspect(host: &Host, root: &DiskPath) -> Result<Inspection, OpenErr
         spells,
     };
     let valid = scan.records.iter().map(|StoredRecord { name, record, .. }| {
-        let finding = believed(*name, record);
+        let finding = decode_stream(*name, record);
         let spells = match &finding {
             Ok(stored) => Some((stored.table(), *stored.key())),
             Err(_) => record::parse_storage_key(&record.storage_key),

@@ -60,9 +60,9 @@ impl MessageKind {
         }
     }
 
-    /// Whether it is a search, which is signed for its first hop and ends at the last node named in its
+    /// Whether it is a lookup, which is signed for its first hop and ends at the last node named in its
     /// header.
-    pub const fn finds_its_end(self) -> bool {
+    pub const fn is_lookup(self) -> bool {
         matches!(self, MessageKind::FindSuccessorRequest | MessageKind::SearchEntry)
     }
 

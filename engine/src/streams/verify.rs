@@ -128,7 +128,7 @@ impl Verifier {
     /// [`VerifyError`].
     pub fn verify(&mut self, payload: Payload, now: WallMs) -> Result<Verified, VerifyError> {
         let transaction = &payload.transaction;
-        live(transaction, now)?;
+        check_lifetime(transaction, now)?;
         let (hash, numbers) = (transaction.signed_hash(), [transaction.issued.0, transaction.lifetime_ms]);
         let statement = |purpose| Statement::new(purpose, self.network_id, &hash, numbers);
         let (of_origin, of_hop) = (statement(Purpose::Transaction), statement(Purpose::Payload));
@@ -149,7 +149,7 @@ impl Verifier {
         transaction: &Transaction,
         now: WallMs,
     ) -> Result<Did, VerifyError> {
-        live(transaction, now)?;
+        check_lifetime(transaction, now)?;
         let statement = transaction.statement(Purpose::Transaction, self.network_id);
         self.check(Proof::Transaction, &transaction.seal, &statement, now)
     }
@@ -167,8 +167,8 @@ impl Verifier {
         self.work.verifications += u32::from(verified);
         let delegator = delegator.map_err(|error| VerifyError::Delegation { proof, error })?;
         self.work.verifications += 1;
-        let counts = seal.is_over(self.crypto, statement);
-        if counts { Ok(delegator) } else { Err(VerifyError::BadSignature { proof }) }
+        let is_valid = seal.signs(self.crypto, statement);
+        if is_valid { Ok(delegator) } else { Err(VerifyError::BadSignature { proof }) }
     }
 
     /// Verifies the holder's proof over held mail, as of the hold time.
@@ -179,7 +179,7 @@ impl Verifier {
         self.work.hashed_bytes += count(mail.encoded().len());
         holder.map_err(WitnessError::Delegation)?;
         let statement = mail.statement(self.network_id);
-        if mail.seal.is_over(self.crypto, &statement) { Ok(()) } else { Err(WitnessError::BadSignature) }
+        if mail.seal.signs(self.crypto, &statement) { Ok(()) } else { Err(WitnessError::BadSignature) }
     }
 
     /// Returns the work done since the last call, for the caller to charge.
@@ -190,7 +190,7 @@ impl Verifier {
 
 /// Checks a transaction's lifetime at `now`. The clock tolerance applies to the issue time but never to the
 /// expiry, because retiring streams relies on the expiry.
-const fn live(transaction: &Transaction, now: WallMs) -> Result<(), VerifyError> {
+const fn check_lifetime(transaction: &Transaction, now: WallMs) -> Result<(), VerifyError> {
     let (issued, lifetime_ms, expires) = (transaction.issued, transaction.lifetime_ms, transaction.expires());
     if lifetime_ms > LIFETIME_MAX_MS {
         Err(VerifyError::LifetimeTooLong { lifetime_ms })

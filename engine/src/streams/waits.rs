@@ -89,7 +89,7 @@ impl PendingVerdict {
 #[must_use = "the transaction is lost if its admission is not awaited"]
 pub struct Admitting {
     pub(super) record: Option<RecordName>,
-    pub(super) judged: Waiting<PendingVerdict, AdmitError>,
+    pub(super) verdict: Waiting<PendingVerdict, AdmitError>,
 }
 
 impl Admitting {
@@ -103,7 +103,7 @@ impl Future for Admitting {
     type Output = Result<VerdictKind, AdmitError>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        Poll::Ready(match ready!(Pin::new(&mut self.judged).poll(context))? {
+        Poll::Ready(match ready!(Pin::new(&mut self.verdict).poll(context))? {
             PendingVerdict::Dispatches(verdict) => Ok(verdict),
             PendingVerdict::Fork(sign) => Err(sign()),
         })

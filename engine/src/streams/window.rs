@@ -138,7 +138,7 @@ impl Window {
     /// The digest accepted at `sequence`, if it is retained.
     pub fn accepted(&self, sequence: Sequence) -> Option<&Digest> {
         let retained = sequence >= self.retained_min() && sequence <= self.high;
-        (retained && self.occupied & bit(sequence) != 0).then(|| &self.digests[place(sequence)])
+        (retained && self.occupied & bit(sequence) != 0).then(|| &self.digests[slot_index(sequence)])
     }
 
     /// The slots in record order, ending with that of the highest sequence.
@@ -173,7 +173,7 @@ impl Window {
 
     /// Returns the verdict on a transaction. If the verdict admits it, records it and also returns an undo.
     pub fn observe(&mut self, sequence: Sequence, digest: &Digest) -> (Verdict, Option<WindowUndo>) {
-        let before = self.digests[place(sequence)];
+        let before = self.digests[slot_index(sequence)];
         let verdict = if sequence > self.high {
             Verdict::Advance
         } else if sequence < self.retained_min() {
@@ -201,7 +201,7 @@ impl Window {
     pub fn undo(&mut self, undo: &WindowUndo) {
         self.high = undo.high;
         self.occupied = undo.occupied;
-        self.digests[place(undo.sequence)] = undo.digest;
+        self.digests[slot_index(undo.sequence)] = undo.digest;
     }
 
     /// Clears the lowest `gap` slots before the window advances by `gap`.
@@ -219,7 +219,7 @@ impl Window {
 
     fn set(&mut self, sequence: Sequence, digest: Digest) {
         self.occupied |= bit(sequence);
-        self.digests[place(sequence)] = digest;
+        self.digests[slot_index(sequence)] = digest;
     }
 }
 
@@ -238,12 +238,12 @@ impl std::fmt::Debug for Window {
 }
 
 /// A sequence's index in the ring of digests.
-const fn place(sequence: Sequence) -> usize {
+const fn slot_index(sequence: Sequence) -> usize {
     (sequence.0 % WINDOW_SLOTS) as usize
 }
 
 const fn bit(sequence: Sequence) -> u32 {
-    1 << place(sequence)
+    1 << slot_index(sequence)
 }
 
 /// Like [`Window::observe`], but if there is no window, creates one and returns `First` without an undo.

@@ -1,7 +1,7 @@
 //! The optional crash rules of a plan. Every generated plan has them. A plan without them runs as it did before they existed.
 
 use super::check::{ensure, within};
-use super::{Fault, FaultKind, Phase, Plan, PlanError, Table, When, is_usual};
+use super::{Fault, FaultKind, Phase, Plan, PlanError, Table, When, is_default};
 use crate::units::FaultId;
 use groundhog_engine::host::observe::Step;
 use serde::{Deserialize, Serialize};
@@ -39,7 +39,7 @@ pub(crate) struct Trigger {
     /// Which occurrence, from 1.
     pub count: u32,
     /// Restricts the wait to the recovery from this other crash, at the end of which the crash strikes anyway.
-    #[serde(default, skip_serializing_if = "is_usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub after: Option<FaultId>,
 }
 

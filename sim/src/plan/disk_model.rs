@@ -3,7 +3,7 @@
 //! A zero disables a setting. With all of them zero, timing depends on [`DiskLatency`] alone and the plan omits the model.
 
 use super::check::{MAX_WAIT_US, ensure, within};
-use super::{DiskLatency, Plan, PlanError, is_usual};
+use super::{DiskLatency, Plan, PlanError, is_default};
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroUsize;
 
@@ -21,17 +21,17 @@ pub(crate) struct DiskModel {
     pub create_ns: u64,
     pub rename_ns: u64,
     pub replace_ns: u64,
-    #[serde(skip_serializing_if = "is_usual")]
+    #[serde(skip_serializing_if = "is_default")]
     pub flush_name_ns: u64,
-    #[serde(skip_serializing_if = "is_usual")]
+    #[serde(skip_serializing_if = "is_default")]
     pub flush: Percentiles,
-    #[serde(skip_serializing_if = "is_usual")]
+    #[serde(skip_serializing_if = "is_default")]
     pub flush_directory: Percentiles,
-    #[serde(skip_serializing_if = "is_usual")]
+    #[serde(skip_serializing_if = "is_default")]
     pub garbage_appends: bool,
-    #[serde(skip_serializing_if = "is_usual")]
+    #[serde(skip_serializing_if = "is_default")]
     pub evict_failed_pages: Eviction,
-    #[serde(skip_serializing_if = "is_usual")]
+    #[serde(skip_serializing_if = "is_default")]
     pub concurrent_files: Option<NonZeroUsize>,
 }
 

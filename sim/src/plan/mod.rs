@@ -301,7 +301,7 @@ pub struct Profile {
     /// Space on each disk in bytes; 0 is unlimited.
     pub disk_capacity_bytes: u64,
     /// Names on the disks are compared ignoring case, as on a default APFS volume.
-    #[serde(default, skip_serializing_if = "is_usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub disk_ignores_case: bool,
 }
 
@@ -361,7 +361,7 @@ pub struct LinkPlan {
     /// The other end.
     pub b: NodeId,
     /// Distinguishes links between the same two nodes.
-    #[serde(default, skip_serializing_if = "is_usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub number: u8,
     /// Minimum one-way latency.
     pub latency_us: u64,
@@ -380,6 +380,6 @@ pub struct LinkPlan {
 }
 
 /// Whether a value is its type's default, which a plan's JSON omits.
-pub(crate) fn is_usual<T: Default + PartialEq>(value: &T) -> bool {
+pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }

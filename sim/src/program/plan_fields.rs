@@ -1,16 +1,16 @@
 //! The top-level plan fields of a program, which are stored in [`Plan::own`].
 
 use super::guarantee::Guarantee;
-use crate::plan::{Plan, is_usual};
+use crate::plan::{Plan, is_default};
 use serde::{Deserialize, Serialize};
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct PlanFields {
-    #[serde(skip_serializing_if = "is_usual")]
+    #[serde(skip_serializing_if = "is_default")]
     pub(super) guarantee: Guarantee,
     /// Whether the plan waits for a node that is starting, because the disk operations of a boot take no simulated time.
-    #[serde(skip_serializing_if = "is_usual")]
+    #[serde(skip_serializing_if = "is_default")]
     pub instant_boots: bool,
 }
 

@@ -7,7 +7,7 @@ use crate::plan::message_limits::{MessageTotal, check_message_size};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
 use crate::plan::traffic::Sender;
 use crate::plan::{
-    Action, Death, Dice, DiskFault, DiskOperation, Draft, Entry, FaultKind, Plan, PlanError, When, is_usual,
+    Action, Death, Dice, DiskFault, DiskOperation, Draft, Entry, FaultKind, Plan, PlanError, When, is_default,
 };
 use crate::units::{ActionId, NodeId};
 use crate::words::{apart, counted, nth, time};
@@ -91,7 +91,7 @@ pub struct RecordedPacket {
     /// The index of the packet among those from `from` to `to`, starting at 0.
     pub number: u64,
     /// How the packet is replayed. Plans omit the default.
-    #[serde(default, skip_serializing_if = "is_usual")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub manner: ReplayMode,
 }
 

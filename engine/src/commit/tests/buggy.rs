@@ -30,7 +30,7 @@ async fn partial_undo_keeps_the_gathering_batch() {
     let failing = node.set(1, 10);
     settle().await;
     let above = node.set(2, 20);
-    node.machine.let_go();
+    node.machine.release_held();
     failing.await.expect_err("undone");
     above.await.expect("kept");
     assert_eq!(node.values(), BTreeMap::from([(2, 20)]));
@@ -49,7 +49,7 @@ async fn a_cancelled_caller_lets_a_stale_write_land_last() {
     assert_eq!(node.values(), BTreeMap::from([(1, 1)]), "undone, but its write continues");
     let later = node.set(2, 20);
     settle().await;
-    node.machine.let_go();
+    node.machine.release_held();
     later.await.expect("durable");
     settle().await;
     assert_eq!(node.on_disk(1).map(|(value, _)| value), Some(10), "the disk holds what memory does not");

@@ -17,7 +17,7 @@ async fn a_failed_batch_undoes_itself_and_the_gathering_batch() {
         node.read_key(9).map(|value| value.map(|_| ())).boxed(),
     ];
     node.machine.take_seen();
-    node.machine.let_go();
+    node.machine.release_held();
     for ticket in failing.into_iter().chain(above) {
         let error = ticket.await.expect_err("undone");
         let CommitError::Failed(source) = error else { panic!("{error}") };
@@ -132,7 +132,7 @@ async fn a_batch_takes_no_more_than_its_limit() {
     let mut refused = node.set(3, 1);
     assert_eq!((&mut refused).now_or_never(), Some(Err(CommitError::Overloaded { limit: BATCH_LIMIT })));
     assert_eq!(node.values().get(&3), None, "nothing was applied");
-    node.machine.let_go();
+    node.machine.release_held();
     tickets.pop().expect("the last one").await.expect("durable");
     assert_eq!(node.on_disk(2).map(|(value, _)| value), Some(BATCH_LIMIT as u64 - 1));
     node.set(3, 1).await.expect("there is room again");

@@ -11,7 +11,7 @@ async fn no_result_is_returned_before_its_batch_is_durable() {
     settle().await;
     assert_eq!(node.on_disk(1), Some((10, BatchNumber(1))), "renamed, and not yet durable");
     assert!(pending(&mut ticket));
-    node.machine.let_go();
+    node.machine.release_held();
     assert_eq!(ticket.await, Ok(BatchNumber(1)));
     let seen = node.machine.take_seen();
     let at = |seen_event: &Seen| seen.iter().position(|one| one == seen_event).expect("reported");
@@ -37,7 +37,7 @@ async fn a_read_only_result_waits_for_the_latest_pending_batch() {
     settle().await;
     assert!(pending(&mut on_flight) && pending(&mut on_gathering));
     node.machine.take_seen();
-    node.machine.let_go();
+    node.machine.release_held();
     assert_eq!(on_flight.await, Ok(Some(10)));
     assert_eq!(on_gathering.await, Ok(Some(10)));
     let seen = node.machine.take_seen();
@@ -70,7 +70,7 @@ async fn at_most_one_batch_is_written_and_one_gathers() {
     let others: Vec<_> = (2..=100).map(|key| node.set(key, 20)).collect();
     settle().await;
     assert_eq!(node.on_disk(2), None, "the second batch is not begun");
-    node.machine.let_go();
+    node.machine.release_held();
     assert_eq!(first.await, Ok(BatchNumber(1)));
     for other in others {
         assert_eq!(other.await, Ok(BatchNumber(2)));
@@ -116,7 +116,7 @@ async fn a_cancelled_caller_abandons_only_the_wait() {
     let (also_gone, stays) = (node.set(1, 11), node.set(2, 20));
     drop(gone);
     drop(also_gone);
-    node.machine.let_go();
+    node.machine.release_held();
     stays.await.expect("durable");
     assert_eq!(node.on_disk(1), Some((11, BatchNumber(2))));
     let seen = node.machine.take_seen();

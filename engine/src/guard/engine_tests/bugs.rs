@@ -171,14 +171,14 @@ async fn a_short_quarantine_admits_a_replay_and_an_endless_one_admits_nothing() 
 async fn a_peer_that_is_forgotten_too_early_is_replayed() {
     let opens_with = |max_peer_age_ms| {
         async move |bugs| {
-            let limits = Limits { max_peer_age_ms, ..Limits::USUAL };
+            let limits = Limits { max_peer_age_ms, ..Limits::DEFAULT };
             let machine = TestMachine::new();
             Guard::open(&machine.host(), root(), GuardConfig { limits, ..config(bugs) }).await.is_ok()
         }
     };
     assert_symptom(Bug::OneSidedHorizon, opens_with(301_000), true, false).await;
     assert_symptom(Bug::PeerAgeUnchecked, opens_with(1_000), true, false).await;
-    let limits = Limits { max_peer_age_ms: 1_000, ..Limits::USUAL };
+    let limits = Limits { max_peer_age_ms: 1_000, ..Limits::DEFAULT };
     let unchecked = config(Bugs::NONE.with(Bug::PeerAgeUnchecked));
     let mut node = Node::start_with(GuardConfig { limits, ..unchecked }).await;
     let captured = captured(&node, 5);

@@ -44,7 +44,7 @@ async fn a_message_is_accepted_only_after_its_record_is_durable() {
         settle().await;
         assert!((&mut accepting).now_or_never().is_none(), "{verb}");
         drop(accepting);
-        node.machine.let_go();
+        node.machine.release_held();
         node.restart().await;
         assert_eq!(node.receives(ALICE, 5).await, afterwards, "{verb}");
         assert_eq!(node.receives(ALICE, 6).await, "accept", "{verb}");
@@ -56,7 +56,7 @@ async fn a_message_is_accepted_only_after_its_record_is_durable() {
 async fn scenario(operations: u32) -> (Node, Vec<u64>, bool) {
     let mut node = Node::start().await;
     settle().await;
-    node.machine.stand_still_after(operations);
+    node.machine.hang_after(operations);
     let (accepted, issued) = (Mutex::new(Vec::new()), Mutex::new(Vec::new()));
     let mut work = Box::pin(async {
         for sequence in [3, 7, 5, 9] {
@@ -132,7 +132,7 @@ async fn verdicts_that_depend_on_a_failed_write_fail_with_it() {
     let mut waiting = [judge(5), judge(5), judge(3)];
     assert!(waiting.iter_mut().all(|one| one.now_or_never().is_none()));
     settle().await;
-    node.machine.let_go();
+    node.machine.release_held();
     for result in futures_util::future::join_all(waiting).await {
         assert_eq!(verdict(&result), "not-durable");
     }

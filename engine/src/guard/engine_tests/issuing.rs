@@ -29,7 +29,7 @@ async fn leased_sequences_are_issued_without_waiting_for_the_disk() {
         assert_eq!(issued.unwrap().first, Sequence(sequence));
     }
     assert!(node.guard.issue(NonZeroU64::MIN).now_or_never().is_none(), "a new block must be durable");
-    node.machine.let_go();
+    node.machine.release_held();
     assert_eq!(verdict(&accepting.await), "accept");
 }
 

@@ -91,7 +91,7 @@ async fn a_node_has_no_window_and_no_score_for_itself() {
 
 #[tokio::test]
 async fn a_full_peer_table_refuses_new_peers_and_evicts_none() {
-    let limits = Limits { max_peers: 1, ..Limits::USUAL };
+    let limits = Limits { max_peers: 1, ..Limits::DEFAULT };
     let node = Node::start_with(GuardConfig { limits, ..config(Bugs::NONE) }).await;
     assert_eq!(node.receives(ALICE, 1).await, "accept");
     assert_eq!(node.receives(BOB, 1).await, "full");

@@ -27,7 +27,7 @@ async fn records_of_two_spellings_become_one_with_the_next_message() {
 async fn a_crash_while_merging_records_never_lowers_the_floor() {
     for operations in 1..20 {
         let (mut node, _) = two_spellings().await;
-        node.machine.stand_still_after(operations);
+        node.machine.hang_after(operations);
         let mut accepting = Box::pin(node.guard.judge(node.message(ALICE, 41)));
         let mut accepted = false;
         for _ in 0..100 {
@@ -64,7 +64,7 @@ async fn a_failed_removal_of_a_record_with_an_unknown_key_is_repeated() {
     let path = record_path(&root(), record_of(ALICE));
     node.machine.put(&path, b"damaged");
     node.restart().await;
-    node.wait_ms(Limits::USUAL.max_peer_age_ms);
+    node.wait_ms(Limits::DEFAULT.max_peer_age_ms);
     node.machine.fail("flush directory", "guard", DiskErrorKind::Io);
     assert!(node.guard.clean_up().await.is_err());
     assert_eq!(node.receives(BOB, 1).await, "accept");

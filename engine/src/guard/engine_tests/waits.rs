@@ -33,7 +33,7 @@ async fn a_missing_record_quarantines_its_peer_again_at_each_restart() {
     let mut node = Node::start().await;
     node.receives(ALICE, 5).await;
     settle().await;
-    node.machine.take_away(&record_path(&root(), record_of(ALICE)));
+    node.machine.delete(&record_path(&root(), record_of(ALICE)));
     node.restart().await;
     node.wait_ms(HORIZON_MS - 1);
     node.restart().await;
@@ -106,7 +106,7 @@ async fn an_arriving_message_triggers_the_removal_of_idle_peers() {
 
 #[tokio::test]
 async fn a_quarantined_peer_is_not_removed() {
-    let limits = Limits { max_peer_age_ms: HORIZON_MS + 1, ..Limits::USUAL };
+    let limits = Limits { max_peer_age_ms: HORIZON_MS + 1, ..Limits::DEFAULT };
     let node = Node::start_with(GuardConfig { limits, ..config(Bugs::NONE) }).await;
     let mut node = Node { regimes: true, ..node };
     let captured = Message { stamped: WallMs(BEGIN_MS + 300_000), ..node.message(ALICE, 5) };
@@ -120,7 +120,7 @@ async fn a_quarantined_peer_is_not_removed() {
 
 #[tokio::test]
 async fn open_rejects_a_peer_age_within_the_horizon() {
-    let limits = Limits { max_peer_age_ms: HORIZON_MS, ..Limits::USUAL };
+    let limits = Limits { max_peer_age_ms: HORIZON_MS, ..Limits::DEFAULT };
     let machine = TestMachine::new();
     let opened = Guard::open(&machine.host(), root(), GuardConfig { limits, ..config(Bugs::NONE) }).await;
     assert!(matches!(opened, Err(OpenError::Limits(_))));

@@ -60,7 +60,7 @@ impl NativeMachine {
     ///
     /// # Errors
     /// [`NativeError::NoRuntime`] outside a tokio runtime.
-    pub fn only_looking(base: &Path) -> Result<Arc<Self>, NativeError> {
+    pub fn read_only(base: &Path) -> Result<Arc<Self>, NativeError> {
         Self::over(base, true)
     }
 
@@ -236,7 +236,7 @@ mod tests {
     #[test]
     fn an_inspecting_machine_creates_no_lock_file_but_detects_an_owner() {
         on_a_machine(async |host, base, _| {
-            let looking = NativeMachine::only_looking(base).expect("a machine").host();
+            let looking = NativeMachine::read_only(base).expect("a machine").host();
             let seen = looking.lock_directory(&DiskPath::root()).await.expect("nobody holds it");
             looking.close(seen);
             assert_eq!(std::fs::read_dir(base).expect("it is there").count(), 0);

@@ -7,8 +7,8 @@ use ReceiptKind::{Answered, HandlerEnded, HandlerStarted, Recorded};
 async fn a_message_is_recorded_then_answered_then_handled() {
     for kind in [Kind::Opening, Kind::Reply, Kind::Ordinary] {
         let world = World::new();
-        let alice = world.device(ALICE, ReceiptsConfig::SEED, at_once);
-        world.device(BOB, ReceiptsConfig::SEED, at_once);
+        let alice = world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
+        world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
         alice.send(BOB, message(kind, 1), Jitter::default()).await.unwrap();
         world.pass(1_000).await;
         let order = [Recorded, Answered, HandlerStarted, HandlerEnded];
@@ -20,8 +20,8 @@ async fn a_message_is_recorded_then_answered_then_handled() {
 async fn the_receipt_does_not_wait_for_a_slow_handler() {
     for seconds in [0, 20, 60] {
         let world = World::new();
-        let alice = world.device(ALICE, ReceiptsConfig::SEED, at_once);
-        world.device(BOB, ReceiptsConfig::SEED, move |host: Host, _| async move {
+        let alice = world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
+        world.device(BOB, ReceiptsConfig::DEFAULT, move |host: Host, _| async move {
             host.sleep(Duration::from_secs(seconds)).await;
             Handled::Done
         });
@@ -38,8 +38,8 @@ async fn the_receipt_does_not_wait_for_a_slow_handler() {
 #[tokio::test(start_paused = true)]
 async fn a_copy_is_answered_again_and_not_handled_again() {
     let world = World::new();
-    world.device(ALICE, ReceiptsConfig::SEED, at_once);
-    let bob = world.device(BOB, ReceiptsConfig::SEED, in_20_s);
+    world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
+    let bob = world.device(BOB, ReceiptsConfig::DEFAULT, in_20_s);
     let arrives = |attempt| bob.receive(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, attempt)).unwrap();
     assert_eq!([1, 1].map(arrives), [Received::Recorded, Received::Duplicate]);
     world.pass(1_000).await;
@@ -49,8 +49,8 @@ async fn a_copy_is_answered_again_and_not_handled_again() {
 #[tokio::test(start_paused = true)]
 async fn a_message_that_is_sent_again_is_handled_again_even_while_it_is_being_handled() {
     let world = World::new();
-    world.device(ALICE, ReceiptsConfig::SEED, at_once);
-    let bob = world.device(BOB, ReceiptsConfig::SEED, in_20_s);
+    world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
+    let bob = world.device(BOB, ReceiptsConfig::DEFAULT, in_20_s);
     let arrives = |attempt| bob.receive(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, attempt)).unwrap();
     assert_eq!([1, 2].map(arrives), [Received::Recorded; 2]);
     world.pass(1_000).await;
@@ -67,8 +67,8 @@ async fn only_an_introduction_needs_no_proof_of_its_sender() {
         (Kind::Reply, Sender::Bound(ALICE), Ok(Received::Recorded)),
     ] {
         let world = World::new();
-        world.device(ALICE, ReceiptsConfig::SEED, at_once);
-        let bob = world.device(BOB, ReceiptsConfig::SEED, at_once);
+        world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
+        let bob = world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
         let received = bob.receive(from, &frame(kind, 1, 1));
         world.pass(1_000).await;
         assert_eq!(received, expected, "{kind:?} from {from:?}");
@@ -80,9 +80,9 @@ async fn only_an_introduction_needs_no_proof_of_its_sender() {
 #[tokio::test(start_paused = true)]
 async fn one_sender_can_exhaust_the_shared_introduction_limit() {
     let world = World::new();
-    let alice = world.device(ALICE, ReceiptsConfig::SEED, at_once);
-    let bob = world.device(BOB, ReceiptsConfig::SEED, at_once);
-    world.device(Did([3; 20]), ReceiptsConfig::SEED, at_once);
+    let alice = world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
+    let bob = world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
+    world.device(Did([3; 20]), ReceiptsConfig::DEFAULT, at_once);
     let attacker = Sender::Claimed(Did([3; 20]));
     let flood = async {
         for copy in 0.. {
@@ -107,7 +107,7 @@ async fn one_sender_can_exhaust_the_shared_introduction_limit() {
 #[tokio::test(start_paused = true)]
 async fn malformed_frames_and_unexpected_receipts_are_dropped() {
     let world = World::new();
-    let bob = world.device(BOB, ReceiptsConfig::SEED, at_once);
+    let bob = world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
     let malformed = bob.receive(Sender::Bound(ALICE), &Bytes::from_static(b"?"));
     assert!(matches!(malformed, Err(Dropped::Malformed(_))), "{malformed:?}");
     let (id, attempt) = (MessageId([1; 16]), 1);
@@ -121,7 +121,7 @@ async fn malformed_frames_and_unexpected_receipts_are_dropped() {
 async fn a_failed_receipt_is_counted_and_the_message_is_handled() {
     for (wire, after_ms) in [(Wire::Fails, 0), (Wire::Stalls, 10_000)] {
         let world = World::new();
-        let bob = world.device(BOB, ReceiptsConfig::SEED, at_once);
+        let bob = world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
         world.wire(move |_| wire);
         bob.receive(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1)).unwrap();
         world.pass(20_000).await;
@@ -133,7 +133,7 @@ async fn a_failed_receipt_is_counted_and_the_message_is_handled() {
 #[tokio::test(start_paused = true)]
 async fn nothing_is_acknowledged_after_shutdown() {
     let world = World::new();
-    let bob = world.device(BOB, ReceiptsConfig::SEED, at_once);
+    let bob = world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
     world.machine.shutdown();
     let received = bob.receive(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1));
     assert_eq!(received, Err(Dropped::Unscheduled(crate::host::Unscheduled)));

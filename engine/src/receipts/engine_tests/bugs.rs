@@ -23,7 +23,7 @@ fn case<F: Future<Output = Handled> + Send + 'static>(
 }
 
 fn with_and_without(bug: Bug) -> [ReceiptsConfig; 2] {
-    [Bugs::NONE.with(bug), Bugs::NONE].map(|bugs| ReceiptsConfig { bugs, ..ReceiptsConfig::SEED })
+    [Bugs::NONE.with(bug), Bugs::NONE].map(|bugs| ReceiptsConfig { bugs, ..ReceiptsConfig::DEFAULT })
 }
 
 async fn send(case: &Case, kind: Kind) -> Result<Delivery, &'static str> {

@@ -22,9 +22,10 @@ async fn a_crash_after_the_receipt_loses_the_work_and_one_before_it_does_not() {
         (CrashPoint::WhileItIsDeferred, 1, 2, 0),
     ] {
         let world = World::new();
-        let alice = world.device(ALICE, ReceiptsConfig::SEED, at_once);
+        let alice = world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
         let handlers = if crash_point == CrashPoint::BeforeTheHandler { 1 } else { 2 };
-        let config = ReceiptsConfig { handlers: NonZeroU32::new(handlers).unwrap(), ..ReceiptsConfig::SEED };
+        let config =
+            ReceiptsConfig { handlers: NonZeroU32::new(handlers).unwrap(), ..ReceiptsConfig::DEFAULT };
         let bob = world.device(BOB, config, move |_, run| async move {
             match (run, crash_point) {
                 // The first run belongs to another message, and occupies one handler slot.

@@ -9,7 +9,7 @@ async fn arrives(
     outcome: impl Fn(u32) -> Handled + Send + Sync + 'static,
 ) -> (World, Receipts) {
     let world = World::new();
-    world.device(ALICE, ReceiptsConfig::SEED, at_once);
+    world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
     let bob = world.device(BOB, config, move |_, run| std::future::ready(outcome(run)));
     bob.receive(Sender::Bound(ALICE), &frame(Kind::Ordinary, 1, 1)).unwrap();
     world.pass(100_000).await;
@@ -20,7 +20,7 @@ async fn arrives(
 #[tokio::test(start_paused = true)]
 async fn a_message_is_handled_again_until_its_sender_is_introduced() {
     let outcome = |run| if run < 4 { Handled::NotYet } else { Handled::Done };
-    let (world, bob) = arrives(ReceiptsConfig::SEED, outcome).await;
+    let (world, bob) = arrives(ReceiptsConfig::DEFAULT, outcome).await;
     let runs = [0, 1_000, 2_000, 3_000].map(|ms| (ms, HandlerStarted, 1));
     assert_eq!(world.reported(&[HandlerStarted]), runs);
     assert_eq!((bob.counters(), world.callbacks()), (Counters::default(), vec![]));
@@ -29,10 +29,10 @@ async fn a_message_is_handled_again_until_its_sender_is_introduced() {
 #[tokio::test(start_paused = true)]
 async fn abandoned_messages_are_counted_and_audited() {
     let abandoned = |run| if run == 1 { Handled::NotYet } else { Handled::Abandoned };
-    let (_, bob) = arrives(ReceiptsConfig::SEED, abandoned).await;
+    let (_, bob) = arrives(ReceiptsConfig::DEFAULT, abandoned).await;
     assert_eq!(bob.counters(), Counters { given_up: 1, ..Counters::default() });
 
-    let (world, bob) = arrives(ReceiptsConfig::SEED, |_| Handled::NotYet).await;
+    let (world, bob) = arrives(ReceiptsConfig::DEFAULT, |_| Handled::NotYet).await;
     let ceiling = Duration::from_mins(1);
     assert_eq!(world.callbacks(), [Callback::GaveUp(GaveUp::Expired { ceiling })]);
     assert_eq!(world.reported(&[HandlerEnded]).last(), Some(&(60_000, HandlerEnded, 1)));
@@ -41,7 +41,7 @@ async fn abandoned_messages_are_counted_and_audited() {
 
 #[tokio::test(start_paused = true)]
 async fn a_full_queue_abandons_new_messages_and_a_lost_audit_is_counted() {
-    let config = ReceiptsConfig { deferred_capacity: 0, ..ReceiptsConfig::SEED };
+    let config = ReceiptsConfig { deferred_capacity: 0, ..ReceiptsConfig::DEFAULT };
     let (world, bob) = arrives(config, |_| Handled::NotYet).await;
     bob.receive(Sender::Bound(ALICE), &frame(Kind::Ordinary, 2, 1)).unwrap();
     world.pass(1).await;

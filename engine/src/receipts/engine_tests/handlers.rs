@@ -10,9 +10,9 @@ async fn two_arrive<F: Future<Output = Handled> + Send + 'static>(
     work: impl Fn(Host, u32) -> F + Send + Sync + 'static,
 ) -> (World, Receipts) {
     let world = World::new();
-    world.device(ALICE, ReceiptsConfig::SEED, at_once);
+    world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
     let handlers = NonZeroU32::new(handlers).unwrap();
-    let bob = world.device(BOB, ReceiptsConfig { handlers, ..ReceiptsConfig::SEED }, work);
+    let bob = world.device(BOB, ReceiptsConfig { handlers, ..ReceiptsConfig::DEFAULT }, work);
     for id in [1, 2] {
         bob.receive(Sender::Claimed(ALICE), &frame(Kind::Reply, id, u32::from(id))).unwrap();
     }
@@ -55,7 +55,7 @@ async fn a_failed_or_panicking_handler_is_counted_and_sends_nothing() {
 async fn a_full_backlog_drops_messages_until_a_handler_ends() {
     let world = World::new();
     world.wire(|_| Wire::Loses);
-    let bob = world.device(BOB, ReceiptsConfig::SEED, in_20_s);
+    let bob = world.device(BOB, ReceiptsConfig::DEFAULT, in_20_s);
     let receive = |id| bob.receive_within(1, Sender::Bound(ALICE), &frame(Kind::Ordinary, id, 1));
     assert_eq!([receive(1), receive(2)], [Ok(Received::Recorded), Err(NotTaken::Busy)]);
     world.pass(20_001).await;

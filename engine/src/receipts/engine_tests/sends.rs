@@ -13,8 +13,8 @@ const fn is_receipt(frame: &Frame) -> bool {
 #[tokio::test(start_paused = true)]
 async fn without_receipts_three_attempts_are_made_and_each_is_handled() {
     let world = World::new();
-    let alice = world.device(ALICE, ReceiptsConfig::SEED, at_once);
-    world.device(BOB, ReceiptsConfig::SEED, at_once);
+    let alice = world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
+    world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
     world.wire(|frame| if is_receipt(frame) { Wire::Loses } else { Wire::Delivers });
     let result = alice.send(BOB, message(Kind::Reply, 1), Jitter([u16::MAX; 2])).await;
     assert!(matches!(result, Err(SendError::TimedOut { attempts: 3 })), "{result:?}");
@@ -34,8 +34,8 @@ async fn without_receipts_three_attempts_are_made_and_each_is_handled() {
 async fn an_ordinary_message_waits_five_seconds_and_any_failure_is_a_loss() {
     for wire in [Wire::Loses, Wire::Fails, Wire::Stalls] {
         let world = World::new();
-        let alice = world.device(ALICE, ReceiptsConfig::SEED, at_once);
-        world.device(BOB, ReceiptsConfig::SEED, at_once);
+        let alice = world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
+        world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
         let mut frames = 0;
         world.wire(move |_| {
             frames += 1;
@@ -50,8 +50,8 @@ async fn an_ordinary_message_waits_five_seconds_and_any_failure_is_a_loss() {
 #[tokio::test(start_paused = true)]
 async fn the_opening_of_an_introduction_has_a_signal_and_no_receipt() {
     let world = World::new();
-    let alice = world.device(ALICE, ReceiptsConfig::SEED, at_once);
-    world.device(BOB, ReceiptsConfig::SEED, at_once);
+    let alice = world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
+    world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
     let opening = message(Kind::Opening, 1);
     assert_eq!(alice.send(BOB, opening.clone(), NO_JITTER).await.unwrap(), Delivery::Sent);
     world.pass(100_000).await;
@@ -62,9 +62,9 @@ async fn the_opening_of_an_introduction_has_a_signal_and_no_receipt() {
 #[tokio::test(start_paused = true)]
 async fn a_device_that_cannot_read_receipts_reports_unconfirmed_sends() {
     let world = World::new();
-    let mobile = ReceiptsConfig { reads_receipts: false, ..ReceiptsConfig::SEED };
+    let mobile = ReceiptsConfig { reads_receipts: false, ..ReceiptsConfig::DEFAULT };
     let alice = world.device(ALICE, mobile, at_once);
-    world.device(BOB, ReceiptsConfig::SEED, at_once);
+    world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
     for (wire, is_sent) in
         [(Wire::Delivers, true), (Wire::Loses, true), (Wire::Fails, false), (Wire::Stalls, false)]
     {
@@ -81,8 +81,8 @@ async fn a_device_that_cannot_read_receipts_reports_unconfirmed_sends() {
 #[tokio::test(start_paused = true)]
 async fn the_257th_send_is_refused_immediately_without_affecting_the_others() {
     let world = World::new();
-    let alice = world.device(ALICE, ReceiptsConfig::SEED, at_once);
-    world.device(BOB, ReceiptsConfig::SEED, at_once);
+    let alice = world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
+    world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
     let send = |id: u32| {
         let mut message = message(Kind::Reply, 0);
         message.id.0[..4].copy_from_slice(&id.to_le_bytes());
@@ -109,7 +109,7 @@ async fn the_257th_send_is_refused_immediately_without_affecting_the_others() {
 #[tokio::test(start_paused = true)]
 async fn two_devices_that_introduce_each_other_at_once_both_get_their_receipts() {
     let world = World::new();
-    let devices = [ALICE, BOB].map(|own| world.device(own, ReceiptsConfig::SEED, in_20_s));
+    let devices = [ALICE, BOB].map(|own| world.device(own, ReceiptsConfig::DEFAULT, in_20_s));
     let [alice, bob] = devices.each_ref().map(|device| device.clone());
     let both = futures_util::future::join(
         alice.send(BOB, message(Kind::Reply, 1), NO_JITTER),
@@ -122,8 +122,8 @@ async fn two_devices_that_introduce_each_other_at_once_both_get_their_receipts()
 #[tokio::test(start_paused = true)]
 async fn a_message_without_a_receipt_is_handled_but_never_answered_or_retried() {
     let world = World::new();
-    let alice = world.device(ALICE, ReceiptsConfig { waits: 0, ..ReceiptsConfig::SEED }, at_once);
-    let bob = world.device(BOB, ReceiptsConfig::SEED, at_once);
+    let alice = world.device(ALICE, ReceiptsConfig { waits: 0, ..ReceiptsConfig::DEFAULT }, at_once);
+    let bob = world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
     assert_eq!(alice.send_without_receipt(BOB, message(Kind::Ordinary, 1)).await.unwrap(), Delivery::Sent);
     world.pass(60_000).await;
     assert_eq!([ReceiptKind::HandlerEnded, ReceiptKind::Answered].map(|kind| world.count(kind)), [1, 0]);

@@ -92,7 +92,7 @@ fn limit_bugs_misread_zero_and_negative_capacities() {
         ["accept; 1 handled", "full; 0 handled"]
     );
     let many = |server: &Server| {
-        for number in 0..=u16::try_from(USUAL_ENTRIES).unwrap() {
+        for number in 0..=u16::try_from(DEFAULT_MAX_ENTRIES).unwrap() {
             let mut id = [0; 32];
             id[..2].copy_from_slice(&number.to_le_bytes());
             let message = Message { id: MessageId(id), expires_at_s: NOW_S + 60 };

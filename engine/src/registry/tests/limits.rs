@@ -36,11 +36,11 @@ fn zero_selects_the_default_limit_and_a_negative_limit_refuses_everything() {
         ));
         handled.expect("nothing here waits")
     };
-    for number in 0..USUAL_ENTRIES {
+    for number in 0..DEFAULT_MAX_ENTRIES {
         assert_eq!(submit(&usual, number), Ok(()), "{number}");
     }
     let full = |entries| Err(Rejection::NotReserved(NotReserved::Full { entries }));
-    assert_eq!(submit(&usual, USUAL_ENTRIES), full(USUAL_ENTRIES));
+    assert_eq!(submit(&usual, DEFAULT_MAX_ENTRIES), full(DEFAULT_MAX_ENTRIES));
     assert_eq!(submit(&none, 0), full(0));
     assert_eq!(none.handled().len(), 0);
 }

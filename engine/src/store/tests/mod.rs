@@ -4,7 +4,7 @@
 mod bad_records;
 mod birth;
 mod budget;
-mod look;
+mod inspect;
 mod order;
 
 use super::name::{marker_path, record_name, record_path};

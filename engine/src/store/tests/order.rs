@@ -70,7 +70,7 @@ async fn an_open_flushes_first_and_reads_each_record_once() {
     write(&mut store, 2, &[put("a", b"three")], &[]).await;
     write(&mut store, 3, &[put("c", b"four")], &[]).await;
     store.close();
-    machine.take_away(&marker_path(&root(), record_name("b")));
+    machine.delete(&marker_path(&root(), record_name("b")));
     machine.put(&root().join(&format!("{}.9.tmp", record_name("c"))), b"stale");
     machine.take_log();
     let (mut store, scan) = open(&machine, Bugs::NONE).await;
@@ -228,7 +228,7 @@ mod buggy {
     async fn open_unmarked(bug: Bug) -> (Vec<String>, Scan) {
         let (machine, store) = filled(Bugs::NONE).await;
         store.close();
-        machine.take_away(&marker_path(&root(), record_name("b")));
+        machine.delete(&marker_path(&root(), record_name("b")));
         machine.take_log();
         let (_, scan) = open(&machine, Bugs::NONE.with(bug)).await;
         (log(&machine, &["a", "b"]), scan)

@@ -33,7 +33,7 @@ pub struct ReassemblyLimits {
 
 impl ReassemblyLimits {
     /// The production limits. Each peer may buffer one message of the maximum size.
-    pub const SEED: ReassemblyLimits = ReassemblyLimits {
+    pub const DEFAULT: ReassemblyLimits = ReassemblyLimits {
         pending_messages: 512,
         message_bytes: MESSAGE_MAX_BYTES,
         chunks: CHUNKS_MAX,
@@ -134,7 +134,7 @@ impl Pending {
     }
 
     /// Whether an envelope with this message's key also matches its other fields.
-    fn goes_on_with(&self, envelope: &Envelope) -> bool {
+    fn is_continued_by(&self, envelope: &Envelope) -> bool {
         let Envelope { sequence, issued, lifetime_ms, ref chunk, .. } = *envelope;
         (self.sequence, self.total, self.issued, self.lifetime_ms)
             == (sequence, chunk.total, issued, lifetime_ms)
@@ -181,7 +181,7 @@ pub struct Reassembly {
 
 impl Default for Reassembly {
     fn default() -> Self {
-        Self::new(ReassemblyLimits::SEED)
+        Self::new(ReassemblyLimits::DEFAULT)
     }
 }
 
@@ -248,7 +248,7 @@ impl Reassembly {
         }
         let mut bytes = chunk.data.len();
         match held.pending.get(&key) {
-            Some(pending) if !pending.goes_on_with(envelope) => return Err(Rejected::Mismatch),
+            Some(pending) if !pending.is_continued_by(envelope) => return Err(Rejected::Mismatch),
             Some(pending) if pending.chunks.contains_key(&chunk.position) => {
                 return Ok(Reassembled::Duplicate);
             }

@@ -253,7 +253,7 @@ fn tombstones_expire_and_overflow_oldest_first() {
 /// Once its tombstone is gone, a message is reassembled again, and its stream's window rejects it.
 #[test]
 fn a_retransmission_without_a_tombstone_is_refused_by_the_replay_window() {
-    let mut reassembly = Reassembly::new(ReassemblyLimits { tombstones: 1, ..ReassemblyLimits::SEED });
+    let mut reassembly = Reassembly::new(ReassemblyLimits { tombstones: 1, ..ReassemblyLimits::DEFAULT });
     let mut window: Option<Window> = None;
     let mut verdicts = Vec::new();
     for id in [1, 2, 1] {
@@ -299,7 +299,7 @@ proptest! {
         ),
     ) {
         let messages: Vec<_> = sizes.iter().zip(0u8..).map(|(bytes, id)| chunked_message(id, *bytes, 1_024)).collect();
-        let limits = ReassemblyLimits { pending_messages: 2, cost_bytes: 9_000, peer_cost_bytes: 9_000, ..ReassemblyLimits::SEED };
+        let limits = ReassemblyLimits { pending_messages: 2, cost_bytes: 9_000, peer_cost_bytes: 9_000, ..ReassemblyLimits::DEFAULT };
         let mut reassembly = Reassembly::new(limits);
         let mut now = NOW;
         for action in actions {

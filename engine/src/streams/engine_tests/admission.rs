@@ -86,7 +86,7 @@ async fn nothing_is_released_before_it_is_durable_refusals_included() {
     tokio::task::yield_now().await;
     assert!((&mut admitted).now_or_never().is_none());
     assert!((&mut replay).now_or_never().is_none());
-    node.machine.let_go();
+    node.machine.release_held();
     assert_eq!(outcome_id(replay.await), "replay");
     assert_eq!(outcome_id(admitted.await), "first");
 }

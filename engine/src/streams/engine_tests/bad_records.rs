@@ -58,7 +58,7 @@ async fn a_corrupt_record_refuses_its_own_stream_and_is_kept() {
 #[tokio::test]
 async fn a_lost_record_is_reported_missing_and_its_stream_is_refused() {
     let mut node = node_with_two_streams().await;
-    node.machine.take_away(&record_path(&root(), name(&signer(1, 2))));
+    node.machine.delete(&record_path(&root(), name(&signer(1, 2))));
     node.restart().await;
     assert_only_alice_is_refused(&node, Unrestorable::File(BadReason::Missing), 6).await;
 }
@@ -67,8 +67,8 @@ async fn a_lost_record_is_reported_missing_and_its_stream_is_refused() {
 async fn an_operator_clears_one_stream_and_only_that_one() {
     let mut node = node_with_two_streams().await;
     let alice = name(&signer(1, 2));
-    node.machine.take_away(&record_path(&root(), alice));
-    node.machine.take_away(&marker_path(&root(), alice));
+    node.machine.delete(&record_path(&root(), alice));
+    node.machine.delete(&marker_path(&root(), alice));
     node.restart().await;
     assert_eq!(node.verdict(transaction(&signer(1, 2), 5, 0)).await, "first");
     assert_eq!(node.verdict(transaction(&signer(3, 2), 5, 0)).await, "replay");
@@ -120,7 +120,7 @@ async fn a_valid_file_with_an_invalid_value_is_refused_with_the_right_reason() {
 #[tokio::test]
 async fn a_bad_record_counts_against_the_capacity_of_both_tables() {
     let mut node = node_with_two_streams().await;
-    node.machine.take_away(&record_path(&root(), name(&signer(1, 2))));
+    node.machine.delete(&record_path(&root(), name(&signer(1, 2))));
     node.config.capacity = 2;
     node.restart().await;
     assert_eq!(node.verdict(transaction(&signer(5, 2), 1, 0)).await, "stream-capacity-exceeded");
@@ -155,7 +155,7 @@ async fn bad_records_are_reported_once_at_open_and_refusals_are_counted() {
     let mut torn = node.machine.content(&path).expect("a record").to_vec();
     torn.pop();
     node.machine.put(&path, &torn);
-    node.machine.take_away(&record_path(&root(), bob));
+    node.machine.delete(&record_path(&root(), bob));
     node.take_reports();
     node.restart().await;
     for _ in 0..2 {

@@ -22,7 +22,7 @@ async fn a_lease_written_after_exposure_is_lost_by_a_crash() {
     node.machine.hold("rename");
     let exposed = node.reserve(1).now_or_never().expect("handed out at once").unwrap();
     assert_eq!(exposed.first, Sequence(0));
-    node.machine.let_go();
+    node.machine.release_held();
     node.restart().await;
     assert_eq!(node.reserved(1).await, (0, 0));
 }
@@ -62,6 +62,6 @@ async fn early_release_of_refusals_returns_them_before_they_are_durable() {
     let replay = node.admit(transaction(&signer(1, 2), 5, 0)).now_or_never();
     assert_eq!(replay.map(outcome_id), Some("replay"));
     assert!((&mut admitted).now_or_never().is_none());
-    node.machine.let_go();
+    node.machine.release_held();
     assert_eq!(outcome_id(admitted.await), "first");
 }

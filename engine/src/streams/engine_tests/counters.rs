@@ -23,7 +23,7 @@ async fn calls_that_fail_with_their_batch_count_only_as_one_persistence_failure(
     waiting.push(node.admit(transaction(&alice, 42, 0)));
     waiting.push(node.admit(transaction(&alice, 42, 0)));
     waiting.push(node.admit(transaction(&alice, 2, 0)));
-    node.machine.let_go();
+    node.machine.release_held();
     for admitting in waiting {
         assert_eq!(outcome_id(admitting.await), "persistence");
     }

@@ -85,7 +85,7 @@ async fn only_inbox_deliveries_enter_custody_or_are_redelivered() {
 
 #[tokio::test]
 async fn a_redelivery_bypasses_window_and_quota_and_changes_nothing() {
-    let limits = LaneQuota { messages_per_s: 1, message_burst: 40, ..LaneQuota::SEED };
+    let limits = LaneQuota { messages_per_s: 1, message_burst: 40, ..LaneQuota::DEFAULT };
     let quota = Some(QuotaConfig::new([limits; 4]).unwrap());
     let config = StreamsConfig { quota, ..fixtures::config(Bugs::NONE) };
     let node = Node::start_with(config).await;
@@ -243,7 +243,7 @@ async fn mail_is_handed_over_when_its_batch_is_durable_and_not_before() {
     assert!((&mut taking).now_or_never().is_none());
     assert!((&mut again).now_or_never().is_none(), "a refusal waits too");
     assert!((&mut delivered).now_or_never().is_none());
-    node.machine.let_go();
+    node.machine.release_held();
     assert_eq!((taken(taking.await), taken(again.await)), ("taken", "not-in-custody"));
     assert_eq!(outcome_id(delivered.await), "replay");
 }
@@ -256,7 +256,7 @@ async fn a_redelivery_waits_for_the_batch_that_admitted_it() {
     let mut again = node.admit_by(INBOX, mail(1, 5));
     settle().await;
     assert!((&mut again).now_or_never().is_none());
-    node.machine.let_go();
+    node.machine.release_held();
     assert_eq!((outcome_id(first.await), outcome_id(again.await)), ("first", "redelivered"));
 }
 
@@ -320,7 +320,7 @@ async fn a_crash_at_any_point_of_a_take_hands_mail_over_at_most_once() {
     let mut kept = 0;
     for operation in 1..=operations + 1 {
         let mut node = ready().await;
-        node.machine.stand_still_after(operation);
+        node.machine.hang_after(operation);
         let taking = node.taking(&mail(1, 5));
         settle().await;
         let handed_over = taking.now_or_never().map(taken);
@@ -361,7 +361,7 @@ async fn a_crash_at_any_point_of_an_inbox_admission_leaves_the_mail_deliverable(
         };
         for operation in 1..=operations + 1 {
             let mut node = ready().await;
-            node.machine.stand_still_after(operation);
+            node.machine.hang_after(operation);
             let admitting = node.admit_by(INBOX, mail(1, 5));
             settle().await;
             let released = admitting.now_or_never().map(outcome_id);

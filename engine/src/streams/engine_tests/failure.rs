@@ -23,7 +23,7 @@ async fn a_failed_batch_undoes_its_transitions_and_those_of_the_gathering_batch(
     waiting.push(node.admit(transaction(&alice, 1, 0)));
     waiting.push(node.admit(transaction(&bob, 1, 0)));
     let reserving = node.reserve(70);
-    node.machine.let_go();
+    node.machine.release_held();
     for admitting in waiting {
         assert_eq!(outcome_id(admitting.await), "persistence");
     }
@@ -45,7 +45,7 @@ async fn a_reservation_within_its_lease_is_undone_with_the_batch_it_waited_for()
     let admitting = node.admit(transaction(&signer(3, 2), 1, 0));
     tokio::task::yield_now().await;
     let in_flight = node.reserve(1);
-    node.machine.let_go();
+    node.machine.release_held();
     assert_eq!(in_flight.await.unwrap_err().id(), "persistence");
     assert_eq!(outcome_id(admitting.await), "persistence");
     assert_eq!(node.reserved(1).await, (1, 1), "nothing was exposed, so nothing is skipped");
@@ -147,7 +147,7 @@ proptest! {
                     });
                     tokio::task::yield_now().await;
                 }
-                node.machine.let_go();
+                node.machine.release_held();
                 for wait in waiting {
                     match wait {
                         Wait::Admit(origin, sequence, content, admitting) => {

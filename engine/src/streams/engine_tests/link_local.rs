@@ -116,7 +116,7 @@ async fn a_namespace_acts_once_on_a_payload_that_both_windows_and_two_generation
 #[tokio::test]
 async fn a_delegated_limit_applies_only_on_the_origins_link_and_only_to_the_message_bucket() {
     let limits =
-        LaneQuota { message_burst: 2, byte_burst: 5 * DELEGATED_MIN_CHARGE_BYTES, ..LaneQuota::SEED };
+        LaneQuota { message_burst: 2, byte_burst: 5 * DELEGATED_MIN_CHARGE_BYTES, ..LaneQuota::DEFAULT };
     let quota = Some(QuotaConfig::new([limits; 4]).unwrap());
     let node = start(StreamsConfig { quota, ..fixtures::config(Bugs::NONE) }).await;
     let (alice, bob, carrier) = (signer(1, 2), signer(3, 2), signer(5, 6));
@@ -146,7 +146,7 @@ async fn a_refusal_leaves_a_links_window_as_it_was() {
     let limits = LaneQuota {
         byte_burst: DELEGATED_MIN_CHARGE_BYTES,
         bytes_per_s: DELEGATED_MIN_CHARGE_BYTES,
-        ..LaneQuota::SEED
+        ..LaneQuota::DEFAULT
     };
     let quota = Some(QuotaConfig::new([limits; 4]).unwrap());
     let node = start(StreamsConfig { quota, ..fixtures::config(Bugs::NONE) }).await;
@@ -162,7 +162,7 @@ async fn a_refusal_leaves_a_links_window_as_it_was() {
 
 #[tokio::test]
 async fn a_failed_batch_undoes_link_local_admissions_that_waited_for_it() {
-    let quota = Some(QuotaConfig::SEED);
+    let quota = Some(QuotaConfig::DEFAULT);
     let node = start(StreamsConfig { quota, ..fixtures::config(Bugs::NONE) }).await;
     let (alice, mut sender) = (signer(1, 2), ReferenceSender::open("onion", 0).unwrap());
     let lease = node.streams.connected(alice.account()).unwrap();
@@ -174,7 +174,7 @@ async fn a_failed_batch_undoes_link_local_admissions_that_waited_for_it() {
     let mut waiting = vec![node.admit(transaction(&alice, 50, 0)), over(&node, &lease, cells[1].clone())];
     settle().await;
     waiting.push(over(&node, &lease, cells[2].clone()));
-    node.machine.let_go();
+    node.machine.release_held();
     for admitting in waiting {
         assert_eq!(outcome_id(admitting.await), "persistence");
     }

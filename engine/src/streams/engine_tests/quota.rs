@@ -39,8 +39,8 @@ fn of_length(origin: &Signer, sequence: u64, bytes: usize) -> Transaction {
 
 #[tokio::test]
 async fn the_default_configuration_has_the_production_quota() {
-    assert_eq!(StreamsConfig::new(NETWORK, receiver().account()).quota, Some(QuotaConfig::SEED));
-    let node = Node::start_with(config(LaneQuota::SEED)).await;
+    assert_eq!(StreamsConfig::new(NETWORK, receiver().account()).quota, Some(QuotaConfig::DEFAULT));
+    let node = Node::start_with(config(LaneQuota::DEFAULT)).await;
     let alice = signer(1, 2);
     for sequence in 0..32 {
         assert!(matches!(node.verdict(transaction(&alice, sequence, 0)).await, "first" | "advance"));
@@ -182,7 +182,7 @@ async fn a_failed_batch_refunds_its_quota_charges() {
     for sequence in 2..5 {
         waiting.push(node.admit(transaction(&alice, sequence, 0)));
     }
-    node.machine.let_go();
+    node.machine.release_held();
     for admitting in waiting {
         assert_eq!(outcome_id(admitting.await), "persistence");
     }
@@ -291,7 +291,7 @@ proptest! {
                     waiting.push((now_ms, stream, node.admit(transaction)));
                     tokio::task::yield_now().await;
                 }
-                node.machine.let_go();
+                node.machine.release_held();
                 for (now_ms, stream, admitting) in waiting {
                     let released = outcome_id(admitting.await);
                     let reaches_quota = !matches!(released, "persistence" | "replay" | "fork" | "stale");

@@ -38,7 +38,7 @@ async fn a_reservation_inside_a_lease_that_is_not_durable_waits_and_depends_on_i
     tokio::task::yield_now().await;
     assert!((&mut writing).now_or_never().is_none());
     assert!((&mut inside).now_or_never().is_none());
-    node.machine.let_go();
+    node.machine.release_held();
     assert_eq!(inside.await.unwrap().first, Sequence(1));
     assert_eq!(writing.await.unwrap().first, Sequence(0));
     let depends: Vec<_> = node

@@ -272,7 +272,7 @@ async fn a_crash_at_any_point_of_a_retirement_causes_no_bad_record_or_duplicate(
     assert!(operations >= 10, "temporary, markers, rename, flush, marker, records");
     for operation in 1..=operations + 1 {
         let mut node = about_to_retire().await;
-        node.machine.stand_still_after(operation);
+        node.machine.hang_after(operation);
         let admitting = node.admit(lasting(99, 1, 6_000_000));
         settle().await;
         let released = admitting.now_or_never().map(outcome_id);
@@ -314,7 +314,7 @@ async fn a_refusal_waits_for_the_batch_that_removes_what_it_retired() {
     let mut refused = node.admit(brief(1, 5));
     settle().await;
     assert!((&mut refused).now_or_never().is_none());
-    node.machine.let_go();
+    node.machine.release_held();
     assert_eq!(outcome_id(refused.await), "spent");
 }
 

@@ -376,7 +376,7 @@ impl Pair {
                 }
             }
         }
-        machine.let_go();
+        machine.release_held();
         for (call, now, admitting) in waiting {
             let released = outcome_id(admitting.await);
             if released != "persistence" {

@@ -148,8 +148,8 @@ impl Carrier {
     /// stored.
     pub fn remove(&mut self, destination: Did, digest: &Digest) -> bool {
         let Some(inbox) = self.inboxes.get_mut(&destination) else { return false };
-        let Some(place) = inbox.iter().position(|element| element.digest == *digest) else { return false };
-        let element = inbox.remove(place).expect("the position was just found");
+        let Some(index) = inbox.iter().position(|element| element.digest == *digest) else { return false };
+        let element = inbox.remove(index).expect("the position was just found");
         self.used_bytes -= element.mail.len() as u64;
         if inbox.is_empty() {
             self.inboxes.remove(&destination);

@@ -166,10 +166,10 @@ impl<T> Outbound<T> {
         let is_runnable = |class: &Class| self.lanes[class.index()].is_runnable();
         let control = is_runnable(&Class::Control);
         match self.lower.iter().position(is_runnable) {
-            Some(place) if !control || self.control_in_a_row >= CONTROL_BURST => {
+            Some(index) if !control || self.control_in_a_row >= CONTROL_BURST => {
                 self.control_in_a_row = 0;
                 // Round robin: the chosen class moves to the back, and its successor to the front.
-                self.lower.rotate_left(place + 1);
+                self.lower.rotate_left(index + 1);
                 self.lower.last().copied()
             }
             _ if control => {

@@ -109,7 +109,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let ends_here = match route {
             Route::Hold => true,
             // A lookup is signed for its first hop, so only the header can say where it ends.
-            _ if kind.finds_its_end() || is_split_by_relay(&message) => route == Route::Local,
+            _ if kind.is_lookup() || is_split_by_relay(&message) => route == Route::Local,
             _ => is_signed_for_us,
         };
         if !ends_here {
@@ -147,7 +147,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let Some(payload) = self.reassemble(chunk, tag)? else { return Ok(None) };
         let message = self.verify(payload).await?;
         let destination = message.transaction().destination;
-        let is_lookup = message.transaction().kind().finds_its_end();
+        let is_lookup = message.transaction().kind().is_lookup();
         let is_relayed_lookup = is_lookup && is_split_by_relay(chunk);
         if destination != node.streams.config.account && !is_relayed_lookup {
             return Err(ReceiveError::OtherDestination(destination));
@@ -199,7 +199,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let StreamsConfig { network_id, crypto, account, .. } = node.streams.config;
         let payload = Payload::sign(message.transaction().clone(), &signer, network_id, crypto);
         let mut work = payload.signing_work();
-        let chunks = if message.transaction().kind().finds_its_end() {
+        let chunks = if message.transaction().kind().is_lookup() {
             node.split(&payload, account, &signer, &mut work)
         } else {
             Ok(None)

@@ -74,7 +74,7 @@ impl Node {
         Self { chunk_bytes: Some(chunk_bytes), ..self }
     }
 
-    /// Limits the memory used for incomplete incoming messages. The default is [`ReassemblyLimits::SEED`].
+    /// Limits the memory used for incomplete incoming messages. The default is [`ReassemblyLimits::DEFAULT`].
     #[must_use]
     pub fn with_reassembly_limits(self, limits: ReassemblyLimits) -> Self {
         Self { reassembly: Mutex::new(Reassembly::new(limits)), ..self }

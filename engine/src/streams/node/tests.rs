@@ -210,7 +210,7 @@ async fn a_timeout_does_not_undo_the_admission() {
     machine.hold("flush");
     let impatient = Script { timeout: Some(Duration::from_secs(1)), ..Script::default() };
     assert_eq!(impatient.run(&node, Route::Local, &frames).await, ["timed-out"]);
-    machine.let_go();
+    machine.release_held();
     assert_eq!(receive(&node, Route::Local, &frames).await, ["replay"]);
 }
 

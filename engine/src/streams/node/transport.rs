@@ -63,7 +63,7 @@ impl<Tag> Frame<Tag> {
 /// What a frame's routing header asks this node to do.
 ///
 /// No signature covers the header, so the signed destination decides whether a message is dispatched here. Lookups
-/// are the exception: see [`MessageKind::finds_its_end`](crate::streams::message::MessageKind::finds_its_end).
+/// are the exception: see [`MessageKind::is_lookup`](crate::streams::message::MessageKind::is_lookup).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Route {

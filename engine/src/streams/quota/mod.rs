@@ -35,7 +35,7 @@ pub struct LaneQuota {
 
 impl LaneQuota {
     /// The production limits, the same for every lane.
-    pub const SEED: LaneQuota = LaneQuota {
+    pub const DEFAULT: LaneQuota = LaneQuota {
         messages_per_s: 8,
         message_burst: 32,
         bytes_per_s: 4 * 1_024 * 1_024,
@@ -62,7 +62,7 @@ pub struct QuotaConfig {
 
 impl QuotaConfig {
     /// The production limits.
-    pub const SEED: QuotaConfig = QuotaConfig { lanes: [LaneQuota::SEED; 4] };
+    pub const DEFAULT: QuotaConfig = QuotaConfig { lanes: [LaneQuota::DEFAULT; 4] };
 
     /// Limits for each lane, in the order of [`Class::ALL`].
     ///

@@ -29,7 +29,7 @@ fn charge(quota: &mut OriginQuota, origin: u64, bytes: u64, now: MonotonicNs) ->
 
 #[test]
 fn an_idle_stream_may_send_a_burst_and_is_then_limited_to_its_rate() {
-    let mut quota = OriginQuota::new(&QuotaConfig::SEED);
+    let mut quota = OriginQuota::new(&QuotaConfig::DEFAULT);
     let admitted = (0..100).filter(|_| charge(&mut quota, 1, 10, at(5_000)) == "admitted").count();
     assert_eq!(admitted, 32);
     assert_eq!(charge(&mut quota, 1, 10, at(5_124)), "message-rate-exhausted");
@@ -40,7 +40,7 @@ fn an_idle_stream_may_send_a_burst_and_is_then_limited_to_its_rate() {
 
 #[test]
 fn lanes_have_buckets_of_their_own() {
-    let mut quota = OriginQuota::new(&QuotaConfig::SEED);
+    let mut quota = OriginQuota::new(&QuotaConfig::DEFAULT);
     for class in Class::ALL {
         let mut reserve = || quota.reserve(&stream(1, class), 0, MessageLimit::Enforced, at(1_000)).0;
         assert!((0..32).all(|_| reserve().is_ok()), "{class}");
@@ -50,7 +50,7 @@ fn lanes_have_buckets_of_their_own() {
 
 #[test]
 fn bytes_are_limited_too_and_the_message_limit_is_checked_first() {
-    let limits = LaneQuota { message_burst: 2, byte_burst: 100, bytes_per_s: 10, ..LaneQuota::SEED };
+    let limits = LaneQuota { message_burst: 2, byte_burst: 100, bytes_per_s: 10, ..LaneQuota::DEFAULT };
     let mut quota = OriginQuota::new(&config(limits));
     assert_eq!(charge(&mut quota, 1, 101, at(1_000)), "byte-rate-exhausted");
     assert_eq!(quota.records(Class::Application), 0, "a first admission that is rejected leaves no record");
@@ -70,7 +70,7 @@ fn bytes_are_limited_too_and_the_message_limit_is_checked_first() {
 
 #[test]
 fn a_message_of_the_maximum_size_fits_a_full_bucket() {
-    let mut quota = OriginQuota::new(&QuotaConfig::SEED);
+    let mut quota = OriginQuota::new(&QuotaConfig::DEFAULT);
     assert_eq!(charge(&mut quota, 1, 60_000_000, at(0)), "admitted");
     assert_eq!(charge(&mut quota, 1, 60_000_000, at(0)), "byte-rate-exhausted");
 }
@@ -81,7 +81,7 @@ fn a_delegated_message_skips_only_the_message_bucket() {
         message_burst: 1,
         byte_burst: 3 * DELEGATED_MIN_CHARGE_BYTES,
         bytes_per_s: 1,
-        ..LaneQuota::SEED
+        ..LaneQuota::DEFAULT
     };
     let mut quota = OriginQuota::new(&config(limits));
     let key = stream(1, Class::Application);
@@ -100,7 +100,7 @@ fn a_delegated_message_skips_only_the_message_bucket() {
 
 #[test]
 fn a_clock_that_goes_backwards_lets_nothing_pass_and_changes_nothing() {
-    let mut quota = OriginQuota::new(&QuotaConfig::SEED);
+    let mut quota = OriginQuota::new(&QuotaConfig::DEFAULT);
     assert_eq!(charge(&mut quota, 1, 0, at(2_000)), "admitted");
     let before: Vec<_> = quota.encoded().collect();
     assert_eq!(charge(&mut quota, 1, 0, at(1_000)), "quota-clock-regressed");
@@ -112,14 +112,14 @@ fn a_clock_that_goes_backwards_lets_nothing_pass_and_changes_nothing() {
 fn a_limit_of_zero_is_rejected() {
     let zero = |limit: &'static str| ZeroLimit { lane: Class::E2e, limit };
     let cases = [
-        (LaneQuota { messages_per_s: 0, ..LaneQuota::SEED }, zero("messages_per_s")),
-        (LaneQuota { message_burst: 0, ..LaneQuota::SEED }, zero("message_burst")),
-        (LaneQuota { bytes_per_s: 0, ..LaneQuota::SEED }, zero("bytes_per_s")),
-        (LaneQuota { byte_burst: 0, ..LaneQuota::SEED }, zero("byte_burst")),
-        (LaneQuota { records: 0, ..LaneQuota::SEED }, zero("records")),
+        (LaneQuota { messages_per_s: 0, ..LaneQuota::DEFAULT }, zero("messages_per_s")),
+        (LaneQuota { message_burst: 0, ..LaneQuota::DEFAULT }, zero("message_burst")),
+        (LaneQuota { bytes_per_s: 0, ..LaneQuota::DEFAULT }, zero("bytes_per_s")),
+        (LaneQuota { byte_burst: 0, ..LaneQuota::DEFAULT }, zero("byte_burst")),
+        (LaneQuota { records: 0, ..LaneQuota::DEFAULT }, zero("records")),
     ];
     for (limits, expected) in cases {
-        let lanes = [LaneQuota::SEED, LaneQuota::SEED, limits, LaneQuota::SEED];
+        let lanes = [LaneQuota::DEFAULT, LaneQuota::DEFAULT, limits, LaneQuota::DEFAULT];
         assert_eq!(QuotaConfig::new(lanes), Err(expected));
         assert!(expected.to_string().contains("lane e2e"));
     }
@@ -127,7 +127,7 @@ fn a_limit_of_zero_is_rejected() {
 
 #[test]
 fn a_full_table_evicts_the_least_recently_refilled_full_bucket() {
-    let limits = LaneQuota { records: 3, ..LaneQuota::SEED };
+    let limits = LaneQuota { records: 3, ..LaneQuota::DEFAULT };
     let mut quota = OriginQuota::new(&config(limits));
     assert_eq!(charge(&mut quota, 1, 60_000_000, at(0)), "admitted");
     assert_eq!(charge(&mut quota, 3, 0, at(1_000)), "admitted");
@@ -147,7 +147,7 @@ fn a_full_table_evicts_the_least_recently_refilled_full_bucket() {
 
 #[test]
 fn a_flooded_table_admits_a_new_origin_within_one_refill_time() {
-    let mut quota = OriginQuota::new(&QuotaConfig::SEED);
+    let mut quota = OriginQuota::new(&QuotaConfig::DEFAULT);
     for origin in 0..1_024 {
         assert_eq!(charge(&mut quota, origin, 60_000_000, at(1_000)), "admitted");
     }
@@ -313,7 +313,7 @@ proptest! {
     fn an_origin_is_never_admitted_more_than_its_burst_and_what_its_rate_gains(
         pauses_ms in proptest::collection::vec(0u64..400, 1..400),
     ) {
-        let mut quota = OriginQuota::new(&QuotaConfig::SEED);
+        let mut quota = OriginQuota::new(&QuotaConfig::DEFAULT);
         let (mut now_ms, mut admitted) = (0u64, Vec::new());
         for pause_ms in pauses_ms {
             now_ms += pause_ms;

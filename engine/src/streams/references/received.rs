@@ -102,8 +102,8 @@ impl ReceivedReferences {
             // Evict the least recently used delegation, but only after its retention time, when no timely
             // reference to it can still be in flight.
             let oldest = self.table.iter().map(|(digest, received)| (received.last_use, *digest)).min();
-            let is_over = |last_use: MonotonicNs| now.0.saturating_sub(last_use.0) > self.retention_ns;
-            let Some((_, oldest)) = oldest.filter(|(last_use, _)| is_over(*last_use)) else {
+            let is_expired = |last_use: MonotonicNs| now.0.saturating_sub(last_use.0) > self.retention_ns;
+            let Some((_, oldest)) = oldest.filter(|(last_use, _)| is_expired(*last_use)) else {
                 self.counters.disclaimed += 1;
                 return false;
             };

@@ -32,11 +32,11 @@ impl Charges {
 
     /// Streams of an introducer. Those whose slot does not exist are counted together.
     pub fn of(&self, introducer: Introducer) -> u32 {
-        self.streams[self.place(introducer)]
+        self.streams[self.index_of(introducer)]
     }
 
     /// The introducer's index in `streams`.
-    fn place(&self, introducer: Introducer) -> usize {
+    fn index_of(&self, introducer: Introducer) -> usize {
         let no_slot = usize::from(self.limits.slots);
         match introducer {
             Introducer::Slot(slot) => no_slot.min(slot.get().into()),
@@ -95,9 +95,9 @@ impl Charges {
 
     /// Charges a stream.
     pub(in crate::streams) fn add(&mut self, introducer: Introducer) {
-        let (place, floor) = (self.place(introducer), self.floor_of(introducer));
-        let before = self.streams[place];
-        self.streams[place] = before + 1;
+        let (index, floor) = (self.index_of(introducer), self.floor_of(introducer));
+        let before = self.streams[index];
+        self.streams[index] = before + 1;
         if let Some(floor) = floor.filter(|floor| before >= *floor) {
             self.pooled += 1;
             self.over_floor += u32::from(before == floor);
@@ -106,10 +106,10 @@ impl Charges {
 
     /// Removes a stream's charge.
     pub(in crate::streams) fn remove(&mut self, introducer: Introducer) {
-        let (place, floor) = (self.place(introducer), self.floor_of(introducer));
-        let before = self.streams[place];
+        let (index, floor) = (self.index_of(introducer), self.floor_of(introducer));
+        let before = self.streams[index];
         assert!(before > 0, "only an existing charge can be removed");
-        self.streams[place] = before - 1;
+        self.streams[index] = before - 1;
         if let Some(floor) = floor.filter(|floor| before > *floor) {
             self.pooled -= 1;
             self.over_floor -= u32::from(before == floor + 1);

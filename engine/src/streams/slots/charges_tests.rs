@@ -96,7 +96,7 @@ fn a_whole_table_of_shares_is_15_616_streams() {
         .map(|introducer| fill(&mut charges, introducer).0)
         .sum();
     assert_eq!(total, 15_616);
-    assert_eq!(u64::from(total), production_limits().most_streams());
+    assert_eq!(u64::from(total), production_limits().max_streams());
 }
 
 #[test]

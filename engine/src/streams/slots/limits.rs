@@ -58,7 +58,7 @@ impl SlotLimits {
     }
 
     /// The maximum total number of streams under these limits.
-    pub const fn most_streams(&self) -> u64 {
+    pub const fn max_streams(&self) -> u64 {
         let floors = self.slots as u64 * self.floor as u64;
         floors + self.pool as u64 + self.inbox as u64 + self.self_share as u64
     }
@@ -111,7 +111,7 @@ mod tests {
             [(0, 322, 15_424), (3, 328, 15_616), (4, 330, 15_680), (15, 352, 16_384), (16, 354, 16_448)]
         {
             let limits = SlotLimits::for_successors(successors);
-            assert_eq!((limits.slots, limits.most_streams()), (slots, most_streams), "{successors}");
+            assert_eq!((limits.slots, limits.max_streams()), (slots, most_streams), "{successors}");
         }
         assert_eq!(SlotLimits::for_successors(u8::MAX).slots, 832);
         assert_eq!(328 * 32 + 3_328 + 1_024 + 768, 15_616);

@@ -32,7 +32,7 @@ impl Occupancy {
         let slots = u16::try_from(taken.len()).expect("slots are numbered in 16 bits");
         let used = used();
         let free = (0..slots).zip(used.iter().copied()).filter(|(slot, _)| !taken[usize::from(*slot)]);
-        let slot = cleanest(free).ok_or(NoFreeSlot { slots })?;
+        let slot = least_used(free).ok_or(NoFreeSlot { slots })?;
         taken[usize::from(slot)] = true;
         let link = Arc::new(Link::authenticated(peer));
         Ok(SlotLease { slot: SlotIndex::new(slot), link, occupancy: self.clone() })
@@ -40,7 +40,7 @@ impl Occupancy {
 }
 
 /// The first of the slots with the fewest streams. Most slots have none, which ends the search.
-fn cleanest(free: impl Iterator<Item = (u16, u32)> + Clone) -> Option<u16> {
+fn least_used(free: impl Iterator<Item = (u16, u32)> + Clone) -> Option<u16> {
     let unused = free.clone().find(|(_, used)| *used == 0);
     unused.or_else(|| free.min_by_key(|(_, used)| *used)).map(|(slot, _)| slot)
 }

@@ -44,27 +44,27 @@ impl SpentIndex {
 
     /// The earliest stream that is spent at `now`, of the introducer `of` or of all.
     ///
-    /// `place` must return a stream's actual spent time, which is never before its indexed time, and must
+    /// `reindex` must return a stream's actual spent time, which is never before its indexed time, and must
     /// record that as its new indexed time.
     pub fn first_spent(
         &mut self,
         of: Option<Introducer>,
         now: WallMs,
-        mut place: impl FnMut(&StreamKey) -> WallMs,
+        mut reindex: impl FnMut(&StreamKey) -> WallMs,
     ) -> Option<StreamKey> {
         loop {
             // After a stream has moved, another introducer may have the earliest one.
             let introducer = of.or_else(|| self.first.first().map(|(_, introducer)| *introducer))?;
-            let (stands, stream) = *self.by_introducer.get(&introducer)?.first()?;
-            if now <= stands {
+            let (indexed, stream) = *self.by_introducer.get(&introducer)?.first()?;
+            if now <= indexed {
                 return None;
             }
-            let spent = place(&stream);
-            assert!(spent >= stands, "the indexed time is not after the spent time");
-            if spent == stands {
+            let spent = reindex(&stream);
+            assert!(spent >= indexed, "the indexed time is not after the spent time");
+            if spent == indexed {
                 return Some(stream);
             }
-            self.change(introducer, (stands, spent), stream);
+            self.change(introducer, (indexed, spent), stream);
         }
     }
 
@@ -77,7 +77,7 @@ impl SpentIndex {
     ) -> impl Iterator<Item = (Introducer, usize)> {
         let may_be = self.first.iter().take_while(move |(first, _)| now > *first);
         may_be.map(move |(_, introducer)| {
-            let streams = self.by_introducer[introducer].iter().take_while(|(stands, _)| now > *stands);
+            let streams = self.by_introducer[introducer].iter().take_while(|(indexed, _)| now > *indexed);
             (*introducer, streams.filter(|(_, stream)| now > spent(stream)).count())
         })
     }
@@ -149,7 +149,7 @@ mod tests {
     struct ModelStream {
         by: u8,
         spent: u64,
-        stands: u64,
+        indexed: u64,
     }
 
     fn first(model: &BTreeMap<u8, ModelStream>, now: u64, of: Option<u8>) -> Option<StreamKey> {
@@ -169,15 +169,15 @@ mod tests {
                 match model.get(&number).copied() {
                     None => {
                         index.insert(introducer(by), WallMs(spent), stream(number));
-                        model.insert(number, ModelStream { by, spent, stands: spent });
+                        model.insert(number, ModelStream { by, spent, indexed: spent });
                     }
                     Some(entry) if action == 0 => {
-                        index.remove(introducer(entry.by), WallMs(entry.stands), stream(number));
+                        index.remove(introducer(entry.by), WallMs(entry.indexed), stream(number));
                         model.remove(&number);
                     }
-                    Some(entry) if spent < entry.stands => {
-                        index.change(introducer(entry.by), (WallMs(entry.stands), WallMs(spent)), stream(number));
-                        model.insert(number, ModelStream { spent, stands: spent, ..entry });
+                    Some(entry) if spent < entry.indexed => {
+                        index.change(introducer(entry.by), (WallMs(entry.indexed), WallMs(spent)), stream(number));
+                        model.insert(number, ModelStream { spent, indexed: spent, ..entry });
                     }
                     Some(entry) => {
                         model.insert(number, ModelStream { spent, ..entry });
@@ -191,12 +191,12 @@ mod tests {
                 prop_assert_eq!(counted, model.values().filter(|entry| now > entry.spent).count());
                 for of in [None, Some(by)] {
                     let expected = first(&model, now, of);
-                    let place = |stream: &StreamKey| {
+                    let reindex = |stream: &StreamKey| {
                         let entry = model.get_mut(&stream.origin.0[0]).expect("an indexed stream is in the model");
-                        entry.stands = entry.spent;
+                        entry.indexed = entry.spent;
                         WallMs(entry.spent)
                     };
-                    prop_assert_eq!(index.first_spent(of.map(introducer), WallMs(now), place), expected);
+                    prop_assert_eq!(index.first_spent(of.map(introducer), WallMs(now), reindex), expected);
                 }
             }
         }

@@ -78,7 +78,7 @@ impl Tables {
         if self.is_redelivery(receiver, arriving) {
             staging.depend_on(key);
             self.count(|counters| &mut counters.custody.redelivered, staging);
-            return judged(Some(key.name), arriving, Verdict::Redelivered);
+            return with_verdict(Some(key.name), arriving, Verdict::Redelivered);
         }
         if let Err(refusal) = self.custody_room(arriving, staging) {
             staging.depend_on(key);
@@ -91,7 +91,7 @@ impl Tables {
             self.count_verdict(verdict, staging);
             let pays = self.config.bugs.has(Bug::RejectionChargesQuota);
             let charge = if pays { self.charge(arriving, staging).0 } else { None };
-            return Decided { charge, ..judged(Some(key.name), arriving, verdict) };
+            return Decided { charge, ..with_verdict(Some(key.name), arriving, verdict) };
         };
         let (charge, result) = self.charge(arriving, staging);
         let receiver = self.receivers.get_mut(arriving.stream).expect("the stream is in the table");
@@ -105,12 +105,12 @@ impl Tables {
         receiver.spent = spent.max(arriving.spent);
         // A stream stays charged to the introducer of its first transaction.
         if self.config.bugs.has(Bug::ExistingStreamRecharged)
-            && let Some(receiver) = self.give_up(arriving.stream)
+            && let Some(receiver) = self.remove_receiver(arriving.stream)
         {
-            self.take_in(Box::new(ReceiverStream { introducer: arriving.introducer, ..*receiver }));
+            self.insert_receiver(Box::new(ReceiverStream { introducer: arriving.introducer, ..*receiver }));
         }
         self.take_into_custody(key, arriving, staging);
-        Decided { charge, staged: Some(staging.batch()), ..judged(Some(key.name), arriving, verdict) }
+        Decided { charge, staged: Some(staging.batch()), ..with_verdict(Some(key.name), arriving, verdict) }
     }
 
     /// Admission that creates a stream.
@@ -132,10 +132,21 @@ impl Tables {
             return Decided { charge, ..refused_by(Some(key.name), error.into()) };
         }
         let (window, custody) = (Window::first(sequence, *digest), Vec::new());
-        self.take_in(Box::new(ReceiverStream { filed, window, custody, introducer, spent, stands: spent }));
-        self.joined(key, staging);
+        self.insert_receiver(Box::new(ReceiverStream {
+            filed,
+            window,
+            custody,
+            introducer,
+            spent,
+            indexed: spent,
+        }));
+        self.stage_new_stream(key, staging);
         self.take_into_custody(key, arriving, staging);
-        Decided { charge, staged: Some(staging.batch()), ..judged(Some(key.name), arriving, Verdict::First) }
+        Decided {
+            charge,
+            staged: Some(staging.batch()),
+            ..with_verdict(Some(key.name), arriving, Verdict::First)
+        }
     }
 
     /// Uses the link's window instead of the stream's. No slot is charged and nothing is written.
@@ -148,7 +159,7 @@ impl Tables {
         let (verdict, undo) = link.observe(arriving.sequence, arriving.digest);
         let Some(window) = undo else {
             self.count_verdict(verdict, staging);
-            return judged(None, arriving, verdict);
+            return with_verdict(None, arriving, verdict);
         };
         let (charge, result) = self.charge(arriving, staging);
         if let Err(error) = result {
@@ -156,7 +167,7 @@ impl Tables {
             return Decided { charge, ..refused_by(None, error.into()) };
         }
         staging.stage_unwritten(Undo::LinkLocal(window));
-        Decided { charge, ..judged(None, arriving, verdict) }
+        Decided { charge, ..with_verdict(None, arriving, verdict) }
     }
 
     /// Charges the origin's quota. The charge is undone if the batch fails.
@@ -228,7 +239,7 @@ impl Tables {
     }
 }
 
-fn judged(record: Option<RecordName>, arriving: &Arriving<'_>, verdict: Verdict) -> Admitted {
+fn with_verdict(record: Option<RecordName>, arriving: &Arriving<'_>, verdict: Verdict) -> Admitted {
     let Arriving { sequence, digest, .. } = *arriving;
     let decision = Decision::Verdict { verdict: verdict.kind(), sequence, digest: *digest };
     Decided { record, decision, staged: None, charge: None, result: Ok(verdict) }

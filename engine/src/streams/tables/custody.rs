@@ -117,11 +117,11 @@ impl Tables {
     /// Removes an entry from custody. Returns the record that changed and the undo entry.
     fn leave_custody(&mut self, left: Held, counter: DepartureCounter) -> (RecordKey, Undo) {
         let receiver = self.receivers.get_mut(&left.stream).expect("a stream with custody is in the table");
-        let place = receiver.custody.iter().position(|entry| *entry == left.entry);
-        let place = place.expect("an indexed entry is in its stream");
-        receiver.custody.remove(place);
+        let index = receiver.custody.iter().position(|entry| *entry == left.entry);
+        let index = index.expect("an indexed entry is in its stream");
+        receiver.custody.remove(index);
         self.custody.remove(left);
         *counter(&mut self.counters.custody) += 1;
-        (receiver.filed.key, Undo::LeftCustody { left, place, counter })
+        (receiver.filed.key, Undo::LeftCustody { left, index, counter })
     }
 }

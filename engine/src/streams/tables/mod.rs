@@ -13,7 +13,7 @@ mod sweep;
 
 pub(super) use admit::Arriving;
 pub use counters::{Counters, RefusedByLimit, TableUse};
-pub(super) use restore::believed;
+pub(super) use restore::decode_stream;
 pub use restore::{BadStream, Unrestorable};
 pub use state::StateDigest;
 pub use sweep::SWEPT_AT_A_TIME;
@@ -82,7 +82,7 @@ pub(super) struct ReceiverStream {
     introducer: Introducer,
     spent: WallMs,
     /// Its indexed time in the spent index, which is never later than `spent`.
-    stands: WallMs,
+    indexed: WallMs,
 }
 
 /// A transition's result for its caller, and the details for its events.
@@ -181,7 +181,7 @@ impl Tables {
     }
 
     /// Stages the record of a stream that was just added to its table.
-    fn joined(&mut self, key: RecordKey, staging: &mut Staging<'_, Self>) {
+    fn stage_new_stream(&mut self, key: RecordKey, staging: &mut Staging<'_, Self>) {
         let newest = &mut self.newest[key.table as usize];
         let newest_before = newest.replace(key);
         staging.stage(key, Undo::Began { key, newest_before });
@@ -189,9 +189,9 @@ impl Tables {
     }
 
     /// Inserts a receiver stream, and adds it to the charges, the spent index and the custody index.
-    fn take_in(&mut self, mut receiver: Box<ReceiverStream>) {
+    fn insert_receiver(&mut self, mut receiver: Box<ReceiverStream>) {
         let (stream, introducer) = (receiver.filed.key.stream, receiver.introducer);
-        receiver.stands = receiver.spent;
+        receiver.indexed = receiver.spent;
         self.changes += 1;
         self.charges.add(introducer);
         self.spent_index.insert(introducer, receiver.spent, stream);
@@ -200,12 +200,12 @@ impl Tables {
         assert!(before.is_none(), "a stream joins its table once");
     }
 
-    /// The inverse of [`Self::take_in`].
-    fn give_up(&mut self, stream: &StreamKey) -> Option<Box<ReceiverStream>> {
+    /// The inverse of [`Self::insert_receiver`].
+    fn remove_receiver(&mut self, stream: &StreamKey) -> Option<Box<ReceiverStream>> {
         let receiver = self.receivers.swap_remove(stream)?;
         self.changes += 1;
         self.charges.remove(receiver.introducer);
-        self.spent_index.remove(receiver.introducer, receiver.stands, *stream);
+        self.spent_index.remove(receiver.introducer, receiver.indexed, *stream);
         for entry in &receiver.custody {
             self.custody.remove(Held { stream: *stream, entry: *entry });
         }
@@ -267,7 +267,7 @@ impl Tables {
 
 impl ReceiverStream {
     fn value(&self) -> bytes::Bytes {
-        let ReceiverStream { filed, window, custody, introducer, spent, stands: _ } = self;
+        let ReceiverStream { filed, window, custody, introducer, spent, indexed: _ } = self;
         record::encode_receiver(&filed.key.stream, window, custody, *introducer, *spent)
     }
 }

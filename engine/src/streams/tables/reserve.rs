@@ -53,7 +53,7 @@ impl Tables {
                     .reserve(count, self.tuning.lease_length)
                     .expect("u64::MAX numbers fit from zero on");
                 self.senders.insert(key.stream, SenderStream { filed, counter });
-                self.joined(key, staging);
+                self.stage_new_stream(key, staging);
                 (key, reserved)
             }
         };

@@ -47,7 +47,7 @@ impl From<BadRecord> for BadStream {
 ///
 /// # Errors
 /// Why the record cannot be restored.
-pub fn believed(name: RecordName, record: &Record) -> Result<Stored, Unrestorable> {
+pub fn decode_stream(name: RecordName, record: &Record) -> Result<Stored, Unrestorable> {
     let (stored, _, in_place) = decoded(name, record)?;
     if in_place { Ok(stored) } else { Err(Unrestorable::Misfiled) }
 }
@@ -102,8 +102,15 @@ impl Tables {
                 if self.config.bugs.has(Bug::ChargesNotRebuilt) {
                     introducer = Introducer::Slot(SlotIndex::new(u16::MAX));
                 }
-                let stands = spent;
-                self.take_in(Box::new(ReceiverStream { filed, window, custody, introducer, spent, stands }));
+                let indexed = spent;
+                self.insert_receiver(Box::new(ReceiverStream {
+                    filed,
+                    window,
+                    custody,
+                    introducer,
+                    spent,
+                    indexed,
+                }));
             }
         }
         Ok(key)

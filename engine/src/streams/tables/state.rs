@@ -21,7 +21,7 @@ pub enum Undo {
     /// An entry was appended to a stream's custody list.
     TakenIntoCustody { stream: StreamKey },
     /// An entry was removed from index `place` of its stream's custody list.
-    LeftCustody { left: Held, place: usize, counter: DepartureCounter },
+    LeftCustody { left: Held, index: usize, counter: DepartureCounter },
     /// A stream was retired.
     Retired(Box<ReceiverStream>),
     /// An origin's quota was charged, or refilled by a refused attempt.
@@ -90,7 +90,7 @@ impl State for Tables {
             Undo::Began { key, newest_before } => {
                 let was_there = match key.table {
                     Table::Sender => self.senders.swap_remove(&key.stream).is_some(),
-                    Table::Receiver => self.give_up(&key.stream).is_some(),
+                    Table::Receiver => self.remove_receiver(&key.stream).is_some(),
                 };
                 assert!(was_there, "{IN_ORDER}");
                 self.newest[key.table as usize] = newest_before;
@@ -102,9 +102,9 @@ impl State for Tables {
                 let receiver = self.receivers.get_mut(&stream).expect(IN_ORDER);
                 receiver.window.undo(&window);
                 receiver.spent = spent;
-                if receiver.stands > spent {
-                    self.spent_index.change(receiver.introducer, (receiver.stands, spent), stream);
-                    receiver.stands = spent;
+                if receiver.indexed > spent {
+                    self.spent_index.change(receiver.introducer, (receiver.indexed, spent), stream);
+                    receiver.indexed = spent;
                 }
             }
             Undo::TakenIntoCustody { .. } if self.config.bugs.has(Bug::CustodyNotUndone) => {}
@@ -114,15 +114,15 @@ impl State for Tables {
                 self.counters.custody.taken_in -= 1;
                 self.custody.remove(Held { stream, entry });
             }
-            Undo::LeftCustody { left, place, counter } => {
+            Undo::LeftCustody { left, index, counter } => {
                 let receiver = self.receivers.get_mut(&left.stream).expect(IN_ORDER);
-                receiver.custody.insert(place, left.entry);
+                receiver.custody.insert(index, left.entry);
                 self.custody.insert(left);
                 *counter(&mut self.counters.custody) -= 1;
             }
             Undo::Retired(receiver) => {
                 self.counters.retired -= 1;
-                self.take_in(receiver);
+                self.insert_receiver(receiver);
             }
             Undo::Quota(undo) => {
                 self.quota.as_mut().expect("a quota undo implies a quota").undo(undo);
@@ -147,14 +147,14 @@ impl State for Tables {
         for (stream, receiver) in &self.receivers {
             digest.add(&receiver.value());
             charges.add(receiver.introducer);
-            spent_index.insert(receiver.introducer, receiver.stands, *stream);
+            spent_index.insert(receiver.introducer, receiver.indexed, *stream);
             receiver.custody.iter().for_each(|entry| custody.insert(Held { stream: *stream, entry: *entry }));
         }
         self.quota.iter().flat_map(OriginQuota::encoded).for_each(|record| digest.add(&record));
         if charges != self.charges {
             digest.add(format!("{:?}", self.charges).as_bytes());
         }
-        let too_late = self.receivers.values().any(|receiver| receiver.stands > receiver.spent);
+        let too_late = self.receivers.values().any(|receiver| receiver.indexed > receiver.spent);
         if spent_index != self.spent_index || too_late {
             digest.add(b"the index of spent instants");
         }

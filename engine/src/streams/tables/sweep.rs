@@ -17,7 +17,7 @@ impl Tables {
         while retired.len() < SWEPT_AT_A_TIME
             && let Some(stream) = self.next_spent(arriving)
         {
-            let receiver = self.give_up(&stream).expect("a spent stream is in the table");
+            let receiver = self.remove_receiver(&stream).expect("a spent stream is in the table");
             self.counters.retired += 1;
             let ReceiverStream { filed: RecordId { key, .. }, introducer, spent, .. } = *receiver;
             staging.stage(key, Undo::Retired(receiver));
@@ -36,14 +36,14 @@ impl Tables {
             return Some(*stream);
         }
         let receivers = &mut self.receivers;
-        let mut place = |stream: &StreamKey| {
+        let mut reindex = |stream: &StreamKey| {
             let receiver = receivers.get_mut(stream).expect("an indexed stream is in the table");
-            receiver.stands = receiver.spent;
+            receiver.indexed = receiver.spent;
             receiver.spent
         };
         let index = &mut self.spent_index;
         index
-            .first_spent(Some(introducer), now, &mut place)
-            .or_else(|| index.first_spent(None, now, &mut place))
+            .first_spent(Some(introducer), now, &mut reindex)
+            .or_else(|| index.first_spent(None, now, &mut reindex))
     }
 }

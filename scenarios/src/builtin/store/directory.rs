@@ -6,7 +6,7 @@ use groundhog_engine::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use groundhog_engine::host::native::{NativeError, NativeMachine};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::OpenError;
-use groundhog_engine::store::look::{Cleared, Look, clear, look};
+use groundhog_engine::store::inspect::{Cleared, StoreContents, clear, read_contents};
 use groundhog_engine::store::name::FileName;
 use groundhog_engine::streams::inspect::{Inspection, inspect};
 use std::path::Path;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// A node's store of streams, in the directory of its data.
 const STORE: &str = "transaction-replay";
 
-/// Whoever opens a store leaves this in it.
+/// The lock file that opening a store creates.
 const LOCK: &str = ".lock";
 
 /// The sorted file names. Listing errors are reported by the inspection that follows.
@@ -30,18 +30,18 @@ fn is_foreign(name: &String) -> bool {
     name != LOCK && FileName::parse(name) == FileName::Foreign
 }
 
-/// Names in it that are none of the store's, in their order.
+/// The sorted names of the files that do not belong to the store.
 pub fn foreign(path: &Path) -> Vec<String> {
     names(path).into_iter().filter(is_foreign).collect()
 }
 
 /// The records of a store of streams.
-pub fn inspected(path: &Path) -> Result<Inspection> {
-    on(path, NativeMachine::only_looking, async |host| inspect(&host, &DiskPath::root()).await)
+pub fn inspect_streams(path: &Path) -> Result<Inspection> {
+    with_host(path, NativeMachine::read_only, async |host| inspect(&host, &DiskPath::root()).await)
 }
 
 /// The files of a store of either kind. Fails if `path` is not a store.
-pub fn looked(path: &Path) -> Result<Look> {
+pub fn contents(path: &Path) -> Result<StoreContents> {
     let refused = |what: String| Err(format!("{} {what}", path.display()).into());
     let store = format!("the `{STORE}` directory in a node's data directory, or a guard's store");
     if !path.is_dir() {
@@ -57,16 +57,16 @@ pub fn looked(path: &Path) -> Result<Look> {
         let next = inside.map_or(store, |inside| inside.display().to_string());
         return refused(format!("is not a store; pass {next}"));
     }
-    on(path, NativeMachine::only_looking, async |host| look(&host, &DiskPath::root()).await)
+    with_host(path, NativeMachine::read_only, async |host| read_contents(&host, &DiskPath::root()).await)
 }
 
 /// Removes one record and its marker.
-pub fn cleared(path: &Path, name: RecordName) -> Result<Cleared> {
-    on(path, NativeMachine::new, async |host| clear(&host, &DiskPath::root(), name).await)
+pub fn clear_record(path: &Path, name: RecordName) -> Result<Cleared> {
+    with_host(path, NativeMachine::new, async |host| clear(&host, &DiskPath::root(), name).await)
 }
 
-/// Does `work` on a machine whose disk is the directory.
-fn on<T>(
+/// Runs `work` on a machine whose disk is the directory.
+fn with_host<T>(
     path: &Path,
     machine: fn(&Path) -> Result<Arc<NativeMachine>, NativeError>,
     work: impl AsyncFnOnce(Host) -> Result<T, OpenError>,

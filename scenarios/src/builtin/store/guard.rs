@@ -10,7 +10,7 @@ use groundhog_engine::guard::record::peer_key;
 use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::identity::Did;
 use groundhog_engine::store::BadReason;
-use groundhog_engine::store::look::Look;
+use groundhog_engine::store::inspect::StoreContents;
 use groundhog_engine::store::name::{FileName, record_name};
 use groundhog_reports::{Exit, Failure, count, counted};
 use serde_json::{Value, json};
@@ -33,13 +33,13 @@ pub fn unidentified_note() -> String {
 }
 
 /// Whether `name` is a peer that has a record here, even one that is too damaged to name it.
-pub fn has_peer(files: &Look, name: &str) -> bool {
+pub fn has_peer(files: &StoreContents, name: &str) -> bool {
     let Some(peer) = Did::parse(name) else { return false };
     let canonical = record_name(&peer_key(&peer));
     inspect(files).iter().any(|record| record.record == canonical)
 }
 
-pub fn list(files: &Look, is_json: bool) -> Exit {
+pub fn list(files: &StoreContents, is_json: bool) -> Exit {
     let records = inspect(files);
     if is_json {
         let records: Vec<Value> = records.iter().map(|record| data(record, files)).collect();
@@ -51,7 +51,7 @@ pub fn list(files: &Look, is_json: bool) -> Exit {
     Exit::Passed
 }
 
-pub fn check(files: &Look, foreign: &[String], is_json: bool) -> Exit {
+pub fn check(files: &StoreContents, foreign: &[String], is_json: bool) -> Exit {
     let records = inspect(files);
     let bad: Vec<&Inspected> = records.iter().filter(|record| record.finding.is_err()).collect();
     let mut failures = Vec::new();
@@ -82,7 +82,7 @@ pub fn check(files: &Look, foreign: &[String], is_json: bool) -> Exit {
 }
 
 /// Clears one record, or every record of one peer. Without `is_confirmed`, only prints what that would cost.
-pub fn clear(files: &Look, path: &Path, target: &str, is_confirmed: bool) -> Result<Exit> {
+pub fn clear(files: &StoreContents, path: &Path, target: &str, is_confirmed: bool) -> Result<Exit> {
     let mut records = inspect(files);
     if let Some(peer) = Did::parse(target) {
         let canonical = record_name(&peer_key(&peer));
@@ -104,7 +104,7 @@ pub fn clear(files: &Look, path: &Path, target: &str, is_confirmed: bool) -> Res
         return Err("nothing was changed; pass --yes to clear it".into());
     }
     for record in &records {
-        directory::cleared(path, record.record)?;
+        directory::clear_record(path, record.record)?;
     }
     print_answer(&format!("\nremoved {}\n", counted(records.len() as u64, "record")))
 }
@@ -131,7 +131,7 @@ const fn effect(record: &Inspected, defect: Defect) -> &'static str {
     }
 }
 
-fn entry(record: &Inspected, files: &Look) -> String {
+fn entry(record: &Inspected, files: &StoreContents) -> String {
     let head = match record.finding {
         Ok(Content::Lease(end)) => format!("lease     sequence numbers reserved up to {end}"),
         Ok(Content::Peer(regime, highest)) => {
@@ -153,7 +153,7 @@ fn entry(record: &Inspected, files: &Look) -> String {
     format!("{head}\n{owner}  record  {name}  {size}{marker}\n\n")
 }
 
-fn totals(records: &[Inspected], files: &Look) -> String {
+fn totals(records: &[Inspected], files: &StoreContents) -> String {
     let peers = records.iter().filter(|record| !record.is_lease).count() as u64;
     let lease = if records.iter().any(|record| record.is_lease) { "a lease" } else { "no lease" };
     let bad = count(records.iter().filter(|record| record.finding.is_err()).count() as u64);
@@ -161,7 +161,7 @@ fn totals(records: &[Inspected], files: &Look) -> String {
     format!("a guard's store with {} and {lease}, {bad} unusable, {bytes}\n", counted(peers, "peer record"))
 }
 
-fn data(record: &Inspected, files: &Look) -> Value {
+fn data(record: &Inspected, files: &StoreContents) -> Value {
     let mut data = match record.finding {
         Ok(Content::Lease(end)) => json!({ "leased": end }),
         Ok(Content::Peer(regime, highest)) => json!({ "high": highest, "regime": regime_name(regime) }),

@@ -29,15 +29,15 @@ use std::path::{Path, PathBuf};
 #[derive(Subcommand)]
 pub enum What {
     /// List every record with its stream or peer, state and size.
-    List(Look),
+    List(Inspect),
     /// Check that every record can be restored; exit with 1 if not.
-    Check(Look),
+    Check(Inspect),
     /// Remove one stream's or peer's record and presence marker. The node must be stopped.
     Clear(Clear),
 }
 
 #[derive(Args)]
-pub struct Look {
+pub struct Inspect {
     /// The store's directory.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
@@ -47,21 +47,23 @@ pub struct Look {
 }
 
 pub fn main(action: &What) -> Result<Exit> {
-    let (What::List(Look { directory, .. })
-    | What::Check(Look { directory, .. })
+    let (What::List(Inspect { directory, .. })
+    | What::Check(Inspect { directory, .. })
     | What::Clear(Clear { directory, .. })) = action;
-    let files = directory::looked(directory)?;
+    let files = directory::contents(directory)?;
     let names_peer = matches!(action, What::Clear(Clear { first, destination: None, .. }) if guard::has_peer(&files, first));
     let is_guard = names_peer || is_guard_store(&files);
     if !is_guard && is_unidentified(directory)? {
         text::err(format!("{}\n", wrapped(&guard::unidentified_note(), width(), 0)));
     }
     match (action, is_guard) {
-        (What::List(look), false) => list(look),
-        (What::Check(look), false) => check(look),
+        (What::List(arguments), false) => list(arguments),
+        (What::Check(arguments), false) => check(arguments),
         (What::Clear(arguments), false) => clear(arguments),
-        (What::List(look), true) => Ok(guard::list(&files, look.json)),
-        (What::Check(look), true) => Ok(guard::check(&files, &directory::foreign(directory), look.json)),
+        (What::List(arguments), true) => Ok(guard::list(&files, arguments.json)),
+        (What::Check(arguments), true) => {
+            Ok(guard::check(&files, &directory::foreign(directory), arguments.json))
+        }
         (What::Clear(Clear { destination: Some(_), .. }), true) => {
             Err("this is a guard's store, which has no streams; name a record or one peer".into())
         }
@@ -71,22 +73,23 @@ pub fn main(action: &What) -> Result<Exit> {
 
 /// Whether the store has records, but all are too damaged to name a stream.
 fn is_unidentified(directory: &Path) -> Result<bool> {
-    let records = directory::inspected(directory)?.records;
+    let records = directory::inspect_streams(directory)?.records;
     Ok(!records.is_empty() && records.iter().all(|record| record.spells.is_none()))
 }
 
-fn list(look: &Look) -> Result<Exit> {
-    let inspection = directory::inspected(&look.directory)?;
-    if look.json {
+fn list(arguments: &Inspect) -> Result<Exit> {
+    let inspection = directory::inspect_streams(&arguments.directory)?;
+    if arguments.json {
         text::json(&json!({ "records": inspection.records.iter().map(describe::data).collect::<Vec<_>>() }));
     } else {
-        text::out(&told(inspection.records.iter(), &inspection));
+        text::out(&listing(inspection.records.iter(), &inspection));
     }
     Ok(Exit::Passed)
 }
 
-fn check(look: &Look) -> Result<Exit> {
-    let (inspection, foreign) = (directory::inspected(&look.directory)?, directory::foreign(&look.directory));
+fn check(arguments: &Inspect) -> Result<Exit> {
+    let (inspection, foreign) =
+        (directory::inspect_streams(&arguments.directory)?, directory::foreign(&arguments.directory));
     let (records, temporaries) = (&inspection.records, inspection.temporaries);
     let bad = || records.iter().filter(|record| record.finding.is_err());
     let unmarked = records.iter().filter(|record| !record.is_marked).count();
@@ -99,14 +102,14 @@ fn check(look: &Look) -> Result<Exit> {
     };
     let saw = format!("{lost} of {of} records cannot be restored: {effect}");
     let failure = bad().next().map(|_| Failure::new(Exit::Broken, "store check", saw).repeat(this_call()));
-    if look.json {
+    if arguments.json {
         text::json(&json!({
             "healthy": failure.is_none(), "records": records.len(), "bad": bad().map(describe::data).collect::<Vec<_>>(),
             "unmarked": unmarked, "temporaries": temporaries, "foreign": foreign,
         }));
         return Ok(failure.map_or(Exit::Passed, |failure| failure.exit));
     }
-    text::out(&told(bad(), &inspection));
+    text::out(&listing(bad(), &inspection));
     describe::print_leftovers(unmarked, temporaries, &foreign);
     Ok(print_failures(failure.as_slice(), false))
 }
@@ -115,8 +118,8 @@ fn is_unreadable(record: &Inspected) -> bool {
     record.finding.as_ref().is_err_and(|why| why.id() == "unreadable")
 }
 
-/// Some records, and all of them in one line.
-fn told<'r>(shown: impl Iterator<Item = &'r Inspected>, inspection: &Inspection) -> String {
+/// Describes the `shown` records, followed by the totals of the store.
+fn listing<'r>(shown: impl Iterator<Item = &'r Inspected>, inspection: &Inspection) -> String {
     let shown: String = shown.map(|record| describe::entry(record) + "\n").collect();
     let records = &inspection.records;
     let of = |table| {
@@ -169,7 +172,7 @@ fn named<T: DeserializeOwned>(text: &str) -> Result<T, String> {
 /// Clears one stream, or says what that would cost.
 fn clear(arguments: &Clear) -> Result<Exit> {
     let Clear { directory, yes, .. } = arguments;
-    let records = directory::inspected(directory)?.records;
+    let records = directory::inspect_streams(directory)?.records;
     let (name, table) = record(arguments, &records)?;
     let Some(found) = records.iter().find(|record| record.record == name) else {
         let what = format!("{} has no record or marker {name}", directory.display());
@@ -180,7 +183,7 @@ fn clear(arguments: &Clear) -> Result<Exit> {
     if !yes {
         return Err("nothing was changed; pass --yes to clear the stream".into());
     }
-    let cleared = directory::cleared(directory, name)?;
+    let cleared = directory::clear_record(directory, name)?;
     let what = match (cleared.record, cleared.marker) {
         (true, true) => "the record and its marker",
         (true, false) => "the record, which had no marker",
@@ -189,7 +192,7 @@ fn clear(arguments: &Clear) -> Result<Exit> {
     print_answer(&format!("\nremoved {what}\n"))
 }
 
-/// The record that the call names, and its table where the call says it.
+/// The record that the arguments name, and its table if they specify it.
 fn record(arguments: &Clear, records: &[Inspected]) -> Result<(RecordName, Option<Table>)> {
     let Clear { first, destination, class, table, .. } = arguments;
     let (Some(destination), Some(class), Some(table)) = (destination, *class, *table) else {
@@ -204,11 +207,11 @@ fn record(arguments: &Clear, records: &[Inspected]) -> Result<(RecordName, Optio
             .map_err(|_| format!("invalid account {text:?}: expected 0x and 40 lower-case hex digits"))
     };
     let (origin, destination) = (did(first)?, did(destination)?);
-    let told = records.iter().filter_map(|record| record.spells.map(|(_, stream)| stream.network_id));
-    let told = told.collect::<BTreeSet<NetworkId>>();
-    let network_id = match (arguments.network_id, told.first()) {
+    let networks = records.iter().filter_map(|record| record.spells.map(|(_, stream)| stream.network_id));
+    let networks = networks.collect::<BTreeSet<NetworkId>>();
+    let network_id = match (arguments.network_id, networks.first()) {
         (Some(id), _) => NetworkId(id),
-        (None, Some(id)) if told.len() == 1 => *id,
+        (None, Some(id)) if networks.len() == 1 => *id,
         _ => return Err("the store's records do not determine the network id; pass --network-id".into()),
     };
     let stream = StreamKey { network_id, origin, destination, class };

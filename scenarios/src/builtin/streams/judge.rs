@@ -302,7 +302,7 @@ impl Limits {
         if let Some(capacity_bytes) = self.store_budget_bytes {
             config.storage = Storage::Authoritative { capacity_bytes };
         }
-        let seed = LaneQuota::SEED;
+        let seed = LaneQuota::DEFAULT;
         let quota = LaneQuota {
             messages_per_s: self.quota_messages_per_s.unwrap_or(seed.messages_per_s),
             message_burst: self.quota_message_burst.unwrap_or(seed.message_burst),

@@ -2,7 +2,7 @@
 
 use super::Draft;
 use crate::plan::disk_model::{DiskModel, Eviction, Percentiles};
-use crate::plan::{Key, is_usual};
+use crate::plan::{Key, is_default};
 use groundhog_engine::store::CONCURRENT_FILES;
 use std::num::NonZeroUsize;
 
@@ -81,5 +81,5 @@ pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
         concurrent_files: NonZeroUsize::new(value(&keys.concurrent_files) as usize)
             .filter(|files| files.get() != CONCURRENT_FILES),
     };
-    if is_usual(&model) { None } else { Some(model) }
+    if is_default(&model) { None } else { Some(model) }
 }

@@ -100,7 +100,7 @@ pub(super) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
         max_age_ms: scenario.draw(&LIMITS.max_age_ms).bounds().1.unsigned_abs(),
         max_skew_ms: scenario.draw(&LIMITS.max_skew_ms).bounds().1.unsigned_abs(),
         max_peer_age_ms: scenario.draw(&LIMITS.max_peer_age_ms).bounds().0.unsigned_abs(),
-        ..Limits::USUAL
+        ..Limits::DEFAULT
     };
     Some((LIMITS.max_peer_age_ms.path, worst.check().err()?.to_string()))
 }

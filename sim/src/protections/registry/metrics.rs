@@ -4,7 +4,7 @@ use super::{Config, REGISTRY};
 use crate::ledger::event::Event;
 use crate::metrics::{Gauge, Instrument, Metrics};
 use groundhog_engine::registry::events::RegistryEvent;
-use groundhog_engine::registry::{USUAL_ENTRIES, USUAL_LIFETIME_S};
+use groundhog_engine::registry::{DEFAULT_MAX_ENTRIES, DEFAULT_MAX_LIFETIME_S};
 
 const HELD_IDS: Gauge = Gauge::new("held-ids", "ids held", "ids");
 
@@ -14,8 +14,8 @@ impl Instrument for RegistryInstrument {
     fn begin(&mut self, metrics: &mut Metrics) {
         let entries = self.0.entries() as u64;
         metrics.declare(HELD_IDS, entries);
-        metrics.limit_against(&REGISTRY.max_entries, entries, USUAL_ENTRIES as u64);
-        metrics.limit_against(&REGISTRY.max_lifetime_s, self.0.lifetime_s(), USUAL_LIFETIME_S.into());
+        metrics.limit_against(&REGISTRY.max_entries, entries, DEFAULT_MAX_ENTRIES as u64);
+        metrics.limit_against(&REGISTRY.max_lifetime_s, self.0.lifetime_s(), DEFAULT_MAX_LIFETIME_S.into());
     }
 
     fn event(&mut self, event: &Event<'_>, metrics: &mut Metrics) {

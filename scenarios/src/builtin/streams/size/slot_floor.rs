@@ -67,7 +67,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let defaults = SlotLimits::for_successors(DEFAULT_SUCCESSORS);
     let (floor, pool) = (arguments.floor.unwrap_or(defaults.floor), arguments.pool.unwrap_or(defaults.pool));
     let limits = SlotLimits { floor, pool, ..defaults };
-    let (most, output) = (limits.most_streams(), &arguments.output);
+    let (most, output) = (limits.max_streams(), &arguments.output);
     let run = |rotations, slots| point(output.seed, &limits, slots, rotations);
     let (_folder, points) = output.ramp("--rotations", &arguments.rotations, &arguments.slots, run)?;
     let answer = answer_sentence(&limits, &points);
@@ -133,7 +133,7 @@ fn least_taken(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
 fn point(seed: u64, limits: &SlotLimits, slots: u64, rotations: u64) -> Result<Point> {
     let SlotLimits { slots: of, floor, pool, inbox, self_share, .. } = limits;
     let keys = u64::from(*floor) + u64::from(*pool).div_ceil(slots) + 20;
-    let (capacity, waves) = ((limits.most_streams() + 100).min(MAX_STREAMS), rotations + 1);
+    let (capacity, waves) = ((limits.max_streams() + 100).min(MAX_STREAMS), rotations + 1);
     let settings = format!(
         "{FLOOD} nodes={} links.spokes={HONEST} config.slots={of} config.slot_floor={floor} config.slot_pool={pool} \
          config.inbox_share={inbox} config.self_share={self_share} config.stream_capacity={capacity} \
@@ -174,7 +174,7 @@ fn answer_sentence(limits: &SlotLimits, points: &[Point]) -> String {
     let above = count(sum(|point| point.honest_refused_above_floor));
     let (had, slots) = (count(charged(limits, most.slots, most.rotations)), count(most.slots));
     let (taken, formula) = (count(most.streams_taken), count(most.streams_taken_by_the_formula));
-    let limit = count(limits.most_streams());
+    let limit = count(limits.max_streams());
     format!(
         "A floor of {} streams per slot {holds}, and {above} honest streams were refused above it. The \
          largest flood used {had} of {} slots, {slots} at a time, and opened {taken} streams (formula: \

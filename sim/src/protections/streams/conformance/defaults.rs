@@ -18,7 +18,7 @@ use groundhog_engine::streams::{
 /// Compares every default and fixed limit of the engine with its documented value.
 pub fn check(auditor: &Auditor) {
     check_configuration(&StreamsConfig::new(NetworkId(1), Did([0; 20])), Tuning::default(), auditor);
-    auditor.compare("the default reassembly limit", ReassemblyLimits::SEED, specified::REASSEMBLY);
+    auditor.compare("the default reassembly limit", ReassemblyLimits::DEFAULT, specified::REASSEMBLY);
     for successors in [0, 15, u8::MAX] {
         let slots = SlotLimits::for_successors(successors);
         auditor.compare("the slot limit for a successor list", slots, specified::slots(successors));

@@ -196,7 +196,7 @@ mod tests {
                 lifetime_ms: 10,
                 chunk: Chunk { position: 0, total: 1, data: Bytes::from_static(b"data") },
             };
-            let limits = ReassemblyLimits::SEED;
+            let limits = ReassemblyLimits::DEFAULT;
             let mut engine = Reassembly::new(ReassemblyLimits { tombstones: engine_tombstones, ..limits });
             let mut model = ReassemblyModel::new(limits, auditor);
             for outcome in ["complete", second_outcome] {

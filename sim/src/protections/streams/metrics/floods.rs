@@ -69,7 +69,7 @@ impl Monitor for Floods {
     }
 
     fn figures(&mut self, now: &Now<'_>) -> Figures {
-        let limit = now.limits.most_streams().min(now.plan.config.stream_capacity.into());
+        let limit = now.limits.max_streams().min(now.plan.config.stream_capacity.into());
         let mut rows = BTreeMap::new();
         for victim in self.victims.values() {
             let ns = victim.longest_refusal_ns;

@@ -77,7 +77,7 @@ impl StreamsInstrument {
         metrics.limit(&CONFIG.lease_length, self.tuning.lease_length.get());
         metrics.limit(&CONFIG.custody_entries, self.tuning.custody_entries.get() as u64);
         let rate = config.quota.map_or(0, |quota| quota.messages_per_s);
-        metrics.limit_against(&CONFIG.quota_messages_per_s, rate, LaneQuota::SEED.messages_per_s);
+        metrics.limit_against(&CONFIG.quota_messages_per_s, rate, LaneQuota::DEFAULT.messages_per_s);
         if let Some(quota) = config.quota {
             metrics.limit(&CONFIG.quota_message_burst, quota.message_burst);
             metrics.limit(&CONFIG.quota_bytes_per_s, quota.bytes_per_s);

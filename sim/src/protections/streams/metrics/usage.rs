@@ -67,7 +67,7 @@ impl Monitor for Usage {
     fn figures(&mut self, now: &Now<'_>) -> Figures {
         self.slice(now);
         let SlotLimits { floor, pool, inbox, self_share, .. } = now.limits;
-        let table = now.limits.most_streams().min(now.plan.config.stream_capacity.into());
+        let table = now.limits.max_streams().min(now.plan.config.stream_capacity.into());
         let [busiest, pool, inbox, own] = [floor + pool, pool, inbox, self_share].map(u64::from);
         let limits = [busiest, pool, inbox, own, table, now.plan.tuning.custody_entries.get() as u64];
         let rows = LIMITS.into_iter().zip(limits).enumerate();

@@ -50,7 +50,7 @@ pub(crate) fn at_rest_us(plan: &Plan) -> u64 {
     let streams = backlog.streams.values().map(|streams| streams.len() as u64).max().unwrap_or(0);
     let on_disks_ns = plan.record_ns().saturating_mul(2 * streams.min(RECORDS_IN_A_ROW));
     let done_us = backlog.queues.values().copied().max().unwrap_or(0).max(last_sent_us);
-    done_us.saturating_add(on_disks_ns.div_ceil(1_000)).saturating_add(way_us(plan))
+    done_us.saturating_add(on_disks_ns.div_ceil(1_000)).saturating_add(idle_latency_us(plan))
 }
 
 /// The time from the first frame of an action to its last.
@@ -68,7 +68,7 @@ fn sending_us(act: &Act) -> u64 {
 }
 
 /// An upper estimate of one message's end-to-end latency on an idle system, in microseconds.
-pub(crate) fn way_us(plan: &Plan) -> u64 {
+pub(crate) fn idle_latency_us(plan: &Plan) -> u64 {
     let hops = plan.ring.as_ref().map_or(2, |ring| hops(plan.nodes.len()).min(ring.hop_budget.into()));
     let on_links = max_transit_ns(plan).saturating_mul(2 * hops);
     // Four writes: its reservation, its admission, and the batch in flight before each of them.

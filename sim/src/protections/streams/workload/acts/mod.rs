@@ -10,7 +10,7 @@ pub use burst::{Burst, Route};
 pub use flood::{Flood, Forgery};
 
 use crate::plan::check::ensure;
-pub(crate) use crate::plan::is_usual as is_zero;
+pub(crate) use crate::plan::is_default as is_zero;
 use crate::plan::{Entry, PlanError};
 use crate::protections::streams::{Action, MailAct, Plan};
 use crate::units::NodeId;

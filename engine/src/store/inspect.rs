@@ -1,6 +1,6 @@
 //! Operator tools for a store that no node has open: inspect it, or clear one record.
 //!
-//! [`look`] changes nothing. [`clear`] durably removes the marker before the record, so if it is interrupted,
+//! [`read_contents`] changes nothing. [`clear`] durably removes the marker before the record, so if it is interrupted,
 //! the record is either unchanged or gone without a trace.
 
 use super::claim::lock_and_list;
@@ -13,9 +13,9 @@ use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use crate::host::observe::RecordName;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The contents of a store, as found by [`look`].
+/// The contents of a store, as found by [`read_contents`].
 #[derive(Clone, Debug, Default)]
-pub struct Look {
+pub struct StoreContents {
     /// The scan that an open would return.
     pub scan: Scan,
     /// Length of each record file, according to the directory listing.
@@ -30,7 +30,7 @@ pub struct Look {
 ///
 /// # Errors
 /// [`OpenError`]; `RootMissing` if the directory does not exist, `Locked` if a node has it open.
-pub async fn look(host: &Host, root: &DiskPath) -> Result<Look, OpenError> {
+pub async fn read_contents(host: &Host, root: &DiskPath) -> Result<StoreContents, OpenError> {
     let (lock, mut listing) = lock_and_list(host, root, Bugs::NONE).await?;
     let file_bytes: BTreeMap<RecordName, u64> =
         listing.records.iter().map(|(name, (_, bytes))| (*name, *bytes)).collect();
@@ -39,7 +39,7 @@ pub async fn look(host: &Host, root: &DiskPath) -> Result<Look, OpenError> {
     let mut store = FileStore::new(host, root.clone(), StoreConfig::default(), lock);
     let restored = store.scan(&mut listing).await;
     store.close();
-    Ok(Look { scan: restored?.scan, file_bytes, unmarked, temporaries })
+    Ok(StoreContents { scan: restored?.scan, file_bytes, unmarked, temporaries })
 }
 
 /// The files that [`clear`] found and removed.

@@ -3,7 +3,7 @@
 use super::*;
 use crate::host::native::NativeMachine;
 use crate::store::BadReason;
-use crate::store::look::{Cleared, clear, look};
+use crate::store::inspect::{Cleared, clear, read_contents};
 use std::fs;
 
 const RECORDS: &[(&str, &[u8])] = &[("a", b"one"), ("b", b"two"), ("c", b"three")];
@@ -26,7 +26,7 @@ async fn look_reports_what_an_open_would_find_and_changes_nothing() {
     let temporary = disk.real(&root()).join(format!("{}.9.tmp", record_name("c")));
     fs::write(&temporary, b"cut short").expect("written");
     let before = files(&disk);
-    let seen = look(&disk.host, &root()).await.expect("looked");
+    let seen = read_contents(&disk.host, &root()).await.expect("looked");
     assert_eq!(files(&disk), before);
     assert_eq!(contents(&seen.scan), expected(&[("b", b"two"), ("c", b"three")]));
     assert_eq!(bad(&seen.scan), BTreeMap::from([(record_name("a"), BadReason::Missing)]));
@@ -63,11 +63,11 @@ async fn look_and_clear_refuse_a_locked_or_missing_store() {
     let other = NativeMachine::new(disk.directory.path()).expect("a machine").host();
     let (store, _) = disk.open().await;
     let locked = OpenError::Locked { root: root() };
-    assert_eq!(look(&other, &root()).await.expect_err("held"), locked);
+    assert_eq!(read_contents(&other, &root()).await.expect_err("held"), locked);
     assert_eq!(clear(&other, &root(), record_name("a")).await.expect_err("held"), locked);
     store.close();
     let nowhere = DiskPath::new("nowhere");
     let missing = OpenError::RootMissing { root: nowhere.clone() };
-    assert_eq!(look(&other, &nowhere).await.expect_err("not there"), missing);
+    assert_eq!(read_contents(&other, &nowhere).await.expect_err("not there"), missing);
     assert!(!disk.real(&nowhere).exists());
 }
