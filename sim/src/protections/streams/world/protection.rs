@@ -1,0 +1,254 @@
+//! The callbacks through which the simulator plans, sets up and drives a run of streams.
+
+use super::node;
+use super::prelude::*;
+use super::traffic::ConnectionChange;
+use crate::invariants::InvariantSelection;
+use crate::ledger::mask::EventMask;
+use crate::ledger::{self, Readers};
+use crate::metrics::Instrument;
+use crate::plan::{self, Draft, Entry, Fault, FaultDescription, LinkPlan, PlanError, Scenario};
+use crate::protection::{Protection, Setup, Vocabulary};
+use crate::protections::streams::checkers::StreamsMonitor;
+use crate::protections::streams::conformance::{Audit, defaults};
+use crate::protections::streams::event::subjects::Subjects;
+use crate::protections::streams::event::{LANES, kinds};
+use crate::protections::streams::invariants::{Names, catalogue};
+use crate::protections::streams::metrics::instrument::StreamsInstrument;
+use crate::protections::streams::workload::hostile::{describe as describe_hostile, is_hostile};
+use crate::protections::streams::workload::rewrites::Rewrite;
+use crate::protections::streams::workload::{draft, lost_mail, overtaking, settle_time};
+use crate::protections::streams::{Act, Own, OwnFault, Streams, VOCABULARY, config, coverage};
+use crate::words::time;
+use crate::world::Node;
+use crate::world::recently_accepted::RecentlyAccepted;
+use futures_util::future::BoxFuture;
+
+/// Events that expose a node's state to others, which the node must honour after a crash.
+const GIVES_OUT: EventMask = kinds![
+    Seen::ReserveAnswered,
+    Seen::Exposed,
+    World::FrameSent,
+    Seen::Relayed,
+    Seen::Arrived,
+    Seen::Answered,
+    Seen::Dispatched,
+    Seen::Handled,
+    Engine::Transition,
+    Commit::Released,
+    Commit::BatchClosed,
+    Commit::BatchDurable
+];
+
+impl Protection for Streams {
+    fn id(&self) -> &str {
+        "streams"
+    }
+
+    fn vocabulary(&self) -> &Vocabulary {
+        &VOCABULARY
+    }
+
+    fn scenario(&self, scenario: &Scenario, seed: u64) -> Scenario {
+        overtaking::scenario_for_seed(scenario, seed)
+    }
+
+    fn scenario_remedy(&self) -> &str {
+        "this is a quiet seed; set scenes.quiet_per_mille to 0"
+    }
+
+    fn swarm_coverage_targets(&self) -> &[(&'static str, u64)] {
+        coverage::SWARM_TARGETS
+    }
+
+    fn draw(&self, draft: &mut Draft) {
+        draft::draw(draft);
+    }
+
+    fn at_rest_us(&self, plan: &plan::Plan) -> u64 {
+        Plan::of(&Arc::new(plan.clone())).map_or(plan.end_us, |plan| settle_time::at_rest_us(&plan))
+    }
+
+    fn check(&self, plan: &plan::Plan) -> Result<(), PlanError> {
+        Plan::of(&Arc::new(plan.clone()))?.check()
+    }
+
+    fn told(&self, node: NodeId, act: &Entry) -> String {
+        if let Some(description) = describe_hostile(node, act) {
+            return description;
+        }
+        act.read().map_or_else(|error| error.to_string(), |act: Act| act.words(node))
+    }
+
+    fn told_fault(&self, plan: &plan::Plan, fault: &Fault, own: &Entry) -> FaultDescription {
+        let until = format!(", until {}", time(fault.until_us.unwrap_or(plan.quiesce_us)));
+        let description = own.read::<OwnFault>().expect("the plan was checked").told(&until);
+        match Rewrite::of(&fault.kind) {
+            Ok(Some((rewrite, record))) => rewrite.describe(record, description),
+            _ => description,
+        }
+    }
+
+    fn link(&self, plan: &plan::Plan, one: NodeId, other: NodeId) -> Option<LinkPlan> {
+        let is_valid_pair = one != other && one.max(other).index() < plan.nodes.len();
+        if !is_valid_pair {
+            return None;
+        }
+        let Own { ring } = plan.own.read::<Own>().ok()?;
+        Some(ring?.links.link(plan.seed, one, other))
+    }
+
+    fn set_up(&self, plan: &Arc<plan::Plan>, selection: &InvariantSelection) -> Result<Setup, PlanError> {
+        let accepted = RecentlyAccepted::new(plan);
+        let plan = Arc::new(Plan::of(plan)?);
+        let bugs = VOCABULARY.bugs(&plan.bugs).map_err(|what| PlanError::wrong("plan", what))?;
+        let audit = Audit::new(selection);
+        defaults::check(&audit.auditor(Component::Defaults, NodeId(0)));
+        let kept = RunState::new(Arc::clone(&plan), bugs, accepted, Arc::clone(&audit));
+        let owners = plan.accounts();
+        let dids = kept.nodes.iter().map(|node| node.identity.did);
+        // A second runtime shares an account, which is named after the original node.
+        let accounts = plan.nodes.iter().map(|node| node.id).zip(dids);
+        let names = Names::new(accounts.filter(|(node, _)| owners.of(*node) == *node));
+        let readers = Readers {
+            monitor: Box::new(
+                StreamsMonitor::new(&plan, &names, catalogue::build_all(), selection).with_audit(&audit),
+            ),
+            names: ledger::names::Names::new(Box::new(move |did| names.node(did)), LANES, &plan),
+            subjects: Box::new(Subjects::new(&plan)),
+        };
+        Ok(Setup { kept: Box::new(kept), store_root: node::store_root(), gives_out: GIVES_OUT, readers })
+    }
+
+    fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
+        lost_mail::conflict(scenario)
+    }
+
+    fn instrument(&self, plan: &plan::Plan) -> Option<Box<dyn Instrument>> {
+        Some(Box::new(StreamsInstrument::new(plan.config.read().ok()?, config::tuning_of(plan).ok()?)))
+    }
+
+    fn reads_options(&self, act: &Entry) -> bool {
+        is_hostile(act)
+    }
+
+    fn live(&self, node: Node) -> BoxFuture<'static, ()> {
+        Box::pin(node::live(node))
+    }
+
+    /// A restore action first runs when its backup is taken.
+    fn first_due_us(&self, world: &World, index: u32) -> u64 {
+        let action = &world.protection_state::<RunState>().plan.actions[index as usize];
+        if let Act::PutBack { taken_us, .. } = action.act { taken_us } else { action.at_us }
+    }
+
+    fn act(&self, world: &mut World, index: u32, ordinal: u32) {
+        StreamsWorld(world).run_action(index, ordinal);
+    }
+
+    fn due(&self, world: &mut World, number: u32) {
+        StreamsWorld(world).run_scheduled(number);
+    }
+
+    fn boots(&self, world: &World, node: NodeId) -> bool {
+        world.protection_state::<RunState>().nodes[node.index()].belongs
+    }
+
+    fn ready(&self, world: &mut World, node: NodeId) {
+        StreamsWorld(world).enter_ring(node);
+        StreamsWorld(world).replay_recent(node);
+    }
+
+    /// Records the loss of every frame and message that the incarnation held.
+    fn died(&self, world: &mut World, node: NodeId) {
+        let mut world = StreamsWorld(world);
+        let life = std::mem::take(world.volatile(node));
+        let mut unreleased_frames = Vec::from_iter(life.unreleased_frames);
+        unreleased_frames.sort_unstable();
+        let waiting = life.lanes.values().flat_map(|lane| &lane.waiting).filter(|inbound| !inbound.duplicate);
+        let waiting = waiting.map(|inbound| (inbound.frame, inbound.message));
+        let cause = LossCause::RECEIVER_CRASH;
+        for (frame, message) in waiting.chain(unreleased_frames) {
+            world.record(&Event::FrameLost { frame, message, cause });
+        }
+        world.remove_from_ring(node);
+        // A later incarnation cannot resend a message that never left this one.
+        world.streams_mut().signed.retain(|_, signed| signed.from != node || signed.exposed);
+        let mut unsent_messages = Vec::from_iter(life.unsent_messages);
+        unsent_messages.sort_unstable();
+        let waiting = life.jobs.iter().flat_map(|queue| &queue.waiting).map(|job| job.message);
+        for message in waiting.chain(unsent_messages) {
+            world.record(&Event::NotSent { message, node, cause: LossCause::SENDER_CRASH });
+        }
+    }
+
+    fn connected(&self, world: &mut World, node: NodeId, connection: Connection) {
+        StreamsWorld(world).open_lanes(node, connection);
+    }
+
+    fn disconnected(&self, world: &mut World, node: NodeId, connection: Connection, under_way: [u32; 2]) {
+        let mut world = StreamsWorld(world);
+        let Connection { peer, generation, .. } = connection;
+        for ((from, to), in_flight) in [(node, peer), (peer, node)].into_iter().zip(under_way) {
+            let cause = world.network().disconnection_cause(from, to);
+            let in_lanes = world.close_lanes(Direction { from, to }, cause);
+            let retired = Some(in_flight + in_lanes);
+            world.volatile(from).changes.push(ConnectionChange { peer: to, generation, retired });
+        }
+        world.members_disconnected(node, peer);
+    }
+
+    fn peer_died(&self, world: &mut World, node: NodeId, connection: Connection) {
+        let mut world = StreamsWorld(world);
+        let Connection { peer, generation, .. } = connection;
+        world.close_lanes(Direction { from: node, to: peer }, LossCause::SENDER_CRASH);
+        world.close_lanes(Direction { from: peer, to: node }, LossCause::RECEIVER_CRASH);
+        world.volatile(peer).changes.push(ConnectionChange { peer: node, generation, retired: Some(0) });
+    }
+
+    /// Notifies the sender and resolves the frame's references before it is queued.
+    fn arrives(&self, world: &mut World, frame: Frame, duplicate: bool) {
+        let mut world = StreamsWorld(world);
+        let Tag { transfer, ends, .. } = *Tag::of(&frame.sent);
+        if let Some(transfer) = transfer
+            && ends
+            && !duplicate
+        {
+            world.signal(&frame.return_path(), Notice::Arrived(transfer));
+        }
+        if let Some(frame) = world.resolve_on_arrival(frame, duplicate) {
+            world.hand_on(frame, duplicate);
+        }
+    }
+
+    fn received(&self, world: &mut World, frame: Frame, duplicate: bool) {
+        StreamsWorld(world).hand_to_lane(
+            frame.sent.from,
+            frame.sent.to,
+            Box::new(Inbound::of(&frame, duplicate)),
+        );
+    }
+
+    fn lost(&self, world: &mut World, sent: &Outgoing, given_up_at: SimTime) {
+        StreamsWorld(world).frame_lost(sent, given_up_at);
+    }
+
+    fn reachability_changed(&self, world: &mut World) {
+        StreamsWorld(world).streams_mut().ring_changes += 1;
+    }
+
+    fn begin_fault(&self, world: &mut World, index: usize) -> bool {
+        StreamsWorld(world).begin_own_fault(index)
+    }
+
+    fn end_fault(&self, world: &mut World, index: usize) {
+        StreamsWorld(world).end_own_fault(index);
+    }
+
+    fn over(&self, world: &mut World) {
+        let mut world = StreamsWorld(world);
+        world.record_stored_mail();
+        world.free_reference_tables();
+        world.check_idle_nodes();
+    }
+}
