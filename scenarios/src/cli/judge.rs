@@ -1,7 +1,7 @@
 //! `groundhog judge`: runs recorded traffic through a protection's engine.
 
 use crate::builtin::{guard, receipts, registry, streams};
-use crate::runner::judge::{Options, recording};
+use crate::runner::judge::{Judge, Options, recording};
 use crate::support::Result;
 use crate::support::print::text;
 use clap::{Args, ValueEnum};
@@ -42,15 +42,18 @@ enum JudgedProtection {
 
 /// Runs the command.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    arguments.options.check()?;
-    let judge = match arguments.protection {
-        JudgedProtection::Streams => recording::judge::<streams::judge::Streams>,
-        JudgedProtection::Receipts => recording::judge::<receipts::judge::Receipts>,
-        JudgedProtection::Registry => recording::judge::<registry::judge::Registry>,
-        JudgedProtection::Guard => recording::judge::<guard::judge::Guard>,
-    };
-    let diagnostics =
-        judge(&mut open_log(arguments.file.as_deref())?, arguments.options.clone(), &mut text::out);
+    match arguments.protection {
+        JudgedProtection::Streams => judge::<streams::judge::Streams>(arguments),
+        JudgedProtection::Receipts => judge::<receipts::judge::Receipts>(arguments),
+        JudgedProtection::Registry => judge::<registry::judge::Registry>(arguments),
+        JudgedProtection::Guard => judge::<guard::judge::Guard>(arguments),
+    }
+}
+
+fn judge<J: Judge>(arguments: &Arguments) -> Result<Exit> {
+    arguments.options.check::<J>()?;
+    let mut log = open_log(arguments.file.as_deref())?;
+    let diagnostics = recording::judge::<J>(&mut log, arguments.options.clone(), &mut text::out);
     text::err(diagnostics.report());
     Ok(diagnostics.exit())
 }

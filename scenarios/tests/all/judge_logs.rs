@@ -105,13 +105,23 @@ fn ambiguous_or_damaged_input_is_an_error() {
 fn suspicious_times_get_one_warning_even_in_a_summary() {
     for (log, warning) in [
         (LOG.repeat(3), "time runs backwards at 2 lines, first at line 5 by 8,000 ms"),
-        (LOG.replace("9000", "1766620000"), "line 3: `at_ms` looks like Unix time in seconds"),
+        (
+            format!(
+                "{{\"at_ms\": 0, \"do\": \"config\"}}\n{}",
+                LOG.replace("000", "766620000").replace(": 9", ": 2")
+            ),
+            "line 2: `at_ms` looks like Unix time in seconds",
+        ),
+        (LOG.replace("1000}", "1766620000}"), "`stamp_ms` looks like Unix time in seconds"),
         (LOG.replace("1000}", "1766620000000000}"), "`stamp_ms` looks like Unix time in microseconds"),
     ] {
         assert_reports(&judge(&["guard"], &log), 0, warning);
         assert_reports(&judge(&["guard", "--summary"], &log), 0, warning);
     }
-    assert_eq!(err(&judge(&["guard"], &LOG.replace("9000", "1766620000000"))), "");
+    // The second is a clock that has counted from the start of the log for 30 days.
+    for later_ms in ["1766620000000", "2592000000"] {
+        assert_eq!(err(&judge(&["guard"], &LOG.replace("9000", later_ms))), "");
+    }
 }
 
 #[test]
@@ -150,6 +160,16 @@ fn each_line(log: &str, change: impl Fn(&str) -> String) -> String {
     log.lines().map(|line| change(line) + "\n").collect()
 }
 
+/// The default output of `tracing-subscriber`, inside two spans.
+fn from_tracing() -> String {
+    let prefix = "\x1b[2m2026-01-31T12:00:00.000001Z\x1b[0m \x1b[32m INFO\x1b[0m \
+                  \x1b[1mserve\x1b[0m{port=1 from=other}:lane{sequence=3}: \x1b[2mnode\x1b[0m\x1b[2m:\x1b[0m judged";
+    each_line(&logfmt(), |line| {
+        let coloured = line.replace(' ', " \x1b[3m").replace('=', "\x1b[0m\x1b[2m=\x1b[0m");
+        format!("{prefix} \x1b[3m{coloured}")
+    })
+}
+
 fn in_docker(log: &str) -> String {
     let time = "2026-01-31T12:00:00.123456789Z";
     each_line(log, |line| json!({"log": format!("{line}\n"), "stream": "stdout", "time": time}).to_string())
@@ -168,6 +188,13 @@ fn tables_logfmt_and_wrapped_lines_give_the_same_verdicts() {
         each_line(LOG, |line| format!("[2026-01-31 12:00:00] node[3]: {line}")),
         in_docker(&format!("starting\n{LOG}")),
         in_docker(&logfmt()),
+        logfmt().replace('\n', "\r"),
+        CSV.replace('\n', "\r"),
+        LOG.replace('\n', "\r"),
+        LOG.replace(", ", ",\r"),
+        from_tracing(),
+        in_docker(&from_tracing()),
+        each_line(LOG, |line| format!("\x1b[32mINFO\x1b[0m {line}")),
     ] {
         let output = judge(&["guard"], &log);
         assert_eq!(column(&output, "verdict"), VERDICTS, "{log}: {output:?}");
@@ -175,6 +202,15 @@ fn tables_logfmt_and_wrapped_lines_give_the_same_verdicts() {
     }
     let two_line_cells = judge(&["guard"], &CSV.replace(",7,", ",\"a\nb\","));
     assert_eq!(column(&two_line_cells, "line"), [2, 4, 5, 7]);
+}
+
+#[test]
+fn a_crlf_is_one_line_end_wherever_a_read_splits_it() {
+    // Reads have an even size, so one of the two paddings splits a CRLF of the blank lines.
+    for padding in ["", " "] {
+        let log = format!("{padding}{}{}", "\r\n".repeat(40_000), logfmt());
+        assert_eq!(column(&judge(&["guard"], &log), "line"), [40_001, 40_002, 40_003, 40_004]);
+    }
 }
 
 #[test]
@@ -205,7 +241,15 @@ fn fields_can_be_renamed_or_nested() {
         assert_reports(&judge(&["guard"], &log.repeat(4)), 2, "found `log.time`, `");
     }
     assert_reports(&judge(&["guard", "--field", "observed=result"], LOG), 2, "nothing was compared");
-    assert_reports(&judge(&["guard", "--field", "shown=regime"], LOG), 0, "no record has `regime`");
+    assert_reports(&judge(&["guard", "--field", "regime=shown"], LOG), 0, "no record has `shown`");
+    assert_reports(&judge(&["guard", "--field", "Max-Peers=limit"], LOG), 0, "no record has `limit`");
+    for (mapping, advice) in [
+        ("seq=sequence", "no field `seq`; did you mean `--field sequence=seq`?"),
+        ("sequnce=seq", "did you mean `sequence`?"),
+        ("digest=hash", "expected one of `do`, `at_ms`, `observed`, `from`"),
+    ] {
+        assert_reports(&judge(&["guard", "--field", mapping], LOG), 2, advice);
+    }
     assert_reports(&judge(&["guard", "--field", "do"], LOG), 2, "expected NAME=PATH");
     assert_reports(&judge(&["guard", "--field", "do=a", "--field", "DO=b"], LOG), 2, "twice");
 }
@@ -214,7 +258,7 @@ fn fields_can_be_renamed_or_nested() {
 fn a_missing_field_or_a_damaged_row_is_explained() {
     for (log, cause) in [
         (LOG.replace(r#""sequence": 42"#, r#""message": {"number": 42}"#), "`stamp_ms`, `message.number`"),
-        (CSV.replace('\n', "\r"), "bare carriage return"),
+        (LOG.replace(r#""sequence": 42"#, r#""parts": [{"seq": 42}, 7]"#), "`parts.0.seq`, `parts.1`"),
         (CSV.lines().next().unwrap().to_owned(), "a header but no rows"),
         (CSV.replace("42,", ""), "line 5: the header has 6 columns, but this row has 5"),
         (CSV.replace("accept", "\"accept"), "a quoted cell has no end"),

@@ -1,6 +1,7 @@
 //! The notes, warnings and errors about a log. Each kind is reported once, after the answers.
 
 use super::Answer;
+use super::field_value::{PLAUSIBLE_SECONDS, SECONDS};
 use super::fields::Fields;
 use groundhog_reports::{Exit, count, counted};
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,6 +38,10 @@ pub struct Diagnostics {
     pub unmatched_paths: BTreeSet<String>,
     /// Whether a record has taken its time from its prefix or wrapper.
     pub uses_line_times: bool,
+    /// Whether colour codes were removed from a line.
+    pub has_colours: bool,
+    /// Whether the log's clock counts from its own start instead of from 1970. The first `at_ms` above 0 decides.
+    has_relative_clock: Option<bool>,
     extra_fields: BTreeSet<String>,
     rounded_fields: BTreeSet<&'static str>,
     /// For each field, the first position at which it seems to have another unit, and that unit.
@@ -49,8 +54,17 @@ pub struct Diagnostics {
 
 impl Diagnostics {
     pub fn check_timestamps(&mut self, line: u64, fields: &Fields<'_>) {
+        let at_ms = fields.get("at_ms").and_then(|field| field.integer().ok()).unwrap_or(0);
+        if at_ms > 0 {
+            self.has_relative_clock.get_or_insert(at_ms < PLAUSIBLE_SECONDS.start);
+        }
+        // After 12 days, the milliseconds of a relative clock look like Unix seconds. Timestamps may be days ahead of it.
+        let has_large_relative_times =
+            self.has_relative_clock == Some(true) && at_ms >= PLAUSIBLE_SECONDS.start / 2;
         for field in fields.used() {
-            if let Some(unit) = field.suspected_unit() {
+            if let Some(unit) = field.suspected_unit()
+                && !(unit == SECONDS && has_large_relative_times)
+            {
                 self.suspected_units.entry(field.name).or_insert((line, unit));
             }
             if field.is_rounded() {
@@ -117,6 +131,9 @@ impl Diagnostics {
                 self.extra_fields.iter().take(MAX_LISTED).map(|name| quoted(name)).collect();
             let more = if self.extra_fields.len() > MAX_LISTED { " and others" } else { "" };
             notes.push(format!("ignored extra fields: {}{more} (--strict rejects them)", names.join(", ")));
+        }
+        if self.has_colours {
+            notes.push("ignored terminal colour codes".to_owned());
         }
         if self.uses_line_times {
             notes.push("took a missing `at_ms` from the timestamp of its line".to_owned());

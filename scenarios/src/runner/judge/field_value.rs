@@ -8,6 +8,11 @@ use serde_json::{Error, Value};
 /// Fields that hold a time since the Unix epoch, with their unit in milliseconds.
 const TIMESTAMPS: [(&str, i64); 3] = [("at_ms", 1), ("stamp_ms", 1), ("expires_at", 1_000)];
 
+/// The Unix times from 2001 to 2096.
+pub const PLAUSIBLE_SECONDS: std::ops::Range<i128> = 1_000_000_000..4_000_000_000;
+
+pub const SECONDS: &str = "seconds";
+
 /// Parsing a larger JSON float may change its integer part.
 const MAX_EXACT_FLOAT: f64 = 1e15;
 
@@ -25,9 +30,8 @@ pub struct FieldValue<'a> {
 impl FieldValue<'_> {
     /// If this is a numeric timestamp that would be a date from 2001 to 2096 in another unit, names that unit.
     pub fn suspected_unit(self) -> Option<&'static str> {
-        const PLAUSIBLE_SECONDS: std::ops::Range<i128> = 1_000_000_000..4_000_000_000;
         const UNITS: [(&str, i128); 4] = [
-            ("seconds", 1),
+            (SECONDS, 1),
             ("milliseconds", 1_000),
             ("microseconds", 1_000_000),
             ("nanoseconds", 1_000_000_000),
@@ -56,7 +60,7 @@ impl FieldValue<'_> {
         }
     }
 
-    fn integer(self) -> Result<i128, Error> {
+    pub fn integer(self) -> Result<i128, Error> {
         let Value::String(text) = self.value else {
             let exact = self.value.as_number().and_then(serde_json::Number::as_i128);
             return exact.map_or_else(|| self.integer_from_float(), Ok);

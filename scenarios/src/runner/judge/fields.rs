@@ -86,6 +86,11 @@ impl<'a> Fields<'a> {
         self.known.iter().filter_map(|(name, value)| Some(FieldValue { name, value: value.as_ref()? }))
     }
 
+    /// Every name that was looked up.
+    pub fn known_names(&self) -> impl Iterator<Item = &'static str> {
+        self.known.iter().map(|(name, _)| *name)
+    }
+
     /// The names of the fields that have not been used.
     pub fn extra(&self) -> impl Iterator<Item = &str> {
         self.unused.iter().map(|(name, _)| &**name)
@@ -105,7 +110,7 @@ impl<'a> Fields<'a> {
     /// Fails if there is an extra field.
     pub fn reject_extra(&self) -> Result<(), Error> {
         let Some(extra) = self.extra().next() else { return Ok(()) };
-        let known: Vec<&str> = self.known.iter().map(|(name, _)| *name).collect();
+        let known: Vec<&str> = self.known_names().collect();
         Err(Error::custom(format_args!(
             "unknown field `{extra:.80}`, expected one of `{}`",
             known.join("`, `")

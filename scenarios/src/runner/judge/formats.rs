@@ -14,6 +14,9 @@ const MAX_TITLE_LINES: u64 = 10;
 
 const MESSAGE_FIELDS: [&str; 3] = ["observed", "sequence", "expires_at"];
 
+/// Starts a terminal's colour code.
+const ESCAPE: u8 = 0x1b;
+
 pub const NOT_UTF_8: &str = "not valid UTF-8; save the log as UTF-8 or UTF-16";
 
 /// One item of a log.
@@ -52,11 +55,20 @@ pub struct LineFormats<'a> {
     /// The most field names that a title line would have as a header or as logfmt.
     names_in_titles: Vec<String>,
     has_records: bool,
+    /// Whether colour codes were removed from a line.
+    pub has_colours: bool,
 }
 
 impl<'a> LineFormats<'a> {
     pub const fn new(mappings: &'a [Mapping]) -> Self {
-        Self { mappings, table: None, titles: 0, names_in_titles: Vec::new(), has_records: false }
+        Self {
+            mappings,
+            table: None,
+            titles: 0,
+            names_in_titles: Vec::new(),
+            has_records: false,
+            has_colours: false,
+        }
     }
 
     /// Whether the log is known to have one record per line.
@@ -73,9 +85,6 @@ impl<'a> LineFormats<'a> {
     pub fn why_empty(&self) -> Option<String> {
         match &self.table {
             Some(_) if self.has_records => None,
-            Some(table) if table.columns.iter().any(|name| name.contains('\r')) => {
-                Some("lines end with a bare carriage return; save the table with LF or CRLF".to_owned())
-            }
             Some(_) => Some("the table has a header but no rows".to_owned()),
             None => self.unknown_names(),
         }
@@ -90,10 +99,12 @@ impl<'a> LineFormats<'a> {
 
     /// Classifies a line. Fails if the log has a format but not the required fields.
     pub fn classify(&mut self, line: Vec<u8>) -> Result<Item, String> {
+        let line = self.without_colours(line);
         let item = if let Some(table) = &mut self.table {
             row(table, &line)
         } else if let Some(DockerLine { log, time, .. }) = docker_line(&line) {
-            match self.classify_text(log.into_bytes())? {
+            let log = self.without_colours(log.into_bytes());
+            match self.classify_text(log)? {
                 Item::Record(record, own_time) => Item::Record(record, own_time.or(time)),
                 other => other,
             }
@@ -106,6 +117,13 @@ impl<'a> LineFormats<'a> {
         }
         self.has_records |= matches!(item, Item::Record(..));
         Ok(item)
+    }
+
+    fn without_colours(&mut self, line: Vec<u8>) -> Vec<u8> {
+        // Text that is not UTF-8 is left as it is, to be reported.
+        let Some(Ok(text)) = line.contains(&ESCAPE).then(|| str::from_utf8(&line)) else { return line };
+        self.has_colours = true;
+        anstream::adapter::strip_str(text).to_string().into_bytes()
     }
 
     /// Whether a line that was taken for a title has a field that only a message has.
@@ -166,6 +184,7 @@ impl<'a> LineFormats<'a> {
     /// Words without `=`, such as a timestamp or a level, are not fields.
     fn logfmt(&self, text: &str) -> Option<Item> {
         let (prefix, _) = text.split_once('=')?;
+        let text = after_spans(text);
         if !self.has_records && !self.has_required_key(text) {
             return None;
         }
@@ -190,6 +209,18 @@ impl<'a> LineFormats<'a> {
         }
         Some(Item::Record(Record::Pairs(pairs), time_in(prefix)))
     }
+}
+
+/// Skips the spans that `tracing` writes before an event, as in `INFO outer{id=3}:inner{n=1}: do=restart`. Their fields
+/// describe the context, not the record.
+fn after_spans(mut text: &str) -> &str {
+    while let Some((before, _)) = text.split_once('=')
+        && before.rsplit(' ').next().is_some_and(|word| word.contains('{'))
+        && let Some((_, rest)) = text.split_once("}:")
+    {
+        text = rest;
+    }
+    text
 }
 
 fn is_blank_or_comment(line: &[u8]) -> bool {

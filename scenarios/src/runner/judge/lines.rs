@@ -68,6 +68,50 @@ pub fn is_config(fields: &Fields<'_>) -> bool {
     action.is_some_and(|action| keywords::is_near_miss(action, "config"))
 }
 
+/// The fields of all actions, found by parsing a record of each that has no other fields.
+pub fn field_names<J: Judge>() -> Vec<&'static str> {
+    let mut actions: &[&str] = &[];
+    // Both calls are made only for the names that they ask for.
+    _ = J::Line::deserialize(VariantNames(&mut actions));
+    let mut names = Vec::new();
+    for action in actions.iter().chain(&SHARED_ACTIONS) {
+        let mut fields = Fields::new(vec![("do".into(), (*action).into()), ("at_ms".into(), 0.into())]);
+        _ = parse::<J>(&mut fields);
+        for name in fields.known_names() {
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+    }
+    names
+}
+
+/// Stores the names of an enum's variants instead of deserializing it.
+struct VariantNames<'a>(&'a mut &'static [&'static str]);
+
+impl<'de> Deserializer<'de> for VariantNames<'_> {
+    type Error = Error;
+
+    fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Error> {
+        Err(Error::custom("there is no value"))
+    }
+
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        variants: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        *self.0 = variants;
+        self.deserialize_any(visitor)
+    }
+
+    serde::forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char str string bytes byte_buf option unit unit_struct
+        newtype_struct seq tuple tuple_struct map struct identifier ignored_any
+    }
+}
+
 /// Deserializes the enum variant that `do` names. `#[serde(tag)]` would hide the variant's field names and types.
 struct ActionDeserializer<'de, 'text> {
     action: &'de str,

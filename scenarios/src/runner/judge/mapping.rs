@@ -4,6 +4,9 @@ use super::keywords;
 use serde_json::Value;
 use std::borrow::Cow;
 
+/// Listing more items of an array would crowd out the other fields.
+const MAX_LISTED_ITEMS: usize = 8;
+
 /// The fields of a record, as the log names them.
 pub type Pairs<'a> = Vec<(Cow<'a, str>, Value)>;
 
@@ -27,9 +30,22 @@ impl Mapping {
     }
 }
 
-/// Fails if a field is mapped twice.
-pub fn check(mappings: &[Mapping]) -> Result<(), String> {
+/// Fails if a mapped field is not one of `fields`, or is mapped twice.
+pub fn check(mappings: &[Mapping], fields: &[&'static str]) -> Result<(), String> {
     for (index, mapping) in mappings.iter().enumerate() {
+        if keywords::find(&mapping.name, fields).is_none() {
+            let name = mapping.name.escape_debug();
+            let advice = if let Some(field) = keywords::find(&mapping.path, fields) {
+                format!("did you mean `--field {field}={name}`?")
+            } else if let Some(field) =
+                fields.iter().find(|field| keywords::is_near_miss(&mapping.name, field))
+            {
+                format!("did you mean `{field}`?")
+            } else {
+                format!("expected one of `{}`", fields.join("`, `"))
+            };
+            return Err(format!("--field: this protection has no field `{name}`; {advice}"));
+        }
         if mappings[..index].iter().any(|earlier| keywords::is_same(&earlier.name, &mapping.name)) {
             return Err(format!("--field specifies `{}` twice", mapping.name));
         }
@@ -101,6 +117,11 @@ pub fn list_paths(name: &str, value: &Value, paths: &mut Vec<String>) {
         Value::Object(fields) if !fields.is_empty() => {
             for (inner, value) in fields {
                 list_paths(&format!("{name:.80}.{inner}"), value, paths);
+            }
+        }
+        Value::Array(items) if !items.is_empty() => {
+            for (index, value) in items.iter().take(MAX_LISTED_ITEMS).enumerate() {
+                list_paths(&format!("{name:.80}.{index}"), value, paths);
             }
         }
         _ => paths.push(name.to_owned()),

@@ -40,9 +40,9 @@ pub struct Options {
 }
 
 impl Options {
-    /// Fails if the options contradict each other.
-    pub fn check(&self) -> Result<(), String> {
-        mapping::check(&self.mappings)
+    /// Fails if the options contradict each other, or name a field that the protection does not have.
+    pub fn check<J: Judge>(&self) -> Result<(), String> {
+        mapping::check(&self.mappings, &lines::field_names::<J>())
     }
 }
 

@@ -31,6 +31,7 @@ pub fn judge<J: Judge>(input: &mut dyn Read, options: Options, write: &mut dyn F
         recording.diagnostics.fatal = Some((reader.position(), cause));
     }
     recording.diagnostics.position_noun = reader.position_noun();
+    recording.diagnostics.has_colours = reader.has_colours();
     recording.finish()
 }
 

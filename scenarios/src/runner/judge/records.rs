@@ -30,6 +30,8 @@ pub struct RecordReader<'a, R> {
     position: u64,
     /// The further lines that the latest item spans.
     continuation_lines: u64,
+    /// The latest line ended with a CR that was the last available byte, so its LF may still follow.
+    may_owe_line_feed: bool,
     formats: LineFormats<'a>,
 }
 
@@ -41,6 +43,7 @@ impl<'a, R: Read> RecordReader<'a, R> {
             layout: Layout::Unknown,
             position: 0,
             continuation_lines: 0,
+            may_owe_line_feed: false,
             formats: LineFormats::new(mappings),
         }
     }
@@ -64,8 +67,14 @@ impl<'a, R: Read> RecordReader<'a, R> {
         !self.input.buffer().contains(&end)
     }
 
+    /// Whether colour codes were removed from a line.
+    pub const fn has_colours(&self) -> bool {
+        self.formats.has_colours
+    }
+
     pub fn next_item(&mut self) -> io::Result<Option<Item>> {
         self.position += 1 + std::mem::take(&mut self.continuation_lines);
+        self.skip_owed_line_feed()?;
         match self.layout {
             Layout::Unknown => self.detect_layout(),
             Layout::Lines => self.finish_line(Vec::new()),
@@ -100,12 +109,15 @@ impl<'a, R: Read> RecordReader<'a, R> {
 
     /// Reads the rest of a line that starts with `line`.
     fn finish_line(&mut self, mut line: Vec<u8>) -> io::Result<Option<Item>> {
-        self.input.by_ref().take(MAX_RECORD_BYTES as u64 + 1).read_until(b'\n', &mut line)?;
-        if line.is_empty() {
+        let mut ending = self.read_line(&mut line)?;
+        // Inside a JSON object, a CR is only whitespace.
+        while ending == Some(b'\r') && is_open_object(&line) && !self.input.fill_buf()?.starts_with(b"\n") {
+            line.push(b'\r');
+            ending = self.read_line(&mut line)?;
+        }
+        if line.is_empty() && ending.is_none() {
             return self.formats.why_empty().map_or(Ok(None), |cause| Err(io::Error::other(cause)));
         }
-        line.pop_if(|last| *last == b'\n');
-        self.check_length(&line)?;
         if line.starts_with(BYTE_ORDER_MARK) {
             line.drain(..BYTE_ORDER_MARK.len());
         }
@@ -119,17 +131,47 @@ impl<'a, R: Read> RecordReader<'a, R> {
         Ok(Some(item))
     }
 
+    /// Appends the text up to the next LF, CRLF or CR. Returns the last byte of that ending, or `None` at the end of the log.
+    fn read_line(&mut self, line: &mut Vec<u8>) -> io::Result<Option<u8>> {
+        self.skip_owed_line_feed()?;
+        loop {
+            let available = self.input.fill_buf()?;
+            if available.is_empty() {
+                return Ok(None);
+            }
+            let length =
+                available.iter().position(|byte| matches!(byte, b'\n' | b'\r')).unwrap_or(available.len());
+            line.extend_from_slice(&available[..length]);
+            let (ending, ending_length) = match available[length..] {
+                [] => (None, 0),
+                [b'\r', b'\n', ..] => (Some(b'\n'), 2),
+                [byte, ..] => (Some(byte), 1),
+            };
+            self.input.consume(length + ending_length);
+            self.check_length(line)?;
+            if ending.is_some() {
+                self.may_owe_line_feed = ending == Some(b'\r') && self.input.buffer().is_empty();
+                return Ok(ending);
+            }
+        }
+    }
+
+    fn skip_owed_line_feed(&mut self) -> io::Result<()> {
+        if std::mem::take(&mut self.may_owe_line_feed) && self.input.fill_buf()?.starts_with(b"\n") {
+            self.input.consume(1);
+        }
+        Ok(())
+    }
+
     /// Appends lines to a row of a table until its quotes are closed.
     fn finish_row(&mut self, row: &mut Vec<u8>) -> io::Result<()> {
         loop {
             row.push(b'\n');
             let start = row.len();
-            let read = self.input.by_ref().take(MAX_RECORD_BYTES as u64 + 1).read_until(b'\n', row)?;
-            row.pop_if(|last| *last == b'\n');
-            self.check_length(row)?;
+            let ending = self.read_line(row)?;
             self.continuation_lines += 1;
             // The appended line starts inside quotes.
-            if read == 0 || !self.formats.is_open_row(&[b"\"", &row[start.min(row.len())..]].concat()) {
+            if ending.is_none() || !self.formats.is_open_row(&[b"\"", &row[start..]].concat()) {
                 return Ok(());
             }
         }
@@ -193,6 +235,10 @@ impl<'a, R: Read> RecordReader<'a, R> {
         }
         Ok(self.input.fill_buf()?.first().copied())
     }
+}
+
+fn is_open_object(line: &[u8]) -> bool {
+    line.trim_ascii_start().starts_with(b"{") && !line.trim_ascii_end().ends_with(b"}")
 }
 
 /// Keeps a copy of everything that is read.

@@ -28,7 +28,7 @@ impl Table {
     /// Splits a row into trimmed cells. Returns `None` if it ends inside quotes.
     pub fn cells(&mut self, row: &[u8]) -> Option<Vec<String>> {
         self.parser.reset();
-        let input = [row.strip_suffix(b"\r").unwrap_or(row), b"\n"].concat();
+        let input = [row, b"\n"].concat();
         let mut rest = &input[..];
         let mut cell = vec![0; input.len()];
         let mut cells = Vec::new();
