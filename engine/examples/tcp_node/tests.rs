@@ -17,7 +17,8 @@ fn a_killed_server_does_not_dispatch_replayed_frames() {
     assert_eq!(server.kill(), ["dispatched: one", "dispatched: two"]);
 
     let (server, port) = start_server("serve", &store);
-    assert!(run_client("replay", &client, &port, &[]).is_empty());
+    let refusals = run_client("replay", &client, &port, &[]);
+    assert_eq!(refusals, ["the server refused (replay): one", "the server refused (replay): two"]);
     assert_eq!(run_client("send", &client, &port, &["three"]), ["dispatched: echo three"]);
     assert_eq!(server.kill(), ["refused (replay): one", "refused (replay): two", "dispatched: three"]);
 
@@ -86,6 +87,32 @@ fn a_damaged_record_is_logged_with_its_name() {
         let log = fs::read_to_string(store.path().join(ERRORS)).unwrap();
         assert!(log.lines().count() == 1 && log.contains(topic) && log.contains(&record), "{log}");
     }
+}
+
+#[test]
+fn a_fork_and_an_unavailable_stream_are_logged_in_plain_words() {
+    run_if_child(start);
+    let store = tempdir().unwrap();
+    let log = || fs::read_to_string(store.path().join(ERRORS)).unwrap();
+    // Each new client has the same key and an empty store, so it signs sequence 0.
+    let send = |port: &str, text| run_client("send", tempdir().unwrap(), port, &[text]);
+    let (server, port) = start_server("serve", &store);
+    send(&port, "one");
+    assert_eq!(send(&port, "two"), ["the server refused (fork): two"]);
+    server.kill();
+    assert!(log().contains("two different transactions with sequence 0 topic=\"fork\""), "{}", log());
+
+    for file in fs::read_dir(store.path().join("store")).unwrap().map(|file| file.unwrap()) {
+        if !file.file_name().to_str().unwrap().contains('.') {
+            fs::write(file.path(), "damaged").unwrap();
+        }
+    }
+    let (server, port) = start_server("serve", &store);
+    let texts = ["three"; 30];
+    run_client("send", tempdir().unwrap(), &port, &texts);
+    server.kill();
+    let lines = log().matches("topic=\"stream-unavailable\" record=").count();
+    assert!((10..texts.len()).contains(&lines), "{}", log());
 }
 
 #[test]

@@ -150,7 +150,7 @@ impl Guard {
         host.observe(CommitEvent::Opened { restored, unrestorable, next_batch: store.next_batch() });
         if !peers.has_lease() {
             let record = record_name(OWN_KEY);
-            tracing::error!(topic = "bad-record", %record, "cannot use its lease, and issues no sequences until it can");
+            tracing::error!(topic = "bad-lease", %record, "{}", IssueError::Unreadable);
         }
         let covered = Arc::new(AtomicU64::new(peers.lease()));
         let restored = scan.records.iter().map(|record| (record.name, record.generation));

@@ -86,8 +86,9 @@ crate::named! {
         /// This node's sequence record is unreadable, damaged, missing or of another version, so no number is
         /// known to be unused. If a read has failed, the next call reads the record again.
         #[error(
-            "this node's sequence record is unreadable, so any sequence may have been used: try again, \
-             and if that fails, run `groundhog store check`, then restore the record or give the node a new key"
+            "this node cannot send, because its lease is unusable and any sequence may have been used. If this persists, \
+             run `groundhog store check`, clear the lease and give the node a new key. Under the old key, \
+             clearing it or restoring a backup reuses sequences, which peers refuse as replays"
         )]
         Unreadable = "unreadable",
         /// The sequences would wrap. Nothing was written.

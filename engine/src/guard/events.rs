@@ -81,10 +81,10 @@ impl Reported for GuardEvent {
     fn alert(&self) -> Option<Alert> {
         Some(match *self {
             Self::Restored { record, peer, hold: Hold::Quarantine, .. } => {
-                Alert { topic: "quarantine", record: Some(record), peer }
+                Alert::of_unusable_record("quarantine", record, peer)
             }
             Self::Restored { record, peer, hold: Hold::Unsupported, .. } => {
-                Alert { topic: "bad-record", record: Some(record), peer }
+                Alert::of_unusable_record("bad-record", record, peer)
             }
             Self::Migrates { peer, .. } => Alert::of_peer("quarantine", peer),
             Self::Judged { from, decision: Decision::Refused { reason: "full" }, .. } => {
@@ -93,6 +93,28 @@ impl Reported for GuardEvent {
             Self::Scored { peer, .. } => Alert::of_peer("misconduct", peer),
             _ => return None,
         })
+    }
+
+    fn describe_alert(&self, out: &mut dyn fmt::Write) -> fmt::Result {
+        const QUARANTINED: &str = "a peer is quarantined until its earlier messages are stale";
+        match *self {
+            Self::Restored { hold: Hold::Quarantine, regime: Regime::Migrates, .. }
+            | Self::Migrates { .. } => {
+                write!(out, "{QUARANTINED}, because it is changing to a durable counter")
+            }
+            Self::Restored { hold: Hold::Quarantine, .. } => {
+                write!(out, "{QUARANTINED}, because its record is damaged, missing or from a legacy release")
+            }
+            Self::Restored { hold: Hold::Unsupported, .. } => out
+                .write_str("a peer is refused until its record is cleared, because another release wrote it"),
+            Self::Judged { decision: Decision::Refused { reason: "full" }, .. } => {
+                out.write_str("refused a new peer because the peer table is full")
+            }
+            Self::Scored { violation, standing, .. } => {
+                write!(out, "penalised a peer for {}; its standing is now {}", violation.id(), standing.id())
+            }
+            _ => Ok(()),
+        }
     }
 
     fn say(&self, out: &mut dyn fmt::Write, whose: Whose<'_>) -> fmt::Result {

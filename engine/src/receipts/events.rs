@@ -64,6 +64,39 @@ impl Reported for ReceiptEvent {
         Some(Alert::of_peer(topic, peer))
     }
 
+    fn describe_alert(&self, out: &mut dyn fmt::Write) -> fmt::Result {
+        match *self {
+            Self::SendRefused { message, reason: "waits-full", .. } => {
+                write!(
+                    out,
+                    "refused to send message {message} because too many sends are waiting for receipts"
+                )
+            }
+            Self::Dropped { reason: "busy", .. } => {
+                out.write_str("dropped a message because the backlog is full")
+            }
+            Self::Dropped { reason: "introduction-rate-exhausted", .. } => {
+                out.write_str("dropped an introduction because the rate limit is exceeded")
+            }
+            Self::Answered { attempt, is_sent: false } => {
+                write!(out, "could not send the receipt for message {}", attempt.message)
+            }
+            Self::HandlerEnded { attempt, handled: Handled::Failed } => {
+                write!(out, "the handler of message {} failed", attempt.message)
+            }
+            Self::GaveUp { attempt, reason, .. } => {
+                write!(out, "abandoned message {} after receiving it: {reason}", attempt.message)
+            }
+            Self::AuditLost { attempt } => {
+                write!(out, "could not write the audit record of the abandoned message {}", attempt.message)
+            }
+            Self::TimedOut { attempt: Attempt { message, number, .. }, is_last: true } => {
+                write!(out, "got no receipt for message {message}, and gave up after attempt {number}")
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn say(&self, out: &mut dyn fmt::Write, whose: Whose<'_>) -> fmt::Result {
         let describe = |Attempt { peer, message, number }: &Attempt, direction: &str| {
             format!("message {message} {direction} {}, attempt {number}", peer.named(whose))

@@ -49,6 +49,18 @@ impl Reported for RegistryEvent {
         }
     }
 
+    fn describe_alert(&self, out: &mut dyn fmt::Write) -> fmt::Result {
+        match self {
+            Self::Refused { id, reason: "full" } => {
+                write!(out, "refused message {id} because the registry is full")
+            }
+            Self::Handled { id, ending: Ending::Panicked, .. } => {
+                write!(out, "the handler of message {id} panicked")
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
         match *self {
             Self::Reserved { id, expires_at_s, held } => {

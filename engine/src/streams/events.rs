@@ -145,10 +145,10 @@ crate::events! {
 impl Reported for EngineEvent {
     fn alert(&self) -> Option<Alert> {
         match *self {
-            Self::Unrestorable { record, .. } => {
-                Some(Alert { record: Some(record), ..Alert::new("bad-record") })
+            Self::Unrestorable { record, .. } => Some(Alert::of_unusable_record("bad-record", record, None)),
+            Self::UnavailableRefused { record, .. } => {
+                Some(Alert { record: Some(record), ..Alert::new("stream-unavailable") })
             }
-            Self::UnavailableRefused { .. } => Some(Alert::new("stream-unavailable")),
             Self::Transition { stream, decision, .. } | Self::LinkLocal { stream, decision, .. } => {
                 let topic = match decision {
                     Decision::Verdict { verdict: VerdictKind::Fork, .. } => "fork",
@@ -162,6 +162,43 @@ impl Reported for EngineEvent {
                 charge.refused.map(|_| Alert::of_peer("rate-limit", stream.origin))
             }
             _ => None,
+        }
+    }
+
+    fn describe_alert(&self, out: &mut dyn fmt::Write) -> fmt::Result {
+        let name = |stream: StreamKey| stream.named(&|_| None);
+        match *self {
+            Self::Unrestorable { reason, spells, .. } => {
+                write!(
+                    out,
+                    "a record cannot be restored ({reason}), so its stream is refused until it is cleared"
+                )?;
+                spells.map_or(Ok(()), |(_, stream)| write!(out, "; its key names stream {}", name(stream)))
+            }
+            Self::UnavailableRefused { refused, .. } => write!(
+                out,
+                "refused a message because its stream's record could not be restored; such refusals so far: {refused}"
+            ),
+            Self::Transition { stream, decision, .. } | Self::LinkLocal { stream, decision, .. } => {
+                let stream = name(stream);
+                match decision {
+                    Decision::Verdict { verdict: VerdictKind::Fork, sequence, .. } => write!(
+                        out,
+                        "refused a fork: stream {stream} has two different transactions with sequence {sequence}"
+                    ),
+                    Decision::Refused { reason: "stream-capacity-exceeded" } => {
+                        write!(out, "refused the new stream {stream} because its share of the table is full")
+                    }
+                    Decision::Refused { reason: "relay-custody-full" } => {
+                        write!(out, "refused mail of stream {stream} because custody is full")
+                    }
+                    _ => Ok(()),
+                }
+            }
+            Self::Quota { stream, charge: QuotaCharge { refused: Some(reason), .. }, .. } => {
+                write!(out, "the quota refused a message of stream {}: {reason}", name(stream))
+            }
+            _ => Ok(()),
         }
     }
 

@@ -17,9 +17,12 @@ use groundhog_engine::streams::{Streams, StreamsConfig};
 use groundhog_engine::units::WallMs;
 use std::sync::Arc;
 use tokio::net::tcp::OwnedWriteHalf;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, mpsc};
 
 const KIND: MessageKind = MessageKind::Custom;
+
+/// Streams never answers a refusal. This server does, with an unsigned line of text that starts with this word.
+pub const REFUSED: &str = "refused";
 
 /// This delegated key is public and never expires. A real node generates a secret one and rotates it.
 fn signer(role: Role) -> Signer {
@@ -69,6 +72,17 @@ fn body(message: &Verified) -> &[u8] {
     &message.transaction().data()[1..]
 }
 
+/// Describes the step if it is a refusal.
+fn refusal(step: Step<'_>) -> Option<String> {
+    match step {
+        Step::Rejected(error) => Some(format!("{REFUSED} ({}): {error}", error.id())),
+        Step::Answered { message, result: Err(error), .. } => {
+            Some(format!("{REFUSED} ({}): {:.200}", error.id(), body(message).escape_ascii().to_string()))
+        }
+        _ => None,
+    }
+}
+
 /// Prints what happens to each message.
 pub struct Printer;
 
@@ -78,12 +92,8 @@ impl Application<()> for Printer {
     }
 
     fn observe(&self, _: &mut (), step: Step<'_>) {
-        match step {
-            Step::Rejected(error) => println!("rejected: {error}"),
-            Step::Answered { message, result: Err(error), .. } => {
-                println!("refused ({}): {}", error.id(), body(message).escape_ascii());
-            }
-            _ => {}
+        if let Some(refusal) = refusal(step) {
+            println!("{refusal}");
         }
     }
 }
@@ -91,13 +101,19 @@ impl Application<()> for Printer {
 /// Prints each message and sends its body back in a new one.
 pub struct Responder<'a> {
     server: &'a EchoNode,
-    writer: Mutex<OwnedWriteHalf>,
+    writer: &'a Mutex<OwnedWriteHalf>,
+    refusals: mpsc::Sender<String>,
     log: VerdictLog,
 }
 
 impl<'a> Responder<'a> {
-    pub fn new(server: &'a EchoNode, writer: OwnedWriteHalf, log: VerdictLog) -> Self {
-        Self { server, writer: Mutex::new(writer), log }
+    pub fn new(
+        server: &'a EchoNode,
+        writer: &'a Mutex<OwnedWriteHalf>,
+        refusals: mpsc::Sender<String>,
+        log: VerdictLog,
+    ) -> Self {
+        Self { server, writer, refusals, log }
     }
 
     async fn reply(&self, request: &Verified) -> Result<()> {
@@ -129,5 +145,9 @@ impl Application<()> for Responder<'_> {
             ));
         }
         Printer.observe(tag, step);
+        if let Some(refusal) = refusal(step) {
+            // This method must not wait, so a client that does not read misses its refusals.
+            _ = self.refusals.try_send(refusal);
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! Streams: an echo server and its client. Each connection carries a single lane.
 
-use super::echo::{EchoNode, Printer, Responder};
+use super::echo::{EchoNode, Printer, REFUSED, Responder};
 use super::log::VerdictLog;
 use super::tcp::{self, FrameReader};
 use super::{Result, Role, Setup};
@@ -8,20 +8,25 @@ use bytes::Bytes;
 use groundhog_engine::streams::node::{Connection, Frame, Route, Source, Transport};
 use std::sync::Arc;
 use tokio::io::AsyncWriteExt;
-use tokio::sync::{Mutex, Semaphore};
+use tokio::net::tcp::OwnedWriteHalf;
+use tokio::sync::{Mutex, Semaphore, mpsc};
 
 /// At this many unreleased frames the lane stops reading, and TCP slows the sender down.
 const MAX_UNRELEASED_FRAMES: usize = 8;
 
+const MAX_UNSENT_REFUSALS: usize = 1_024;
+
 struct TcpLane {
+    /// This end of the connection.
+    role: Role,
     reader: Mutex<FrameReader>,
     connection: Connection,
     credit: Semaphore,
 }
 
 impl TcpLane {
-    fn new(reader: FrameReader, connection: Connection) -> Self {
-        Self { reader: Mutex::new(reader), connection, credit: Semaphore::new(MAX_UNRELEASED_FRAMES) }
+    fn new(role: Role, reader: FrameReader, connection: Connection) -> Self {
+        Self { role, reader: Mutex::new(reader), connection, credit: Semaphore::new(MAX_UNRELEASED_FRAMES) }
     }
 }
 
@@ -30,12 +35,13 @@ impl Transport for TcpLane {
 
     async fn receive(&self) -> Option<Frame<()>> {
         self.credit.acquire().await.ok()?.forget();
-        match self.reader.lock().await.next().await {
-            Ok(frame) => frame.map(|bytes| Frame::new(bytes, Route::Local, ())),
-            Err(error) => {
-                eprintln!("connection closed: {error}");
-                None
+        loop {
+            let next = self.reader.lock().await.next().await;
+            let bytes = next.inspect_err(|error| eprintln!("connection closed: {error}")).ok()??;
+            if matches!(self.role, Role::Server) || !bytes.starts_with(REFUSED.as_bytes()) {
+                return Some(Frame::new(bytes, Route::Local, ()));
             }
+            println!("the server {}", String::from_utf8_lossy(&bytes).replace(char::is_control, "?"));
         }
     }
 
@@ -56,13 +62,26 @@ pub async fn serve(setup: &Setup) -> Result<()> {
         let log = log.clone();
         async move {
             let peer = Role::Client.account();
-            let lane = TcpLane::new(reader, server.node.connect(peer)?);
+            let lane = TcpLane::new(Role::Server, reader, server.node.connect(peer)?);
             log.write(format_args!("do=connect peer={peer}"));
-            server.node.run_lane(peer, &lane, &Responder::new(&server, writer, log)).await;
-            Ok(())
+            let writer = Mutex::new(writer);
+            let (refusals, unsent) = mpsc::channel(MAX_UNSENT_REFUSALS);
+            let respond = async {
+                let responder = Responder::new(&server, &writer, refusals, log);
+                server.node.run_lane(peer, &lane, &responder).await;
+            };
+            let ((), written) = tokio::join!(respond, write_refusals(unsent, &writer));
+            written
         }
     })
     .await
+}
+
+async fn write_refusals(mut unsent: mpsc::Receiver<String>, writer: &Mutex<OwnedWriteHalf>) -> Result<()> {
+    while let Some(refusal) = unsent.recv().await {
+        tcp::write_frames(&mut *writer.lock().await, &[refusal.into()]).await?;
+    }
+    Ok(())
 }
 
 pub async fn send(setup: &Setup, texts: &[String]) -> Result<()> {
@@ -84,7 +103,7 @@ pub async fn replay(setup: &Setup) -> Result<()> {
 async fn exchange(client: &EchoNode, port: u16, frames: &[Bytes]) -> Result<()> {
     let peer = Role::Server.account();
     let (reader, mut writer) = tcp::connect(port).await?;
-    let lane = TcpLane::new(reader, client.node.connect(peer)?);
+    let lane = TcpLane::new(Role::Client, reader, client.node.connect(peer)?);
     let write = async {
         tcp::write_frames(&mut writer, frames).await?;
         writer.shutdown().await

@@ -1,7 +1,7 @@
 //! Turns the events that an operator should see into `tracing` events, and limits their volume.
 
 use crate::host::disk::{DiskError, DiskErrorKind};
-use crate::host::observe::{Alert, CommitEvent, Reported};
+use crate::host::observe::{Alert, BatchNumber, CommitEvent, Reported};
 use crate::locked;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -28,18 +28,21 @@ pub(super) struct Log {
 impl Log {
     pub fn report(&self, event: &dyn Reported) {
         if let Some(alert) = event.alert() {
-            let text = fmt::from_fn(|out| event.say(out, &|_| None));
-            self.write(alert, format_args!("{} {text}", event.word()));
+            self.write(alert, format_args!("{}", fmt::from_fn(|out| event.describe_alert(out))));
         }
     }
 
     pub fn observe(&self, event: CommitEvent<'_>) {
-        let topic = match event {
-            CommitEvent::BatchFailed { .. } => "batch-failed",
-            CommitEvent::LoadFailed { .. } => "open-failed",
-            _ => return,
-        };
-        self.write(Alert::new(topic), format_args!("{}", fmt::from_fn(|out| event.say(out))));
+        match event {
+            CommitEvent::BatchFailed { batch: BatchNumber(batch), undone, .. } => self.write(
+                Alert::new("batch-failed"),
+                format_args!("batch {batch} could not be written; operations rolled back: {undone}"),
+            ),
+            CommitEvent::LoadFailed { reason } => {
+                self.write(Alert::new("open-failed"), format_args!("the store cannot be opened: {reason}"));
+            }
+            _ => {}
+        }
     }
 
     /// Logs the cause of a failed batch or of an unreadable record.
@@ -50,13 +53,14 @@ impl Log {
         }
     }
 
-    fn write(&self, Alert { topic, record, peer }: Alert, text: fmt::Arguments<'_>) {
+    fn write(&self, Alert { topic, record, peer, is_once_per_open }: Alert, text: fmt::Arguments<'_>) {
+        let record = record.map(display);
         let peer = peer.map(display);
-        if let Some(record) = record {
-            tracing::error!(topic, %record, peer, "{text}");
+        if is_once_per_open {
+            tracing::error!(topic, record, peer, "{text}");
         } else if let Some(suppressed) = self.take_line(topic, Instant::now()) {
             let suppressed = (suppressed > 0).then_some(suppressed);
-            tracing::warn!(topic, peer, suppressed, "{text}");
+            tracing::warn!(topic, record, peer, suppressed, "{text}");
         }
     }
 

@@ -9,20 +9,27 @@ use crate::identity::Did;
 pub struct Alert {
     /// What happened, in kebab case. The volume of the log is limited for each topic.
     pub topic: &'static str,
-    /// The record to inspect or clear. Such an alert is never suppressed, so report it only once per open.
+    /// The record to inspect or clear.
     pub record: Option<RecordName>,
     /// The peer that is concerned.
     pub peer: Option<Did>,
+    /// Whether it is reported only once per open. Such an alert is an error, and is never suppressed.
+    pub is_once_per_open: bool,
 }
 
 impl Alert {
     /// An alert without a record or a peer.
     pub const fn new(topic: &'static str) -> Self {
-        Self { topic, record: None, peer: None }
+        Self { topic, record: None, peer: None, is_once_per_open: false }
     }
 
     /// An alert that concerns a peer.
     pub const fn of_peer(topic: &'static str, peer: Did) -> Self {
-        Self { topic, record: None, peer: Some(peer) }
+        Self { peer: Some(peer), ..Self::new(topic) }
+    }
+
+    /// An alert about a record that an open could not use.
+    pub const fn of_unusable_record(topic: &'static str, record: RecordName, peer: Option<Did>) -> Self {
+        Self { topic, record: Some(record), peer, is_once_per_open: true }
     }
 }

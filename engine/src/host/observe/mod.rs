@@ -32,6 +32,15 @@ pub trait Reported: Event + Any + fmt::Debug {
     fn alert(&self) -> Option<Alert> {
         None
     }
+
+    /// Writes the message of the event's [`alert`](Self::alert), for an operator. By default it is the timeline line.
+    ///
+    /// # Errors
+    /// If writing to `out` fails.
+    fn describe_alert(&self, out: &mut dyn fmt::Write) -> fmt::Result {
+        write!(out, "{} ", self.word())?;
+        self.say(out, &|_| None)
+    }
 }
 
 /// Whether a record tracks sequences that the node issued or accepted.

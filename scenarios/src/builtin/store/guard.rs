@@ -123,7 +123,10 @@ const fn effect(record: &Inspected, defect: Defect) -> &'static str {
         (true, Defect::Store(BadReason::Unreadable(_))) => {
             "the node sends nothing until it can read the record"
         }
-        (true, _) => "the node sends nothing until the record is restored or cleared",
+        (true, _) => {
+            "the node sends nothing until the record is cleared. Give it a new key then: under the old one, \
+             clearing the record or restoring a backup reuses sequences, which peers refuse as replays"
+        }
         (false, Defect::Unsupported) => "the peer is refused until the record is cleared",
         (false, _) => {
             "the peer is quarantined after each start, until an accepted message replaces the record"
