@@ -1,6 +1,8 @@
 //! Names from earlier releases. Each module here is re-exported at the path that the release had.
 
 use crate::bugs::Bug;
+use crate::receipts::{Dropped, Receipts, Received, Sender};
+use bytes::Bytes;
 
 /// The former name of [`crate::bugs`].
 #[deprecated(note = "use `bugs`, `Bug` and `Bugs`")]
@@ -122,5 +124,14 @@ impl crate::host::native::NativeMachine {
         base: &std::path::Path,
     ) -> Result<std::sync::Arc<Self>, crate::host::native::NativeError> {
         Self::read_only(base)
+    }
+}
+
+#[doc(hidden)]
+impl Receipts {
+    /// This cannot have a limit: `Dropped` is exhaustive, and none of its variants means that the device is busy.
+    #[deprecated(note = "a peer can grow its backlog without limit; use `receive_within`")]
+    pub fn receive(&self, from: Sender, frame: &Bytes) -> Result<Received, Dropped> {
+        self.take_frame(from, frame)
     }
 }

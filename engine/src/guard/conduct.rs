@@ -91,15 +91,12 @@ impl Conduct {
         self.0.get_mut(peer).map_or(Standing::Good, |score| score.at(now))
     }
 
-    /// Lowers a peer's score and returns its new standing. Also removes peers that have fully recovered.
-    /// At [`MAX_SCORED_PEERS`], a new offender replaces the peer with the best standing and score.
+    /// Lowers a peer's score and returns its new standing. At [`MAX_SCORED_PEERS`], a new offender
+    /// replaces the peer with the best standing and score.
     pub fn violated(&mut self, peer: Did, violation: Violation, now: MonotonicNs) -> Standing {
-        self.0.retain(|_, score| score.at(now) != Standing::Good || score.penalty > Duration::ZERO);
-        if self.0.len() >= MAX_SCORED_PEERS
-            && !self.0.contains_key(&peer)
-            && let Some((&mildest, _)) =
-                self.0.iter().min_by_key(|(_, score)| (score.standing, score.penalty))
-        {
+        if self.0.len() >= MAX_SCORED_PEERS && !self.0.contains_key(&peer) {
+            let ranks = self.0.iter_mut().map(|(peer, score)| (score.at(now), score.penalty, *peer));
+            let (_, _, mildest) = ranks.min().expect("the table is full");
             self.0.remove(&mildest);
         }
         let score = self.0.entry(peer).or_default();

@@ -151,12 +151,28 @@ impl Receipts {
 
     /// Records an arriving frame immediately. Its receipt and handler run in the background.
     ///
-    /// Nothing limits the messages that wait for a handler. For untrusted peers, use
-    /// [`receive_within`](Self::receive_within).
+    /// A message is dropped if `max_backlog` are waiting for their receipt or their handler. Its sender gets no receipt,
+    /// and so retries. Receipts for this device's own sends are always taken.
+    /// Concurrent calls can exceed the limit by one message each.
     ///
     /// # Errors
     /// If the frame is dropped.
-    pub fn receive(&self, from: Sender, frame: &Bytes) -> Result<Received, Dropped> {
+    pub fn receive_within(
+        &self,
+        max_backlog: usize,
+        from: Sender,
+        frame: &Bytes,
+    ) -> Result<Received, NotTaken> {
+        let is_busy = self.0.locked().traffic.backlog >= max_backlog;
+        if is_busy && matches!(Frame::decode(frame), Ok(Frame::Message { .. })) {
+            self.0.count_dropped(from.identity(), NotTaken::Busy.id());
+            return Err(NotTaken::Busy);
+        }
+        Ok(self.take_frame(from, frame)?)
+    }
+
+    /// Takes a frame regardless of the backlog.
+    pub(crate) fn take_frame(&self, from: Sender, frame: &Bytes) -> Result<Received, Dropped> {
         let peer = from.identity();
         let received = match Frame::decode(frame) {
             Err(malformed) => Err(malformed.into()),
@@ -170,26 +186,6 @@ impl Receipts {
             }
         };
         received.inspect_err(|dropped| self.0.count_dropped(peer, dropped.id()))
-    }
-
-    /// Like [`receive`](Self::receive), but drops a message if `max_backlog` are waiting for their receipt or their
-    /// handler. Its sender gets no receipt, and so retries. Receipts for this device's own sends are always taken.
-    /// Concurrent calls can exceed the limit by one message each.
-    ///
-    /// # Errors
-    /// If the frame is dropped.
-    pub fn receive_within(
-        &self,
-        max_backlog: usize,
-        from: Sender,
-        frame: &Bytes,
-    ) -> Result<Received, NotTaken> {
-        let is_busy = self.0.locked().traffic.backlog >= max_backlog;
-        if is_busy && matches!(Frame::decode(frame), Ok(Frame::Message { .. })) {
-            self.0.count_dropped(from.identity(), "busy");
-            return Err(NotTaken::Busy);
-        }
-        Ok(self.receive(from, frame)?)
     }
 
     /// The traffic counts so far.

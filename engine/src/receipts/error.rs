@@ -55,6 +55,16 @@ pub enum NotTaken {
     Busy,
 }
 
+impl NotTaken {
+    /// The reason in kebab case.
+    pub const fn id(&self) -> &'static str {
+        match self {
+            Self::Dropped(dropped) => dropped.id(),
+            Self::Busy => "busy",
+        }
+    }
+}
+
 /// A write to a connection timed out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the connection accepted no data for {} s", window.as_secs_f64())]

@@ -40,7 +40,7 @@ async fn a_copy_is_answered_again_and_not_handled_again() {
     let world = World::new();
     world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
     let bob = world.device(BOB, ReceiptsConfig::DEFAULT, in_20_s);
-    let arrives = |attempt| bob.receive(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, attempt)).unwrap();
+    let arrives = |attempt| bob.take_frame(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, attempt)).unwrap();
     assert_eq!([1, 1].map(arrives), [Received::Recorded, Received::Duplicate]);
     world.pass(1_000).await;
     assert_eq!((world.count(Answered), world.count(HandlerStarted)), (2, 1));
@@ -51,7 +51,7 @@ async fn a_message_that_is_sent_again_is_handled_again_even_while_it_is_being_ha
     let world = World::new();
     world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
     let bob = world.device(BOB, ReceiptsConfig::DEFAULT, in_20_s);
-    let arrives = |attempt| bob.receive(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, attempt)).unwrap();
+    let arrives = |attempt| bob.take_frame(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, attempt)).unwrap();
     assert_eq!([1, 2].map(arrives), [Received::Recorded; 2]);
     world.pass(1_000).await;
     assert_eq!((world.count(HandlerStarted), world.count(HandlerEnded)), (2, 0));
@@ -69,7 +69,7 @@ async fn only_an_introduction_needs_no_proof_of_its_sender() {
         let world = World::new();
         world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
         let bob = world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
-        let received = bob.receive(from, &frame(kind, 1, 1));
+        let received = bob.take_frame(from, &frame(kind, 1, 1));
         world.pass(1_000).await;
         assert_eq!(received, expected, "{kind:?} from {from:?}");
         assert_eq!(world.count(Answered), usize::from(expected.is_ok()), "what is dropped is not answered");
@@ -86,14 +86,14 @@ async fn one_sender_can_exhaust_the_shared_introduction_limit() {
     let attacker = Sender::Claimed(Did([3; 20]));
     let flood = async {
         for copy in 0.. {
-            let _ = bob.receive(attacker, &frame(Kind::Opening, 9, copy));
+            let _ = bob.take_frame(attacker, &frame(Kind::Opening, 9, copy));
             world.pass(25).await;
         }
     };
     let honest = alice.send(BOB, message(Kind::Reply, 1), Jitter::default());
     // Exhaust the burst, so that the first attempt is dropped too.
     for _ in 0..33 {
-        let _ = bob.receive(attacker, &frame(Kind::Opening, 8, 1));
+        let _ = bob.take_frame(attacker, &frame(Kind::Opening, 8, 1));
     }
     let result = futures_util::select_biased! {
         result = Box::pin(honest).fuse() => result,
@@ -108,10 +108,10 @@ async fn one_sender_can_exhaust_the_shared_introduction_limit() {
 async fn malformed_frames_and_unexpected_receipts_are_dropped() {
     let world = World::new();
     let bob = world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
-    let malformed = bob.receive(Sender::Bound(ALICE), &Bytes::from_static(b"?"));
+    let malformed = bob.take_frame(Sender::Bound(ALICE), &Bytes::from_static(b"?"));
     assert!(matches!(malformed, Err(Dropped::Malformed(_))), "{malformed:?}");
     let (id, attempt) = (MessageId([1; 16]), 1);
-    let receipt = bob.receive(Sender::Bound(ALICE), &Frame::Receipt { id, attempt }.encode());
+    let receipt = bob.take_frame(Sender::Bound(ALICE), &Frame::Receipt { id, attempt }.encode());
     let nobody = Dropped::NobodyWaits(Attempt { peer: ALICE, message: id, number: attempt });
     assert_eq!(receipt, Err(nobody));
     assert_eq!(world.count(ReceiptKind::Dropped), 2);
@@ -123,7 +123,7 @@ async fn a_failed_receipt_is_counted_and_the_message_is_handled() {
         let world = World::new();
         let bob = world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
         world.wire(move |_| wire);
-        bob.receive(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1)).unwrap();
+        bob.take_frame(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1)).unwrap();
         world.pass(20_000).await;
         assert_eq!(bob.counters(), Counters { answers_not_sent: 1, ..Counters::default() });
         assert_eq!(world.reported(&[HandlerStarted]), [(after_ms, HandlerStarted, 1)]);
@@ -135,7 +135,7 @@ async fn nothing_is_acknowledged_after_shutdown() {
     let world = World::new();
     let bob = world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
     world.machine.shutdown();
-    let received = bob.receive(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1));
+    let received = bob.take_frame(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1));
     assert_eq!(received, Err(Dropped::Unscheduled(crate::host::Unscheduled)));
     assert_eq!(world.count(Answered), 0);
 }

@@ -55,7 +55,7 @@ async fn a_receipt_before_the_record_lets_a_copy_in_between_be_handled() {
     for config in with_and_without(Bug::ReceiptBeforeRecord) {
         let case = case(config, at_once);
         for _ in 0..2 {
-            let _ = case.bob.receive(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1));
+            let _ = case.bob.take_frame(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1));
         }
         case.world.pass(1_000).await;
         assert_eq!(case.world.count(Answered), 2);
@@ -77,7 +77,7 @@ async fn an_unacknowledged_duplicate_costs_an_extra_attempt() {
         });
         let network_copies = async {
             case.world.pass(1_000).await;
-            let _ = case.bob.receive(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1));
+            let _ = case.bob.take_frame(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1));
         };
         deliveries
             .push(futures_util::future::join(send(&case, Kind::Reply), network_copies).await.0.unwrap());
@@ -132,7 +132,7 @@ async fn dropped_message_answered_acknowledges_a_dropped_message() {
     let mut answered = Vec::new();
     for config in with_and_without(Bug::DroppedMessageAnswered) {
         let case = case(config, at_once);
-        let dropped = case.bob.receive(Sender::Claimed(ALICE), &frame(Kind::Ordinary, 1, 1));
+        let dropped = case.bob.take_frame(Sender::Claimed(ALICE), &frame(Kind::Ordinary, 1, 1));
         assert_eq!(dropped, Err(Dropped::NotBound));
         case.world.pass(1_000).await;
         answered.push(case.world.count(Answered));

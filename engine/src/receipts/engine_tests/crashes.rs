@@ -33,7 +33,7 @@ async fn a_crash_after_the_receipt_loses_the_work_and_one_before_it_does_not() {
                 _ => Handled::NotYet,
             }
         });
-        bob.receive(Sender::Bound(ALICE), &frame(Kind::Ordinary, 9, 9)).unwrap();
+        bob.take_frame(Sender::Bound(ALICE), &frame(Kind::Ordinary, 9, 9)).unwrap();
         world.pass(1).await;
         if crash_point == CrashPoint::BeforeTheReceipt {
             world.wire(
@@ -55,7 +55,7 @@ async fn a_crash_after_the_receipt_loses_the_work_and_one_before_it_does_not() {
         assert_eq!(of_the_message(HandlerStarted), starts, "{crash_point:?}");
         let ended = world.reports.lock().unwrap().iter().filter(|(_, event)| is_done(event)).count();
         assert_eq!(ended, done, "{crash_point:?}");
-        let copy = restarted.receive(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1));
+        let copy = restarted.take_frame(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1));
         assert_eq!(copy, Ok(Received::Recorded), "a restart forgets what was seen");
     }
 }

@@ -11,7 +11,7 @@ async fn arrives(
     let world = World::new();
     world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
     let bob = world.device(BOB, config, move |_, run| std::future::ready(outcome(run)));
-    bob.receive(Sender::Bound(ALICE), &frame(Kind::Ordinary, 1, 1)).unwrap();
+    bob.take_frame(Sender::Bound(ALICE), &frame(Kind::Ordinary, 1, 1)).unwrap();
     world.pass(100_000).await;
     assert_eq!(world.reported(&[Answered]), [(0, Answered, 1)], "it is answered once, when it arrived");
     (world, bob)
@@ -43,7 +43,7 @@ async fn abandoned_messages_are_counted_and_audited() {
 async fn a_full_queue_abandons_new_messages_and_a_lost_audit_is_counted() {
     let config = ReceiptsConfig { deferred_capacity: 0, ..ReceiptsConfig::DEFAULT };
     let (world, bob) = arrives(config, |_| Handled::NotYet).await;
-    bob.receive(Sender::Bound(ALICE), &frame(Kind::Ordinary, 2, 1)).unwrap();
+    bob.take_frame(Sender::Bound(ALICE), &frame(Kind::Ordinary, 2, 1)).unwrap();
     world.pass(1).await;
     assert_eq!(world.callbacks(), [Callback::GaveUp(GaveUp::QueueFull { capacity: 0 }); 2]);
     // The log takes the first record only.

@@ -14,7 +14,7 @@ async fn two_arrive<F: Future<Output = Handled> + Send + 'static>(
     let handlers = NonZeroU32::new(handlers).unwrap();
     let bob = world.device(BOB, ReceiptsConfig { handlers, ..ReceiptsConfig::DEFAULT }, work);
     for id in [1, 2] {
-        bob.receive(Sender::Claimed(ALICE), &frame(Kind::Reply, id, u32::from(id))).unwrap();
+        bob.take_frame(Sender::Claimed(ALICE), &frame(Kind::Reply, id, u32::from(id))).unwrap();
     }
     world.pass(100_000).await;
     assert_eq!(world.reported(&[Answered]), [(0, Answered, 1), (0, Answered, 2)], "no answer waits");

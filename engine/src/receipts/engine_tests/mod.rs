@@ -84,7 +84,7 @@ impl Device for TestDevice {
         let arrival = async move {
             host.sleep(Duration::from_millis(LATENCY_MS)).await;
             let there = devices.lock().unwrap().get(&to).cloned();
-            let _ = there.expect("the destination exists").receive(from, &bytes);
+            let _ = there.expect("the destination exists").take_frame(from, &bytes);
         };
         self.host.spawn("wire", arrival).unwrap();
         std::future::ready(Ok(())).boxed()

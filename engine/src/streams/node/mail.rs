@@ -8,7 +8,7 @@ use crate::streams::key::StreamKey;
 use crate::streams::record::Introducer;
 use crate::streams::verify::Verified;
 use crate::streams::window::Digest;
-use crate::streams::{AdmitError, Arrival, Refusal, TakeError};
+use crate::streams::{AdmitError, Arrival, Refusal, TakeError, spent};
 use crate::units::Sequence;
 use bytes::Bytes;
 
@@ -55,7 +55,7 @@ impl Node {
             self.streams.drained(&[]);
         }
         for Mail { digest, bytes, mut tag } in inbox {
-            if locked(&self.untaken_mail).contains(&digest) {
+            if locked(&self.untaken_mail).contains_key(&digest) {
                 continue;
             }
             match self.deliver_mail(bytes, &mut tag, application).await {
@@ -107,8 +107,7 @@ impl Node {
         match result {
             Ok(verdict) => {
                 // Checked again with the verified digest, because the carrier's may be wrong.
-                let is_new = locked(&self.untaken_mail).insert(*message.digest());
-                if is_new {
+                if self.note_untaken(&message) {
                     application.dispatch(tag, &message, verdict).await;
                 }
                 Disposition::Keep
@@ -123,6 +122,16 @@ impl Node {
             )) => Disposition::Stop,
             Err(_) => Disposition::Keep,
         }
+    }
+
+    /// Returns whether the mail is not yet noted. Forgets spent mail, which admission refuses anyway. What remains is in
+    /// custody, so the limit on custody also bounds this table.
+    fn note_untaken(&self, message: &Verified) -> bool {
+        let now = self.streams.host.wall_now();
+        let mut untaken = locked(&self.untaken_mail);
+        let is_new = untaken.insert(*message.digest(), spent(message.transaction())).is_none();
+        untaken.retain(|digest, spent| now <= *spent || digest == message.digest());
+        is_new
     }
 
     async fn verify_mail(&self, bytes: Bytes) -> Result<Verified, ReceiveError> {

@@ -31,7 +31,8 @@ use crate::host::Work;
 use crate::identity::Did;
 use crate::identity::delegation::Signer;
 use crate::locked;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::units::WallMs;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex};
 
@@ -42,8 +43,8 @@ pub struct Node {
     verifier: Mutex<Verifier>,
     chunk_bytes: Option<usize>,
     reassembly: Mutex<Reassembly>,
-    /// Mail that this incarnation has dispatched and the application has not taken yet.
-    untaken_mail: Mutex<BTreeSet<Digest>>,
+    /// Mail that this incarnation has dispatched and the application has not taken yet, with its spent time.
+    untaken_mail: Mutex<BTreeMap<Digest, WallMs>>,
     /// Each peer's first connection. Only [`Bug::VolatileWindowOutlivesLink`] uses this.
     first_links: Mutex<BTreeMap<Did, Arc<Link>>>,
 }

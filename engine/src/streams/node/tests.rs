@@ -6,7 +6,7 @@ use crate::host::disk::{DiskErrorKind, DiskPath};
 use crate::host::test_machine::TestMachine;
 use crate::streams::fixtures::{self, CRYPTO, NETWORK, NOW, receiver, signer};
 use crate::streams::inbox::HeldMail;
-use crate::streams::key::Table;
+use crate::streams::key::{Class, Table};
 use crate::streams::message::MessageKind;
 use crate::streams::payload::Payload;
 use crate::streams::transaction::{DEFAULT_LIFETIME_MS, Draft, TransactionId};
@@ -235,4 +235,37 @@ async fn mail_is_dispatched_once_per_incarnation_until_it_is_taken() {
     assert_eq!(drain(&node, digest).await, ["dispatched"]);
     node.take_mail(message.stream(), message.transaction().sequence, &digest).await.unwrap();
     assert_eq!(drain(&node, digest).await, ["replay", "discarded"]);
+}
+
+#[tokio::test]
+async fn untaken_mail_is_forgotten_once_it_is_spent_and_is_not_dispatched_again() {
+    let machine = TestMachine::new();
+    let node = boot(&machine, receiver()).await;
+    let drain = async |message: &Verified| {
+        let at = message.transaction().issued;
+        let held = HeldMail::sign(message.payload().clone(), at, &signer(5, 6), NETWORK, CRYPTO);
+        let script = Script::default();
+        node.drain_inbox(vec![Mail::new(*message.digest(), held.encoded().clone(), 0)], &script, |_| {})
+            .await;
+        script.log.into_inner().unwrap()
+    };
+    let mail = |sequence, issued| {
+        let sender = signer(1, 2);
+        let validity = (issued, DEFAULT_LIFETIME_MS);
+        let transaction =
+            fixtures::sign(&sender, receiver().account(), Class::Application, sequence, 0, validity);
+        let payload = Payload::sign(transaction, &sender, NETWORK, CRYPTO);
+        Verifier::new(NETWORK, CRYPTO, Bugs::NONE).verify(payload, issued).unwrap()
+    };
+    let first = mail(0, NOW);
+    assert_eq!(drain(&first).await, ["dispatched"]);
+    let last_instant = crate::streams::spent(first.transaction());
+    machine.set_wall(last_instant);
+    assert_eq!(drain(&mail(1, last_instant)).await, ["dispatched"]);
+    assert!(drain(&first).await.is_empty());
+
+    machine.set_wall(last_instant.plus_ms(1));
+    assert_eq!(drain(&mail(2, last_instant)).await, ["dispatched"]);
+    assert_eq!(locked(&node.untaken_mail).len(), 2);
+    assert_eq!(drain(&first).await, ["spent"]);
 }

@@ -75,12 +75,12 @@ impl Judge for Receipts {
 
 impl Receipts {
     fn arrives(&self, from: Did, frame: &Frame) -> Answer {
-        match self.receipts.receive(Sender::Bound(from), &frame.encode()) {
+        match self.receipts.receive_within(usize::MAX, Sender::Bound(from), &frame.encode()) {
             Ok(Received::Recorded) => Answer::new("recorded"),
             Ok(Received::Duplicate) => Answer::new("duplicate"),
             Ok(Received::Acknowledged) => Answer::new("acknowledged"),
             Ok(Received::OpeningArrived) => unreachable!("no line is the signal of an opening"),
-            Err(dropped) => Answer::refused(dropped.id()),
+            Err(reason) => Answer::refused(reason.id()),
         }
     }
 

@@ -11,8 +11,8 @@ use groundhog_engine::receipts::deferred::GaveUp;
 use groundhog_engine::receipts::frame::Frame;
 use groundhog_engine::receipts::waits::NoPlace;
 use groundhog_engine::receipts::{
-    Attempt, Cause, Counters, Delivery, Device, Dropped, Handled, Jitter, Message, MessageId, Receipts,
-    ReceiptsConfig, Received, SendError, Sender,
+    Attempt, Cause, Counters, Delivery, Device, Dropped, Handled, Jitter, Message, MessageId, NotTaken,
+    Receipts, ReceiptsConfig, Received, SendError, Sender,
 };
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -196,7 +196,10 @@ impl ObservedReceipts {
     }
 
     pub fn receive(&self, from: Sender, bytes: &Bytes) -> Result<Received, Dropped> {
-        let verdict = self.receipts.receive(from, bytes);
+        let verdict = self.receipts.receive_within(usize::MAX, from, bytes).map_err(|reason| match reason {
+            NotTaken::Dropped(dropped) => dropped,
+            other => panic!("a device without a limit on its backlog did not take a frame: {other}"),
+        });
         self.observer.observe(Call::Receive { from, frame: wire::decode(bytes), verdict });
         verdict
     }
