@@ -2,16 +2,20 @@
 
 use super::probes::PROBES;
 use crate::plan::{Key, Scenario};
-use groundhog_engine::guard::Guard;
 use groundhog_engine::guard::limits::Limits;
+use groundhog_engine::guard::{Guard, GuardConfig, OpenError};
+use groundhog_engine::host::Host;
+use groundhog_engine::host::disk::DiskPath;
 use serde::Deserialize;
 use std::num::NonZeroU64;
 
 crate::section! {
     /// The limits of each guard.
     LIMITS LimitKeys guard {
-        /// Maximum number of peers that a guard remembers. It refuses further ones.
+        /// Maximum number of peers that a guard tracks, excluding dormant ones. It refuses further ones.
         max_peers = 4_096, 1..=1_000_000;
+        /// Maximum number of idle peers whose counter regime a guard keeps. It evicts further ones.
+        max_dormant_peers = 16_384, 0..=1_000_000;
         /// Age of the oldest message that a guard accepts, in milliseconds.
         max_age_ms = 300_000, 1..=86_400_000;
         /// How far a message's timestamp may be ahead of the receiver's clock, in milliseconds.
@@ -30,6 +34,7 @@ crate::section! {
 #[serde(default)]
 pub(super) struct GuardLimits {
     pub max_peers: usize,
+    pub max_dormant_peers: usize,
     pub max_age_ms: u64,
     pub max_skew_ms: u64,
     pub max_peer_age_ms: u64,
@@ -43,6 +48,7 @@ impl Default for GuardLimits {
         let specified = |key: &Key| key.default.unsigned_abs();
         Self {
             max_peers: specified(&LIMITS.max_peers) as usize,
+            max_dormant_peers: specified(&LIMITS.max_dormant_peers) as usize,
             max_age_ms: specified(&LIMITS.max_age_ms),
             max_skew_ms: specified(&LIMITS.max_skew_ms),
             max_peer_age_ms: specified(&LIMITS.max_peer_age_ms),
@@ -75,12 +81,18 @@ impl GuardLimits {
         }
     }
 
-    /// Sets the lease length only if the plan changes it.
-    pub fn override_lease(self, guard: Guard) -> Guard {
-        if self.lease_length == Self::default().lease_length {
-            return guard;
+    /// Opens a guard. The limits that are not part of `config` are also set only if the plan changes them.
+    pub async fn open(self, host: &Host, root: DiskPath, config: GuardConfig) -> Result<Guard, OpenError> {
+        let specified = Self::default();
+        let guard = if self.max_dormant_peers == specified.max_dormant_peers {
+            Guard::open(host, root, config).await?
+        } else {
+            Guard::open_with_dormant_limit(host, root, config, self.max_dormant_peers).await?
+        };
+        if self.lease_length == specified.lease_length {
+            return Ok(guard);
         }
-        guard.with_lease_length(self.lease_length)
+        Ok(guard.with_lease_length(self.lease_length))
     }
 
     pub const fn engine(self) -> Limits {

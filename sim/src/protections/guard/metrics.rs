@@ -64,6 +64,7 @@ impl Instrument for GuardInstrument {
         metrics.declare(LEASE, self.limits.lease_length.get());
         metrics.measure_store(MEMORY_PER_PEER);
         metrics.limit(&LIMITS.max_peers, engine.max_peers as u64);
+        metrics.limit(&LIMITS.max_dormant_peers, self.limits.max_dormant_peers as u64);
         metrics.limit(&LIMITS.max_age_ms, engine.max_age_ms);
         metrics.limit(&LIMITS.max_skew_ms, engine.max_skew_ms);
         metrics.limit(&LIMITS.max_peer_age_ms, engine.max_peer_age_ms);

@@ -97,9 +97,15 @@ impl Config {
         node == PROBER && (self.probes > 0 || self.probe_floods == 1)
     }
 
+    /// An upper bound on the peers with a durable counter that a node knows from outside the workload.
+    fn unobserved_peers(&self, node: NodeId) -> usize {
+        let probed = if self.is_probed(node) { probes::MAX_SENDERS } else { 0 };
+        probed + usize::from(self.inherited_peers)
+    }
+
     /// The most messages that a node verifies for each one of the workload, counting the probes that can precede it.
     const fn load_factor(&self) -> u64 {
-        if self.probes > 0 { 1 + probes::MAX_CONCURRENT } else { 1 }
+        if self.probes > 0 || self.probe_floods == 1 { 1 + probes::MAX_CONCURRENT } else { 1 }
     }
 
     fn is_misconfigured(&self, life: Life) -> bool {

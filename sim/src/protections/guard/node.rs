@@ -13,7 +13,7 @@ use bytes::Bytes;
 use groundhog_engine::bugs::Bug;
 use groundhog_engine::guard::envelope::Envelope;
 use groundhog_engine::guard::regime::Shown;
-use groundhog_engine::guard::{Connection, Guard, GuardConfig, IssueError, OpenError};
+use groundhog_engine::guard::{Connection, GuardConfig, IssueError, OpenError};
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::{Reported, Whose};
 use groundhog_engine::identity::signing::{Crypto, KeyPair};
@@ -102,8 +102,8 @@ pub(super) async fn live(peer: Peer) {
         return peer.gives_up(reason);
     }
     let config = guard_config(&peer, &settings);
-    let guard = match Guard::open(peer.host(), DiskPath::new(DATA_DIRECTORY), config).await {
-        Ok(guard) => Arc::new(ObservedGuard::start(&peer, settings.limits.override_lease(guard))),
+    let guard = match settings.limits.open(peer.host(), DiskPath::new(DATA_DIRECTORY), config).await {
+        Ok(guard) => Arc::new(ObservedGuard::start(&peer, guard)),
         Err(error) => return peer.gives_up(reason(&error)),
     };
     if settings.is_probed(peer.id()) {

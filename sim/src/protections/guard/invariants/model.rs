@@ -64,6 +64,8 @@ pub(super) struct Decision {
     /// Whether a change of release may have quarantined the sender until all previously accepted messages are
     /// stale.
     pub may_wait: bool,
+    /// Whether the receiver may have had more dormant peers than it keeps, and so may treat the sender as new.
+    pub may_be_evicted: bool,
     /// The latest time at which the sender's quarantine can have begun.
     pub waits_since: SimTime,
 }
@@ -241,9 +243,11 @@ impl History {
         let arrived_after_wait =
             receiver.wait_ended.get(&signed.by).is_some_and(|ended| *ended <= arrived_at);
         let may_wait = may_change_release && !arrived_after_wait;
+        let possible_peers = receiver.senders.len() + config.unobserved_peers(node);
+        let may_be_evicted = checks_counters && possible_peers > config.limits.max_dormant_peers;
         // An attacker's connection does not show a durable counter, so the sender's old sequences apply until
         // its quarantine ends.
-        let separates_counters = checks_counters && !(copy == REPLAYED && may_wait);
+        let separates_counters = checks_counters && !(copy == REPLAYED && (may_wait || may_be_evicted));
         let overlaps_other_counter = receiver.overlaps_other_counter(&signed, is_legacy, separates_counters);
         // These refusals leave the sender's record unchanged, so they start no wait.
         let reached_record = !matches!(refused, Some("stale" | "future" | "full" | "not-durable"));
@@ -291,6 +295,7 @@ impl History {
             damaged_at: receiver.damaged_at.get(&signed.by).copied(),
             overlaps_other_counter,
             may_wait,
+            may_be_evicted,
             waits_since,
         };
         // Duplicates can arrive before the first copy is decided.

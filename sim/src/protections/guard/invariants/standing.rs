@@ -14,6 +14,7 @@ const POINT_NS: u64 = 3_600_000_000_000;
 const PENALTY_POINTS: u64 = 25;
 const QUARANTINED_BELOW: u64 = 50;
 const RELEASED_AT: u64 = 60;
+const MAX_PEERS: usize = 4_096;
 
 #[derive(Default)]
 struct Reputation {
@@ -36,11 +37,8 @@ impl Reputation {
 
     fn penalise(&mut self, now_ns: u64) -> Standing {
         self.standing = self.standing(now_ns);
-        if self.standing == Standing::Banned {
-            return Standing::Banned;
-        }
-        self.recovered_at_ns = self.recovered_at_ns.max(now_ns) + PENALTY_POINTS * POINT_NS;
-        if self.score_ns(now_ns) == 0 {
+        self.recovered_at_ns = self.recovered_at_ns.max(now_ns).saturating_add(PENALTY_POINTS * POINT_NS);
+        if self.standing == Standing::Banned || self.score_ns(now_ns) == 0 {
             self.standing = Standing::Banned;
         } else if self.score_ns(now_ns) < QUARANTINED_BELOW * POINT_NS {
             self.standing = Standing::Quarantined;
@@ -56,7 +54,8 @@ pub(super) struct Standings(BTreeMap<NodeId, BTreeMap<Did, Reputation>>);
 impl Judge for Standings {
     const ID: &'static str = "guard/standing";
     const STATES: &'static str = "An invalid signature costs a peer 25 of its 100 points, and it regains one per hour. \
-        It is quarantined below 50 points until it has 60 again, and banned at 0.";
+        It is quarantined below 50 points until it has 60 again, and banned at 0. At most 4,096 peers are scored; \
+        a new one replaces the least penalised.";
     const ABOUT: About = About { id: Self::ID, kind: InvariantKind::Mechanism, states: Self::STATES };
     const COUNTS_CASES: bool = true;
     const EVENT_KINDS: EventMask = event_kinds![Died, Engine];
@@ -67,7 +66,14 @@ impl Judge for Standings {
         }
         let Some((node, &GuardEvent::Scored { peer, standing, .. })) = event.reported() else { return };
         let Some(now) = found.view.monotonic_clock(node, found.at) else { return found.skipped() };
-        let expected = self.0.entry(node).or_default().entry(peer).or_default().penalise(now.0);
+        let peers = self.0.entry(node).or_default();
+        if peers.len() == MAX_PEERS && !peers.contains_key(&peer) {
+            let mildest =
+                peers.iter().min_by_key(|(_, known)| (known.standing(now.0), known.recovered_at_ns));
+            let mildest = *mildest.expect("the table is full").0;
+            peers.remove(&mildest);
+        }
+        let expected = peers.entry(peer).or_default().penalise(now.0);
         compare(node, peer, standing, expected, found);
     }
 

@@ -30,14 +30,15 @@ impl TrueRefusal {
         judged_ms + SLACK_MS > decision.signed.stamped_ms + limits.max_age_ms || decision.was_clock_set
     }
 
-    /// Whether inherited records or probes could justify a refusal. Such refusals are left to
+    /// Whether inherited records, probes or an eviction could justify a refusal. Such refusals are left to
     /// `guard/verdict`.
-    fn may_be_inherited(&self, decision: &Decision) -> bool {
+    fn needs_reference_model(&self, decision: &Decision) -> bool {
         let config = &self.0.config;
         let inherits = config.inherits(decision.node, decision.signed.by);
         match decision.refused {
             Some("full") => config.inherited_peers > 0 || config.is_probed(decision.node),
             Some("floor") => inherits && decision.signed.sequence <= inherited::MAX_SEQUENCE,
+            Some("quarantined") if decision.may_be_evicted => true,
             Some("quarantined" | "unsupported" | "unproven") => inherits,
             _ => false,
         }
@@ -57,7 +58,7 @@ impl Judge for TrueRefusal {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(decision) = self.0.event(event, found) else { return };
         let Some(why) = decision.refused else { return };
-        if !found.checked_if(!self.may_be_inherited(&decision)) {
+        if !found.checked_if(!self.needs_reference_model(&decision)) {
             return;
         }
         let Decision { node, message, signed, arrived_ms, before, highest_before, .. } = decision;

@@ -79,7 +79,7 @@ impl Judge for WaitEnds {
         let waited_ns = decision.arrived_at.0.saturating_sub(waits_since.0);
         let may_be_permanent =
             refused == Some("unsupported") && self.history.config.inherits(node, signed.by);
-        if !waits || !found.checked_if(!may_be_permanent) {
+        if !waits || !found.checked_if(!may_be_permanent && !decision.may_be_evicted) {
             return;
         }
         let clocks = found.view.clock_span(node, waits_since, at);

@@ -1,15 +1,21 @@
 //! Sends just enough messages to exceed a guard's default capacities.
 
 use crate::program::Peer;
-use crate::protections::guard::calls::ObservedGuard;
+use crate::protections::guard::calls::{ObservedGuard, Provenance};
+use crate::protections::guard::node::NETWORK;
 use crate::protections::probes::numbered_id;
+use bytes::Bytes;
 use futures_util::future::join_all;
-use groundhog_engine::guard::Message;
+use groundhog_engine::guard::envelope::Envelope;
+use groundhog_engine::guard::{Connection, Message};
 use groundhog_engine::identity::Did;
 use groundhog_engine::units::Sequence;
 
 /// More than the default table holds.
 pub(super) const PEERS: u32 = 4_098;
+
+/// One more than the number of peers whose reputation is kept.
+const OFFENDERS: u32 = 4_097;
 
 /// Enough to rotate the filter twice, which first raises the floor.
 const SEQUENCES: u64 = 16_004;
@@ -37,6 +43,22 @@ pub(super) async fn fill_peer_table(node: &Peer, guard: &ObservedGuard) {
     // A full table still serves the peers that it has.
     messages.push((Did(numbered_id(0)), 2));
     deliver(node, guard, messages).await;
+}
+
+/// Each offender sends one forgery, and the last one displaces the first. Two more forgeries then quarantine the second
+/// offender, but not the first.
+pub(super) async fn fill_reputations(node: &Peer, guard: &ObservedGuard) {
+    let header = (Sequence(1), node.host().wall_now());
+    let mut forgery = Envelope::sign(&node.key_pair(), header, (0, Bytes::new()), NETWORK, node.crypto());
+    // A name that does not match the key is refused without the cost of a real verification.
+    let signer = Did(numbered_id(OFFENDERS));
+    forgery.from = signer.to_string().into();
+    for offender in (0..OFFENDERS).chain([1, 1, 0, 0]) {
+        let connection = Connection { peer: Did(numbered_id(offender)), shown: None };
+        // The invariants check the verdict.
+        let _ =
+            guard.receive(&forgery, connection, Provenance { message: None, signer, is_forged: true }).await;
+    }
 }
 
 async fn deliver(node: &Peer, guard: &ObservedGuard, messages: Vec<(Did, u64)>) {

@@ -4,7 +4,7 @@ mod flood;
 mod forgery;
 mod senders;
 
-pub(super) use senders::{inherited_records, sender_names};
+pub(super) use senders::{MAX_SENDERS, inherited_records, sender_names};
 
 use super::Config;
 use super::calls::{ObservedGuard, Provenance, Verdict};
@@ -30,7 +30,7 @@ crate::section! {
     PROBES ProbeKeys guard {
         /// Calls with edge-case input that node 1 makes to its guard after each boot.
         probes = 0, 0..=10_000;
-        /// If 1, node 1 fills a filter and a peer table of the default sizes after each boot.
+        /// If 1, node 1 fills a filter, a peer table and a reputation table of the default sizes after each boot.
         probe_floods = 0, 0..=1;
     }
 }
@@ -54,6 +54,7 @@ pub(super) async fn run(peer: Peer, config: Config, guard: Arc<ObservedGuard>) {
     if config.probe_floods == 1 {
         flood::fill_filters(&peer, &guard).await;
         flood::fill_peer_table(&peer, &guard).await;
+        flood::fill_reputations(&peer, &guard).await;
     }
     let mut prober = Prober {
         dice: probes::dice(&peer, "guard probes"),

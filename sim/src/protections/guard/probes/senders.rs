@@ -15,6 +15,9 @@ use groundhog_engine::units::MonotonicNs;
 
 const SIGNING_SENDERS: u8 = 4;
 
+/// The signing senders, and two names without keys with two lookalikes each.
+pub(in crate::protections::guard) const MAX_SENDERS: usize = SIGNING_SENDERS as usize + 2 * 3;
+
 pub(super) struct Sender {
     pub name: Did,
     /// `None` if no key has this name. Its messages skip the signature check.

@@ -1,29 +1,44 @@
-//! Passes forged, misdirected, late and repeated introduction replies to the engine's checks.
+//! Passes forged, misdirected, late and repeated introduction replies to the engine's checks, and exceeds the limit on
+//! invitations.
 
+use super::CheckedCase;
 use crate::accounts::derive_key;
 use crate::program::Peer;
-use crate::protections::probes::{self, flip_bit};
+use crate::protections::probes::{self, flip_bit, numbered_id};
 use bytes::Bytes;
-use groundhog_engine::identity::NetworkId;
+use groundhog_engine::identity::{Did, NetworkId};
 use groundhog_engine::receipts::introduction::{Introductions, Nonce};
 use std::time::Duration;
 
 /// The specified lifetime of an invitation.
 const LIFETIME: Duration = Duration::from_mins(10);
 
+/// The specified limit on pending invitations.
+const MAX_PENDING: u32 = 256;
+
 /// The length of a document's key, signature and one-time number.
 const HEADER_BYTES: u64 = 112;
 
 const ACCEPTED: &str = "accepted";
 
-/// An observation of one reply, with the verdict that follows from how it was made.
-pub(in crate::protections::receipts) struct CheckedReply {
-    pub case: &'static str,
-    pub actual: &'static str,
-    pub expected: &'static str,
+pub(super) fn fill_invitations(peer: &Peer) {
+    let mut introductions = Introductions::new(peer.account_of(peer.id()), NetworkId(1), peer.crypto());
+    let start = peer.host().monotonic_now();
+    let in_time = start.plus(LIFETIME - Duration::from_nanos(1));
+    let within_limit =
+        (0..MAX_PENDING).map(|number| ("an invitation within the limit", number, start, ACCEPTED));
+    for (case, number, now, expected) in within_limit.chain([
+        ("an invitation beyond the limit", MAX_PENDING, in_time, "too-many-pending"),
+        ("a renewed invitation", 0, in_time, ACCEPTED),
+        ("an invitation after others have expired", MAX_PENDING, start.plus(LIFETIME), ACCEPTED),
+    ]) {
+        let result = introductions.invite(Did(numbered_id(number)), Nonce([0; 16]), now);
+        let actual = result.map_or_else(|error| error.id(), |()| ACCEPTED);
+        peer.observe(&CheckedCase { case, actual, expected });
+    }
 }
 
-pub(super) fn probe(peer: &Peer) {
+pub(super) fn check_replies(peer: &Peer) {
     let dice = &mut probes::dice(peer, "introduction replies");
     let [invited, stranger] = [0, 1].map(|number| derive_key(&[b"groundhog introduction probe", &[number]]));
     let invited_name = invited.public().did();
@@ -61,6 +76,6 @@ pub(super) fn probe(peer: &Peer) {
         ("a replayed reply", invited_name, &valid, in_time, "not-invited"),
     ] {
         let actual = introductions.check_reply(from, body, now).map_or_else(|error| error.id(), |_| ACCEPTED);
-        peer.observe(&CheckedReply { case, actual, expected });
+        peer.observe(&CheckedCase { case, actual, expected });
     }
 }

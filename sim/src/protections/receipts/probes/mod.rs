@@ -1,10 +1,9 @@
 //! Drives a second engine with edge-case frames and sends. See [`crate::protections::probes`].
 
+mod backlog;
 mod device;
 mod flood;
 mod introduction;
-
-pub(super) use introduction::CheckedReply;
 
 use super::Config;
 use super::calls::{CopyTag, Instance, ObservedReceipts, Observer};
@@ -28,6 +27,13 @@ const MIN_PAUSE: Duration = Duration::from_micros(10);
 
 /// Long enough for every send and every deferral to end under the default limits.
 const UNTIL_IDLE: Duration = Duration::from_secs(100);
+
+/// An observation of one scripted call, with the verdict that follows from how it was made.
+pub(super) struct CheckedCase {
+    pub case: &'static str,
+    pub actual: &'static str,
+    pub expected: &'static str,
+}
 
 pub(super) async fn run(peer: Peer, config: Config) {
     let observer = Observer::new(&peer, Instance::Probed);
@@ -55,7 +61,9 @@ pub(super) async fn run(peer: Peer, config: Config) {
     }
     prober.settle().await;
     prober.exchange_without_receipts().await;
-    introduction::probe(&prober.peer);
+    introduction::check_replies(&prober.peer);
+    introduction::fill_invitations(&prober.peer);
+    backlog::fill(&prober.peer).await;
     // Last, so that an entry which the probes have leaked makes a table fill early.
     if config.faults.probe_floods == 1 {
         prober.flood().await;

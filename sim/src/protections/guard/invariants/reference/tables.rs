@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
 
 const CLEANUP_INTERVAL_NS: u64 = 60_000_000_000;
-const MAX_DORMANT_PEERS: usize = 16_384;
 
 #[derive(Clone, Copy)]
 pub(super) struct Lease {
@@ -48,7 +47,7 @@ impl Tables {
         lease: Option<Lease>,
         now_ns: u64,
     ) -> Self {
-        let mut room = MAX_DORMANT_PEERS;
+        let mut room = limits.max_dormant_peers;
         for regime in [Regime::Durable, Regime::Migrates] {
             for peer in peers.values_mut() {
                 if room > 0
@@ -111,7 +110,7 @@ impl Tables {
             }
         }
         candidates.sort_unstable();
-        let excess = self.dormant_peers().saturating_sub(MAX_DORMANT_PEERS);
+        let excess = self.dormant_peers().saturating_sub(self.limits.max_dormant_peers);
         candidates.into_iter().take(excess).map(|(_, _, name)| name).collect()
     }
 

@@ -13,7 +13,7 @@ mod tests;
 use crate::program::prelude::*;
 use crate::protections::receipts::Config;
 use crate::protections::receipts::calls::{Answer, Call, CopyTag, Instance, WriteResult};
-use crate::protections::receipts::probes::CheckedReply;
+use crate::protections::receipts::probes::CheckedCase;
 use admission::{IntroductionAllowance, RecentAttempts};
 use answering::{AnswerModel, Answered};
 use groundhog_engine::identity::Did;
@@ -73,7 +73,7 @@ impl Judge for MatchesModel {
     }
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
-        if let Some(CheckedReply { case, actual, expected }) = value.downcast_ref() {
+        if let Some(CheckedCase { case, actual, expected }) = value.downcast_ref() {
             found.checked();
             if actual != expected {
                 let difference = format!("classified {case} as {actual}; the model expects {expected}");

@@ -1,0 +1,91 @@
+//! Fills the backlog of a third engine, whose device is predictable enough that each verdict is known in advance.
+
+use super::CheckedCase;
+use crate::program::Peer;
+use crate::protections::probe_host::probe_host;
+use crate::protections::probes::{self, numbered_id};
+use crate::protections::receipts::wire;
+use bytes::Bytes;
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, ready};
+use groundhog_engine::host::Host;
+use groundhog_engine::identity::Did;
+use groundhog_engine::receipts::frame::Frame;
+use groundhog_engine::receipts::{
+    Attempt, Cause, Device, GaveUp, Handled, Kind, Message, MessageId, Receipts, ReceiptsConfig, Received,
+    Sender,
+};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+const HANDLER_TIME: Duration = Duration::from_secs(1);
+
+/// Writes succeed at once, and each handler takes [`HANDLER_TIME`].
+struct SteadyDevice {
+    host: Host,
+    writes: AtomicU32,
+    handled: Arc<AtomicU32>,
+}
+
+impl Device for SteadyDevice {
+    fn send(&self, _: Did, _: Bytes) -> BoxFuture<'static, Result<(), Cause>> {
+        self.writes.fetch_add(1, Ordering::Relaxed);
+        ready(Ok(())).boxed()
+    }
+
+    fn handle(&self, _: Did, _: Message) -> BoxFuture<'static, Handled> {
+        let handled = Arc::clone(&self.handled);
+        let work = self.host.sleep(HANDLER_TIME);
+        Box::pin(async move {
+            work.await;
+            handled.fetch_add(1, Ordering::Relaxed);
+            Handled::Done
+        })
+    }
+
+    fn opening_arrived(&self, _: Did, _: MessageId) {}
+
+    fn audit(&self, _: Attempt, _: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
+        ready(Ok(())).boxed()
+    }
+}
+
+fn message(number: u32) -> Frame {
+    let message = Message { kind: Kind::Ordinary, id: MessageId(numbered_id(number)), body: Bytes::new() };
+    Frame::Message { message, attempt: 1 }
+}
+
+pub(super) async fn fill(peer: &Peer) {
+    let limit = probes::dice(peer, "receipts backlog").between(1, 4) as u32;
+    let host = probe_host(peer);
+    let device =
+        Arc::new(SteadyDevice { host: host.clone(), writes: AtomicU32::new(0), handled: Arc::default() });
+    let receipts = Receipts::new(&host, Arc::clone(&device) as Arc<dyn Device>, ReceiptsConfig::default());
+    let check = |case, frame: Frame, expected| {
+        let from = Sender::Bound(Did(numbered_id(0)));
+        let actual = match receipts.receive_within(limit as usize, from, &wire::encode(&frame)) {
+            Ok(Received::Recorded) => "recorded",
+            Ok(_) => "taken but not recorded",
+            Err(reason) => reason.id(),
+        };
+        peer.observe(&CheckedCase { case, actual, expected });
+    };
+    for number in 0..limit {
+        check("a message within the backlog limit", message(number), "recorded");
+    }
+    check("a message beyond the backlog limit", message(limit), "busy");
+    check("a duplicate beyond the backlog limit", message(0), "busy");
+    let receipt = Frame::Receipt { id: MessageId(numbered_id(0)), attempt: 1 };
+    check("a stray receipt at a full backlog", receipt, "nobody-waits");
+
+    // A pause of the machine can end several timers together, so the first sleep may end before the handlers do.
+    host.sleep(2 * HANDLER_TIME).await;
+    host.sleep(2 * HANDLER_TIME).await;
+    let counts = [&device.writes, &*device.handled].map(|count| count.load(Ordering::Relaxed));
+    let expected = "answered and handled only within it";
+    let actual = if counts == [limit; 2] { expected } else { "answered or handled otherwise" };
+    peer.observe(&CheckedCase { case: "the messages around the backlog limit", actual, expected });
+    check("a dropped message once the backlog has drained", message(limit), "recorded");
+    host.sleep(2 * HANDLER_TIME).await;
+}
