@@ -85,5 +85,8 @@ fn start(own: Option<Own>) -> ExitCode {
     }
     let code = cli::main();
     groundhog_sim::external::shut_down();
+    if let Some(warning) = groundhog_sim::external::outside_server_warning() {
+        support::print::text::err(format_args!("warning: {warning}\n"));
+    }
     code
 }

@@ -54,6 +54,12 @@ pub trait Protection: Send + Sync + 'static {
         false
     }
 
+    /// The node that keeps the state of all others, if the plan has one. No action names it, but every run needs it.
+    #[doc(hidden)]
+    fn server(&self, _plan: &Plan) -> Option<NodeId> {
+        None
+    }
+
     /// Adapts a scenario for one seed, before the plan is generated.
     fn scenario(&self, scenario: &Scenario, _seed: u64) -> Scenario {
         scenario.clone()

@@ -59,6 +59,8 @@ pub struct Diagram {
     wanted: BTreeSet<NodeId>,
     /// The nodes involved in the violation, most relevant first.
     concerned: Vec<NodeId>,
+    /// If the nodes share a server: the first one that acted on each message.
+    first_actors: BTreeMap<MessageId, NodeId>,
     /// The violations that have a row.
     shown: Vec<Violation>,
     /// All violations that came with an event.
@@ -104,6 +106,14 @@ impl Diagram {
         earlier.into_iter().for_each(|violation| self.broken(violation));
         self.rows.take(line, true);
         others.into_iter().chain(last).for_each(|violation| self.broken(violation));
+        if self.rows.server.is_some()
+            && let Some((message, node)) = line.event.dispatched().zip(line.node)
+        {
+            let first = *self.first_actors.entry(message).or_insert(node);
+            if self.ended.is_some() {
+                self.concerned.push(first);
+            }
+        }
         if self.ended.is_some() || (self.until == Until::End && !line.broken.is_empty()) {
             self.concerned
                 .extend(line.subjects.iter().flat_map(|stream| [stream.origin, stream.destination]));
@@ -149,6 +159,7 @@ impl Diagram {
         let (nodes, others) = self.nodes(&rows, layout::max_columns(width));
         let mut disks: BTreeSet<NodeId> = self.shown.iter().filter_map(|violation| violation.node).collect();
         disks.extend(&self.wanted);
+        disks.extend(self.rows.server);
         let height = match self.until {
             Until::End => None,
             _ if self.is_unabridged => Some(usize::MAX),
@@ -247,7 +258,7 @@ impl Diagram {
         }
         let rank = |node: NodeId| {
             let index = self.concerned.iter().position(|concerned| *concerned == node);
-            (!self.wanted.contains(&node), index.unwrap_or(usize::MAX))
+            (!self.wanted.contains(&node), self.rows.server != Some(node), index.unwrap_or(usize::MAX))
         };
         let mut nodes: Vec<NodeId> = events.keys().copied().collect();
         nodes.sort_by_key(|node| (rank(*node), Reverse(events[node]), *node));

@@ -4,7 +4,7 @@ use super::caption::{Caption, Describer, SequenceNumbers, copy_suffix, plain, sp
 use super::names::MessageNames;
 use crate::sequence_diagram::{Mark, Place, Step};
 use groundhog_engine::host::observe::{CommitEvent, RecordName};
-use groundhog_sim::ledger::event::{Event, LastStep};
+use groundhog_sim::ledger::event::{DiagramStep, Event, LastStep};
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::{DiskOperation, Fault, FaultKind, Plan};
@@ -111,6 +111,8 @@ pub struct Rows {
     dispatched: BTreeSet<MessageId>,
     /// An external program's system calls are events of their own, which its disk operations only repeat.
     is_external: bool,
+    /// The node whose disk holds the state of all others.
+    pub server: Option<NodeId>,
     has_faults: bool,
     /// The number of rows when each node first became ready.
     first_ready: BTreeMap<NodeId, usize>,
@@ -122,6 +124,7 @@ impl Rows {
         Self {
             faults: faults.collect(),
             describer,
+            server: plan.protection.server(plan),
             has_faults: !plan.faults.is_empty(),
             is_external: plan.protection.is_external(),
             ..Self::default()
@@ -141,6 +144,12 @@ impl Rows {
         let caption = match (line.event, self.describer) {
             (Event::Seen { .. }, _) if self.is_external && line.event.word() == SYSTEM_CALL => {
                 Some(Caption::new(line, Mark::Plain, line.description().to_owned()).with_role(Role::Disk))
+            }
+            (Event::Seen { event }, _)
+                if self.server.is_some()
+                    && let Some(step) = event.diagram_step() =>
+            {
+                server_step(line, step)
             }
             (Event::Engine { .. } | Event::Seen { .. }, Some(describe)) => describe(line, &mut self.numbers),
             (Event::Commit { life, event, .. }, _) => commit(line, *life, event),
@@ -286,6 +295,17 @@ impl Rows {
     fn fault(&self, fault: FaultId, what: &str) -> Option<Caption> {
         let (node, label) = self.faults.get(&fault)?;
         Some(Caption::at(Place::At(*node, Mark::Fault), format!("fault {what}: {label}")))
+    }
+}
+
+/// The caption of an event in a run whose nodes share a server.
+fn server_step(line: &Line<'_>, step: DiagramStep<'_>) -> Option<Caption> {
+    match step {
+        DiagramStep::Arrow { from, label } => {
+            Some(Caption::at(Place::Between(from, line.node?), label.to_owned()))
+        }
+        DiagramStep::Fault => Some(Caption::verbatim(line, Mark::Fault).with_role(Role::Step)),
+        _ => None,
     }
 }
 

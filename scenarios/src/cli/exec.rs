@@ -30,7 +30,7 @@ const ACCEPTING: &[&str] = &[
     "say-checkpoints",
 ];
 
-/// The built-in scenarios with and without tracing. The first of each is the default.
+/// The built-in scenarios with and without tracing, and with a server. The first of each is the default.
 const TRACED: &[(&str, &str)] = &[
     ("exec", include_str!("../../exec/exec.toml")),
     ("exec-sweep", include_str!("../../exec/exec-sweep.toml")),
@@ -38,6 +38,8 @@ const TRACED: &[(&str, &str)] = &[
 ];
 const UNTRACED: &[(&str, &str)] =
     &[("exec-process-crashes", include_str!("../../exec/exec-process-crashes.toml"))];
+const WITH_SERVER: &[(&str, &str)] =
+    &[("exec-server", include_str!("../../exec/exec-server.toml")), TRACED[1], TRACED[2]];
 
 /// The runs of an external program are short, so one seed proves little.
 const DEFAULT_SEEDS: &str = "20";
@@ -55,7 +57,8 @@ const CPU_ASSUMPTION: &str = "Only the program's file operations are timed. Its 
         .help("Scenario file (.toml) or built-in scenario")
         .required(false)
         .default_value(TRACED[0].0)
-        .default_value_if("no_trace", "true", UNTRACED[0].0)),
+        .default_value_if("no_trace", "true", UNTRACED[0].0)
+        .default_value_if("server", ArgPredicate::IsPresent, WITH_SERVER[0].0)),
     mut_arg("seed", |seed| seed.help("Run only this seed")),
     mut_arg("seeds", |seeds| seeds
         .help("Number of seeds to run")
@@ -85,6 +88,18 @@ struct ProgramOptions {
     /// Run without strace. This tests only process crashes between requests
     #[arg(long)]
     no_trace: bool,
+    /// Let the program see the machine's clocks instead of its node's simulated ones
+    #[arg(long)]
+    real_clock: bool,
+    /// Run this server on one more node. It listens on {port}, and the program reaches it at its own {port}
+    #[arg(long, value_name = "COMMAND", conflicts_with = "no_trace")]
+    server: Option<String>,
+    /// Start the server's disk, or else each node's, with the files in this directory
+    #[arg(long, value_name = "DIR")]
+    image: Option<PathBuf>,
+    /// Run the server, or else the program, as this user. Needs root
+    #[arg(long, value_name = "NAME")]
+    user: Option<String>,
     /// The program and its arguments. It answers JSON lines and keeps its state in its working directory
     #[arg(last = true, required = true, value_name = "COMMAND")]
     program: Vec<OsString>,
@@ -100,6 +115,12 @@ impl ProgramOptions {
         if self.no_trace {
             words.push("--no-trace".into());
         }
+        if self.real_clock {
+            words.push("--real-clock".into());
+        }
+        words.extend(self.server.iter().flat_map(|command| ["--server".into(), command.into()]));
+        words.extend(self.image.iter().flat_map(|directory| ["--image".into(), directory.into()]));
+        words.extend(self.user.iter().flat_map(|name| ["--user".into(), name.into()]));
         words.push("--".into());
         words.extend_from_slice(&self.program);
         words
@@ -122,8 +143,17 @@ fn is_requested() -> bool {
 
 /// The protection and scenarios that replace the usual ones if the command line names an external program.
 pub fn registration() -> Option<Own> {
-    let no_trace = std::env::args_os().take_while(|word| word != "--").any(|word| word == "--no-trace");
-    let scenarios = if no_trace { UNTRACED } else { TRACED };
+    let has_option = |option: &str| {
+        let mut words = std::env::args_os().take_while(|word| word != "--");
+        words.any(|word| word.to_string_lossy().split('=').next() == Some(option))
+    };
+    let scenarios = if has_option("--no-trace") {
+        UNTRACED
+    } else if has_option("--server") {
+        WITH_SERVER
+    } else {
+        TRACED
+    };
     is_requested().then(|| Own { protections: vec![protection()], scenarios, corpus: &[] })
 }
 
@@ -142,8 +172,7 @@ pub fn extend(cli: Command) -> Command {
     .mut_subcommand("sweep", |sweep| {
         sweep
             .mut_arg("depth", |depth| depth.default_value("0"))
-            .mut_arg("most_images", |images| images.default_value("4").hide(false))
-            .mut_arg("allow_sampling", |allow| allow.hide(false))
+            .mut_arg("most_images", |images| images.default_value("4"))
     })
     .mut_subcommand("nightly", |nightly| nightly.mut_arg("random_runs", |runs| runs.default_value("0")))
 }
@@ -165,6 +194,18 @@ pub fn install(mut matches: &ArgMatches) -> Result<()> {
     program.allowed = options.allow;
     program.answer_timeout = options.answer_timeout.unwrap_or(program.answer_timeout);
     program.is_traced = !options.no_trace;
+    program.uses_real_clock = options.real_clock;
+    if let Some(command) = &options.server {
+        let words =
+            shlex::split(command).ok_or("--server: the command ends inside quotes or after a backslash")?;
+        program.set_server(&words.into_iter().map(OsString::from).collect::<Vec<_>>())?;
+    }
+    if let Some(directory) = &options.image {
+        program.set_image(directory)?;
+    }
+    if let Some(name) = &options.user {
+        program.set_user(name)?;
+    }
     if options.no_trace {
         text::err(format_args!("note: {NOT_TESTED_WITHOUT_TRACE}\n"));
     }

@@ -117,6 +117,13 @@ fn acquittal(crashes: &[Crash], first_time: &FirstTime) -> Option<String> {
     is_intact.then(|| format!("no write of the request that first {did} was lost"))
 }
 
+/// Whether the first request wrote something, and no crash undid or damaged it.
+pub fn has_survived(crashes: &[Crash], first_time: &FirstTime) -> bool {
+    let mut losses = crashes.iter().flat_map(|crash| &*crash.losses);
+    !first_time.request.changed.is_empty()
+        && losses.all(|loss| loss.relation(Some(first_time)) > Relation::OwnOperation)
+}
+
 /// Describes the crashes since the node was last known to be correct.
 pub fn of_crashes(crashes: &[Crash], first_time: Option<&FirstTime>) -> Diagnosis {
     let mut suspects: Vec<&Crash> = crashes.iter().collect();

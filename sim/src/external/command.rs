@@ -1,12 +1,14 @@
 //! The command that starts the program, and its options.
 
-use super::{trace, workspace};
+use super::image::Image;
+use super::user::User;
+use super::{clock, port, trace, workspace};
 use std::ffi::{OsStr, OsString};
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf, absolute};
 use std::process::Command;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 static INSTALLED: OnceLock<ExternalProgram> = OnceLock::new();
@@ -14,14 +16,63 @@ static INSTALLED: OnceLock<ExternalProgram> = OnceLock::new();
 /// A program that speaks the JSON-lines protocol of `groundhog exec`.
 #[derive(Clone, Debug)]
 pub struct ExternalProgram {
-    pub(super) executable: PathBuf,
-    pub(super) arguments: Vec<OsString>,
+    command_line: CommandLine,
+    /// The error is the name of an executable that was not found.
+    server: Option<Result<CommandLine, OsString>>,
+    image: Option<Arc<Image>>,
+    user: Option<User>,
     /// Files, directories and Unix sockets outside its working directory that it may write to.
     pub allowed: Vec<PathBuf>,
     /// The real time that it may take for one answer.
     pub answer_timeout: Duration,
     /// Whether it runs under strace. If not, only process crashes between requests can be tested.
     pub is_traced: bool,
+    /// Whether it sees the machine's clocks instead of those of its node.
+    pub uses_real_clock: bool,
+}
+
+/// What a node runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    Program,
+    Server,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct CommandLine {
+    pub executable: PathBuf,
+    arguments: Vec<OsString>,
+}
+
+impl CommandLine {
+    /// The error is `name`, if it is not an executable.
+    fn new(name: &OsStr, arguments: &[OsString]) -> Result<Self, OsString> {
+        let executable = find_executable(name).ok_or(name)?;
+        Ok(Self {
+            executable,
+            arguments: arguments.iter().map(|argument| resolve_argument(argument)).collect(),
+        })
+    }
+
+    pub fn has_port(&self) -> bool {
+        self.arguments
+            .iter()
+            .any(|argument| argument.to_str().is_some_and(|text| text.contains(port::PLACEHOLDER)))
+    }
+
+    /// The arguments, with `port` in place of `{port}`.
+    pub fn arguments_with(&self, port: Option<u16>) -> impl Iterator<Item = OsString> {
+        self.arguments.iter().map(move |argument| match argument.to_str().zip(port) {
+            Some((text, port)) => text.replace(port::PLACEHOLDER, &port.to_string()).into(),
+            None => argument.clone(),
+        })
+    }
+
+    fn resolve_shim(&mut self) {
+        if let Some(executable) = resolve_shim(&self.executable) {
+            self.executable = executable;
+        }
+    }
 }
 
 /// Why an external program cannot be tested.
@@ -37,6 +88,15 @@ pub enum SetupError {
     /// The temporary directory cannot be created.
     #[error("cannot prepare a temporary directory for the program (see TMPDIR): {0}")]
     Workspace(#[from] io::Error),
+    /// The server cannot be used with this program.
+    #[error("--server: {0}")]
+    Server(&'static str),
+    /// The initial disk cannot be read or simulated.
+    #[error("--image: {0}")]
+    Image(String),
+    /// The program cannot run as the requested user.
+    #[error("--user: {0}")]
+    User(String),
 }
 
 impl ExternalProgram {
@@ -46,37 +106,109 @@ impl ExternalProgram {
     /// [`SetupError::NotFound`].
     pub fn new(name: &OsStr, arguments: &[OsString]) -> Result<Self, SetupError> {
         Ok(Self {
-            executable: find_executable(name).ok_or_else(|| SetupError::NotFound(name.to_owned()))?,
-            arguments: arguments.iter().map(|argument| resolve_argument(argument)).collect(),
+            command_line: CommandLine::new(name, arguments).map_err(SetupError::NotFound)?,
+            server: None,
+            image: None,
+            user: None,
             allowed: Vec::new(),
             answer_timeout: Duration::from_secs(10),
             is_traced: true,
+            uses_real_clock: false,
         })
+    }
+
+    /// Adds a node that runs a server, which all other nodes reach at `{port}`. If the executable is missing, each run says so.
+    ///
+    /// # Errors
+    /// If `words` is empty, or no argument of the program has `{port}`.
+    pub fn set_server(&mut self, words: &[OsString]) -> Result<(), SetupError> {
+        let (name, arguments) = words.split_first().ok_or(SetupError::Server("the command is empty"))?;
+        if !self.command_line.has_port() {
+            return Err(SetupError::Server(
+                "the program reaches the server at 127.0.0.1:{port}, so one of its arguments after `--` must contain {port}",
+            ));
+        }
+        self.server = Some(CommandLine::new(name, arguments));
+        Ok(())
+    }
+
+    /// Reads the files that are durable before the first boot: on the server's disk if there is one, and otherwise on each node's.
+    ///
+    /// # Errors
+    /// If the directory cannot be read, or holds something that cannot be simulated.
+    pub fn set_image(&mut self, directory: &Path) -> Result<(), SetupError> {
+        self.image = Some(Arc::new(Image::read(directory).map_err(SetupError::Image)?));
+        Ok(())
+    }
+
+    /// Runs the server as this user, or the program if there is no server.
+    ///
+    /// # Errors
+    /// If the user does not exist, or is another one and this process is not root.
+    pub fn set_user(&mut self, name: &str) -> Result<(), SetupError> {
+        self.user = User::find(name).map_err(SetupError::User)?;
+        Ok(())
     }
 
     /// Makes this the program that [`protection`](super::protection()) runs. Call [`shut_down`](super::shut_down) at the end.
     ///
     /// # Errors
-    /// If strace or the temporary directory is not available.
+    /// If strace or the temporary directory is not available, or there is a server and tracing is off.
     ///
     /// # Panics
     /// If a program is already installed.
     pub fn install(mut self) -> Result<(), SetupError> {
         if self.is_traced {
             trace::check_available().map_err(SetupError::Tracing)?;
+        } else if self.has_server() {
+            return Err(SetupError::Server("a server needs tracing"));
         }
-        self.executable = resolve_shim(&self.executable).unwrap_or(self.executable);
+        self.command_line.resolve_shim();
+        self.server.iter_mut().flatten().for_each(CommandLine::resolve_shim);
         // The trace resolves symbolic links in descriptors but not in path arguments, so both forms are needed.
         let typed: Vec<PathBuf> = self.allowed.iter().flat_map(absolute).collect();
         self.allowed = typed.iter().filter_map(|path| resolve_links(path)).collect();
         self.allowed.extend(typed);
+        let user = self.user.clone();
         INSTALLED.set(self).expect("a process tests one external program");
-        Ok(workspace::open()?)
+        let root = workspace::open()?;
+        clock::install_library(&root)?;
+        user.map_or(Ok(()), |user| user.check_access(&root)).map_err(SetupError::User)
     }
 
     /// The installed program, if any.
     pub fn installed() -> Option<&'static Self> {
         INSTALLED.get()
+    }
+
+    pub(super) const fn has_server(&self) -> bool {
+        self.server.is_some()
+    }
+
+    pub(super) const fn has_simulated_clock(&self) -> bool {
+        clock::IS_SUPPORTED && !self.uses_real_clock
+    }
+
+    pub(super) fn command_line(&self, role: Role) -> Result<&CommandLine, SetupError> {
+        match (&self.server, role) {
+            (Some(server), Role::Server) => {
+                server.as_ref().map_err(|name| SetupError::NotFound(name.clone()))
+            }
+            _ => Ok(&self.command_line),
+        }
+    }
+
+    /// Whether nodes in this role keep the state.
+    fn is_store(&self, role: Role) -> bool {
+        role == Role::Server || !self.has_server()
+    }
+
+    pub(super) fn image(&self, role: Role) -> Option<&Image> {
+        if self.is_store(role) { self.image.as_deref() } else { None }
+    }
+
+    pub(super) fn user(&self, role: Role) -> Option<&User> {
+        if self.is_store(role) { self.user.as_ref() } else { None }
     }
 }
 

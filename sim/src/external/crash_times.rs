@@ -30,12 +30,12 @@ pub fn spread(draft: &mut Draft) {
     }
 }
 
-/// For each burst to `node`, the time from its second packet to its last, but not beyond `limit_us`.
+/// For each burst that `node` or its replicas receive, the time from its second packet to its last, but not beyond `limit_us`.
 fn later_packets(draft: &Draft, node: NodeId, limit_us: u64) -> Vec<RangeInclusive<u64>> {
     let mut spans = Vec::new();
     for action in &draft.actions {
         if let Ok(Act::Send(burst)) = action.act.read()
-            && burst.to == node
+            && (burst.to == node || draft.server == Some(node))
         {
             let length_us = burst.every_us.saturating_mul(burst.count.saturating_sub(1).into());
             let second_us = action.at_us.saturating_add(burst.every_us.min(length_us));

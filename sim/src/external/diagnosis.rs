@@ -7,6 +7,7 @@ use super::invariants::NoExit;
 use super::losses::RequestWork;
 use super::operation::Operation;
 use super::repetition::Repetitions;
+use super::server_use::{Acceptance, ServerUse};
 use super::settings::is_traced;
 use crate::ledger::LedgerOptions;
 use crate::ledger::observer::Line;
@@ -14,8 +15,11 @@ use crate::outcome::Violation;
 use crate::program::prelude::*;
 use crate::recovery::READY;
 use crate::run::{RunOptions, run};
+use crate::words::time;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
+
+const ACCEPTED: &str = "accepted the message";
 
 /// The evidence for one violation.
 #[derive(Clone, Debug, Default)]
@@ -25,6 +29,7 @@ pub struct Diagnosis {
     /// The first and the last lines of standard error, if the program exited.
     pub stderr: Vec<String>,
     /// A short account of those crashes and their losses, one sentence each. Empty if no crash is known to be involved.
+    /// If replicas accepted a message twice and no crash of their server explains it, this describes their requests instead.
     pub crashes: Vec<String>,
     /// Whether the node did something twice without crashing in between.
     pub needs_no_crash: bool,
@@ -87,7 +92,7 @@ impl History {
             _ => {}
         }
         if let Some(NodeEvent::Acted { message, .. }) = line.event.seen() {
-            self.occurs(Unique::Acceptance(message), "accepted the message");
+            self.occurs(Unique::Acceptance(message), ACCEPTED);
         }
         let Some((_, step)) = ProgramEvent::of(line.event) else { return };
         match (step, self.crashes.last_mut()) {
@@ -141,6 +146,7 @@ pub struct Investigation {
     invariant: String,
     histories: BTreeMap<NodeId, History>,
     repetitions: Repetitions,
+    server_use: ServerUse,
     /// The diagnosis of the first violation, once that has happened.
     first: Option<Diagnosis>,
     /// When the invariant was first violated by a repetition that no crash explains.
@@ -155,6 +161,7 @@ impl Investigation {
             invariant,
             histories: BTreeMap::new(),
             repetitions: Repetitions::default(),
+            server_use: ServerUse::default(),
             first: None,
             repeated_without_crash: None,
         }
@@ -166,15 +173,50 @@ impl Investigation {
         if let Some(node) = line.node {
             self.histories.entry(node).or_default().follow(node, line);
         }
+        let acceptance = self.server_use.follow(line);
+        if let Some((server, acceptance)) = self.server_use.server.zip(acceptance.as_ref()) {
+            // The server's disk is what remembers the message.
+            let history = self.histories.entry(server).or_default();
+            let first_time = FirstTime { did: ACCEPTED, request: Arc::clone(&acceptance.work) };
+            let occurrence = Occurrence { crashes: acceptance.crashes, first_time };
+            history.repeated = history.done.insert(Unique::Acceptance(acceptance.message), occurrence);
+        }
         for violation in line.broken.iter().filter(|violation| violation.invariant == self.invariant) {
             if self.first.is_none() {
-                self.first =
-                    Some(Diagnosis { repetition: repetition.clone(), ..self.diagnosis_now(violation) });
+                let of_server =
+                    acceptance.as_ref().and_then(|acceptance| self.diagnosis_at_server(acceptance));
+                let diagnosis = of_server.unwrap_or_else(|| self.diagnosis_now(violation));
+                self.first = Some(Diagnosis { repetition: repetition.clone(), ..diagnosis });
             }
-            if self.history(violation).is_some_and(History::has_repeated_without_crash) {
+            if acceptance.is_none()
+                && self.history(violation).is_some_and(History::has_repeated_without_crash)
+            {
                 self.repeated_without_crash.get_or_insert(violation.at);
             }
         }
+    }
+
+    /// Explains why replicas have accepted a message twice.
+    fn diagnosis_at_server(&self, acceptance: &Acceptance) -> Option<Diagnosis> {
+        let history = self.histories.get(&self.server_use.server?)?;
+        let earlier = history.repeated.as_ref()?;
+        let only = |account| Some(Diagnosis { crashes: account, ..Diagnosis::default() });
+        if !acceptance.causes.is_empty() {
+            return only(acceptance.causes.clone());
+        }
+        let advice = format!(
+            "the two times are {} apart, so check its settings for expiry and eviction",
+            time(acceptance.since_first_us)
+        );
+        if history.has_repeated_without_crash() {
+            return only(vec![format!("the server did not crash in between; {advice}")]);
+        }
+        let mut diagnosis = history.diagnosis(&self.invariant);
+        if account::has_survived(&history.crashes[earlier.crashes..], &earlier.first_time) {
+            diagnosis.crashes =
+                vec![format!("no crash of the server lost what it wrote for the first acceptance; {advice}")];
+        }
+        Some(diagnosis)
     }
 
     /// Explains `violation`, which must be the run's first of the invariant.

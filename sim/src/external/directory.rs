@@ -6,7 +6,7 @@ use crate::world::disk::FILE_BYTES_MAX;
 use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileTypeExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 /// Identifies a file apart from its names, like an inode number.
@@ -136,7 +136,7 @@ impl Directory {
         Ok(())
     }
 
-    /// The first path that is missing, unexpected or different in the real directory `root`.
+    /// The first path that is missing, unexpected or different in the real directory `root`. Sockets hold no data.
     pub fn first_difference(&self, root: &Path) -> Option<String> {
         self.paths().into_iter().filter(|path| !path.starts_with(UNNAMED)).find_map(|path| {
             let real = real_path(root, &path);
@@ -145,9 +145,10 @@ impl Directory {
                 return if is_equal { None } else { Some(path) };
             }
             let Ok(entries) = fs::read_dir(real) else { return Some(path) };
-            let entries = entries.flatten().map(|entry| file_name::decode(&path).join(entry.file_name()));
             entries
-                .map(|entry| file_name::encode(&entry))
+                .flatten()
+                .filter(|entry| !entry.file_type().is_ok_and(|kind| kind.is_socket()))
+                .map(|entry| file_name::encode(&file_name::decode(&path).join(entry.file_name())))
                 .filter(|entry| !self.entries.contains_key(entry))
                 .min()
         })

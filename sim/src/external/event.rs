@@ -3,7 +3,7 @@
 use super::directory::Directory;
 use super::losses::{Loss, RequestWork};
 use super::operation::Operation;
-use crate::ledger::event::{Event, Observation};
+use crate::ledger::event::{DiagramStep, Event, Observation};
 use crate::units::{Life, NodeId};
 use groundhog_engine::host::observe::{self, Encode, Reported, Whose};
 use std::fmt;
@@ -30,6 +30,42 @@ pub enum Step {
         was_ready: bool,
         stderr: Vec<String>,
     },
+    /// The server takes calls from now on.
+    Listening,
+    /// The server gets a call from a replica.
+    Called {
+        from: NodeId,
+        text: String,
+    },
+    /// A replica gets a reply from the server.
+    Replied {
+        from: NodeId,
+        text: String,
+    },
+    /// The server's reply will never arrive.
+    ReplyLost {
+        to: NodeId,
+        text: String,
+    },
+    /// A replica has tried to connect during an outage.
+    ConnectionRefused,
+    /// A replica finds that a connection to the server is broken.
+    Disconnected,
+}
+
+/// The printable ASCII characters of a call or a reply, with one space for each run of other bytes.
+pub fn printable(bytes: &[u8]) -> String {
+    const MAX_CHARACTERS: usize = 120;
+    let mut text = String::new();
+    for word in bytes.split(|byte| !byte.is_ascii_graphic()).filter(|word| !word.is_empty()) {
+        text.extend(word.iter().take(MAX_CHARACTERS + 1).copied().map(char::from));
+        if text.len() > MAX_CHARACTERS {
+            text.truncate(MAX_CHARACTERS);
+            return text + "...";
+        }
+        text.push(' ');
+    }
+    if text.pop().is_some() { text } else { format!("({} B)", bytes.len()) }
 }
 
 #[derive(Clone, Debug)]
@@ -52,11 +88,17 @@ impl ProgramEvent {
             Step::Answered(_) => (59, "answer"),
             Step::Numbered { .. } => (53, "number"),
             Step::Exited { .. } => (54, "exit"),
+            Step::Listening => (60, "listen"),
+            Step::Called { .. } => (61, "server-call"),
+            Step::Replied { .. } => (62, "server-reply"),
+            Step::ReplyLost { .. } => (63, "lost-reply"),
+            Step::ConnectionRefused => (64, "connect"),
+            Step::Disconnected => (65, "connection"),
         }
     }
 }
 
-/// File names, file contents and packet numbers may be random, so they stay out of the fingerprint.
+/// File names, file contents, packet numbers and the bytes of calls may be random, so they stay out of the fingerprint.
 impl Encode for ProgramEvent {
     fn encode(&self, out: &mut Vec<u8>) {
         (self.node.0, self.life.0).encode(out);
@@ -86,6 +128,13 @@ impl Reported for ProgramEvent {
             Step::File(operation) => write!(out, "{operation}"),
             Step::Numbered { to, number } => write!(out, "{number} for {to}"),
             Step::Exited { status, .. } => write!(out, "with {status}"),
+            Step::Listening => out.write_str("as the server"),
+            Step::Called { from, text } | Step::Replied { from, text } => {
+                write!(out, "from n{}: {text}", from.0)
+            }
+            Step::ReplyLost { to, text } => write!(out, "to n{}: {text}", to.0),
+            Step::ConnectionRefused => out.write_str("is refused"),
+            Step::Disconnected => out.write_str("to the server is broken"),
         }
     }
 }
@@ -93,5 +142,28 @@ impl Reported for ProgramEvent {
 impl Observation for ProgramEvent {
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         (Some(self.node), Some(self.life))
+    }
+
+    fn diagram_step(&self) -> Option<DiagramStep<'_>> {
+        match &self.step {
+            Step::Called { from, text } | Step::Replied { from, text } => {
+                Some(DiagramStep::Arrow { from: *from, label: text })
+            }
+            Step::ReplyLost { .. } | Step::ConnectionRefused | Step::Disconnected => Some(DiagramStep::Fault),
+            Step::Started(_) | Step::Answered(_) => Some(DiagramStep::Routine),
+            _ => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_call_is_shown_as_one_short_printable_line() {
+        assert_eq!(printable(b"*2\r\n$3\r\nGET\r\n\x1b[2J\xff\0"), "*2 $3 GET [2J");
+        assert_eq!(printable(&[0, 1, 2]), "(3 B)");
+        assert_eq!(printable(&[b'a'; 500]), "a".repeat(120) + "...");
     }
 }

@@ -30,6 +30,14 @@ pub struct RequestWork {
     pub changed: BTreeSet<String>,
 }
 
+impl RequestWork {
+    /// The work of both, and of whatever happened in between.
+    pub fn followed_by(&self, later: &Self) -> Self {
+        let start = if self.changed.is_empty() { later.operations.start } else { self.operations.start };
+        Self { operations: start..later.operations.end, changed: &self.changed | &later.changed }
+    }
+}
+
 /// One kind of change to one file that did not survive.
 #[derive(Clone, Debug)]
 pub struct Loss {

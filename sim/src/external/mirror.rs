@@ -4,9 +4,11 @@ use super::directory::{Directory, FileId};
 use super::event::{ProgramEvent, Step};
 use super::losses::{RequestWork, relative};
 use super::operation::{Operation, UNNAMED};
-use super::sessions;
 use super::trace::Batch;
+use super::{outside_server, sessions};
 use crate::program::Peer;
+use crate::program::tried::TopicReport;
+use crate::tested::Topic;
 use crate::world::DATA_DIRECTORY;
 use crate::world::disk::Disk;
 use groundhog_engine::host::disk::{DiskError, DiskPath, FileHandle, OpenOptions};
@@ -54,9 +56,13 @@ impl Mirror {
         contents
     }
 
-    /// Completes the operations that preceded an answer, or an exit if `is_answered` is false.
+    /// Completes the operations that preceded an answer, or other ones if `is_answered` is false.
     pub async fn apply(&mut self, batch: &Batch, is_answered: bool) -> Result<(), String> {
         let node = self.peer.id();
+        if let Some(socket) = &batch.outside_server {
+            outside_server::record(socket);
+            self.peer.observe(&TopicReport::Unavailable(Topic::OutsideServer));
+        }
         let mut last = self.peer.inspect_disk(Disk::operations);
         let mut first = last + 1;
         let mut changed = BTreeSet::new();

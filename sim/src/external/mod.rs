@@ -5,17 +5,24 @@
 //! only after that does the answer take effect. A simulated crash in between discards the remaining operations and the answer,
 //! so the real process never has to be stopped inside a system call.
 //!
+//! The processes see their node's simulated clocks, and the nodes can share one real server through a gate.
+//!
 //! If the program hangs, violates the protocol or keeps state that cannot be observed, the run ends with a
 //! [`RunError`](crate::run::RunError) that gives the cause.
 
 mod account;
+mod boot;
+mod clock;
 mod command;
 mod crash_times;
 mod diagnosis;
 mod directory;
 mod event;
 mod file_name;
+mod gate;
+mod image;
 mod invariants;
+mod launch;
 mod losses;
 mod mappings;
 mod mirror;
@@ -23,16 +30,22 @@ mod node;
 mod numbering;
 mod operation;
 mod operation_log;
+mod outside_server;
 mod pipe;
+mod port;
 mod process;
 mod protection;
 mod protocol;
 mod repetition;
 mod replays;
+mod server_use;
 mod sessions;
 mod settings;
+mod shared_memory;
 mod stderr;
+mod threads;
 mod trace;
+mod user;
 mod watchdog;
 mod wire;
 mod workspace;
@@ -41,6 +54,7 @@ pub use command::{ExternalProgram, SetupError};
 pub use diagnosis::{Diagnosis, Investigation, diagnose};
 pub use invariants::NOT_TESTED_WITHOUT_TRACE;
 pub use operation_log::OperationLog;
+pub use outside_server::outside_server_warning;
 pub use protection::protection;
 pub use stderr::split_abort_reason;
 pub use workspace::shut_down;

@@ -1,87 +1,80 @@
 //! One boot of a node: turns the simulator's work into requests, and the program's answers into decisions.
 
-use super::event::{ProgramEvent, Step};
-use super::mirror::Mirror;
+use super::ExternalProgram;
+use super::boot::{Boot, Stop};
+use super::command::{CommandLine, Role};
+use super::event::Step;
+use super::gate::replica::Replica;
+use super::port::Port;
+use super::process::{NO_ANSWER_ADVICE, Progress, Turn};
 use super::protocol::{Answer, Decision, NUMBER_LIMIT, Numbered, Opened, Request, VERSION, Verdict};
-use super::sessions::{self, Session};
 use super::settings::{Config, is_traced};
 use super::wire::{self, Wire};
 use crate::program::peer::NUMBERS_USED_UP;
 use crate::program::tried::TopicReport;
 use crate::program::{Abilities, Message, Packet, Peer, Work};
 use crate::tested::Topic;
-use crate::units::Life;
+use crate::units::MessageId;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
-use std::process::ExitStatus;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 const NEED_TRACING: [Topic; 5] =
     [Topic::Durability, Topic::StrictDisk, Topic::Sweep, Topic::Corruption, Topic::Backups];
 
-/// Why a boot ended without a simulated crash.
-enum Stop {
-    Exited(ExitStatus),
-    NotReady,
-    /// The run cannot continue, for this reason.
-    Aborted(String),
-}
-
-impl From<String> for Stop {
-    fn from(cause: String) -> Self {
-        Self::Aborted(cause)
-    }
-}
-
-struct Boot {
+struct Program {
+    boot: Boot,
     peer: Peer,
-    mirror: Mirror,
-    is_ready: bool,
     config: Config,
+    /// Its side of the gate, if the run has a server.
+    replica: Option<Replica>,
 }
 
-pub async fn run(peer: Peer) {
-    let mut boot = Boot { mirror: Mirror::new(peer.clone()), config: peer.config(), peer, is_ready: false };
-    let Err(stop) = boot.serve().await;
-    match stop {
-        Stop::Aborted(cause) => boot.abort(cause),
-        Stop::Exited(status) if !boot.is_ready && boot.peer.life() == Life(0) => {
-            boot.abort(format!("the program exited before its first answer ({status})"));
-        }
-        Stop::Exited(status) => {
-            boot.report(Step::Exited {
-                status,
-                was_ready: boot.is_ready,
-                stderr: boot.session(Session::stderr),
-            });
-            boot.peer.gives_up("exited");
-        }
-        Stop::NotReady => boot.peer.gives_up("not-ready"),
-    }
+pub async fn run(peer: Peer, has_server: bool) {
+    let boot = Boot::new(peer.clone(), Role::Program);
+    let mut program = Program { boot, config: peer.config(), peer, replica: None };
+    let Err(stop) = program.serve(has_server).await;
+    program.boot.end(stop);
 }
 
-impl Boot {
-    async fn serve(&mut self) -> Result<Infallible, Stop> {
+impl Program {
+    async fn serve(&mut self, has_server: bool) -> Result<Infallible, Stop> {
+        let _own_port = self.start(has_server).await?;
         let opened = self.open().await?;
         if !opened.ready {
             return Err(Stop::NotReady);
         }
-        self.is_ready = true;
         self.declare(&opened);
-        self.peer.ready();
+        self.boot.become_ready()?;
         loop {
-            match self.peer.next().await {
+            let work = match &mut self.replica {
+                Some(replica) => replica.next_work(&mut self.boot).await?,
+                None => self.peer.next().await,
+            };
+            match work {
                 Work::Send(message) => self.send(message, &opened).await?,
                 Work::Packet(packet) => self.receive(packet, &opened).await?,
             }
         }
     }
 
+    /// Starts the process. `{port}` leads to the gate, or else is a port for the program's own use, which is returned.
+    async fn start(&mut self, has_server: bool) -> Result<Option<Port>, String> {
+        let command_line =
+            ExternalProgram::installed().and_then(|program| program.command_line(Role::Program).ok());
+        let port = command_line.is_some_and(CommandLine::has_port).then(Port::reserve).transpose();
+        match port.map_err(|error| format!("cannot reserve a port: {error}"))? {
+            Some(port) if has_server => {
+                let replica = self.replica.insert(Replica::new(self.peer.clone(), port).await);
+                replica.update_listener()?;
+                self.boot.start(Some(replica.port())).map(|()| None)
+            }
+            port => self.boot.start(port.as_ref().map(|port| port.number)).map(|()| port),
+        }
+    }
+
     async fn open(&mut self) -> Result<Opened, Stop> {
-        let contents = self.mirror.start();
-        self.session(|session| session.start(&contents))
-            .map_err(|error| format!("cannot start the program: {error}"))?;
         let request = Request::Open {
             protocol: VERSION,
             node: self.peer.id().0,
@@ -90,7 +83,7 @@ impl Boot {
             seed: self.peer.random(0) % NUMBER_LIMIT,
             parameter: self.config.parameter,
         };
-        self.ask(&request).await
+        self.ask(&request, None).await
     }
 
     /// Enables the attacks that the program has declared, and reports which ones cannot be tried.
@@ -121,11 +114,11 @@ impl Boot {
         let stamp_ms = self.now_ms();
         let from = self.peer.id().0;
         let stable_id =
-            opened.retries.then(|| self.session(|session| session.numbering.stable_id(message.id)));
+            opened.retries.then(|| self.boot.session(|session| session.numbering.stable_id(message.id)));
         let number = if opened.sends {
             self.ask_for_number(&message, stable_id, opened).await?
         } else {
-            self.session(|session| session.numbering.next(message.skip_to(), opened.max_number()))
+            self.boot.session(|session| session.numbering.next(message.skip_to(), opened.max_number()))
         };
         let Some(number) = number else {
             if opened.sends {
@@ -172,7 +165,7 @@ impl Boot {
             skip_to: message.skip_to(),
         };
         self.spend_cpu_time().await;
-        let Numbered::Number(number) = self.ask(&request).await? else { return Ok(None) };
+        let Numbered::Number(number) = self.ask(&request, None).await? else { return Ok(None) };
         if number > opened.max_number() {
             let cause =
                 format!("the program gave a packet the number {number}, which exceeds its number_bits");
@@ -180,9 +173,9 @@ impl Boot {
         }
         // A retry may reuse a number of its own message.
         let is_reused =
-            opened.retries && !self.session(|session| session.numbering.record(message.id, number));
+            opened.retries && !self.boot.session(|session| session.numbering.record(message.id, number));
         if !is_reused {
-            self.report(Step::Numbered { to: message.to, number });
+            self.boot.report(Step::Numbered { to: message.to, number });
         }
         Ok(Some(number))
     }
@@ -191,7 +184,8 @@ impl Boot {
         let header = Wire::decode(&packet.bytes).header(opened);
         let request = Request::Packet { at_ms: self.now_ms(), header: &header };
         self.spend_cpu_time().await;
-        let Decision { verdict, reply } = self.ask(&request).await?;
+        let message = (header.authentic != Some(false)).then(|| packet.id());
+        let Decision { verdict, reply } = self.ask(&request, message).await?;
         if let Some(reply) = reply {
             self.peer.reply(&packet, reply.to_string().into());
         }
@@ -211,28 +205,36 @@ impl Boot {
     }
 
     /// Returns the program's answer once the simulated disk has completed the operations that preceded it.
-    async fn ask<A: Answer>(&mut self, request: &Request<'_>) -> Result<A, Stop> {
-        let response = self.session(|session| session.ask(request))?;
-        self.mirror.apply(&response.batch, response.answer.is_ok()).await?;
-        let line = response.answer.map_err(Stop::Exited)?;
+    /// `message` is that of the packet to decide, unless it is forged.
+    async fn ask<A: Answer>(&mut self, request: &Request<'_>, message: Option<MessageId>) -> Result<A, Stop> {
+        let line = match &mut self.replica {
+            Some(replica) => replica.ask(&mut self.boot, request, message).await?,
+            None => self.ask_alone(request).await?,
+        };
         Ok(A::parse(&line)?)
+    }
+
+    /// Without a server, nothing else happens in the simulation until the real process has answered.
+    async fn ask_alone(&mut self, request: &Request<'_>) -> Result<Vec<u8>, Stop> {
+        let now = self.boot.now();
+        let (batch, answer) = self.boot.process(|process| {
+            process.set_clock(now)?;
+            process.send(request)?;
+            let Turn { batch, end } = process.wait_for_answer()?;
+            match end {
+                Progress::Answered(line) => Ok((batch, Ok(line))),
+                Progress::Exited(status) => Ok((batch, Err(Stop::Exited(status)))),
+                Progress::Asleep | Progress::TimedOut => {
+                    Err(format!("{}; {NO_ANSWER_ADVICE}", process.no_answer(request)))
+                }
+            }
+        })?;
+        self.boot.mirror.apply(&batch, answer.is_ok()).await?;
+        answer
     }
 
     fn now_ms(&self) -> u64 {
         self.peer.host().wall_now().0
-    }
-
-    fn session<T>(&self, action: impl FnOnce(&mut Session) -> T) -> T {
-        sessions::with(self.peer.id(), action)
-    }
-
-    fn report(&self, step: Step) {
-        self.peer.see(&ProgramEvent { node: self.peer.id(), life: self.peer.life(), step });
-    }
-
-    fn abort(&self, cause: String) {
-        let cause = self.session(|session| session.explain(cause));
-        self.peer.0.shared().with(|world| world.abort(cause));
     }
 }
 

@@ -5,9 +5,6 @@ use rustix::time::{ClockId, clock_gettime};
 use std::io::{self, PipeReader, PipeWriter, Read};
 use std::time::Duration;
 
-/// The longest single wait.
-const TICK: Duration = Duration::from_millis(20);
-
 /// The default capacity of a pipe on Linux.
 const CHUNK_BYTES: usize = 65_536;
 
@@ -86,7 +83,11 @@ impl Deadline {
     }
 
     pub fn has_passed(&self) -> bool {
-        self.wait_left.is_zero() || real_time() >= self.end
+        self.time_left().is_zero()
+    }
+
+    pub fn time_left(&self) -> Duration {
+        self.wait_left.min(self.end.saturating_sub(real_time()))
     }
 }
 
@@ -94,12 +95,12 @@ fn real_time() -> Duration {
     clock_gettime(ClockId::Monotonic).try_into().unwrap_or_default()
 }
 
-/// Waits briefly, then reads once from each pipe that is ready. Returns whether any was.
-pub fn read_ready(pipes: [&mut Pipe; 3], deadline: &mut Deadline) -> io::Result<bool> {
+/// Waits for at most `wait`, then reads once from each pipe that is ready. Returns whether any was.
+pub fn read_ready(pipes: [&mut Pipe; 3], deadline: &mut Deadline, wait: Duration) -> io::Result<bool> {
     let open: Vec<&mut Pipe> = pipes.into_iter().filter(|pipe| pipe.reader.is_some()).collect();
     let mut polled: Vec<PollFd<'_>> =
         open.iter().flat_map(|pipe| &pipe.reader).map(|reader| PollFd::new(reader, PollFlags::IN)).collect();
-    let wait = deadline.wait_left.min(TICK);
+    let wait = deadline.wait_left.min(wait);
     let timeout = Timespec::try_from(wait).map_err(io::Error::other)?;
     if rustix::io::retry_on_intr(|| poll(&mut polled, Some(&timeout)))? == 0 {
         deadline.wait_left -= wait;

@@ -1,5 +1,7 @@
 //! Presents the external program to the simulator.
 
+use super::gate::generate::{self, ServerKeys};
+use super::gate::{self, faults, server};
 use super::invariants::{NoExit, NumberOnce};
 use super::protocol::NUMBER_BITS;
 use super::sessions::{self, Session};
@@ -7,7 +9,7 @@ use super::settings::{self, Exec, TIMING, Timing};
 use super::{crash_times, node, replays, wire};
 use crate::invariants::InvariantSelection;
 use crate::metrics::Instrument;
-use crate::plan::{Draft, PlanError, Scenario};
+use crate::plan::{Draft, Fault, FaultDescription, PlanError, Scenario};
 use crate::program::attacks::Attack;
 use crate::program::plan_fields::PlanFields;
 use crate::program::prelude::*;
@@ -20,7 +22,10 @@ use std::sync::Arc;
 
 /// The protection `exec`, whose nodes run the [installed](super::ExternalProgram::install) program.
 pub fn protection() -> Protected {
-    Supervised(protected(Proxy)).into()
+    let inner = protected(Proxy);
+    let mut vocabulary = inner.vocabulary().clone();
+    vocabulary.sections.push(ServerKeys::SECTION);
+    Supervised { inner, vocabulary }.into()
 }
 
 /// A [`Program`] that forwards its work to a real process.
@@ -45,7 +50,10 @@ impl Program for Proxy {
     }
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
-        Box::pin(node::run(peer))
+        match peer.0.shared().with(|world| PlanFields::of(&world.plan).server) {
+            Some(server) if server == peer.id() => Box::pin(server::run(peer)),
+            server => Box::pin(node::run(peer, server.is_some())),
+        }
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
@@ -56,8 +64,11 @@ impl Program for Proxy {
     }
 }
 
-/// Adds what a [`Program`] has no hooks for: aimed replays, plan restrictions, and stopping processes.
-struct Supervised(Protected);
+/// Adds what a [`Program`] has no hooks for: aimed replays, plan restrictions, a server, and stopping processes.
+struct Supervised {
+    inner: Protected,
+    vocabulary: Vocabulary,
+}
 
 impl Protection for Supervised {
     fn is_external(&self) -> bool {
@@ -65,7 +76,11 @@ impl Protection for Supervised {
     }
 
     fn draw(&self, draft: &mut Draft) {
-        self.0.draw(draft);
+        if settings::has_server() {
+            generate::add_server(draft);
+        }
+        self.inner.draw(draft);
+        generate::attacks_and_faults(draft);
         replays::generate(draft);
         crash_times::spread(draft);
         let timed_boots: u8 = draft.roll(&TIMING.timed_boots, &mut draft.dice(TIMING.timed_boots.path, 0));
@@ -73,38 +88,60 @@ impl Protection for Supervised {
     }
 
     fn check(&self, plan: &Plan) -> Result<(), PlanError> {
-        self.0.check(plan)?;
+        let without_gate_faults = settings::check_server(plan)?;
+        self.inner.check(without_gate_faults.as_ref().unwrap_or(plan))?;
         settings::check(plan)
     }
 
+    fn server(&self, plan: &Plan) -> Option<NodeId> {
+        PlanFields::of(plan).server
+    }
+
+    fn told_fault(&self, plan: &Plan, fault: &Fault, own: &Entry) -> FaultDescription {
+        faults::describe(plan, own).unwrap_or_else(|| self.inner.told_fault(plan, fault, own))
+    }
+
+    fn begin_fault(&self, world: &mut World, index: usize) -> bool {
+        faults::begin(world, index);
+        true
+    }
+
+    fn end_fault(&self, world: &mut World, index: usize) {
+        faults::end(world, index);
+    }
+
     fn died(&self, world: &mut World, node: NodeId) {
-        self.0.died(world, node);
+        self.inner.died(world, node);
+        if settings::has_server() {
+            gate::with(world, |gate| gate.node_crashed(node));
+        }
         if let Err(cause) = sessions::with(node, Session::stop) {
             world.abort(cause);
         }
     }
 
     fn over(&self, world: &mut World) {
-        self.0.over(world);
+        self.inner.over(world);
+        gate::remove();
         if let Err(cause) = sessions::take_all().try_for_each(|mut session| session.stop()) {
             world.abort(cause);
         }
     }
 
     fn id(&self) -> &str {
-        self.0.id()
+        self.inner.id()
     }
 
     fn vocabulary(&self) -> &Vocabulary {
-        self.0.vocabulary()
+        &self.vocabulary
     }
 
     fn at_rest_us(&self, plan: &Plan) -> u64 {
-        self.0.at_rest_us(plan)
+        self.inner.at_rest_us(plan)
     }
 
     fn told(&self, node: NodeId, act: &Entry) -> String {
-        let description = self.0.told(node, act);
+        let description = self.inner.told(node, act);
         let declaration = match act.read::<Attack>() {
             Ok(Attack::Forge { .. }) => "authenticates",
             Ok(Attack::Retry { .. }) => "retries",
@@ -115,46 +152,46 @@ impl Protection for Supervised {
     }
 
     fn set_up(&self, plan: &Arc<Plan>, invariants: &InvariantSelection) -> Result<Setup, PlanError> {
-        self.0.set_up(plan, invariants)
+        self.inner.set_up(plan, invariants)
     }
 
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
-        self.0.conflict(scenario)
+        self.inner.conflict(scenario)
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
-        self.0.instrument(plan)
+        self.inner.instrument(plan)
     }
 
     fn live(&self, node: Node) -> BoxFuture<'static, ()> {
-        self.0.live(node)
+        self.inner.live(node)
     }
 
     fn first_due_us(&self, world: &World, index: u32) -> u64 {
-        self.0.first_due_us(world, index)
+        self.inner.first_due_us(world, index)
     }
 
     fn act(&self, world: &mut World, index: u32, ordinal: u32) {
-        self.0.act(world, index, ordinal);
+        self.inner.act(world, index, ordinal);
     }
 
     fn due(&self, world: &mut World, number: u32) {
-        self.0.due(world, number);
+        self.inner.due(world, number);
     }
 
     fn unfinished(&self, world: &World) -> u64 {
-        self.0.unfinished(world)
+        self.inner.unfinished(world)
     }
 
     fn has_instant_boots(&self, plan: &Plan) -> bool {
-        self.0.has_instant_boots(plan)
+        self.inner.has_instant_boots(plan)
     }
 
     fn ready(&self, world: &mut World, node: NodeId) {
-        self.0.ready(world, node);
+        self.inner.ready(world, node);
     }
 
     fn received(&self, world: &mut World, frame: Frame, duplicate: bool) {
-        self.0.received(world, frame, duplicate);
+        self.inner.received(world, frame, duplicate);
     }
 }

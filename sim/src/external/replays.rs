@@ -15,7 +15,9 @@ pub fn generate(draft: &mut Draft) {
     if latest > 0 {
         for fault in draft.faults.clone() {
             // Crashes that wait for a trigger have no time yet, and `crashes.recent_replays` covers them.
-            if let (When::Time { us: us @ 1.. }, FaultKind::Crash { node, .. }) = (fault.at, fault.kind) {
+            if let (When::Time { us: us @ 1.. }, FaultKind::Crash { node, .. }) = (fault.at, fault.kind)
+                && draft.server != Some(node)
+            {
                 add_action(draft, us + 1, node, &Attack::ReplayAccepted(recent));
             }
         }

@@ -1,11 +1,13 @@
 //! The state of each node that outlasts its boots. Every run has its own thread, so the state is thread-local.
 
 use super::ExternalProgram;
+use super::clock::Reading;
+use super::command::Role;
 use super::directory::Directory;
+use super::launch::Launch;
 use super::losses::LossTracker;
 use super::numbering::Numbering;
-use super::process::{Process, Response};
-use super::protocol::Request;
+use super::process::Process;
 use super::stderr::join_abort_reason;
 use super::workspace::NodeDirectory;
 use crate::units::NodeId;
@@ -19,9 +21,11 @@ thread_local! {
 
 #[derive(Default)]
 pub struct Session {
-    process: Option<Process>,
+    pub process: Option<Process>,
     /// The same at every boot, in case the program stores absolute paths.
     home: Option<NodeDirectory>,
+    /// Whether the initial files have been put on its disk.
+    pub has_image: bool,
     pub numbering: Numbering,
     pub losses: LossTracker,
 }
@@ -36,15 +40,18 @@ pub fn take_all() -> impl Iterator<Item = Session> {
 }
 
 impl Session {
-    pub fn start(&mut self, contents: &Directory) -> io::Result<()> {
-        let program = ExternalProgram::installed().ok_or_else(|| io::Error::other("no command was given"))?;
+    pub fn start(
+        &mut self,
+        program: &ExternalProgram,
+        role: Role,
+        port: Option<u16>,
+        now: Reading,
+        contents: &Directory,
+    ) -> io::Result<()> {
         let home = self.home.take().map_or_else(NodeDirectory::new, Ok)?;
-        self.process = Some(Process::start(program, self.home.insert(home), contents)?);
+        let launch = Launch { program, role, home: self.home.insert(home), port, now };
+        self.process = Some(Process::start(&launch, contents)?);
         Ok(())
-    }
-
-    pub fn ask(&mut self, request: &Request<'_>) -> Result<Response, String> {
-        self.process.as_mut().ok_or("the program is not running")?.ask(request)
     }
 
     pub fn stderr(&mut self) -> Vec<String> {

@@ -1,12 +1,14 @@
 //! The scenario keys of an external program, and the settings that cannot work with one.
 
 use super::ExternalProgram;
-use crate::plan::check::ensure;
+use super::gate::faults;
+use crate::plan::check::{ensure, within};
 use crate::plan::crash_model::Point;
 use crate::plan::generator::clocks::TOLERANCE_MS;
 use crate::plan::scenario::WAIT_US;
 use crate::plan::{Death, DiskFault, FaultKind, Plan, PlanError, Scenario, When};
 use crate::program::Act;
+use crate::program::plan_fields::PlanFields;
 use serde::Deserialize;
 
 crate::section! {
@@ -84,6 +86,10 @@ pub fn is_traced() -> bool {
     ExternalProgram::installed().is_none_or(|program| program.is_traced)
 }
 
+pub fn has_server() -> bool {
+    ExternalProgram::installed().is_some_and(ExternalProgram::has_server)
+}
+
 pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     let mut enabled = scenario.protection.vocabulary().keys().filter(|key| scenario.draw(key).bounds().1 > 0);
     enabled.find_map(|key| {
@@ -94,6 +100,34 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
         };
         Some((key.path, format!("must be 0: {reason}")))
     })
+}
+
+/// Checks the server's node and the faults of its gate. Returns the plan without those faults.
+pub fn check_server(plan: &Plan) -> Result<Option<Plan>, PlanError> {
+    let PlanFields { server, call_latency_us, .. } =
+        plan.own.read().map_err(|error| PlanError::wrong("plan", error))?;
+    let Some(server) = server else {
+        ensure(!has_server(), "server", "this plan has no server; remove --server")?;
+        return Ok(None);
+    };
+    ensure(has_server(), "server", "this plan has a server; add --server COMMAND")?;
+    ensure(server.index() < plan.nodes.len(), "server", format_args!("there is no {server}"))?;
+    let is_linked = plan.links.iter().any(|link| link.a == server || link.b == server);
+    ensure(
+        !is_linked,
+        "server",
+        format_args!("{server} must have no links, because it exchanges no packets"),
+    )?;
+    within("call_latency_us", call_latency_us, 0, WAIT_US.end().unsigned_abs())?;
+    let mut rest = plan.clone();
+    rest.faults.clear();
+    for fault in &plan.faults {
+        match &fault.kind {
+            FaultKind::Own(entry) => faults::check(plan, fault, entry)?,
+            _ => rest.faults.push(fault.clone()),
+        }
+    }
+    Ok(Some(rest))
 }
 
 /// The same restrictions for a plan, which may have been edited.

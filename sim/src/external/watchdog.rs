@@ -1,13 +1,19 @@
-//! Kills the programs under test if this process ends without doing so, for example by SIGKILL or SIGQUIT.
+//! Kills the programs under test and removes their shared memory if this process ends without doing so, for example by SIGKILL or SIGQUIT.
 
+use super::shared_memory::SharedObject;
 use rustix::process::Pid;
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 
-/// Each line of input replaces the list of process groups. The input ends when this process does.
-const SCRIPT: &str =
-    r#"while read -r line; do groups=$line; done; [ -z "$groups" ] || kill -s KILL -- $groups"#;
+/// Each line of input replaces the lists of process groups, files and System V objects. The input ends when this process does.
+const SCRIPT: &str = r#"
+while IFS=: read -r first second third; do groups=$first files=$second objects=$third; done
+[ -z "$groups" ] || kill -s KILL -- $groups
+[ -z "$files" ] || rm -rf -- $files
+[ -z "$objects" ] || ipcrm $objects
+"#;
 
 pub struct Watchdog(Child);
 
@@ -20,18 +26,27 @@ impl Watchdog {
         shell.process_group(0).spawn().map(Self)
     }
 
-    pub fn watch(&mut self, groups: &[Pid]) {
+    pub fn watch(&mut self, groups: &[Pid], shared: &BTreeSet<SharedObject>) {
         let groups: Vec<String> = groups.iter().map(|group| format!("-{}", group.as_raw_nonzero())).collect();
+        let mut files = Vec::new();
+        let mut objects = Vec::new();
+        for object in shared {
+            match object {
+                SharedObject::File(path) => files.push(path.as_str()),
+                SharedObject::SystemV(argument) => objects.push(argument.as_str()),
+            }
+        }
+        let line = format!("{}:{}:{}\n", groups.join(" "), files.join(" "), objects.join(" "));
         if let Some(input) = &mut self.0.stdin {
             // If somebody has killed the watchdog, an orderly shutdown still ends the programs.
-            let _ = input.write_all((groups.join(" ") + "\n").as_bytes());
+            let _ = input.write_all(line.as_bytes());
         }
     }
 }
 
 impl Drop for Watchdog {
     fn drop(&mut self) {
-        self.watch(&[]);
+        self.watch(&[], &BTreeSet::new());
         // This closes its input first.
         let _ = self.0.wait();
     }

@@ -1,8 +1,10 @@
-//! Owns all child processes and temporary directories, so that any thread can remove them before this process exits.
+//! Owns all child processes, temporary directories and shared memory, so that any thread can remove them before this process exits.
 
+use super::shared_memory::SharedObject;
 use super::watchdog::Watchdog;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process_group, waitpgid};
+use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -14,7 +16,16 @@ struct Workspace {
     root: TempDir,
     directories: u64,
     groups: Vec<Pid>,
+    /// The shared memory that existed before the command, which it must not remove.
+    foreign: BTreeSet<SharedObject>,
+    claimed: BTreeSet<SharedObject>,
     watchdog: Watchdog,
+}
+
+impl Workspace {
+    fn update_watchdog(&mut self) {
+        self.watchdog.watch(&self.groups, &self.claimed);
+    }
 }
 
 /// `None` before [`open`] and after [`shut_down`].
@@ -28,22 +39,48 @@ fn with<T>(action: impl FnOnce(&mut Workspace) -> io::Result<T>) -> io::Result<T
     action(lock().as_mut().ok_or_else(|| io::Error::other("Groundhog is shutting down"))?)
 }
 
-/// Must be called outside a simulation, whose entropy would give every process the same directory name.
-pub(super) fn open() -> io::Result<()> {
+/// Returns the temporary directory. Must be called outside a simulation, whose entropy would give every process the same directory name.
+pub(super) fn open() -> io::Result<PathBuf> {
     // Killing strace orphans the program. Adopt it, because the first process of a container often reaps nothing.
     #[cfg(target_os = "linux")]
     rustix::process::set_child_subreaper(Some(rustix::process::getpid()))?;
     // The trace reports paths with symbolic links resolved.
     let root = TempDir::with_prefix_in("groundhog-exec-", std::env::temp_dir().canonicalize()?)?;
-    *lock() = Some(Workspace { root, directories: 0, groups: Vec::new(), watchdog: Watchdog::start()? });
-    Ok(())
+    let path = root.path().to_owned();
+    *lock() = Some(Workspace {
+        root,
+        directories: 0,
+        groups: Vec::new(),
+        foreign: SharedObject::existing(),
+        claimed: BTreeSet::new(),
+        watchdog: Watchdog::start()?,
+    });
+    Ok(path)
 }
 
-/// Kills every external program and removes the temporary directories. Call this before the process exits.
+/// Returns false if the object is older than the command, or another node has claimed it.
+pub(super) fn claim(object: &SharedObject) -> bool {
+    let claimed = with(|workspace| {
+        let is_new = !workspace.foreign.contains(object) && workspace.claimed.insert(object.clone());
+        workspace.update_watchdog();
+        Ok(is_new)
+    });
+    claimed.unwrap_or(false)
+}
+
+pub(super) fn release(object: &SharedObject) {
+    if let Some(workspace) = lock().as_mut() {
+        workspace.claimed.remove(object);
+        workspace.update_watchdog();
+    }
+}
+
+/// Kills every external program and removes its temporary directories and shared memory. Call this before the process exits.
 pub fn shut_down() {
     let mut guard = lock();
     if let Some(workspace) = guard.take() {
         workspace.groups.iter().copied().for_each(kill_and_reap);
+        workspace.claimed.iter().for_each(SharedObject::remove);
     }
 }
 
@@ -100,6 +137,11 @@ impl NodeDirectory {
         self.0.join(name)
     }
 
+    /// A path in the directory that holds those of all nodes.
+    pub fn sibling(&self, name: &str) -> PathBuf {
+        self.0.with_file_name(name)
+    }
+
     /// Removes the subdirectory `name`, if it exists, and calls `create` with its path.
     pub fn replace(&self, name: &str, create: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
         let path = self.join(name);
@@ -126,7 +168,7 @@ impl ProcessGroup {
         with(|workspace| {
             let child = command.process_group(0).spawn()?;
             workspace.groups.push(Pid::from_child(&child));
-            workspace.watchdog.watch(&workspace.groups);
+            workspace.update_watchdog();
             Ok(Self(child))
         })
     }
@@ -138,7 +180,7 @@ impl Drop for ProcessGroup {
         kill_and_reap(group);
         if let Some(workspace) = lock().as_mut() {
             workspace.groups.retain(|other| *other != group);
-            workspace.watchdog.watch(&workspace.groups);
+            workspace.update_watchdog();
         }
     }
 }

@@ -119,6 +119,25 @@ pub trait Observation: Reported {
     fn dispatched(&self) -> Option<MessageId> {
         None
     }
+
+    /// How a sequence diagram draws it, if not as plain text at its node.
+    #[doc(hidden)]
+    fn diagram_step(&self) -> Option<DiagramStep<'_>> {
+        None
+    }
+}
+
+/// The shape of an observation in a sequence diagram.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum DiagramStep<'a> {
+    /// Something arrives from another node.
+    Arrow { from: NodeId, label: &'a str },
+    /// It only adds noise to a diagram that also has the calls to a server.
+    Routine,
+    /// A fault takes effect.
+    Fault,
 }
 
 impl Event<'_> {

@@ -27,6 +27,8 @@ mod workload;
 pub use crate::compat::renamed::program::*;
 
 pub use abilities::{Abilities, Forge};
+#[cfg(feature = "external")]
+pub(crate) use checks::ServerAccess;
 pub use checks::{Accepted, ActedOnce, Explained, REFUSED_NEW, WITHHELD};
 pub use event::NodeEvent;
 pub use guarantee::GUARANTEE_SECTION;
@@ -237,7 +239,7 @@ pub fn protected<P: Program>(program: P) -> Protected {
     let counts_topics = has_attacks && invariants.iter().any(|about| about.id == ActedOnce::ID);
     let vocabulary = Vocabulary {
         sections: merged(sections.iter().map(with_effect)),
-        nodes: &["to", "from", "target"],
+        nodes: &["to", "from", "target", "server"],
         instants: &["taken_us"],
         usual: &[("count", 1)],
         config: config::<P>(|key| key.default),
@@ -329,6 +331,10 @@ impl<P: Program> Protection for Programmed<P> {
 
     fn check(&self, plan: &Plan) -> Result<(), PlanError> {
         Guarantee::check(plan, &self.guarantee_keys)?;
+        let PlanFields { server, call_latency_us, .. } = PlanFields::of(plan);
+        let has_server = server.is_some() && plan.protection.is_external();
+        ensure(has_server || server.is_none(), "server", "only an external program can have one")?;
+        ensure(has_server || call_latency_us == 0, "call_latency_us", "the plan has no server")?;
         for fault in &plan.faults {
             if let FaultKind::Own(own) = &fault.kind {
                 return Err(unknown_fault(fault.id, own, ""));

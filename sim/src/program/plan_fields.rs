@@ -2,6 +2,7 @@
 
 use super::guarantee::Guarantee;
 use crate::plan::{Plan, is_default};
+use crate::units::NodeId;
 use serde::{Deserialize, Serialize};
 
 #[derive(Default, Serialize, Deserialize)]
@@ -12,6 +13,12 @@ pub(crate) struct PlanFields {
     /// Whether the plan waits for a node that is starting, because the disk operations of a boot take no simulated time.
     #[serde(skip_serializing_if = "is_default")]
     pub instant_boots: bool,
+    /// The node that runs the server of an external program.
+    #[serde(skip_serializing_if = "is_default")]
+    pub server: Option<NodeId>,
+    /// The longest time that a call to that server or a reply takes.
+    #[serde(skip_serializing_if = "is_default")]
+    pub call_latency_us: u64,
 }
 
 impl PlanFields {

@@ -17,9 +17,10 @@ fn bursts(plan: &Plan) -> impl Iterator<Item = (&Action, Burst)> {
     plan.actions.iter().filter_map(|action| match Step::read(&action.act).ok()? {
         Step::Send(burst) => Some((action, burst)),
         Step::NumberGaps { to, count, every_us } => Some((action, Burst { to, count, every_us, bytes: 0 })),
-        Step::Replay { target: to, .. } | Step::Forge { to, .. } | Step::Retry { to, .. } => {
-            Some((action, Burst { to, count: 1, every_us: 0, bytes: 0 }))
-        }
+        Step::Replay { target: to, .. }
+        | Step::Forge { to, .. }
+        | Step::Retry { to, .. }
+        | Step::Race { to, .. } => Some((action, Burst { to, count: 1, every_us: 0, bytes: 0 })),
         // A run drains until these replays are decided.
         Step::ReplayAccepted(_) | Step::Restore(_) => None,
     })

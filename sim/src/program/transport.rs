@@ -5,9 +5,10 @@
 use super::abilities::Abilities;
 use super::attacks::history::{self, History};
 use super::attacks::retries::{self, Retries};
-use super::attacks::{forgeries, gaps};
+use super::attacks::{forgeries, gaps, races};
 use super::event::{NodeEvent, RETRY_REQUESTED, TAKEN};
 use super::guarantee::Guarantee;
+use super::plan_fields::PlanFields;
 use super::tried::TopicReport;
 use super::work::{ControlMessage, Message, OnWire, Packet, Sent, Tampering, Work};
 use super::workload::{Burst, DiskRollback, ReplayMode, Step};
@@ -45,7 +46,7 @@ pub(super) struct Transport {
     nodes: Vec<Inbox>,
     /// The packets that the plan replays, by sender, receiver and number. Each is `None` until it is sent.
     recorded: BTreeMap<(NodeId, NodeId, u64), Option<OnWire>>,
-    /// The packets to replay after a crash, each with the neighbour that delivered it.
+    /// The packets to replay after a crash, each with the neighbour that delivered it. A server has those of all nodes.
     accepted: RecentlyAccepted<(NodeId, OnWire)>,
     /// Disk snapshots that have not been restored yet.
     snapshots: BTreeMap<ActionId, Box<Disk>>,
@@ -57,6 +58,7 @@ pub(super) struct Transport {
     pub accounts: BTreeMap<NodeId, Did>,
     /// The messages that a node has accepted in an attacker's packet or a network duplicate.
     accepted_as_copy: BTreeSet<(NodeId, MessageId)>,
+    server: Option<NodeId>,
     has_horizon: bool,
     /// Whether the run counts what it has [tried](super::tried).
     counts_topics: bool,
@@ -65,6 +67,7 @@ pub(super) struct Transport {
     pub abilities: Vec<Abilities>,
     pub history: History,
     pub forgeries: Vec<forgeries::Armed>,
+    pub races: Vec<races::Armed>,
     pub retries: Retries,
 }
 
@@ -136,12 +139,14 @@ impl Transport {
             passed: BTreeMap::new(),
             told: BTreeMap::new(),
             accounts: BTreeMap::new(),
+            server: PlanFields::of(plan).server,
             has_horizon: Guarantee::of(plan).horizon_ms > 0,
             counts_topics,
             alter,
             abilities: vec![abilities.clone(); plan.nodes.len()],
             history,
             forgeries: Vec::new(),
+            races: Vec::new(),
             retries: Retries::default(),
         }
     }
@@ -238,6 +243,9 @@ pub(super) fn act(world: &mut World, index: u32, ordinal: u32) {
                 ahead,
             });
         }
+        Step::Race { to, target } => {
+            world.protection_state_mut::<Transport>().races.push(races::Armed { from: node, to, target })
+        }
         Step::Retry { to, after_us } => {
             world.protection_state_mut::<Transport>().retries.armed.push(retries::Armed {
                 from: node,
@@ -291,7 +299,9 @@ pub(super) fn decided(world: &mut World, node: NodeId, packet: Packet, is_accept
     let transport = world.protection_state_mut::<Transport>();
     transport.nodes[node.index()].packets.remove(&packet.frame);
     if is_accepted && packet.is_authentic() {
-        transport.accepted.record(node, || (packet.from, packet.on_wire()));
+        for keeper in [node].into_iter().chain(transport.server) {
+            transport.accepted.record(keeper, || (packet.from, packet.on_wire()));
+        }
         transport.history.record(node, &packet);
         if packet.copy == REPLAYED || packet.duplicate {
             transport.accepted_as_copy.insert((node, packet.id()));
@@ -317,8 +327,16 @@ pub(super) fn ready(world: &mut World, node: NodeId) {
         return;
     }
     let salt = RECENT_REPLAY_SALT + u64::from(world.life(node).0);
+    let is_server = world.protection_state::<Transport>().server == Some(node);
     for (from, packet) in world.protection_state::<Transport>().accepted.of(node) {
-        replay(world, (from, node), salt, packet);
+        if is_server {
+            // Both ends of the packet's route are replicas.
+            let Sent { by, message: Message { to, .. }, .. } = *packet.0;
+            replay(world, (by, to), salt, packet.clone());
+            replay(world, (to, by), salt, packet);
+        } else {
+            replay(world, (from, node), salt, packet);
+        }
     }
 }
 
@@ -450,7 +468,10 @@ pub(super) fn received(world: &mut World, frame: Frame, duplicate: bool) {
     let connection = generation.0;
     let packet =
         Packet { frame: frame.number, duplicate, copy, sent, in_order, from, connection, from_life, bytes };
-    kept.nodes[to.index()].work.push(Work::Packet(packet));
+    if is_original && !kept.races.is_empty() {
+        races::copy(world, to, &packet);
+    }
+    inbox(world, to).work.push(Work::Packet(packet));
 }
 
 /// Records everything that a crashed node held as lost.

@@ -18,6 +18,12 @@ pub(crate) enum TopicReport {
     Tried(Topic),
     /// The program, or the way in which it is run, rules the topic out.
     Unavailable(Topic),
+    /// The node could not use its server for the packet that it is deciding.
+    #[cfg_attr(
+        not(feature = "external"),
+        expect(dead_code, reason = "only an external program reports this")
+    )]
+    ServerUnavailable,
     /// The node has decided this packet.
     Decided { packet: Packet, is_accepted: bool },
 }
@@ -29,10 +35,13 @@ struct Progress {
     crashes: u64,
     power_failures: u64,
     has_decided_forgery: bool,
+    /// Whether the server was unavailable for the packet that it is deciding.
+    has_missed_server: bool,
 }
 
 pub(super) struct Tried {
     is_disk_strict: bool,
+    server: Option<NodeId>,
     nodes: Vec<Progress>,
     /// The progress of a node when it accepted a message.
     accepted: BTreeMap<(NodeId, MessageId), Progress>,
@@ -42,21 +51,33 @@ pub(super) struct Tried {
 
 impl Tried {
     pub fn new(plan: &Plan) -> Self {
+        let server = plan.protection.server(plan);
         Self {
+            server,
             is_disk_strict: plan.profile.disk == DiskProfile::Strict,
             nodes: vec![Progress::default(); plan.nodes.len()],
             accepted: BTreeMap::new(),
             first_senders: BTreeMap::new(),
-            tested: Tested::new(plan.protection.is_external()),
+            tested: Tested::new(plan.protection.is_external(), server.is_some()),
         }
     }
 
     pub fn event(&mut self, event: &Event<'_>) {
         match *event {
             Event::Died { node, death, .. } => {
-                let progress = &mut self.nodes[node.index()];
-                progress.crashes += 1;
-                progress.power_failures += u64::from(death == Death::Power);
+                // With a server, only its disk holds the state, and it does so for every node.
+                let is_server = self.server == Some(node);
+                let loses_data = death == Death::Power && (is_server || self.server.is_none());
+                self.nodes[node.index()].has_missed_server = false;
+                let affected = if is_server {
+                    &mut self.nodes[..]
+                } else {
+                    &mut self.nodes[node.index()..=node.index()]
+                };
+                for progress in affected {
+                    progress.crashes += 1;
+                    progress.power_failures += u64::from(loses_data);
+                }
             }
             Event::ClockSet { .. } => self.tested.count(Topic::ClockSteps),
             Event::DiskAnswered { error: Some(_), injected: true, .. } => {
@@ -78,6 +99,7 @@ impl Tried {
         match report {
             TopicReport::Tried(topic) => self.tested.count(*topic),
             TopicReport::Unavailable(topic) => self.tested.rule_out(*topic),
+            TopicReport::ServerUnavailable => self.nodes[node.index()].has_missed_server = true,
             TopicReport::Decided { packet, is_accepted } => self.decided(node, packet, *is_accepted),
         }
     }
@@ -87,7 +109,11 @@ impl Tried {
             self.nodes[node.index()].has_decided_forgery = true;
             return self.tested.count(Topic::Forgeries);
         }
-        if packet.copy == REPLAYED {
+        let has_missed_server = std::mem::take(&mut self.nodes[node.index()].has_missed_server);
+        if packet.copy == REPLAYED && has_missed_server {
+            // It says nothing about what the server remembers.
+            self.tested.count(Topic::Outages);
+        } else if packet.copy == REPLAYED {
             self.replay(node, packet);
         } else if !packet.duplicate {
             self.genuine(node, packet);

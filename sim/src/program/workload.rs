@@ -169,6 +169,7 @@ pub(super) enum Step {
     Forge { to: NodeId, ahead: u64 },
     Retry { to: NodeId, after_us: u64 },
     NumberGaps { to: NodeId, count: u32, every_us: u64 },
+    Race { to: NodeId, target: NodeId },
 }
 
 impl From<Attack> for Step {
@@ -182,6 +183,7 @@ impl From<Attack> for Step {
             Attack::Forge { to, ahead } => Self::Forge { to, ahead },
             Attack::Retry { to, after_us } => Self::Retry { to, after_us },
             Attack::NumberGaps { to, count, every_us } => Self::NumberGaps { to, count, every_us },
+            Attack::Race { to, target } => Self::Race { to, target },
         }
     }
 }
@@ -230,6 +232,11 @@ pub(super) fn acts_of(plan: &Plan) -> Result<Vec<Step>, PlanError> {
             Step::Replay { target: to, .. } | Step::Forge { to, .. } => *to,
             Step::Retry { to, after_us } => {
                 within(format_args!("after_us of action {}", action.id.0), *after_us, 0, MAX_RUN_US)?;
+                *to
+            }
+            Step::Race { to, target } => {
+                let is_linked = links.contains(&(*to.min(target), *to.max(target)));
+                ensure(is_linked, place, format_args!("{to} and {target} are not linked"))?;
                 *to
             }
             Step::ReplayAccepted(_) => return Ok(act),

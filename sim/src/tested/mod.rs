@@ -58,10 +58,16 @@ macro_rules! topics {
 }
 
 topics! {
+    OutsideServer = "outside-server", "everything that the server behind an allowed socket stores, which survives each crash and seed";
     Replays = "replays", "replays";
+    RealClock = "real-clock", "expiry and clock faults in code that reads the system's clocks";
+    IgnoredClock = "ignored-clock", "expiry and clock faults in a process that ignores the simulated clocks, as static and Go executables do";
     BlockingForgeries = "blocking-forgeries", "whether a forgery blocks genuine packets, because refusals after forgeries were excused";
     Durability = "durability", "durability, because no power failure was followed by a replay";
     Crashes = "crashes", "replays after a crash";
+    Races = "races", "one packet at two replicas at the same time";
+    Outages = "outages", "replays during an outage of the server";
+    LostReplies = "lost-replies", "lost replies of the server";
     LongRuns = "long-runs", "replays after 1,000 newer messages";
     LongerRuns = "longer-runs", "replays after more messages";
     SeveralSenders = "several-senders", "several senders for one receiver";
@@ -84,7 +90,15 @@ topics! {
 impl Topic {
     /// Whether runs count it. The others are limits of a topic that was tried, and are listed only if they apply.
     const fn is_counted(self) -> bool {
-        !matches!(self, Self::BlockingForgeries | Self::LongerRuns | Self::CrashAfterSkip)
+        use Topic::{BlockingForgeries, CrashAfterSkip, IgnoredClock, LongerRuns, OutsideServer, RealClock};
+        !matches!(
+            self,
+            BlockingForgeries | LongerRuns | CrashAfterSkip | OutsideServer | RealClock | IgnoredClock
+        )
+    }
+
+    const fn needs_server(self) -> bool {
+        matches!(self, Self::Races | Self::Outages | Self::LostReplies)
     }
 }
 
@@ -127,8 +141,9 @@ pub struct Tested {
 
 impl Tested {
     /// The counts at the start of a run.
-    pub(crate) fn new(is_external: bool) -> Self {
-        let topics = Topic::ALL.iter().filter(|topic| topic.is_counted());
+    pub(crate) fn new(is_external: bool, has_server: bool) -> Self {
+        let topics =
+            Topic::ALL.iter().filter(|topic| topic.is_counted() && (has_server || !topic.needs_server()));
         let mut tried: BTreeMap<Topic, u64> = topics.map(|topic| (*topic, 0)).collect();
         if !is_external {
             // A Rust program models its own CPU time.

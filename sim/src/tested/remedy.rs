@@ -38,7 +38,16 @@ const fn settings(topic: Topic) -> Settings {
         Topic::Backups => &[("stores.put_backs", "2")],
         Topic::DiskErrors => &[("disks.errors", "4")],
         Topic::CpuTime => &[("exec.cpu_us", "100")],
-        Topic::Sweep | Topic::BlockingForgeries | Topic::LongerRuns | Topic::CrashAfterSkip => &[],
+        Topic::Races => &[("server.races", "10")],
+        Topic::Outages => &[("server.outages", "2")],
+        Topic::LostReplies => &[("server.lost_replies", "2")],
+        Topic::Sweep
+        | Topic::BlockingForgeries
+        | Topic::LongerRuns
+        | Topic::CrashAfterSkip
+        | Topic::OutsideServer
+        | Topic::RealClock
+        | Topic::IgnoredClock => &[],
     }
 }
 
@@ -63,6 +72,9 @@ const fn precondition(topic: Topic, is_external: bool) -> &'static str {
         (Topic::NumberGaps, false) => "declare Abilities::number_bits",
         (Topic::BlockingForgeries, _) => "do not excuse them with expected_refusals or guarantee.new_packets",
         (Topic::CrashAfterSkip, _) => "not supported",
+        (Topic::OutsideServer, _) => "start it with --server",
+        (Topic::RealClock, _) => "remove --real-clock; needs 64-bit Linux with glibc",
+        (Topic::IgnoredClock, _) => "take the time from at_ms",
         _ => "remove --no-trace",
     }
 }

@@ -63,6 +63,16 @@ impl World {
         self.nodes[node.index()].down_for = index;
     }
 
+    /// Sets whether a fault that has begun is still without effect. The outcome omits those that never had any.
+    #[cfg(feature = "external")]
+    pub(crate) fn set_fault_idle(&mut self, fault: crate::units::FaultId, is_idle: bool) {
+        if is_idle {
+            self.faults.idle.insert(fault);
+        } else {
+            self.faults.idle.remove(&fault);
+        }
+    }
+
     /// Describes the current callback. If two runs diverge during it, the determinism check prints the description.
     pub fn describe_step(&mut self, description: &'static str) {
         self.actor = Actor::World(description);

@@ -14,6 +14,19 @@ os.fsync(os.open(".", os.O_RDONLY))
 seen = set(Path("journal").read_bytes().split(b"\n"))
 
 
+def write_without_trace() -> None:
+    """Changes a file through a mapping that was not writable when it was made."""
+    import ctypes
+
+    Path("hidden").write_bytes(b"0")
+    libc = ctypes.CDLL(None)
+    libc.mmap.restype = ctypes.c_void_p
+    descriptor = os.open("hidden", os.O_RDWR)
+    address = ctypes.c_void_p(libc.mmap(None, 1, mmap.PROT_READ, mmap.MAP_SHARED, descriptor, ctypes.c_long(0)))
+    libc.mprotect(address, 1, mmap.PROT_WRITE)
+    ctypes.memset(address, 1, 1)
+
+
 def misbehave() -> None:
     print("handling a packet", file=sys.stderr, flush=True)
     if mode == "hang":
@@ -39,10 +52,8 @@ def misbehave() -> None:
         with mmap.mmap(journal, 1) as mapping:
             mapping[0] = 1
             mapping.flush()
-    elif mode == "untraced" and not Path("socket").exists():
-        import socket
-
-        socket.socket(socket.AF_UNIX).bind("socket")
+    elif mode == "untraced":
+        write_without_trace()
 
 
 def answer(request: dict[str, object]) -> dict[str, object]:

@@ -45,7 +45,7 @@ fn protocol_errors_and_unobservable_writes_are_incomplete() {
         ("oversized", "longer than 16384 bytes"),
         ("symlink", "(backup), which is not modelled"),
         ("mmap", "changes journal through mmap and also flushes it"),
-        ("untraced", "socket changed in a way that the trace does not show"),
+        ("untraced", "hidden changed in a way that the trace does not show"),
         (&log, "outside its working directory"),
     ] {
         let text = project.expect(&format!("exec --seed 0 -- python3 journal.py {mode}"), 3, cause);

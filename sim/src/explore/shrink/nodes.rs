@@ -87,10 +87,11 @@ fn rename_in_plan(plan: &mut Plan, rename: &mut Rename<'_>) {
     plan.faults.iter_mut().for_each(|fault| rename_in_fault(fault, names, rename));
 }
 
-/// The nodes that each action and each fault refers to.
+/// The nodes that each action and each fault refers to, and the server.
 fn named(plan: &Plan) -> Vec<BTreeSet<NodeId>> {
     let actions = plan.actions.iter().map(|action| of_action(plan, action));
-    actions.chain(plan.faults.iter().map(|fault| of_fault(plan, fault))).collect()
+    let server = plan.protection.server(plan).map(|server| BTreeSet::from([server]));
+    actions.chain(plan.faults.iter().map(|fault| of_fault(plan, fault))).chain(server).collect()
 }
 
 /// The plan with only these nodes, `order[id]` being the one that becomes node `id`.

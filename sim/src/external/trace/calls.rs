@@ -20,6 +20,8 @@ pub enum Model {
     Link,
     Remove,
     CreateDirectory,
+    Socket,
+    SystemV,
 }
 
 /// Where the arguments of a call name the file that it changes.
@@ -36,12 +38,6 @@ pub enum Subject {
 pub enum Condition {
     /// Unless its subject is an allowed path or a pipe other than standard output.
     Changes(Subject),
-    /// Unless its peer is an allowed Unix socket.
-    Connects,
-    /// If it names a destination other than the kernel or an allowed Unix socket.
-    HasDestination,
-    /// Unless its key is `IPC_PRIVATE`, which a later boot cannot look up.
-    HasKey,
     Always,
 }
 
@@ -61,7 +57,7 @@ pub enum Class {
 
 pub const CALLS: &[(Class, &[&str])] = {
     use Class::{Compared, Harmless, Incomplete, Modelled, Refused, Skipped};
-    use Condition::{Always, Changes, Connects, HasDestination, HasKey};
+    use Condition::{Always, Changes};
     use Subject::{Descriptor, Path, PathAt};
     &[
         (Modelled(Model::Open), &["open", "creat", "openat", "openat2"]),
@@ -77,19 +73,19 @@ pub const CALLS: &[(Class, &[&str])] = {
         (Modelled(Model::Link), &["link", "linkat"]),
         (Modelled(Model::Remove), &["unlink", "unlinkat", "rmdir"]),
         (Modelled(Model::CreateDirectory), &["mkdir", "mkdirat"]),
+        (Modelled(Model::Socket), &["bind", "getsockname", "listen", "accept", "accept4", "connect"]),
+        (Modelled(Model::Socket), &["sendto", "sendmsg", "sendmmsg"]),
+        (Modelled(Model::SystemV), &["shmget", "semget", "msgget"]),
         (Incomplete(Changes(Path(0))), &["mknod", "setxattr", "lsetxattr"]),
         (Incomplete(Changes(Path(1))), &["symlink"]),
         (Incomplete(Changes(PathAt(0))), &["mknodat"]),
         (Incomplete(Changes(PathAt(1))), &["symlinkat"]),
         (Incomplete(Changes(Descriptor(0))), &["fsetxattr", "vmsplice"]),
         (Incomplete(Changes(Descriptor(1))), &["tee"]),
-        (Incomplete(Connects), &["connect", "accept", "accept4"]),
-        (Incomplete(HasDestination), &["sendto", "sendmsg", "sendmmsg"]),
-        (Incomplete(HasKey), &["shmget", "semget", "msgget"]),
         (Incomplete(Always), &["mq_open", "add_key", "request_key", "keyctl", "bpf", "process_vm_writev"]),
         (Incomplete(Always), &["setxattrat", "open_by_handle_at", "acct", "swapon"]),
         (Incomplete(Always), &["mount", "umount2", "move_mount", "fsmount", "chroot", "pivot_root", "setns"]),
-        (Compared, &["ioctl", "bind", "mprotect", "pkey_mprotect", "madvise", "remap_file_pages"]),
+        (Compared, &["ioctl", "mprotect", "pkey_mprotect", "madvise", "remap_file_pages"]),
         // Asynchronous I/O would bypass the trace. Runtimes fall back to ordinary calls.
         (Refused, &["io_uring_setup", "io_setup"]),
         // Every descendant must stay in the process group that a crash kills.

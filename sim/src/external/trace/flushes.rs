@@ -63,7 +63,11 @@ impl Recorder {
             }
             let index = overlap.map_or(operations.len(), |overlap| start + overlap);
             operations.insert(index, flush);
-            let positions = self.flushing.values_mut().chain(&mut self.batch.before_request);
+            let positions = self
+                .flushing
+                .values_mut()
+                .chain(&mut self.batch.before_request)
+                .chain(self.batch.replies.values_mut());
             positions.filter(|position| **position > index).for_each(|position| *position += 1);
         }
         Ok(())

@@ -7,6 +7,7 @@ mod names;
 mod outside;
 mod parse;
 mod recorder;
+mod sockets;
 mod tasks;
 #[cfg(test)]
 mod tests;
@@ -16,6 +17,7 @@ pub(super) use outside::AllowedPaths;
 pub(super) use recorder::{Batch, Recorder};
 
 use calls::{Class, Model};
+use std::ffi::OsString;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -32,7 +34,7 @@ const FILE_FLUSHES: [&str; 2] = ["fsync", "fdatasync"];
 ///
 /// Only the simulated disk has to be durable, so flushes succeed without reaching the kernel. If `flushes_are_free`, those of a single
 /// file do reach it, which lets the program see their errors.
-pub(super) fn strace(output: &Path, flushes_are_free: bool) -> Command {
+pub(super) fn strace(output: &Path, flushes_are_free: bool, options: &[OsString]) -> Command {
     // The `?` makes strace ignore a call that it or this architecture lacks.
     let set = |names: &[&str]| format!("?{}", names.join(",?"));
     let traced = calls::names(|class| !matches!(class, Class::Compared | Class::Harmless));
@@ -51,7 +53,7 @@ pub(super) fn strace(output: &Path, flushes_are_free: bool) -> Command {
     ] {
         command.args(["-e", &option]);
     }
-    command.arg("-o").arg(output).arg("--");
+    command.args(options).arg("-o").arg(output).arg("--");
     command
 }
 
@@ -61,7 +63,7 @@ pub(super) fn check_available() -> Result<(), String> {
         return Err("tracing needs Linux".to_owned());
     }
     let probe =
-        strace(Path::new("/dev/null"), false).args(["/bin/sh", "-c", ":"]).stdin(Stdio::null()).output();
+        strace(Path::new("/dev/null"), false, &[]).args(["/bin/sh", "-c", ":"]).stdin(Stdio::null()).output();
     let output = probe.map_err(|error| {
         format!(
             "cannot run strace: {error}. Install it with `apt-get install strace`, `dnf install strace` or `apk add strace`"

@@ -33,19 +33,27 @@ fn linked_descriptor(call: &Call<'_>, source: &Path) -> Option<u64> {
 
 impl Recorder {
     pub(super) fn create_directory(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
-        self.change(&only_path(task, call)?, Operation::CreateDirectory)
+        let path = only_path(task, call)?;
+        match self.on_disk(&path) {
+            Some(path) => self.push(Operation::CreateDirectory(path)),
+            None => self.check_creation(&path),
+        }
     }
 
     pub(super) fn remove(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
         let is_directory = call.name == "rmdir" || call.has_flag("AT_REMOVEDIR");
         let operation = if is_directory { Operation::RemoveDirectory } else { Operation::Remove };
-        self.change(&only_path(task, call)?, operation)
+        let path = only_path(task, call)?;
+        if self.on_disk(&path).is_some_and(|path| self.sockets.files.remove(&path)) {
+            return Ok(());
+        }
+        self.change(&path, operation)
     }
 
     pub(super) fn rename(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
         let (source, destination) = &both_paths(task, call)?;
         match (self.on_disk(source), self.on_disk(destination)) {
-            (None, None) => self.allowed.check_change(source).and(self.allowed.check_change(destination)),
+            (None, None) => self.check_change(source).and(self.check_creation(destination)),
             (None, Some(_)) => self.unmodelled("a rename into its working directory", destination),
             (Some(_), None) => self.unmodelled("a rename out of its working directory", source),
             _ if call.has_flag("RENAME_EXCHANGE") => self.unmodelled("RENAME_EXCHANGE", source),
@@ -73,7 +81,7 @@ impl Recorder {
             None => self.on_disk(source),
         };
         match (from, self.on_disk(destination)) {
-            (None, None) => self.allowed.check_change(destination),
+            (None, None) => self.check_creation(destination),
             (None, Some(_)) => self.unmodelled("a link into its working directory", destination),
             (Some(from), None) => Err(not_modelled("a link out of its working directory", &from)),
             // The file's first real name replaces the one that stood for it.

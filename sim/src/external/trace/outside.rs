@@ -1,7 +1,9 @@
 //! Decides what a program may touch outside its disk. State kept there would survive every simulated crash.
 
-use super::parse::{Call, Value};
+use super::Recorder;
+use super::parse::Call;
 use crate::external::file_name;
+use crate::external::shared_memory::SharedObject;
 use std::path::{Path, PathBuf};
 
 /// Paths that hold no state of the program. The C library contacts the last three to look up user names.
@@ -20,50 +22,64 @@ const STATELESS: &[&str] = &[
 /// Name prefixes of the cache directories of interpreters.
 const CACHES: &[&str] = &["__pycache__", "node-compile-cache", "v8-compile-cache", "hsperfdata_"];
 
+const NOT_ITS_OWN: &str =
+    "which is shared memory of another node or program; give each node its own, for example with {port}";
+
 /// Absolute paths that the program may change, in addition to the defaults.
 pub struct AllowedPaths(pub Vec<PathBuf>);
 
 impl AllowedPaths {
     pub(super) fn contains(&self, path: &Path) -> bool {
         let is_cache = |name: &str| CACHES.iter().any(|cache| name.starts_with(cache));
-        self.0.iter().any(|allowed| path.starts_with(allowed))
+        self.lists(path)
             || STATELESS.iter().any(|allowed| path.starts_with(allowed))
             || path.iter().any(|name| is_cache(&name.to_string_lossy()))
     }
 
+    /// Whether the path is one that was given, and not one of the defaults.
+    pub(super) fn lists(&self, path: &Path) -> bool {
+        self.0.iter().any(|allowed| path.starts_with(allowed))
+    }
+}
+
+impl Recorder {
+    /// Checks a change to a path that is not on the node's disk.
     pub(super) fn check_change(&self, path: &Path) -> Result<(), String> {
         // Pipes and other anonymous files have no absolute path.
-        if path.is_relative() || self.contains(path) {
+        if path.is_relative() || self.allowed.contains(path) {
             return Ok(());
         }
-        Err(format!(
-            "the program writes to {}, outside its working directory, where crashes cannot be simulated; \
-             if that path holds no state, pass it to --allow",
-            file_name::encode(path)
-        ))
+        let name = file_name::encode(path);
+        match SharedObject::at(path) {
+            Some(object) if self.shared_memory.owns(&object) => Ok(()),
+            Some(_) => Err(format!("the program writes to {name}, {NOT_ITS_OWN}")),
+            None => Err(format!(
+                "the program writes to {name}, outside its working directory, where crashes cannot be simulated; \
+                 if that path holds no state, pass it to --allow"
+            )),
+        }
     }
 
-    pub(super) fn check_connection(&self, call: &Call<'_>) -> Result<(), String> {
-        self.check_address(call, call.argument(1))
+    /// Like [`check_change`](Self::check_change), for a call that may have created the path.
+    pub(super) fn check_creation(&mut self, path: &Path) -> Result<(), String> {
+        if !self.allowed.contains(path)
+            && let Some(object) = SharedObject::at(path)
+        {
+            self.shared_memory.claim(object);
+        }
+        self.check_change(path)
     }
 
-    /// Checks the addresses that a call sends to. The C library sends netlink messages to list network interfaces.
-    pub(super) fn check_destinations(&self, call: &Call<'_>) -> Result<(), String> {
-        let addresses = call.arguments.iter().flat_map(|argument| argument.0.split("{sa_family=").skip(1));
-        addresses.filter(|address| !address.starts_with("AF_NETLINK")).try_for_each(|address| {
-            self.check_address(call, Value(address.split('}').next().unwrap_or_default()))
-        })
-    }
-
-    fn check_address(&self, call: &Call<'_>, address: Value<'_>) -> Result<(), String> {
-        let address = address.path()?;
-        if self.contains(&address) {
+    /// Checks a call such as `shmget` that returned `id`.
+    pub(super) fn check_system_v(&mut self, call: &Call<'_>, id: u64) -> Result<(), String> {
+        let Some(object) = SharedObject::returned_by(call.name, id) else { return Ok(()) };
+        let is_private = call.argument(0).has_flag("IPC_PRIVATE");
+        if is_private || call.has_flag("IPC_CREAT") {
+            self.shared_memory.claim(object.clone());
+        }
+        if is_private || self.shared_memory.owns(&object) {
             return Ok(());
         }
-        Err(format!(
-            "the program uses a socket ({} {}); crashes cannot be simulated for state that another process keeps",
-            call.name,
-            file_name::encode(&address)
-        ))
+        Err(format!("the program uses {} with the key {}, {NOT_ITS_OWN}", call.name, call.argument(0).0))
     }
 }

@@ -6,12 +6,14 @@
 use super::AllowedPaths;
 use super::calls::{self, Class, Condition, Model, Subject};
 use super::parse::{Call, Parser, Value};
+use super::sockets::Sockets;
 use super::tasks::{OpenFile, Task, Tasks};
 use crate::external::directory::Directory;
 use crate::external::file_name;
 use crate::external::mappings::Mappings;
 use crate::external::operation::Operation;
 use crate::external::protocol::extra_output;
+use crate::external::shared_memory::SharedMemory;
 use crate::external::workspace::real_disk_failed;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -26,6 +28,10 @@ pub struct Batch {
     pub operations: Vec<Operation>,
     /// The number of operations that preceded the read of the request, if that read was seen.
     pub before_request: Option<usize>,
+    /// For each accepted TCP connection, by the port at its other end: the number of operations before the last write to it.
+    pub replies: BTreeMap<u16, usize>,
+    /// An allowed socket of another program that was used.
+    pub outside_server: Option<String>,
 }
 
 /// Follows one boot of a program.
@@ -40,6 +46,8 @@ pub struct Recorder {
     /// The contents that the trace implies.
     pub(super) directory: Directory,
     pub(super) mappings: Mappings,
+    pub sockets: Sockets,
+    pub(super) shared_memory: SharedMemory,
     pub(super) batch: Batch,
     /// For each thread in a flush, the length of the batch when the call began.
     pub(super) flushing: BTreeMap<u32, usize>,
@@ -55,7 +63,14 @@ pub struct Recorder {
 }
 
 impl Recorder {
-    pub fn new(root: PathBuf, directory: Directory, stdout: PathBuf, allowed: AllowedPaths) -> Self {
+    /// `port` is the value of `{port}`.
+    pub fn new(
+        root: PathBuf,
+        directory: Directory,
+        stdout: PathBuf,
+        allowed: AllowedPaths,
+        port: Option<u16>,
+    ) -> Self {
         Self {
             parser: Parser::default(),
             tasks: Tasks::new(root.clone()),
@@ -64,6 +79,8 @@ impl Recorder {
             allowed,
             directory,
             mappings: Mappings::default(),
+            sockets: Sockets::new(port),
+            shared_memory: SharedMemory::default(),
             batch: Batch::default(),
             flushing: BTreeMap::new(),
             unnamed: BTreeMap::new(),
@@ -82,8 +99,14 @@ impl Recorder {
         recorded.map(|()| std::mem::take(&mut self.output))
     }
 
+    /// The threads that have appeared since the previous call.
+    pub fn take_new_threads(&mut self) -> Vec<u32> {
+        std::mem::take(&mut self.tasks.new_threads)
+    }
+
     /// The operations since the previous call, followed by the changes made through memory mappings.
     pub fn take_operations(&mut self) -> Result<Batch, String> {
+        self.sockets.confirm_connections()?;
         for write in self.mappings.changes(&self.root, &self.directory)? {
             self.push(write)?;
         }
@@ -105,6 +128,10 @@ impl Recorder {
             Class::Modelled(Model::Write) if call.argument(0).target().as_ref() == Some(&self.stdout) => {
                 return self.write_output(call);
             }
+            Class::Modelled(Model::Write) if call.begins => self.begin_sending(call.argument(0)),
+            Class::Modelled(Model::Socket) if call.begins && call.name.starts_with("send") => {
+                self.begin_sending(call.argument(0));
+            }
             Class::Modelled(Model::Flush) if call.begins => {
                 self.flushing.insert(call.thread, self.batch.operations.len());
             }
@@ -117,8 +144,8 @@ impl Recorder {
         match (class, result.number()) {
             (Class::Modelled(model), Ok(number)) => self.model(model, &task, call, result, number),
             (Class::Incomplete(condition), Ok(_)) => self.check(condition, &task, call),
-            (Class::Incomplete(condition), _) if result.has_flag("EINPROGRESS") => {
-                self.check(condition, &task, call)
+            (Class::Modelled(Model::Socket), Err(_)) if call.name == "connect" => {
+                self.connect(&task, call, result)
             }
             _ => Ok(()),
         }
@@ -149,6 +176,8 @@ impl Recorder {
             Model::Link => self.link(task, call),
             Model::Remove => self.remove(task, call),
             Model::CreateDirectory => self.create_directory(task, call),
+            Model::Socket => self.socket_call(task, call, result),
+            Model::SystemV => self.check_system_v(call, number),
         }
     }
 
@@ -161,10 +190,7 @@ impl Recorder {
             Condition::Changes(Subject::Descriptor(index)) => {
                 self.unmodelled(call.name, &call.argument(index).target().unwrap_or_default())
             }
-            Condition::Connects => self.allowed.check_connection(call),
-            Condition::HasDestination => self.allowed.check_destinations(call),
-            Condition::HasKey if call.argument(0).has_flag("IPC_PRIVATE") => Ok(()),
-            Condition::HasKey | Condition::Always => Err(format!(
+            Condition::Always => Err(format!(
                 "the program uses {}; crashes can be simulated only for ordinary files in its working directory",
                 calls::kernel_name(call.name)
             )),
@@ -231,7 +257,7 @@ impl Recorder {
     ) -> Result<(), String> {
         match self.on_disk(path) {
             Some(path) => self.push(operation(path)),
-            None => self.allowed.check_change(path),
+            None => self.check_change(path),
         }
     }
 
@@ -239,7 +265,7 @@ impl Recorder {
         match self.on_disk(path) {
             Some(path) => Err(not_modelled(call, &path)),
             None if path == self.stdout => Err(not_modelled(call, "standard output")),
-            None => self.allowed.check_change(path),
+            None => self.check_change(path),
         }
     }
 }

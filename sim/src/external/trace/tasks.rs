@@ -58,7 +58,12 @@ impl Task {
 
     /// The absolute path in the argument at `index`.
     pub fn path(&self, call: &Call<'_>, index: usize) -> Result<PathBuf, String> {
-        Ok(normalize(&self.directory.borrow().join(call.argument(index).path()?)))
+        Ok(self.resolve(&call.argument(index).path()?))
+    }
+
+    /// Makes a path absolute.
+    pub fn resolve(&self, path: &Path) -> PathBuf {
+        normalize(&self.directory.borrow().join(path))
     }
 
     /// The absolute path given by the directory descriptor at `index` and the argument after it.
@@ -122,18 +127,23 @@ pub struct Tasks {
     by_thread: BTreeMap<u32, Task>,
     /// Children by the thread that is creating them. A child can appear in the trace before its parent's call returns.
     starting: BTreeMap<u32, Task>,
+    /// The threads that have appeared since this was last emptied.
+    pub new_threads: Vec<u32>,
 }
 
 impl Tasks {
     pub fn new(directory: PathBuf) -> Self {
         let first =
             Task { directory: Rc::new(directory.into()), descriptors: Rc::default(), memory: Rc::default() };
-        Self { first, by_thread: BTreeMap::new(), starting: BTreeMap::new() }
+        Self { first, by_thread: BTreeMap::new(), starting: BTreeMap::new(), new_threads: Vec::new() }
     }
 
     /// Applies a call and returns the task that made it.
     pub fn follow(&mut self, call: &Call<'_>) -> Result<Task, String> {
-        let new = || self.starting.values().next().unwrap_or(&self.first).clone();
+        let new = || {
+            self.new_threads.push(call.thread);
+            self.starting.values().next().unwrap_or(&self.first).clone()
+        };
         let task = self.by_thread.entry(call.thread).or_insert_with(new).clone();
         let result = call.result.and_then(|result| result.number().ok());
         if matches!(call.name, "clone" | "clone3" | "fork" | "vfork") {
@@ -142,6 +152,7 @@ impl Tasks {
                 self.starting.insert(call.thread, child);
             } else if let Some(thread) = result {
                 self.by_thread.insert(thread as u32, child);
+                self.new_threads.push(thread as u32);
             }
         } else if call.name == "close" {
             // Another thread can reuse the number before the end of this call is reported.

@@ -11,9 +11,16 @@ use proptest::sample::Index;
 use proptest::test_runner::RngSeed;
 
 mod models;
+mod sockets;
 
 fn recorder() -> Recorder {
-    Recorder::new("/d".into(), Directory::default(), "pipe:[1]".into(), AllowedPaths(vec!["/logs".into()]))
+    Recorder::new(
+        "/d".into(),
+        Directory::default(),
+        "pipe:[1]".into(),
+        AllowedPaths(vec!["/logs".into()]),
+        Some(20_000),
+    )
 }
 
 fn hex(bytes: impl AsRef<[u8]>) -> String {

@@ -39,10 +39,8 @@ impl Recorder {
                 Some(format!("{UNNAMED}{}", self.unnamed_count))
             }
             _ if is_deleted => None,
-            None if access == Access::Write || creates || truncates => {
-                self.allowed.check_change(&target)?;
-                None
-            }
+            None if creates => self.check_creation(&target).map(|()| None)?,
+            None if access == Access::Write || truncates => self.check_change(&target).map(|()| None)?,
             path => path,
         };
         if let Some(path) = path.clone() {

@@ -72,6 +72,8 @@ pub struct Draft {
     pub(crate) triggers: Vec<Trigger>,
     /// The traffic that faults and bursts are aimed at.
     pub(crate) steady: Option<Steady>,
+    /// The node that keeps the state of all others.
+    pub(crate) server: Option<NodeId>,
     /// With `time.fit_faults`: the time at the end of the period with faults that is kept for the last restart.
     pub(super) restart_margin_us: Option<u64>,
 }
@@ -178,10 +180,15 @@ impl Draft {
         Span { from_us, until_us }
     }
 
-    /// Picks a node that has traffic, usually a hub.
+    /// Picks a node that has traffic: usually the server if there is one, and otherwise a hub.
     pub fn busy_node(&self, dice: &mut Dice) -> NodeId {
         if let Some(node) = dice.aim.and_then(|aim| aim.node) {
             return node;
+        }
+        if let Some(server) = self.server
+            && dice.per_mille(750)
+        {
+            return server;
         }
         if dice.per_mille(700)
             && let Some(hub) = dice.pick(&self.hubs)
@@ -248,6 +255,7 @@ pub(crate) fn with_levels(scenario: &Scenario, seed: u64, levels: impl FnOnce(&S
         adjustments: Mutex::default(),
         triggers: Vec::new(),
         steady: None,
+        server: None,
         restart_margin_us: None,
     };
     draft.compare_with(requested);

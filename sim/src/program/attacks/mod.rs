@@ -7,6 +7,7 @@ pub(super) mod gaps;
 pub(crate) mod generate;
 pub(super) mod guarantee;
 pub(super) mod history;
+pub(super) mod races;
 pub(super) mod retries;
 
 use crate::units::NodeId;
@@ -29,11 +30,14 @@ pub(crate) enum Attack {
     Retry { to: NodeId, after_us: u64 },
     /// Sends up to `count` messages with the numbers around each power of two.
     NumberGaps { to: NodeId, count: u32, every_us: u64 },
+    /// Hands `target` a copy of the node's next packet to `to` when it arrives there.
+    Race { to: NodeId, target: NodeId },
 }
 
 impl Attack {
     /// The values of `do`.
-    pub(super) const KINDS: [&str; 5] = ["redirect", "replay-accepted", "forge", "retry", "number-gaps"];
+    pub(super) const KINDS: [&str; 6] =
+        ["redirect", "replay-accepted", "forge", "retry", "number-gaps", "race"];
 
     pub(super) fn describe(self, node: NodeId) -> String {
         match self {
@@ -60,6 +64,11 @@ impl Attack {
             }
             Self::Retry { to, after_us } => {
                 format!("{node} retries the next message that {to} accepts from it, {} later", time(after_us))
+            }
+            Self::Race { to, target } => {
+                format!(
+                    "an attacker hands {target} a copy of the next packet from {node} to {to} at the same time"
+                )
             }
             Self::NumberGaps { to, count, every_us } => {
                 let messages = counted(count.into(), "message");

@@ -1,10 +1,12 @@
 //! Checks `program/accepted`.
 
 use super::forged::{FORGERY_HINT, ForgeryLog};
+use super::server_requests::ServerRequests;
 use crate::program::CHALLENGE;
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::guarantee::{Guarantee, NewPackets, Scope};
 use crate::program::prelude::*;
+use std::any::Any;
 
 /// Checks that new packets are accepted if they arrive in order. A scenario relaxes this with `guarantee.new_packets`.
 #[derive(Debug, Default)]
@@ -60,6 +62,16 @@ pub(in crate::program) struct AcceptedAsGuaranteed {
     pending: BTreeMap<MessageId, Route>,
     boots: BTreeMap<NodeId, Boot>,
     forgeries: ForgeryLog,
+    server_requests: ServerRequests,
+    /// Refusals that are right only if another replica, which is still deciding a copy, accepts it.
+    postponed: Vec<Refusal>,
+}
+
+struct Refusal {
+    node: NodeId,
+    message: MessageId,
+    copy: u32,
+    why: &'static str,
 }
 
 #[derive(Clone, Copy)]
@@ -137,6 +149,28 @@ impl Judge for AcceptedAsGuaranteed {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         self.forgeries.follow(found.at, event);
         self.track(event);
+        self.check(event, found);
+        self.server_requests.follow(event);
+        self.check_postponed(found);
+    }
+
+    fn observation(&mut self, node: NodeId, value: &dyn Any, _: &mut Found<'_>) {
+        self.server_requests.observe(node, value);
+    }
+}
+
+impl AcceptedAsGuaranteed {
+    fn check_postponed(&mut self, found: &mut Found<'_>) {
+        let is_due = |refusal: &mut Refusal| !self.server_requests.has_rival(refusal.node, refusal.message);
+        for Refusal { node, message, copy, why } in self.postponed.extract_if(.., is_due) {
+            let is_pending = self.pending.contains_key(&message);
+            if found.checked_if(!is_pending || !self.server_requests.is_in_doubt(message)) && is_pending {
+                report_refusal(found, node, (message, copy), why, &self.forgeries);
+            }
+        }
+    }
+
+    fn check(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(NodeEvent::Refused { message, node, copy, in_order: true, why, .. }) =
             event.seen::<NodeEvent>()
         else {
@@ -150,7 +184,12 @@ impl Judge for AcceptedAsGuaranteed {
                 found.checked();
                 self.check_challenge(route, node, (message, copy), found);
             }
-            _ if found.is_expected(node, why) => found.skipped(),
+            _ if found.is_expected(node, why) || self.server_requests.excuses(node, message) => {
+                found.skipped()
+            }
+            _ if self.server_requests.has_rival(node, message) => {
+                self.postponed.push(Refusal { node, message, copy, why })
+            }
             _ => {
                 found.checked();
                 report_refusal(found, node, (message, copy), why, &self.forgeries);

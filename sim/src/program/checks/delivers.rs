@@ -1,6 +1,7 @@
 //! Checks `recovery/delivers`.
 
 use super::forged::{FORGERY_HINT, ForgeryLog};
+use super::server_requests::ServerRequests;
 use crate::invariants::{EffectCause, FileId, LoadedRecord, RecordImage, View};
 use crate::ledger::loss::LossCause;
 use crate::program::event::RETRY_REQUESTED;
@@ -11,6 +12,7 @@ use crate::words::counted;
 use crate::world::network::REPLAYED;
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::name::record_name;
+use std::any::Any;
 
 /// The refusal reason of a message that its sender [withholds](Peer::withhold).
 pub const WITHHELD: &str = "withheld";
@@ -50,6 +52,7 @@ pub(in crate::program) struct Delivers {
     settling_ns: u64,
     messages: BTreeMap<MessageId, NewMessage>,
     forgeries: ForgeryLog,
+    server_requests: ServerRequests,
 }
 
 impl Delivers {
@@ -61,6 +64,7 @@ impl Delivers {
             settling_ns: 0,
             messages: BTreeMap::new(),
             forgeries: ForgeryLog::default(),
+            server_requests: ServerRequests::default(),
         }
     }
 
@@ -90,6 +94,9 @@ impl Delivers {
             NodeEvent::Refused { copy: REPLAYED, .. }
             | NodeEvent::Blamed { .. }
             | NodeEvent::Noted { .. } => None,
+            NodeEvent::Refused { message, node, .. } if self.server_requests.excuses(node, message) => {
+                Some((message, Fate::Excused))
+            }
             NodeEvent::Refused { message, node, in_order: true, why, .. } => {
                 Some((message, self.refusal(node, why, found)))
             }
@@ -133,6 +140,8 @@ impl Judge for Delivers {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         self.recovery.event(found.at, event);
         self.forgeries.follow(found.at, event);
+        let fate = self.recovery.quiesced_at.and_then(|_| self.fate_in(event, found));
+        self.server_requests.follow(event);
         let Some(quiesced_at) = self.recovery.quiesced_at else { return };
         // The retry decides the fate of a challenged message.
         if let Some(NodeEvent::Noted { message, what: RETRY_REQUESTED, .. }) = event.seen::<NodeEvent>()
@@ -154,13 +163,17 @@ impl Judge for Delivers {
                 }
             }
             _ => {
-                if let Some((id, fate)) = self.fate_in(event, found)
+                if let Some((id, fate)) = fate
                     && let Some(message) = self.messages.get_mut(&id)
                 {
                     message.fate = message.fate.max(fate);
                 }
             }
         }
+    }
+
+    fn observation(&mut self, node: NodeId, value: &dyn Any, _: &mut Found<'_>) {
+        self.server_requests.observe(node, value);
     }
 
     fn end(&mut self, found: &mut Found<'_>) {

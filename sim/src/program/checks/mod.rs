@@ -7,6 +7,7 @@ mod delivers;
 mod explained;
 mod forged;
 mod refusal_bound;
+mod server_requests;
 #[cfg(test)]
 mod tests;
 
@@ -19,3 +20,5 @@ pub use delivers::WITHHELD;
 pub use explained::Explained;
 pub use refusal_bound::REFUSED_NEW;
 pub(super) use refusal_bound::RefusalBound;
+#[cfg(feature = "external")]
+pub(crate) use server_requests::ServerAccess;

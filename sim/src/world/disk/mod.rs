@@ -55,12 +55,14 @@ use crate::plan::DiskProfile;
 use crate::plan::crash_model::CrashModel;
 use crate::plan::disk_model::{DiskModel, Eviction};
 use crate::random::RandomSource;
+use bytes::Bytes;
 use content::FileContent;
 use groundhog_engine::host::disk::{DiskPath, FileHandle};
 use history::History;
 use indexmap::IndexMap;
 use names::{Entry, NameChange};
 use operations::{OpenFile, Purpose};
+use platter::Platter;
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
 
@@ -176,13 +178,25 @@ impl Disk {
         disk.root = disk.new_inode(false);
         disk.add_durable_name(&DiskPath::root(), disk.root, disk.root);
         for path in &config.directories {
-            let parent = disk
-                .directory_of(path)
-                .unwrap_or_else(|_| panic!("the parent of {path} must be listed before it"));
-            let directory = disk.new_inode(false);
-            disk.add_durable_name(path, parent, directory);
+            disk.add_durable(path, None);
         }
         disk
+    }
+
+    /// Adds a file, or a directory if `bytes` is `None`, that is durable without any operation.
+    ///
+    /// # Panics
+    /// If its parent does not exist.
+    pub(crate) fn add_durable(&mut self, path: &DiskPath, bytes: Option<Bytes>) {
+        let parent = self
+            .directory_of(path)
+            .unwrap_or_else(|_| panic!("the parent of {path} must be listed before it"));
+        let inode = self.new_inode(bytes.is_some());
+        if let Some(blocks) = bytes {
+            self.content_mut(inode).adopt(Platter { size: blocks.len(), blocks, bad: Vec::new() });
+            self.update_used_bytes(inode);
+        }
+        self.add_durable_name(path, parent, inode);
     }
 
     /// The number of open files and locks.

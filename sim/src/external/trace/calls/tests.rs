@@ -13,10 +13,10 @@ const STATELESS: &str = "\
     fstatfs futex futex_requeue futex_wait futex_waitv futex_wake get_kernel_syms get_mempolicy \
     get_robust_list get_thread_area getcpu getcwd getdents getdents64 getegid geteuid getgid getgroups \
     getitimer getpeername getpgid getpgrp getpid getpmsg getppid getpriority getrandom getresgid getresuid \
-    getrlimit getrusage getsid getsockname getsockopt gettid gettimeofday getuid getxattr getxattrat \
+    getrlimit getrusage getsid getsockopt gettid gettimeofday getuid getxattr getxattrat \
     inotify_add_watch inotify_init inotify_init1 inotify_rm_watch io_cancel io_destroy io_getevents \
     io_pgetevents ioperm iopl ioprio_get ioprio_set kcmp kill landlock_add_rule landlock_create_ruleset \
-    landlock_restrict_self lgetxattr listen listmount listns listxattr listxattrat llistxattr lookup_dcookie \
+    landlock_restrict_self lgetxattr listmount listns listxattr listxattrat llistxattr lookup_dcookie \
     lsm_get_self_attr lsm_list_modules lsm_set_self_attr lstat map_shadow_stack mbind membarrier \
     migrate_pages mincore mlock mlock2 mlockall modify_ldt move_pages mq_getsetattr mq_notify \
     mq_timedreceive mseal msgrcv munlock munlockall name_to_handle_at nanosleep newfstatat nfsservctl \

@@ -1,0 +1,24 @@
+//! Compiles the library that gives external programs their simulated clocks.
+
+fn main() {
+    println!("cargo::rerun-if-changed=src/external/clock/preload.c");
+    #[cfg(feature = "external")]
+    compile_clock_library();
+}
+
+/// Writes `clock.so`, which is empty for a target that the library does not support.
+#[cfg(feature = "external")]
+fn compile_clock_library() {
+    let variable = |name| std::env::var(name).unwrap_or_default();
+    let library = std::path::Path::new(&variable("OUT_DIR")).join("clock.so");
+    let is_supported = variable("CARGO_CFG_TARGET_OS") == "linux"
+        && variable("CARGO_CFG_TARGET_ENV") == "gnu"
+        && variable("CARGO_CFG_TARGET_POINTER_WIDTH") == "64"
+        && matches!(variable("CARGO_CFG_TARGET_ARCH").as_str(), "x86_64" | "aarch64");
+    if !is_supported {
+        return std::fs::write(library, []).expect("the output directory is writable");
+    }
+    let mut compiler = cc::Build::new().opt_level(2).debug(false).pic(true).get_compiler().to_command();
+    compiler.args(["-std=gnu11", "-shared", "src/external/clock/preload.c", "-ldl", "-o"]).arg(library);
+    assert!(compiler.status().is_ok_and(|status| status.success()), "{compiler:?} failed");
+}

@@ -1,0 +1,18 @@
+//! Remembers that a program has connected to a server that Groundhog did not start.
+
+use std::sync::OnceLock;
+
+static SOCKET: OnceLock<String> = OnceLock::new();
+
+pub(super) fn record(socket: &str) {
+    SOCKET.get_or_init(|| socket.to_owned());
+}
+
+/// A warning, if the program has used a socket that was [allowed](super::ExternalProgram::allowed).
+pub fn outside_server_warning() -> Option<String> {
+    let socket = SOCKET.get()?;
+    Some(format!(
+        "the program uses the server at {socket}, which survives every simulated crash and keeps the data of earlier runs. If it \
+         stores the program's state, the verdict means nothing: start it with --server instead"
+    ))
+}

@@ -1,0 +1,70 @@
+//! Reserves loopback ports, so that parallel runs and other Groundhog processes never use the same one.
+
+use std::io;
+use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
+use std::os::fd::OwnedFd;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+/// Replaced with a port in the arguments of a program or a server.
+pub const PLACEHOLDER: &str = "{port}";
+
+/// The ports lie below those that kernels assign, and all have five digits, so that a logged port always has the same length.
+const FIRST: u32 = 20_000;
+const PAIRS: u32 = 6_000;
+
+/// An even port that is free. Listening on the next one reserves it, and leaves the port itself to a server.
+pub struct Port {
+    pub number: u16,
+    _reservation: TcpListener,
+}
+
+impl Port {
+    pub fn reserve() -> io::Result<Self> {
+        // Connections of a crashed server linger, so a port is reused as late as possible.
+        static ATTEMPTS: AtomicU32 = AtomicU32::new(0);
+        const PAIRS_PER_PROCESS_ID: u32 = 601;
+        let start = std::process::id().wrapping_mul(PAIRS_PER_PROCESS_ID);
+        for _ in 0..PAIRS {
+            let pair = start.wrapping_add(ATTEMPTS.fetch_add(1, Ordering::Relaxed)) % PAIRS;
+            match Self::try_reserve((FIRST + 2 * pair) as u16) {
+                Err(error) if error.kind() == io::ErrorKind::AddrInUse => {}
+                reserved => return reserved,
+            }
+        }
+        Err(io::Error::other("no loopback port is free"))
+    }
+
+    fn try_reserve(number: u16) -> io::Result<Self> {
+        let port = Self { number, _reservation: TcpListener::bind((Ipv4Addr::LOCALHOST, number + 1))? };
+        stop_listening(port.listen()?);
+        Ok(port)
+    }
+
+    pub fn listen(&self) -> io::Result<TcpListener> {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, self.number))?;
+        listener.set_nonblocking(true)?;
+        Ok(listener)
+    }
+}
+
+/// Closing is not enough, because a process that another thread is starting holds a copy of every descriptor for a moment.
+pub fn stop_listening(listener: TcpListener) {
+    // Some systems cannot shut a listener down.
+    let _ = TcpStream::from(OwnedFd::from(listener)).shutdown(Shutdown::Both);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reserved_port_is_free_for_a_server_but_not_for_another_run() {
+        let port = Port::reserve().unwrap();
+        assert!(Port::try_reserve(port.number).is_err());
+        let address = (Ipv4Addr::LOCALHOST, port.number);
+        let listener = port.listen().unwrap();
+        assert!(TcpStream::connect(address).is_ok());
+        stop_listening(listener);
+        assert!(TcpStream::connect(address).is_err());
+    }
+}

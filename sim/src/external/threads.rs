@@ -1,0 +1,128 @@
+//! Finds out from `/proc` whether all threads of a program are blocked, so that it does nothing more until it gets input.
+
+use rustix::process::{Pid, Signal, kill_process};
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::PathBuf;
+
+pub fn proc_path(thread: u32, name: &str) -> PathBuf {
+    format!("/proc/{thread}/{name}").into()
+}
+
+/// The fields of a thread's `status` file that matter here.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Status {
+    process: u32,
+    state: char,
+    /// It grows whenever the thread has run.
+    context_switches: u64,
+}
+
+impl Status {
+    const SLEEPING: char = 'S';
+    const ZOMBIE: char = 'Z';
+
+    /// `None` if the thread is gone.
+    fn read(thread: u32) -> Option<Self> {
+        let bytes = fs::read(proc_path(thread, "status")).ok()?;
+        Self::parse(&String::from_utf8_lossy(&bytes))
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let first = |name: &str| text.split_once(name)?.1.split_whitespace().next();
+        // These fields are near the end.
+        let switches = |name: &str| text.rsplit_once(name)?.1.split_whitespace().next()?.parse::<u64>().ok();
+        Some(Self {
+            process: first("\nTgid:")?.parse().ok()?,
+            state: first("\nState:")?.chars().next()?,
+            context_switches: switches("\nvoluntary_ctxt_switches:")?
+                + switches("\nnonvoluntary_ctxt_switches:")?,
+        })
+    }
+}
+
+/// The threads of one boot.
+pub struct Threads {
+    /// The process that Groundhog started: strace, or the program if tracing is off.
+    leader: u32,
+    is_traced: bool,
+    /// The threads of the program and of its descendants.
+    known: BTreeSet<u32>,
+    /// The processes that were alive at the latest scan.
+    processes: BTreeSet<u32>,
+}
+
+impl Threads {
+    pub const fn new(leader: u32, is_traced: bool) -> Self {
+        Self { leader, is_traced, known: BTreeSet::new(), processes: BTreeSet::new() }
+    }
+
+    /// Adds threads that appeared in the trace.
+    pub fn extend(&mut self, threads: Vec<u32>) {
+        self.known.extend(threads);
+    }
+
+    /// Whether there was an instant during this call at which every thread was blocked. One scan could miss a thread that wakes
+    /// another and then blocks, so two must agree.
+    pub fn are_asleep(&mut self) -> bool {
+        let Some(first) = self.scan() else { return false };
+        self.processes = first.iter().skip(1).map(|status| status.process).collect();
+        !self.processes.is_empty() && self.scan().is_some_and(|second| second == first)
+    }
+
+    /// The status of the leader and of each thread, or `None` if one of them can run.
+    fn scan(&mut self) -> Option<Vec<Status>> {
+        let mut all = vec![Status::read(self.leader).filter(|leader| leader.state == Status::SLEEPING)?];
+        for thread in self.current() {
+            match Status::read(thread) {
+                None => _ = self.known.remove(&thread),
+                Some(Status { state: Status::ZOMBIE, .. }) => {}
+                Some(status @ Status { state: Status::SLEEPING, .. }) => all.push(status),
+                Some(_) => return None,
+            }
+        }
+        Some(all)
+    }
+
+    fn current(&self) -> Vec<u32> {
+        if self.is_traced { self.known.iter().copied().collect() } else { threads_below(self.leader) }
+    }
+
+    /// The processes of the program that are alive.
+    pub fn processes(&self) -> BTreeSet<u32> {
+        self.current().into_iter().filter_map(Status::read).map(|status| status.process).collect()
+    }
+
+    /// Ends the wait of each process's event loop, which then runs the timers that are due. Otherwise real time would decide
+    /// whether they run before the next call or after it. SIGURG is ignored by default, but still interrupts a traced process.
+    pub fn interrupt_event_loops(&self) {
+        for process in self.processes.iter().filter_map(|process| Pid::from_raw(process.cast_signed())) {
+            // It may have ended.
+            let _ = kill_process(process, Signal::URG);
+        }
+    }
+}
+
+/// The threads of a process and of its descendants.
+fn threads_below(process: u32) -> Vec<u32> {
+    let mut threads = Vec::new();
+    for task in fs::read_dir(proc_path(process, "task")).into_iter().flatten().flatten() {
+        threads.extend(task.file_name().to_string_lossy().parse::<u32>());
+        let children = fs::read_to_string(task.path().join("children")).unwrap_or_default();
+        threads.extend(children.split_whitespace().flat_map(str::parse).flat_map(threads_below));
+    }
+    threads
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_status_is_read_whatever_the_threads_name() {
+        let text = "Name:\tState: R\nState:\tS (sleeping)\nTgid:\t41\nPid:\t42\nvoluntary_ctxt_switches:\t7\n\
+            nonvoluntary_ctxt_switches:\t2\n";
+        assert_eq!(Status::parse(text), Some(Status { process: 41, state: 'S', context_switches: 9 }));
+        assert_eq!(Status::parse("Name:\tx\n"), None);
+    }
+}

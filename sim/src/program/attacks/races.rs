@@ -1,0 +1,46 @@
+//! Hands a copy of a packet to a second node at the instant when the original arrives, so that both decide it at once.
+
+use crate::program::event::NodeEvent;
+use crate::program::transport::{self, Transport};
+use crate::program::work::{Packet, Work};
+use crate::units::{NodeId, REPLAYED};
+use crate::world::World;
+use std::sync::Arc;
+
+/// The note that an attacker's copy has arrived.
+const COPY_ARRIVES: &str = "attacker-copy-arrives";
+
+/// A race that waits for the next new packet on its route.
+#[derive(Clone, Copy)]
+pub(in crate::program) struct Armed {
+    pub from: NodeId,
+    pub to: NodeId,
+    pub target: NodeId,
+}
+
+/// Copies a packet that is arriving at `to`, if a race is armed on its route.
+pub(in crate::program) fn copy(world: &mut World, to: NodeId, original: &Packet) {
+    let is_due =
+        |armed: &Armed| armed.from == original.sent.by && armed.to == to && world.is_ready(armed.target);
+    let Some(index) = world.protection_state::<Transport>().races.iter().position(is_due) else { return };
+    let Armed { target, .. } = world.protection_state_mut::<Transport>().races.remove(index);
+    let life = world.life(target);
+    world.see(&NodeEvent::Noted {
+        message: original.id(),
+        node: target,
+        life,
+        copy: REPLAYED,
+        what: COPY_ARRIVES,
+    });
+    // No frame carries the copy, so like a network duplicate it is not counted as lost in a crash.
+    let copy = Packet {
+        duplicate: true,
+        copy: REPLAYED,
+        sent: Arc::clone(&original.sent),
+        in_order: false,
+        from: to,
+        bytes: original.bytes.clone(),
+        ..*original
+    };
+    transport::inbox(world, target).work.push(Work::Packet(copy));
+}
