@@ -1,12 +1,16 @@
 //! `groundhog exec` with real programs.
 
 mod attacks;
+mod clocks;
 mod commands;
 mod crashes;
 mod diagnosis;
 mod examples;
+mod gate;
 mod guarantees;
 mod misbehaviour;
+mod own_server;
+mod real_servers;
 mod system_calls;
 
 use crate::common::{self, assert_exit};
@@ -35,12 +39,19 @@ impl Project {
         project
     }
 
+    fn with(self, name: &str, source: &str) -> Self {
+        std::fs::write(self.path(name), source).unwrap();
+        self
+    }
+
     fn path(&self, name: &str) -> PathBuf {
         self.0.path().join(name)
     }
 
+    /// The words of `line` are separated by spaces, except between single quotes.
     fn command(&self, line: &str) -> Command {
-        let words = line.split(' ').flat_map(|word| match word {
+        let words = shlex::split(line).unwrap();
+        let words = words.iter().map(String::as_str).flat_map(|word| match word {
             // Skipping site packages shortens each start.
             "python3" => vec![word, "-S"],
             // The default timeout would make the tests depend on the machine's speed.

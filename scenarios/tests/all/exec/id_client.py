@@ -1,0 +1,60 @@
+"""Asks id_server.py whether each id is new. Usage: id_client.py PORT|SOCKET [MODE...]."""
+
+import json
+import os
+import socket
+import subprocess
+import sys
+import time
+from typing import TextIO
+
+address = sys.argv[1]
+modes = sys.argv[2:]
+connection: TextIO | None = None
+
+
+def connect() -> TextIO:
+    if address.isdigit():
+        client = socket.create_connection(("127.0.0.1", int(address)))
+    else:
+        client = socket.socket(socket.AF_UNIX)
+        client.connect(address)
+    with client:
+        lines = client.makefile("rw")
+    if "greeted" in modes and not lines.readline():
+        raise ConnectionError
+    return lines
+
+
+def ask(key: str) -> str:
+    """Returns the server's reply, or an empty string after an error."""
+    global connection
+    try:
+        connection = connection or connect()
+        connection.write(key + "\n")
+        connection.flush()
+        reply = connection.readline().strip()
+    except OSError:
+        reply = ""
+    if "per-call" in modes or (not reply and "never-reconnects" not in modes):
+        connection = None
+    return reply
+
+
+def is_new(key: str) -> bool:
+    while not (reply := ask(key)) and "retries" in modes:
+        time.sleep(0.05)
+    return reply == "new"
+
+
+if "starts-server" in modes:
+    script = os.path.join(os.path.dirname(__file__), "id_server.py")
+    subprocess.Popen([sys.executable, "-S", script, address, *modes[1:]])
+    while not ask("probe"):
+        time.sleep(0.01)
+
+for request in map(json.loads, sys.stdin):
+    if request["do"] == "open":
+        print(json.dumps({"ready": True}), flush=True)
+    else:
+        print(json.dumps({"verdict": "accept" if is_new(request["id"]) else "refuse"}), flush=True)
