@@ -162,12 +162,12 @@ fn damaged_records_can_crowd_out_a_slot_floor() {
 }
 
 #[test]
-fn a_damaged_boot_counter_repeats_no_epoch() {
-    let settings = "nodes=9 crypto=keyed-hash load.bytes=0 clocks.step_ms=-1767225600000 disks.misdirected=165 \
-        disks.write_backs=4 disks.errors=256 store.upper_case=256 store.records_swapped=256 \
-        store.bits_flipped=19";
-    let summary = assert_passes("link-generations", "7700000011015", settings);
-    assert!(!summary["deviations"].to_string().contains("damaged-epoch"));
+fn a_node_with_a_damaged_boot_counter_refuses_to_start() {
+    let settings = "nodes=3 crypto=keyed-hash time.chaos_ms=1000 time.settle_ms=1500 crashes.at_time=4 \
+        crashes.power_per_mille=1000 crashes.down_us=20000 disks.misdirected=8 disks.write_backs=8";
+    let summary = assert_passes("link-generations", "3", settings);
+    let refusals = &summary["figures"]["refusals"]["counts"];
+    assert!(refusals["disk"].as_u64() > Some(0), "{refusals}");
 }
 
 #[test]

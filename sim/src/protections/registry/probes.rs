@@ -42,8 +42,28 @@ pub(super) async fn run(peer: Peer, config: Config) {
             prober.probe().await;
         }
     }
+    if config.probes > 0 {
+        replace_signers(&peer).await;
+    }
     if config.probe_floods == 1 {
         flood(Target::with_defaults(&peer, u32::MAX)).await;
+    }
+}
+
+/// Submits messages of three signers to a registry that remembers two, and then an older certificate of each. Only the
+/// first signer's may be accepted.
+async fn replace_signers(peer: &Peer) {
+    let max_entries = 2;
+    let probed = ProbedRegistry { number: u32::MAX - 1, max_entries, ..ProbedRegistry::default() };
+    let target =
+        Target::new(peer, probed, false, RegistryConfig { max_entries, ..RegistryConfig::default() });
+    for (index, (signer, number)) in (0..).zip([(0, 5), (1, 5), (2, 5), (1, 4), (2, 4), (0, 4)]) {
+        let message =
+            Message { id: MessageId(numbered_id(index)), expires_at_s: saturating_u32(wall_s(peer)) };
+        let certificate = Certificate { signer: numbered_id(signer), number };
+        target.submit(message, async { Ok(Some(certificate)) }, async { Some(Ok(())) }).await;
+        // The id expires, so that the next message finds room.
+        peer.host().sleep(Duration::from_secs(2)).await;
     }
 }
 

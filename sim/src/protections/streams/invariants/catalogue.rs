@@ -172,7 +172,8 @@ invariants! {
          malformed, a relay never rejects one as misaddressed, and a rejected frame returns its credit.";
     audited::Namespace, Mechanism, "streams/namespace-window",
         "The reference namespace numbers its payloads consecutively, and acts on exactly those that are new, within its window of 64 \
-         and addressed to its current epoch. Starting an epoch leaves no file open.";
+         and addressed to its current epoch. Starting an epoch leaves no file open, and the epoch never exceeds the number \
+         of boots.";
     audited::RelayInbox, Mechanism, "streams/relay-inbox",
         "A carrier keeps the newest 64 mails of each inbox until they are fetched or expire, and refuses mail exactly when its budget \
          would be exceeded. A running node dispatches the mail that it admits, and does not admit it again while it waits to be taken.",

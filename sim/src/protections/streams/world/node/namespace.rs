@@ -23,6 +23,14 @@ pub fn declaration(message_limit: bool) -> Namespaces {
     namespaces
 }
 
+/// The boots so far of all nodes that share the account of `node`, because a second runtime starts from a copy of the disk.
+fn boots_of_account(world: &mut World, node: NodeId) -> u64 {
+    let world = StreamsWorld(world);
+    let account = world.did(node);
+    let sharing = world.streams().plan.nodes.iter().filter(|other| world.did(other.id) == account);
+    sharing.map(|other| u64::from(world.life(other.id).0) + 1).sum()
+}
+
 /// The sending and receiving sides of the namespace in one incarnation.
 #[derive(Debug)]
 pub struct NamespaceApplication {
@@ -46,6 +54,14 @@ impl NamespaceApplication {
             auditor.compare("the number of files left open", after.saturating_sub(before), 0);
         }
         let incarnation = result?;
+        if let Some(boots) = machine.alive(|world| boots_of_account(world, machine.id())) {
+            // Only damage gives a higher value. An engine that trusts it would also trust damage that repeats an epoch.
+            auditor.compare(
+                "whether the boot counter exceeds the number of boots",
+                incarnation > boots,
+                false,
+            );
+        }
         let epoch = Epoch(u128::from(incarnation).to_be_bytes());
         let receiver = ReferenceNamespace::open(NAME, epoch).expect("the name is valid");
         let sender = ReferenceSender::open(NAME, incarnation).expect("the name is valid");
