@@ -20,6 +20,8 @@ pub(crate) trait Checker {
     type Event<'a>;
     /// The time and the state that accompany an event.
     type Context<'a>;
+    /// A value that reaches checkers without being recorded, so that it does not affect the fingerprint.
+    type Observation<'a>;
 
     /// The number by which [`Checker::reads`] selects an event.
     fn kind(event: &Self::Event<'_>) -> u8;
@@ -30,6 +32,13 @@ pub(crate) trait Checker {
     fn check(
         &mut self,
         event: &Self::Event<'_>,
+        context: &Self::Context<'_>,
+        violations: &mut Vec<Violation>,
+    );
+
+    fn observe(
+        &mut self,
+        observation: &Self::Observation<'_>,
         context: &Self::Context<'_>,
         violations: &mut Vec<Violation>,
     );
@@ -86,6 +95,22 @@ impl<C: Checker> Checkers<C> {
         }
     }
 
+    /// Passes an observation to every checker.
+    pub fn observe(
+        &mut self,
+        observation: &C::Observation<'_>,
+        context: &C::Context<'_>,
+        violations: &mut Vec<Violation>,
+    ) {
+        for running in &mut self.running {
+            if running.violations < MOST_VIOLATIONS_PER_INVARIANT {
+                let before = violations.len();
+                running.checker.observe(observation, context, violations);
+                running.violations += violations.len() - before;
+            }
+        }
+    }
+
     /// Ends the run and adds the checkers' counts to `outcome`. `is_complete` is false if the run was cut short.
     pub fn finish(
         &mut self,
@@ -123,25 +148,6 @@ impl<C: Checker> Checkers<C> {
     }
 }
 
-impl Checkers<Box<dyn Invariant>> {
-    pub fn observation(
-        &mut self,
-        at: SimTime,
-        node: NodeId,
-        value: &dyn Any,
-        view: &dyn View,
-        violations: &mut Vec<Violation>,
-    ) {
-        for running in &mut self.running {
-            if running.violations < MOST_VIOLATIONS_PER_INVARIANT {
-                let before = violations.len();
-                running.checker.observation(at, node, value, view, violations);
-                running.violations += violations.len() - before;
-            }
-        }
-    }
-}
-
 /// Describes a tolerated deviation that occurred more often than the plan allows, and names the key that allows it.
 fn exceeded_guarantee(known: &[Deviation], id: &str, count: u64, ceiling: u64) -> String {
     let times = crate::words::counted(count, "time");
@@ -156,6 +162,7 @@ fn exceeded_guarantee(known: &[Deviation], id: &str, count: u64, ceiling: u64) -
 impl Checker for Box<dyn Invariant> {
     type Event<'a> = Event<'a>;
     type Context<'a> = (SimTime, &'a dyn View);
+    type Observation<'a> = (NodeId, &'a dyn Any);
 
     #[inline]
     fn kind(event: &Event<'_>) -> u8 {
@@ -168,6 +175,15 @@ impl Checker for Box<dyn Invariant> {
 
     fn check(&mut self, event: &Event<'_>, &(at, view): &Self::Context<'_>, violations: &mut Vec<Violation>) {
         self.event(at, event, view, violations);
+    }
+
+    fn observe(
+        &mut self,
+        &(node, value): &Self::Observation<'_>,
+        &(at, view): &Self::Context<'_>,
+        violations: &mut Vec<Violation>,
+    ) {
+        self.observation(at, node, value, view, violations);
     }
 
     fn check_end(&mut self, &(at, view): &Self::Context<'_>, violations: &mut Vec<Violation>) {

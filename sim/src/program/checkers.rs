@@ -103,7 +103,7 @@ impl Monitor for Tally {
     fn observation(&mut self, at: SimTime, node: NodeId, value: &dyn Any, view: &dyn View) {
         match (&mut self.tried, value.downcast_ref::<TopicReport>()) {
             (Some(tried), Some(report)) => tried.report(node, report),
-            _ => self.checkers.observation(at, node, value, view, &mut self.unreported),
+            _ => self.checkers.observe(&(node, value), &(at, view), &mut self.unreported),
         }
     }
 

@@ -3,7 +3,7 @@
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::checkers::*;
 
-use super::conformance::Audit;
+use super::conformance::{Audit, AuditResult};
 use super::coverage;
 use super::invariants::at_most_once::AtMostOnce;
 use super::invariants::catalogue::INVARIANTS;
@@ -90,6 +90,7 @@ fn subject_of_event(node: NodeId, now: &Now<'_>) -> Option<Subject> {
 impl Checker for MonitorChecker {
     type Event<'a> = Event<'a>;
     type Context<'a> = Now<'a>;
+    type Observation<'a> = AuditResult;
 
     #[inline]
     fn kind(event: &Event<'_>) -> u8 {
@@ -110,6 +111,25 @@ impl Checker for MonitorChecker {
         self.monitor.event(event, now, &mut self.found);
         if !self.found.pending.is_empty() || self.found.excused > 0 {
             self.report(checked_before, now, violations);
+        }
+    }
+
+    fn observe(&mut self, result: &AuditResult, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
+        match *result {
+            AuditResult::Mismatch { invariant, node, ref description }
+                if invariant == self.found.invariant =>
+            {
+                violations.push(Violation {
+                    invariant,
+                    at: now.at,
+                    node: Some(node),
+                    saw: description.clone(),
+                });
+            }
+            AuditResult::Compared { invariant, count } if invariant == self.found.invariant => {
+                self.found.cases.checked += count;
+            }
+            _ => {}
         }
     }
 
@@ -180,7 +200,11 @@ impl ledger::Monitor for StreamsMonitor {
         let now = Now { at, view, known: &self.known };
         self.collector.event(event, &now);
         self.checkers.event(event, &now, broken);
-        self.audit.report(at, broken);
+        if self.audit.has_mismatches() {
+            for mismatch in self.audit.take_mismatches() {
+                self.checkers.observe(&mismatch, &now, broken);
+            }
+        }
         self.known.after(at, event);
     }
 
@@ -196,9 +220,10 @@ impl ledger::Monitor for StreamsMonitor {
         self.known.numbers.forget_event();
         let now = Now { at, view, known: &self.known };
         let mut outcome = self.collector.finish(&now);
+        for result in self.audit.take_mismatches().into_iter().chain(self.audit.totals()) {
+            self.checkers.observe(&result, &now, broken);
+        }
         self.checkers.finish(&now.plan, &now, whole, broken, &mut outcome);
-        self.audit.report(at, broken);
-        self.audit.add_cases(&mut outcome);
         // Reports show metrics in order, and the crashes belong after those of the monitors.
         if let [Some(crashes), Some(cases)] = [CRASHES, CHECKED].map(|id| outcome.figures.get_index_of(id)) {
             outcome.figures.move_index(crashes, cases - 1);

@@ -1,10 +1,8 @@
-//! Collects the comparisons between components and their reference models.
+//! Carries the results of comparisons with reference models from the nodes' tasks to the checkers.
 
-use crate::cases::{self, CaseCounts};
 use crate::invariants::{InvariantKind, InvariantSelection};
-use crate::outcome::{Outcome, Violation};
 use crate::protections::streams::invariants::audited;
-use crate::units::{NodeId, SimTime};
+use crate::units::NodeId;
 use crate::world::panics::caught;
 use std::fmt::{Arguments, Debug};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -51,11 +49,20 @@ struct Tally {
     has_diverged: AtomicBool,
 }
 
+/// A result for the checker of one invariant.
+#[derive(Debug)]
+pub enum AuditResult {
+    /// A component differs from its reference model.
+    Mismatch { invariant: &'static str, node: NodeId, description: String },
+    /// The number of comparisons in the whole run.
+    Compared { invariant: &'static str, count: u64 },
+}
+
 /// The comparisons of one run.
 #[derive(Debug)]
 pub struct Audit {
     tallies: [Tally; INVARIANTS.len()],
-    unreported: Mutex<Vec<(&'static str, NodeId, String)>>,
+    unreported: Mutex<Vec<AuditResult>>,
     /// Avoids taking the lock at every event.
     has_unreported: AtomicBool,
 }
@@ -75,23 +82,24 @@ impl Audit {
         Auditor { audit: Arc::clone(self), component, node }
     }
 
-    /// Appends the differences found since the previous call.
+    /// Whether [`take_mismatches`](Self::take_mismatches) would return any.
     #[inline]
-    pub fn report(&self, at: SimTime, violations: &mut Vec<Violation>) {
-        if !self.has_unreported.load(Relaxed) {
-            return;
-        }
-        self.has_unreported.store(false, Relaxed);
-        for (invariant, node, saw) in self.unreported.lock().expect("the lock is not poisoned").drain(..) {
-            violations.push(Violation { invariant, at, node: Some(node), saw });
-        }
+    pub fn has_mismatches(&self) -> bool {
+        self.has_unreported.load(Relaxed)
     }
 
-    /// Counts each comparison as a checked case of its invariant.
-    pub fn add_cases(&self, outcome: &mut Outcome) {
-        for tally in self.tallies.iter().filter(|tally| tally.is_selected) {
-            cases::add(outcome, tally.invariant, CaseCounts::new(tally.comparisons.load(Relaxed), 0));
-        }
+    /// Takes the mismatches found since the previous call.
+    pub fn take_mismatches(&self) -> Vec<AuditResult> {
+        self.has_unreported.store(false, Relaxed);
+        std::mem::take(&mut self.unreported.lock().expect("the lock is not poisoned"))
+    }
+
+    /// The number of comparisons for each invariant.
+    pub fn totals(&self) -> impl Iterator<Item = AuditResult> {
+        self.tallies.iter().map(|tally| AuditResult::Compared {
+            invariant: tally.invariant,
+            count: tally.comparisons.load(Relaxed),
+        })
     }
 }
 
@@ -156,8 +164,9 @@ impl Auditor {
             return;
         }
         let node = self.node;
-        let saw = format!("at {node}, {difference}");
-        self.audit.unreported.lock().expect("the lock is not poisoned").push((tally.invariant, node, saw));
+        let description = format!("at {node}, {difference}");
+        let mismatch = AuditResult::Mismatch { invariant: tally.invariant, node, description };
+        self.audit.unreported.lock().expect("the lock is not poisoned").push(mismatch);
         self.audit.has_unreported.store(true, Relaxed);
     }
 
@@ -171,9 +180,9 @@ impl Auditor {
 pub fn violated_by(component: Component, history: impl FnOnce(Auditor)) -> Vec<&'static str> {
     let audit = Audit::new(&InvariantSelection::All);
     history(audit.auditor(component, NodeId(0)));
-    let mut violations = Vec::new();
-    audit.report(SimTime(0), &mut violations);
-    violations.iter().map(|violation| violation.invariant).collect()
+    let invariant =
+        |(AuditResult::Mismatch { invariant, .. } | AuditResult::Compared { invariant, .. })| invariant;
+    audit.take_mismatches().into_iter().map(invariant).collect()
 }
 
 #[cfg(test)]
@@ -191,12 +200,12 @@ mod tests {
     fn only_the_first_difference_of_a_selected_invariant_is_reported() {
         for (selection, reported) in [(InvariantSelection::All, 1), (InvariantSelection::None, 0)] {
             let audit = Audit::new(&selection);
-            let mut violations = Vec::new();
+            let mut mismatches = Vec::new();
             for actual in 0..3 {
                 audit.auditor(Component::Framing, NodeId(0)).compare("a number", actual, 0);
-                audit.report(SimTime(0), &mut violations);
+                mismatches.extend(audit.take_mismatches());
             }
-            assert_eq!(violations.len(), reported);
+            assert_eq!(mismatches.len(), reported);
         }
     }
 }

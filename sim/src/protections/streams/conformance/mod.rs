@@ -1,7 +1,7 @@
 //! Reference models of the engine's link components.
 //!
 //! The ledger does not record the calls to these components, so each model runs beside its component and compares
-//! every result. Differences go to the run's [`Audit`], which reports them as violations at the next event.
+//! every result. The run's [`Audit`] queues the differences, and the checkers receive them after the next event.
 
 mod audit;
 pub mod carrier;
@@ -14,4 +14,4 @@ pub mod references;
 pub mod scheduler;
 pub mod verification;
 
-pub use audit::{Audit, Auditor, Component};
+pub use audit::{Audit, AuditResult, Auditor, Component};

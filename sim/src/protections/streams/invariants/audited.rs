@@ -1,4 +1,5 @@
-//! Catalogue entries for the invariants that the models in `conformance` check. They need no events.
+//! Catalogue entries for the invariants that the models in `conformance` check. They read no events: their
+//! checkers receive the results of the comparisons as observations.
 
 use super::prelude::*;
 
