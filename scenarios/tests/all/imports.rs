@@ -164,6 +164,18 @@ fn the_core_of_the_simulator_imports_no_built_in_protection() {
 }
 
 #[test]
+fn plans_use_compat_only_for_old_names_and_the_old_format() {
+    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/src");
+    let mut imports = Vec::new();
+    scan(&src, &[], tokenize(&src.join("lib.rs")), &mut imports);
+    imports.retain(|import| {
+        import.module.first().is_some_and(|top| top == "plan") && import.item[0] == "compat"
+    });
+    let used: BTreeSet<&str> = imports.iter().map(|import| import.item[1].as_str()).collect();
+    assert_eq!(used, ["paths", "plan_format_1", "renamed"].into());
+}
+
+#[test]
 fn the_model_of_streams_imports_no_invariant() {
     let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/src");
     let mut imports = Vec::new();

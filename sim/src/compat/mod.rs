@@ -1,6 +1,5 @@
 //! Compatibility with releases 84f2efc, 90409bd and 7f357194.
 
-pub mod key_notations;
 mod methods;
 #[doc(hidden)]
 pub mod modules;

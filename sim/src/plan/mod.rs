@@ -53,6 +53,7 @@ pub use generator::{generate, generate_swarm};
 pub use groundhog_engine::identity::signing::Crypto;
 #[doc(hidden)]
 pub use notation::Notation;
+pub(crate) use notation::Notations;
 #[doc(hidden)]
 pub use scenario::Kind;
 pub use scenario::{Key, Scenario, Section};

@@ -1,7 +1,9 @@
 //! How the integer value of a key is written in scenario files and settings.
 
 use super::Key;
-use crate::compat::key_notations::NOTATIONS;
+use super::disk_model::Eviction;
+use super::generator::disk_model::DISK_MODEL;
+use super::traffic::{ARRIVALS, TRAFFIC};
 
 /// How a key's value is written. [`Key::range`], [`Key::default`] and [`Draw`](super::Draw) always hold integers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,32 +17,41 @@ pub enum Notation {
     Words(&'static [&'static str]),
 }
 
+/// The keys of a module whose values are not written as integers. The released [`Key`] cannot gain a field for this.
+pub(crate) type Notations = &'static [(&'static Key, Notation)];
+
+static NOTATIONS: Notations = &[
+    (&TRAFFIC.rate_per_s, Notation::Decimal),
+    (&TRAFFIC.sender_rate_per_s, Notation::Decimal),
+    (&TRAFFIC.arrivals, Notation::Words(ARRIVALS)),
+    (&DISK_MODEL.evict_failed_pages, Notation::Words(Eviction::NAMES)),
+];
+
 impl Notation {
     /// The stored value of a [`Decimal`](Self::Decimal) 1.
     pub const ONE: i64 = 1_000_000;
-}
 
-#[doc(hidden)]
-impl Key {
-    /// How this key's value is written.
-    pub fn notation(&self) -> Notation {
+    /// The notation of a key that `plan` declares or that one of `others` lists.
+    pub(crate) fn of(key: &Key, others: &[Notations]) -> Self {
+        let mut listed = others.iter().copied().flatten().chain(NOTATIONS);
         // By identity, because a third-party key may have the same path.
-        let found = NOTATIONS.iter().find(|(key, _)| std::ptr::eq(*key, self));
-        let of_series = || super::series::words_of(self).map_or(Notation::Integer, Notation::Words);
-        found.map_or_else(of_series, |(_, notation)| *notation)
+        match listed.find(|(candidate, _)| std::ptr::eq(*candidate, key)) {
+            Some((_, notation)) => *notation,
+            None => super::series::words_of(key).map_or(Self::Integer, Self::Words),
+        }
     }
 
-    /// Formats a stored value the way `--set` accepts it, such as `5.55` or `poisson`.
-    pub fn format(&self, value: i64) -> String {
-        match self.notation() {
-            Notation::Integer => value.to_string(),
-            Notation::Decimal => {
+    /// Formats a stored value the way `--set` accepts it.
+    pub(crate) fn format(self, value: i64) -> String {
+        match self {
+            Self::Integer => value.to_string(),
+            Self::Decimal => {
                 let sign = if value < 0 { "-" } else { "" };
-                let whole = (value / Notation::ONE).abs();
-                let text = format!("{sign}{whole}.{:06}", (value % Notation::ONE).abs());
+                let whole = (value / Self::ONE).abs();
+                let text = format!("{sign}{whole}.{:06}", (value % Self::ONE).abs());
                 text.trim_end_matches('0').trim_end_matches('.').to_owned()
             }
-            Notation::Words(words) => {
+            Self::Words(words) => {
                 let word = usize::try_from(value).ok().and_then(|index| words.get(index));
                 word.map_or_else(|| value.to_string(), |word| (*word).to_owned())
             }

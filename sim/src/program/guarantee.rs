@@ -9,6 +9,7 @@ use crate::plan::check::ensure;
 use crate::plan::generator::adjust::Dependency;
 use crate::plan::scenario::TIME_MS;
 use crate::plan::{Draft, Entry, Key, Notation, Plan, PlanError, Section};
+use crate::plan::{Notation, Notations};
 use serde::{Deserialize, Serialize};
 
 /// 100 %, as a decimal key stores it.
@@ -29,6 +30,13 @@ crate::section! {
         max_refused_percent = 100_000_000, 0..=HUNDRED_PERCENT;
     }
 }
+
+pub(crate) static NOTATIONS: Notations = &[
+    (&GUARANTEE.scope, Notation::Words(SCOPES)),
+    (&GUARANTEE.horizon_from, Notation::Words(HORIZON_STARTS)),
+    (&GUARANTEE.new_packets, Notation::Words(NEW_PACKET_RULES)),
+    (&GUARANTEE.max_refused_percent, Notation::Decimal),
+];
 
 pub(crate) const SCOPES: &[&str] = &["node", "group"];
 pub(crate) const HORIZON_STARTS: &[&str] = &["accept", "last-seen"];
@@ -123,7 +131,7 @@ impl Guarantee {
             (&GUARANTEE.new_packets, guarantee.new_packets as i64),
             (&GUARANTEE.max_refused_percent, guarantee.max_refused_micropercent),
         ] {
-            let max = key.format(*key.range.end());
+            let max = Notation::of(key, &[NOTATIONS]).format(*key.range.end());
             ensure(key.range.contains(&value), key.path, format_args!("expected a value from 0 to {max}"))?;
             let is_checked = value == key.default || has_key(section, key);
             ensure(

@@ -203,7 +203,7 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
         let unused = [&TRAFFIC.arrivals, &TRAFFIC.jitter_us].into_iter().find(|key| max(key) > 0)?;
         return Some((
             unused.path,
-            format!("applies to a rate, not to {amount}: set it to {}", unused.format(0)),
+            format!("applies to a rate, not to {amount}: set it to {}", Notation::of(unused, &[]).format(0)),
         ));
     }
     let rate = max(&TRAFFIC.rate_per_s) + max(&TRAFFIC.senders) * max(&TRAFFIC.sender_rate_per_s);

@@ -2,6 +2,7 @@
 
 use crate::figures::LimitUse;
 use crate::invariants::Explanation;
+use crate::plan::Notation;
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::guarantee::{GUARANTEE, Guarantee, HUNDRED_PERCENT};
 use crate::program::prelude::*;
@@ -78,7 +79,7 @@ impl Judge for RefusalBound {
                 "receivers refused {} of {}, such as {message} ({why}); the guarantee allows {} %",
                 count(refused),
                 counted(decided, "new message"),
-                GUARANTEE.max_refused_percent.format(self.max_micropercent),
+                Notation::Decimal.format(self.max_micropercent),
             );
             found.violation(None::<NodeId>, text);
             found.attach(Explanation::new("the refused messages".to_owned(), Vec::new()));

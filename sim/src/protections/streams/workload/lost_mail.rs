@@ -3,7 +3,7 @@
 
 use super::draft::prelude::*;
 use super::mail::MAIL;
-use crate::plan::{Notation, Scenario};
+use crate::plan::{Notation, Notations, Scenario};
 use crate::protections::streams::MailAct;
 
 section! {
@@ -15,6 +15,8 @@ section! {
         lost_for_days = 10, 1..=28;
     }
 }
+
+pub(crate) static NOTATIONS: Notations = &[(&LOST_MAIL.lost_per_day, Notation::Decimal)];
 
 const DAY_US: u64 = 86_400_000_000;
 
