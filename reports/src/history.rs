@@ -3,8 +3,10 @@
 #[doc(hidden)]
 pub use crate::compat::history_names::*;
 
+pub use crate::compat::history_text::figure_words;
+
+use crate::compat::history_text::latency_key;
 use crate::failure::{Exit, Failure};
-use crate::format::{count, duration};
 use crate::report::ScenarioFacts;
 use groundhog_sim::figures::{LimitUse, Shape};
 use groundhog_sim::latency::{LADDER, percentile};
@@ -62,21 +64,10 @@ pub struct RecordedFailure {
     pub repeat: Option<String>,
 }
 
-/// The names under which a nightly run reports work that it did not finish. History files store no other mark of it.
-const UNFINISHED: [&str; 7] =
-    ["regression cases", "baselines", "self-test", "random settings", "seeds", "night", "interrupted"];
-
-impl RecordedFailure {
-    /// Whether this reports a time limit, an interruption or a lost shard. No commit is to blame for those.
-    pub fn is_unfinished_work(&self) -> bool {
-        self.what.split(" with ").next().is_some_and(|name| UNFINISHED.contains(&name))
-    }
-}
-
 impl NightlyRun {
     /// The failures of the code under test, without unfinished work.
     pub fn findings(&self) -> impl Iterator<Item = &RecordedFailure> {
-        self.failures.iter().filter(|seen| !seen.is_unfinished_work())
+        self.failures.iter().filter(|failure| !failure.is_unfinished_work())
     }
 
     /// Fills in the verdict, scenario results, coverage and failures.
@@ -88,19 +79,19 @@ impl NightlyRun {
         }
         let run = scenarios.iter().filter(|scenario| scenario.totals.seeds > 0);
         let scenarios = run.map(|scenario| (scenario.totals.scenario.clone(), ScenarioResults::of(scenario)));
-        let seen = |failure: &Failure| RecordedFailure {
+        let record = |failure: &Failure| RecordedFailure {
             what: failure.what.clone(),
             saw: failure.saw.clone(),
             repeat: failure.repeat.clone(),
         };
         let scenarios = scenarios.collect();
-        let failures = failures.iter().map(seen).collect();
+        let failures = failures.iter().map(record).collect();
         Self { verdict: exit.verdict().to_owned(), scenarios, coverage, failures, ..self }
     }
 
     /// The failure with this name.
     pub fn saw(&self, what: &str) -> Option<&RecordedFailure> {
-        self.failures.iter().find(|seen| seen.what == what)
+        self.failures.iter().find(|failure| failure.what == what)
     }
 
     /// The abbreviated commit id.
@@ -114,12 +105,6 @@ impl NightlyRun {
     }
 }
 
-/// Formats a value from [`ScenarioResults::figures`] with its unit.
-pub fn figure_words(figure: &str, value: u64) -> String {
-    let is_latency = LADDER.iter().any(|step| figure.ends_with(&format!(" {}", step.label)));
-    if is_latency { duration(value) } else { count(value) }
-}
-
 impl ScenarioResults {
     fn of(scenario: &ScenarioFacts) -> Self {
         let totals = &scenario.totals;
@@ -131,7 +116,7 @@ impl ScenarioResults {
                     for (class, latency) in latencies {
                         for step in LADDER.iter().filter(|step| matches!(step.label, "p50" | "p99")) {
                             let value = percentile(&latency.from_intended, *step);
-                            figures.extend(value.map(|ns| (format!("{id} {class} {}", step.label), ns)));
+                            figures.extend(value.map(|ns| (latency_key(id, class, step.label), ns)));
                         }
                     }
                 }
@@ -183,9 +168,9 @@ mod tests {
     use super::*;
 
     fn night(commit: &str, names: &[&str]) -> NightlyRun {
-        let seen = |what: &&str| RecordedFailure { what: (*what).to_owned(), ..RecordedFailure::default() };
+        let record = |what: &&str| RecordedFailure { what: (*what).to_owned(), ..RecordedFailure::default() };
         let commit = Some(commit.to_owned());
-        NightlyRun { commit, failures: names.iter().map(seen).collect(), ..NightlyRun::default() }
+        NightlyRun { commit, failures: names.iter().map(record).collect(), ..NightlyRun::default() }
     }
 
     #[test]

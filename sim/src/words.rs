@@ -1,5 +1,8 @@
 //! Formats numbers, times and names consistently for all output.
 
+#[doc(hidden)]
+pub use crate::compat::text::kebab;
+
 /// Formats a number with thousands separators: `12,345`.
 pub fn count(number: u64) -> String {
     match number {
@@ -46,23 +49,9 @@ pub fn apart(count: u32, every_us: u64) -> String {
     }
 }
 
-/// Converts a variant's name to kebab case, as in plans and event listings: `FlushDirectory` becomes
-/// `flush-directory`.
-pub fn kebab(variant: impl std::fmt::Debug) -> String {
-    let mut words = String::new();
-    for (index, letter) in format!("{variant:?}").char_indices() {
-        if letter.is_ascii_uppercase() && index > 0 {
-            words.push('-');
-        }
-        words.push(letter.to_ascii_lowercase());
-    }
-    words
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{Death, DiskOperation};
 
     #[test]
     fn times_are_exact_and_short() {
@@ -77,13 +66,5 @@ mod tests {
         ] {
             assert_eq!(time(us), text);
         }
-    }
-
-    #[test]
-    fn kebab_case_matches_the_spelling_in_plans() {
-        let operation = DiskOperation::FlushDirectory;
-        assert_eq!(kebab(operation), "flush-directory");
-        assert_eq!(serde_json::to_string(&operation).expect("it serializes to JSON"), "\"flush-directory\"");
-        assert_eq!(kebab(Death::Power), "power");
     }
 }

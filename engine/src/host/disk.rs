@@ -202,6 +202,23 @@ pub enum DiskErrorKind {
     BadHandle,
 }
 
+impl DiskErrorKind {
+    /// A short, stable name for logs.
+    pub const fn id(self) -> &'static str {
+        match self {
+            Self::NotFound => "not-found",
+            Self::AlreadyExists => "already-exists",
+            Self::NoSpace => "no-space",
+            Self::Io => "io",
+            Self::ReadOnly => "read-only",
+            Self::PermissionDenied => "permission-denied",
+            Self::WrongKind => "wrong-kind",
+            Self::Locked => "locked",
+            Self::BadHandle => "bad-handle",
+        }
+    }
+}
+
 /// A failed disk operation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("cannot {operation} {path}: {kind}")]

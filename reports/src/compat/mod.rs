@@ -1,6 +1,7 @@
 //! Compatibility with earlier releases.
 
 pub(crate) mod history_names;
+pub(crate) mod history_text;
 pub(crate) mod output_folder;
 pub(crate) mod summary_format_1;
 

@@ -80,7 +80,7 @@ fn failure_periods(nights: &[NightlyRun]) -> Section {
         nights.iter().flat_map(NightlyRun::findings).map(|seen| seen.what.as_str()).collect();
     let mut found: Vec<_> =
         names.into_iter().filter_map(|what| Some((what, FailurePeriod::find(nights, what)?))).collect();
-    found.sort_by_key(|(_, trouble)| Reverse(&trouble.last.at));
+    found.sort_by_key(|(_, period)| Reverse(&period.last.at));
     let row = |(what, FailurePeriod { last, since, without }): &(&str, FailurePeriod<'_>)| {
         let repeat = last.saw(what).and_then(|seen| seen.repeat.clone()).unwrap_or_default();
         let without = without.map_or("none", NightlyRun::commit_words).to_owned();

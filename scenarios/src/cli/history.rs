@@ -62,14 +62,16 @@ fn truncation_notes(history: &History) -> String {
 
 /// The names of all failures in the history.
 fn failure_names(nights: &[NightlyRun]) -> BTreeSet<&str> {
-    nights.iter().flat_map(NightlyRun::findings).map(|seen| seen.what.as_str()).collect()
+    nights.iter().flat_map(NightlyRun::findings).map(|failure| failure.what.as_str()).collect()
 }
 
 /// Describes the failures with this name, including those of runs with an injected bug.
 fn describe_failures(nights: &[NightlyRun], name: &str) -> Result<String> {
-    let is_named = |what: &&str| what.split(" with ").next() == Some(name) || *what == name;
+    let is_named = |failure: &&RecordedFailure| failure.name() == name || failure.what == name;
+    let failures = nights.iter().flat_map(NightlyRun::findings).filter(is_named);
+    let full_names: BTreeSet<&str> = failures.map(|failure| failure.what.as_str()).collect();
     let one = |what| Some(describe_failure(what, &FailurePeriod::find(nights, what)?, nights.len()));
-    let all: Vec<String> = failure_names(nights).into_iter().filter(is_named).filter_map(one).collect();
+    let all: Vec<String> = full_names.into_iter().filter_map(one).collect();
     if !all.is_empty() {
         return Ok(all.join("\n"));
     }
@@ -104,8 +106,8 @@ fn overview(nights: &[NightlyRun], last: &NightlyRun) -> String {
         lines += &item("unfinished", &format!("{runs} timed out or stopped early, last on {}", latest.day()));
     }
     let row = |what: &str| {
-        let trouble = FailurePeriod::find(nights, what)?;
-        Some(vec![what.to_owned(), trouble.last.day().to_owned(), trouble.since.commit_words().to_owned()])
+        let period = FailurePeriod::find(nights, what)?;
+        Some(vec![what.to_owned(), period.last.day().to_owned(), period.since.commit_words().to_owned()])
     };
     let rows: Vec<_> = failure_names(nights).into_iter().filter_map(row).collect();
     if !rows.is_empty() {
@@ -120,13 +122,13 @@ fn describe_failure(
     FailurePeriod { last, since, without }: &FailurePeriod<'_>,
     nights: usize,
 ) -> String {
-    let seen = last.saw(what).expect("the failure was found in this run");
-    let mut lines = format!("{what}\n") + &item("last", &when(last)) + &item("", &seen.saw);
+    let failure = last.saw(what).expect("the failure was found in this run");
+    let mut lines = format!("{what}\n") + &item("last", &when(last)) + &item("", &failure.saw);
     lines += &item("first bad commit", &when(since));
     let good = without.map_or_else(|| format!("none in {}", counted(nights as u64, "nightly run")), when);
     lines += &item("last good", &good);
     // Commands are not wrapped, so that they can be pasted.
-    let repeat = seen.repeat.iter().map(|repeat| format!("  {:<1$}{repeat}\n", "repeat", LABEL_WIDTH - 2));
+    let repeat = failure.repeat.iter().map(|repeat| format!("  {:<1$}{repeat}\n", "repeat", LABEL_WIDTH - 2));
     lines + &repeat.collect::<String>()
 }
 

@@ -2,6 +2,7 @@
 
 use crate::support::registration::REGISTERED;
 use groundhog_engine::bugs::Bug;
+use serde::Deserialize;
 use std::sync::LazyLock;
 
 /// Default number of seeds within which a scenario must detect its injected bugs.
@@ -13,22 +14,38 @@ pub struct Entry {
     pub name: &'static str,
     /// Its file's text.
     pub text: &'static str,
-    /// What it is for, where its file does not say so.
+    /// Its description, if the file has none.
     about: &'static str,
 }
 
+/// The keys of a scenario file that describe it rather than its runs.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Header {
+    about: Option<String>,
+    /// The injected bugs that its seeds must reveal.
+    detects: Vec<String>,
+}
+
 impl Entry {
-    /// What it is for.
-    pub fn about(&self) -> &'static str {
-        let line = self.text.lines().find_map(|line| line.strip_prefix("about = \""));
-        line.map_or(self.about, |about| about.trim_end_matches('"'))
+    /// Its description.
+    pub fn about(&self) -> String {
+        self.header().about.unwrap_or_else(|| self.about.to_owned())
     }
 
-    /// Whether it is the scenario whose seeds show this injected bug.
-    fn detects(&self, bug: Bug) -> bool {
-        let listed = self.text.split_once("\ndetects = [").and_then(|(_, list)| list.split_once(']'));
-        listed.is_some_and(|(listed, _)| listed.contains(&format!("\"{}\"", bug.id())))
+    /// Empty for a plan, and for an invalid scenario, whose errors are reported when it is loaded.
+    fn header(&self) -> Header {
+        toml::from_str(self.text).unwrap_or_default()
     }
+}
+
+/// The names of the scenarios that must detect an injected bug.
+fn scenarios_detecting(bug: Bug) -> impl Iterator<Item = &'static str> {
+    static HEADERS: LazyLock<Vec<Header>> = LazyLock::new(|| CATALOGUE.iter().map(Entry::header).collect());
+    let entries = CATALOGUE.iter().zip(HEADERS.iter());
+    entries
+        .filter(move |(_, header)| header.detects.iter().any(|id| id == bug.id()))
+        .map(|(entry, _)| entry.name)
 }
 
 macro_rules! catalogue {
@@ -70,7 +87,7 @@ const BUILT_IN: &[Entry] = catalogue! { "catalogue" ".toml"
 
 /// The scenario that lists `bug` under `detects`.
 pub fn scenario_of(bug: Bug) -> Result<&'static str, String> {
-    let scenario = CATALOGUE.iter().find(|entry| entry.detects(bug)).map(|entry| entry.name);
+    let scenario = scenarios_detecting(bug).next();
     let id = bug.id();
     scenario.ok_or_else(|| format!("no scenario detects {id}: add `detects = [\"{id}\"]` to one"))
 }
@@ -111,7 +128,7 @@ mod tests {
     #[test]
     fn one_scenario_shows_each_injected_bug() {
         for bug in groundhog_sim::protection::bugs() {
-            assert_eq!(CATALOGUE.iter().filter(|entry| entry.detects(bug)).count(), 1, "{}", bug.id());
+            assert_eq!(scenarios_detecting(bug).count(), 1, "{}", bug.id());
         }
     }
 }

@@ -146,12 +146,12 @@ pub fn all(kind: Kind) -> Vec<Term> {
     let named = |name, about: &str, more| Term { category, name, about: about.trim().to_owned(), more };
     match kind {
         Kind::Scenarios => {
-            let scenario = |entry: &Entry| named(entry.name, entry.about(), scenario_coverage(entry.name));
+            let scenario = |entry: &Entry| named(entry.name, &entry.about(), scenario_coverage(entry.name));
             CATALOGUE.iter().chain(plans()).map(scenario).collect()
         }
         Kind::Questions => {
             let answered_by = |entry: &Entry| vec![("answered by", command(["size", entry.name]))];
-            questions().iter().map(|entry| named(entry.name, entry.about(), answered_by(entry))).collect()
+            questions().iter().map(|entry| named(entry.name, &entry.about(), answered_by(entry))).collect()
         }
         Kind::Invariants => {
             let invariants = protection::invariants();

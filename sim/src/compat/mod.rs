@@ -11,3 +11,4 @@ pub mod plan_format_1;
 pub mod renamed;
 #[cfg(feature = "streams")]
 mod streams_model;
+pub mod text;

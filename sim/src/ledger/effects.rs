@@ -6,7 +6,6 @@
 use super::view::RecordImage;
 use crate::plan::DiskOperation;
 use crate::units::{FaultId, Life, SimTime};
-use crate::words::kebab;
 use bytes::{Buf, Bytes};
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::RecordName;
@@ -188,7 +187,7 @@ impl Effect {
             EffectKind::RolledBack => format!("{by} rolled back {file}"),
             EffectKind::Removed => format!("{by} removed {file}"),
             EffectKind::Replaced => format!("{by} replaced {file}"),
-            EffectKind::Failed(operation) => format!("the {} operation on {file} failed", kebab(operation)),
+            EffectKind::Failed(operation) => format!("the {} operation on {file} failed", operation.id()),
         };
         format!("{sentence} (t={})", self.at)
     }

@@ -14,7 +14,6 @@ use super::names::Names;
 use crate::plan::{Death, DiskOperation};
 use crate::units::REPLAYED;
 use crate::units::{FaultId, FrameNumber, Lane, Life, MessageId, NodeId, SimTime};
-use crate::words::kebab;
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::{
     BatchNumber, CommitEvent, Encode, Reported, Roles, Step, Whose, number,
@@ -277,14 +276,14 @@ impl Event<'_> {
         let Self::DiskAnswered { number, operation, bytes, error, injected, .. } = *self else {
             return Ok(());
         };
-        write!(out, "op {number} {}", kebab(operation))?;
+        write!(out, "op {number} {}", operation.id())?;
         if let Some(files) = files {
             write!(out, " {files}")?;
         }
         if bytes > 0 {
             write!(out, " {bytes} B")?;
         }
-        error.map_or(Ok(()), |error| write!(out, " failed: {}", kebab(error)))?;
+        error.map_or(Ok(()), |error| write!(out, " failed: {}", error.id()))?;
         out.write_str(if injected { " (fault)" } else { "" })
     }
 }

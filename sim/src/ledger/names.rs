@@ -1,5 +1,8 @@
 //! Formats each event as one line. Hashes are abbreviated, so compare encodings rather than lines.
 
+#[doc(hidden)]
+pub use crate::compat::text::without_time_and_place;
+
 use super::event::Event;
 use crate::plan::Plan;
 use crate::units::{FaultId, Lane, Life, NodeId, SimTime};
@@ -41,13 +44,6 @@ impl Names {
         line.truncate(line.trim_end().len());
         line
     }
-}
-
-/// Strips the time and node from a line, for callers that show them separately.
-pub fn without_time_and_place(line: &str) -> &str {
-    let after_time = line.split_once(" s ").map_or(line, |(_, rest)| rest);
-    // The node, which may be empty, ends at the first space.
-    after_time.split_once(' ').map_or(after_time, |(_, rest)| rest).trim_start()
 }
 
 /// The start of an event's line: its time, node and kind.

@@ -328,18 +328,16 @@ impl ClockFault {
     }
 }
 
-/// The error for a fault that is neither built in nor readable by the protection. `why` is the protection's
-/// parse error, or empty if it has no faults of its own.
-pub(crate) fn unknown_fault(id: FaultId, own: &Entry, why: &str) -> PlanError {
-    let fields = own.fields();
+/// Rejects a fault whose kind is neither built in nor one of the protection's `own_kinds`.
+pub(crate) fn check_fault_kind(id: FaultId, fault: &Entry, own_kinds: &[&str]) -> Result<(), PlanError> {
+    let fields = fault.fields();
     let kind = fields.get("kind").and_then(serde_json::Value::as_str).unwrap_or_default();
-    let known = BUILT_IN_KINDS.join("`, `");
-    let what = match why.strip_prefix(&format!("unknown variant `{kind}`")) {
-        Some(expected) => format!("unknown kind `{kind}`{expected}, or one of `{known}`"),
-        None if why.is_empty() => format!("unknown kind `{kind}`, expected one of `{known}`"),
-        None => why.to_owned(),
-    };
-    PlanError::wrong(format_args!("fault {}", id.0), what)
+    if own_kinds.contains(&kind) {
+        return Ok(());
+    }
+    let known = [own_kinds, &BUILT_IN_KINDS].concat().join("`, `");
+    let what = format!("unknown kind `{kind}`, expected one of `{known}`");
+    Err(PlanError::wrong(format_args!("fault {}", id.0), what))
 }
 
 /// The `kind` values of the built-in faults. Any other value belongs to the protection.

@@ -5,11 +5,11 @@
 use super::plan_fields::PlanFields;
 use super::{Accepted, ActedOnce, Judge};
 use crate::invariants::About;
+use crate::plan::Notations;
 use crate::plan::check::ensure;
 use crate::plan::generator::adjust::Dependency;
 use crate::plan::scenario::TIME_MS;
 use crate::plan::{Draft, Entry, Key, Notation, Plan, PlanError, Section};
-use crate::plan::{Notation, Notations};
 use serde::{Deserialize, Serialize};
 
 /// 100 %, as a decimal key stores it.

@@ -66,7 +66,7 @@ use crate::ledger::names::{AccountOf, Names};
 use crate::ledger::{Readers, mask::EventMask};
 use crate::metrics::Instrument;
 use crate::plan::check::ensure;
-use crate::plan::fault::unknown_fault;
+use crate::plan::fault::check_fault_kind;
 use crate::plan::scenario::{Scenario, merged};
 use crate::plan::series::FIT_SECTION;
 use crate::plan::series::keys::with_series_keys;
@@ -337,7 +337,7 @@ impl<P: Program> Protection for Programmed<P> {
         ensure(has_server || call_latency_us == 0, "call_latency_us", "the plan has no server")?;
         for fault in &plan.faults {
             if let FaultKind::Own(own) = &fault.kind {
-                return Err(unknown_fault(fault.id, own, ""));
+                check_fault_kind(fault.id, own, &[])?;
             }
         }
         let config = plan.config.fields();

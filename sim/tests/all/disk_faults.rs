@@ -6,7 +6,6 @@ use groundhog_engine::streams::key::Class;
 use groundhog_sim::plan::{Death, DiskFault, DiskOperation as Op, Fault, FaultKind, Plan, When};
 use groundhog_sim::streams::Act;
 use groundhog_sim::units::{FaultId, Life, NodeId};
-use groundhog_sim::words::kebab;
 
 const RECEIVER: NodeId = NodeId(1);
 
@@ -30,7 +29,7 @@ fn count_lines(recorded: &RecordedRun, kind: &str, word: &str) -> usize {
 
 /// The number of the receiver's operations of one kind whose line contains `error`.
 fn failed(recorded: &RecordedRun, operation: Op, error: &str) -> usize {
-    let operation = format!(" {} ", kebab(operation));
+    let operation = format!(" {} ", operation.id());
     let at_receiver = recorded.of("disk").filter(|line| line.node == Some(RECEIVER));
     at_receiver.filter(|line| line.text.contains(&operation) && line.text.contains(error)).count()
 }

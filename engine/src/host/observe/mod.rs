@@ -54,6 +54,16 @@ pub enum Table {
     Receiver,
 }
 
+impl Table {
+    /// Its name in lower case.
+    pub const fn id(self) -> &'static str {
+        match self {
+            Self::Sender => "sender",
+            Self::Receiver => "receiver",
+        }
+    }
+}
+
 /// A record's name: the first 20 bytes of SHA-256 of its storage key. Its file's name is this in hex.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RecordName(pub [u8; 20]);

@@ -93,9 +93,8 @@ impl Results<'_> {
         let backlog = extra.backlog.clone();
         drop(extra);
         let mut night = night.of(scenarios, failures, exit(failures));
-        // Keep failures from injected bugs separate from real ones.
         for bug in self.bugs {
-            night.failures.iter_mut().for_each(|seen| seen.what += &format!(" with {}", bug.id()));
+            night.failures.iter_mut().for_each(|failure| failure.add_bug(bug.id()));
         }
         Entry { night, run_id: self.share.as_ref().map(|share| share.run_id()), backlog }
     }

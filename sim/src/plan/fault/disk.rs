@@ -1,6 +1,6 @@
 //! The kinds of disk fault, their descriptions, and the operations that they affect.
 
-use crate::words::{kebab, nth};
+use crate::words::nth;
 use groundhog_engine::host::disk::DiskRequest;
 use serde::{Deserialize, Serialize};
 
@@ -22,6 +22,27 @@ pub enum DiskOperation {
     FlushDirectory,
     LockDirectory,
     RemoveDirectory,
+}
+
+impl DiskOperation {
+    /// Its name in plans and event listings.
+    pub const fn id(self) -> &'static str {
+        match self {
+            Self::Create => "create",
+            Self::Open => "open",
+            Self::Write => "write",
+            Self::Flush => "flush",
+            Self::Read => "read",
+            Self::Length => "length",
+            Self::Rename => "rename",
+            Self::Remove => "remove",
+            Self::CreateDirectory => "create-directory",
+            Self::List => "list",
+            Self::FlushDirectory => "flush-directory",
+            Self::LockDirectory => "lock-directory",
+            Self::RemoveDirectory => "remove-directory",
+        }
+    }
 }
 
 impl From<&DiskRequest> for DiskOperation {
@@ -137,7 +158,7 @@ impl DiskFault {
 
 /// Describes the affected operations. `all` is the phrase to use if `operations` is empty.
 pub(super) fn describe_operations(operations: &[DiskOperation], all: &str, skip: u64, count: u64) -> String {
-    let kinds: Vec<String> = operations.iter().map(|operation| kebab(operation).replace('-', " ")).collect();
+    let kinds: Vec<String> = operations.iter().map(|operation| operation.id().replace('-', " ")).collect();
     let kinds = if kinds.is_empty() { all.to_owned() } else { kinds.join(" or ") };
     match (skip, count) {
         (0, 0) => format!("each {kinds}"),

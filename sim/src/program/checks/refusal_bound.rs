@@ -4,7 +4,7 @@ use crate::figures::LimitUse;
 use crate::invariants::Explanation;
 use crate::plan::Notation;
 use crate::program::event::RETRY_REQUESTED;
-use crate::program::guarantee::{GUARANTEE, Guarantee, HUNDRED_PERCENT};
+use crate::program::guarantee::{Guarantee, HUNDRED_PERCENT};
 use crate::program::prelude::*;
 use crate::words::{count, counted};
 use crate::world::network::REPLAYED;

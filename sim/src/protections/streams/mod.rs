@@ -32,7 +32,7 @@ pub use workload::mail::{MailAct, MailPlan};
 pub use workload::ring::{HOP_BUDGET, LinkTemplate, RingPlan, Span};
 pub use workload::store_acts::{RecordOf, StoreAct};
 
-use crate::plan::fault::unknown_fault;
+use crate::plan::fault::check_fault_kind;
 use crate::plan::scenario::merged;
 use crate::plan::series::FIT_SECTION;
 use crate::plan::series::keys::with_series_keys;
@@ -141,7 +141,10 @@ impl Plan {
         });
         let own_faults = plan.faults.iter().filter_map(|fault| {
             let FaultKind::Own(own) = &fault.kind else { return None };
-            let wrong = |error: serde_json::Error| unknown_fault(fault.id, own, &error.to_string());
+            let wrong = |error| match check_fault_kind(fault.id, own, &OwnFault::KINDS) {
+                Ok(()) => PlanError::wrong(format_args!("fault {}", fault.id.0), error),
+                Err(unknown_kind) => unknown_kind,
+            };
             Some(own.read().map(|own| (fault.id, own)).map_err(wrong))
         });
         let Own { ring } = plan.own.read().map_err(|error| PlanError::wrong("plan", error))?;

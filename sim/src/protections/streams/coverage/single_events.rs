@@ -1,6 +1,7 @@
 //! Coverage points that can be recognised from a single event.
 
 use crate::protections::streams::event::Freed;
+use crate::protections::streams::event::link::CHUNK_COMPLETES;
 use crate::protections::streams::invariants::prelude::*;
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::events::{CustodyChange, CustodyStall};
@@ -97,7 +98,7 @@ fn count_link_event(event: &LinkEvent, found: &mut Found) {
         LinkEvent::Told { known: false, .. } => Point::ReferenceDisclaimed,
         LinkEvent::Dropped { .. } => Point::DroppedAfterAdmission,
         LinkEvent::Chunk { outcome, expired, overflowed, .. } => {
-            found.reached_if(outcome == "complete", Point::ChunksReassembled);
+            found.reached_if(outcome == CHUNK_COMPLETES, Point::ChunksReassembled);
             found.reached_if(expired > 0, Point::PartialExpired);
             return found.reached_if(overflowed > 0, Point::TombstoneOverflow);
         }

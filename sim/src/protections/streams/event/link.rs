@@ -4,6 +4,11 @@ use crate::units::{FrameNumber, MessageId, NodeId};
 use groundhog_engine::host::observe::Encode;
 use std::fmt;
 
+/// The `outcome` of a chunk that completes its message.
+pub(crate) const CHUNK_COMPLETES: &str = "complete";
+/// The `outcome` of a chunk whose message was already complete.
+pub(crate) const CHUNK_AFTER_COMPLETION: &str = "already-complete";
+
 /// An event of a node's transport or application, other than an admission.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkEvent {

@@ -4,7 +4,6 @@
 
 use super::prelude::*;
 use crate::protections::streams::{Flood, Forgery};
-use crate::words::kebab;
 use groundhog_engine::identity::Did;
 
 /// Checks each arrival against the accounts that send only forgeries.
@@ -52,7 +51,7 @@ impl Monitor for Authentic {
                 found.checked();
                 if let Some(forgery) = self.forgers.get(&transaction.stream.origin) {
                     let name = now.names.transaction(transaction);
-                    let proof = kebab(forgery);
+                    let proof = forgery.id();
                     found.violation(
                         *node,
                         format!("{name} reached admission at {node} with a forged {proof} signature"),

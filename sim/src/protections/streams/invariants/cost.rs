@@ -4,7 +4,6 @@ use super::budget_refusals::BudgetRefusals;
 use super::prelude::*;
 use crate::plan::DiskOperation;
 use crate::protections::streams::model::specified::{BATCH_LIMIT, CONCURRENT_FILES, MAX_RECORD_BYTES};
-use crate::words::kebab;
 use groundhog_engine::streams::events::{CustodyChange, Decision};
 
 const OVERLOADED: &str = "overloaded";
@@ -155,7 +154,7 @@ impl NodeCost {
             DiskOperation::FlushDirectory => &mut allowance.directory_flushes,
             _ => &mut 0,
         };
-        let excess = || format!("did one more {} operation than its latest batch needs", kebab(operation));
+        let excess = || format!("did one more {} operation than its latest batch needs", operation.id());
         *remaining = remaining.checked_sub(1).ok_or_else(excess)?;
         Ok(())
     }

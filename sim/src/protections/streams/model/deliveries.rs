@@ -10,6 +10,7 @@ pub use crate::ledger::deliveries::{DeliveryStatus, STILL_HELD};
 
 use super::prelude::*;
 use crate::ledger::deliveries::{PerMessage, tally};
+use crate::protections::streams::event::link::{CHUNK_AFTER_COMPLETION, CHUNK_COMPLETES};
 use crate::protections::streams::event::transaction::MailGone;
 use groundhog_engine::streams::window::Digest;
 
@@ -221,8 +222,8 @@ impl Deliveries {
     /// If an attacker's copy of a chunk completes the message first, the original is rejected as a replay by reassembly.
     fn chunk(&mut self, message: Option<MessageId>, outcome: &str) {
         let Some(fate) = self.state_mut(message) else { return };
-        fate.reassembled |= outcome == "complete";
-        if outcome == "already-complete" && !fate.reassembled {
+        fate.reassembled |= outcome == CHUNK_COMPLETES;
+        if outcome == CHUNK_AFTER_COMPLETION && !fate.reassembled {
             self.discard(message, LossCause::VERDICT);
         }
     }

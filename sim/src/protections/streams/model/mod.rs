@@ -268,7 +268,7 @@ impl SharedModel {
     pub(crate) fn record_title(&self, node: NodeId, name: RecordName) -> String {
         let Some(record) = self.numbers.of_name(node, name) else { return format!("record {name}") };
         let (table, stream) = self.numbers.identity(record);
-        format!("{} record {}", crate::words::kebab(table), self.names.stream(self.numbers.key(stream)))
+        format!("{} record {}", table.id(), self.names.stream(self.numbers.key(stream)))
     }
 
     /// The sender's stream of a message, unless its first hop depends on the ring.

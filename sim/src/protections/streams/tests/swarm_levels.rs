@@ -394,7 +394,7 @@ fn a_plan_stores_its_levels_and_round_trips() {
 fn a_misspelt_name_in_a_plan_is_rejected_with_a_helpful_error() {
     let text = generate_swarm(&with_acts(), 3).to_json();
     for (word, misspelt, expected) in [
-        ("\"kind\": \"crash\"", "\"kind\": \"chrash\"", "`store`, or one of `crash`, `disk`"),
+        ("\"kind\": \"crash\"", "\"kind\": \"chrash\"", "`store`, `crash`, `disk`"),
         ("\"death\": \"p", "\"death\": \"q", "expected `process` or `power`"),
         ("\"faults\":", "\"shows\": \"streams/nothing\", \"faults\":", "is not an invariant of streams"),
         ("\"deviations\": {", "\"deviations\": {\"none\": 1, ", "is not a tolerated deviation of streams"),

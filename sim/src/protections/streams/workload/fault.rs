@@ -29,6 +29,9 @@ pub enum OwnFault {
 }
 
 impl OwnFault {
+    /// The `kind` of each variant in a plan.
+    pub(crate) const KINDS: [&str; 2] = ["stall-handler", "store"];
+
     /// Describes the fault. `until` is the clause for its end, which only a lowered budget appends itself.
     pub(crate) fn told(&self, until: &str) -> FaultDescription {
         match self {

@@ -7,7 +7,7 @@
 use super::draft::prelude::*;
 use super::rewrites::Rewrite;
 use crate::plan::{DiskFault, DiskOperation, Span};
-use crate::words::{count, kebab};
+use crate::words::count;
 use groundhog_engine::streams::key::Table;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -118,7 +118,7 @@ pub enum StoreAct {
 impl fmt::Display for RecordOf {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { origin, destination, class, table } = self;
-        write!(formatter, "{} record of n{}->n{}/{class}", kebab(table), origin.0, destination.0)
+        write!(formatter, "{} record of n{}->n{}/{class}", table.id(), origin.0, destination.0)
     }
 }
 

@@ -4,7 +4,7 @@ use super::{ActionContext, FRAME_LIMIT, is_zero};
 use crate::accounts::derive_key;
 use crate::plan::PlanError;
 use crate::units::NodeId;
-use crate::words::{apart, counted, kebab};
+use crate::words::{apart, counted};
 use groundhog_engine::identity::signing::KeyPair;
 use groundhog_engine::streams::key::Class;
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,17 @@ pub enum Forgery {
     Payload,
     /// The account never delegated to the key that signs.
     Delegation,
+}
+
+impl Forgery {
+    /// Its name in plans and messages.
+    pub const fn id(self) -> &'static str {
+        match self {
+            Self::Transaction => "transaction",
+            Self::Payload => "payload",
+            Self::Delegation => "delegation",
+        }
+    }
 }
 
 /// One transaction from each of `count` accounts. A flood bypasses the adversary's lanes and ignores their
@@ -110,7 +121,7 @@ impl Flood {
         append_if(self.sequence > 0, format!(", each at sequence {}", self.sequence));
         append_if(self.bytes > 0, format!(", {} each", counted(self.bytes.into(), "byte")));
         append_if(self.stamp_ms != 0, format!(", dated {:+} ms from its clock", self.stamp_ms));
-        text.extend(self.forgery.map(|forgery| format!(", with a forged {}", kebab(forgery))));
+        text.extend(self.forgery.map(|forgery| format!(", with a forged {}", forgery.id())));
         text + &apart(self.count, self.every_us)
     }
 }

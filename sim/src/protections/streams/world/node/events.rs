@@ -1,6 +1,7 @@
 //! Translates the engine's pipeline steps into ledger events.
 
 use super::Process;
+use crate::protections::streams::event::link::{CHUNK_AFTER_COMPLETION, CHUNK_COMPLETES};
 use crate::protections::streams::event::transaction::{Answer, Passage, Transaction};
 use crate::protections::streams::model::names::DigestKey;
 use crate::protections::streams::model::reference_quota::DueCharge;
@@ -102,8 +103,8 @@ impl Process {
         let outcome = match result {
             Ok(Reassembled::Waits) => "waits",
             Ok(Reassembled::Duplicate) => "duplicate",
-            Ok(Reassembled::AlreadyComplete) => "already-complete",
-            Ok(Reassembled::Complete(_)) => "complete",
+            Ok(Reassembled::AlreadyComplete) => CHUNK_AFTER_COMPLETION,
+            Ok(Reassembled::Complete(_)) => CHUNK_COMPLETES,
             Err(rejected) => rejected.id(),
         };
         let event = LinkEvent::Chunk {
