@@ -7,7 +7,7 @@ use crate::host::disk::{
 };
 use crate::locked;
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 /// An open file or a directory lock. Access modes are not enforced.
@@ -50,7 +50,8 @@ pub(in crate::host) struct Disk {
     names: BTreeMap<DiskPath, Inode>,
     /// The paths that changed since their directory was last flushed, each with its durable target.
     unflushed: BTreeMap<DiskPath, Option<Inode>>,
-    locked: BTreeSet<DiskPath>,
+    /// The handle that holds the lock of each locked directory.
+    locked: BTreeMap<DiskPath, u64>,
     handles: BTreeMap<u64, Handle>,
     last_handle: u64,
     /// Operations to fail, each once.
@@ -103,11 +104,10 @@ impl Disk {
         (request.id(), path)
     }
 
-    /// Closes a handle and releases the lock on its path.
+    /// Closes a handle and releases its lock, if it holds one.
     pub fn close(&mut self, file: FileHandle) {
-        if let Some(Handle { path, .. }) = self.handles.remove(&file.0) {
-            self.locked.remove(&path);
-        }
+        self.handles.remove(&file.0);
+        self.locked.retain(|_, holder| *holder != file.0);
     }
 
     /// Simulates a process crash: closes all handles and releases all locks.
@@ -283,10 +283,12 @@ impl Disk {
             }
             DiskRequest::LockDirectory { path } => {
                 self.directory(&path)?;
-                if !self.locked.insert(path.clone()) {
+                if self.locked.contains_key(&path) {
                     return Err(DiskErrorKind::Locked);
                 }
-                return Ok(self.handle(path, Inode::Directory, false));
+                let answer = self.handle(path.clone(), Inode::Directory, false);
+                self.locked.insert(path, self.last_handle);
+                return Ok(answer);
             }
             DiskRequest::RemoveDirectory { path } => {
                 self.directory(&path)?;

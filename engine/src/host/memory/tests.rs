@@ -61,3 +61,20 @@ fn a_power_failure_loses_unflushed_changes_and_a_crash_loses_none() {
     assert_eq!([content(&kept).unwrap(), content(&replaced).unwrap()], ["flushed", "old"]);
     assert_eq!(machine.files(&directory), ["kept", "replaced"]);
 }
+
+#[test]
+fn closing_the_lock_of_a_removed_directory_keeps_the_lock_of_its_successor() {
+    let machine = MemoryMachine::new();
+    let host = machine.host();
+    let directory = DiskPath::root().join("store");
+    now(host.create_directory(&directory)).unwrap();
+    let old = now(host.lock_directory(&directory)).unwrap();
+    now(host.remove_directory(&directory)).unwrap();
+    now(host.create_directory(&directory)).unwrap();
+    let new = now(host.lock_directory(&directory)).unwrap();
+
+    host.close(old);
+    assert_eq!(now(host.lock_directory(&directory)).unwrap_err().kind, DiskErrorKind::Locked);
+    host.close(new);
+    now(host.lock_directory(&directory)).unwrap();
+}
