@@ -1,0 +1,122 @@
+//! Reruns failing seeds to trace, explain and diagnose them, and writes the report of each.
+
+use super::causes::Cause;
+use super::failures::ShrinkResult;
+use super::{Results, causes};
+use crate::runner::campaign::monitor::Monitor;
+use crate::runner::diagnosis;
+use crate::runner::explanation::Explanation;
+use crate::support::Result;
+use crate::support::print::text;
+use crate::support::simulate::{RunSettings, gather};
+use crate::support::target;
+use groundhog_reports::{Failure, Report, Run, ScenarioFacts, Totals, Trace, write_with_timelines};
+use groundhog_sim::outcome::Outcome;
+use groundhog_sim::plan::Plan;
+use groundhog_sim::run::RunError;
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+
+/// The maximum number of per-seed reports.
+const MAX_RUN_REPORTS: usize = 20;
+
+impl Results<'_> {
+    /// Reruns the first failing seed of each cause with tracing, and writes its report.
+    pub fn write_failing(&self, run_settings: &RunSettings, monitor: &Monitor) {
+        for cause in self.causes().iter().rev().take_while(|_| !monitor.is_stopped()) {
+            self.explain_unshrunk(cause, run_settings, monitor);
+            self.diagnose(cause);
+        }
+        let only = self.tally().only.as_ref().map(|(plan, outcome)| (plan.clone(), outcome.events));
+        if let Some((plan, events)) = only {
+            let is_written = self.out.is_some() || self.writes() && self.tally().failed() > 0;
+            if is_written && events <= Trace::MOST_EVENTS && !monitor.is_stopped() {
+                let again = monitor.run(0, 0, plan.seed, || traced(&plan, run_settings));
+                self.extra().trace =
+                    again.ok().filter(|_| !monitor.is_stopped()).and_then(|(_, trace)| trace);
+            } else if is_written && events > Trace::MOST_EVENTS {
+                text::err(format_args!("note: trace.json is not written: {}\n", Trace::why_omitted(events)));
+            }
+            return;
+        }
+        let causes = causes::of(&self.tally().by_target, None);
+        for cause in causes.iter().rev().take(MAX_RUN_REPORTS) {
+            let plan = self.plan(cause);
+            let outcome = monitor.run(0, cause.target, cause.seed, || traced(&plan, run_settings));
+            // An interrupted rerun differs from the original run.
+            if monitor.is_stopped() || run_settings.stop.load(Ordering::Relaxed) {
+                break;
+            }
+            let written = outcome.map_err(Into::into).and_then(|(outcome, trace)| {
+                let failures = vec![self.failure(cause, &self.tally(), &self.extra())];
+                self.write_run_report((&plan, &outcome), cause.target, failures, trace.as_deref())
+            });
+            self.extra().write_errors.record(written);
+        }
+    }
+
+    /// Explains the original run of a cause that has no minimal case.
+    fn explain_unshrunk(&self, cause: &Cause, run_settings: &RunSettings, monitor: &Monitor) {
+        let is_long =
+            self.tally().only.as_ref().is_some_and(|(_, outcome)| outcome.events > Trace::MOST_EVENTS);
+        if is_long || matches!(self.extra().smallest(cause), Some(ShrinkResult::Case { .. })) {
+            return;
+        }
+        let plan = self.plan(cause);
+        let explanation = monitor
+            .run(0, cause.target, cause.seed, || Explanation::of(&plan, cause.invariant, run_settings));
+        if let Ok(Some(explanation)) = explanation {
+            self.extra().explanations.insert((cause.target, cause.seed, cause.invariant), explanation);
+        }
+    }
+
+    /// Explains a failure of an external program, from its minimal case if there is one.
+    fn diagnose(&self, cause: &Cause) {
+        if !self.targets[cause.target].protection().is_external() {
+            return;
+        }
+        let plan = self.plan(cause);
+        let folder = if self.writes() { self.folder(&plan).ok() } else { None };
+        let minimal = match self.extra().smallest(cause) {
+            Some(ShrinkResult::Case { path: Some(path), .. }) => target::plan(&path.to_string_lossy()).ok(),
+            _ => None,
+        };
+        let key = (cause.target, cause.seed, cause.invariant);
+        let extra = self.extra();
+        let explanation =
+            extra.smallest(cause).and_then(ShrinkResult::explanation).or(extra.explanations.get(&key));
+        let known = explanation.and_then(Explanation::diagnosis);
+        drop(extra);
+        let details = diagnosis::details(&minimal.unwrap_or(plan), cause.invariant, known, folder.as_deref());
+        self.extra().diagnoses.insert(key, details);
+    }
+
+    /// Writes the report of one run.
+    pub(super) fn write_run_report(
+        &self,
+        run: Run<'_>,
+        target: usize,
+        failures: Vec<Failure>,
+        trace: Option<&str>,
+    ) -> Result<()> {
+        let (plan, outcome) = run;
+        let differs =
+            self.tally().by_target[target].differs.as_ref().is_some_and(|(seed, _)| *seed == plan.seed);
+        let may_rise_percent = self.targets[target].may_rise_percent();
+        let totals = Totals { may_rise_percent, ..Totals::of_run(plan, outcome, differs) };
+        let scenario = ScenarioFacts { totals, coverage: BTreeMap::new(), not_judged: None };
+        let (all, repeat) = ((vec![scenario], Vec::new(), failures), (self.repeat)(target, plan.seed));
+        let report = Report { command: &repeat, run: Some(run), trace, ..self.report(&all) };
+        let timelines = self.extra().timelines();
+        let page = write_with_timelines(&self.folder(plan)?, &report, &timelines, false)?;
+        self.extra().pages.insert((target, plan.seed), page);
+        Ok(())
+    }
+}
+
+/// Reruns a plan to record its trace. A run with too many events has none.
+fn traced(plan: &Plan, run_settings: &RunSettings) -> Result<(Outcome, Option<String>), RunError> {
+    let (outcome, trace) = gather(plan, run_settings, Trace::default(), Trace::take)?;
+    let trace = trace.finish(plan, &outcome);
+    Ok((outcome, trace))
+}
