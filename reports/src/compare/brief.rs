@@ -52,7 +52,7 @@ impl ScenarioPair<'_> {
         let key = pair.key();
         // Sums and maxima over different seeds are not comparable.
         let is_main = key.is_in_baselines()
-            && (self.other_seeds.is_none() || key.percentile().is_some_and(|label| label != "max"));
+            && (self.other_seeds.is_none() || self.percentile(pair).is_some_and(|label| label != "max"));
         let number = |value: &Value| match value {
             Value::Null if key.is_omitted_when_zero() => Some(0),
             value => value.as_u64(),

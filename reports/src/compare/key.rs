@@ -42,12 +42,17 @@ impl<'a> MetricKey<'a> {
         Some(invariant.join(" "))
     }
 
-    /// The label of the percentile, or `max`, if this is a corrected latency.
+    /// The label of the percentile, or `max`, if this is named like a corrected latency. A count can have such a name too.
     pub fn percentile(&self) -> Option<&'static str> {
         match self.0[..] {
             [.., class, field] if class != UNCORRECTED => percentile_label(field),
             _ => None,
         }
+    }
+
+    /// The key of the number of samples, which exists if this metric belongs to a latency histogram.
+    pub fn samples_key(self) -> String {
+        format!("{} samples", self.parent().join(" "))
     }
 
     /// The path without its last segment.

@@ -162,12 +162,19 @@ impl<'a> ScenarioPair<'a> {
         self.has_common_seed && self.other_seeds.is_none() && self.is_unchanged()
     }
 
+    /// The label of the percentile, or `max`, if the metric is a corrected latency.
+    fn percentile(&self, pair: &Pair<'_>) -> Option<&'static str> {
+        let label = pair.key().percentile()?;
+        let samples = pair.key().samples_key();
+        self.figures.iter().any(|other| other.figure == samples).then_some(label)
+    }
+
     /// Both values of one percentile for each message class. Empty if the sides ran different seeds.
     fn latencies<'s>(&'s self, label: &'s str) -> impl Iterator<Item = (&'s Pair<'a>, u64, u64)> {
         let of_label = self
             .figures
             .iter()
-            .filter(move |pair| self.other_seeds.is_none() && pair.key().percentile() == Some(label));
+            .filter(move |pair| self.other_seeds.is_none() && self.percentile(pair) == Some(label));
         of_label.filter_map(|pair| pair.numbers().map(|(before, after)| (pair, before, after)))
     }
 

@@ -79,6 +79,19 @@ fn the_headline_reports_latency_changes_and_differing_scenarios() {
 }
 
 #[test]
+fn a_count_that_is_named_like_a_percentile_is_not_judged_as_a_latency() {
+    let mut before = campaign(&[("a", &[held(0)])]);
+    let mut after = before.clone();
+    for (measured, count) in [(&mut before, 1_000_000_u64), (&mut after, 9_000_000_000)] {
+        for name in ["waits max_ns", "waits p99_ns"] {
+            measured[0].figures.insert(name.to_owned(), count.into());
+        }
+    }
+    assert_eq!(judged(&before, &after), (Exit::Passed, Vec::new()));
+    assert!(first_line(&before, &after).starts_with("Not slower"));
+}
+
+#[test]
 fn a_latency_that_rises_further_than_its_scenario_allows_fails() {
     let mut before = campaign(&[("a", &[held(0)])]);
     let mut after = campaign(&[("a", &[slower(held(0), "storage", 900, 4_000_000_000)])]);
