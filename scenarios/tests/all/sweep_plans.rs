@@ -73,7 +73,7 @@ fn sweeps_detect_injected_bugs_and_save_plans_that_reproduce_them() {
         let names_invariant = |failure: &&Value| {
             let detail = |name: &str| failure["details"][name].as_str().unwrap_or_default();
             let also = format!("{}, {}", detail("first_broke"), detail("also_broke"));
-            failure["what"] == invariant || also.contains(invariant) || also.contains(" more")
+            failure["what"] == invariant || also.contains(invariant)
         };
         let found =
             failures.iter().find(names_invariant).unwrap_or_else(|| panic!("{plan} {bug}: {failures:?}"));
