@@ -118,7 +118,7 @@ pub(crate) fn share(part: u64, whole: u64) -> String {
 }
 
 /// Lists the fault kinds that are off or heavy. All others are light.
-pub(crate) fn swarm_words(levels: &Levels) -> String {
+pub(crate) fn describe_swarm(levels: &Levels) -> String {
     let of = |wanted: Level| {
         let kinds = levels.iter().filter(|(_, level)| **level == wanted).map(|(kind, _)| kind.as_str());
         let kinds: Vec<&str> = kinds.collect();

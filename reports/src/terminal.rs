@@ -1,7 +1,7 @@
 //! The terminal summary. Lines fit any width from [`MIN_WIDTH`] up, except for the fingerprint, which scripts parse.
 
 use crate::failure::Exit;
-use crate::format::{count, counted, duration, hex, real, swarm_words};
+use crate::format::{count, counted, describe_swarm, duration, hex, real};
 use crate::overview;
 use crate::report::Report;
 use crate::sections::adjusted::adjustment_lines;
@@ -16,9 +16,9 @@ use std::collections::BTreeMap;
 pub const MIN_WIDTH: u16 = 40;
 
 /// Column widths of the verdict table: name, verdict and minimum description.
-const NAME: usize = 26;
-const VERDICT: usize = 17;
-const WORDS: usize = 17;
+const NAME_WIDTH: usize = 26;
+const VERDICT_WIDTH: usize = 17;
+const DESCRIPTION_WIDTH: usize = 17;
 
 /// Options for the terminal summary.
 #[derive(Clone, Copy, Debug)]
@@ -34,7 +34,7 @@ pub struct TerminalOptions {
 struct Lines {
     text: String,
     width: usize,
-    look: TerminalOptions,
+    options: TerminalOptions,
 }
 
 impl Lines {
@@ -59,7 +59,7 @@ impl Lines {
         }
         self.item("simulated", &format!("{}{more}", size(totals)));
         self.section(&counts("", &totals.faults).named("faults", ""));
-        self.item("messages", &message_words(totals));
+        self.item("messages", &describe_messages(totals));
         for (label, text) in overview::load(totals) {
             self.item(label, &text);
         }
@@ -69,7 +69,7 @@ impl Lines {
         if let Some(cases) = cases::summary(totals) {
             self.item("cases", &cases);
         }
-        if self.look.verbose && totals.signatures == Crypto::KeyedHash {
+        if self.options.verbose && totals.signatures == Crypto::KeyedHash {
             self.item("signatures", "replaced by a keyed hash");
         }
         let (mut small, mut large): (Vec<_>, Vec<_>) =
@@ -78,7 +78,7 @@ impl Lines {
         large
             .sort_by_key(|section| (section.id != STEADY_LATENCY, !section.is_main, section.id == "latency"));
         small.extend(large);
-        let is_all = self.look.verbose;
+        let is_all = self.options.verbose;
         for one in small.iter().filter(|one| is_all || (one.is_main && !one.rows.is_empty())) {
             self.section(one);
         }
@@ -111,30 +111,31 @@ impl Lines {
 
     /// One row of a table of verdicts.
     fn row(&mut self, name: &str, exit: Exit, words: &str) {
-        let pad = " ".repeat(VERDICT - exit.verdict().len());
+        let pad = " ".repeat(VERDICT_WIDTH - exit.verdict().len());
         // On a narrow terminal each name has a line of its own.
-        let begin = if self.width < NAME + VERDICT + WORDS { 4 } else { NAME };
-        let words = wrapped(words, self.width, begin + VERDICT);
-        let name = if name.chars().count() + 3 > begin {
-            format!("  {name}\n{:begin$}", "")
+        let verdict_column =
+            if self.width < NAME_WIDTH + VERDICT_WIDTH + DESCRIPTION_WIDTH { 4 } else { NAME_WIDTH };
+        let words = wrapped(words, self.width, verdict_column + VERDICT_WIDTH);
+        let name = if name.chars().count() + 3 > verdict_column {
+            format!("  {name}\n{:verdict_column$}", "")
         } else {
-            format!("  {name:<width$}", width = begin - 2)
+            format!("  {name:<width$}", width = verdict_column - 2)
         };
-        self.text += &format!("{name}{}{pad}{words}\n", exit.coloured(self.look.colour));
+        self.text += &format!("{name}{}{pad}{words}\n", exit.coloured(self.options.colour));
     }
 }
 
 /// Renders the terminal summary. Use [`block`](crate::block) for the failures.
-pub fn terminal(report: &Report<'_>, look: TerminalOptions) -> String {
-    terminal_about(report, look, &BTreeMap::new())
+pub fn terminal(report: &Report<'_>, options: TerminalOptions) -> String {
+    terminal_about(report, options, &BTreeMap::new())
 }
 
 /// Like [`terminal`], but prints each scenario's description before its metrics. `about` maps scenario names
 /// to descriptions.
-pub fn terminal_about(report: &Report<'_>, look: TerminalOptions, about: &BTreeMap<&str, &str>) -> String {
-    let width = usize::from(look.width.max(MIN_WIDTH));
-    let mut lines = Lines { text: String::new(), width, look };
-    let verdict = report.exit.coloured(look.colour);
+pub fn terminal_about(report: &Report<'_>, options: TerminalOptions, about: &BTreeMap<&str, &str>) -> String {
+    let width = usize::from(options.width.max(MIN_WIDTH));
+    let mut lines = Lines { text: String::new(), width, options };
+    let verdict = report.exit.coloured(options.colour);
     let took = format!(", in {} of real time", real(report.real));
     if let Some((plan, outcome)) = report.run {
         lines.text = format!("{verdict}   {}   seed {}\n", plan.scenario, plan.seed);
@@ -142,11 +143,11 @@ pub fn terminal_about(report: &Report<'_>, look: TerminalOptions, about: &BTreeM
             lines.item("ended early", &format!("{}: the rest of the plan was not checked", cut_id(cut)));
         }
         if !plan.swarm.is_empty() {
-            lines.item("swarm", &swarm_words(&plan.swarm));
+            lines.item("swarm", &describe_swarm(&plan.swarm));
         }
         let totals = &report.scenarios[0].totals;
         lines.figures(totals, about, &took);
-        if look.verbose {
+        if options.verbose {
             lines.text.push('\n');
             lines.section(&counts("", &totals.coverage).named("coverage", ""));
         }
@@ -163,12 +164,12 @@ pub fn terminal_about(report: &Report<'_>, look: TerminalOptions, about: &BTreeM
             seeds += &format!(", but {} delivered nothing", count(unchecked));
         }
         lines.row(&totals.scenario, scenario.exit(), &seeds);
-        if totals.seeds > 0 && (look.verbose || report.scenarios.len() == 1) {
+        if totals.seeds > 0 && (options.verbose || report.scenarios.len() == 1) {
             lines.figures(totals, about, "");
-            if look.verbose {
+            if options.verbose {
                 lines.section(&coverage_of(scenario));
             }
-            if look.verbose && !totals.swarm.is_empty() {
+            if options.verbose && !totals.swarm.is_empty() {
                 lines.section(&swarm(totals));
             }
             lines.text.push('\n');
@@ -179,7 +180,7 @@ pub fn terminal_about(report: &Report<'_>, look: TerminalOptions, about: &BTreeM
     }
     let adjusted =
         report.scenarios.iter().filter(|scenario| !scenario.totals.adjustments().is_empty()).count();
-    if adjusted > 0 && !look.verbose && report.scenarios.len() > 1 {
+    if adjusted > 0 && !options.verbose && report.scenarios.len() > 1 {
         lines.paragraph(&format!(
             "Settings were adjusted in {}; -v lists them.",
             counted(adjusted as u64, "scenario")
@@ -187,7 +188,7 @@ pub fn terminal_about(report: &Report<'_>, look: TerminalOptions, about: &BTreeM
     }
     let (seeds, passed) = report.seeds_and_passed();
     let run = report.scenarios.iter().filter(|scenario| scenario.totals.seeds > 0).count() as u64;
-    let how = if passed < seeds { " passed" } else { "" };
+    let passed_suffix = if passed < seeds { " passed" } else { "" };
     let done = match seeds {
         0 => "no seed completed".to_owned(),
         _ if report.exit == Exit::Slow && passed == seeds => {
@@ -197,15 +198,20 @@ pub fn terminal_about(report: &Report<'_>, look: TerminalOptions, about: &BTreeM
                 counted(run, "scenario")
             )
         }
-        _ => format!("{} of {} of {}{how}", count(passed), counted(seeds, "seed"), counted(run, "scenario")),
+        _ => format!(
+            "{} of {} of {}{passed_suffix}",
+            count(passed),
+            counted(seeds, "seed"),
+            counted(run, "scenario")
+        ),
     };
     let words = wrapped(&format!("{done}{took}"), lines.width, report.exit.verdict().len() + 3);
     lines.text + &format!("{verdict}   {words}\n")
 }
 
 /// The summary of a nightly run, which fits on one screen if it passed: a row for each phase and for each scenario that did not pass.
-pub fn terminal_nightly(report: &Report<'_>, look: TerminalOptions) -> String {
-    let mut lines = Lines { text: String::new(), width: usize::from(look.width.max(MIN_WIDTH)), look };
+pub fn terminal_nightly(report: &Report<'_>, options: TerminalOptions) -> String {
+    let mut lines = Lines { text: String::new(), width: usize::from(options.width.max(MIN_WIDTH)), options };
     for part in report.parts {
         lines.row(part.what, part.verdict, &format!("{} of {}", count(part.passed), count(part.of)));
     }
@@ -234,7 +240,7 @@ pub fn terminal_nightly(report: &Report<'_>, look: TerminalOptions) -> String {
     }
     let ending = format!("nightly run, in {} of real time; -v prints each scenario", real(report.real));
     let ending = wrapped(&ending, lines.width, report.exit.verdict().len() + 3);
-    lines.text + &format!("{}   {ending}\n", report.exit.coloured(look.colour))
+    lines.text + &format!("{}   {ending}\n", report.exit.coloured(options.colour))
 }
 
 /// Describes the simulated time and the numbers of nodes and events.
@@ -245,7 +251,7 @@ pub(crate) fn size(totals: &Totals) -> String {
 }
 
 /// Describes how many messages were sent, delivered and lost.
-pub(crate) fn message_words(totals: &Totals) -> String {
+pub(crate) fn describe_messages(totals: &Totals) -> String {
     let sent = count(totals.intended);
     let delivered = count(totals.dispatched);
     let mut words = format!("{sent} sent, {delivered} delivered");
@@ -253,8 +259,8 @@ pub(crate) fn message_words(totals: &Totals) -> String {
         words.push_str(&format!(", {} not delivered, each for a known cause", count(totals.lost)));
     }
     if totals.unexplained > 0 {
-        let is_whole = totals.cuts.is_empty();
-        let why = if is_whole { "not delivered, cause unknown" } else { "in flight at the end" };
+        let ran_to_end = totals.cuts.is_empty();
+        let why = if ran_to_end { "not delivered, cause unknown" } else { "in flight at the end" };
         words.push_str(&format!(", {} {why}", count(totals.unexplained)));
     }
     words

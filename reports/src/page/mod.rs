@@ -9,12 +9,12 @@ mod search;
 
 use crate::VERSION;
 use crate::curves::Sizing;
-use crate::format::{count, counted, file_stem, hex, real, swarm_words, unused};
+use crate::format::{count, counted, describe_swarm, file_stem, hex, real, unused};
 use crate::overview::{self, capitalised};
 use crate::plot::{self, Charts};
 use crate::report::{Report, Run, ScenarioFacts};
 use crate::sections::{Section, coverage_of, coverage_of_run, spans, swarm};
-use crate::terminal::{message_words, size};
+use crate::terminal::{describe_messages, size};
 use crate::timeline::Timeline;
 use crate::totals::{InvariantViolations, Totals};
 use crate::trace::Trace;
@@ -140,7 +140,7 @@ fn verdict_words(outcome: &Outcome, totals: &Totals) -> String {
 
 fn overview_facts(totals: &Totals, run: Option<Run<'_>>) -> Markup {
     let mut known =
-        vec![("Simulated", html! { (size(totals)) }), ("Messages", html! { (message_words(totals)) })];
+        vec![("Simulated", html! { (size(totals)) }), ("Messages", html! { (describe_messages(totals)) })];
     let findings = overview::findings(totals).into_iter().map(|(label, text)| (capitalised(&label), text));
     let load = overview::load(totals).into_iter().map(|(label, text)| (capitalised(label), text));
     let overview: Vec<_> = findings.chain(load).collect();
@@ -151,7 +151,7 @@ fn overview_facts(totals: &Totals, run: Option<Run<'_>>) -> Markup {
         let effects = count(outcome.fault_spans.len() as u64);
         known.push(("Plan", html! { (actions) ", " (faults) ", " (effects) " took effect" }));
         if !plan.swarm.is_empty() {
-            known.push(("Swarm", html! { (swarm_words(&plan.swarm)) }));
+            known.push(("Swarm", html! { (describe_swarm(&plan.swarm)) }));
         }
     }
     let signatures = match totals.signatures {

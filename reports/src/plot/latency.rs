@@ -14,8 +14,8 @@ const TICKS_PER_HALF_DISTANCE: u32 = 10;
 /// A chart with a line for each colour index, name and histogram. No histogram may be empty.
 pub(crate) fn latency(title: &str, histograms: &[(usize, &str, &Histogram<u64>)]) -> Plot {
     let all = || histograms.iter().map(|(_, _, histogram)| histogram);
-    let least = all().map(|histogram| histogram.min()).min().unwrap_or(1);
-    let most = all().map(|histogram| histogram.max()).max().unwrap_or(1);
+    let min = all().map(|histogram| histogram.min()).min().unwrap_or(1);
+    let max = all().map(|histogram| histogram.max()).max().unwrap_or(1);
     let samples = all().map(|histogram| histogram.len()).max().unwrap_or(0);
     let until = log10(samples.max(100)) * 1.03;
     let x = move |labels: usize| {
@@ -27,7 +27,7 @@ pub(crate) fn latency(title: &str, histograms: &[(usize, &str, &Histogram<u64>)]
         Axis { from: 0.0, until, labels: steps }
     };
     let lines = histograms.iter().map(|(colour, name, histogram)| line(*colour, name, histogram)).collect();
-    Plot { lines, ..Plot::new(title, "percentile", x, Axis::logarithmic(least, most, round_duration)) }
+    Plot { lines, ..Plot::new(title, "percentile", x, Axis::logarithmic(min, max, round_duration)) }
 }
 
 /// A line that ends when fewer than [`SAMPLES_ABOVE`] samples remain above it, and a dot for the maximum.

@@ -14,10 +14,10 @@ use unicode_width::UnicodeWidthStr;
 
 const LOOK: TerminalOptions = TerminalOptions { width: 80, colour: false, verbose: true };
 
-fn shown(plan: &Plan, outcome: &Outcome, exit: Exit, look: TerminalOptions) -> String {
+fn shown(plan: &Plan, outcome: &Outcome, exit: Exit, options: TerminalOptions) -> String {
     let failure = Failure::new(exit, "streams/at-most-once", "twice");
     let failures = if exit == Exit::Passed { Vec::new() } else { vec![failure] };
-    of_run(plan, outcome, &failures, |report| terminal(report, look))
+    of_run(plan, outcome, &failures, |report| terminal(report, options))
 }
 
 fn assert_fits(text: &str, width: usize) {
@@ -140,9 +140,9 @@ fn excused_violations_are_counted_by_deviation_for_a_run_and_for_a_campaign() {
     let plan = crate::samples::plan("crash-mid-batch", 1);
     let deviations = BTreeMap::from([("cancelled-caller", 1), ("failed-batch-landed", 3)]);
     let outcome = Outcome { deviations, ..crate::samples::held(1) };
-    let look = TerminalOptions { width: 100, verbose: false, ..LOOK };
+    let options = TerminalOptions { width: 100, verbose: false, ..LOOK };
     let check = |report: &Report<'_>, expected: &str| {
-        let text = terminal(report, look);
+        let text = terminal(report, options);
         assert!(text.contains(&format!("  excused         {expected}\n")), "{text}");
         let folder = tempfile::tempdir().expect("a folder");
         let page = groundhog_reports::write(folder.path(), report, true).expect("it is written");
@@ -158,5 +158,5 @@ fn excused_violations_are_counted_by_deviation_for_a_run_and_for_a_campaign() {
         );
     });
     let clean = Outcome { deviations: BTreeMap::new(), ..outcome };
-    assert!(!shown(&plan, &clean, Exit::Passed, look).contains("excused"));
+    assert!(!shown(&plan, &clean, Exit::Passed, options).contains("excused"));
 }

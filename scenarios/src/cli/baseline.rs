@@ -27,7 +27,7 @@ const FOLDER: &str = "scenarios/baselines";
 const FIRST_SEEDS: Seeds = Seeds { first: 0, count: Some(10) };
 
 #[derive(Subcommand)]
-pub enum What {
+pub enum Action {
     /// Repeat the seeds of baselines, and exit with code 5 on a slowdown.
     Check(Check),
     /// Save the current results as the new baselines and print the changes.
@@ -69,10 +69,10 @@ pub struct Update {
     jobs: Jobs,
 }
 
-pub fn main(what: &What) -> Result<Exit> {
+pub fn main(what: &Action) -> Result<Exit> {
     match what {
-        What::Check(arguments) => check(arguments),
-        What::Update(arguments) => update(arguments),
+        Action::Check(arguments) => check(arguments),
+        Action::Update(arguments) => update(arguments),
     }
 }
 

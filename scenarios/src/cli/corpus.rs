@@ -23,13 +23,13 @@ use std::path::PathBuf;
 #[command(args_conflicts_with_subcommands = true)]
 pub struct Arguments {
     #[command(subcommand)]
-    what: Option<What>,
+    what: Option<Action>,
     #[command(flatten)]
     run: Run,
 }
 
 #[derive(Subcommand)]
-enum What {
+enum Action {
     /// Run regression cases and check every invariant.
     Run(Run),
     /// List regression cases with their invariants and reasons.
@@ -59,9 +59,9 @@ pub struct Folders {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     match &arguments.what {
         None => run(&arguments.run),
-        Some(What::Run(arguments)) => run(arguments),
-        Some(What::List(folders)) => print_answer(&listed(&corpus::all(&folders.corpus)?)),
-        Some(What::Add(arguments)) => add(arguments),
+        Some(Action::Run(arguments)) => run(arguments),
+        Some(Action::List(folders)) => print_answer(&listed(&corpus::all(&folders.corpus)?)),
+        Some(Action::Add(arguments)) => add(arguments),
     }
 }
 

@@ -44,7 +44,7 @@ fn overview(kinds: &[Kind], width: usize) -> String {
         let (all, list) = (names::all(*kind), command(["list", &text::id(kind)]));
         let what = if all.len() == 1 { kind.one().to_owned() } else { plural(*kind) };
         let line = format!("{:<26}{list}\n", format!("{} {what}", all.len()));
-        let names = || all.iter().map(|named| named.name).collect::<Vec<_>>().join(", ");
+        let names = || all.iter().map(|term| term.name).collect::<Vec<_>>().join(", ");
         if *kind == Kind::Scenarios { format!("{line}  {}\n\n", wrapped(&names(), width, 2)) } else { line }
     };
     let (explain, run) = (command(["explain", "NAME"]), command(["run", "NAME"]));
@@ -97,14 +97,14 @@ const fn note_and_details(kind: Kind) -> (&'static str, &'static [&'static str])
 }
 
 fn json(kinds: &[Kind]) -> String {
-    let one = |kind: Kind, named: &Term| {
-        let mut one = serde_json::json!({ "name": named.name, "about": named.about });
-        if let Some(id) = behaviours::released_id(named.name) {
+    let one = |kind: Kind, term: &Term| {
+        let mut one = serde_json::json!({ "name": term.name, "about": term.about });
+        if let Some(id) = behaviours::released_id(term.name) {
             one["name"] = id.into();
-            one["alias"] = named.name.into();
+            one["alias"] = term.name.into();
         }
         let mut points = protection::coverage().into_iter().filter(|_| kind == Kind::Coverage);
-        if let Some(point) = points.find(|point| point.id == named.name) {
+        if let Some(point) = points.find(|point| point.id == term.name) {
             one["due_in_1000_seeds"] = point.per_thousand_seeds.into();
             one["due_in_1000_swarm_seeds"] =
                 names::swarm_target(point.id).unwrap_or(point.per_thousand_seeds).into();
@@ -113,7 +113,7 @@ fn json(kinds: &[Kind]) -> String {
         one
     };
     let of_kind =
-        |kind: &Kind| (text::id(kind), names::all(*kind).iter().map(|named| one(*kind, named)).collect());
+        |kind: &Kind| (text::id(kind), names::all(*kind).iter().map(|term| one(*kind, term)).collect());
     let mut topics = kinds.iter().map(of_kind).collect();
     crate::compat::command_line::add_old_topics(&mut topics);
     text::as_json(&topics)
@@ -129,8 +129,8 @@ mod tests {
         assert!(overview.lines().count() <= 60, "{overview}");
         assert!((listed.lines().chain(overview.lines())).all(|line| line.chars().count() <= 80), "{listed}");
         let as_json = json(&Kind::shown());
-        for named in Kind::shown().into_iter().flat_map(names::all) {
-            assert!(listed.contains(named.name) && as_json.contains(named.name), "{}", named.name);
+        for term in Kind::shown().into_iter().flat_map(names::all) {
+            assert!(listed.contains(term.name) && as_json.contains(term.name), "{}", term.name);
         }
     }
 }

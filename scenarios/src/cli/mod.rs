@@ -99,7 +99,7 @@ enum Command {
     Compare(compare::Arguments),
     /// Check for slowdowns, or save results as baselines.
     #[command(subcommand)]
-    Baseline(baseline::What),
+    Baseline(baseline::Action),
     /// Find the highest load or the lowest limit that passes.
     Size(size::Arguments),
     /// Benchmark the engine or the simulator.

@@ -62,8 +62,8 @@ const GRACE: Duration = Duration::from_secs(20);
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { seeds, from, swarm, json, .. } = *arguments;
-    let every = protection::bugs();
-    let bugs = if arguments.bugs.is_empty() { &every } else { &arguments.bugs };
+    let all_bugs = protection::bugs();
+    let bugs = if arguments.bugs.is_empty() { &all_bugs } else { &arguments.bugs };
     let starts = if arguments.quick { 1 } else { arguments.starts };
     let shrinks = !arguments.quick && !arguments.no_shrink;
     enough_seeds(from, (starts - 1) * SEARCH_SPACING + seeds)?;

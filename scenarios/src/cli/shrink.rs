@@ -77,7 +77,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     };
     let first = FirstRun {
         fingerprint: Some(outcome.fingerprint),
-        seen: Some(CandidateResult::of(&outcome, invariant)),
+        result: Some(CandidateResult::of(&outcome, invariant)),
     };
     let small = match shrinking::shrink_from(&plan, invariant, first, &budget, &give_up) {
         Ok(small) => small,

@@ -69,7 +69,7 @@ pub fn shrink(
         return Ok((first, reproduction));
     }
     let mut second =
-        shrink_observed(plan, invariant, &mut Insistent(runner), observed).ok_or_else(not_broken)?;
+        shrink_observed(plan, invariant, &mut RetryingRunner(runner), observed).ok_or_else(not_broken)?;
     second.runs += first.runs;
     let improved = measure(&mut second, run_settings)?;
     Ok(if improved.failures > reproduction.failures { (second, improved) } else { (first, reproduction) })
@@ -81,13 +81,13 @@ fn observe_failure(
     invariant: &str,
     runner: &mut dyn Runner,
 ) -> Result<CandidateResult, RunError> {
-    let mut seen = runner.run(invariant, plan)?;
+    let mut result = runner.run(invariant, plan)?;
     for _ in 1..SAMPLE_RUNS {
-        if seen.broken.is_none() && seen.cut.is_none() && !signals::is_interrupted() {
-            seen = runner.run(invariant, plan)?;
+        if result.broken.is_none() && result.cut.is_none() && !signals::is_interrupted() {
+            result = runner.run(invariant, plan)?;
         }
     }
-    Ok(seen)
+    Ok(result)
 }
 
 /// Runs a result again, and gives it the fingerprint and the violation of a run that failed.
@@ -123,9 +123,9 @@ fn measure(shrunk: &mut Shrunk, run_settings: &RunSettings) -> Result<Reproducti
 }
 
 /// Accepts a candidate only if it fails [`REQUIRED_FAILURES`] times in a row.
-struct Insistent<'r>(&'r mut dyn Runner);
+struct RetryingRunner<'r>(&'r mut dyn Runner);
 
-impl Insistent<'_> {
+impl RetryingRunner<'_> {
     fn keeps_failing(&mut self, invariant: &str, plan: &Plan) -> Result<bool, OutOfTime> {
         for _ in 1..REQUIRED_FAILURES {
             if self.0.first_broken(invariant, &mut std::iter::once(plan.clone()))?.is_none() {
@@ -136,7 +136,7 @@ impl Insistent<'_> {
     }
 }
 
-impl Runner for Insistent<'_> {
+impl Runner for RetryingRunner<'_> {
     fn first_broken(
         &mut self,
         invariant: &str,
@@ -146,11 +146,11 @@ impl Runner for Insistent<'_> {
         let mut start = 0;
         loop {
             let remaining = Vec::from(&plans[start..]);
-            let Some((offset, seen)) = self.0.first_broken(invariant, &mut remaining.into_iter())? else {
+            let Some((offset, result)) = self.0.first_broken(invariant, &mut remaining.into_iter())? else {
                 return Ok(None);
             };
             if self.keeps_failing(invariant, &plans[start + offset])? {
-                return Ok(Some((start + offset, seen)));
+                return Ok(Some((start + offset, result)));
             }
             start += offset + 1;
         }
@@ -186,14 +186,14 @@ mod tests {
                 *runs += 1;
                 if *runs <= plan.schedule_seed {
                     let began = Default::default();
-                    let seen = CandidateResult {
+                    let result = CandidateResult {
                         fingerprint: [0; 32],
                         broken: None,
                         began,
                         covered: SimTime(0),
                         cut: None,
                     };
-                    return Ok(Some((index, seen)));
+                    return Ok(Some((index, result)));
                 }
             }
             Ok(None)
@@ -209,7 +209,7 @@ mod tests {
         let plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         let mut plans = (0..5).map(move |schedule_seed| Plan { schedule_seed, ..plan.clone() });
         let mut runner = Fading([0; 5]);
-        let found = Insistent(&mut runner).first_broken("any", &mut plans).unwrap();
+        let found = RetryingRunner(&mut runner).first_broken("any", &mut plans).unwrap();
         assert_eq!(found.map(|(index, _)| index), Some(3));
         assert_eq!(runner.0, [1, 2, 3, 3, 0]);
     }

@@ -43,14 +43,14 @@ pub fn time_limit() -> Duration {
 /// How long work may continue after a stop request.
 const GRACE: Duration = Duration::from_secs(300);
 
-/// What shrinking may use.
+/// The limits on shrinking one failure.
 #[derive(Clone, Copy, Debug)]
 pub struct Budget {
     /// Real time for one failure.
     pub time: Duration,
     /// The number of parallel runs.
     pub jobs: usize,
-    /// Polls that one run may use.
+    /// The maximum number of task polls in one run.
     pub max_polls: u64,
     /// Whether to show a progress bar.
     pub shown: bool,
@@ -66,7 +66,7 @@ pub struct ShrunkPlan {
     pub took: Duration,
     /// An internal error in a candidate run. It does not end the search.
     defect: Option<String>,
-    /// How often it fails, if it is for an external program whose runs differ.
+    /// How often the plan fails. Present only for an external program whose runs are not deterministic.
     reproduction: Option<Reproduction>,
 }
 
@@ -79,14 +79,14 @@ pub fn shrink(
     budget: &Budget,
     give_up: GiveUp<'_>,
 ) -> Result<ShrunkPlan, ShrinkError> {
-    shrink_from(plan, invariant, FirstRun { fingerprint, seen: None }, budget, give_up)
+    shrink_from(plan, invariant, FirstRun { fingerprint, result: None }, budget, give_up)
 }
 
-/// What is known of the run that found a failure.
+/// The results of the run that found a failure.
 pub struct FirstRun {
     pub fingerprint: Option<[u8; 32]>,
-    /// It saves running an external program again.
-    pub seen: Option<CandidateResult>,
+    /// Its result, which saves running an external program again.
+    pub result: Option<CandidateResult>,
 }
 
 /// Like [`shrink`], for a caller that has kept more of the first run.
@@ -127,7 +127,8 @@ pub fn shrink_from(
     let (shrunk, reproduction) = watched(GRACE, poll_stop, give_up, || {
         if plan.protection.is_external() {
             let run_settings = RunSettings { max_polls: budget.max_polls, ..RunSettings::default() };
-            let shrunk = external_shrinking::shrink(plan, invariant, first.seen, &mut runner, &run_settings);
+            let shrunk =
+                external_shrinking::shrink(plan, invariant, first.result, &mut runner, &run_settings);
             shrunk.map(|(shrunk, reproduction)| (shrunk, Some(reproduction)))
         } else {
             shrink::shrink(plan, invariant, &mut runner, first.fingerprint).map(|shrunk| (shrunk, None))
@@ -165,7 +166,7 @@ impl ShrunkPlan {
         )
     }
 
-    /// Whether it failed once during shrinking and never again.
+    /// Whether the plan failed once during shrinking and never again.
     pub fn never_reproduces(&self) -> bool {
         self.reproduction.as_ref().is_some_and(|reproduction| reproduction.failures == 0)
     }
@@ -246,9 +247,9 @@ pub struct CandidateRunner<'a> {
     pub deadline: Instant,
     /// Set to stop the candidates in progress.
     pub stop: Arc<AtomicBool>,
-    /// Polls that a whole run may use.
+    /// The maximum number of task polls in a run of the original plan.
     pub max_polls: u64,
-    /// Polls that a candidate may use; known once the original has run.
+    /// The maximum number of task polls in a candidate run. It is set once the original plan has run.
     pub candidate_polls: u64,
     /// Receives the current size and the number of runs.
     pub progress: &'a (dyn Fn(Size, u64) + Sync),
@@ -265,8 +266,9 @@ impl CandidateRunner<'_> {
         let ledger = LedgerOptions { invariants: only(invariant), unhashed: true, ..Default::default() };
         let (stop, poll_budget) = (Arc::clone(&self.stop), self.candidate_polls);
         let outcome = run(plan, RunOptions { ledger, poll_budget, stop, ..RunOptions::default() });
-        let seen = outcome.map(|outcome| CandidateResult::of(&outcome, invariant));
-        Some(seen).filter(|seen| !matches!(seen, Ok(CandidateResult { cut: Some(Cut::Interrupted), .. })))
+        let result = outcome.map(|outcome| CandidateResult::of(&outcome, invariant));
+        Some(result)
+            .filter(|result| !matches!(result, Ok(CandidateResult { cut: Some(Cut::Interrupted), .. })))
     }
 }
 
@@ -290,11 +292,11 @@ impl Runner for CandidateRunner<'_> {
             self.jobs,
             runs.take_while(|_| !decided.load(Ordering::Relaxed)),
             |_, plan| self.candidate(invariant, plan),
-            |_, seen| {
-                match seen {
+            |_, result| {
+                match result {
                     _ if decided.load(Ordering::Relaxed) => {}
                     None => decision = Err(OutOfTime),
-                    Some(Ok(seen)) if seen.breaks() => decision = Ok(Some((number, seen))),
+                    Some(Ok(result)) if result.breaks() => decision = Ok(Some((number, result))),
                     Some(Ok(_) | Err(RunError::Plan(_))) => {}
                     Some(Err(error)) => defect = Some(error.to_string()),
                 }
@@ -338,9 +340,9 @@ mod tests {
 
     #[test]
     fn a_plan_shrinks_to_a_minimal_case_unless_time_has_run_out() {
-        let small = shrunk(None, Duration::from_secs(600)).expect("it shrinks");
-        assert!(small.shrunk.one_minimal && small.defect.is_none());
-        assert_eq!((small.shrunk.to.actions, small.shrunk.to.nodes), (1, 2), "{:?}", small.shrunk.plan);
+        let minimal = shrunk(None, Duration::from_secs(600)).expect("it shrinks");
+        assert!(minimal.shrunk.one_minimal && minimal.defect.is_none());
+        assert_eq!((minimal.shrunk.to.actions, minimal.shrunk.to.nodes), (1, 2), "{:?}", minimal.shrunk.plan);
         let whole = shrunk(None, Duration::ZERO).expect("the plan violates the invariant");
         assert_eq!((whole.shrunk.to, whole.shrunk.one_minimal), (whole.shrunk.from, false));
     }
@@ -375,8 +377,8 @@ mod tests {
             };
             let mut in_time = runner(Duration::from_secs(600));
             let found = in_time.first_broken("commit/release", &mut batch()).expect("there is time");
-            let (number, seen) = found.expect("the injected bug shows");
-            assert_eq!((number, seen.broken.map(|broken| broken.invariant)), (2, Some("commit/release")));
+            let (number, result) = found.expect("the injected bug shows");
+            assert_eq!((number, result.broken.map(|broken| broken.invariant)), (2, Some("commit/release")));
             assert_eq!(in_time.first_broken("streams/one-digest", &mut batch()), Ok(None));
             assert_eq!(runner(Duration::ZERO).first_broken("commit/release", &mut batch()), Err(OutOfTime));
         }

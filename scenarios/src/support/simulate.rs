@@ -36,7 +36,7 @@ impl Invariants {
 pub struct RunSettings {
     /// Which invariants are checked.
     pub invariants: Invariants,
-    /// Polls that one run may use.
+    /// The maximum number of task polls in one run.
     pub max_polls: u64,
     /// Set to interrupt every run.
     pub stop: Arc<AtomicBool>,
@@ -116,9 +116,9 @@ fn gather_from<R, T: Send + 'static>(
     take: impl Fn(&mut T, &Line<'_>) + Send + 'static,
 ) -> Result<(R, T), RunError> {
     let gatherer = Arc::new(Mutex::new(Some(gatherer)));
-    let inside = Arc::clone(&gatherer);
+    let shared = Arc::clone(&gatherer);
     let sink = Box::new(move |line: &Line<'_>| {
-        if let Some(gatherer) = &mut *inside.lock().expect("gathering does not panic") {
+        if let Some(gatherer) = &mut *shared.lock().expect("gathering does not panic") {
             take(gatherer, line);
         }
     });

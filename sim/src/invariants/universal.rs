@@ -23,9 +23,9 @@ impl<I: Invariant> Invariant for PerBoot<I> {
         event_kinds![Booted, Panicked, ThreadStarted]
     }
 
-    fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>) {
+    fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, violations: &mut Vec<Violation>) {
         self.boots += u64::from(matches!(event, Event::Booted { .. }));
-        self.invariant.event(at, event, view, broken);
+        self.invariant.event(at, event, view, violations);
     }
 
     fn cases(&self) -> Option<CaseCounts> {
@@ -51,10 +51,10 @@ impl Invariant for NoPanic {
         &Self::ABOUT
     }
 
-    fn event(&mut self, at: SimTime, event: &Event<'_>, _: &dyn View, broken: &mut Vec<Violation>) {
+    fn event(&mut self, at: SimTime, event: &Event<'_>, _: &dyn View, violations: &mut Vec<Violation>) {
         if let Event::Panicked { node, life, message } = event {
             let saw = format!("a task of {node} panicked in boot {}: {message}", life.0);
-            broken.push(Violation { invariant: Self::ABOUT.id, at, node: Some(*node), saw });
+            violations.push(Violation { invariant: Self::ABOUT.id, at, node: Some(*node), saw });
         }
     }
 }
@@ -78,10 +78,10 @@ impl Invariant for NoThread {
         &Self::ABOUT
     }
 
-    fn event(&mut self, at: SimTime, event: &Event<'_>, _: &dyn View, broken: &mut Vec<Violation>) {
+    fn event(&mut self, at: SimTime, event: &Event<'_>, _: &dyn View, violations: &mut Vec<Violation>) {
         if let Event::ThreadStarted { node, life, task } = event {
             let saw = format!("an operating-system thread was started by task `{task}`, in boot {}", life.0);
-            broken.push(Violation { invariant: Self::ABOUT.id, at, node: Some(*node), saw });
+            violations.push(Violation { invariant: Self::ABOUT.id, at, node: Some(*node), saw });
         }
     }
 }

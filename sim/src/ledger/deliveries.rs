@@ -45,11 +45,11 @@ impl DeliveryStatus {
 }
 
 /// The number of dispatched messages, and of all other offered messages by cause.
-pub(crate) fn tally(endings: impl Iterator<Item = DeliveryStatus>) -> (u64, BTreeMap<&'static str, u64>) {
+pub(crate) fn tally(statuses: impl Iterator<Item = DeliveryStatus>) -> (u64, BTreeMap<&'static str, u64>) {
     let mut dispatched = 0;
     let mut losses = BTreeMap::new();
-    for ending in endings {
-        match ending {
+    for status in statuses {
+        match status {
             DeliveryStatus::NotIntended => {}
             DeliveryStatus::Dispatched => dispatched += 1,
             DeliveryStatus::Held => *losses.entry(STILL_HELD).or_default() += 1,

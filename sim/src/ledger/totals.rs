@@ -49,8 +49,8 @@ impl RunTotals {
         }
     }
 
-    pub fn finish(&mut self, at: SimTime, endings: impl Iterator<Item = DeliveryStatus>) -> Outcome {
-        let (dispatched, losses) = tally(endings);
+    pub fn finish(&mut self, at: SimTime, statuses: impl Iterator<Item = DeliveryStatus>) -> Outcome {
+        let (dispatched, losses) = tally(statuses);
         let crashes = Figure::new("Crashes", "crashes", Shape::Counts(std::mem::take(&mut self.crashes)));
         let operations = Shape::Counts([("flushes", self.flushes), ("writes", self.writes)].into());
         let operations = Figure::new("Disk operations", "operations", operations);

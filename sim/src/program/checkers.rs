@@ -2,7 +2,7 @@
 
 use super::attacks::forgeries::{Forgery, ForgeryStep};
 use super::prelude::*;
-use super::tried::{TopicReport, Tried};
+use super::tried::{TestedTopics, TopicReport};
 use crate::invariants::View;
 use crate::invariants::checker::Checkers;
 use crate::latency::Latency;
@@ -16,29 +16,33 @@ use std::any::Any;
 use std::mem::take;
 use std::sync::Arc;
 
-pub(super) struct Tally {
+pub(super) struct ProgramMonitor {
     plan: Arc<Plan>,
     checkers: Checkers<Box<dyn Invariant>>,
     /// Violations found in observations. They are reported with the next event, which gives them a line in the timeline.
     unreported: Vec<Violation>,
     totals: RunTotals,
-    endings: PerMessage<DeliveryStatus>,
+    statuses: PerMessage<DeliveryStatus>,
     /// Tracks the backlog, whether or not the invariant is selected.
     backlog: Explained,
     refused: BTreeMap<&'static str, u64>,
     latency: Latency,
-    tried: Option<Tried>,
+    tried: Option<TestedTopics>,
 }
 
-impl Tally {
-    pub fn new(plan: &Arc<Plan>, mut invariants: Vec<Box<dyn Invariant>>, tried: Option<Tried>) -> Self {
+impl ProgramMonitor {
+    pub fn new(
+        plan: &Arc<Plan>,
+        mut invariants: Vec<Box<dyn Invariant>>,
+        tried: Option<TestedTopics>,
+    ) -> Self {
         invariants.iter_mut().for_each(|invariant| invariant.begin(plan));
         Self {
             plan: Arc::clone(plan),
             checkers: Checkers::new(invariants),
             unreported: Vec::new(),
             totals: RunTotals::default(),
-            endings: PerMessage::default(),
+            statuses: PerMessage::default(),
             backlog: Explained::default(),
             refused: BTreeMap::new(),
             latency: Latency::default(),
@@ -47,8 +51,8 @@ impl Tally {
     }
 
     fn lose(&mut self, message: MessageId, cause: LossCause) {
-        if let Some(ending) = self.endings.get_mut(message) {
-            ending.lose(cause);
+        if let Some(status) = self.statuses.get_mut(message) {
+            status.lose(cause);
         }
     }
 
@@ -56,7 +60,7 @@ impl Tally {
         match event.seen::<NodeEvent>() {
             Some(NodeEvent::Acted { message, intended_ns, sent_ns, .. }) => {
                 self.totals.arrived += 1;
-                if self.endings.get_mut(message).is_some_and(DeliveryStatus::dispatch) {
+                if self.statuses.get_mut(message).is_some_and(DeliveryStatus::dispatch) {
                     self.latency.record(at.0 - intended_ns, at.0 - sent_ns);
                 }
             }
@@ -77,26 +81,26 @@ impl Tally {
     }
 }
 
-impl Monitor for Tally {
+impl Monitor for ProgramMonitor {
     fn backlog(&self) -> u64 {
         self.backlog.unresolved()
     }
 
-    fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>) {
+    fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, violations: &mut Vec<Violation>) {
         self.backlog.track(event);
         self.totals.event(at, event, &self.plan);
         if let Some(tried) = &mut self.tried {
             tried.event(event);
         }
         match *event {
-            Event::Intended { message, .. } => *self.endings.entry(message) = DeliveryStatus::Unexplained,
+            Event::Intended { message, .. } => *self.statuses.entry(message) = DeliveryStatus::Unexplained,
             Event::NotSent { message, cause, .. }
             | Event::FrameLost { message: Some(message), cause, .. } => self.lose(message, cause),
             _ => self.count_decision(at, event),
         }
-        self.checkers.event(event, &(at, view), broken);
+        self.checkers.event(event, &(at, view), violations);
         if !self.unreported.is_empty() {
-            broken.append(&mut self.unreported);
+            violations.append(&mut self.unreported);
         }
     }
 
@@ -107,14 +111,20 @@ impl Monitor for Tally {
         }
     }
 
-    fn finish(&mut self, at: SimTime, view: &dyn View, whole: bool, broken: &mut Vec<Violation>) -> Outcome {
-        broken.append(&mut self.unreported);
-        let mut outcome = self.totals.finish(at, self.endings.iter().map(|(_, ending)| *ending));
+    fn finish(
+        &mut self,
+        at: SimTime,
+        view: &dyn View,
+        is_complete: bool,
+        violations: &mut Vec<Violation>,
+    ) -> Outcome {
+        violations.append(&mut self.unreported);
+        let mut outcome = self.totals.finish(at, self.statuses.iter().map(|(_, status)| *status));
         let latency = Shape::Latency([("packet", take(&mut self.latency))].into_iter().collect());
         outcome.figures.shift_insert(0, "latency", Figure::new("Latency", "messages", latency));
         let refused = Shape::Counts(take(&mut self.refused));
         outcome.figures.shift_insert(1, "refused", Figure::new("Refused packets", "packets", refused));
-        self.checkers.finish(&self.plan, &(at, view), whole, broken, &mut outcome);
+        self.checkers.finish(&self.plan, &(at, view), is_complete, violations, &mut outcome);
         if let Some(tried) = self.tried.take() {
             tried.finish(view, &mut outcome);
         }

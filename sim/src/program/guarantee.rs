@@ -42,7 +42,8 @@ pub(crate) const SCOPES: &[&str] = &["node", "group"];
 pub(crate) const HORIZON_STARTS: &[&str] = &["accept", "last-seen"];
 pub(crate) const NEW_PACKET_RULES: &[&str] = &["accept", "challenge", "may-refuse", "always-challenge"];
 
-/// The keys of `[guarantee]`. A program has those that its invariants read: see [`Program::invariants`](super::Program::invariants).
+/// The keys of `[guarantee]`. A program's scenarios offer only the keys that its invariants read: see
+/// [`Program::invariants`](super::Program::invariants).
 pub const GUARANTEE_SECTION: Section = Keys::SECTION;
 
 const DEPENDENCIES: &[Dependency] = &[

@@ -43,7 +43,7 @@ pub trait Judge: Send + 'static {
     /// Coverage points to report even if their count is zero.
     const POINTS: &'static [&'static str] = &[];
 
-    /// Whether it calls [`Found::checked`] and [`Found::skipped`]. If so, reports list it even if it met no case.
+    /// Whether it calls [`Found::checked`] and [`Found::skipped`]. If so, reports list it even if it had no case to check.
     const COUNTS_CASES: bool = false;
 
     /// The [`EventKind`](crate::ledger::event::EventKind)s that it needs. Naming fewer only saves time.
@@ -76,14 +76,14 @@ pub struct Found<'a> {
     pub view: &'a dyn View,
     invariant: &'static str,
     broken: &'a mut Vec<Violation>,
-    met: &'a mut Met,
+    occurrences: &'a mut Occurrences,
     declared: &'a Declared,
     /// The number of tolerated deviations at this event.
     excused: u64,
 }
 
-/// How often each tolerated deviation was met, and each coverage point reached.
-struct Met {
+/// The counts of tolerated deviations and of coverage points.
+struct Occurrences {
     deviations: BTreeMap<&'static str, u64>,
     points: BTreeMap<&'static str, u64>,
     cases: CaseCounts,
@@ -124,17 +124,17 @@ impl Found<'_> {
 
     /// Counts a case that the invariant judged, whatever the result.
     pub fn checked(&mut self) {
-        self.met.cases.checked += 1;
+        self.occurrences.cases.checked += 1;
     }
 
     /// Counts a case that the invariant applies to but cannot judge.
     pub fn skipped(&mut self) {
-        self.met.cases.skipped += 1;
+        self.occurrences.cases.skipped += 1;
     }
 
     /// Counts a case as checked if it can be judged and as skipped otherwise. Returns `can_judge`.
     pub fn checked_if(&mut self, can_judge: bool) -> bool {
-        self.met.cases.count(can_judge)
+        self.occurrences.cases.count(can_judge)
     }
 
     /// Reports a violation, optionally at a node.
@@ -173,26 +173,26 @@ impl Found<'_> {
     /// skipped instead.
     pub fn tolerated(&mut self, deviation: &'static str) {
         self.excused += 1;
-        *self.met.deviations.entry(deviation).or_default() += 1;
+        *self.occurrences.deviations.entry(deviation).or_default() += 1;
     }
 
     /// Counts a coverage point.
     pub fn reached(&mut self, point: &'static str) {
-        *self.met.points.entry(point).or_default() += 1;
+        *self.occurrences.points.entry(point).or_default() += 1;
     }
 }
 
 struct Judged<J> {
     judge: J,
-    met: Met,
+    occurrences: Occurrences,
     declared: Declared,
 }
 
 /// Wraps a [`Judge`] as an [`Invariant`].
 pub fn judged<J: Judge>(judge: J) -> Box<dyn Invariant> {
     let points = J::POINTS.iter().map(|point| (*point, 0)).collect();
-    let met = Met { deviations: BTreeMap::new(), points, cases: CaseCounts::default() };
-    Box::new(Judged { judge, met, declared: Declared::default() })
+    let occurrences = Occurrences { deviations: BTreeMap::new(), points, cases: CaseCounts::default() };
+    Box::new(Judged { judge, occurrences, declared: Declared::default() })
 }
 
 impl<J: Judge> Judged<J> {
@@ -204,20 +204,20 @@ impl<J: Judge> Judged<J> {
         broken: &mut Vec<Violation>,
         call: impl FnOnce(&mut J, &mut Found<'_>),
     ) {
-        let checked_before = self.met.cases.checked;
+        let checked_before = self.occurrences.cases.checked;
         let mut found = Found {
             at,
             view,
             invariant: J::ABOUT.id,
             broken,
-            met: &mut self.met,
+            occurrences: &mut self.occurrences,
             declared: &self.declared,
             excused: 0,
         };
         call(&mut self.judge, &mut found);
-        let excused = found.excused.min(found.met.cases.checked - checked_before);
-        self.met.cases.checked -= excused;
-        self.met.cases.skipped += excused;
+        let excused = found.excused.min(found.occurrences.cases.checked - checked_before);
+        self.occurrences.cases.checked -= excused;
+        self.occurrences.cases.skipped += excused;
     }
 }
 
@@ -261,15 +261,15 @@ impl<J: Judge> Invariant for Judged<J> {
     }
 
     fn deviations(&self, into: &mut BTreeMap<&'static str, u64>) {
-        into.extend(&self.met.deviations);
+        into.extend(&self.occurrences.deviations);
     }
 
     fn coverage(&self, into: &mut BTreeMap<&'static str, u64>) {
-        into.extend(&self.met.points);
+        into.extend(&self.occurrences.points);
     }
 
     fn cases(&self) -> Option<CaseCounts> {
-        (J::COUNTS_CASES || self.met.cases != CaseCounts::default()).then_some(self.met.cases)
+        (J::COUNTS_CASES || self.occurrences.cases != CaseCounts::default()).then_some(self.occurrences.cases)
     }
 
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {

@@ -79,7 +79,7 @@ use crate::world::{DATA_DIRECTORY, Node, World};
 use attacks::Attack;
 use attacks::generate::Attacks;
 use bytes::Bytes;
-use checkers::Tally;
+use checkers::ProgramMonitor;
 use checks::{AcceptedAsGuaranteed, Authentic, Delivers, RefusalBound};
 use groundhog_engine::host::disk::DiskPath;
 use guarantee::Guarantee;
@@ -88,7 +88,7 @@ use prelude::*;
 use serde_json::Value;
 use std::sync::Arc;
 use transport::Transport;
-use tried::Tried;
+use tried::TestedTopics;
 
 /// The code that every node runs. One value serves all nodes and runs, so it must hold no mutable state.
 pub trait Program: Send + Sync + 'static {
@@ -250,7 +250,8 @@ pub fn protected<P: Program>(program: P) -> Protected {
         deviations: P::DEVIATIONS.to_vec(),
         coverage: P::COVERAGE.to_vec(),
     };
-    Programmed { program: Arc::new(program), vocabulary, guarantee_keys, has_attacks, counts_topics }.into()
+    ProgramProtection { program: Arc::new(program), vocabulary, guarantee_keys, has_attacks, counts_topics }
+        .into()
 }
 
 /// Maps a DID to its node.
@@ -281,17 +282,18 @@ fn is_optional<P: Program>(key: &Key) -> bool {
     P::OPTIONAL_SECTIONS.iter().flat_map(|section| section.keys).any(|optional| optional.path == key.path)
 }
 
-struct Programmed<P> {
+struct ProgramProtection<P> {
     program: Arc<P>,
     guarantee_keys: Section,
     /// Whether its scenarios have the common `[attacks]` section.
     has_attacks: bool,
-    /// Whether its runs count what they have [`tried`]. The remedies for the rest need the keys of `[attacks]` and `[guarantee]`.
+    /// Whether runs count the attacks and faults that reached the program (see [`tried`]). The advice on what was not
+    /// tested needs the keys of `[attacks]` and `[guarantee]`.
     counts_topics: bool,
     vocabulary: Vocabulary,
 }
 
-impl<P: Program> Protection for Programmed<P> {
+impl<P: Program> Protection for ProgramProtection<P> {
     fn id(&self) -> &str {
         P::ID
     }
@@ -381,10 +383,10 @@ impl<P: Program> Protection for Programmed<P> {
             store_root: DiskPath::new(DATA_DIRECTORY),
             gives_out: EventMask::ALL,
             readers: Readers {
-                monitor: Box::new(Tally::new(
+                monitor: Box::new(ProgramMonitor::new(
                     plan,
                     invariants.collect(),
-                    self.counts_topics.then(|| Tried::new(plan)),
+                    self.counts_topics.then(|| TestedTopics::new(plan)),
                 )),
                 names: Names::new(account_of(plan), &["packet"], plan),
                 subjects: Box::new(event::Subjects::default()),

@@ -113,12 +113,12 @@ impl Peer {
     }
 
     /// Like [`ready`](Self::ready), and lets invariants inspect the node's state:
-    /// [`View::asked`](crate::invariants::View::asked) returns the result of `says`.
+    /// [`View::asked`](crate::invariants::View::asked) returns the result of `snapshot`.
     ///
-    /// `says` can run during any call to this peer or its host. It must not call either, or take a lock that is held across
+    /// `snapshot` can run during any call to this peer or its host. It must not call either, or take a lock that is held across
     /// such a call.
-    pub fn ready_to_say<T: Any>(&self, says: impl Fn() -> T + Send + 'static) {
-        self.0.ready(Some(Box::new(move || Some(Box::new(says())))));
+    pub fn ready_to_say<T: Any>(&self, snapshot: impl Fn() -> T + Send + 'static) {
+        self.0.ready(Some(Box::new(move || Some(Box::new(snapshot())))));
     }
 
     /// Exits the process, for example after a disk error. The node restarts after a short delay. `reason` is a kebab-case

@@ -12,7 +12,7 @@ const VERIFICATIONS: u64 = 2;
 /// Bytes that a packet has in addition to its payload, such as names, numbers and a signature.
 const OVERHEAD_BYTES: u64 = 1_024;
 
-/// Everything that is sent. A replay counts as a burst of one packet.
+/// All bursts. A replay counts as a burst of one packet.
 fn bursts(plan: &Plan) -> impl Iterator<Item = (&Action, Burst)> {
     plan.actions.iter().filter_map(|action| match Step::read(&action.act).ok()? {
         Step::Send(burst) => Some((action, burst)),

@@ -60,7 +60,7 @@ pub(super) struct Transport {
     accepted_as_copy: BTreeSet<(NodeId, MessageId)>,
     server: Option<NodeId>,
     has_horizon: bool,
-    /// Whether the run counts what it has [tried](super::tried).
+    /// Whether the run counts the [attacks and faults that reached the program](super::tried).
     counts_topics: bool,
     alter: Alter,
     /// What each node has declared.
@@ -165,7 +165,8 @@ impl Transport {
     }
 }
 
-/// Work that a run with replays of accepted packets must wait for. Replays are not part of the backlog of messages.
+/// The amount of unfinished work that delays the end of a run which replays accepted packets. The backlog of messages
+/// does not include replays.
 pub(super) fn unfinished(world: &World) -> u64 {
     let transport = world.protection_state::<Transport>();
     if !transport.history.is_kept {

@@ -9,14 +9,14 @@ use crate::plan::{Death, DiskProfile};
 use crate::tested::{LONG_RUN_MESSAGES, Tested, Topic};
 use crate::units::REPLAYED;
 
-/// An observation for [`Tried`]. Invariants do not see it.
+/// An observation for [`TestedTopics`]. Invariants do not see it.
 pub(crate) enum TopicReport {
     #[cfg_attr(
         not(feature = "external"),
         expect(dead_code, reason = "only an external program reports this")
     )]
     Tried(Topic),
-    /// The program, or the way in which it is run, rules the topic out.
+    /// The topic cannot be tested with this program, or with the way in which it is run.
     Unavailable(Topic),
     /// The node could not use its server for the packet that it is deciding.
     #[cfg_attr(
@@ -28,7 +28,7 @@ pub(crate) enum TopicReport {
     Decided { packet: Packet, is_accepted: bool },
 }
 
-/// What a node has been through so far.
+/// The faults that a node has experienced so far.
 #[derive(Clone, Copy, Default)]
 struct Progress {
     new_packets: u64,
@@ -39,7 +39,7 @@ struct Progress {
     has_missed_server: bool,
 }
 
-pub(super) struct Tried {
+pub(super) struct TestedTopics {
     is_disk_strict: bool,
     server: Option<NodeId>,
     nodes: Vec<Progress>,
@@ -49,7 +49,7 @@ pub(super) struct Tried {
     tested: Tested,
 }
 
-impl Tried {
+impl TestedTopics {
     pub fn new(plan: &Plan) -> Self {
         let server = plan.protection.server(plan);
         Self {
@@ -85,7 +85,7 @@ impl Tried {
             }
             _ => {}
         }
-        // In a pass, such a refusal was excused, although the forgery may have caused it.
+        // If the run passes, this refusal was excused, although the forgery may have caused it.
         if let Some(NodeEvent::Refused { message, node, in_order: true, why, .. }) = event.seen::<NodeEvent>()
             && why != CHALLENGE
             && self.nodes[node.index()].has_decided_forgery

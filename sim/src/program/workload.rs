@@ -327,7 +327,7 @@ pub(super) fn generate_replays(draft: &mut Draft, routes: &BurstsByRoute) {
         let mut number = dice.below(sent.iter().map(|(_, burst)| u64::from(burst.count)).sum());
         if let Some(aim) = dice.aim {
             at_us = aim.at_us;
-            // The older half has been sent by then, even if arrivals are random.
+            // The older half of the messages has been sent by then, even if arrivals are random.
             number = dice.below(sent_before(sent, at_us) / 2 + 1);
         }
         let after_us = draft.roll::<u64>(&LOAD.replay_after_ms, &mut dice) * 1_000;

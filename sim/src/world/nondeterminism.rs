@@ -15,12 +15,12 @@ use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use std::time::{Instant, SystemTime};
 
-macro_rules! plants {
-    ($($variant:ident, $id:literal, $says:literal;)*) => {
+macro_rules! kinds {
+    ($($variant:ident, $id:literal, $description:literal;)*) => {
         /// A kind of nondeterminism to inject.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Nondeterminism {
-            $(#[doc = $says] $variant,)*
+            $(#[doc = $description] $variant,)*
         }
 
         impl Nondeterminism {
@@ -37,14 +37,14 @@ macro_rules! plants {
             /// A description of what it does and of the expected result.
             pub const fn description(self) -> &'static str {
                 match self {
-                    $(Self::$variant => $says,)*
+                    $(Self::$variant => $description,)*
                 }
             }
         }
     };
 }
 
-plants! {
+kinds! {
     MapBefore, "map-before",
         "The order of two sends comes from a std map built before the run. No random number is drawn; `--check` names the event.";
     CounterBefore, "counter-before",
@@ -86,7 +86,7 @@ pub struct InjectedNondeterminism {
     order: OnceLock<Vec<u64>>,
     /// A counter that a background thread increments until this is dropped.
     counter: Option<Arc<AtomicU64>>,
-    struck: AtomicBool,
+    has_started_thread: AtomicBool,
 }
 
 impl InjectedNondeterminism {
@@ -95,7 +95,7 @@ impl InjectedNondeterminism {
         let order =
             if plant == Nondeterminism::MapBefore { order_of_a_map().into() } else { OnceLock::new() };
         let counter = (plant == Nondeterminism::CounterBefore).then(start_counting);
-        Self { plant, order, counter, struck: AtomicBool::new(false) }
+        Self { plant, order, counter, has_started_thread: AtomicBool::new(false) }
     }
 
     /// Whether a map's iteration order decides the order in which pairs of messages are sent.
@@ -113,19 +113,21 @@ impl InjectedNondeterminism {
 
     /// The size of the next message, if this kind of injection controls it.
     pub fn bytes(&self) -> Option<u32> {
-        let drawn = match self.plant {
+        let value = match self.plant {
             Nondeterminism::CounterBefore => self.counter.as_deref().map_or(0, next_count),
             Nondeterminism::EntropyInside => entropy(),
             Nondeterminism::ClockInside => time(),
             _ => return None,
         };
-        Some(1 + u32::try_from(drawn % SIZES).expect("below a thousand"))
+        Some(1 + u32::try_from(value % SIZES).expect("below a thousand"))
     }
 
     /// Called by a sending task before it signs. Starts a thread or hangs, if that is the injection.
     pub async fn before_signing(&self) {
         match self.plant {
-            Nondeterminism::ThreadInside if !self.struck.swap(true, Ordering::Relaxed) => start_a_thread(),
+            Nondeterminism::ThreadInside if !self.has_started_thread.swap(true, Ordering::Relaxed) => {
+                start_a_thread()
+            }
             Nondeterminism::TaskWithoutEnd => {
                 std::future::poll_fn(|task| {
                     task.waker().wake_by_ref();
@@ -149,13 +151,13 @@ impl InjectedNondeterminism {
 }
 
 /// The keys of a new standard `HashMap`, in iteration order.
-#[expect(clippy::disallowed_types, reason = "its order is what is planted")]
+#[expect(clippy::disallowed_types, reason = "its order is the injected nondeterminism")]
 fn order_of_a_map() -> Vec<u64> {
     let map: std::collections::HashMap<u64, ()> = (0..KEYS).map(|key| (key, ())).collect();
     map.into_keys().collect()
 }
 
-#[expect(clippy::disallowed_methods, reason = "a thread inside the run is what is planted")]
+#[expect(clippy::disallowed_methods, reason = "a thread inside the run is the injected nondeterminism")]
 fn start_a_thread() {
     drop(std::thread::spawn(|| ()));
 }
@@ -178,7 +180,7 @@ fn time() -> u64 {
 }
 
 /// Starts a thread that increments the returned counter until the counter is dropped.
-#[expect(clippy::disallowed_methods, reason = "a thread beside the run is what is planted")]
+#[expect(clippy::disallowed_methods, reason = "a thread beside the run is the injected nondeterminism")]
 fn start_counting() -> Arc<AtomicU64> {
     let count = Arc::new(AtomicU64::new(0));
     let counting = Arc::downgrade(&count);

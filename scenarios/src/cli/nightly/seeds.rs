@@ -21,7 +21,7 @@ const MAX_STRETCH: Duration = Duration::from_secs(20);
 /// By default, random settings take the first fifth of each round and fresh seeds the rest, so that an interrupted run has both.
 const ROUND: Duration = Duration::from_secs(300);
 
-/// The minimum length of a stretch of fresh seeds, while there is time.
+/// The minimum time between shrinking passes, unless less time is left.
 const MIN_STRETCH: Duration = Duration::from_secs(1);
 
 impl Worker<'_> {
@@ -45,14 +45,7 @@ impl Worker<'_> {
 
     /// Runs one seed of each scenario before the first long one, and returns the speed at which they ran.
     pub fn first_seeds(&self, end: Instant) -> Pace {
-        let events = || {
-            self.results
-                .tally()
-                .by_target
-                .iter()
-                .map(|target_results| target_results.totals.events)
-                .sum::<u64>()
-        };
+        let events = || self.results.tally().by_target.iter().map(|target| target.totals.events).sum::<u64>();
         let events_before = events();
         let began = Instant::now();
         let short = self.first_round().into_iter().take_while(|item| !item.is_long());
@@ -107,7 +100,8 @@ impl Worker<'_> {
         self.arguments.random_runs.or(self.night.seeds.map(|_| 0))
     }
 
-    /// A requested number of random runs precedes the fresh seeds and may take four fifths of the time until `end`.
+    /// Runs the number of random settings that the command line requests, if any. They come before the fresh seeds,
+    /// and may take four fifths of the time until `end`.
     pub fn requested_random_runs(&self, end: Instant) {
         if self.random_runs_requested().is_some() {
             let now = Instant::now();

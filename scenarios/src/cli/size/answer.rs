@@ -20,7 +20,7 @@ pub enum Status {
     Bracketed,
     AllPass,
     NonePass,
-    /// Values passed, but their trials do not answer the question.
+    /// Some values passed, but the answer is withheld because their trials do not test what was asked.
     Inconclusive,
     /// There was no requirement.
     Measured,
@@ -38,10 +38,10 @@ pub struct Warning {
 pub struct Answer {
     pub status: Status,
     pub boundary: Option<Boundary>,
-    /// The other end of the interval whose safe end is the answer.
+    /// The answer is the safe end of an interval in which noise decides. This is the other end.
     pub clearly_bad: Option<i64>,
     pub sentence: String,
-    /// The interval in words, if noise makes it wider than the precision.
+    /// A description of that interval, if it is wider than the precision.
     interval: Option<String>,
     pub assumptions: Option<String>,
     /// What fails at the first bad value, and which limit is reached there.
@@ -93,7 +93,7 @@ impl Answer {
         }
     }
 
-    /// What follows the sentence, as labels and texts.
+    /// The details that are printed below the answer, as labels and texts.
     pub fn details(&self) -> Vec<(&'static str, &str)> {
         let texts = [
             ("interval", &self.interval),

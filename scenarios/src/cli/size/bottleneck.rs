@@ -1,4 +1,4 @@
-//! Explains why a trial fails: the requirement that it misses, and the limit or resource that binds.
+//! Explains why a trial fails: the requirement that it misses, and the limit or resource that is exhausted.
 
 use super::trials::Trial;
 use crate::support::sizing::column::Unit;
@@ -17,7 +17,7 @@ const FULL_BY_DESIGN: [&str; 3] = ["seen-table", "busiest-store", "lease"];
 /// The resource behind each of [`UTILISATION`].
 const RESOURCES: [&str; 3] = ["the disk", "the CPU", "a link"];
 
-/// From this utilisation on, messages wait for a resource about as long as it serves them.
+/// At this utilisation, a message waits for a resource about as long as it then uses it.
 const BUSY_PERCENT: u64 = 50;
 
 /// Whether a gauge is a table or quota whose exhaustion can explain a failure.
@@ -68,7 +68,7 @@ fn symptoms(trial: &Trial, checks: &[Check]) -> Vec<String> {
     symptoms
 }
 
-/// The name after `prefix` of the highest count.
+/// Finds the highest count whose name starts with `prefix`, and returns the rest of its name.
 fn most_frequent<'m>(metrics: &'m Metrics, prefix: &str) -> Option<&'m str> {
     let counts = metrics.iter().filter_map(|(name, metric)| match metric {
         Metric::Count { count, .. } if count > 0.0 => Some((name.strip_prefix(prefix)?, count)),

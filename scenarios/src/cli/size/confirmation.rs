@@ -16,7 +16,7 @@ pub fn has_traffic(scenario: &Scenario) -> bool {
     AMOUNT_KEYS.iter().any(|key| largest(scenario, key) > 0)
 }
 
-/// Whether some fault or burst is a number per run instead of a rate. Those strike only the measured time.
+/// Whether some fault or burst is a number per run instead of a rate. Such faults occur only in the measured time.
 fn has_counts(scenario: &Scenario) -> bool {
     Series::all(scenario).iter().any(|series| series.period_ms().is_none())
 }
@@ -31,7 +31,7 @@ pub fn longer(scenario: &Scenario, settings: &[Setting], checks: &[Check]) -> Ve
         let warmup_ms = largest(scenario, WARMUP);
         let requested_us = largest(scenario, DURATION).unsigned_abs() * 1_000;
         let duration_ms = (fitted_duration_us(scenario, requested_us) / 1_000).cast_signed();
-        // A longer warm-up would take its share of faults that choose their own times, and dilute ratios of the whole run.
+        // Faults at random times would also fall in a longer warm-up, which would dilute ratios over the whole run.
         let spans_warmup = Series::all(scenario).iter().any(|series| !series.is_placed())
             || checks.iter().any(|check| check.column.is_whole_run_ratio());
         if !has_counts(scenario) {

@@ -146,7 +146,7 @@ impl VariedKey {
         }
     }
 
-    /// A stored value as `--set` takes it.
+    /// Formats a stored value the way `--set` accepts it.
     pub fn format(self, value: i64) -> String {
         match self {
             Self::Nodes => value.to_string(),
@@ -218,7 +218,7 @@ fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> {
     let mut defaults = Question::of_file(name, &text, &settings)?;
     let given = arguments.question.clone();
     if defaults.vary.is_none() && given.vary.is_none() {
-        // A misspelled key explains the missing question better than its absence does.
+        // Report a misspelled key first, because it may be why there is no question.
         arguments.plan_options.targets(name)?;
     }
     // Setting or varying the file's `by` key replaces the file's list of values.
@@ -228,7 +228,7 @@ fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> {
     Ok(given.or(defaults))
 }
 
-/// Has the scenario reader check every combination of values before anything runs.
+/// Validates every combination of values with the scenario reader before anything runs.
 fn read_values(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) -> Result<(VariedKey, Values)> {
     let mut varied = VariedKey::Nodes;
     let mut values = Vec::new();

@@ -97,7 +97,7 @@ fn answer(name: &str, arguments: &Arguments) -> Result<Exit> {
         text::json(&summary::of_search(&results));
     } else if arguments.csv {
         text::out(&results.csv());
-        // The trials alone would hide the warnings.
+        // CSV has only the trials, so print the warnings separately.
         text::err(results.answers_text());
     } else {
         text::out(&results.terminal());

@@ -12,10 +12,10 @@ use groundhog_sim::plan::series::is_fault_key;
 /// A confirmation that moves the answer by more than this, beyond the precision, shows that the trials are too short.
 const MAX_SHIFT_PERCENT: u128 = 5;
 
-/// The same for random trials, whose search is noisy.
+/// The larger limit that applies to random trials, whose search is noisy.
 const MAX_RANDOM_SHIFT_PERCENT: u128 = 25;
 
-/// The first objection to a finding that has passing values, as a clause.
+/// The first reason to withhold an answer although some values passed, as a clause.
 pub fn find(experiment: &Experiment<'_>, series: &Series, finding: &Finding) -> Option<String> {
     let verdicts = finding.decisive();
     let values = match verdicts.boundary() {
@@ -31,7 +31,8 @@ pub fn find(experiment: &Experiment<'_>, series: &Series, finding: &Finding) -> 
         .or_else(|| unsteady(experiment, series, finding))
 }
 
-/// A violation that most seeds do not show marks no boundary: it can be just as frequent at the values that passed.
+/// Objects if the failing value failed only by a violation that most seeds do not show. Such a violation can be just
+/// as frequent at the values that passed.
 fn rare_violation(experiment: &Experiment<'_>, series: &Series, finding: &Finding) -> Option<String> {
     let trial = series.trial(finding.decisive().boundary()?.bad, false);
     let invariant = trial.violated.filter(|_| 2 * trial.violating_seeds <= trial.seeds)?;
@@ -67,7 +68,7 @@ fn weakens_question(
     let varied = experiment.varied.path();
     let has_traffic = has_traffic(&trial.scenario);
     let Some(applied) = *applied else {
-        // The details of a fault are rightly unused in the trial that has none of it.
+        // A fault's other keys are expected to be unused in a trial where its count is zero.
         let mut axes = series.case.iter().map(|setting| setting.key.as_str()).chain([varied]);
         let is_switched_off =
             axes.any(|axis| axis != key && is_fault_key(axis) && largest(&trial.scenario, axis) == 0);

@@ -94,7 +94,7 @@ impl<'a> Results<'a> {
     fn trials_table(&self, series: &Series) -> String {
         let has_verdicts = !self.checks.is_empty();
         let varied = self.experiment.varied;
-        // The answer has the full key, so the table saves the width of its section.
+        // The answer shows the full key, so the table omits the section name to save width.
         let mut head = vec![varied.path().split_once('.').map_or(varied.path(), |(_, name)| name)];
         if has_verdicts {
             head.push("result");

@@ -6,16 +6,16 @@ use crate::support::sizing::search::Phase;
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
 
-/// The most seeds that the spread of a random trial can ask for.
+/// The maximum number of seeds that a random trial runs to narrow its confidence interval.
 const MAX_SEEDS: u64 = 32;
 
-/// The same if only latencies vary.
+/// The maximum number of seeds if only latencies vary between seeds.
 const MAX_JITTER_SEEDS: u64 = 8;
 
 /// A random trial that clearly fails stops after this many seeds.
 const FIRST_BATCH: u64 = 4;
 
-/// The seeds of a random trial that decides no answer.
+/// The number of seeds of a random trial whose verdict does not decide the answer.
 const GUIDING_SEEDS: u64 = 3;
 
 /// The sources of differences between the seeds of a scenario, besides the jitter of links and disks.
@@ -23,9 +23,9 @@ const GUIDING_SEEDS: u64 = 3;
 pub struct Randomness {
     /// Chance decides when single messages arrive, or what happens to them.
     pub per_message: bool,
-    /// It has faults or bursts, whose phase differs.
+    /// The scenario has faults or bursts, whose timing differs between seeds.
     has_series: bool,
-    /// Some of those are faults, as opposed to bursts and floods.
+    /// The scenario has faults, as opposed to only bursts and floods.
     pub has_faults: bool,
     /// Some seeds may be much worse than most: faults can coincide, or settings are sampled.
     has_outliers: bool,
@@ -80,7 +80,7 @@ pub struct Sampling {
 #[derive(Clone, Copy, Debug)]
 pub struct SeedRange {
     pub first: u64,
-    /// It cannot pass with fewer.
+    /// The minimum number of seeds for a trial to pass.
     pub to_pass: u64,
     pub most: u64,
 }
@@ -92,7 +92,7 @@ impl SeedRange {
 }
 
 impl Sampling {
-    /// The most seeds of any trial.
+    /// The maximum number of seeds of any trial.
     pub fn most_seeds(self) -> u64 {
         let seeds = self.seeds.unwrap_or(1);
         match (self.seeds, self.confirm_seeds) {

@@ -23,7 +23,7 @@ const DEFAULT_COLUMNS: [&str; 4] = ["goodput", "p50", "p99", "refused%"];
 /// A question about only these metrics may be about an overloaded system. In any other, overload fails a trial.
 const OVERLOAD_METRICS: [&str; 3] = ["offered", "goodput", "backlog"];
 
-/// The most seeds of one trial whose results are held separately at a time.
+/// The maximum number of seeds that one trial runs in a batch. Their results stay in memory until the batch ends.
 const BATCH_SEEDS: u64 = 256;
 
 /// The runs of one value.
@@ -177,7 +177,7 @@ enum Stop {
     Incomplete,
 }
 
-/// Answers a search's questions by simulating.
+/// Runs the trials of a search in the simulator.
 struct Simulation<'a> {
     runner: &'a Runner<'a>,
     experiment: &'a Experiment<'a>,
@@ -243,7 +243,7 @@ impl Simulation<'_> {
         trial.seeds..goal.clamp(trial.seeds, trial.seeds + BATCH_SEEDS)
     }
 
-    /// Runs the next seeds of all trials together. Returns whether any trial had some.
+    /// Runs the next seeds of all trials together. Returns false if no trial needed more seeds.
     fn advance(&mut self, open: &mut [OpenTrial]) -> Result<bool, Stop> {
         let mut owners = Vec::new();
         let mut runs = Vec::new();
@@ -308,7 +308,7 @@ impl Simulation<'_> {
         for (check, samples) in checks.iter().zip(samples) {
             confirmation::check_undiluted(&trial.scenario, check)
                 .map_err(|why| format!("--require {why}"))?;
-            // A trial that only guides the search takes its metrics at face value.
+            // A trial that only guides the search is judged by its measured values, without confidence bounds.
             let samples = if self.experiment.is_decisive(trial.phase) { &samples[..] } else { &[] };
             let chance =
                 Chance { per_message: trial.randomness.per_message, per_fault: trial.randomness.has_faults };

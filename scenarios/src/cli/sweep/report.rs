@@ -204,27 +204,27 @@ impl Sweep<'_> {
         let mut failure = Failure::new(Exit::Broken, *invariant, saw).repeat(&repeat);
         let budget = self.arguments.jobs.budget();
         let give_up = give_up.filter(|_| number <= MAX_SHRUNK);
-        let smallest =
+        let minimal =
             give_up.map(|give_up| ShrinkResult::of(shrink(&plan, invariant, None, &budget, give_up), folder));
         let mut unshrunk = None;
         if !self.monitor.is_stopped() {
-            if !matches!(smallest, Some(ShrinkResult::Case { .. })) {
+            if !matches!(minimal, Some(ShrinkResult::Case { .. })) {
                 unshrunk = Explanation::attempt(&plan, invariant, &self.run_settings());
             }
-            let explanation = unshrunk.as_ref().or_else(|| smallest.as_ref()?.explanation());
+            let explanation = unshrunk.as_ref().or_else(|| minimal.as_ref()?.explanation());
             let known_diagnosis = explanation.and_then(Explanation::diagnosis);
             failure.details = diagnosis::details(&plan, invariant, known_diagnosis, Some(folder));
         }
         if let Some(explanation) = &unshrunk {
             failure = explanation.add_to(failure);
         }
-        if let Some(smallest) = &smallest {
-            failure = smallest.add_to(failure, self.plan.bugs.is_empty());
+        if let Some(minimal) = &minimal {
+            failure = minimal.add_to(failure, self.plan.bugs.is_empty());
         }
-        let explanation = unshrunk.as_ref().or_else(|| smallest.as_ref()?.explanation());
+        let explanation = unshrunk.as_ref().or_else(|| minimal.as_ref()?.explanation());
         let failure = also_broke(failure.detail("first found", found), also, explanation);
         let flaky =
-            if let Some(ShrinkResult::Flaky(flaky)) = smallest { Some(flaky.repeat(repeat)) } else { None };
+            if let Some(ShrinkResult::Flaky(flaky)) = minimal { Some(flaky.repeat(repeat)) } else { None };
         flaky.into_iter().chain([failure]).collect()
     }
 

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct TargetResults {
-    /// Sums and first failures.
+    /// The totals over all seeds, with the first violation of each invariant.
     pub totals: Totals,
     /// The seed after the highest one that has finished.
     pub next_seed: u64,
@@ -26,7 +26,7 @@ pub struct TargetResults {
     fingerprints: Sha256,
     /// The first seed that failed the determinism check.
     pub differs: Option<(u64, Failure)>,
-    /// The first run without an outcome.
+    /// The first seed whose run ended in an error instead of an outcome.
     pub failed: Option<(u64, Failure)>,
     /// The seed and the run in which an external program first violated each invariant. Shrinking starts from there.
     #[serde(skip)]
@@ -78,7 +78,7 @@ pub struct Tally {
 impl Tally {
     /// Creates an empty tally. `keep_only` retains the plan and outcome of a single run.
     pub fn new<'n>(scenarios: impl Iterator<Item = &'n str>, keep_only: bool) -> Self {
-        let target_results = |scenario| TargetResults {
+        let results = |scenario| TargetResults {
             totals: Totals::new(scenario),
             next_seed: 0,
             postponed: BTreeSet::new(),
@@ -87,12 +87,7 @@ impl Tally {
             failed: None,
             first_violations: BTreeMap::new(),
         };
-        Self {
-            by_target: scenarios.map(target_results).collect(),
-            only: None,
-            keep_only,
-            is_resumable: false,
-        }
+        Self { by_target: scenarios.map(results).collect(), only: None, keep_only, is_resumable: false }
     }
 
     /// Adds one run. The runs of one target must come in order of seed.
@@ -107,42 +102,42 @@ impl Tally {
         seed: u64,
         summary: Result<RunSummary, Box<Failure>>,
     ) {
-        let target_results = &mut self.by_target[target];
+        let results = &mut self.by_target[target];
         let summary = match summary {
             Ok(summary) => summary,
-            Err(failure) => return target_results.fail(seed, *failure),
+            Err(failure) => return results.fail(seed, *failure),
         };
         if self.is_resumable && summary.is_inconclusive {
-            return target_results.postpone(seed);
+            return results.postpone(seed);
         }
-        target_results.mark_done(seed);
-        target_results.totals.add(summary.totals);
-        target_results.fingerprints.update(seed.to_le_bytes());
-        target_results.fingerprints.update(summary.fingerprint);
+        results.mark_done(seed);
+        results.totals.add(summary.totals);
+        results.fingerprints.update(seed.to_le_bytes());
+        results.fingerprints.update(summary.fingerprint);
         if let Some(difference) = summary.difference {
-            target_results.differs.get_or_insert((seed, difference));
+            results.differs.get_or_insert((seed, difference));
         }
-        for (invariant, seen) in summary.violations {
-            target_results.first_violations.entry(invariant).or_insert((seed, seen));
+        for (invariant, result) in summary.violations {
+            results.first_violations.entry(invariant).or_insert((seed, result));
         }
         self.only = summary.run;
     }
 
     /// The number of runs so far.
     pub fn runs(&self) -> u64 {
-        self.by_target.iter().map(|target_results| target_results.totals.seeds).sum()
+        self.by_target.iter().map(|results| results.totals.seeds).sum()
     }
 
     /// Whether a run of an external program was aborted. No more seeds start then, because a hang costs one timeout per seed.
     pub fn has_aborted_program(&self) -> bool {
-        external::is_active() && self.by_target.iter().any(|target_results| target_results.failed.is_some())
+        external::is_active() && self.by_target.iter().any(|results| results.failed.is_some())
     }
 
     /// The number of failed runs, excluding those that were only stopped.
     pub fn failed(&self) -> u64 {
-        let of = |target_results: &TargetResults| {
-            let broken: u64 = target_results.totals.causes.values().map(|cause| cause.seeds).sum();
-            broken + target_results.totals.differ + u64::from(target_results.failed.is_some())
+        let of = |results: &TargetResults| {
+            let broken: u64 = results.totals.causes.values().map(|cause| cause.seeds).sum();
+            broken + results.totals.differ + u64::from(results.failed.is_some())
         };
         self.by_target.iter().map(of).sum()
     }
@@ -156,8 +151,8 @@ impl TargetResults {
 
     /// The run of `seed`, if it is the one in which an external program first violated `invariant`.
     pub fn first_violation(&self, invariant: &str, seed: u64) -> Option<CandidateResult> {
-        let (first_seed, seen) = self.first_violations.get(invariant)?;
-        (*first_seed == seed).then(|| seen.clone())
+        let (first_seed, result) = self.first_violations.get(invariant)?;
+        (*first_seed == seed).then(|| result.clone())
     }
 
     /// Records a seed that produced no outcome.

@@ -28,19 +28,13 @@ pub fn also_broke(failure: Failure, also: &[&str], explanation: Option<&Explanat
 /// The failures of one target other than violations: plans that cannot be run, nondeterminism, and runs that
 /// were cut short. If the monitor `stopped` all runs, the caller reports that once, so those runs are
 /// omitted.
-pub fn of_target(
-    target_results: &TargetResults,
-    stopped: bool,
-    repeat: &dyn Fn(u64) -> String,
-) -> Vec<Failure> {
-    let first = target_results.failed.iter().chain(&target_results.differs);
+pub fn of_target(results: &TargetResults, stopped: bool, repeat: &dyn Fn(u64) -> String) -> Vec<Failure> {
+    let first = results.failed.iter().chain(&results.differs);
     let first = first.map(|(seed, failure)| failure.clone().repeat(repeat(*seed)));
     let is_reported =
         |cut: &&CutTotal| !stopped || matches!(cut.first, Cut::Polls { .. } | Cut::Livelock { .. });
-    let cuts = target_results.totals.cuts.values().filter(is_reported);
-    first
-        .chain(cuts.map(|cut| of_cut(&cut.first, &target_results.totals).repeat(repeat(cut.first_seed))))
-        .collect()
+    let cuts = results.totals.cuts.values().filter(is_reported);
+    first.chain(cuts.map(|cut| of_cut(&cut.first, &results.totals).repeat(repeat(cut.first_seed)))).collect()
 }
 
 /// The failure for a run that did not finish.
@@ -104,20 +98,20 @@ impl ShrinkResult {
     /// Writes a shrunk plan to `folder`.
     pub fn of(shrunk: Result<ShrunkPlan, ShrinkError>, folder: &Path) -> Self {
         match shrunk {
-            Ok(small) if small.shrunk.from == small.shrunk.to && !small.shrunk.one_minimal => {
+            Ok(minimal) if minimal.shrunk.from == minimal.shrunk.to && !minimal.shrunk.one_minimal => {
                 Self::No("time ran out before the plan could be shrunk".to_owned())
             }
-            Ok(small) if small.never_reproduces() => Self::No(small.line()),
-            Ok(small) => {
-                let name = small.shrunk.violation.invariant.rsplit('/').next().unwrap_or_default();
+            Ok(minimal) if minimal.never_reproduces() => Self::No(minimal.line()),
+            Ok(minimal) => {
+                let name = minimal.shrunk.violation.invariant.rsplit('/').next().unwrap_or_default();
                 let file = folder.join(name).with_extension("json");
-                let explanation = small.explain().map(Box::new);
-                let (path, write_note) = match small.write(&file, explanation.as_deref()) {
+                let explanation = minimal.explain().map(Box::new);
+                let (path, write_note) = match minimal.write(&file, explanation.as_deref()) {
                     Ok(()) => (Some(file), String::new()),
                     Err(error) => (None, format!(", not written: {error}")),
                 };
-                let words = format!("{}{write_note}", small.line());
-                Self::Case { words, violation: small.shrunk.violation, path, explanation }
+                let words = format!("{}{write_note}", minimal.line());
+                Self::Case { words, violation: minimal.shrunk.violation, path, explanation }
             }
             Err(error @ ShrinkError::Flaky(_)) => Self::Flaky(shrinking::flaky(&error)),
             Err(error) => Self::No(error.to_string()),

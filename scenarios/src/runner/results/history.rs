@@ -1,7 +1,7 @@
 //! Appends a nightly run to the history and writes the trend report.
 
 use super::history_file::{Entry, HistoryWriter};
-use super::{ReportContents, Results, State};
+use super::{Results, State, report::ReportContents};
 use crate::runner::exit::{WriteErrors, is_within};
 use crate::runner::shrinking::folder_of;
 use crate::support::Result;

@@ -16,27 +16,32 @@ impl Results<'_> {
         // Start with the most severe, because there may not be time for all.
         for cause in self.causes().iter().rev() {
             let left = end.map_or(budget.time, |end| end.saturating_duration_since(Instant::now()) / 2);
-            let done = self.extra().smallest.len();
-            let is_known = self.extra().smallest.contains_key(&cause.key());
+            let done = self.extra().minimal.len();
+            let is_known = self.extra().minimal.contains_key(&cause.key());
             if is_known || left.is_zero() || signals::is_interrupted() {
                 continue;
             }
             let plan = self.plan(cause);
             let fingerprint = self.tally().only.as_ref().map(|(_, outcome)| outcome.fingerprint);
-            let seen = self.tally().by_target[cause.target].first_violation(cause.invariant, cause.seed);
-            let smallest = match self.folder(&plan) {
+            let result = self.tally().by_target[cause.target].first_violation(cause.invariant, cause.seed);
+            let minimal = match self.folder(&plan) {
                 _ if end.is_none() && done >= MAX_SHRUNK => {
                     ShrinkResult::No(format!("at most {MAX_SHRUNK} causes are shrunk per command"))
                 }
                 Err(error) => ShrinkResult::No(error.to_string()),
                 Ok(folder) => {
                     let budget = Budget { time: budget.time.min(left), ..*budget };
-                    let shrunk =
-                        shrink_from(&plan, cause.invariant, FirstRun { fingerprint, seen }, &budget, give_up);
+                    let shrunk = shrink_from(
+                        &plan,
+                        cause.invariant,
+                        FirstRun { fingerprint, result },
+                        &budget,
+                        give_up,
+                    );
                     ShrinkResult::of(shrunk, &folder)
                 }
             };
-            self.extra().smallest.insert(cause.key(), (cause.target, cause.seed, smallest));
+            self.extra().minimal.insert(cause.key(), (cause.target, cause.seed, minimal));
             let _ = self.write(State::Running);
         }
     }

@@ -95,7 +95,7 @@ pub struct ExtraResults {
     parts: Vec<Part>,
     /// The failures of those parts.
     failures: Vec<Failure>,
-    smallest: MinimalCases,
+    minimal: MinimalCases,
     /// What an external program lost, by target, seed and invariant.
     diagnoses: BTreeMap<(usize, u64, &'static str), Details>,
     /// Explanations of the runs that have no minimal case, by target, seed and invariant.
@@ -135,13 +135,13 @@ impl ExtraResults {
         self.failures.dedup();
     }
 
-    fn smallest(&self, cause: &Cause) -> Option<&ShrinkResult> {
-        self.smallest.get(&cause.key()).map(|(.., smallest)| smallest)
+    fn minimal(&self, cause: &Cause) -> Option<&ShrinkResult> {
+        self.minimal.get(&cause.key()).map(|(.., minimal)| minimal)
     }
 
     /// The diagrams of all failures, with their hidden events.
     fn timelines(&self) -> Vec<Timeline> {
-        let minimal = self.smallest.values().filter_map(|(.., smallest)| smallest.explanation());
+        let minimal = self.minimal.values().filter_map(|(.., minimal)| minimal.explanation());
         minimal.chain(self.explanations.values()).map(|explanation| explanation.timeline.clone()).collect()
     }
 }

@@ -86,8 +86,8 @@ impl Results<'_> {
         if let Some(explanation) = unshrunk {
             failure = explanation.add_to(failure);
         }
-        if let Some(smallest) = extra.smallest(cause) {
-            failure = smallest.add_to(failure, is_new);
+        if let Some(minimal) = extra.minimal(cause) {
+            failure = minimal.add_to(failure, is_new);
         }
         for ceiling in self.sufficient_ceilings(cause, tally) {
             failure = failure.detail("to accept", ceiling);
@@ -98,7 +98,7 @@ impl Results<'_> {
         }
         let page = extra.pages.get(&(cause.target, cause.seed));
         let see = page.map(|page| page.display().to_string());
-        let explanation = unshrunk.or_else(|| extra.smallest(cause)?.explanation());
+        let explanation = unshrunk.or_else(|| extra.minimal(cause)?.explanation());
         Failure { see, ..failures::also_broke(failure, &cause.also, explanation) }
     }
 
@@ -108,7 +108,7 @@ impl Results<'_> {
         let (runs, by_target) = (tally.runs(), &tally.by_target);
         let mut failures = Vec::new();
         for cause in causes {
-            if let Some(ShrinkResult::Flaky(flaky)) = extra.smallest(&cause) {
+            if let Some(ShrinkResult::Flaky(flaky)) = extra.minimal(&cause) {
                 failures.push(flaky.clone().repeat((self.repeat)(cause.target, cause.seed)));
             }
             failures.push(self.failure(&cause, &tally, &extra));

@@ -59,7 +59,7 @@ impl Results<'_> {
     fn explain_unshrunk(&self, cause: &Cause, run_settings: &RunSettings, monitor: &Monitor) {
         let is_long =
             self.tally().only.as_ref().is_some_and(|(_, outcome)| outcome.events > Trace::MOST_EVENTS);
-        if is_long || matches!(self.extra().smallest(cause), Some(ShrinkResult::Case { .. })) {
+        if is_long || matches!(self.extra().minimal(cause), Some(ShrinkResult::Case { .. })) {
             return;
         }
         let plan = self.plan(cause);
@@ -77,14 +77,14 @@ impl Results<'_> {
         }
         let plan = self.plan(cause);
         let folder = if self.writes() { self.folder(&plan).ok() } else { None };
-        let minimal = match self.extra().smallest(cause) {
+        let minimal = match self.extra().minimal(cause) {
             Some(ShrinkResult::Case { path: Some(path), .. }) => target::plan(&path.to_string_lossy()).ok(),
             _ => None,
         };
         let key = (cause.target, cause.seed, cause.invariant);
         let extra = self.extra();
         let explanation =
-            extra.smallest(cause).and_then(ShrinkResult::explanation).or(extra.explanations.get(&key));
+            extra.minimal(cause).and_then(ShrinkResult::explanation).or(extra.explanations.get(&key));
         let known = explanation.and_then(Explanation::diagnosis);
         drop(extra);
         let details = diagnosis::details(&minimal.unwrap_or(plan), cause.invariant, known, folder.as_deref());

@@ -39,7 +39,8 @@ pub struct Saved {
     failures: Vec<Failure>,
     /// False if the run was killed or interrupted.
     is_over: bool,
-    smallest: MinimalCases,
+    #[serde(rename = "smallest")]
+    minimal: MinimalCases,
     detected_after: BTreeMap<String, u64>,
     #[serde(default)]
     random: RandomTally,
@@ -93,7 +94,7 @@ impl Results<'_> {
             parts: extra.parts.clone(),
             failures: extra.failures.iter().cloned().chain(stopped).collect(),
             is_over,
-            smallest: extra.smallest.clone(),
+            minimal: extra.minimal.clone(),
             detected_after: extra.detected_after.clone(),
             random: extra.random.clone(),
             backlog: extra.backlog.clone(),
@@ -143,13 +144,13 @@ impl Results<'_> {
         if !saved.is_over {
             self.add_unfinished(saved.share.shards.iter().copied(), saved.share.of, "was killed");
         }
-        for (key, (target, seed, smallest)) in saved.smallest {
+        for (key, (target, seed, minimal)) in saved.minimal {
             // Keep the case that an unsharded run would have shrunk.
-            let known = self.extra().smallest.get(&key).map(|(target, seed, _)| (*target, *seed));
+            let known = self.extra().minimal.get(&key).map(|(target, seed, _)| (*target, *seed));
             if known.is_none_or(|known| (target, seed) < known) {
                 let plan = self.targets[target].plan(seed, self.bugs);
-                let smallest = self.import_case(smallest, &plan, key.1, folder);
-                self.extra().smallest.insert(key, (target, seed, smallest));
+                let minimal = self.import_case(minimal, &plan, key.1, folder);
+                self.extra().minimal.insert(key, (target, seed, minimal));
             }
         }
     }
@@ -172,8 +173,8 @@ impl Results<'_> {
     }
 
     /// Copies a minimal case to this output folder and rebuilds its explanation.
-    fn import_case(&self, smallest: ShrinkResult, plan: &Plan, invariant: &str, from: &Path) -> ShrinkResult {
-        let ShrinkResult::Case { words, violation, path: Some(path), .. } = smallest else { return smallest };
+    fn import_case(&self, minimal: ShrinkResult, plan: &Plan, invariant: &str, from: &Path) -> ShrinkResult {
+        let ShrinkResult::Case { words, violation, path: Some(path), .. } = minimal else { return minimal };
         let copy = || -> Result<(PathBuf, Option<Explanation>)> {
             let from = from.join(path.parent().and_then(Path::file_name).unwrap_or_default());
             let name = path.file_name().unwrap_or_default();

@@ -16,21 +16,21 @@ impl Results<'_> {
             text::out(&summary(report));
         } else {
             let (width, colour) = (text::width() as u16, text::colour());
-            let look = TerminalOptions { width, colour, verbose: self.summary_options.verbose };
+            let options = TerminalOptions { width, colour, verbose: self.summary_options.verbose };
             let mut facts = report.scenarios.to_vec();
             // What a shipped scenario adjusts is not the user's concern.
-            if !look.verbose && self.targets.iter().all(|target| target.pristine) {
+            if !options.verbose && self.targets.iter().all(|target| target.pristine) {
                 facts.iter_mut().for_each(|scenario| scenario.totals.clear_adjustments());
             }
             let report = &Report { scenarios: &facts, ..*report };
-            if self.share.is_some() && !look.verbose {
-                text::out(&terminal_nightly(report, look));
+            if self.share.is_some() && !options.verbose {
+                text::out(&terminal_nightly(report, options));
             } else {
                 text::out(&self.extra().random.table(text::width()));
                 let scenarios = self.targets.iter().filter_map(Target::drawn);
                 let about =
                     scenarios.map(|scenario| (scenario.name.as_str(), scenario.about.as_str())).collect();
-                text::out(&terminal_about(report, look, &about));
+                text::out(&terminal_about(report, options, &about));
             }
             // A nightly run has no stable fingerprint, because its seeds depend on timing.
             if report.run.is_none() && self.share.is_none() {

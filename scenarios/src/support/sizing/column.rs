@@ -60,7 +60,7 @@ impl Selector {
         let name = &self.name;
         let metric = match samples.iter().find_map(|metrics| metrics.get(name)) {
             Some(metric) => metric,
-            None => uncounted(name, samples)?,
+            None => zero_counter_or_error(name, samples)?,
         };
         let (units, expected): (&[Unit], _) = match metric {
             Metric::Count { .. } => (&[Unit::Number, Unit::Percent, Unit::PerSecond], "a number, % or /s"),
@@ -91,13 +91,13 @@ impl Selector {
     }
 }
 
-/// Tells a counter that stayed at zero from a misspelled name.
-fn uncounted(name: &str, samples: &[&Metrics]) -> Result<Metric, String> {
+/// Resolves a name that no run measured: a counter that stayed at zero, or else an error with a suggestion.
+fn zero_counter_or_error(name: &str, samples: &[&Metrics]) -> Result<Metric, String> {
     let counters: BTreeSet<&str> = samples.iter().flat_map(|metrics| metrics.counters()).collect();
     let words = names::everything();
     let mut countable = Vec::new();
     for counter in &counters {
-        let words = words.iter().filter(|word| word_kinds(counter).contains(&word.category));
+        let words = words.iter().filter(|word| glossary_categories(counter).contains(&word.category));
         countable.extend(words.map(|word| metric_name(&format!("{counter}.{}", word.name))));
     }
     // A third-party protection does not declare what it counts, so any name is possible.
@@ -115,8 +115,8 @@ fn uncounted(name: &str, samples: &[&Metrics]) -> Result<Metric, String> {
     Err(format!("unknown metric `{name}`; {hint}`size SCENARIO --metrics` lists them"))
 }
 
-/// The kinds of glossary word that a built-in figure counts.
-fn word_kinds(counter: &str) -> &'static [&'static str] {
+/// The glossary categories that list the names which a built-in counter can have.
+fn glossary_categories(counter: &str) -> &'static [&'static str] {
     match counter {
         "refusals" | "refused" | "refused-messages" => {
             &["refusal", "reason of a guard", "answer of judge", "verdict", "cause of loss"]
@@ -153,7 +153,8 @@ pub struct Column {
 }
 
 impl Column {
-    /// Whether it is a share, rate or percentile of the whole run, which any time without faults dilutes.
+    /// Whether the metric is a share, rate or percentile over the whole run. Time without faults makes such a value
+    /// look better.
     pub fn is_whole_run_ratio(&self) -> bool {
         const MEASURED: [&str; 7] =
             ["offered", "goodput", "delivered", "undelivered", "refused", "refused-messages", "backlog"];

@@ -7,7 +7,7 @@ use super::column::{Aggregate, Unit};
 use super::metrics::{Metric, Metrics};
 use super::requirement::{Check, Side};
 
-/// The 99th percentile of Student's t distribution, from each number of degrees of freedom on.
+/// Pairs of degrees of freedom and the 99th percentile of Student's t distribution. Each applies until the next pair.
 const STUDENT_T: [(usize, f64); 14] = [
     (1, 31.821),
     (2, 6.965),
@@ -25,7 +25,7 @@ const STUDENT_T: [(usize, f64); 14] = [
     (60, 2.391),
 ];
 
-/// More seeds are pointless once the confidence interval is this small a part of the threshold.
+/// No more seeds are run once the confidence interval is narrower than this fraction of the threshold.
 const NEGLIGIBLE: f64 = 0.01;
 
 /// The spread between seeds understates the uncertainty of fewer events than this.
@@ -34,7 +34,7 @@ const FEW_EVENTS: f64 = 30.0;
 /// Something that happens this many times on average is missed with a probability of 1 %: ln 100.
 const UNSEEN_AT_MOST: f64 = 4.61;
 
-/// What can make the messages of one seed fare differently from those of another.
+/// The kinds of randomness that make results differ between seeds.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Chance {
     /// Messages fail by chance, so that a few observed failures may be luck.
@@ -91,7 +91,7 @@ impl Estimate {
 pub struct Assessment {
     /// Whether it holds even at the unfavourable end of the confidence interval.
     pub holds: bool,
-    /// Whether it fails even at the favourable end. A worst case does if most seeds fail.
+    /// Whether it fails even at the favourable end. A worst-case requirement does so if most seeds fail.
     pub fails_clearly: bool,
     /// Whether more seeds are unlikely to change the verdict.
     pub is_settled: bool,

@@ -19,7 +19,8 @@ const ALL_PARTS: u64 = 100_000;
 /// Figures with such an id carry bookkeeping, not measurements.
 const RESERVED_PREFIX: &str = "groundhog-";
 
-/// The least that the backlog's trough must rise per quarter of the measured time to show overload, in messages and as a share.
+/// To count as overload, the lowest backlog must rise by at least this much in each quarter of the measured time: a
+/// number of messages, and a fraction.
 const MIN_BACKLOG_RISE: f64 = 2.0;
 const MIN_BACKLOG_RISE_SHARE: f64 = 0.05;
 
@@ -42,7 +43,7 @@ pub enum Metric {
 #[derive(Clone, Debug, Default)]
 pub struct Metrics {
     by_name: BTreeMap<String, Metric>,
-    /// Figures that count by name. They omit the names that they never counted.
+    /// The ids of the metrics that hold a count for each name. Names with a count of zero are omitted.
     counters: BTreeSet<&'static str>,
     /// Messages per run, including the warm-up.
     pub messages: f64,

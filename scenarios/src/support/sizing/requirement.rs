@@ -117,7 +117,7 @@ impl Check {
         }
     }
 
-    /// Whether a single unlucky seed decides it, so that no average over seeds can be relied on.
+    /// Whether one bad seed can violate the requirement, so that an average over seeds cannot show that it holds.
     pub fn is_worst_case(&self) -> bool {
         let threshold = self.requirement.threshold;
         match (self.column.aggregate, self.requirement.side()) {

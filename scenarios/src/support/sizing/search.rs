@@ -1,7 +1,8 @@
 //! Finds the value at which a pass turns into a failure, in either direction.
 //!
 //! The search tests both ends, bisects, spot-checks each side of the boundary, and confirms the boundary with more thorough
-//! trials. Those can only move it to the safe side. Last, it finds the range in which noise decides the verdict.
+//! trials. Confirmation can only move the boundary to the safe side. Last, it finds the range in which noise decides
+//! the verdict.
 
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -96,7 +97,7 @@ impl Verdicts {
 #[derive(Clone, Debug, Default)]
 pub struct Finding {
     pub searched: Verdicts,
-    /// After the confirmation and the margin. Empty if there was nothing to confirm.
+    /// The verdicts after the confirmation and the safety margin. Empty if there was nothing to confirm.
     pub confirmed: Verdicts,
     /// The value nearest to the boundary that fails beyond doubt, if the range has one.
     pub clearly_bad: Option<i64>,
@@ -253,7 +254,8 @@ impl<O: Oracle> Search<'_, O> {
         Ok(Some(value))
     }
 
-    /// Moves the answer away from a failure that only some seeds show, because rarer ones precede it.
+    /// Moves the answer away from a failure that only some seeds show, because nearby values probably fail too, only
+    /// more rarely.
     fn keep_margin(&mut self, boundary: Boundary, clearly_bad: Option<i64>) -> Result<(), O::Error> {
         let Some(seeds) = self.oracle.worst_case_seeds(boundary) else { return Ok(()) };
         let end = if boundary.direction() > 0 { self.high } else { self.low };

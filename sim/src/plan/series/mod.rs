@@ -28,7 +28,7 @@ pub struct Series<'a> {
 }
 
 impl<'a> Series<'a> {
-    /// The kinds that some seed of the scenario has.
+    /// The series that can occur in any seed of the scenario.
     pub fn all(scenario: &'a Scenario) -> Vec<Self> {
         let all = scenario.protection.vocabulary().keys().filter_map(|key| Self::new(scenario, key));
         all.filter(|series| series.max_count() > 0).collect()
@@ -46,7 +46,7 @@ impl<'a> Series<'a> {
         Self::new(scenario, key_of(scenario, path)?)
     }
 
-    /// The key that counts it.
+    /// The key that sets the number of occurrences.
     pub const fn key(&self) -> &'static Key {
         self.key
     }
@@ -56,22 +56,22 @@ impl<'a> Series<'a> {
         Some(self.max(self.keys.period_ms)).filter(|ms| *ms > 0)
     }
 
-    /// Whether steady traffic decides its time and place.
+    /// Whether, under steady traffic, the occurrences fall in the measured time and are aimed at the measured nodes.
     pub fn is_placed(&self) -> bool {
         self.kinds.subject != Subject::Unplaced
     }
 
-    /// Whether its occurrences are independent instead of evenly spaced.
+    /// Whether the occurrences are independent instead of evenly spaced.
     pub fn is_poisson(&self) -> bool {
         self.keys.arrivals.is_some_and(|key| self.max(key) == 1)
     }
 
-    /// Whether chance decides which node or link it strikes.
+    /// Whether the affected node or link is chosen at random.
     pub fn is_anywhere(&self) -> bool {
         !super::traffic::is_used(self.scenario) || self.target() == Target::Any
     }
 
-    /// What it strikes if there is steady traffic, as a phrase.
+    /// Describes the affected nodes or links under steady traffic.
     pub fn describe_target(&self) -> &'static str {
         match (self.kinds.subject, self.target()) {
             (Subject::Unplaced, _) => "at places of its own",
@@ -143,7 +143,7 @@ fn key_of(scenario: &Scenario, path: &str) -> Option<&'static Key> {
     scenario.protection.vocabulary().keys().find(|key| key.path == path)
 }
 
-/// The words of a `target` or `arrivals` key.
+/// The allowed values of a `target` or `arrivals` key, or `None` for any other key.
 pub(super) fn words_of(key: &Key) -> Option<&'static [&'static str]> {
     let keys = SeriesKeys::of(key.path)?;
     let is = |other: Option<&Key>| other.is_some_and(|other| std::ptr::eq(other, key));

@@ -37,7 +37,7 @@ const RETRY_AFTER_US: (u64, u64) = (1_000, 40_000);
 /// The messages of a long run are this many flushes apart, so that no backlog builds up for a crash to discard.
 const FLUSHES_PER_MESSAGE: u64 = 10;
 
-/// Nodes are up again after an eighth of the settling time, and new traffic starts after a quarter.
+/// Crashed nodes are up again after an eighth of the settling time, and new traffic starts after a quarter.
 const SETTLE_DIVISOR: u64 = 5;
 
 fn value(draft: &Draft, key: &Key) -> u64 {
@@ -49,7 +49,7 @@ pub(in crate::program) fn long_bursts(draft: &mut Draft, abilities: &Abilities) 
     let flush_us = |key| draft.scenario.draw(key).bounds().1.unsigned_abs();
     let every_us =
         flush_us(&MACHINES.flush_us).max(flush_us(&MACHINES.flush_directory_us)) * FLUSHES_PER_MESSAGE;
-    // Any N consecutive seeds include both kinds. The offsets keep them in different seeds if both periods are even.
+    // Each kind occurs in every Nth seed. The offsets put long runs and gaps in different seeds if both periods are even.
     let is_due = |key, offset: u64| draft.seed.wrapping_add(offset).checked_rem(value(draft, key)) == Some(0);
     let has_long_run = is_due(&ATTACKS.long_run_every, 1);
     let has_gaps = is_due(&ATTACKS.number_gaps_every, 2);

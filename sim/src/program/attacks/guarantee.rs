@@ -9,10 +9,10 @@ use crate::program::{Act, RecordedPacket, ReplayMode};
 use crate::units::NodeId;
 use serde::Serialize;
 
-/// Three replays show whether a renewed entry can be renewed again.
+/// Three replays of one packet test whether each refusal extends the horizon again.
 const RENEWING_REPLAYS: usize = 3;
 
-/// Attacks `load.replays` more packets. A long horizon extends the run beyond the period with faults.
+/// Generates replays of another `load.replays` packets. A long horizon extends the run beyond the period with faults.
 pub(in crate::program) fn generate(draft: &mut Draft, guarantee: Guarantee, routes: &BurstsByRoute) {
     let horizon_us = guarantee.horizon_ms * 1_000;
     if guarantee.scope == Scope::Node && horizon_us == 0 {

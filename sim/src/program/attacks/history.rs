@@ -1,4 +1,4 @@
-//! Replays what a node has accepted, at the moment when it has caught up with its work.
+//! Replays the packets that a node has accepted, as soon as the node is idle.
 
 use crate::program::transport::{self, Transport};
 use crate::program::work::{OnWire, Packet};
@@ -20,12 +20,12 @@ const SALT: u64 = 1 << 62;
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Selection {
-    /// This many of the latest.
+    /// The number of most recent packets to replay.
     pub latest: u32,
-    /// Also the oldest, and those at the edge of a window whose size is a power of two.
+    /// Whether to add the oldest packets, and those at the edge of each window whose size is a power of two.
     #[serde(default)]
     pub older: bool,
-    /// Whether their unsigned parts are changed.
+    /// Whether the unsigned parts of the packets are altered.
     #[serde(default)]
     pub altered: bool,
 }
@@ -48,7 +48,7 @@ impl Selection {
 pub(in crate::program) struct History {
     /// Packets are kept only if the plan replays them.
     pub is_kept: bool,
-    /// By receiver, and by the neighbour that can deliver them again.
+    /// The accepted packets, by receiver and by the neighbour that can deliver them again.
     accepted: BTreeMap<NodeId, BTreeMap<NodeId, VecDeque<OnWire>>>,
     armed: Vec<(ActionId, NodeId, Selection)>,
 }

@@ -1,6 +1,6 @@
 //! The attacks beyond the timed replays of `[load]`.
 //!
-//! Most of them wait for an event. Their action only arms them, so they find their moment on a disk of any speed.
+//! Most of them wait for an event. Their action in the plan only arms them, so their timing adapts to a disk of any speed.
 
 pub(super) mod forgeries;
 pub(super) mod gaps;
@@ -20,7 +20,7 @@ pub(crate) use history::Selection;
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) enum Attack {
-    /// Replays a packet, identified as in [`RecordedPacket`](super::Recorded), to `target` instead of its receiver.
+    /// Replays a packet, identified as in [`RecordedPacket`](super::RecordedPacket), to `target` instead of its receiver.
     Redirect { from: NodeId, to: NodeId, number: u64, target: NodeId },
     /// Replays packets that the node has accepted, as soon as it is ready and idle.
     ReplayAccepted(Selection),
@@ -35,7 +35,7 @@ pub(crate) enum Attack {
 }
 
 impl Attack {
-    /// The values of `do`.
+    /// The values of an action's `do` field that select an attack.
     pub(super) const KINDS: [&str; 6] =
         ["redirect", "replay-accepted", "forge", "retry", "number-gaps", "race"];
 

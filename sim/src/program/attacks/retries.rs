@@ -26,7 +26,7 @@ pub(in crate::program) struct Retries {
     pub armed: Vec<Armed>,
     /// The reply that each message's next send gets, and the packet that it answers.
     replies: BTreeMap<MessageId, (FrameNumber, Bytes)>,
-    /// By timer number. A retry belongs to one incarnation of its sender.
+    /// The scheduled retries, by timer number. Each belongs to one incarnation of its sender.
     scheduled: BTreeMap<u32, (NodeId, Life, Message)>,
     timers: u32,
 }
@@ -83,7 +83,7 @@ pub(in crate::program) fn after_decision(world: &mut World, packet: &Packet, is_
     world.due_at(world.now().plus_ns(after_us.saturating_mul(1_000)), Some(sender), timer);
 }
 
-/// Hands a scheduled retry to its sender, unless that has crashed since.
+/// Hands a scheduled retry to its sender, unless the sender has crashed since.
 pub(in crate::program) fn due(world: &mut World, timer: u32) {
     let scheduled = world.protection_state_mut::<Transport>().retries.scheduled.remove(&timer);
     let (sender, life, retry) = scheduled.expect("only retries set timers");

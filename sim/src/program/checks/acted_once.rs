@@ -16,7 +16,7 @@ pub struct ActedOnce {
     guarantee: Guarantee,
     /// The latest act on each message: per node, or under `None` for the whole group.
     acts: BTreeMap<(Option<NodeId>, MessageId), LatestAct>,
-    /// Empty without a horizon.
+    /// Empty unless the guarantee has a horizon.
     undecided: BTreeMap<(NodeId, MessageId), Undecided>,
     /// The first arrival of each message that a node has not decided yet.
     arrivals: BTreeMap<(NodeId, MessageId), Arrival>,
@@ -50,7 +50,7 @@ impl LatestAct {
         horizon_ms == 0 || now < self.horizon_start.plus_ns((horizon_ms - CLOCK_RESOLUTION_MS) * NS_PER_MS)
     }
 
-    /// The message, with what its node has lost of the changes that it made once the packet had arrived.
+    /// The subject of a violation: the message, and the disk changes since the packet's arrival that its node has lost.
     fn subject(&self, message: MessageId, found: &Found<'_>) -> ViolationSubject {
         let Arrival { at, disk_operations } = self.arrival;
         let mut effects = found.view.effects(self.node, Life(0));

@@ -26,9 +26,9 @@ const FAILING_BATCHES: u64 = 2;
 /// A clock that is ahead runs at half speed after the faults end, so it needs twice its error to become correct.
 const CLOCK_CORRECTION_FACTOR: u64 = 2;
 
-/// What happened to a message. If its copies differ, the later variant counts.
+/// What happened to a message. If its copies fared differently, the variant that is declared last counts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Fate {
+enum Delivery {
     Unresolved,
     Lost(&'static str),
     Refused(&'static str),
@@ -41,7 +41,7 @@ enum Fate {
 struct NewMessage {
     ends: [NodeId; 2],
     sent_at: SimTime,
-    fate: Fate,
+    fate: Delivery,
 }
 
 /// New traffic is delivered once all faults have ended.
@@ -73,44 +73,45 @@ impl Delivers {
         node.ready_since.is_some() || node.restarts > TOLERATED_RESTARTS
     }
 
-    fn refusal(&self, node: NodeId, reason: &'static str, found: &Found<'_>) -> Fate {
+    fn refusal(&self, node: NodeId, reason: &'static str, found: &Found<'_>) -> Delivery {
         let is_expected = self.expected_refusals.contains(&reason) || found.is_expected(node, reason);
-        if is_expected { Fate::Excused } else { Fate::Refused(reason) }
+        if is_expected { Delivery::Excused } else { Delivery::Refused(reason) }
     }
 
-    fn fate_in(&self, event: &Event<'_>, found: &Found<'_>) -> Option<(MessageId, Fate)> {
+    fn fate_in(&self, event: &Event<'_>, found: &Found<'_>) -> Option<(MessageId, Delivery)> {
         if let Event::NotSent { message, cause, .. }
         | Event::FrameLost { message: Some(message), cause, .. } = *event
         {
             let fate = match cause {
-                LossCause::LINK_LOSS | LossCause::LANE_FULL | NUMBERS_USED_UP => Fate::Excused,
+                LossCause::LINK_LOSS | LossCause::LANE_FULL | NUMBERS_USED_UP => Delivery::Excused,
                 LossCause::REFUSED => self.refusal(self.messages.get(&message)?.ends[0], WITHHELD, found),
-                _ => Fate::Lost(cause.id()),
+                _ => Delivery::Lost(cause.id()),
             };
             return Some((message, fate));
         }
         match event.seen::<NodeEvent>()? {
-            NodeEvent::Acted { message, .. } => Some((message, Fate::Delivered)),
+            NodeEvent::Acted { message, .. } => Some((message, Delivery::Delivered)),
             NodeEvent::Refused { copy: REPLAYED, .. }
             | NodeEvent::Blamed { .. }
             | NodeEvent::Noted { .. } => None,
             NodeEvent::Refused { message, node, .. } if self.server_requests.excuses(node, message) => {
-                Some((message, Fate::Excused))
+                Some((message, Delivery::Excused))
             }
             NodeEvent::Refused { message, node, in_order: true, why, .. } => {
                 Some((message, self.refusal(node, why, found)))
             }
             // An overtaken message may be refused, but refusing a duplicate does not excuse refusing the original.
             NodeEvent::Refused { message, .. } => match self.messages.get(&message)?.fate {
-                Fate::Refused(_) => None,
-                _ => Some((message, Fate::Excused)),
+                Delivery::Refused(_) => None,
+                _ => Some((message, Delivery::Excused)),
             },
         }
     }
 }
 
 impl NewMessage {
-    /// Whether a clock at either end had been so far ahead that it, or a time that it had shown, may still have been wrong.
+    /// Whether the sender's or the receiver's clock was so far ahead that the clock, or a timestamp taken from it,
+    /// may still have been in the future.
     fn may_be_skewed(&self, view: &dyn View, quiesced_at: SimTime) -> bool {
         let elapsed_ms = (self.sent_at.0 - quiesced_at.0) / 1_000_000;
         let ahead_ms = |node| view.clock_span(node, SimTime(0), self.sent_at).ahead_ms;
@@ -118,7 +119,7 @@ impl NewMessage {
     }
 }
 
-/// Whether only a passing read error kept the boot from loading a record that is intact.
+/// Whether the record is intact, and only a transient read error kept this boot from loading it.
 fn is_readable_again(view: &dyn View, node: NodeId, record: &LoadedRecord) -> bool {
     let effects = view.effects_on(node, FileId::Record(record.name), Life(0));
     let is_harmless = |cause: EffectCause| cause == EffectCause::ReadError || !cause.is_unavoidable();
@@ -145,21 +146,22 @@ impl Judge for Delivers {
         let Some(quiesced_at) = self.recovery.quiesced_at else { return };
         // The retry decides the fate of a challenged message.
         if let Some(NodeEvent::Noted { message, what: RETRY_REQUESTED, .. }) = event.seen::<NodeEvent>()
-            && let Some(NewMessage { fate: fate @ Fate::Refused(_), .. }) = self.messages.get_mut(&message)
+            && let Some(NewMessage { fate: fate @ Delivery::Refused(_), .. }) =
+                self.messages.get_mut(&message)
         {
-            *fate = Fate::Unresolved;
+            *fate = Delivery::Unresolved;
         }
         match *event {
             Event::Intended { message, node, to, .. } => {
                 let is_due = found.at >= quiesced_at.plus_ns(self.settling_ns)
                     && self.should_have_recovered(node)
                     && self.should_have_recovered(to);
-                let fate = if is_due { Fate::Unresolved } else { Fate::Excused };
+                let fate = if is_due { Delivery::Unresolved } else { Delivery::Excused };
                 self.messages.insert(message, NewMessage { ends: [node, to], sent_at: found.at, fate });
             }
             Event::Died { node, .. } if self.recovery.of(node).restarts <= TOLERATED_RESTARTS => {
                 for message in self.messages.values_mut().filter(|message| message.ends.contains(&node)) {
-                    message.fate = message.fate.max(Fate::Excused);
+                    message.fate = message.fate.max(Delivery::Excused);
                 }
             }
             _ => {
@@ -183,11 +185,11 @@ impl Judge for Delivers {
             by_pair.entry(message.ends).or_default().push(message);
         }
         for ([from, to], messages) in by_pair {
-            if messages.iter().any(|message| message.fate == Fate::Delivered) {
+            if messages.iter().any(|message| message.fate == Delivery::Delivered) {
                 found.checked();
                 continue;
             }
-            let failed = messages.iter().filter(|message| message.fate != Fate::Excused);
+            let failed = messages.iter().filter(|message| message.fate != Delivery::Excused);
             let Some(last) = failed.max_by_key(|message| message.sent_at) else {
                 found.skipped();
                 continue;
@@ -195,9 +197,9 @@ impl Judge for Delivers {
             // `recovery/ready` reports a node that is still not running.
             let are_ready = [from, to].iter().all(|node| self.recovery.of(*node).ready_since.is_some());
             let is_skewed =
-                matches!(last.fate, Fate::Refused(_)) && last.may_be_skewed(found.view, quiesced_at);
+                matches!(last.fate, Delivery::Refused(_)) && last.may_be_skewed(found.view, quiesced_at);
             // Only the sender's state can make it withhold a message.
-            let is_withheld = last.fate == Fate::Refused(WITHHELD);
+            let is_withheld = last.fate == Delivery::Refused(WITHHELD);
             let suspects: &[NodeId] = if is_withheld { &[from] } else { &[from, to] };
             let lease = self.lease.filter(|_| is_withheld).map(|name| found.view.loaded_record(from, name));
             let is_damaged = match &lease {
@@ -211,11 +213,11 @@ impl Judge for Delivers {
                 continue;
             }
             let cause = match last.fate {
-                Fate::Lost(cause) => format!("lost ({cause})"),
-                Fate::Refused(reason) if !is_withheld && self.forgeries.has_reached(to) => {
+                Delivery::Lost(cause) => format!("lost ({cause})"),
+                Delivery::Refused(reason) if !is_withheld && self.forgeries.has_reached(to) => {
                     format!("refused as {reason}; {FORGERY_HINT}")
                 }
-                Fate::Refused(reason) => {
+                Delivery::Refused(reason) => {
                     let hint = found.external_refusal_hint(reason);
                     let hint = hint.as_deref().unwrap_or("list it in Program::EXPECTED_REFUSALS");
                     format!("refused as {reason}; if that is by design, {hint}")

@@ -31,7 +31,7 @@ impl Explained {
         }
     }
 
-    /// The size of that set.
+    /// The number of messages that are neither decided nor lost.
     pub(in crate::program) fn unresolved(&self) -> u64 {
         self.0.len() as u64
     }

@@ -40,7 +40,7 @@ pub(super) struct Faults {
     pub probe_floods: u8,
 }
 
-/// Lower purposes of [`Peer::random`] belong to messages.
+/// The first argument for [`Peer::random`]. Lower values are reserved for decisions about messages.
 const FIRST_PURPOSE: u64 = 1 << 63;
 
 /// Samples the faults of one incarnation.

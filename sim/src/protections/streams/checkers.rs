@@ -26,7 +26,7 @@ use crate::cases::{CHECKED, CaseCounts};
 use crate::invariants::checker::{Checker, CheckerCounts, Checkers};
 use crate::invariants::{About, InvariantSelection};
 use crate::ledger;
-use crate::ledger::event::Event as Recorded;
+use crate::ledger::event::Event as LedgerEvent;
 use crate::ledger::mask::EventMask;
 use crate::ledger::totals::CRASHES;
 use crate::outcome::{Outcome, Violation};
@@ -194,15 +194,21 @@ impl ledger::Monitor for StreamsMonitor {
     }
 
     #[inline]
-    fn event(&mut self, at: SimTime, event: &Recorded<'_>, view: &dyn View, broken: &mut Vec<Violation>) {
+    fn event(
+        &mut self,
+        at: SimTime,
+        event: &LedgerEvent<'_>,
+        view: &dyn View,
+        violations: &mut Vec<Violation>,
+    ) {
         let event = &Event::of(event);
         self.known.before(event, view);
         let now = Now { at, view, known: &self.known };
         self.collector.event(event, &now);
-        self.checkers.event(event, &now, broken);
+        self.checkers.event(event, &now, violations);
         if self.audit.has_mismatches() {
             for mismatch in self.audit.take_mismatches() {
-                self.checkers.observe(&mismatch, &now, broken);
+                self.checkers.observe(&mismatch, &now, violations);
             }
         }
         self.known.after(at, event);
@@ -216,14 +222,20 @@ impl ledger::Monitor for StreamsMonitor {
         }
     }
 
-    fn finish(&mut self, at: SimTime, view: &dyn View, whole: bool, broken: &mut Vec<Violation>) -> Outcome {
+    fn finish(
+        &mut self,
+        at: SimTime,
+        view: &dyn View,
+        is_complete: bool,
+        violations: &mut Vec<Violation>,
+    ) -> Outcome {
         self.known.numbers.forget_event();
         let now = Now { at, view, known: &self.known };
         let mut outcome = self.collector.finish(&now);
         for result in self.audit.take_mismatches().into_iter().chain(self.audit.totals()) {
-            self.checkers.observe(&result, &now, broken);
+            self.checkers.observe(&result, &now, violations);
         }
-        self.checkers.finish(&now.plan, &now, whole, broken, &mut outcome);
+        self.checkers.finish(&now.plan, &now, is_complete, violations, &mut outcome);
         // Reports show metrics in order, and the crashes belong after those of the monitors.
         if let [Some(crashes), Some(cases)] = [CRASHES, CHECKED].map(|id| outcome.figures.get_index_of(id)) {
             outcome.figures.move_index(crashes, cases - 1);

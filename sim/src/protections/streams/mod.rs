@@ -1,4 +1,4 @@
-//! Simulates streams. This file holds its vocabulary and its typed view of a plan.
+//! Simulates the streams protection. This file lists its scenario keys, bugs and invariants, and parses its plans.
 
 pub mod checkers;
 mod config;

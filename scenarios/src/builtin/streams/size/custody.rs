@@ -54,7 +54,7 @@ pub struct Arguments {
     output: Output,
 }
 
-/// One run of the ramp. Instants are milliseconds after the first lost mail was signed.
+/// One run in the series of rising loads. Instants are milliseconds after the first lost mail was signed.
 #[derive(Clone, Debug, Default, Serialize)]
 struct Point {
     lifetime_ms: u64,

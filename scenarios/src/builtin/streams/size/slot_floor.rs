@@ -47,7 +47,7 @@ pub struct Arguments {
     output: Output,
 }
 
-/// One run of the ramp.
+/// One run in the series of rising loads.
 #[derive(Clone, Debug, Serialize)]
 struct Point {
     slots: u64,

@@ -11,7 +11,8 @@ use crate::program::prelude::*;
 pub(super) struct ActedOnce(pub SharedHistory);
 
 impl ActedOnce {
-    /// Whether the guard was entitled to forget a message that is fresh only because its wall clock has lost time.
+    /// Whether the message looks fresh again only because the wall clock lost time, after the guard had remembered it
+    /// for as long as it must.
     fn is_fresh_again(&self, decision: &Decision, first: Acceptance, found: &Found<'_>) -> bool {
         let config = self.0.config;
         let clocks = found.view.clock_span(decision.node, first.arrived_at, found.at);

@@ -18,18 +18,18 @@ pub struct Entry {
     pub detects: &'static [Bug],
 }
 
-/// Builds `INVARIANTS` and an `ID` constant for each invariant. An `UniversalMonitor` entry wraps a
+/// Builds `INVARIANTS` and an `ID` constant for each invariant. A `UniversalMonitor` entry wraps a
 /// protection-independent invariant, which supplies its own id and statement.
 macro_rules! invariants {
     ($(
-        $file:ident::$Invariant:ident $(<$UniversalMonitor:ident>)?
+        $file:ident::$Invariant:ident $(<$Universal:ident>)?
             $(, $kind:ident, $id:literal, $states:literal $(, detects $($bug:ident)+)?)?;
     )*) => {
         /// Every invariant, outcome invariants first.
         pub const INVARIANTS: &[Entry] = &[$(
             Entry {
-                about: $($UniversalMonitor::ABOUT)? $(About { id: $id, kind: InvariantKind::$kind, states: $states })?,
-                build: || Box::<$file::$Invariant $(<$UniversalMonitor>)?>::default(),
+                about: $($Universal::ABOUT)? $(About { id: $id, kind: InvariantKind::$kind, states: $states })?,
+                build: || Box::<$file::$Invariant $(<$Universal>)?>::default(),
                 detects: &[$($($(Bug::$bug),+)?)?],
             },
         )*];

@@ -32,7 +32,7 @@ impl OwnFault {
     /// The `kind` of each variant in a plan.
     pub(crate) const KINDS: [&str; 2] = ["stall-handler", "store"];
 
-    /// Describes the fault. `until` is the clause for its end, which only a lowered budget appends itself.
+    /// Describes the fault. `until` is the phrase for its end time. Of the store faults, only a lowered budget has one.
     pub(crate) fn told(&self, until: &str) -> FaultDescription {
         match self {
             OwnFault::StallHandler { node, class } => {

@@ -35,7 +35,7 @@ use rustc_hash::FxHashMap;
 use std::any::Any;
 use std::fmt::Display;
 
-/// What a node did wrong, as text to follow its name.
+/// A difference from the model, as a phrase that follows the node's name.
 type Mismatch = String;
 
 fn expect_equal<T: PartialEq>(

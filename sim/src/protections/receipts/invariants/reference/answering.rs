@@ -21,10 +21,10 @@ struct Copies {
     recorded: Vec<CopyTag>,
 }
 
-/// What the end of a write means for the handlers of its copies.
+/// The copies that a finished receipt write may have answered, so that their handlers may start.
 pub struct Answered {
     pub copies: Vec<CopyTag>,
-    /// Whether all of them are answered now. Otherwise any one of them is.
+    /// Whether all of the copies are answered now. Otherwise one is, but the model cannot tell which.
     pub is_last: bool,
 }
 

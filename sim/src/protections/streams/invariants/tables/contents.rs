@@ -26,7 +26,7 @@ pub enum Write {
     Custody(HeldMail, bool),
 }
 
-/// Change the fields only through [`Contents::write`].
+/// The expected contents of one node's tables. Change the fields only through [`Contents::write`].
 #[derive(Default)]
 pub struct Contents {
     pub senders: FxHashMap<RecordName, u64>,

@@ -51,7 +51,7 @@ pub struct KillChecker {
     /// Whether a batch is being written.
     pub is_writing: bool,
     /// Every transaction that left its sender, in order.
-    pub seen: Vec<ExposedTransaction>,
+    pub exposed: Vec<ExposedTransaction>,
     /// Transactions admitted in the incarnation that signed them.
     pub admitted: u64,
     /// Transactions first admitted on resubmission, after a kill.
@@ -60,7 +60,7 @@ pub struct KillChecker {
     pub refused: BTreeMap<String, u64>,
     /// The largest number of sequences that one stream skipped per kill.
     pub most_skipped: u64,
-    /// The index of each transaction in `seen`.
+    /// The index of each transaction in `exposed`.
     indices: BTreeMap<Digest, usize>,
     sequences: BTreeMap<(String, u64), Digest>,
     /// Each stream's next sequence number, and the incarnation that last used the stream.
@@ -90,8 +90,8 @@ impl KillChecker {
                     self.record_violation(OneDigest::ID, saw);
                 }
                 self.check_skipped(stream, sequence);
-                self.indices.insert(digest, self.seen.len());
-                self.seen.push(ExposedTransaction {
+                self.indices.insert(digest, self.exposed.len());
+                self.exposed.push(ExposedTransaction {
                     payload,
                     name,
                     exposed_in: incarnation,
@@ -99,19 +99,19 @@ impl KillChecker {
                 });
             }
             Line::Admitted(digest) => {
-                let seen = &mut self.seen[self.indices[&digest]];
-                match seen.admitted_in.replace(incarnation) {
+                let exposed = &mut self.exposed[self.indices[&digest]];
+                match exposed.admitted_in.replace(incarnation) {
                     Some(before) => {
                         let saw =
-                            format!("{} was admitted twice (boots {before} and {incarnation})", seen.name);
+                            format!("{} was admitted twice (boots {before} and {incarnation})", exposed.name);
                         self.record_violation(AtMostOnce::ID, saw);
                     }
-                    None if seen.exposed_in == incarnation => self.admitted += 1,
+                    None if exposed.exposed_in == incarnation => self.admitted += 1,
                     None => self.admitted_later += 1,
                 }
             }
             Line::Refused(digest, reason) => {
-                let ExposedTransaction { name, exposed_in, .. } = &self.seen[self.indices[&digest]];
+                let ExposedTransaction { name, exposed_in, .. } = &self.exposed[self.indices[&digest]];
                 // A transaction from an earlier incarnation may already have been admitted there.
                 if *exposed_in < incarnation {
                     *self.refused.entry(reason).or_default() += 1;

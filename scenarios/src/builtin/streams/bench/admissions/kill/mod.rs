@@ -62,7 +62,7 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
         progress.step(|| 0);
     }
     drop(progress);
-    let resubmitted = checker.seen.len();
+    let resubmitted = checker.exposed.len();
     run_worker(&mut checker, directory.path(), &arguments.bug, None)?;
     if arguments.json {
         text::json(&json!({
@@ -71,7 +71,7 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
             "seed": arguments.seed,
             "bugs": arguments.bug.iter().map(|bug| bug.id()).collect::<Vec<_>>(),
             "rounds": in_a_batch.iter().map(|is_writing| json!({ "in_a_batch": is_writing })).collect::<Vec<_>>(),
-            "sequences_signed": checker.seen.len(),
+            "sequences_signed": checker.exposed.len(),
             "most_skipped_by_a_kill": checker.most_skipped,
             "admitted": checker.admitted,
             "admitted_after_a_kill": checker.admitted_later,
@@ -94,7 +94,7 @@ fn run_worker(
     kill: Option<(u64, Duration)>,
 ) -> Result<()> {
     checker.start_incarnation();
-    let all = checker.seen.len();
+    let all = checker.exposed.len();
     let (new, resubmitted) =
         if kill.is_some() { (u64::MAX, RESUBMITTED.min(all)) } else { (NEW_AT_THE_END, all) };
     let mut command = Command::new(crate::runner::campaign::executable::path()?);
@@ -110,8 +110,8 @@ fn run_worker(
     // Keep Ctrl-C from the child. It exits when the parent closes its pipe.
     let mut worker = command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let mut input = BufWriter::new(worker.stdin.take().expect("its input is piped"));
-    for seen in &checker.seen[all - resubmitted..] {
-        serde_json::to_writer(&mut input, &seen.payload)?;
+    for exposed in &checker.exposed[all - resubmitted..] {
+        serde_json::to_writer(&mut input, &exposed.payload)?;
         input.write_all(b"\n")?;
     }
     drop(input);
@@ -140,7 +140,7 @@ fn print_summary(directory: &TempDir, checker: &KillChecker, in_a_batch: &[bool]
     };
     let refused = checker.refused.iter().map(|(reason, times)| format!("{} {reason}", count(*times)));
     let writing = in_a_batch.iter().filter(|is_writing| **is_writing).count();
-    let (signed, resubmitted) = (count(checker.seen.len() as u64), count(resubmitted as u64));
+    let (signed, resubmitted) = (count(checker.exposed.len() as u64), count(resubmitted as u64));
     let skipped = format!("at most {} of a stream's sequences skipped by a kill", checker.most_skipped);
     let (admitted, later) = (count(checker.admitted), count(checker.admitted_later));
     let facts = [
