@@ -169,6 +169,10 @@ impl fmt::Debug for KeyPair {
 /// SHA-256 of the concatenated parts.
 #[doc(hidden)]
 pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
+    #[cfg(feature = "signature-memo")]
+    if let Some(digest) = super::memo::sha256(parts) {
+        return digest;
+    }
     let mut hash = Sha256::new();
     for part in parts {
         hash.update(part);

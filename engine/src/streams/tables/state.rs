@@ -4,11 +4,11 @@ use super::counters::Counted;
 use super::custody::DepartureCounter;
 use super::*;
 use crate::commit::State;
+use crate::identity::signing::sha256;
 use crate::store::Record;
 use crate::streams::link_local::LinkUndo;
 use crate::streams::quota::QuotaUndo;
 use crate::streams::window::WindowUndo;
-use sha2::{Digest as _, Sha256};
 
 /// Undoes one effect on the tables.
 pub enum Undo {
@@ -46,7 +46,7 @@ pub struct StateDigest([u64; 4]);
 impl StateDigest {
     /// Adds a record's value.
     pub fn add(&mut self, value: &[u8]) {
-        let hash = Sha256::digest(value);
+        let hash = sha256(&[value]);
         for (word, part) in self.0.iter_mut().zip(hash.chunks_exact(8)) {
             *word = word.wrapping_add(u64::from_le_bytes(part.try_into().expect("eight bytes")));
         }
@@ -168,6 +168,7 @@ impl State for Tables {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use sha2::{Digest, Sha256};
 
     #[test]
     fn the_digest_is_independent_of_record_order() {

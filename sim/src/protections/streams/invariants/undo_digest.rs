@@ -10,8 +10,8 @@
 use super::prelude::*;
 use crate::protections::streams::model::reference_quota::ReferenceQuota;
 use crate::protections::streams::model::stores::changed_record;
+use groundhog_engine::identity::signing::sha256;
 use groundhog_engine::streams::events::CustodyChange;
-use sha2::{Digest as _, Sha256};
 
 /// The durable state of one node.
 #[derive(Default)]
@@ -34,7 +34,7 @@ fn digest(
 ) -> Option<[u8; 32]> {
     let mut words = [0u64; 4];
     let mut add = |value: &[u8]| {
-        for (word, part) in words.iter_mut().zip(Sha256::digest(value).chunks_exact(8)) {
+        for (word, part) in words.iter_mut().zip(sha256(&[value]).chunks_exact(8)) {
             *word = word.wrapping_add(u64::from_le_bytes(part.try_into().expect("eight bytes")));
         }
     };

@@ -1,4 +1,4 @@
-//! What each signature covers. Only the Ed25519 arithmetic is the engine's.
+//! What each signature covers. Only SHA-256 and the Ed25519 arithmetic are the engine's.
 
 use super::wire::{WireEvidence, WireMail, WireTransaction, sha256};
 use groundhog_engine::identity::NetworkId;

@@ -16,7 +16,8 @@ use groundhog_engine::identity::signing::{PublicKey, Signature};
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::transaction::Seal;
 use groundhog_engine::units::WallMs;
-use sha2::{Digest, Sha256};
+
+pub use groundhog_engine::identity::signing::sha256;
 
 pub const PAYLOAD_MARKER: &[u8] = b"GROUNDHOG-PAYLOAD";
 pub const MAIL_MARKER: &[u8] = b"GROUNDHOG-HELD-MAIL";
@@ -37,14 +38,6 @@ pub const fn class_of(kind: u8) -> Option<Class> {
         CUSTOM | CHUNK => Some(Class::Application),
         _ => None,
     }
-}
-
-pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
-    let mut hash = Sha256::new();
-    for part in parts {
-        hash.update(part);
-    }
-    hash.finalize().into()
 }
 
 pub fn account_of(key: &PublicKey) -> Did {
