@@ -4,10 +4,12 @@ use crate::runner::backlog::Backlog;
 use crate::runner::campaign::series;
 use crate::support::catalogue::CATALOGUE;
 use crate::support::invocation::command;
+use crate::support::registration::REGISTERED;
 use crate::support::target::{self, Target, unusable};
 use groundhog_reports::history;
 use groundhog_reports::input::has_extension;
 use serde::{Deserialize, Serialize};
+use std::num::NonZeroU64;
 use std::path::Path;
 
 /// Determines the runs, identically on every machine.
@@ -28,7 +30,13 @@ pub struct NightlySpec {
     /// What the last run in the history had no time for.
     #[serde(default, skip_serializing_if = "Backlog::is_empty")]
     pub backlog: Backlog,
+    /// One seed in this many keeps Ed25519, in the built-in scenarios that use it. Every seed does if this is absent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ed25519_one_in: Option<NonZeroU64>,
 }
+
+/// Signing takes up to 60 % of a run, and the keyed hash gives the same verdicts.
+pub const ED25519_ONE_IN: NonZeroU64 = NonZeroU64::new(8).expect("it is not zero");
 
 /// The number of seeds reserved for each day, which is more than any nightly run uses.
 pub const SEEDS_PER_DAY: u64 = 100_000_000;
@@ -142,7 +150,14 @@ impl NightlySpec {
     /// If this command does not know one of them.
     pub fn targets(&self) -> Result<Vec<Target>, String> {
         let found = self.shares.iter().map(|(name, _)| target::find(name, &[]));
-        target::swarmed(found.collect::<Result<Vec<_>, _>>()?.concat(), true)
+        let mut targets = found.collect::<Result<Vec<_>, _>>()?.concat();
+        // A user's scenario or program runs with the signatures that it asks for.
+        if REGISTERED.get().is_none() {
+            for target in targets.iter_mut().filter(|target| target.pristine) {
+                target.ed25519_one_in = self.ed25519_one_in;
+            }
+        }
+        target::swarmed(targets, true)
     }
 
     /// The runs of one shard, each as a seed and a scenario index.
@@ -236,6 +251,35 @@ mod tests {
             bugs: Vec::new(),
             commit: None,
             backlog: Backlog::default(),
+            ed25519_one_in: Some(ED25519_ONE_IN),
+        }
+    }
+
+    #[test]
+    fn most_seeds_of_a_built_in_scenario_have_the_plan_of_the_keyed_hash_setting() {
+        let night = NightlySpec { shares: vec![("crash-mid-batch".to_owned(), 1_000)], ..night(None) };
+        let nightly = night.targets().unwrap().remove(0);
+        let with = |setting| {
+            let found = target::find("crash-mid-batch", &[target::setting(setting).unwrap()]).unwrap();
+            target::swarmed(found, true).unwrap().remove(0)
+        };
+        let hashed = with("crypto=keyed-hash");
+        let signed = with("crypto=ed25519");
+        for seed in 0..16 {
+            let expected = if nightly.replaces_ed25519(seed) { &hashed } else { &signed };
+            assert_eq!(nightly.plan(seed, &[]).to_json(), expected.plan(seed, &[]).to_json(), "seed {seed}");
+        }
+        let signed_seeds = (0..800).filter(|seed| !nightly.replaces_ed25519(*seed)).count();
+        assert!((70..130).contains(&signed_seeds), "{signed_seeds}");
+    }
+
+    #[test]
+    fn a_scenario_file_and_a_list_without_a_share_keep_ed25519() {
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/catalogue/crash-mid-batch.toml");
+        for (name, ed25519_one_in) in [(file, Some(ED25519_ONE_IN)), ("crash-mid-batch", None)] {
+            let night = NightlySpec { shares: vec![(name.to_owned(), 1_000)], ed25519_one_in, ..night(None) };
+            let target = night.targets().unwrap().remove(0);
+            assert!((0..16).all(|seed| !target.replaces_ed25519(seed)), "{name}");
         }
     }
 

@@ -39,7 +39,10 @@ pub fn measure(
     run_settings: &RunSettings,
     monitor: &Monitor,
 ) -> Measurements {
-    let plain = targets.iter().map(|target| Target { swarm: false, ..target.clone() }).collect();
+    let plain = targets
+        .iter()
+        .map(|target| Target { swarm: false, ed25519_one_in: None, ..target.clone() })
+        .collect();
     let campaign = Campaign {
         targets: plain,
         bugs: Vec::new(),

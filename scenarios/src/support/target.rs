@@ -6,10 +6,11 @@ use crate::support::print::text;
 use crate::support::scenario_file::{self, Setting, nearest};
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::input::{has_extension, read_text};
-use groundhog_sim::plan::{Plan, Scenario, generate, generate_swarm};
+use groundhog_sim::plan::{Crypto, Dice, Plan, Scenario, generate, generate_swarm};
 use groundhog_sim::protection::{self, Protected};
 use groundhog_sim::run::Nondeterminism;
 use std::collections::BTreeMap;
+use std::num::NonZeroU64;
 use std::path::Path;
 
 /// A scenario or a fixed plan.
@@ -22,6 +23,8 @@ pub struct Target {
     pub pristine: bool,
     /// Whether swarm testing is on: each seed sets each fault kind to off, light or heavy.
     pub swarm: bool,
+    /// If set, one seed in this many keeps the scenario's Ed25519 signatures, and the others use the keyed hash.
+    pub ed25519_one_in: Option<NonZeroU64>,
 }
 
 /// Where plans come from.
@@ -39,6 +42,9 @@ impl Target {
             Source::Scenario(scenario) => generate(scenario, seed),
             Source::Plan(plan) => (**plan).clone(),
         };
+        if self.replaces_ed25519(seed) {
+            plan.crypto = Crypto::KeyedHash;
+        }
         // With several targets, a bug may belong to another target's protection.
         let protection = self.protection();
         let known = &protection.vocabulary().bugs;
@@ -48,6 +54,14 @@ impl Target {
             }
         }
         plan
+    }
+
+    /// Whether this seed runs as if with `--set crypto=keyed-hash`.
+    pub fn replaces_ed25519(&self, seed: u64) -> bool {
+        let (Some(one_in), Some(scenario)) = (self.ed25519_one_in, self.drawn()) else { return false };
+        // A scenario's share of the seeds follows a regular pattern, so a remainder of the seed could miss all of them.
+        scenario.crypto.iter().any(|(crypto, _)| *crypto == Crypto::Ed25519)
+            && Dice::new(seed, "keeps ed25519", 0).below(one_in.get()) != 0
     }
 
     /// The scenario, unless this is a fixed plan.
@@ -151,7 +165,13 @@ pub fn plan(name: &str) -> Result<Plan, String> {
 
 /// Resolves a catalogue name, `all` or a file path.
 pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
-    let target = |argument, source, pristine| Target { argument, source, pristine, swarm: false };
+    let target = |argument, source, pristine| Target {
+        argument,
+        source,
+        pristine,
+        swarm: false,
+        ed25519_one_in: None,
+    };
     let scenario = |file: &str, text: &str| -> Result<Source, String> {
         let scenario = scenario_file::read(file, text, settings).map_err(|error| error.to_string())?;
         Ok(Source::Scenario(Box::new(scenario)))

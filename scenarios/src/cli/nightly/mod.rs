@@ -110,9 +110,14 @@ fn shard(text: &str) -> Result<Shard, String> {
 /// The command that repeats one seed of a nightly run.
 pub fn repeat(target: &Target, seed: u64, bugs: &[Bug]) -> String {
     let bugs: Vec<&str> = bugs.iter().flat_map(|bug| ["--bug", bug.id()]).collect();
+    let settings: &[&str] = if target.replaces_ed25519(seed) { &["--set", "crypto=keyed-hash"] } else { &[] };
     with_program(
-        command(["run", &target.argument, "--seed", &seed.to_string(), "--swarm"].iter().chain(&bugs))
-            + &given(&["max-memory", "watchdog"]),
+        command(
+            ["run", &target.argument, "--seed", &seed.to_string(), "--swarm"]
+                .iter()
+                .chain(&bugs)
+                .chain(settings),
+        ) + &given(&["max-memory", "watchdog"]),
     )
 }
 
@@ -272,6 +277,7 @@ fn load_list(arguments: &Arguments, now_s: u64) -> Result<List> {
         bugs: arguments.bug.iter().map(|bug| bug.id().to_owned()).collect(),
         commit: arguments.commit.clone().or_else(current_commit),
         backlog,
+        ed25519_one_in: Some(seed_list::ED25519_ONE_IN),
     };
     let time = time_limit(arguments, None);
     Ok(List { night, time_limit_s: Some(time.as_secs() + u64::from(time.subsec_nanos() > 0)) })
