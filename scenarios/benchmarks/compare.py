@@ -16,7 +16,8 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 
 # Enough messages for about a second. turmoil's cost per message grows with the number of links.
-PEER_MESSAGES = {"madsim": 500_000, "turmoil": 10_000}
+MESSAGES = 500_000
+PEER_MESSAGES = {"madsim": MESSAGES, "turmoil": 10_000}
 
 
 @dataclass(frozen=True)
@@ -26,7 +27,7 @@ class Measurement:
     output: str
 
 
-# A label, and one value for each binary.
+# A label, the measured value, and optionally that of the baseline or of another simulator.
 Row = tuple[str, list[float]]
 
 
@@ -69,16 +70,21 @@ def world(options: argparse.Namespace) -> Iterator[Row]:
         yield f"{rows[0]['what']}, {rows[0]['nodes']} nodes", [row["reached"] for row in rows]
 
 
-def peers(_: argparse.Namespace) -> Iterator[Row]:
+def peers(options: argparse.Namespace) -> Iterator[Row]:
+    """Each row has the rate of a Program, and that of the same tasks on another simulator."""
     build = ["cargo", "build", "--quiet", "--release", "--locked", "--target-dir=target"]
     # madsim only has a simulated runtime with this flag.
     flags = {"CARGO_ENCODED_RUSTFLAGS": "--cfg\x1fmadsim"}
     subprocess.run(build, cwd=HERE / "peers", env=os.environ | flags, check=True)
     binary = HERE / "peers/target/release/peer-simulators"
+    command = ("bench", "world", "--tasks", "--messages", MESSAGES, "--repeat", 1, "--json")
+    rows = json.loads(measure(options.binaries[0], *command).output)
+    rates = {row["nodes"]: row["reached"] for row in rows}
     for simulator, messages in PEER_MESSAGES.items():
         for nodes in (10, 100):
             run = measure(binary, simulator, nodes, messages // nodes)
-            yield f"messages/s, {simulator}, {nodes} nodes", [int(run.output) / run.cpu_seconds]
+            peer_rate = int(run.output) / run.cpu_seconds
+            yield f"messages/s beside {simulator}, {nodes} nodes", [rates[nodes], peer_rate]
 
 
 def scale(options: argparse.Namespace) -> Iterator[Row]:
@@ -128,7 +134,7 @@ def main() -> None:
     if not any(options.catalogue.glob("*.toml")):
         parser.error(f"{options.catalogue} contains no scenario")
     options.binaries = [options.binary, options.baseline] if options.baseline else [options.binary]
-    comparison = f"{'baseline':>13}{'ratio':>8}" if options.baseline else ""
+    comparison = f"{'other':>13}{'ratio':>8}"
     print(f"{'All times are CPU time':44}{'measured':>13}{comparison}", flush=True)
     for name in options.only or BENCHMARKS:
         for label, values in BENCHMARKS[name](options):

@@ -1,7 +1,9 @@
 //! `peer-simulators madsim|turmoil NODES MESSAGES_PER_NODE` prints the number of datagrams delivered.
 //!
-//! Every node sends a small datagram to its neighbour every 10 ms. The caller measures the CPU time.
+//! Every node sends a small datagram to its neighbour every 10 ms, as in `groundhog bench world --tasks`. The caller
+//! measures the CPU time.
 
+use groundhog_allocator as _;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};

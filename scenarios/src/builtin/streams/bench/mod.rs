@@ -1,6 +1,7 @@
 //! Benchmarks that run the streams protection.
 
 pub mod admissions;
+mod datagrams;
 pub mod retained;
 pub mod world;
 

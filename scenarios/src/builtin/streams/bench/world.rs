@@ -1,6 +1,6 @@
 //! `groundhog bench world`: measures the simulator's speed on one core. Every run must pass and deliver all messages.
 
-use super::per_second;
+use super::{datagrams, per_second};
 use crate::compat;
 use crate::runner::exit::{exit_on_interrupt, print_answer, print_failures};
 use crate::support::Result;
@@ -14,6 +14,8 @@ use groundhog_sim::run::{RunError, RunOptions, run};
 use groundhog_sim::streams::{benchmark_plans, run_transport_alone};
 use rustix::time::{ClockId, clock_gettime};
 use serde::Serialize;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 const NETWORK_NODES: [u16; 3] = [10, 100, 1_000];
@@ -41,6 +43,9 @@ pub struct Arguments {
     #[arg(long, value_name = "N", default_value_t = 2_000_000,
         value_parser = clap::value_parser!(u32).range(100_000..=50_000_000))]
     messages: u32,
+    /// Measure datagrams between the tasks of a `Program` instead.
+    #[arg(long)]
+    tasks: bool,
     /// Print JSON.
     #[arg(long)]
     json: bool,
@@ -54,15 +59,18 @@ struct Figure {
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    let Arguments { repeat, messages, json } = arguments;
-    let repeat = format!("bench world --repeat {repeat} --messages {messages}");
+    let Arguments { repeat, messages, tasks, json } = arguments;
+    let tasks_flag = if *tasks { " --tasks" } else { "" };
+    let repeat = format!("bench world --repeat {repeat} --messages {messages}{tasks_flag}");
     let repeat = command(repeat.split(' '));
-    let figures = match exit_on_interrupt(&repeat, || arguments.figures())? {
+    let measure = || if *tasks { arguments.between_tasks() } else { arguments.figures() };
+    let figures = match exit_on_interrupt(&repeat, measure)? {
         Ok(figures) => figures,
         Err(failure) => return Ok(print_failures(&[failure.repeat(repeat)], *json)),
     };
     if *json {
-        text::json(&compat::with_bench_goals(serde_json::json!(figures)));
+        let rows = serde_json::json!(figures);
+        text::json(&if *tasks { rows } else { compat::with_bench_goals(rows) });
         return Ok(Exit::Passed);
     }
     let row = |Figure { what, nodes, reached }: &Figure| {
@@ -98,6 +106,27 @@ impl Arguments {
             let (outcome, time) = self.fastest(&plan, run)?;
             let reached = per_second(outcome.dispatched, time);
             figures.push(Figure { what: "durable admissions/s", nodes, reached });
+        }
+        Ok(figures)
+    }
+
+    fn between_tasks(&self) -> Result<Vec<Figure>, Box<Failure>> {
+        let mut figures = Vec::new();
+        for nodes in NETWORK_NODES {
+            let per_node = self.messages / u32::from(nodes);
+            let sent = u64::from(per_node) * u64::from(nodes);
+            let received = Arc::default();
+            let (_, time) = self.fastest(&datagrams::plan(nodes, per_node, &received), run)?;
+            let received = received.load(Ordering::Relaxed) / u64::from(self.repeat);
+            if received != sent {
+                let saw = format!("{received} of {sent} messages arrived");
+                return Err(Box::new(Failure::new(Exit::Broken, "bench world", saw)));
+            }
+            figures.push(Figure {
+                what: "messages/s, between tasks",
+                nodes,
+                reached: per_second(sent, time),
+            });
         }
         Ok(figures)
     }

@@ -1,0 +1,79 @@
+//! A [`Program`] that does the same work as the tasks in `scenarios/benchmarks/peers`, to compare with other simulators.
+
+use bytes::Bytes;
+use groundhog_sim::plan::LinkPlan;
+use groundhog_sim::program::prelude::*;
+use groundhog_sim::program::protected;
+use groundhog_sim::streams::benchmark_plans;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+const INTERVAL_US: u64 = 10_000;
+const PAYLOAD: [u8; 64] = [0; 64];
+
+/// A datagram takes 1 to 10 ms, as in madsim.
+const LATENCY_US: u64 = 1_000;
+const JITTER_US: u64 = 9_000;
+
+/// On each node, one task sends a datagram to the next node at every interval, and another task receives.
+struct Datagrams {
+    nodes: u16,
+    per_node: u32,
+    received: Arc<AtomicU64>,
+}
+
+impl Program for Datagrams {
+    const ID: &'static str = "datagrams";
+
+    fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
+        let next = NodeId((peer.id().0 + 1) % self.nodes);
+        let per_node = self.per_node;
+        let received = Arc::clone(&self.received);
+        Box::pin(async move {
+            peer.ready();
+            let sender = peer.clone();
+            peer.start("sender", async move {
+                for _ in 0..per_node {
+                    sender.host().sleep(Duration::from_micros(INTERVAL_US)).await;
+                    sender.tell(next, Bytes::copy_from_slice(&PAYLOAD));
+                }
+            });
+            loop {
+                peer.next_told().await;
+                received.fetch_add(1, Ordering::Relaxed);
+            }
+        })
+    }
+}
+
+/// A fault-free plan on a ring. Its runs add the number of datagrams that arrive to `received`.
+pub fn plan(nodes: u16, per_node: u32, received: &Arc<AtomicU64>) -> Plan {
+    let protection = protected(Datagrams { nodes, per_node, received: Arc::clone(received) });
+    let base = benchmark_plans::messages(nodes, per_node, INTERVAL_US);
+    let is_on_ring = |link: &&LinkPlan| [1, nodes - 1].contains(&(link.b.0 - link.a.0));
+    let links = base.links.iter().filter(is_on_ring).map(|link| LinkPlan {
+        latency_us: LATENCY_US,
+        jitter_us: JITTER_US,
+        channels: 1,
+        ordered: false,
+        ..link.clone()
+    });
+    let links = links.collect();
+    Plan { protection, config: protection.vocabulary().config.clone(), links, actions: Vec::new(), ..base }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use groundhog_sim::run::{RunOptions, run};
+
+    #[test]
+    fn every_datagram_is_recorded_and_received() {
+        let received = Arc::default();
+        let outcome = run(&plan(10, 20, &received), RunOptions::default()).unwrap();
+        assert!(outcome.held(), "{:?}", outcome.violations);
+        assert_eq!(received.load(Ordering::Relaxed), 200);
+        assert!(outcome.events >= 2 * 200, "{}", outcome.events);
+    }
+}
