@@ -32,20 +32,31 @@ const ADDRESS_SPACE_FACTOR: u64 = 4;
 pub type GiveUp<'a> = &'a (dyn Fn() -> Exit + Sync);
 
 /// Runs `work` while polling `poll_stop`, which returns true once it has requested a stop. After `grace` or a
-/// second
-/// interrupt, calls `give_up` and exits.
+/// second interrupt, calls `give_up` and exits.
 pub fn watched<T>(
     grace: Duration,
     poll_stop: impl Fn() -> bool + Sync,
     give_up: GiveUp<'_>,
     work: impl FnOnce() -> T,
 ) -> T {
+    let mut result = None;
+    watch(grace, &poll_stop, give_up, Box::new(|| result = Some(work())));
+    result.expect("the work has returned")
+}
+
+/// Not generic, so that the code that starts a thread is compiled once instead of once for each caller.
+fn watch(
+    grace: Duration,
+    poll_stop: &(dyn Fn() -> bool + Sync),
+    give_up: GiveUp<'_>,
+    work: Box<dyn FnOnce() + '_>,
+) {
     /// Ensures that only one of several nested watchers reports.
     static REPORTER: Mutex<()> = Mutex::new(());
     std::thread::scope(|scope| {
         let (working, is_over) = mpsc::channel();
         scope.spawn(|| {
-            if is_stuck(is_over, grace, &poll_stop, signals::requests) {
+            if is_stuck(is_over, grace, poll_stop, signals::requests) {
                 let _reporter = REPORTER.lock();
                 let exit = give_up();
                 groundhog_sim::external::shut_down();
@@ -54,8 +65,8 @@ pub fn watched<T>(
         });
         // Dropping this ends the watcher, even if `work` panics.
         let _working: mpsc::Sender<()> = working;
-        work()
-    })
+        work();
+    });
 }
 
 /// Polls until the work ends. Returns true if it outlasts a stop request by `grace`, or on a second

@@ -54,21 +54,26 @@ pub fn run<J: Send, T: Send>(
             changed.notify_all();
         }
     };
-    let run_worker = &|worker| {
+    let run_worker = |worker| {
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| run_jobs(worker))) {
             queue.lock().unwrap_or_else(PoisonError::into_inner).panic.get_or_insert(panic);
             changed.notify_all();
         }
     };
+    run_workers(workers, &run_worker);
+    if let Some(panic) = queue.into_inner().unwrap_or_else(PoisonError::into_inner).panic {
+        resume_unwind(panic);
+    }
+}
+
+/// Not generic, so that the code that starts a thread is compiled once instead of once for each caller.
+fn run_workers(workers: usize, run_worker: &(dyn Fn(usize) + Sync)) {
     std::thread::scope(|scope| {
         for worker in 1..workers {
             scope.spawn(move || run_worker(worker));
         }
         run_worker(0);
     });
-    if let Some(panic) = queue.into_inner().unwrap_or_else(PoisonError::into_inner).panic {
-        resume_unwind(panic);
-    }
 }
 
 #[cfg(test)]
