@@ -16,17 +16,18 @@ impl Monitor for Quota {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         let Event::Engine { node, event: Report::Own(event), .. } = event else { return };
         let EngineEvent::Quota { stream, charge, .. } = event else { return };
-        let stream = now.names.stream(stream);
         let actual = charge.refused;
         found.checked_if(now.quota_answer.is_some());
         if now.plan.config.quota.is_none() {
             found.violation(*node, format!("{node} used a quota, but the plan sets none"));
         } else if actual == Some("quota-clock-regressed") {
+            let stream = now.names.stream(stream);
             found.violation(
                 *node,
                 format!("{node} refused {stream} because the clock of its quota went back"),
             );
         } else if let Some(expected) = now.quota_answer.filter(|expected| *expected != actual) {
+            let stream = now.names.stream(stream);
             let [actual, expected] = [actual, expected].map(|refused| refused.unwrap_or("charged"));
             let saw =
                 format!("answered {actual} for the quota of {stream}; exact token buckets give {expected}");
