@@ -6,6 +6,7 @@ use crate::support::print::text;
 use crate::support::registration::Own;
 use crate::support::{Result, external};
 use clap::builder::ArgPredicate;
+use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 use groundhog_reports::Exit;
 use groundhog_sim::external::{ExternalProgram, NOT_TESTED_WITHOUT_TRACE, SetupError, protection};
@@ -185,6 +186,9 @@ pub fn install(mut matches: &ArgMatches) -> Result<()> {
     if matches.subcommand_name() == Some("size") {
         text::err(format_args!("note: {CPU_ASSUMPTION}\n"));
     }
+    let has_default_seeds = matches
+        .subcommand_matches("exec")
+        .is_some_and(|exec| exec.value_source("seeds") == Some(ValueSource::DefaultValue));
     while let Some((_, inner)) = matches.subcommand() {
         matches = inner;
     }
@@ -196,6 +200,10 @@ pub fn install(mut matches: &ArgMatches) -> Result<()> {
     program.is_traced = !options.no_trace;
     program.uses_real_clock = options.real_clock;
     if let Some(command) = &options.server {
+        if has_default_seeds {
+            // Each seed starts a server and its replicas, so the other seeds would delay the result more than shrinking does.
+            external::stop_at_first_violation();
+        }
         let words =
             shlex::split(command).ok_or("--server: the command ends inside quotes or after a backslash")?;
         program.set_server(&words.into_iter().map(OsString::from).collect::<Vec<_>>())?;

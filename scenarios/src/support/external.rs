@@ -3,8 +3,11 @@
 use super::invocation::quote;
 use std::ffi::OsString;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 static ARGUMENTS: OnceLock<Vec<OsString>> = OnceLock::new();
+
+static STOPS_AT_FIRST_VIOLATION: AtomicBool = AtomicBool::new(false);
 
 /// Stores the program's options, `--` and its command.
 pub fn record(arguments: Vec<OsString>) {
@@ -14,6 +17,15 @@ pub fn record(arguments: Vec<OsString>) {
 /// The final arguments of any command that is to test the same program. Empty if there is none.
 pub fn arguments() -> &'static [OsString] {
     ARGUMENTS.get().map_or(&[], Vec::as_slice)
+}
+
+/// Makes a campaign start no more seeds once one has violated an invariant.
+pub fn stop_at_first_violation() {
+    STOPS_AT_FIRST_VIOLATION.store(true, Ordering::Relaxed);
+}
+
+pub fn stops_at_first_violation() -> bool {
+    STOPS_AT_FIRST_VIOLATION.load(Ordering::Relaxed)
 }
 
 pub fn is_active() -> bool {

@@ -119,10 +119,14 @@ impl Campaign {
         let work = |worker, &(seed, target): &(u64, usize)| {
             catch_unwind(AssertUnwindSafe(|| run_seed(worker, seed, target)))
         };
-        let is_aborted = || tally.lock().is_ok_and(|tally| tally.has_aborted_program());
+        let has_verdict = |tally: &Tally| {
+            tally.has_aborted_program()
+                || (external::stops_at_first_violation() && tally.has_failed_program())
+        };
+        let is_decided = || tally.lock().is_ok_and(|tally| has_verdict(&tally));
         pool::run(
             self.jobs,
-            runs.take_while(|_| !is_stopped() && !is_aborted()),
+            runs.take_while(|_| !is_stopped() && !is_decided()),
             work,
             |(seed, target), result| {
                 let mut tally = tally.lock().expect("the tally's holders do not panic");

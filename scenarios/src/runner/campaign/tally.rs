@@ -133,6 +133,11 @@ impl Tally {
         external::is_active() && self.by_target.iter().any(|results| results.failed.is_some())
     }
 
+    /// Whether a run of an external program has violated an invariant.
+    pub fn has_failed_program(&self) -> bool {
+        self.by_target.iter().any(|target_results| !target_results.first_violations.is_empty())
+    }
+
     /// The number of failed runs, excluding those that were only stopped.
     pub fn failed(&self) -> u64 {
         let of = |results: &TargetResults| {

@@ -47,7 +47,8 @@ fn redis_gets_its_documented_verdicts_and_repeats() {
 fn a_redis_race_is_shrunk_shown_and_kept_as_a_regression_case() {
     let project = project();
     let racing = redis(DURABLE, "--get-then-set");
-    let text = project.expect(&format!("exec --seed 0 {racing}"), 1, "2 actions, 0 faults, 3 nodes");
+    let text = project.expect(&format!("exec --jobs 1 {racing}"), 1, "2 actions, 0 faults, 3 nodes");
+    assert!(!text.contains("of 20 seeds"), "{text}");
     let calls: Vec<&str> = text.split(' ').filter(|word| ["GET", "SET"].contains(word)).collect();
     assert_eq!(calls, ["GET", "GET", "SET", "SET"], "{text}");
     let case = "out/exec-server-0/acted-once.json";
