@@ -12,6 +12,7 @@ use crate::program::tried::TopicReport;
 use crate::program::{Peer, ServerAccess};
 use crate::tested::Topic;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::convert::Infallible;
 use std::io;
 use std::net::{Ipv4Addr, TcpStream};
@@ -85,9 +86,9 @@ impl Server {
                 }
             }
         }
-        if !self.upstreams.contains_key(&connection) {
+        if let Entry::Vacant(entry) = self.upstreams.entry(connection) {
             let refused = |error| format!("127.0.0.1:{{port}} does not accept connections: {error}");
-            self.upstreams.insert(connection, connect(port).map_err(refused)?);
+            entry.insert(connect(port).map_err(refused)?);
             // Otherwise real time would decide whether the bytes arrive before the server has accepted the connection.
             self.take_turn().await?;
         }
