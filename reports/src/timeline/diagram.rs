@@ -183,6 +183,7 @@ impl Diagram {
         );
 
         let mut notes = self.legend(&timeline.story);
+        notes.extend(self.rows.server.map(|server| format!("n{} is the server.", server.0)));
         let has_hidden_disk = |node: &&NodeId| {
             !disks.contains(node) && rows.iter().any(|row| row.role == Role::Disk && row.nodes() == [**node])
         };

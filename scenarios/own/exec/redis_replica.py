@@ -5,6 +5,7 @@ Without options it is safe for replays within 300 s. Each option adds a common b
 
 import argparse
 import json
+import random
 import sys
 
 import redis
@@ -40,5 +41,9 @@ def decide(key: str) -> dict[str, str]:
 
 
 for request in map(json.loads, sys.stdin):
-    answer = {"ready": True} if request["do"] == "open" else decide(request["id"])
-    print(json.dumps(answer), flush=True)
+    if request["do"] == "open":
+        # Recent clients retry after random delays, which must repeat with the seed.
+        random.seed(request["seed"])
+        print(json.dumps({"ready": True}), flush=True)
+    else:
+        print(json.dumps(decide(request["id"])), flush=True)

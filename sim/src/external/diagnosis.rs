@@ -204,9 +204,11 @@ impl Investigation {
         if !acceptance.causes.is_empty() {
             return only(acceptance.causes.clone());
         }
+        let since_first_us = acceptance.since_first_us;
+        let apart =
+            time(if since_first_us < 1_000 { since_first_us } else { since_first_us / 1_000 * 1_000 });
         let advice = format!(
-            "the two times are {} apart, so check its settings for expiry and eviction",
-            time(acceptance.since_first_us)
+            "the two times are {apart} apart, so look for expiry, eviction or a call that removes the record"
         );
         if history.has_repeated_without_crash() {
             return only(vec![format!("the server did not crash in between; {advice}")]);

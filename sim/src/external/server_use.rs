@@ -9,6 +9,7 @@ use std::sync::Arc;
 #[derive(Default)]
 struct Request {
     first_call: Option<SimTime>,
+    /// Whether a connection has failed, and no reply has arrived since.
     has_met_fault: bool,
     /// What the server did to its files for the request's calls.
     work: Arc<RequestWork>,
@@ -63,6 +64,9 @@ impl ServerUse {
             }
             Some((node, Step::ConnectionRefused | Step::Disconnected)) => {
                 self.requests.entry(node).or_default().has_met_fault = true;
+            }
+            Some((node, Step::Replied { .. })) => {
+                self.requests.entry(node).or_default().has_met_fault = false
             }
             _ => {}
         }

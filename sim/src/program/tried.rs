@@ -1,6 +1,7 @@
 //! Counts the attacks and faults that really reached a program, for the `not tested` line of a pass.
 
 use super::CHALLENGE;
+use super::guarantee::Guarantee;
 use super::prelude::*;
 use super::work::{Packet, Tampering};
 use crate::invariants::{EffectCause, View};
@@ -52,13 +53,20 @@ pub(super) struct TestedTopics {
 impl TestedTopics {
     pub fn new(plan: &Plan) -> Self {
         let server = plan.protection.server(plan);
+        let mut tested = Tested::new(plan.protection.is_external(), server.is_some());
+        if server.is_some() {
+            tested.rule_out(Topic::ClientTimeouts);
+        }
+        if plan.protection.is_external() && Guarantee::of(plan).horizon_ms > 0 {
+            tested.rule_out(Topic::RealTimers);
+        }
         Self {
             server,
             is_disk_strict: plan.profile.disk == DiskProfile::Strict,
             nodes: vec![Progress::default(); plan.nodes.len()],
             accepted: BTreeMap::new(),
             first_senders: BTreeMap::new(),
-            tested: Tested::new(plan.protection.is_external(), server.is_some()),
+            tested,
         }
     }
 

@@ -68,6 +68,8 @@ topics! {
     Races = "races", "one packet at two replicas at the same time";
     Outages = "outages", "replays during an outage of the server";
     LostReplies = "lost-replies", "lost replies of the server";
+    ClientTimeouts = "client-timeouts", "timeouts of calls to the server, which run in real time";
+    RealTimers = "real-timers", "expiry that only a timed wait triggers, such as Java's Thread.sleep, or that uses file timestamps";
     LongRuns = "long-runs", "replays after 1,000 newer messages";
     LongerRuns = "longer-runs", "replays after more messages";
     SeveralSenders = "several-senders", "several senders for one receiver";
@@ -90,10 +92,16 @@ topics! {
 impl Topic {
     /// Whether runs count it. The others are limits of a topic that was tried, and are listed only if they apply.
     const fn is_counted(self) -> bool {
-        use Topic::{BlockingForgeries, CrashAfterSkip, IgnoredClock, LongerRuns, OutsideServer, RealClock};
         !matches!(
             self,
-            BlockingForgeries | LongerRuns | CrashAfterSkip | OutsideServer | RealClock | IgnoredClock
+            Self::BlockingForgeries
+                | Self::LongerRuns
+                | Self::CrashAfterSkip
+                | Self::OutsideServer
+                | Self::RealClock
+                | Self::IgnoredClock
+                | Self::ClientTimeouts
+                | Self::RealTimers
         )
     }
 
@@ -156,6 +164,10 @@ impl Tested {
         self.tried.contains_key(&Topic::CpuTime)
     }
 
+    fn has_server(&self) -> bool {
+        self.tried.contains_key(&Topic::Races)
+    }
+
     /// Reads the counts back. `figure` looks up a metric of one run, or of the total of several.
     pub fn from_figures<'f>(figure: impl Fn(&str) -> Option<&'f Figure>) -> Self {
         let read = |id| {
@@ -189,6 +201,9 @@ impl Tested {
             let remedy = match (topic, self.replay_distance) {
                 (Topic::LongerRuns, Some(distance)) => {
                     remedy::longer_run(distance, caller, self.is_external())
+                }
+                (Topic::Sweep, _) if is_available && self.has_server() => {
+                    remedy::SWEEP_WITH_SERVER.to_owned()
                 }
                 _ => remedy::of(*topic, caller, self.is_external(), is_available),
             };

@@ -14,6 +14,9 @@ pub enum Caller {
     Test,
 }
 
+pub(super) const SWEEP_WITH_SERVER: &str =
+    "groundhog sweep exec-sweep --allow-sampling --server COMMAND -- COMMAND";
+
 type Settings = &'static [(&'static str, &'static str)];
 
 /// The keys that enable a topic.
@@ -47,7 +50,9 @@ const fn settings(topic: Topic) -> Settings {
         | Topic::CrashAfterSkip
         | Topic::OutsideServer
         | Topic::RealClock
-        | Topic::IgnoredClock => &[],
+        | Topic::IgnoredClock
+        | Topic::ClientTimeouts
+        | Topic::RealTimers => &[],
     }
 }
 
@@ -71,7 +76,7 @@ const fn precondition(topic: Topic, is_external: bool) -> &'static str {
         (Topic::Retries, false) => "declare Abilities::retries",
         (Topic::NumberGaps, false) => "declare Abilities::number_bits",
         (Topic::BlockingForgeries, _) => "do not excuse them with expected_refusals or guarantee.new_packets",
-        (Topic::CrashAfterSkip, _) => "not supported",
+        (Topic::CrashAfterSkip | Topic::ClientTimeouts | Topic::RealTimers, _) => "not supported",
         (Topic::OutsideServer, _) => "start it with --server",
         (Topic::RealClock, _) => "remove --real-clock; needs 64-bit Linux with glibc",
         (Topic::IgnoredClock, _) => "take the time from at_ms",

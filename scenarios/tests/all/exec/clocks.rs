@@ -31,8 +31,13 @@ fn a_ttl_on_either_clock_must_cover_the_horizon() {
     let project = project();
     for clock in ["time", "monotonic"] {
         project.expect(&format!("{RUN} -- python3 expiring.py {clock} 60"), 1, "within the horizon of 300 s");
-        project.expect(&format!("{RUN} -- python3 expiring.py {clock} 310"), 0, "PASSED");
+        project.expect(&format!("{RUN} -- python3 expiring.py {clock} 310"), 0, "only a timed wait");
     }
+    project.expect(
+        &format!("{RUN} -- python3 expiring.py time 310 clears"),
+        1,
+        "within the horizon of 300 s",
+    );
     project.expect(
         &format!("{RUN} --no-trace -- python3 expiring.py time 60"),
         1,

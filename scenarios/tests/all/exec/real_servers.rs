@@ -35,8 +35,8 @@ fn redis_gets_its_documented_verdicts_and_repeats() {
         (DURABLE, "--accept-on-error", "although its connection to the server had failed"),
         ("--appendfsync everysec", "", "was not fsynced before the answer"),
         ("--appendfsync no", "", "was not fsynced before the answer"),
-        (DURABLE, "--ttl 60", "expiry and eviction"),
-        (&evicting, "--value-bytes 100000", "expiry and eviction"),
+        (DURABLE, "--ttl 60", "look for expiry, eviction"),
+        (&evicting, "--value-bytes 100000", "look for expiry, eviction"),
     ] {
         project.expect(&format!("exec --seed 0 --no-shrink {HORIZON} {}", redis(server, replica)), 1, cause);
     }

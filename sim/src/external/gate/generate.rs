@@ -6,7 +6,7 @@ use crate::plan::{Dice, Draft, Draw, Entry, FaultKind, Key, When};
 use crate::program::attacks::{Attack, Selection};
 use crate::program::guarantee::GUARANTEE;
 use crate::program::plan_fields::PlanFields;
-use crate::program::{Act, add_action};
+use crate::program::{Act, LOAD, add_action};
 use crate::units::NodeId;
 
 crate::section! {
@@ -54,7 +54,11 @@ pub fn add_server(draft: &mut Draft) {
     let server = NodeId((draft.scenario.nodes as usize + draft.more.len()) as u16);
     draft.more.push(server);
     draft.server = Some(server);
-    draft.scenario.draws.entry(GUARANTEE.scope.path).or_insert(Draw::Fixed(GROUP_SCOPE));
+    // Without these no copy reaches another replica, and the scope would be reported as an unused setting.
+    let copying = [&LOAD.replays, &SERVER.races, &SERVER.outages, &SERVER.slow_calls];
+    if copying.iter().any(|key| draft.scenario.draw(key).bounds().1 > 0) {
+        draft.scenario.draws.entry(GUARANTEE.scope.path).or_insert(Draw::Fixed(GROUP_SCOPE));
+    }
 }
 
 /// Aims the attacks and the faults of `[server]` at the workload.
