@@ -103,9 +103,10 @@ fn check(arguments: &Check) -> Result<Exit> {
 fn measure(targets: &[Target], work: &[FixedSeeds], jobs: Jobs) -> Result<Measurements> {
     let monitor = Monitor::listen(Limits::NONE)?;
     let run_settings = RunSettings::stopped_by(&monitor.stop);
-    let give_up = || print_failures(&[interrupted("before completion")], false);
-    let mut found = monitor
-        .during(&give_up, || slowdowns::measure(targets, work, jobs.threads(), &run_settings, &monitor));
+    let on_forced_exit = || print_failures(&[interrupted("before completion")], false);
+    let mut found = monitor.enforce_limits(&on_forced_exit, || {
+        slowdowns::measure(targets, work, jobs.threads(), &run_settings, &monitor)
+    });
     if monitor.is_stopped() {
         found.failures.push(interrupted("before completion"));
     }

@@ -27,12 +27,13 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let scratch = scratch_directory::fresh(arguments.dir.as_deref())?;
     let comment = format!("Calibrated on {} at {}.", scratch_directory::described(&scratch), now());
     let monitor = Monitor::listen(Limits::NONE)?;
-    let give_up = || print_failures(&[interrupted("the calibration was stopped")], false);
+    let on_forced_exit = || print_failures(&[interrupted("the calibration was stopped")], false);
     warn_of_debug_build();
-    let profile = monitor.during(&give_up, || calibrate(scratch.path(), arguments.rounds, &monitor.stop));
+    let profile = monitor
+        .enforce_limits(&on_forced_exit, || calibrate(scratch.path(), arguments.rounds, &monitor.stop));
     scratch_directory::remove(scratch);
     if monitor.is_stopped() {
-        return Ok(give_up());
+        return Ok(on_forced_exit());
     }
     let profile = profile?.to_toml(&comment);
     // Printed first, so that the measurement is not lost if the file cannot be written.

@@ -74,10 +74,10 @@ fn run(arguments: &Run) -> Result<Exit> {
     corpus.cases.retain(|case| arguments.names.is_empty() || arguments.names.contains(&case.name));
     let monitor = Monitor::listen(Limits::NONE)?;
     let left = |cases| corpus::left(cases, "interrupted before").repeat(this_call());
-    let give_up = || print_failures(&[left(corpus.cases.len() as u64)], false);
+    let on_forced_exit = || print_failures(&[left(corpus.cases.len() as u64)], false);
     let run_settings = RunSettings::stopped_by(&monitor.stop);
     let check = || corpus::check_all(&corpus, arguments.jobs.threads(), &run_settings, || {});
-    let mut results = monitor.during(&give_up, check);
+    let mut results = monitor.enforce_limits(&on_forced_exit, check);
     let part = results.part();
     let cases = format!("{} of {}", count(part.passed), counted(part.of, "regression case"));
     let (verdict, runs) = (part.verdict.coloured(text::colour()), counted(results.runs, "run"));

@@ -4,7 +4,7 @@ use crate::cli::nightly;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::exit::{claim_folder, is_within};
 use crate::runner::results::history::{self, HistoryTarget};
-use crate::runner::results::run_identity::Share;
+use crate::runner::results::run_identity::ShardSet;
 use crate::runner::results::saved::{self, Saved};
 use crate::runner::results::{Results, SummaryOptions};
 use crate::support::external::with_program;
@@ -58,25 +58,25 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         }
     }
     // Use the order of an unsharded run.
-    shards.sort_by_key(|(saved, _)| saved.share.shards.first().copied());
-    let shares: Vec<_> = shards.iter().map(|(saved, folder)| (&saved.share, *folder)).collect();
-    let share = Share::join(&shares)?;
-    shares.iter().try_for_each(|(share, folder)| check_program(share, folder))?;
-    let targets = share.night.targets()?;
-    let bugs = share.night.bugs.iter().map(|id| target::bug(id)).collect::<Result<Vec<_>, _>>()?;
+    shards.sort_by_key(|(saved, _)| saved.shard_set.shards.first().copied());
+    let shard_sets: Vec<_> = shards.iter().map(|(saved, folder)| (&saved.shard_set, *folder)).collect();
+    let shard_set = ShardSet::join(&shard_sets)?;
+    shard_sets.iter().try_for_each(|(shard_set, folder)| check_program(shard_set, folder))?;
+    let targets = shard_set.spec.targets()?;
+    let bugs = shard_set.spec.bugs.iter().map(|id| target::bug(id)).collect::<Result<Vec<_>, _>>()?;
     let monitor = Monitor::listen(arguments.limits)?;
     let repeat = |target: usize, seed: u64| nightly::repeat(&targets[target], seed, &bugs);
-    let of = share.of;
-    let missing: Vec<u32> = (1..=of).filter(|number| !share.shards.contains(number)).collect();
+    let of = shard_set.shard_count;
+    let missing: Vec<u32> = (1..=of).filter(|number| !shard_set.shards.contains(number)).collect();
     let results = Results {
-        whole: share.whole.clone(),
+        whole: shard_set.whole_command.clone(),
         out: Some(out),
         summary_options: arguments.summary_options,
-        share: Some(share),
+        shard_set: Some(shard_set),
         history: arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: true }),
         ..Results::new(&targets, &bugs, &repeat, false)
     };
-    monitor.during(&|| results.give_up(&monitor), || {
+    monitor.enforce_limits(&|| results.finish_early(&monitor), || {
         for (saved, folder) in shards {
             results.add_saved(saved, folder);
         }
@@ -94,12 +94,12 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 }
 
 /// Failing seeds are run again for the report, which needs the external program that the shard tested.
-fn check_program(share: &Share, folder: &Path) -> Result<()> {
-    if share.program == with_program(String::new()) {
+fn check_program(shard_set: &ShardSet, folder: &Path) -> Result<()> {
+    if shard_set.program == with_program(String::new()) {
         return Ok(());
     }
     let folder = folder.display();
-    Err(match share.program.trim_start() {
+    Err(match shard_set.program.trim_start() {
         "" => format!("{folder} did not test an external program; remove `-- COMMAND`").into(),
         program => {
             format!("{folder} was run with `{program}`; merge and all shards need the same command").into()

@@ -35,7 +35,7 @@ use crate::runner::exit::{print_answer, print_failures};
 use crate::runner::options;
 use crate::support::catalogue::CATALOGUE;
 use crate::support::print::text;
-use crate::support::target::unusable;
+use crate::support::target::error_with_path;
 use crate::support::{Result, invocation};
 use bench::Bench;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -221,6 +221,8 @@ fn completions(shell: Shell) -> Result<Exit> {
 
 fn manual(folder: &Path) -> Result<Exit> {
     let written = std::fs::create_dir_all(folder);
-    written.and_then(|()| clap_mangen::generate_to(Cli::command(), folder)).map_err(unusable(folder))?;
+    written
+        .and_then(|()| clap_mangen::generate_to(Cli::command(), folder))
+        .map_err(error_with_path(folder))?;
     Ok(Exit::Passed)
 }

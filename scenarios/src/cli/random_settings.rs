@@ -65,12 +65,12 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         jobs: arguments.jobs.threads(),
         deadline: Instant::now() + YEAR,
         monitor: &monitor,
-        give_up: &finish,
+        on_forced_exit: &finish,
         command,
     };
     let progress = Progress::new(Some(arguments.runs), "runs");
     let seeds = (0..arguments.runs).map(|index| arguments.from + index);
-    monitor.during(&finish, || {
+    monitor.enforce_limits(&finish, || {
         runs.run(seeds, |seed, repeat, verdict| {
             if arguments.verbose {
                 progress.aside(|| text::out(&format!("{verdict}\n  {repeat}\n")));
@@ -96,7 +96,7 @@ fn targets(arguments: &Arguments) -> Result<Vec<Target>> {
     if targets.is_empty() {
         return Err(format!("there is no scenario for {}", arguments.scenarios.join(", ")).into());
     }
-    targets.iter().try_for_each(|target| target.draws("random-settings", true))?;
+    targets.iter().try_for_each(|target| target.check_scenario_option("random-settings", true))?;
     for bug in &arguments.bug {
         if !targets.iter().any(|target| target.protection().vocabulary().bugs.contains(bug)) {
             return Err(format!("--bug {}: none of these scenarios has its protection", bug.id()).into());
@@ -109,7 +109,7 @@ fn print(tally: &RandomTally, monitor: &Monitor, json: bool) -> Exit {
     let runs = counted(tally.runs, "run");
     let mut failures = tally.failures();
     if let Some(reason) = monitor.reason() {
-        let (what, saw) = reason.words(&runs, |_| PHASE);
+        let (what, saw) = reason.describe(&runs, |_| PHASE);
         failures.push(Failure::new(Exit::Incomplete, what, saw));
     }
     if failures.is_empty() && !tally.checked_anything() {
@@ -145,7 +145,7 @@ impl NightlyPhase {
         let seeds = indices.skip(done as usize).map(|index| first_seed.wrapping_add(index));
         let remaining = requested.map(|_| seeds.clone().count() as u64);
         results.with_random(|tally| tally.not_run = remaining.unwrap_or(0));
-        let give_up = &|| results.give_up(monitor);
+        let on_forced_exit = &|| results.finish_early(monitor);
         let Results { targets, bugs, .. } = *results;
         let progress = Progress::new(remaining, "runs with random settings");
         RandomRuns {
@@ -154,7 +154,7 @@ impl NightlyPhase {
             jobs,
             deadline,
             monitor,
-            give_up,
+            on_forced_exit,
             command: |words| with_program(command(words)),
         }
         .run(seeds, |seed, _, verdict| {

@@ -77,7 +77,7 @@ pub struct Arguments {
     #[command(flatten)]
     pub limits: Limits,
     /// Inject nondeterminism or a hang, to test Groundhog's own checks (see `groundhog list nondeterminism`).
-    #[arg(long, value_name = "ID", value_parser = target::plant, hide = true)]
+    #[arg(long, value_name = "ID", value_parser = target::nondeterminism, hide = true)]
     pub plant: Option<Nondeterminism>,
 }
 
@@ -114,10 +114,10 @@ impl Arguments {
     /// Rejects options that do not apply to the targets.
     fn check_options(&self, targets: &[Target]) -> Result<()> {
         for target in targets {
-            target.draws("--seed", self.seed.is_some())?;
-            target.draws("--seeds", self.seeds.is_some())?;
-            target.draws("--from", self.from.is_some())?;
-            target.draws("--for", self.for_time.is_some())?;
+            target.check_scenario_option("--seed", self.seed.is_some())?;
+            target.check_scenario_option("--seeds", self.seeds.is_some())?;
+            target.check_scenario_option("--from", self.from.is_some())?;
+            target.check_scenario_option("--for", self.for_time.is_some())?;
         }
         if !self.folders.corpus.is_empty() && self.target != "all" {
             return Err("--corpus requires `run all`; to run only regression cases, use `corpus run`".into());
@@ -159,21 +159,24 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     };
     let repeat = |target: usize, seed| arguments.repeat(&campaign.targets[target], seed);
     let is_series = arguments.seeds.is_some() || arguments.for_time.is_some();
-    let is_one = !is_series && campaign.targets.len() == 1;
+    let is_single_run = !is_series && campaign.targets.len() == 1;
     let summary_options =
         SummaryOptions { invariants, is_checked: arguments.check, ..arguments.summary_options };
-    let results =
-        Results { out, summary_options, ..Results::new(&campaign.targets, &campaign.bugs, &repeat, is_one) };
+    let results = Results {
+        out,
+        summary_options,
+        ..Results::new(&campaign.targets, &campaign.bugs, &repeat, is_single_run)
+    };
     results.write_so_far();
-    let bar = if is_one {
+    let bar = if is_single_run {
         let end_us = campaign.targets[0].plan(seeds.first, &campaign.bugs).end_us;
         Progress::of_run(Arc::clone(&campaign.run_settings.reached_us), end_us)
     } else {
         Progress::new(seeds.run_count(&campaign.shares()), "runs")
     };
-    let give_up = || {
+    let on_forced_exit = || {
         bar.finish();
-        results.give_up(&monitor)
+        results.finish_early(&monitor)
     };
     let (end, stop) = (results.began + arguments.for_time.unwrap_or(YEAR), &campaign.run_settings.stop);
     let runs = || {
@@ -190,7 +193,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         bar.finish();
         monitor.reason().filter(|_| cut_short)
     };
-    let reason = monitor.during(&give_up, || monitor.until(end, stop, &give_up, runs));
+    let reason =
+        monitor.enforce_limits(&on_forced_exit, || monitor.run_until(end, stop, &on_forced_exit, runs));
     results.runs_are_done();
     let met = results.check_requirements(&arguments.require);
     // Do not shrink a minimal case again.
@@ -198,11 +202,11 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     if reason.is_none() && can_shrink && !arguments.no_shrink {
         // The shrinker handles interrupts itself.
         let budget = Budget { max_polls, ..arguments.jobs.budget() };
-        results.shrink_causes(None, &budget, &give_up);
+        results.shrink_causes(None, &budget, &on_forced_exit);
     }
     // Failures are reported even after the time limit.
     let run_settings = RunSettings { stop: Arc::clone(&monitor.stop), ..campaign.run_settings.clone() };
-    monitor.during(&give_up, || results.write_failing(&run_settings, &monitor));
+    monitor.enforce_limits(&on_forced_exit, || results.write_failing(&run_settings, &monitor));
     let exit = results.finish(reason.as_ref());
     if !summary_options.json && exit == Exit::Passed {
         for requirement in met {
@@ -240,7 +244,7 @@ fn hints(campaign: &Campaign) -> String {
             Err(why) => return format!("  hint       {}\n", text::wrapped(&why, text::width(), 13)),
         };
         let (invariant, _) = detected_by(*bug);
-        let runs_it = campaign.targets.iter().any(|target| target.scenario() == scenario);
+        let runs_it = campaign.targets.iter().any(|target| target.scenario_name() == scenario);
         let place = match runs_it {
             true => format!("some seeds of {scenario}, but not in these"),
             false => format!("{scenario}, which was not run"),

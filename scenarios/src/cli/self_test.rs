@@ -1,6 +1,6 @@
 //! `groundhog self-test`: checks that each injected bug is detected.
 
-use crate::runner::campaign::monitor::watched;
+use crate::runner::campaign::monitor::run_with_watcher;
 use crate::runner::campaign::{pool, signals};
 use crate::runner::exit::{claim_folder, interrupted, print_failures};
 use crate::runner::options::{Jobs, enough_seeds};
@@ -69,11 +69,21 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     enough_seeds(from, (starts - 1) * SEARCH_SPACING + seeds)?;
     signals::listen()?;
     let (began, width) = (Instant::now(), text::width());
-    let give_up = || print_failures(&[interrupted("before completion")], json);
+    let on_forced_exit = || print_failures(&[interrupted("before completion")], json);
     let (jobs, stop) = (arguments.jobs.threads(), Arc::default());
     let folder = arguments.out.as_deref().map(|out| claim_folder(out, None)).transpose()?;
     let out = folder.as_ref().map(|folder| folder.path());
-    let config = SelfTestConfig { seeds, from, starts, swarm, shrinks, out, jobs, stop, give_up: &give_up };
+    let config = SelfTestConfig {
+        seeds,
+        from,
+        starts,
+        swarm,
+        shrinks,
+        out,
+        jobs,
+        stop,
+        on_forced_exit: &on_forced_exit,
+    };
     let cases = check_all(bugs, &config, |case| {
         let is_wanted = arguments.verbose || !arguments.bugs.is_empty() || !case.is_passed();
         if is_wanted && !json {
@@ -124,7 +134,7 @@ pub fn check_all(
         config.stop.fetch_or(is_interrupted, Ordering::Relaxed);
         is_interrupted
     };
-    watched(GRACE, poll_stop, config.give_up, || {
+    run_with_watcher(GRACE, poll_stop, config.on_forced_exit, || {
         let left = bugs.iter().take_while(|_| !config.is_stopped());
         let controls = Controls::default();
         let work = |_, bug: &&Bug| test_bug(**bug, config, &controls);

@@ -71,7 +71,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let invariant = invariant(arguments, &plan, &outcome)?;
     let time = arguments.for_time.unwrap_or_else(shrinking::time_limit);
     let budget = Budget { time, max_polls: *max_polls, ..arguments.jobs.budget() };
-    let give_up = || {
+    let on_forced_exit = || {
         text::err("error: a candidate run hangs and cannot be stopped; nothing was written\n");
         Exit::Incomplete
     };
@@ -79,7 +79,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         fingerprint: Some(outcome.fingerprint),
         result: Some(CandidateResult::of(&outcome, invariant)),
     };
-    let small = match shrinking::shrink_from(&plan, invariant, first, &budget, &give_up) {
+    let small = match shrinking::shrink_from(&plan, invariant, first, &budget, &on_forced_exit) {
         Ok(small) => small,
         Err(ShrinkError::Cut(cut)) => return stopped(&cut),
         Err(ShrinkError::Run(error)) => return Err(error.into()),

@@ -1,6 +1,6 @@
 //! Format 1 kept a plan's invariant in a side file: `NAME.toml` for a regression case, `NAME.txt` for a minimal case.
 
-use crate::support::target::{self, unusable};
+use crate::support::target::{self, error_with_path};
 use groundhog_reports::input::{locate, read_text, without_gz};
 use groundhog_sim::plan::{Plan, Regression};
 use serde::Deserialize;
@@ -33,7 +33,7 @@ pub fn parse_plan(path: &Path, text: &str) -> Result<Plan, String> {
     }
     let side_file = sibling("toml");
     if side_file.exists() {
-        let text = read_text(&side_file).map_err(unusable(&side_file))?;
+        let text = read_text(&side_file).map_err(error_with_path(&side_file))?;
         apply(&text, &mut plan).map_err(|error| format!("{}: {error}", side_file.display()))?;
     }
     Ok(plan)

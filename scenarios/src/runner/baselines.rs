@@ -46,7 +46,11 @@ impl Baselines {
     /// A file that only shares the name of a catalogue scenario does not get that scenario's built-in baseline.
     pub fn of(&self, target: &Target) -> Option<&Measured> {
         let built_in = if target.pristine { &self.built_in[..] } else { &[] };
-        self.named.iter().flatten().chain(built_in).find(|baseline| baseline.scenario == target.scenario())
+        self.named
+            .iter()
+            .flatten()
+            .chain(built_in)
+            .find(|baseline| baseline.scenario == target.scenario_name())
     }
 
     /// The mean number of events in one seed, as an estimate of its real time.

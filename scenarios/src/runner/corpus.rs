@@ -12,7 +12,7 @@ use crate::support::external::with_program;
 use crate::support::invocation::command;
 use crate::support::registration::{REGISTERED, own_folder};
 use crate::support::simulate::{self, RunSettings};
-use crate::support::target::unusable;
+use crate::support::target::error_with_path;
 use groundhog_reports::input::{has_extension, read_text, without_gz};
 use groundhog_reports::{Exit, Failure, Part, counted, exit, file_stem, write_files};
 use groundhog_sim::explore::{SCHEDULE_SEEDS, schedule_seeds};
@@ -84,14 +84,15 @@ pub fn all(folders: &[PathBuf]) -> Result<Corpus> {
     let mut cases = built_in()?;
     let mut empty = Vec::new();
     for folder in folders {
-        let files = std::fs::read_dir(folder).map_err(unusable(folder))?.flatten().map(|file| file.path());
+        let files =
+            std::fs::read_dir(folder).map_err(error_with_path(folder))?.flatten().map(|file| file.path());
         let plans = files.filter(|path| has_extension(path, "json"));
         let plans: Vec<PathBuf> = plans.collect();
         if plans.is_empty() {
             empty.push(folder.clone());
         }
         for path in plans {
-            let case = case(&path, &read_text(&path).map_err(unusable(&path))?, Some(folder.clone()))?;
+            let case = case(&path, &read_text(&path).map_err(error_with_path(&path))?, Some(folder.clone()))?;
             if cases.iter().all(|existing| existing.name != case.name || existing.plan != case.plan) {
                 cases.push(case);
             }

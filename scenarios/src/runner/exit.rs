@@ -1,6 +1,6 @@
 //! Ends a command: prints failures, handles interrupts and reports write errors.
 
-use crate::runner::campaign::monitor::{Limits, Monitor, Reason, watched};
+use crate::runner::campaign::monitor::{Limits, Monitor, Reason, run_with_watcher};
 use crate::support::Result;
 use crate::support::invocation::{given, this_call};
 use crate::support::print::text;
@@ -75,10 +75,10 @@ pub fn exit_on_interrupt<T>(repeat: &str, work: impl FnOnce() -> T) -> Result<T>
 /// Like [`exit_on_interrupt`], and also exits if the process exceeds a memory limit.
 pub fn exit_on_interrupt_within<T>(memory_bytes: u64, repeat: &str, work: impl FnOnce() -> T) -> Result<T> {
     let monitor = Monitor::listen(Limits { memory_bytes, ..Limits::NONE })?;
-    let give_up = || {
+    let on_forced_exit = || {
         let failure = match monitor.reason() {
             Some(reason @ Reason::Memory { .. }) => {
-                let (what, saw) = reason.words("part of the run", |_| "");
+                let (what, saw) = reason.describe("part of the run", |_| "");
                 Failure::new(Exit::Incomplete, what, saw)
             }
             _ => interrupted("before completion"),
@@ -87,7 +87,7 @@ pub fn exit_on_interrupt_within<T>(memory_bytes: u64, repeat: &str, work: impl F
         std::mem::forget(std::io::stdout().lock());
         print_failures(&[failure.repeat(repeat)], !given(&["json"]).is_empty())
     };
-    Ok(watched(Duration::ZERO, || monitor.poll_stop(), &give_up, work))
+    Ok(run_with_watcher(Duration::ZERO, || monitor.poll_stop(), &on_forced_exit, work))
 }
 
 /// Whether `folder` is inside `out`, and so would be archived with it.

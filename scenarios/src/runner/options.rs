@@ -23,9 +23,14 @@ impl Jobs {
         self.jobs.map_or_else(crate::runner::campaign::cores, usize::from)
     }
 
-    /// What shrinking one failure may use.
+    /// The limits on shrinking one failure.
     pub fn budget(self) -> Budget {
-        Budget { time: shrinking::time_limit(), jobs: self.threads(), max_polls: POLL_BUDGET, shown: true }
+        Budget {
+            time: shrinking::time_limit(),
+            jobs: self.threads(),
+            max_polls: POLL_BUDGET,
+            shows_progress: true,
+        }
     }
 }
 
@@ -38,13 +43,14 @@ pub fn shrink_for() -> Arg {
 }
 
 /// Sets the time limit for shrinking from `--shrink-for`, or else from the environment.
-pub fn apply_shrink_time(called: &ArgMatches) -> Result<()> {
+pub fn apply_shrink_time(matches: &ArgMatches) -> Result<()> {
     const SHRINK_TIME: &str = "GROUNDHOG_SHRINK_TIME";
-    if let Some((_, arguments)) = called.subcommand()
+    if let Some((_, arguments)) = matches.subcommand()
         && let Ok(Some(limit)) = arguments.try_get_one(SHRINK_FOR)
     {
         shrinking::set_time_limit(*limit);
     }
+    // Only the first limit that is set takes effect, so the option overrides the variable.
     if let Some(value) = std::env::var_os(SHRINK_TIME) {
         let limit = time(&value.to_string_lossy()).map_err(|error| format!("{SHRINK_TIME}: {error}"))?;
         shrinking::set_time_limit(limit);
@@ -89,18 +95,28 @@ impl PlanOptions {
         let unsupported_bug = |target: &Target| {
             self.bug.iter().find(|bug| !target.protection().vocabulary().bugs.contains(bug)).copied()
         };
-        let first = targets.first().and_then(unsupported_bug);
+        let bug_missing_from_first = targets.first().and_then(unsupported_bug);
         targets.retain(|target| unsupported_bug(target).is_none());
-        let Some(bug) = first.filter(|_| targets.is_empty()) else { return Ok(targets) };
-        let (id, scenario) = (bug.id(), scenario_of(bug)?);
-        Err(format!("--bug {id}: the protection of {name} does not have this bug; try {scenario}").into())
+        if targets.is_empty()
+            && let Some(bug) = bug_missing_from_first
+        {
+            let id = bug.id();
+            let scenario = scenario_of(bug)?;
+            return Err(format!(
+                "--bug {id}: the protection of {name} does not have this bug; try {scenario}"
+            )
+            .into());
+        }
+        Ok(targets)
     }
 
     /// Resolves `name` to exactly one target, and checks its plan for `seed`.
     pub fn target(&self, name: &str, seed: u64) -> Result<Target> {
         let mut targets = self.targets(name)?;
-        let several = || format!("expected one scenario or plan, but `{name}` selects several");
-        let target = targets.pop().filter(|_| targets.is_empty()).ok_or_else(several)?;
+        if targets.len() != 1 {
+            return Err(format!("expected one scenario or plan, but `{name}` selects several").into());
+        }
+        let target = targets.remove(0);
         self.check(&target, seed).map(|()| target)
     }
 
@@ -112,31 +128,32 @@ impl PlanOptions {
         }
         let Err(why) = target.plan(seed, &self.bug).check() else { return Ok(()) };
         let settings = self.settings();
-        let is_culprit = |index: &usize| {
-            let fewer = [&settings[..*index], &settings[index + 1..]].concat();
-            let found = target::find(&target.argument, &fewer).ok().and_then(|mut found| found.pop());
+        let is_valid_without = |index: &usize| {
+            let others = [&settings[..*index], &settings[index + 1..]].concat();
+            let found = target::find(&target.argument, &others).ok().and_then(|mut found| found.pop());
             let found = found.map(|found| Target { swarm: target.swarm, ..found });
             found.is_some_and(|found| found.plan(seed, &self.bug).check().is_ok())
         };
         // Blame a --set before the profile that it conflicts with.
         let first_set = settings.len() - self.set.len();
-        let culprits = (first_set..settings.len())
+        let single_cause = (first_set..settings.len())
             .chain(0..first_set)
-            .find(is_culprit)
+            .find(is_valid_without)
             .map(|index| &settings[index..=index]);
-        let argument = |setting: &Setting| match setting.key.as_str() {
+        let as_option = |setting: &Setting| match setting.key.as_str() {
             profile::KEY => format!("--profile {}", setting.value),
             key => format!("--set {key}={}", setting.value),
         };
-        let culprit = match culprits.unwrap_or(&settings) {
+        // If removing one setting is not enough, name all of them. Without settings, name the target.
+        let blamed = match single_cause.unwrap_or(&settings) {
             [] => target.argument.clone(),
-            settings => settings.iter().map(argument).collect::<Vec<_>>().join(" "),
+            settings => settings.iter().map(as_option).collect::<Vec<_>>().join(" "),
         };
-        Err(format!("{culprit} produces a plan that cannot be run: {why}; use a different value").into())
+        Err(format!("{blamed} produces a plan that cannot be run: {why}; use a different value").into())
     }
 }
 
-/// Rejects a series that would pass the largest seed.
+/// Rejects `count` consecutive seeds starting at `from` if they would exceed the largest seed.
 pub fn enough_seeds(from: u64, count: u64) -> Result<()> {
     let (left, last) = (u64::MAX - from, u64::MAX);
     if count.saturating_sub(1) <= left {

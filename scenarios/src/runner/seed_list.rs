@@ -5,7 +5,7 @@ use crate::runner::campaign::series;
 use crate::support::catalogue::CATALOGUE;
 use crate::support::invocation::command;
 use crate::support::registration::REGISTERED;
-use crate::support::target::{self, Target, unusable};
+use crate::support::target::{self, Target, error_with_path};
 use groundhog_reports::history;
 use groundhog_reports::input::has_extension;
 use serde::{Deserialize, Serialize};
@@ -101,16 +101,16 @@ pub fn select(names: &[String]) -> Result<Vec<Target>, String> {
     let mut targets: Vec<Target> = Vec::new();
     for name in names.iter().map(|name| expand(name)).collect::<Result<Vec<_>, _>>()?.concat() {
         for target in target::find(&name, &[])? {
-            if target.drawn().is_none() {
+            if target.as_scenario().is_none() {
                 let run = command(["run", &name]);
                 return Err(format!("{name} is a fixed plan, but this command needs scenarios; use `{run}`"));
             }
-            match targets.iter().find(|known| known.scenario() == target.scenario()) {
+            match targets.iter().find(|known| known.scenario_name() == target.scenario_name()) {
                 None => targets.push(target),
                 Some(known) if known.argument == target.argument => {}
                 Some(known) => {
                     let both = format!("{} and {}", known.argument, target.argument);
-                    return Err(format!("{both} have the same name, {}; rename one", target.scenario()));
+                    return Err(format!("{both} have the same name, {}; rename one", target.scenario_name()));
                 }
             }
         }
@@ -130,8 +130,8 @@ fn expand(name: &str) -> Result<Vec<String>, String> {
         return Ok(vec![name.to_owned()]);
     }
     let mut files = Vec::new();
-    for entry in folder.read_dir().map_err(unusable(folder))? {
-        let path = entry.map_err(unusable(folder))?.path();
+    for entry in folder.read_dir().map_err(error_with_path(folder))? {
+        let path = entry.map_err(error_with_path(folder))?.path();
         if has_extension(&path, "toml") {
             files.push(path.display().to_string());
         }

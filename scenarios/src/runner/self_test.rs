@@ -3,7 +3,7 @@
 //! Every search must violate the bug's outcome invariant, and its mechanism invariant if it has one. The same seeds
 //! must pass without the bug.
 
-use crate::runner::campaign::monitor::GiveUp;
+use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::shrinking::{self, Budget};
 use crate::support::catalogue::scenario_of;
 use crate::support::{Result, target};
@@ -119,7 +119,7 @@ pub struct SelfTestConfig<'a> {
     /// Set to stop.
     pub stop: Arc<AtomicBool>,
     /// Ends the command if a run does not stop.
-    pub give_up: GiveUp<'a>,
+    pub on_forced_exit: OnForcedExit<'a>,
 }
 
 impl SelfTestConfig<'_> {
@@ -199,8 +199,15 @@ pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> R
     if config.shrinks
         && let Some((plan, fingerprint)) = &failing
     {
-        let budget = Budget { time: shrinking::time_limit(), jobs: 1, max_polls: POLL_BUDGET, shown: false };
-        match shrinking::shrink(plan, case.outcome.invariant, Some(*fingerprint), &budget, config.give_up) {
+        let budget =
+            Budget { time: shrinking::time_limit(), jobs: 1, max_polls: POLL_BUDGET, shows_progress: false };
+        match shrinking::shrink(
+            plan,
+            case.outcome.invariant,
+            Some(*fingerprint),
+            &budget,
+            config.on_forced_exit,
+        ) {
             Ok(small) => {
                 if let Some(folder) = config.out {
                     let file = folder.join(format!("{}.json", groundhog_reports::file_stem(bug.id())));

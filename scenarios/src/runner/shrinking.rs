@@ -3,7 +3,7 @@
 //! At the deadline or on Ctrl-C, it returns the smallest plan so far. The choice among candidates does not depend on
 //! the number of cores.
 
-use crate::runner::campaign::monitor::{GiveUp, watched};
+use crate::runner::campaign::monitor::{OnForcedExit, run_with_watcher};
 use crate::runner::campaign::{check, pool, signals};
 use crate::runner::explanation::{Explanation, TEXT_COLUMNS, saw};
 use crate::runner::external_shrinking::{self, Reproduction, SAMPLE_RUNS};
@@ -53,7 +53,7 @@ pub struct Budget {
     /// The maximum number of task polls in one run.
     pub max_polls: u64,
     /// Whether to show a progress bar.
-    pub shown: bool,
+    pub shows_progress: bool,
 }
 
 /// A shrunk plan.
@@ -77,9 +77,9 @@ pub fn shrink(
     invariant: &str,
     fingerprint: Option<[u8; 32]>,
     budget: &Budget,
-    give_up: GiveUp<'_>,
+    on_forced_exit: OnForcedExit<'_>,
 ) -> Result<ShrunkPlan, ShrinkError> {
-    shrink_from(plan, invariant, FirstRun { fingerprint, result: None }, budget, give_up)
+    shrink_from(plan, invariant, FirstRun { fingerprint, result: None }, budget, on_forced_exit)
 }
 
 /// The results of the run that found a failure.
@@ -95,11 +95,11 @@ pub fn shrink_from(
     invariant: &str,
     first: FirstRun,
     budget: &Budget,
-    give_up: GiveUp<'_>,
+    on_forced_exit: OnForcedExit<'_>,
 ) -> Result<ShrunkPlan, ShrinkError> {
     let begun = Instant::now();
     let from = Size::of(plan);
-    let bar = budget.shown.then(|| Progress::new(None, "runs"));
+    let bar = budget.shows_progress.then(|| Progress::new(None, "runs"));
     let progress = |now: Size, runs: u64| {
         if let Some(bar) = &bar {
             bar.at(runs, &format!("shrinking {invariant}: {}", sizes(from, now)));
@@ -124,7 +124,7 @@ pub fn shrink_from(
         progress: &progress,
         defect: None,
     };
-    let (shrunk, reproduction) = watched(GRACE, poll_stop, give_up, || {
+    let (shrunk, reproduction) = run_with_watcher(GRACE, poll_stop, on_forced_exit, || {
         if plan.protection.is_external() {
             let run_settings = RunSettings { max_polls: budget.max_polls, ..RunSettings::default() };
             let shrunk =
@@ -334,7 +334,7 @@ mod tests {
         let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         plan.actions.truncate(6);
         plan.bugs.push("early-release".to_owned());
-        let budget = Budget { time, jobs: 2, max_polls: 10_000_000, shown: false };
+        let budget = Budget { time, jobs: 2, max_polls: 10_000_000, shows_progress: false };
         shrink(&plan, INVARIANT, fingerprint, &budget, &|| unreachable!("every run ends"))
     }
 

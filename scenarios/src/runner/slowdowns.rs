@@ -50,7 +50,7 @@ pub fn measure(
         run_settings: run_settings.clone(),
         check_every: None,
     };
-    let mut tally = Tally::new(targets.iter().map(Target::scenario), false);
+    let mut tally = Tally::new(targets.iter().map(Target::scenario_name), false);
     tally.is_resumable = true;
     let tally = Mutex::new(tally);
     let runs: Vec<(u64, usize)> =
@@ -75,7 +75,7 @@ pub fn measure(
             let totals =
                 Totals { may_rise_percent: target.may_rise_percent(), ..target_results.totals.clone() };
             // It is stored in baselines, so it must not depend on how the program was called.
-            let command = format!("groundhog baseline check {}", target.scenario());
+            let command = format!("groundhog baseline check {}", target.scenario_name());
             found.finished.push(Measured::of_totals(&totals, &command));
         }
     }
@@ -100,7 +100,7 @@ pub fn work(
         };
         known.push((*index, baseline));
         if !baseline.has_costs() {
-            without_costs.push(target.scenario());
+            without_costs.push(target.scenario_name());
         }
     }
     if !without_costs.is_empty() {
@@ -116,7 +116,7 @@ pub fn work(
     if missing.is_empty() {
         return (work, None);
     }
-    let names: Vec<&str> = missing.iter().map(|target| target.scenario()).collect();
+    let names: Vec<&str> = missing.iter().map(|target| target.scenario_name()).collect();
     let saw = format!("no baseline for {}", first_of(&names, MAX_LISTED));
     if !baselines.is_named() {
         text::err(format_args!("note: {saw}, so slowdowns there go unnoticed; see --baselines\n"));
@@ -128,7 +128,7 @@ pub fn work(
 
 /// The baselines of the scenarios that were measured.
 pub fn baselines_of(finished: &[Measured], targets: &[Target], baselines: &Baselines) -> Vec<Measured> {
-    let is_measured = |target: &&Target| finished.iter().any(|one| one.scenario == target.scenario());
+    let is_measured = |target: &&Target| finished.iter().any(|one| one.scenario == target.scenario_name());
     targets.iter().filter(is_measured).filter_map(|target| baselines.of(target)).cloned().collect()
 }
 
@@ -142,7 +142,7 @@ pub fn judge(before: &[Measured], after: &[Measured], targets: &[Target]) -> (u6
     let (slowdowns, mut failures): (Vec<_>, Vec<_>) =
         failures.into_iter().partition(|failure| failure.exit == Exit::Slow);
     let is_slower = |target: &&Target| {
-        comparison.scenarios.iter().any(|pair| pair.scenario == target.scenario() && pair.is_slower())
+        comparison.scenarios.iter().any(|pair| pair.scenario == target.scenario_name() && pair.is_slower())
     };
     let slower: Vec<&Target> = targets.iter().filter(is_slower).collect();
     if !slower.is_empty() {

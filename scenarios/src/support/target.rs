@@ -58,24 +58,25 @@ impl Target {
 
     /// Whether this seed runs as if with `--set crypto=keyed-hash`.
     pub fn replaces_ed25519(&self, seed: u64) -> bool {
-        let (Some(one_in), Some(scenario)) = (self.ed25519_one_in, self.drawn()) else { return false };
-        // A scenario's share of the seeds follows a regular pattern, so a remainder of the seed could miss all of them.
+        let (Some(one_in), Some(scenario)) = (self.ed25519_one_in, self.as_scenario()) else { return false };
+        // Choose pseudo-randomly instead of by `seed % one_in`. A scenario may run only every Nth seed, and then none of
+        // its seeds might be a multiple of `one_in`.
         scenario.crypto.iter().any(|(crypto, _)| *crypto == Crypto::Ed25519)
             && Dice::new(seed, "keeps ed25519", 0).below(one_in.get()) != 0
     }
 
     /// The scenario, unless this is a fixed plan.
-    pub fn drawn(&self) -> Option<&Scenario> {
+    pub fn as_scenario(&self) -> Option<&Scenario> {
         if let Source::Scenario(scenario) = &self.source { Some(scenario) } else { None }
     }
 
-    /// The target's share of the seeds if several targets run.
+    /// How many of every 1,000 seeds this target runs if there are several targets.
     pub fn seeds_per_thousand(&self) -> u64 {
-        self.drawn().map_or(1_000, |scenario| scenario.seeds_per_thousand.into())
+        self.as_scenario().map_or(1_000, |scenario| scenario.seeds_per_thousand.into())
     }
 
     /// The scenario's name, as plans carry it.
-    pub fn scenario(&self) -> &str {
+    pub fn scenario_name(&self) -> &str {
         match &self.source {
             Source::Scenario(scenario) => &scenario.name,
             Source::Plan(plan) => &plan.scenario,
@@ -84,7 +85,7 @@ impl Target {
 
     /// The permitted latency increase between versions, in percent, by percentile.
     pub fn may_rise_percent(&self) -> BTreeMap<String, u64> {
-        self.drawn().map(|scenario| scenario.may_rise_percent.clone()).unwrap_or_default()
+        self.as_scenario().map(|scenario| scenario.may_rise_percent.clone()).unwrap_or_default()
     }
 
     /// The protection that its nodes run.
@@ -97,12 +98,12 @@ impl Target {
 
     /// The `--seed` option with a leading space, or nothing for a fixed plan.
     pub fn seed_option(&self, seed: u64) -> String {
-        self.drawn().map_or_else(String::new, |_| format!(" --seed {seed}"))
+        self.as_scenario().map_or_else(String::new, |_| format!(" --seed {seed}"))
     }
 
-    /// Rejects a scenario-only option for a fixed plan.
-    pub fn draws(&self, option: &str, is_given: bool) -> Result<(), String> {
-        if !is_given || self.drawn().is_some() {
+    /// Checks an `option` that applies only to scenarios. Fails if it is given and this is a fixed plan.
+    pub fn check_scenario_option(&self, option: &str, is_given: bool) -> Result<(), String> {
+        if !is_given || self.as_scenario().is_some() {
             return Ok(());
         }
         let plan = &self.argument;
@@ -122,30 +123,30 @@ pub fn unknown_in<'n>(list: &str, kind: &str, name: &str, names: impl Iterator<I
     format!("unknown {kind} `{name}`; {near}")
 }
 
-/// Prefixes an I/O error with its path.
-pub fn unusable(path: &Path) -> impl Fn(std::io::Error) -> String {
+/// Returns a function for `map_err` that prefixes an I/O error with `path`.
+pub fn error_with_path(path: &Path) -> impl Fn(std::io::Error) -> String {
     move |error| format!("{}: {error}", path.display())
 }
 
-/// Reads the id of an invariant.
+/// Parses the id of an invariant.
 pub fn invariant(id: &str) -> Result<String, String> {
     let id = compat::invariant(id);
     let ids = || protection::invariants().into_iter().map(|invariant| invariant.id);
     ids().find(|known| *known == id).map(str::to_owned).ok_or_else(|| unknown("invariant", id, ids()))
 }
 
-/// Reads the id of an injected bug.
+/// Parses the id of an injected bug.
 pub fn bug(id: &str) -> Result<Bug, String> {
     protection::bug(id).ok_or_else(|| unknown("bug", id, protection::bugs().iter().map(|bug| bug.id())))
 }
 
-/// Reads the id of a plant.
-pub fn plant(id: &str) -> Result<Nondeterminism, String> {
+/// Parses the value of `--plant`: a kind of nondeterminism to inject, to test the determinism check.
+pub fn nondeterminism(id: &str) -> Result<Nondeterminism, String> {
     Nondeterminism::from_id(id)
-        .ok_or_else(|| unknown("plant", id, Nondeterminism::ALL.iter().map(|plant| plant.id())))
+        .ok_or_else(|| unknown("plant", id, Nondeterminism::ALL.iter().map(|kind| kind.id())))
 }
 
-/// Reads `key=value`.
+/// Parses `key=value`.
 pub fn setting(text: &str) -> Result<Setting, String> {
     let setting = text.split_once('=').map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned()));
     let setting = setting.filter(|(key, _)| !key.is_empty()).map(|(key, value)| Setting { key, value });
@@ -179,8 +180,11 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
     let plan = |text: &str| -> Result<Target, String> {
         let plan = compat::side_files::parse_plan(Path::new(name), text)?;
         let plan = target(name.to_owned(), Source::Plan(Box::new(plan)), false);
-        plan.draws("--profile", settings.iter().any(|setting| setting.key == scenario_file::profile::KEY))?;
-        plan.draws("--set", !settings.is_empty()).map(|()| plan)
+        plan.check_scenario_option(
+            "--profile",
+            settings.iter().any(|setting| setting.key == scenario_file::profile::KEY),
+        )?;
+        plan.check_scenario_option("--set", !settings.is_empty()).map(|()| plan)
     };
     let known = CATALOGUE.iter().filter(|entry| name == "all" || entry.name == name);
     let known = known.chain(questions().iter().filter(|entry| entry.name == name)).map(|entry| {
@@ -211,7 +215,7 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
 /// Sets swarm testing on every target. Enabling it for a fixed plan is an error.
 pub fn swarmed(mut targets: Vec<Target>, swarm: bool) -> Result<Vec<Target>, String> {
     for target in &mut targets {
-        target.draws("--swarm", swarm)?;
+        target.check_scenario_option("--swarm", swarm)?;
         target.swarm = swarm;
     }
     Ok(targets)

@@ -17,7 +17,7 @@ use crate::runner::exit::claim_folder;
 use crate::runner::options::{Jobs, enough_seeds};
 use crate::runner::results::history::{self, HistoryTarget};
 use crate::runner::results::history_file::History;
-use crate::runner::results::run_identity::Share;
+use crate::runner::results::run_identity::ShardSet;
 use crate::runner::results::saved::{self, Saved};
 use crate::runner::results::{Results, SummaryOptions};
 use crate::runner::seed_list::{self, NightlySpec, SEEDS_PER_DAY, Shard};
@@ -27,7 +27,7 @@ use crate::support::durations::{YEAR, time};
 use crate::support::external::with_program;
 use crate::support::invocation::{command, given};
 use crate::support::print::text;
-use crate::support::target::{self, Target, unusable};
+use crate::support::target::{self, Target, error_with_path};
 use clap::Args;
 use groundhog_engine::bugs::Bug;
 use groundhog_reports::input::read_text;
@@ -133,26 +133,26 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let now_s = u64::try_from(jiff::Timestamp::now().as_second()).unwrap_or(0);
     if let Some(file) = &arguments.write_list {
         let list = text::as_json(&load_list(arguments, now_s)?);
-        std::fs::write(file, list).map_err(unusable(file))?;
+        std::fs::write(file, list).map_err(error_with_path(file))?;
         return Ok(Exit::Passed);
     }
     history::check_location(arguments.history.as_deref(), &arguments.out)?;
     let list = load_list(arguments, now_s);
     let time = time_limit(arguments, list.as_ref().ok());
-    let share = list.map(|list| requested_share(arguments, list.night, time, now_s));
+    let shard_set = list.map(|list| requested_shard_set(arguments, list.night, time, now_s));
     let previous_backlog = Saved::read(&arguments.out).map(|saved| saved.backlog).unwrap_or_default();
     // An invalid call leaves unfinished work in place for the corrected call.
     let interrupted = Saved::unfinished(&arguments.out).filter(|saved| {
-        share.as_ref().ok().is_none_or(|share| resumes(arguments, time, share, &saved.share))
+        shard_set.as_ref().ok().is_none_or(|shard_set| resumes(arguments, time, shard_set, &saved.shard_set))
     });
     // Archive the previous report before returning any error, so that its verdict is not taken for this run's.
     let out = claim_folder(&arguments.out, interrupted.as_ref().map(|_| saved::FILE))?;
-    let mut share = share?;
+    let mut shard_set = shard_set?;
     history::check(arguments.history.as_deref(), &arguments.out)?;
     if let Some(saved) = &interrupted {
-        share = Share { build: share.build, ..saved.share.clone() };
+        shard_set = ShardSet { build: shard_set.build, ..saved.shard_set.clone() };
     }
-    let night = share.night.clone();
+    let night = shard_set.spec.clone();
     let targets = night.targets()?;
     let bugs = night.bugs.iter().map(|id| target::bug(id)).collect::<Result<Vec<_>, _>>()?;
     check_bugs_apply(&bugs, &targets)?;
@@ -161,7 +161,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     backlog.merge(previous_backlog);
     let shard = arguments.shard;
     let mut corpus = corpus::all(&arguments.folders.corpus)?;
-    let is_selected = |scenario: &str| targets.iter().any(|target| target.scenario() == scenario);
+    let is_selected = |scenario: &str| targets.iter().any(|target| target.scenario_name() == scenario);
     let is_limited = !CATALOGUE.iter().all(|entry| is_selected(entry.name));
     let has = |scenario: &str| !is_limited || is_selected(scenario);
     corpus.cases.retain(|case| has(&case.plan.scenario));
@@ -172,10 +172,10 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let monitor = Monitor::listen(arguments.limits)?;
     let repeat = |target: usize, seed: u64| repeat(&targets[target], seed, &bugs);
     let results = Results {
-        whole: share.whole.clone(),
+        whole: shard_set.whole_command.clone(),
         out: Some(out),
         summary_options: arguments.summary_options,
-        share: Some(share),
+        shard_set: Some(shard_set),
         history: arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: false }),
         ..Results::new(&targets, &bugs, &repeat, false)
     };
@@ -188,18 +188,26 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     }
     results.write_so_far();
     let worker = Worker { arguments, night, time, baselines, backlog, results: &results, monitor: &monitor };
-    monitor.during(&|| results.give_up(&monitor), || worker.run(corpus, shard.part(&injected)));
+    monitor.enforce_limits(&|| results.finish_early(&monitor), || worker.run(corpus, shard.part(&injected)));
     Ok(results.finish(monitor.reason().as_ref()))
 }
 
 /// The work that this call does if it starts from the beginning.
-fn requested_share(arguments: &Arguments, night: NightlySpec, time: Duration, now_s: u64) -> Share {
-    let whole = whole_run_command(arguments, &night, time);
+fn requested_shard_set(arguments: &Arguments, night: NightlySpec, time: Duration, now_s: u64) -> ShardSet {
+    let whole_command = whole_run_command(arguments, &night, time);
     let Shard { number, of } = arguments.shard;
     let warn = |error: &_| text::err(format_args!("warning: cannot identify this build: {error}\n"));
     let build = executable::build_id().inspect_err(warn).ok();
     let program = with_program(String::new());
-    Share { night, whole, shards: [number].into(), of, started_s: Some(now_s), build, program }
+    ShardSet {
+        spec: night,
+        whole_command,
+        shards: [number].into(),
+        shard_count: of,
+        started_s: Some(now_s),
+        build,
+        program,
+    }
 }
 
 fn time_limit(arguments: &Arguments, list: Option<&List>) -> Duration {
@@ -208,20 +216,20 @@ fn time_limit(arguments: &Arguments, list: Option<&List>) -> Duration {
 }
 
 /// Whether this call continues the unfinished run in its output folder. Prints the reason if it does not.
-fn resumes(arguments: &Arguments, time: Duration, requested: &Share, saved: &Share) -> bool {
-    let mut night = requested.night.clone();
+fn resumes(arguments: &Arguments, time: Duration, requested: &ShardSet, saved: &ShardSet) -> bool {
+    let mut night = requested.spec.clone();
     // The default first seed and the weights depend on the date and the history, and both may have changed since the interruption.
     if arguments.list.is_none() && Saved::is_recent(&arguments.out) {
-        night.first_seed = arguments.from.unwrap_or(saved.night.first_seed);
-        night.backlog = saved.night.backlog.clone();
-        for ((_, weight), (_, saved_weight)) in night.shares.iter_mut().zip(&saved.night.shares) {
+        night.first_seed = arguments.from.unwrap_or(saved.spec.first_seed);
+        night.backlog = saved.spec.backlog.clone();
+        for ((_, weight), (_, saved_weight)) in night.shares.iter_mut().zip(&saved.spec.shares) {
             *weight = *saved_weight;
         }
     }
-    let is_same_shard = requested.shards == saved.shards && requested.of == saved.of;
+    let is_same_shard = requested.shards == saved.shards && requested.shard_count == saved.shard_count;
     let difference = if !is_same_shard
-        || night != saved.night
-        || whole_run_command(arguments, &night, time) != saved.whole
+        || night != saved.spec
+        || whole_run_command(arguments, &night, time) != saved.whole_command
     {
         "different options, seeds or commit"
     } else if requested.build_differs(saved) {
@@ -239,7 +247,7 @@ fn resumes(arguments: &Arguments, time: Duration, requested: &Share, saved: &Sha
 /// Reads the seed list from `--list`, or derives it from the date and the history.
 fn load_list(arguments: &Arguments, now_s: u64) -> Result<List> {
     if let Some(file) = &arguments.list {
-        let list = read_text(file).map_err(unusable(file))?;
+        let list = read_text(file).map_err(error_with_path(file))?;
         let list: List =
             serde_json::from_str(&list).map_err(|error| format!("{}: {error}", file.display()))?;
         if list.time_limit_s.is_some_and(|seconds| !(1..=YEAR.as_secs()).contains(&seconds)) {

@@ -81,7 +81,7 @@ impl Worker<'_> {
 
     /// Runs `work`, and sets `stop` at `time` or when the whole run must stop.
     pub fn until<T>(&self, time: Instant, stop: &AtomicBool, work: impl FnOnce() -> T) -> T {
-        self.monitor.until(time, stop, &|| self.results.give_up(self.monitor), work)
+        self.monitor.run_until(time, stop, &|| self.results.finish_early(self.monitor), work)
     }
 
     fn regression_cases(&self, mut corpus: Corpus) {
@@ -110,7 +110,7 @@ impl Worker<'_> {
         }
         let item = |(target, _): &FixedSeeds| Item {
             target: *target,
-            name: targets[*target].scenario().to_owned(),
+            name: targets[*target].scenario_name().to_owned(),
             events: self.baselines.of(&targets[*target]).and_then(|baseline| baseline.number("events")),
         };
         let mut items: Vec<Item> = work.iter().map(item).collect();
@@ -142,7 +142,7 @@ impl Worker<'_> {
         }
         self.backlog.prioritise(SELF_TEST, &mut bugs, |bug| bug.id().to_owned());
         let (from, stop) = (self.night.first_seed, Arc::default());
-        let give_up = || self.results.give_up(self.monitor);
+        let on_forced_exit = || self.results.finish_early(self.monitor);
         let config = SelfTestConfig {
             seeds: SELF_TEST_SEEDS,
             from,
@@ -152,7 +152,7 @@ impl Worker<'_> {
             out: None,
             jobs: self.jobs(),
             stop,
-            give_up: &give_up,
+            on_forced_exit: &on_forced_exit,
         };
         let check = || self_test::check_all(&bugs, &config, |_| {});
         let checked = self.until(self.deadline(SELF_TEST_END), &config.stop, check);

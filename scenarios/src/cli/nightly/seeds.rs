@@ -29,7 +29,7 @@ impl Worker<'_> {
     fn first_round(&self) -> Vec<Item> {
         let item = |(target, scenario): (usize, &Target)| Item {
             target,
-            name: scenario.scenario().to_owned(),
+            name: scenario.scenario_name().to_owned(),
             events: self.baselines.events_per_seed(scenario),
         };
         let mut items: Vec<Item> = self.results.targets.iter().enumerate().map(item).collect();
@@ -126,7 +126,7 @@ impl Worker<'_> {
         let mut runs = first_runs.chain(later_runs).filter(|run| self.is_pending(run)).peekable();
         let shrink = || {
             if !self.monitor.is_stopped() {
-                results.shrink_causes(Some(end), &budget, &|| results.give_up(self.monitor));
+                results.shrink_causes(Some(end), &budget, &|| results.finish_early(self.monitor));
             }
         };
         // The first seeds may have been the only ones, or the run was interrupted while shrinking.

@@ -287,7 +287,7 @@ fn target_with(name: &str, plan_options: &PlanOptions, settings: &[Setting], see
 }
 
 pub fn scenario_of(target: &Target) -> &Scenario {
-    target.drawn().expect("a plan accepts no settings")
+    target.as_scenario().expect("a plan accepts no settings")
 }
 
 /// The largest value that a key can have, or 0 if the protection has no such key.

@@ -83,9 +83,10 @@ fn answer(name: &str, arguments: &Arguments) -> Result<Exit> {
     let folder = arguments.out.as_ref().map(|folder| claim_folder(folder, None)).transpose()?;
     let is_machine_readable = arguments.json || arguments.csv;
     let monitor = Monitor::listen(arguments.limits)?;
-    let give_up = || print_failures(&[stopped(&monitor, name)], is_machine_readable);
-    let record =
-        monitor.during(&give_up, || trials::conduct(&Runner::new(arguments, &monitor), &experiment))?;
+    let on_forced_exit = || print_failures(&[stopped(&monitor, name)], is_machine_readable);
+    let record = monitor.enforce_limits(&on_forced_exit, || {
+        trials::conduct(&Runner::new(arguments, &monitor), &experiment)
+    })?;
 
     let mut results = Results::new(&experiment, record);
     let mut write_errors = WriteErrors::default();
@@ -107,10 +108,11 @@ fn answer(name: &str, arguments: &Arguments) -> Result<Exit> {
 
 fn list_metrics(name: &str, arguments: &Arguments) -> Result<Exit> {
     let target = arguments.plan_options.target(name, arguments.from)?;
-    target.draws("--from", arguments.from > 0)?;
+    target.check_scenario_option("--from", arguments.from > 0)?;
     let monitor = Monitor::listen(arguments.limits)?;
-    let give_up = || print_failures(&[stopped(&monitor, name)], false);
-    let (metrics, failures) = monitor.during(&give_up, || Runner::new(arguments, &monitor).sample(target));
+    let on_forced_exit = || print_failures(&[stopped(&monitor, name)], false);
+    let (metrics, failures) =
+        monitor.enforce_limits(&on_forced_exit, || Runner::new(arguments, &monitor).sample(target));
     text::out(&metric_list::render(&metrics));
     Ok(print_failures(&failures, false))
 }

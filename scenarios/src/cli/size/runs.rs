@@ -42,7 +42,7 @@ impl<'a> Runner<'a> {
     pub fn run(&self, runs: Vec<(Target, u64)>) -> Vec<TargetResults> {
         let Arguments { plan_options, jobs, polls, from, .. } = self.arguments;
         let (targets, seeds): (Vec<Target>, Vec<u64>) = runs.into_iter().unzip();
-        let tally = Mutex::new(Tally::new(targets.iter().map(Target::scenario), false));
+        let tally = Mutex::new(Tally::new(targets.iter().map(Target::scenario_name), false));
         let runs = seeds.into_iter().map(|seed| from + seed).zip(0..);
         let campaign = Campaign {
             targets,
@@ -78,7 +78,7 @@ impl<'a> Runner<'a> {
 
 /// Why the monitor stopped the runs.
 pub fn stopped(monitor: &Monitor, name: &str) -> Failure {
-    let (what, saw) = monitor.reason().unwrap_or(Reason::Stuck).words("part of the trials", |_| name);
+    let (what, saw) = monitor.reason().unwrap_or(Reason::Stuck).describe("part of the trials", |_| name);
     Failure::new(Exit::Incomplete, what, saw).repeat(this_call())
 }
 

@@ -14,7 +14,7 @@ use crate::support::durations::seconds;
 use crate::support::external;
 use crate::support::print::progress::Progress;
 use crate::support::simulate::Invariants;
-use crate::support::target::{Target, unusable};
+use crate::support::target::{Target, error_with_path};
 use clap::Args;
 use groundhog_reports::{Exit, RunFolder, count, moved};
 use groundhog_sim::explore::sweep::{
@@ -128,15 +128,15 @@ struct SweepState {
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let sweep = Sweep::new(arguments)?;
-    let give_up = || {
+    let on_forced_exit = || {
         sweep.progress.finish();
         sweep.finish(Some(&sweep.monitor.reason().unwrap_or(Reason::Stuck)), None)
     };
-    let is_complete = sweep.monitor.during(&give_up, || sweep.run_all_parts())?;
+    let is_complete = sweep.monitor.enforce_limits(&on_forced_exit, || sweep.run_all_parts())?;
     sweep.progress.finish();
     let reason = sweep.monitor.reason();
     let shrinks = reason.is_none() && !arguments.no_shrink;
-    let exit = sweep.finish(reason.as_ref(), shrinks.then_some(&give_up));
+    let exit = sweep.finish(reason.as_ref(), shrinks.then_some(&on_forced_exit));
     if is_complete {
         // All findings are saved now. A leftover journal is harmless.
         let _ = fs::remove_file(&sweep.journal);
@@ -148,7 +148,7 @@ impl<'a> Sweep<'a> {
     fn new(arguments: &'a Arguments) -> Result<Self> {
         let (plan_options, seed) = (&arguments.plan_options, arguments.seed.unwrap_or(0));
         let target = plan_options.target(&arguments.target, seed)?;
-        target.draws("--seed", arguments.seed.is_some())?;
+        target.check_scenario_option("--seed", arguments.seed.is_some())?;
         // A keyed hash is faster and produces the same verdicts.
         let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(seed, &plan_options.bug) };
         let nodes: BTreeSet<NodeId> =
@@ -166,7 +166,7 @@ impl<'a> Sweep<'a> {
         let folder = claim_folder(&arguments.out.clone().unwrap_or_else(default_folder), Some(&name))?;
         let journal = folder.path().join(name);
         if let (false, Some(earlier)) = (journal.exists(), moved(&journal)) {
-            std::fs::rename(earlier, &journal).map_err(unusable(&journal))?;
+            std::fs::rename(earlier, &journal).map_err(error_with_path(&journal))?;
         }
         let began = Instant::now();
         let monitor = Monitor::listen(LIMITS)?;
@@ -206,7 +206,7 @@ impl<'a> Sweep<'a> {
         if survey.points() == 0 {
             return Err(self.nothing_to_sweep().into());
         }
-        let (journal, done) = open_journal(&self.journal).map_err(unusable(&self.journal))?;
+        let (journal, done) = open_journal(&self.journal).map_err(error_with_path(&self.journal))?;
         // Parts are done in order.
         let mut done_until = BTreeMap::new();
         for part in done {
@@ -259,7 +259,7 @@ impl<'a> Sweep<'a> {
         let within = &self.settings.within;
         let until =
             if within.end == SimTime(u64::MAX) { "the end".to_owned() } else { within.end.to_string() };
-        let (scenario, from) = (self.target.scenario(), within.start);
+        let (scenario, from) = (self.target.scenario_name(), within.start);
         let end = SimTime(self.plan.end_us.saturating_mul(1_000));
         let advice = "change --from, --until or --node";
         format!("{scenario} has no crash point from {from} until {until}: its plan ends at {end}; {advice}")
@@ -286,7 +286,7 @@ impl Runner for &Sweep<'_> {
             let ledger = LedgerOptions { invariants, unhashed: true, ..LedgerOptions::default() };
             let options =
                 RunOptions { ledger, stop: Arc::clone(&self.monitor.stop), ..RunOptions::default() };
-            self.monitor.run(worker, 0, job.plan.seed, || job.run_counting(options))
+            self.monitor.track_run(worker, 0, job.plan.seed, || job.run_counting(options))
         };
         let mut all: Vec<Result<(JobResult, Tested), RunError>> = Vec::with_capacity(jobs.len());
         let jobs = jobs.into_iter().take_while(|_| !self.monitor.is_stopped());

@@ -1,7 +1,7 @@
 //! Reports the results of a sweep.
 
 use super::{Sweep, SweepState};
-use crate::runner::campaign::monitor::{GiveUp, Reason};
+use crate::runner::campaign::monitor::{OnForcedExit, Reason};
 use crate::runner::diagnosis;
 use crate::runner::exit::{WriteErrors, print_with_statistics};
 use crate::runner::explanation::{Explanation, saw};
@@ -38,20 +38,22 @@ enum Location<'k> {
 }
 
 impl Sweep<'_> {
-    /// Writes and reports failing plans. They are shrunk only if `give_up` is set.
-    pub fn finish(&self, reason: Option<&Reason>, give_up: Option<GiveUp<'_>>) -> Exit {
+    /// Writes and reports failing plans. They are shrunk only if `on_forced_exit` is set.
+    pub fn finish(&self, reason: Option<&Reason>, on_forced_exit: Option<OnForcedExit<'_>>) -> Exit {
         let state = self.state().clone();
         let mut write_errors = WriteErrors::default();
         // The most severe finding comes last.
         let findings = self.findings(&state);
         let findings = findings.iter().enumerate().rev();
         let points = findings
-            .flat_map(|(index, finding)| self.of_finding(index + 1, finding, give_up, &mut write_errors))
+            .flat_map(|(index, finding)| {
+                self.of_finding(index + 1, finding, on_forced_exit, &mut write_errors)
+            })
             .collect();
         let mut failures = self.failures(&state, reason, points);
         if failures.is_empty() && self.plan.actions.is_empty() {
             let saw = "the plan has no action, so no message is sent";
-            failures.push(Failure::new(Exit::NothingChecked, self.target.scenario(), saw));
+            failures.push(Failure::new(Exit::NothingChecked, self.target.scenario_name(), saw));
         }
         write_errors.append_to(&mut failures);
         let exit = exit(&failures);
@@ -62,7 +64,7 @@ impl Sweep<'_> {
                 let is_complete =
                     ran_every_image && state.stopped.is_none() && state.points == state.survey.points();
                 let mut summary = serde_json::json!({
-                    "scenario": self.target.scenario(),
+                    "scenario": self.target.scenario_name(),
                     "seed": self.plan.seed,
                     "bugs": self.plan.bugs,
                     "flaws": self.plan.bugs,
@@ -164,7 +166,7 @@ impl Sweep<'_> {
             }
             (Some(SweepError::Interrupted) | None, Some(reason)) => {
                 let done = format!("{} of {} points", count(state.points), count(survey.points()));
-                let (what, saw) = reason.words(&done, |_| self.target.scenario());
+                let (what, saw) = reason.describe(&done, |_| self.target.scenario_name());
                 incomplete(what, format!("{saw}; repeat the command to resume"), &again);
             }
             (Some(SweepError::Interrupted) | None, None) => {}
@@ -176,12 +178,12 @@ impl Sweep<'_> {
         failures
     }
 
-    /// Writes and reports the plan of a finding. `number` starts at 1. It is shrunk only if `give_up` is set.
+    /// Writes and reports the plan of a finding. `number` starts at 1. It is shrunk only if `on_forced_exit` is set.
     fn of_finding(
         &self,
         number: usize,
         finding: &Finding<'_>,
-        give_up: Option<GiveUp<'_>>,
+        on_forced_exit: Option<OnForcedExit<'_>>,
         write_errors: &mut WriteErrors,
     ) -> Vec<Failure> {
         let Finding { invariant, also, location } = finding;
@@ -203,9 +205,10 @@ impl Sweep<'_> {
         };
         let mut failure = Failure::new(Exit::Broken, *invariant, saw).repeat(&repeat);
         let budget = self.arguments.jobs.budget();
-        let give_up = give_up.filter(|_| number <= MAX_SHRUNK);
-        let minimal =
-            give_up.map(|give_up| ShrinkResult::of(shrink(&plan, invariant, None, &budget, give_up), folder));
+        let on_forced_exit = on_forced_exit.filter(|_| number <= MAX_SHRUNK);
+        let minimal = on_forced_exit.map(|on_forced_exit| {
+            ShrinkResult::of(shrink(&plan, invariant, None, &budget, on_forced_exit), folder)
+        });
         let mut unshrunk = None;
         if !self.monitor.is_stopped() {
             if !matches!(minimal, Some(ShrinkResult::Case { .. })) {
@@ -234,8 +237,9 @@ impl Sweep<'_> {
         let of_nodes =
             if nodes.is_empty() { String::new() } else { format!(" of node {}", nodes.join(" and ")) };
         let (done, of) = (count(state.points), count(survey.points()));
-        let seed = self.target.drawn().map_or_else(String::new, |_| format!("   seed {}", self.plan.seed));
-        let scenario = self.target.scenario();
+        let seed =
+            self.target.as_scenario().map_or_else(String::new, |_| format!("   seed {}", self.plan.seed));
+        let scenario = self.target.scenario_name();
         let is_sampled = tally.levels.iter().any(|level| level.beyond > 0);
         let sampled = if is_sampled { ", images sampled" } else { "" };
         let mut lines =

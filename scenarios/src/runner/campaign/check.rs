@@ -39,7 +39,7 @@ pub struct Arguments {
     max_polls: u64,
     #[arg(long, value_enum)]
     invariants: Invariants,
-    #[arg(long, value_parser = target::plant)]
+    #[arg(long, value_parser = target::nondeterminism)]
     plant: Option<Nondeterminism>,
 }
 

@@ -97,14 +97,14 @@ impl Campaign {
             cut_short.fetch_or(is_stopped, Ordering::Relaxed);
             is_stopped
         };
-        let keep_run = tally.lock().is_ok_and(|tally| tally.keep_only);
+        let keep_run = tally.lock().is_ok_and(|tally| tally.keep_single_run);
         // Returns `None` if the time limit prevented a complete run.
         let run_seed = |worker, seed: u64, target: usize| {
             if is_stopped() {
                 return None;
             }
             let plan = self.targets[target].plan(seed, &self.bugs);
-            let mut ended = monitor.run(worker, target, plan.seed, || self.run_one(target, &plan));
+            let mut ended = monitor.track_run(worker, target, plan.seed, || self.run_one(target, &plan));
             if let Ok((outcome, _)) = &mut ended
                 && outcome.cut == Some(Cut::Interrupted)
             {
@@ -134,7 +134,7 @@ impl Campaign {
                     Ok(Some((plan_seed, summary))) => tally.add_summary(target, plan_seed, summary),
                     Ok(None) => tally.by_target[target].postpone(seed),
                     Err(panic) => {
-                        let failure = panic_failure(self.targets[target].scenario(), seed, &*panic);
+                        let failure = panic_failure(self.targets[target].scenario_name(), seed, &*panic);
                         tally.by_target[target].fail(seed, failure);
                     }
                 }

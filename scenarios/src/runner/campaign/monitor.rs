@@ -24,41 +24,42 @@ const GRACE: Duration = Duration::from_secs(2);
 /// The default of `--max-memory`.
 pub const DEFAULT_MEMORY_MIB: u64 = 4_096;
 
-/// How many times the memory in use the address space must hold. A growing vector needs its old and its doubled
-/// buffer at once, and a failed allocation aborts the process.
+/// The default memory limit is at most the address-space limit (`ulimit -v`) divided by this. The margin is needed because
+/// a growing vector holds its old and its doubled buffer at once, and a failed allocation aborts the process.
 const ADDRESS_SPACE_FACTOR: u64 = 4;
 
-/// Reports partial results before a forced exit, and returns the exit status.
-pub type GiveUp<'a> = &'a (dyn Fn() -> Exit + Sync);
+/// A callback for work that does not stop in time. It reports the partial results and returns the status with which
+/// the process then exits.
+pub type OnForcedExit<'a> = &'a (dyn Fn() -> Exit + Sync);
 
-/// Runs `work` while polling `poll_stop`, which returns true once it has requested a stop. After `grace` or a
-/// second interrupt, calls `give_up` and exits.
-pub fn watched<T>(
+/// Runs `work` while a watcher thread polls `poll_stop`, which returns true once it has requested a stop. If `work` is
+/// still running `grace` after that, or at a second interrupt, the watcher calls `on_forced_exit` and exits the process.
+pub fn run_with_watcher<T>(
     grace: Duration,
     poll_stop: impl Fn() -> bool + Sync,
-    give_up: GiveUp<'_>,
+    on_forced_exit: OnForcedExit<'_>,
     work: impl FnOnce() -> T,
 ) -> T {
     let mut result = None;
-    watch(grace, &poll_stop, give_up, Box::new(|| result = Some(work())));
+    run_boxed_with_watcher(grace, &poll_stop, on_forced_exit, Box::new(|| result = Some(work())));
     result.expect("the work has returned")
 }
 
-/// Not generic, so that the code that starts a thread is compiled once instead of once for each caller.
-fn watch(
+/// The body of [`run_with_watcher`]. It is not generic, so the code that starts a thread is compiled only once.
+fn run_boxed_with_watcher(
     grace: Duration,
     poll_stop: &(dyn Fn() -> bool + Sync),
-    give_up: GiveUp<'_>,
+    on_forced_exit: OnForcedExit<'_>,
     work: Box<dyn FnOnce() + '_>,
 ) {
     /// Ensures that only one of several nested watchers reports.
     static REPORTER: Mutex<()> = Mutex::new(());
     std::thread::scope(|scope| {
-        let (working, is_over) = mpsc::channel();
+        let (working, work_ended) = mpsc::channel();
         scope.spawn(|| {
-            if is_stuck(is_over, grace, poll_stop, signals::requests) {
+            if is_stuck(work_ended, grace, poll_stop, signals::requests) {
                 let _reporter = REPORTER.lock();
-                let exit = give_up();
+                let exit = on_forced_exit();
                 groundhog_sim::external::shut_down();
                 std::process::exit(exit.code().into());
             }
@@ -69,16 +70,16 @@ fn watch(
     });
 }
 
-/// Polls until the work ends. Returns true if it outlasts a stop request by `grace`, or on a second
-/// interrupt.
+/// Polls until the work ends, which disconnects `work_ended`. Returns true if the work outlasts a stop request by `grace`,
+/// or on a second interrupt.
 fn is_stuck(
-    work: Receiver<()>,
+    work_ended: Receiver<()>,
     grace: Duration,
     poll_stop: &dyn Fn() -> bool,
     interrupts: impl Fn() -> u8,
 ) -> bool {
     let mut requested_at: Option<Instant> = None;
-    while work.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+    while work_ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
         match requested_at {
             None => requested_at = poll_stop().then(Instant::now),
             Some(since) if since.elapsed() >= grace || interrupts() > 1 => return true,
@@ -146,18 +147,23 @@ pub enum Reason {
 }
 
 impl Reason {
-    /// The name and description of the failure. `done` describes the progress, and `scenario` names a target.
-    pub fn words<'s>(&self, done: &str, scenario: impl Fn(usize) -> &'s str) -> (&'static str, String) {
+    /// The name and description of the failure. `progress` is the work completed so far, such as "12 runs".
+    /// `scenario_name` maps the index of a target to its name.
+    pub fn describe<'s>(
+        &self,
+        progress: &str,
+        scenario_name: impl Fn(usize) -> &'s str,
+    ) -> (&'static str, String) {
         match self {
-            Self::Interrupted => ("interrupted", format!("after {done}")),
+            Self::Interrupted => ("interrupted", format!("after {progress}")),
             Self::RunTime { target, seed, limit } => {
-                let scenario = scenario(*target);
+                let scenario = scenario_name(*target);
                 ("real time", format!("seed {seed} of {scenario} took more than {} ms", limit.as_millis()))
             }
             Self::Stuck => ("real time", "a run did not respond to the stop request".to_owned()),
             Self::Memory { bytes, limit_bytes } => {
                 let (bytes, limit) = (count(*bytes), count(*limit_bytes));
-                ("memory", format!("after {done} the process used {bytes} bytes; the limit is {limit}"))
+                ("memory", format!("after {progress} the process used {bytes} bytes; the limit is {limit}"))
             }
         }
     }
@@ -188,14 +194,15 @@ impl Monitor {
         signals::listen().map(|()| Self::new(limits.within_address_space()))
     }
 
-    /// Executes one run of a worker under the real-time limit.
-    pub fn run<T>(&self, worker: usize, target: usize, seed: u64, run: impl FnOnce() -> T) -> T {
+    /// Calls `run`, and registers it meanwhile as the worker's current run. An enclosing [`Self::enforce_limits`] applies
+    /// the real-time limit to it.
+    pub fn track_run<T>(&self, worker: usize, target: usize, seed: u64, run: impl FnOnce() -> T) -> T {
         let runs = || self.runs.lock().expect("watching does not panic");
         runs().insert(worker, (target, seed, Instant::now()));
         // A run that panics must not stay registered and trigger the watchdog later.
-        let done = catch_unwind(AssertUnwindSafe(run));
+        let result = catch_unwind(AssertUnwindSafe(run));
         runs().remove(&worker);
-        done.unwrap_or_else(|panic| resume_unwind(panic))
+        result.unwrap_or_else(|panic| resume_unwind(panic))
     }
 
     /// The reason for the stop request, if there was one.
@@ -208,26 +215,26 @@ impl Monitor {
         self.stop.load(Ordering::Relaxed)
     }
 
-    /// Runs `work` under the limits.
-    pub fn during<T>(&self, give_up: GiveUp<'_>, work: impl FnOnce() -> T) -> T {
-        watched(GRACE, || self.poll_stop(), give_up, work)
+    /// Runs `work`, and requests a stop on a signal or an exceeded limit. Exits the process if `work` ignores the request.
+    pub fn enforce_limits<T>(&self, on_forced_exit: OnForcedExit<'_>, work: impl FnOnce() -> T) -> T {
+        run_with_watcher(GRACE, || self.poll_stop(), on_forced_exit, work)
     }
 
-    /// Runs `work` and sets `stop` at `end` or on a global stop. An enclosing [`Self::during`] handles hangs.
-    pub fn until<T>(
+    /// Runs `work` and sets `stop` at `end`, or when all runs must stop. An enclosing [`Self::enforce_limits`] handles hangs.
+    pub fn run_until<T>(
         &self,
         end: Instant,
         stop: &AtomicBool,
-        give_up: GiveUp<'_>,
+        on_forced_exit: OnForcedExit<'_>,
         work: impl FnOnce() -> T,
     ) -> T {
         let poll_stop = || {
-            let is_over = Instant::now() >= end || self.is_stopped();
-            stop.fetch_or(is_over, Ordering::Relaxed) || is_over
+            let must_stop = Instant::now() >= end || self.is_stopped();
+            stop.fetch_or(must_stop, Ordering::Relaxed) || must_stop
         };
         // Work whose time is already over must not get a head start on the first poll.
         poll_stop();
-        watched(Duration::MAX, poll_stop, give_up, work)
+        run_with_watcher(Duration::MAX, poll_stop, on_forced_exit, work)
     }
 
     /// Requests a stop if there is a reason to, and returns whether it did.
@@ -264,15 +271,15 @@ mod tests {
     #[test]
     fn a_run_over_its_time_limit_is_identified_and_stopped() {
         let monitor = Monitor::new(Limits { run_time: Duration::ZERO, ..Limits::NONE });
-        monitor.run(0, 1, 42, || assert!(monitor.poll_stop() && monitor.is_stopped()));
+        monitor.track_run(0, 1, 42, || assert!(monitor.poll_stop() && monitor.is_stopped()));
         assert_eq!(monitor.reason(), Some(Reason::RunTime { target: 1, seed: 42, limit: Duration::ZERO }));
     }
 
     #[test]
     fn no_stop_is_requested_within_the_limits() {
         let monitor = Monitor::new(Limits::NONE);
-        monitor.run(0, 0, 1, || ());
-        monitor.during(&|| unreachable!("no stop was requested"), || ());
+        monitor.track_run(0, 0, 1, || ());
+        monitor.enforce_limits(&|| unreachable!("no stop was requested"), || ());
         assert!(!monitor.poll_stop() && !monitor.is_stopped());
     }
 
@@ -296,12 +303,12 @@ mod tests {
     fn work_that_ignores_a_stop_is_stuck_after_the_grace_period_or_a_second_interrupt() {
         const LONG: Duration = Duration::from_secs(3_600);
         for (grace, interrupts) in [(LONG, 2), (Duration::ZERO, 0)] {
-            let (_working, is_over) = mpsc::channel();
-            assert!(is_stuck(is_over, grace, &|| true, || interrupts));
+            let (_working, work_ended) = mpsc::channel();
+            assert!(is_stuck(work_ended, grace, &|| true, || interrupts));
         }
-        let (working, is_over) = mpsc::channel::<()>();
+        let (working, work_ended) = mpsc::channel::<()>();
         std::thread::scope(|scope| {
-            let watcher = scope.spawn(|| is_stuck(is_over, LONG, &|| true, || 1));
+            let watcher = scope.spawn(|| is_stuck(work_ended, LONG, &|| true, || 1));
             std::thread::sleep(3 * POLL_INTERVAL);
             drop(working);
             assert!(!watcher.join().expect("polling does not panic"), "the work stopped in time");
@@ -310,6 +317,9 @@ mod tests {
 
     #[test]
     fn work_that_finishes_in_time_returns_its_result() {
-        assert_eq!(watched(Duration::ZERO, || false, &|| unreachable!("no stop was requested"), || 7), 7);
+        assert_eq!(
+            run_with_watcher(Duration::ZERO, || false, &|| unreachable!("no stop was requested"), || 7),
+            7
+        );
     }
 }

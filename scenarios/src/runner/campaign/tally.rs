@@ -69,15 +69,15 @@ impl RunSummary {
 pub struct Tally {
     pub by_target: Vec<TargetResults>,
     /// The plan and outcome, if the command has a single run.
-    pub only: Option<(Plan, Outcome)>,
-    pub(super) keep_only: bool,
+    pub single_run: Option<(Plan, Outcome)>,
+    pub(super) keep_single_run: bool,
     /// Whether an interrupted run that found nothing is left for a resumed campaign instead of being counted.
     pub is_resumable: bool,
 }
 
 impl Tally {
-    /// Creates an empty tally. `keep_only` retains the plan and outcome of a single run.
-    pub fn new<'n>(scenarios: impl Iterator<Item = &'n str>, keep_only: bool) -> Self {
+    /// Creates an empty tally. `keep_single_run` retains the plan and outcome of a single run.
+    pub fn new<'n>(scenarios: impl Iterator<Item = &'n str>, keep_single_run: bool) -> Self {
         let results = |scenario| TargetResults {
             totals: Totals::new(scenario),
             next_seed: 0,
@@ -87,13 +87,18 @@ impl Tally {
             failed: None,
             first_violations: BTreeMap::new(),
         };
-        Self { by_target: scenarios.map(results).collect(), only: None, keep_only, is_resumable: false }
+        Self {
+            by_target: scenarios.map(results).collect(),
+            single_run: None,
+            keep_single_run,
+            is_resumable: false,
+        }
     }
 
     /// Adds one run. The runs of one target must come in order of seed.
     pub fn add(&mut self, target: usize, plan: Plan, ended: RunResult) {
         let seed = plan.seed;
-        self.add_summary(target, seed, RunSummary::new(plan, ended, self.keep_only));
+        self.add_summary(target, seed, RunSummary::new(plan, ended, self.keep_single_run));
     }
 
     pub(super) fn add_summary(
@@ -120,7 +125,7 @@ impl Tally {
         for (invariant, result) in summary.violations {
             results.first_violations.entry(invariant).or_insert((seed, result));
         }
-        self.only = summary.run;
+        self.single_run = summary.run;
     }
 
     /// The number of runs so far.

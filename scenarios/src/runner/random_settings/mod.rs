@@ -7,7 +7,7 @@ mod tally;
 
 pub use tally::{RandomTally, Verdict};
 
-use crate::runner::campaign::monitor::{GiveUp, Monitor};
+use crate::runner::campaign::monitor::{Monitor, OnForcedExit};
 use crate::runner::campaign::pool;
 use crate::runner::explanation::{explained, saw, severity};
 use crate::support::scenario_file::Setting;
@@ -43,7 +43,7 @@ pub struct RandomRuns<'a> {
     /// Watches memory and signals.
     pub monitor: &'a Monitor,
     /// Ends the command if a run does not stop.
-    pub give_up: GiveUp<'a>,
+    pub on_forced_exit: OnForcedExit<'a>,
     /// Formats arguments as a command to paste.
     pub command: fn(Vec<String>) -> String,
 }
@@ -101,7 +101,7 @@ impl RandomRuns<'_> {
         let deadline = self.deadline.min(Instant::now() + MAX_REAL_TIME);
         let outcome = match self
             .monitor
-            .until(deadline, &run_settings.stop, self.give_up, || simulate(&plan, &run_settings))
+            .run_until(deadline, &run_settings.stop, self.on_forced_exit, || simulate(&plan, &run_settings))
         {
             Ok(outcome) => outcome,
             Err(RunError::Plan(error)) => return Verdict::Contradictory(error.to_string()),

@@ -50,7 +50,7 @@ impl Results<'_> {
         let Some(writer) = write_errors.record(HistoryWriter::open(&target.file)) else { return };
         let new_entry = |write_errors: &WriteErrors| {
             let mut contents = self.contents(state);
-            write_errors.amend(&mut contents.2);
+            write_errors.amend(&mut contents.failures);
             let entry = self.history_entry(&contents);
             let is_skipped = target.skips_duplicate && writer.history.contains(&entry.night);
             (!is_skipped).then_some(entry)
@@ -71,20 +71,20 @@ impl Results<'_> {
         }
     }
 
-    fn history_entry(&self, (scenarios, _, failures): &ReportContents) -> Entry {
+    fn history_entry(&self, ReportContents { scenarios, failures, .. }: &ReportContents) -> Entry {
         let mut next_seed =
             self.tally().by_target.iter().map(|target_results| target_results.next_seed).max().unwrap_or(0);
         let extra = self.extra();
         // Random settings take one seed per run, so they get further than any single scenario.
-        if let Some(share) = &self.share
+        if let Some(shard_set) = &self.shard_set
             && extra.random.runs > 0
         {
-            next_seed = next_seed.max(share.night.first_seed.saturating_add(extra.random.runs));
+            next_seed = next_seed.max(shard_set.spec.first_seed.saturating_add(extra.random.runs));
         }
         let real = self.ran(&extra);
         let night = NightlyRun {
             at: jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
-            commit: self.share.as_ref().and_then(|share| share.night.commit.clone()),
+            commit: self.shard_set.as_ref().and_then(|shard_set| shard_set.spec.commit.clone()),
             next_seed,
             real_ms: u64::try_from(real.as_millis()).unwrap_or(u64::MAX),
             detected_after: extra.detected_after.clone(),
@@ -96,6 +96,6 @@ impl Results<'_> {
         for bug in self.bugs {
             night.failures.iter_mut().for_each(|failure| failure.add_bug(bug.id()));
         }
-        Entry { night, run_id: self.share.as_ref().map(|share| share.run_id()), backlog }
+        Entry { night, run_id: self.shard_set.as_ref().map(|shard_set| shard_set.run_id()), backlog }
     }
 }

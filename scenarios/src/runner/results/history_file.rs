@@ -4,7 +4,7 @@
 
 use crate::runner::backlog::Backlog;
 use crate::support::print::text;
-use crate::support::target::unusable;
+use crate::support::target::error_with_path;
 use groundhog_reports::Exit;
 use groundhog_reports::history::NightlyRun;
 use groundhog_reports::input::{self, TextFormat};
@@ -58,7 +58,7 @@ impl History {
     pub fn read(path: &Path) -> Result<Self, String> {
         match reject_special_file(path).and_then(|()| input::open(path)).and_then(input::decode_all) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(Self::default()),
-            Err(error) => Err(unusable(path)(error)),
+            Err(error) => Err(error_with_path(path)(error)),
             Ok((bytes, _)) => Self::parse(path, &bytes),
         }
     }
@@ -146,9 +146,13 @@ impl HistoryWriter {
     /// # Errors
     /// Fails if the file is not writable or is not a history.
     pub fn open(path: &Path) -> Result<Self, String> {
-        reject_special_file(path).map_err(unusable(path))?;
-        let file =
-            OpenOptions::new().read(true).append(true).create(true).open(path).map_err(unusable(path))?;
+        reject_special_file(path).map_err(error_with_path(path))?;
+        let file = OpenOptions::new()
+            .read(true)
+            .append(true)
+            .create(true)
+            .open(path)
+            .map_err(error_with_path(path))?;
         let lock = file.lock();
         // Some cluster file systems have no locks. Refusing to write would lose the entry for certain.
         if let Err(error) = &lock {
@@ -157,7 +161,7 @@ impl HistoryWriter {
                 path.display()
             ));
         }
-        let (bytes, format) = input::decode_all(&file).map_err(unusable(path))?;
+        let (bytes, format) = input::decode_all(&file).map_err(error_with_path(path))?;
         let history = History::parse(path, &bytes)?;
         let needs_newline = bytes.last().is_some_and(|byte| *byte != b'\n');
         Ok(Self { path: path.to_owned(), file, format, is_locked: lock.is_ok(), needs_newline, history })
@@ -170,12 +174,12 @@ impl HistoryWriter {
     pub fn append(mut self, entry: &Entry) -> Result<(), String> {
         let separator = if self.needs_newline { "\n" } else { "" };
         let line = format!("{separator}{}\n", serde_json::to_string(entry).expect("all keys are strings"));
-        let length = self.file.metadata().map_err(unusable(&self.path))?.len();
+        let length = self.file.metadata().map_err(error_with_path(&self.path))?.len();
         let written = self.file.write_all(&self.format.encode(&line)).and_then(|()| self.file.sync_all());
         if written.is_err() && self.is_locked {
             let _ = self.file.set_len(length);
         }
-        written.map_err(unusable(&self.path))
+        written.map_err(error_with_path(&self.path))
     }
 }
 

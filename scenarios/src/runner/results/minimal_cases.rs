@@ -2,7 +2,7 @@
 
 use super::failures::ShrinkResult;
 use super::{Results, State};
-use crate::runner::campaign::monitor::GiveUp;
+use crate::runner::campaign::monitor::OnForcedExit;
 use crate::runner::campaign::signals;
 use crate::runner::shrinking::{Budget, FirstRun, shrink_from};
 use std::time::Instant;
@@ -12,7 +12,7 @@ const MAX_SHRUNK: usize = 5;
 
 impl Results<'_> {
     /// Shrinks and saves one run of each new cause, until `end`.
-    pub fn shrink_causes(&self, end: Option<Instant>, budget: &Budget, give_up: GiveUp<'_>) {
+    pub fn shrink_causes(&self, end: Option<Instant>, budget: &Budget, on_forced_exit: OnForcedExit<'_>) {
         // Start with the most severe, because there may not be time for all.
         for cause in self.causes().iter().rev() {
             let left = end.map_or(budget.time, |end| end.saturating_duration_since(Instant::now()) / 2);
@@ -22,7 +22,7 @@ impl Results<'_> {
                 continue;
             }
             let plan = self.plan(cause);
-            let fingerprint = self.tally().only.as_ref().map(|(_, outcome)| outcome.fingerprint);
+            let fingerprint = self.tally().single_run.as_ref().map(|(_, outcome)| outcome.fingerprint);
             let result = self.tally().by_target[cause.target].first_violation(cause.invariant, cause.seed);
             let minimal = match self.folder(&plan) {
                 _ if end.is_none() && done >= MAX_SHRUNK => {
@@ -36,7 +36,7 @@ impl Results<'_> {
                         cause.invariant,
                         FirstRun { fingerprint, result },
                         &budget,
-                        give_up,
+                        on_forced_exit,
                     );
                     ShrinkResult::of(shrunk, &folder)
                 }

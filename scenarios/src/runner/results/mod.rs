@@ -37,7 +37,7 @@ use groundhog_reports::timeline::Timeline;
 use groundhog_reports::{Failure, Part, RunFolder};
 use groundhog_sim::plan::Plan;
 use history::HistoryTarget;
-use run_identity::Share;
+use run_identity::ShardSet;
 use saved::MinimalCases;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -76,17 +76,17 @@ pub struct Results<'a> {
     /// The output folder, if there is one.
     pub out: Option<RunFolder>,
     /// Whether the command has a single run, which is written directly to the output folder.
-    pub is_one: bool,
+    pub is_single_run: bool,
     pub summary_options: SummaryOptions,
     /// The nightly run and shards that these results belong to, if any.
-    pub share: Option<Share>,
+    pub shard_set: Option<ShardSet>,
     /// The history to which a nightly run is appended at the end.
     pub history: Option<HistoryTarget>,
     pub began: Instant,
     pub tally: Mutex<Tally>,
     pub extra: Mutex<ExtraResults>,
     /// Serialises writes. True once the final report has been written.
-    pub writing: Mutex<bool>,
+    pub write_lock: Mutex<bool>,
 }
 
 /// Results other than the seed tally.
@@ -114,9 +114,18 @@ pub struct ExtraResults {
     trace: Option<String>,
     /// The HTML report of each failing run, by target and seed.
     pages: BTreeMap<(usize, u64), PathBuf>,
-    /// The numbers of causes and failed seeds at the last write, and its time.
-    written: (usize, u64, Option<Instant>),
+    last_write: LastWrite,
     write_errors: WriteErrors,
+}
+
+/// The progress at the last interim write, which determines when the next one is due.
+#[derive(Clone, Copy, Default)]
+struct LastWrite {
+    /// The number of distinct failure causes.
+    causes: usize,
+    failed_seeds: u64,
+    /// `None` makes the next write due immediately.
+    at: Option<Instant>,
 }
 
 #[derive(Clone, Copy)]
@@ -147,27 +156,27 @@ impl ExtraResults {
 }
 
 impl<'a> Results<'a> {
-    pub fn new(targets: &'a [Target], bugs: &'a [Bug], repeat: Repeat<'a>, is_one: bool) -> Self {
-        let tally = Mutex::new(Tally::new(targets.iter().map(Target::scenario), is_one));
+    pub fn new(targets: &'a [Target], bugs: &'a [Bug], repeat: Repeat<'a>, is_single_run: bool) -> Self {
+        let tally = Mutex::new(Tally::new(targets.iter().map(Target::scenario_name), is_single_run));
         let whole = this_call();
         let began = Instant::now();
         let summary_options = SummaryOptions::default();
         let extra = Mutex::default();
-        let writing = Mutex::new(false);
+        let write_lock = Mutex::new(false);
         Self {
             targets,
             bugs,
             whole,
             repeat,
             out: None,
-            is_one,
+            is_single_run,
             summary_options,
-            share: None,
+            shard_set: None,
             history: None,
             began,
             tally,
             extra,
-            writing,
+            write_lock,
         }
     }
 
@@ -175,18 +184,24 @@ impl<'a> Results<'a> {
         self.tally.lock().expect("the tally's holders do not panic")
     }
 
+    /// Locks the results other than the seed tally.
     fn extra(&self) -> MutexGuard<'_, ExtraResults> {
         self.extra.lock().expect("the lock's holders do not panic")
     }
 
+    /// Whether these are the results of a nightly run, or of some of its shards.
+    fn is_nightly(&self) -> bool {
+        self.shard_set.is_some()
+    }
+
     /// The invariant that the target was shrunk for, if the only target is a minimal case.
-    fn shows(&self) -> Option<&str> {
+    fn minimal_case_invariant(&self) -> Option<&str> {
         let [Target { source: Source::Plan(plan), .. }] = self.targets else { return None };
         plan.shows.as_deref()
     }
 
     fn causes(&self) -> Vec<Cause> {
-        causes::of(&self.tally().by_target, self.shows())
+        causes::of(&self.tally().by_target, self.minimal_case_invariant())
     }
 
     /// The plan of a cause's reported run.
@@ -204,7 +219,7 @@ impl<'a> Results<'a> {
         let mut extra = self.extra();
         extra.parts.push(part);
         extra.add_failures(failures);
-        extra.written.2 = None;
+        extra.last_write.at = None;
         drop(extra);
         self.write_so_far();
     }

@@ -1,7 +1,7 @@
 //! Writes interim and final results to the output folder, and prints the final ones.
 
 use super::report::ReportContents;
-use super::{Results, State};
+use super::{LastWrite, Results, State};
 use crate::runner::campaign::monitor::{Monitor, Reason};
 use crate::runner::exit::{now, print_with_statistics};
 use crate::support::Result;
@@ -20,20 +20,20 @@ const WRITE_EVERY: Duration = Duration::from_secs(5);
 const SAVE_EVERY: Duration = Duration::from_secs(10);
 
 impl Results<'_> {
-    /// Whether to write failures. Rerunning a minimal case writes nothing by default.
-    pub(super) fn writes(&self) -> bool {
-        self.out.is_some() || self.shows().is_none()
+    /// Whether failures are written to disk. Rerunning a minimal case writes them only to an explicit output folder.
+    pub(super) fn writes_failures(&self) -> bool {
+        self.out.is_some() || self.minimal_case_invariant().is_none()
     }
 
-    /// Locks and returns the folder of one run.
+    /// Locks and returns the folder for the files of the run of `plan`.
     pub(super) fn folder(&self, plan: &Plan) -> Result<PathBuf> {
-        let below = match &self.out {
-            Some(folder) if self.is_one => return Ok(folder.path().to_owned()),
+        let parent = match &self.out {
+            Some(folder) if self.is_single_run => return Ok(folder.path().to_owned()),
             Some(folder) => folder.path(),
             None => Path::new("out"),
         };
-        let stem = stem_among(&plan.scenario, self.targets.iter().map(Target::scenario));
-        let path = below.join(format!("{stem}-{}", plan.seed));
+        let stem = stem_among(&plan.scenario, self.targets.iter().map(Target::scenario_name));
+        let path = parent.join(format!("{stem}-{}", plan.seed));
         let locked_folders = &mut self.extra().locked_folders;
         if !locked_folders.contains_key(&path) {
             locked_folders.insert(path.clone(), RunFolder::begin(&path, &now(), None)?);
@@ -43,20 +43,21 @@ impl Results<'_> {
 
     /// Writes the plans of new causes and an interim summary. Write errors are left for the final write to report.
     pub fn write_so_far(&self) {
-        if !self.writes() {
+        if !self.writes_failures() {
             return;
         }
-        let (causes, failed) = (self.causes(), self.tally().failed());
+        let causes = self.causes();
+        let failed_seeds = self.tally().failed();
         let mut extra = self.extra();
-        let (known, failed_then, at) = extra.written;
-        let is_time = at.is_none_or(|at| {
-            (failed > failed_then && at.elapsed() >= WRITE_EVERY)
-                || (self.share.is_some() && at.elapsed() >= SAVE_EVERY)
+        let last_write = extra.last_write;
+        let is_due = last_write.at.is_none_or(|at| {
+            (failed_seeds > last_write.failed_seeds && at.elapsed() >= WRITE_EVERY)
+                || (self.is_nightly() && at.elapsed() >= SAVE_EVERY)
         });
-        if causes.len() == known && !is_time {
+        if causes.len() == last_write.causes && !is_due {
             return;
         }
-        extra.written = (causes.len(), failed, Some(Instant::now()));
+        extra.last_write = LastWrite { causes: causes.len(), failed_seeds, at: Some(Instant::now()) };
         drop(extra);
         for plan in causes.iter().map(|cause| self.plan(cause)) {
             if let Some(folder) = self.folder(&plan).ok().filter(|folder| !folder.join(PLAN).exists()) {
@@ -71,15 +72,15 @@ impl Results<'_> {
         let Some(folder) = &self.out else { return Ok(None) };
         let is_running = matches!(state, State::Running);
         // A worker must not overwrite the final report of a forced exit.
-        let mut is_last = self.writing.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        if is_running && *is_last {
+        let mut is_final_written = self.write_lock.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        if is_running && *is_final_written {
             return Ok(None);
         }
-        *is_last = !is_running;
+        *is_final_written = !is_running;
         let contents = self.contents(state);
         let report = self.report(&contents);
         let exit = if is_running { Exit::Incomplete } else { report.exit };
-        self.write_random(folder.path())?;
+        self.write_random_settings_tally(folder.path())?;
         let timelines = self.extra().timelines();
         let path = write_with_timelines(folder.path(), &Report { exit, ..report }, &timelines, is_running)?;
         self.save(folder.path(), state)?;
@@ -90,11 +91,11 @@ impl Results<'_> {
     pub fn finish(&self, stopped: Option<&Reason>) -> Exit {
         let state = stopped.map_or(State::Done, State::Stopped);
         let mut write_errors = std::mem::take(&mut self.extra().write_errors);
-        let only = self.tally().only.take();
+        let single_run = self.tally().single_run.take();
         let mut report_path = None;
-        if let Some((plan, outcome)) = &only {
-            let failures = self.contents(state).2;
-            if self.out.is_some() || self.writes() && exit(&failures).is_failed() {
+        if let Some((plan, outcome)) = &single_run {
+            let failures = self.contents(state).failures;
+            if self.out.is_some() || (self.writes_failures() && exit(&failures).is_failed()) {
                 let trace = self.extra().trace.take();
                 write_errors.record(self.write_run_report((plan, outcome), 0, failures, trace.as_deref()));
             }
@@ -105,19 +106,19 @@ impl Results<'_> {
             self.append_to_history(history, state, &mut write_errors);
         }
         let mut contents = self.contents(state);
-        let written_exit = exit(&contents.2);
-        write_errors.append_to(&mut contents.2);
-        if exit(&contents.2) != written_exit {
+        let written_exit = exit(&contents.failures);
+        write_errors.append_to(&mut contents.failures);
+        if exit(&contents.failures) != written_exit {
             self.correct_verdict(&contents);
         }
         let mut report = self.report(&contents);
-        let repeat = only.as_ref().map(|(plan, _)| (self.repeat)(0, plan.seed));
-        report.run = only.as_ref().map(|(plan, outcome)| (plan, outcome));
+        let repeat = single_run.as_ref().map(|(plan, _)| (self.repeat)(0, plan.seed));
+        report.run = single_run.as_ref().map(|(plan, outcome)| (plan, outcome));
         report.command = repeat.as_deref().unwrap_or(report.command);
-        if self.share.is_some() {
+        if self.is_nightly() {
             github::publish(&report);
         }
-        print_with_statistics(&contents.2, self.summary_options.json, || {
+        print_with_statistics(&contents.failures, self.summary_options.json, || {
             self.print_statistics(&report, report_path.as_deref())
         })
     }
@@ -131,8 +132,9 @@ impl Results<'_> {
         }
     }
 
-    /// Ends a command in which a run does not stop: writes and prints what is known.
-    pub fn give_up(&self, monitor: &Monitor) -> Exit {
+    /// Writes and prints the results so far. The monitor calls this before it exits the process because a run ignores a
+    /// stop request.
+    pub fn finish_early(&self, monitor: &Monitor) -> Exit {
         self.finish(Some(&monitor.reason().unwrap_or(Reason::Stuck)))
     }
 }

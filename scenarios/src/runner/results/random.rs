@@ -16,7 +16,7 @@ impl Results<'_> {
     }
 
     /// Writes the tally, if the phase ran.
-    pub(super) fn write_random(&self, folder: &Path) -> Result<(), ReportError> {
+    pub(super) fn write_random_settings_tally(&self, folder: &Path) -> Result<(), ReportError> {
         if let Some(json) = self.with_random(|tally| (tally.runs > 0).then(|| text::as_json(tally))) {
             write_files(folder, &[(FILE.to_owned(), json)])?;
         }

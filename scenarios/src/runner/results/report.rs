@@ -2,7 +2,7 @@
 
 use super::causes::Cause;
 use super::failures::{self, ShrinkResult};
-use super::run_identity::Share;
+use super::run_identity::ShardSet;
 use super::{ExtraResults, Results, State};
 use crate::runner::campaign::monitor::Reason;
 use crate::runner::campaign::tally::{Tally, TargetResults};
@@ -13,8 +13,13 @@ use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, Totals, coun
 /// With fewer seeds, a missed coverage target may be chance.
 const SEEDS_FOR_COVERAGE: u64 = 200;
 
-/// The results of each scenario, the other phases, and all failures.
-pub(super) type ReportContents = (Vec<ScenarioFacts>, Vec<Part>, Vec<Failure>);
+/// The data that a `Report` borrows.
+pub(super) struct ReportContents {
+    pub scenarios: Vec<ScenarioFacts>,
+    /// The phases other than the seeds, such as the regression cases.
+    pub parts: Vec<Part>,
+    pub failures: Vec<Failure>,
+}
 
 impl Results<'_> {
     /// The results of each scenario. Coverage targets apply only to unmodified scenarios.
@@ -50,8 +55,8 @@ impl Results<'_> {
 
     /// Whether the first seed of a target belongs to these shards. Always true outside a nightly run.
     fn has_first_seed(&self, target: usize) -> bool {
-        let Some(Share { shards, of, .. }) = &self.share else { return true };
-        shards.iter().any(|number| Shard { number: *number, of: *of }.has(target))
+        let Some(ShardSet { shards, shard_count, .. }) = &self.shard_set else { return true };
+        shards.iter().any(|number| Shard { number: *number, of: *shard_count }.has(target))
     }
 
     /// The ceilings that would have tolerated the deviations behind a cause. Its minimal case has fewer occurrences.
@@ -77,7 +82,7 @@ impl Results<'_> {
         let runs = tally.runs();
         let repeat = (self.repeat)(cause.target, cause.seed);
         // A failure caused by an injected bug is not a new finding.
-        let is_new = self.bugs.is_empty() && self.shows().is_none();
+        let is_new = self.bugs.is_empty() && self.minimal_case_invariant().is_none();
         let mut failure = failures::of_violation(&cause.violation, repeat);
         if let Some(details) = extra.diagnoses.get(&(cause.target, cause.seed, cause.invariant)) {
             failure.details.extend_from_slice(details);
@@ -152,7 +157,7 @@ impl Results<'_> {
     /// The failure that reports why all runs were stopped.
     pub(super) fn stopped(&self, reason: &Reason, tally: &Tally) -> Failure {
         let (what, saw) =
-            reason.words(&counted(tally.runs(), "run"), |target| self.targets[target].scenario());
+            reason.describe(&counted(tally.runs(), "run"), |target| self.targets[target].scenario_name());
         let repeat = match reason {
             Reason::RunTime { target, seed, .. } => (self.repeat)(*target, *seed),
             _ => self.whole.clone(),
@@ -164,10 +169,12 @@ impl Results<'_> {
         let scenarios = self.scenarios(state);
         let failures = self.failures(&scenarios, state);
         let extra = self.extra();
-        (scenarios, extra.parts.iter().cloned().chain(extra.random.part()).collect(), failures)
+        let parts = extra.parts.iter().cloned().chain(extra.random.part()).collect();
+        ReportContents { scenarios, parts, failures }
     }
 
-    pub(super) fn report<'r>(&'r self, (scenarios, parts, failures): &'r ReportContents) -> Report<'r> {
+    pub(super) fn report<'r>(&'r self, contents: &'r ReportContents) -> Report<'r> {
+        let ReportContents { scenarios, parts, failures } = contents;
         let real = self.ran(&self.extra());
         let (exit, run, trace) = (exit(failures), None, None);
         Report { command: &self.whole, real, scenarios, parts, failures, exit, run, trace }

@@ -2,6 +2,7 @@
 
 use super::causes::Cause;
 use super::failures::ShrinkResult;
+use super::report::ReportContents;
 use super::{Results, causes};
 use crate::runner::campaign::monitor::Monitor;
 use crate::runner::diagnosis;
@@ -27,11 +28,12 @@ impl Results<'_> {
             self.explain_unshrunk(cause, run_settings, monitor);
             self.diagnose(cause);
         }
-        let only = self.tally().only.as_ref().map(|(plan, outcome)| (plan.clone(), outcome.events));
-        if let Some((plan, events)) = only {
-            let is_written = self.out.is_some() || self.writes() && self.tally().failed() > 0;
+        let single_run =
+            self.tally().single_run.as_ref().map(|(plan, outcome)| (plan.clone(), outcome.events));
+        if let Some((plan, events)) = single_run {
+            let is_written = self.out.is_some() || self.writes_failures() && self.tally().failed() > 0;
             if is_written && events <= Trace::MOST_EVENTS && !monitor.is_stopped() {
-                let again = monitor.run(0, 0, plan.seed, || traced(&plan, run_settings));
+                let again = monitor.track_run(0, 0, plan.seed, || traced(&plan, run_settings));
                 self.extra().trace =
                     again.ok().filter(|_| !monitor.is_stopped()).and_then(|(_, trace)| trace);
             } else if is_written && events > Trace::MOST_EVENTS {
@@ -42,7 +44,7 @@ impl Results<'_> {
         let causes = causes::of(&self.tally().by_target, None);
         for cause in causes.iter().rev().take(MAX_RUN_REPORTS) {
             let plan = self.plan(cause);
-            let outcome = monitor.run(0, cause.target, cause.seed, || traced(&plan, run_settings));
+            let outcome = monitor.track_run(0, cause.target, cause.seed, || traced(&plan, run_settings));
             // An interrupted rerun differs from the original run.
             if monitor.is_stopped() || run_settings.stop.load(Ordering::Relaxed) {
                 break;
@@ -58,13 +60,13 @@ impl Results<'_> {
     /// Explains the original run of a cause that has no minimal case.
     fn explain_unshrunk(&self, cause: &Cause, run_settings: &RunSettings, monitor: &Monitor) {
         let is_long =
-            self.tally().only.as_ref().is_some_and(|(_, outcome)| outcome.events > Trace::MOST_EVENTS);
+            self.tally().single_run.as_ref().is_some_and(|(_, outcome)| outcome.events > Trace::MOST_EVENTS);
         if is_long || matches!(self.extra().minimal(cause), Some(ShrinkResult::Case { .. })) {
             return;
         }
         let plan = self.plan(cause);
         let explanation = monitor
-            .run(0, cause.target, cause.seed, || Explanation::of(&plan, cause.invariant, run_settings));
+            .track_run(0, cause.target, cause.seed, || Explanation::of(&plan, cause.invariant, run_settings));
         if let Ok(Some(explanation)) = explanation {
             self.extra().explanations.insert((cause.target, cause.seed, cause.invariant), explanation);
         }
@@ -76,7 +78,7 @@ impl Results<'_> {
             return;
         }
         let plan = self.plan(cause);
-        let folder = if self.writes() { self.folder(&plan).ok() } else { None };
+        let folder = if self.writes_failures() { self.folder(&plan).ok() } else { None };
         let minimal = match self.extra().minimal(cause) {
             Some(ShrinkResult::Case { path: Some(path), .. }) => target::plan(&path.to_string_lossy()).ok(),
             _ => None,
@@ -105,8 +107,9 @@ impl Results<'_> {
         let may_rise_percent = self.targets[target].may_rise_percent();
         let totals = Totals { may_rise_percent, ..Totals::of_run(plan, outcome, differs) };
         let scenario = ScenarioFacts { totals, coverage: BTreeMap::new(), not_judged: None };
-        let (all, repeat) = ((vec![scenario], Vec::new(), failures), (self.repeat)(target, plan.seed));
-        let report = Report { command: &repeat, run: Some(run), trace, ..self.report(&all) };
+        let contents = ReportContents { scenarios: vec![scenario], parts: Vec::new(), failures };
+        let repeat = (self.repeat)(target, plan.seed);
+        let report = Report { command: &repeat, run: Some(run), trace, ..self.report(&contents) };
         let timelines = self.extra().timelines();
         let page = write_with_timelines(&self.folder(plan)?, &report, &timelines, false)?;
         self.extra().pages.insert((target, plan.seed), page);

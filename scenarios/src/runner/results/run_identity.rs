@@ -12,32 +12,35 @@ use std::time::Duration;
 /// Processes closer in time than this can belong to one nightly run, even on different dates. It is half the daily period.
 pub const SAME_RUN_WINDOW: Duration = Duration::from_hours(12);
 
-/// Some or all of the shards of a nightly run.
+/// Identifies a nightly run, and the shards of it that a set of results covers.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Share {
+pub struct ShardSet {
     /// The run's work list.
-    pub night: NightlySpec,
+    #[serde(rename = "night")]
+    pub spec: NightlySpec,
     /// The command that repeats the whole run.
-    pub whole: String,
-    /// The shard numbers, from 1.
+    #[serde(rename = "whole")]
+    pub whole_command: String,
+    /// The numbers of the covered shards, from 1.
     pub shards: BTreeSet<u32>,
     /// The number of shards in the run.
-    pub of: u32,
+    #[serde(rename = "of")]
+    pub shard_count: u32,
     /// The start, in Unix seconds. Older files do not have it.
     #[serde(default)]
     pub started_s: Option<u64>,
     /// Identifies the executable. Older files do not have it.
     #[serde(default)]
     pub build: Option<String>,
-    /// The end of `whole` that names an external program, or empty. It is only compared and printed, never executed.
+    /// The end of `whole_command` that names an external program, or empty. It is only compared and printed, never executed.
     #[serde(default)]
     pub program: String,
 }
 
-impl Share {
+impl ShardSet {
     /// Identifies the work list and the build, however the work was divided or interrupted.
     pub fn run_id(&self) -> String {
-        hex(&Sha256::digest(text::as_json(&(&self.night, &self.build)))[..8])
+        hex(&Sha256::digest(text::as_json(&(&self.spec, &self.build)))[..8])
     }
 
     /// Whether the two are known to come from different executables.
@@ -45,65 +48,65 @@ impl Share {
         self.build.is_some() && other.build.is_some() && self.build != other.build
     }
 
-    /// The start time, if the first seed is the default for that date.
-    fn dated_start(&self) -> Option<u64> {
-        self.started_s.filter(|started| first_seed_of_day(*started) == self.night.first_seed)
+    /// The start time, if the run's first seed is the default one, which is derived from the date of the start.
+    fn start_if_default_seed(&self) -> Option<u64> {
+        self.started_s.filter(|started| first_seed_of_day(*started) == self.spec.first_seed)
     }
 
     /// Combines the shards in several folders.
     ///
     /// # Errors
     /// Fails if there is no shard, a shard appears twice, or the shards belong to different runs.
-    pub fn join(shares: &[(&Self, &Path)]) -> Result<Self, String> {
-        let earliest = shares.iter().min_by_key(|(share, _)| share.night.first_seed);
+    pub fn join(shard_sets: &[(&Self, &Path)]) -> Result<Self, String> {
+        let earliest = shard_sets.iter().min_by_key(|(shard_set, _)| shard_set.spec.first_seed);
         let (first, first_folder) = earliest.ok_or("none of the folders holds the results of a shard")?;
-        let first_seed = first.night.first_seed;
+        let first_seed = first.spec.first_seed;
         let mut joined = Self { shards: BTreeSet::new(), ..(*first).clone() };
-        for (share, folder) in shares {
+        for (shard_set, folder) in shard_sets {
             let both = format!("{} and {}", first_folder.display(), folder.display());
-            let seed = share.night.first_seed;
-            let is_same_work =
-                share.of == first.of && NightlySpec { first_seed, ..share.night.clone() } == first.night;
-            if !is_same_work || (seed != first_seed && !spans_midnight(shares, first_seed, seed)) {
+            let seed = shard_set.spec.first_seed;
+            let is_same_work = shard_set.shard_count == first.shard_count
+                && NightlySpec { first_seed, ..shard_set.spec.clone() } == first.spec;
+            if !is_same_work || (seed != first_seed && !spans_midnight(shard_sets, first_seed, seed)) {
                 return Err(format!(
                     "{both} belong to different nightly runs: {} and {}",
                     first.describe(),
-                    share.describe()
+                    shard_set.describe()
                 ));
             }
-            if let Some(twice) = share.shards.intersection(&joined.shards).next() {
-                return Err(format!("{} duplicates shard {twice} from another folder", folder.display()));
+            if let Some(duplicate) = shard_set.shards.intersection(&joined.shards).next() {
+                return Err(format!("{} duplicates shard {duplicate} from another folder", folder.display()));
             }
             if seed != first_seed {
                 text::err(format_args!(
                     "note: {both} started on different sides of midnight UTC, from seeds {first_seed} and {seed}\n"
                 ));
             }
-            if share.build_differs(first) {
+            if shard_set.build_differs(first) {
                 text::err(format_args!("warning: {both} were written by different builds of groundhog\n"));
             }
-            joined.shards.extend(&share.shards);
+            joined.shards.extend(&shard_set.shards);
         }
         Ok(joined)
     }
 
     fn describe(&self) -> String {
-        let commit = self.night.commit.as_deref().unwrap_or("unknown");
+        let commit = self.spec.commit.as_deref().unwrap_or("unknown");
         format!(
             "`{}` (first seed {}, shards {}, commit {commit})",
-            self.whole, self.night.first_seed, self.of
+            self.whole_command, self.spec.first_seed, self.shard_count
         )
     }
 }
 
 /// Whether two first seeds differ only because the date changed while the shards were starting. Such shards still divide the
 /// regression cases and injected bugs correctly, and their seeds do not overlap.
-fn spans_midnight(shares: &[(&Share, &Path)], earlier_seed: u64, later_seed: u64) -> bool {
+fn spans_midnight(shard_sets: &[(&ShardSet, &Path)], earlier_seed: u64, later_seed: u64) -> bool {
     let starts = |seed: u64| {
-        shares
+        shard_sets
             .iter()
-            .filter(move |(share, _)| share.night.first_seed == seed)
-            .filter_map(|(share, _)| share.dated_start())
+            .filter(move |(shard_set, _)| shard_set.spec.first_seed == seed)
+            .filter_map(|(shard_set, _)| shard_set.start_if_default_seed())
     };
     let closest = starts(earlier_seed).max().zip(starts(later_seed).min());
     closest.is_some_and(|(before, after)| after.abs_diff(before) < SAME_RUN_WINDOW.as_secs())

@@ -1,7 +1,7 @@
 //! Saves the state of a nightly run or shard, with everything needed to resume or merge it.
 
 use super::failures::ShrinkResult;
-use super::run_identity::{SAME_RUN_WINDOW, Share};
+use super::run_identity::{SAME_RUN_WINDOW, ShardSet};
 use super::{Results, State};
 use crate::runner::backlog::Backlog;
 use crate::runner::campaign::monitor::Reason;
@@ -10,7 +10,7 @@ use crate::runner::explanation::Explanation;
 use crate::runner::random_settings::RandomTally;
 use crate::support::Result;
 use crate::support::simulate::RunSettings;
-use crate::support::target::unusable;
+use crate::support::target::error_with_path;
 use groundhog_reports::input::{self, read_text};
 use groundhog_reports::{Exit, Failure, Part, write_files};
 use groundhog_sim::plan::Plan;
@@ -29,7 +29,8 @@ pub type MinimalCases = BTreeMap<(&'static str, &'static str), (usize, u64, Shri
 #[derive(Serialize, Deserialize)]
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct Saved {
-    pub share: Share,
+    #[serde(rename = "share")]
+    pub shard_set: ShardSet,
     /// Real time that all runs took.
     ran: Duration,
     #[serde(rename = "lanes")]
@@ -67,7 +68,7 @@ impl Saved {
     pub fn read(folder: &Path) -> Result<Self> {
         let path = folder.join(FILE);
         let (bytes, _) =
-            input::open(&input::locate(&path)).and_then(input::decode_all).map_err(unusable(&path))?;
+            input::open(&input::locate(&path)).and_then(input::decode_all).map_err(error_with_path(&path))?;
         // Metric names are `&'static str` that borrow from the buffer.
         rmp_serde::from_slice(bytes.leak()).map_err(|error| {
             let what = "the file is damaged or was written by an incompatible version of groundhog";
@@ -79,7 +80,7 @@ impl Saved {
 impl Results<'_> {
     /// Saves the state in `folder`, if this is a nightly run.
     pub(super) fn save(&self, folder: &Path, state: State<'_>) -> Result<()> {
-        let Some(share) = self.share.clone() else { return Ok(()) };
+        let Some(shard_set) = self.shard_set.clone() else { return Ok(()) };
         let (tally, extra) = (self.tally(), self.extra());
         // A signal says nothing about the code under test, so the run can resume. An exceeded limit is a finding.
         let is_over = !matches!(state, State::Running | State::Stopped(Reason::Interrupted));
@@ -88,7 +89,7 @@ impl Results<'_> {
             _ => None,
         };
         let saved = Saved {
-            share,
+            shard_set,
             ran: self.ran(&extra),
             by_target: tally.by_target.clone(),
             parts: extra.parts.clone(),
@@ -142,7 +143,11 @@ impl Results<'_> {
         extra.backlog.merge(saved.backlog);
         drop(extra);
         if !saved.is_over {
-            self.add_unfinished(saved.share.shards.iter().copied(), saved.share.of, "was killed");
+            self.add_unfinished(
+                saved.shard_set.shards.iter().copied(),
+                saved.shard_set.shard_count,
+                "was killed",
+            );
         }
         for (key, (target, seed, minimal)) in saved.minimal {
             // Keep the case that an unsharded run would have shrunk.
@@ -162,7 +167,7 @@ impl Results<'_> {
 
     /// Reports missing or incomplete shards, each with the command that repeats it.
     pub fn add_unfinished(&self, shards: impl Iterator<Item = u32>, of: u32, why: &str) {
-        let program = self.share.as_ref().map_or("", |share| &share.program);
+        let program = self.shard_set.as_ref().map_or("", |shard_set| &shard_set.program);
         let options = self.whole.strip_suffix(program).unwrap_or(&self.whole);
         let failure = |number| {
             let saw = format!("shard {number} of {of} {why}");
@@ -181,7 +186,7 @@ impl Results<'_> {
             let mut files = Vec::new();
             for name in [Path::new(name).to_owned(), Path::new(name).with_extension("txt")] {
                 let file = from.join(&name);
-                files.push((name.display().to_string(), read_text(&file).map_err(unusable(&file))?));
+                files.push((name.display().to_string(), read_text(&file).map_err(error_with_path(&file))?));
             }
             let small = Plan::from_json(&files[0].1)?;
             // Read the files first: locking the folder archives its contents.

@@ -23,21 +23,21 @@ impl Results<'_> {
                 facts.iter_mut().for_each(|scenario| scenario.totals.clear_adjustments());
             }
             let report = &Report { scenarios: &facts, ..*report };
-            if self.share.is_some() && !options.verbose {
+            if self.is_nightly() && !options.verbose {
                 text::out(&terminal_nightly(report, options));
             } else {
                 text::out(&self.extra().random.table(text::width()));
-                let scenarios = self.targets.iter().filter_map(Target::drawn);
+                let scenarios = self.targets.iter().filter_map(Target::as_scenario);
                 let about =
                     scenarios.map(|scenario| (scenario.name.as_str(), scenario.about.as_str())).collect();
                 text::out(&terminal_about(report, options, &about));
             }
             // A nightly run has no stable fingerprint, because its seeds depend on timing.
-            if report.run.is_none() && self.share.is_none() {
+            if report.run.is_none() && !self.is_nightly() {
                 text::out(&self.fingerprints());
             }
             if let Some(path) = report_path
-                && self.share.is_some()
+                && self.is_nightly()
             {
                 text::out(&format!("report   {}\n", path.display()));
             }

@@ -88,7 +88,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let directory = scratch_directory::fresh(arguments.dir.as_deref())?;
     let monitor = Monitor::listen(Limits::NONE)?;
     let interrupted = || interrupted("the benchmark was stopped");
-    let give_up = || print_failures(&[interrupted()], arguments.json);
+    let on_forced_exit = || print_failures(&[interrupted()], arguments.json);
     let bench = if arguments.kill {
         kill::main
     } else if arguments.predict {
@@ -96,22 +96,23 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     } else {
         load::main
     };
-    let mut failures = match monitor.during(&give_up, || bench(arguments, &directory, &monitor)) {
-        Ok(failures) => failures,
-        // Ctrl-C at a terminal ends every process of the bench.
-        Err(_) if monitor.is_stopped() => Vec::new(),
-        Err(error) => match error.downcast_ref::<AdmitError>() {
-            // A disk error is an environment problem. Any other refusal is an engine bug.
-            None | Some(AdmitError::Refused(_)) => return Err(error),
-            Some(refusal) => {
-                vec![Failure::new(
-                    Exit::Broken,
-                    Honest::ID,
-                    format!("an honest transaction was refused: {refusal}"),
-                )]
-            }
-        },
-    };
+    let mut failures =
+        match monitor.enforce_limits(&on_forced_exit, || bench(arguments, &directory, &monitor)) {
+            Ok(failures) => failures,
+            // Ctrl-C at a terminal ends every process of the bench.
+            Err(_) if monitor.is_stopped() => Vec::new(),
+            Err(error) => match error.downcast_ref::<AdmitError>() {
+                // A disk error is an environment problem. Any other refusal is an engine bug.
+                None | Some(AdmitError::Refused(_)) => return Err(error),
+                Some(refusal) => {
+                    vec![Failure::new(
+                        Exit::Broken,
+                        Honest::ID,
+                        format!("an honest transaction was refused: {refusal}"),
+                    )]
+                }
+            },
+        };
     // Keep the directory of an unexpected failure for inspection.
     let see =
         (!failures.is_empty() && arguments.bug.is_empty()).then(|| directory.path().display().to_string());
