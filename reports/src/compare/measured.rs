@@ -14,7 +14,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-/// The metrics of one scenario, as input to a comparison.
+/// The metrics of one scenario, loaded from a run or a baseline. It is one side of a comparison, and its serialised form
+/// is the baseline file.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Measured {
@@ -52,9 +53,13 @@ fn read_error(path: &Path) -> impl Fn(io::Error) -> CompareError {
 
 /// Summary fields that are not compared as plain metrics.
 const NON_METRIC_FIELDS: [&[&str]; 4] = [
+    // The header and verdict of the summary.
     &["format", "kind", "groundhog", "real_ms", "failures", "verdict", "exit_code"],
+    // The identity of a single run, and its list of violations.
     &["seed", "schedule_seed", "schedule_seed_exact", "repeat", "swarm", "fingerprint", "violations_listed"],
+    // Fields that `from_summary` reads separately, and the settings that the generator adjusted.
     &["scenario", "fingerprints", "may_rise_percent", "figures", "adjusted"],
+    // Values derived from the coverage counts.
     &["point_rates", "coverage_not_judged", "coverage_missed"],
 ];
 
@@ -64,19 +69,20 @@ const NON_METRIC_FIELDS: [&[&str]; 4] = [
 /// If a file is unreadable or malformed.
 pub fn measured(path: &Path) -> Result<Vec<Measured>, CompareError> {
     if path.is_file() {
-        return baseline(path).map(|baseline| vec![baseline]);
+        return load_baseline(path).map(|baseline| vec![baseline]);
     }
     let files = fs::read_dir(path).map_err(read_error(path))?.flatten().map(|file| file.path());
     let baselines = files.filter(|path| has_extension(path, "json"));
     let mut baselines: Vec<PathBuf> = baselines.collect();
     if baselines.is_empty() || locate(&path.join(SUMMARY)).exists() {
-        return run(path);
+        return load_output_folder(path);
     }
     baselines.sort();
-    baselines.iter().map(|path| baseline(path)).collect()
+    baselines.iter().map(|path| load_baseline(path)).collect()
 }
 
-fn baseline(path: &Path) -> Result<Measured, CompareError> {
+/// Loads one baseline file.
+fn load_baseline(path: &Path) -> Result<Measured, CompareError> {
     let text = read_text(path).map_err(read_error(path))?;
     serde_json::from_str(&text).map_err(|error| {
         let what = format!("not a baseline (to compare a run, pass its folder): {error}");
@@ -84,7 +90,8 @@ fn baseline(path: &Path) -> Result<Measured, CompareError> {
     })
 }
 
-fn run(folder: &Path) -> Result<Vec<Measured>, CompareError> {
+/// Loads each scenario from the summary that `groundhog run --out` wrote to `folder`.
+fn load_output_folder(folder: &Path) -> Result<Vec<Measured>, CompareError> {
     let path = locate(&folder.join(SUMMARY));
     let text = read_text(&path).map_err(read_error(&path))?;
     let malformed = |what: String| CompareError(path.clone(), what);
@@ -98,20 +105,21 @@ fn run(folder: &Path) -> Result<Vec<Measured>, CompareError> {
         return Err(malformed("expected the summary of `run`, found that of `size`".to_owned()));
     }
     if let Some(scenarios) = summary["scenarios"].as_array() {
-        return Ok(scenarios.iter().map(|scenario| of_scenario(scenario, &summary["command"])).collect());
+        return Ok(scenarios.iter().map(|scenario| from_summary(scenario, &summary["command"])).collect());
     }
     // Folders of older versions have no checkpoints, and are compared without them.
     let checkpoints = read_text(&locate(&folder.join(CHECKPOINTS))).unwrap_or_default();
     let digest = |line: &str| u64::from_str_radix(line, 16).map(u64::to_be_bytes).ok();
     let checkpoints = checkpoints.lines().map_while(digest).collect();
     let plan = read_text(&locate(&folder.join(PLAN))).ok();
-    Ok(vec![Measured { checkpoints, plan, ..of_scenario(&summary, &summary["repeat"]) }])
+    Ok(vec![Measured { checkpoints, plan, ..from_summary(&summary, &summary["repeat"]) }])
 }
 
-fn of_scenario(summary: &Value, command: &Value) -> Measured {
-    let word = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+/// Extracts the metrics from the summary of one scenario or of a single run.
+fn from_summary(summary: &Value, command: &Value) -> Measured {
+    let string = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let mut figures = Map::new();
-    // Latencies are displayed first.
+    // Insertion order is display order. `figures` holds the latencies, so it goes before the other fields.
     for (id, figure) in summary["figures"].as_object().into_iter().flatten() {
         insert_metric(id, figure, &mut figures);
     }
@@ -120,8 +128,8 @@ fn of_scenario(summary: &Value, command: &Value) -> Measured {
         flatten(name, value, &mut figures);
     }
     Measured {
-        scenario: word(&summary["scenario"]),
-        command: word(command),
+        scenario: string(&summary["scenario"]),
+        command: string(command),
         fingerprints: BTreeMap::deserialize(&summary["fingerprints"]).unwrap_or_default(),
         may_rise_percent: BTreeMap::deserialize(&summary["may_rise_percent"]).unwrap_or_default(),
         figures,
@@ -133,11 +141,12 @@ impl Measured {
     /// The metrics that [`measured`] would load from a summary of `totals`, which `command` produced.
     pub fn of_totals(totals: &Totals, command: &str) -> Self {
         let summary = serde_json::to_value(totals).expect("totals serialize to JSON");
-        of_scenario(&summary, &command.into())
+        from_summary(&summary, &command.into())
     }
 
     /// Whether the results come from runs with an injected bug.
     pub fn has_bugs(&self) -> bool {
+        // `flatten` stores the first element of the summary's `bugs` list under this key.
         self.figures.contains_key("bugs 0")
     }
 
@@ -149,8 +158,8 @@ impl Measured {
     }
 }
 
-/// Inserts each leaf of `value` under its path. An object in a list is named by its first field. Details of first
-/// violations are skipped.
+/// Inserts each leaf of `value` under its path, whose parts are joined by spaces. A list element is named by its first
+/// field if that is a string, and otherwise by its index. The details of a first violation (`first`) are skipped.
 fn flatten(name: &str, value: &Value, into: &mut Map<String, Value>) {
     match value {
         Value::Object(fields) => {
@@ -160,10 +169,10 @@ fn flatten(name: &str, value: &Value, into: &mut Map<String, Value>) {
         Value::Array(items) => {
             for (index, item) in items.iter().enumerate() {
                 let mut fields = item.as_object().into_iter().flatten();
-                match fields.next().and_then(|(_, which)| which.as_str()) {
-                    Some(which) => fields
+                match fields.next().and_then(|(_, label)| label.as_str()) {
+                    Some(label) => fields
                         .filter(|(field, _)| *field != "first")
-                        .for_each(|(field, value)| flatten(&format!("{name} {which} {field}"), value, into)),
+                        .for_each(|(field, value)| flatten(&format!("{name} {label} {field}"), value, into)),
                     None => flatten(&format!("{name} {index}"), item, into),
                 }
             }
@@ -180,10 +189,12 @@ fn insert_metric(id: &str, figure: &Value, into: &mut Map<String, Value>) {
             "title" | "unit" | "note" | "seed" => {}
             "latency" => {
                 for (class, latency) in value.as_object().into_iter().flatten() {
-                    for (clock, more) in [("from_intended", ""), ("from_sent", &format!(" {UNCORRECTED}"))] {
-                        flatten(&format!("{id} {class}{more}"), &latency[clock], into);
+                    for (measured_from, suffix) in
+                        [("from_intended", ""), ("from_sent", &format!(" {UNCORRECTED}"))]
+                    {
+                        flatten(&format!("{id} {class}{suffix}"), &latency[measured_from], into);
                         // The digest would only repeat the other differences.
-                        into.shift_remove(&format!("{id} {class}{more} digest"));
+                        into.shift_remove(&format!("{id} {class}{suffix} digest"));
                     }
                 }
             }
