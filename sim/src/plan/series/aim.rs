@@ -107,7 +107,7 @@ impl Draft {
             return self.each(count, purpose);
         };
         let timing = Timing {
-            warmup_from_us: series.period_ms().map(|_| steady.start_us),
+            rate_from_us: series.period_ms().map(|_| steady.start_us),
             window_us: steady.window_us.clone(),
             length_us: series.length_us(),
         };

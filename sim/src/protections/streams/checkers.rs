@@ -258,7 +258,7 @@ mod tests {
         plan.config.change(|config: &mut Config| {
             config.links.namespace = Some(NamespacePlan { delegates_message_limit: false })
         });
-        let mut ledger = Ledger::over("streams/at-most-once", plan);
+        let mut ledger = Ledger::checking("streams/at-most-once", plan);
         for link in links {
             let sent = transaction(1, 3, 41, 7);
             ledger.admitted(3, &sent, Passage { link, ..HONEST }, VerdictKind::First);

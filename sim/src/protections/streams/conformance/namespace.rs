@@ -1,4 +1,7 @@
-//! `streams/namespace-window`: which payloads the reference namespace acts on.
+//! A model of the engine's reference namespace, for the invariant `streams/namespace-window`.
+//!
+//! The reference namespace is an example application with its own replay protection. The model predicts the header of each
+//! payload that it sends, and whether it accepts ("acts on") or refuses each payload that it receives.
 
 use super::Auditor;
 use bytes::{Buf, Bytes};
@@ -8,14 +11,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The kind of an application message, followed by the length and name of the simulated namespace.
 const PREFIX: &[u8] = b"\x0c\x05onion";
-const WINDOW_NUMBERS: u64 = 64;
+/// The size of each origin's replay window. A payload this far or further below the highest accepted number is refused.
+const WINDOW_SIZE: u64 = 64;
+/// The maximum number of origins that a receiver tracks in one epoch.
 const MAX_ORIGINS: usize = 1_024;
 
 /// The fields of a namespace payload.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct NamespacePayload<'a> {
+    /// Identifies the boot of the receiver that the payload is addressed to.
     pub epoch: Epoch,
+    /// Identifies the boot of the sender. Later boots have higher values.
     pub incarnation: u64,
+    /// Counts the payloads of that incarnation, from 0.
     pub number: u64,
     pub content: &'a [u8],
 }
@@ -41,10 +49,13 @@ impl<'a> NamespacePayload<'a> {
 #[derive(Debug)]
 pub struct NamespaceModel {
     auditor: Auditor,
+    /// The epoch that received payloads must name.
     epoch: Epoch,
+    /// The incarnation that sent payloads must carry.
     incarnation: u64,
+    /// The number of payloads sent so far.
     sent: u64,
-    /// The highest incarnations and numbers that were acted on, by origin.
+    /// For each origin, the [`WINDOW_SIZE`] highest `(incarnation, number)` pairs that were acted on.
     acted: BTreeMap<Did, BTreeSet<(u64, u64)>>,
 }
 
@@ -53,7 +64,7 @@ impl NamespaceModel {
         Self { auditor, epoch, incarnation, sent: 0, acted: BTreeMap::new() }
     }
 
-    /// Checks the `data` that the engine built for the next payload.
+    /// Checks the `data` that the engine built for the next payload, which is addressed to the receiver's `epoch`.
     pub fn check_sent(&mut self, epoch: Epoch, content: &[u8], data: &[u8]) {
         let expected = NamespacePayload { epoch, incarnation: self.incarnation, number: self.sent, content };
         self.sent += 1;
@@ -61,12 +72,14 @@ impl NamespaceModel {
         self.auditor.compare("correctness of a sent payload's header and content", is_correct, true);
     }
 
+    /// Checks the `result` that the engine returned for a received payload.
     pub fn check_received(&mut self, origin: Did, data: &[u8], result: &Result<Bytes, NotActed>) {
         let actual = result.as_ref().map(Bytes::len).map_err(NotActed::id);
         let expected = self.receive(origin, data);
         self.auditor.compare("a received payload's length or refusal", actual, expected);
     }
 
+    /// Updates the model, and returns the expected content length or the id of the expected refusal.
     fn receive(&mut self, origin: Did, data: &[u8]) -> Result<usize, &'static str> {
         let NamespacePayload { epoch, incarnation, number, content } =
             NamespacePayload::decode(data).ok_or("malformed-payload")?;
@@ -77,17 +90,17 @@ impl NamespaceModel {
             return Err("too-many-origins");
         }
         let acted = self.acted.entry(origin).or_default();
-        let (newest, highest) = acted.last().copied().unwrap_or_default();
-        if incarnation < newest {
+        let (latest_incarnation, highest_number) = acted.last().copied().unwrap_or_default();
+        if incarnation < latest_incarnation {
             return Err("earlier-life");
         }
-        if incarnation == newest && highest.saturating_sub(number) >= WINDOW_NUMBERS {
+        if incarnation == latest_incarnation && highest_number.saturating_sub(number) >= WINDOW_SIZE {
             return Err("payload-too-old");
         }
         if !acted.insert((incarnation, number)) {
             return Err("already-acted");
         }
-        if acted.len() as u64 > WINDOW_NUMBERS {
+        if acted.len() as u64 > WINDOW_SIZE {
             acted.pop_first();
         }
         Ok(content.len())

@@ -16,7 +16,7 @@ fn ledger(node: u16, act: StoreAct) -> Ledger {
     let mut plan = Ledger::plan();
     let kind = OwnFault::Store { node: NodeId(node), act, stopped_us: 1 }.into();
     plan.faults.push(Fault { id: FaultId(7), at: When::Time { us: 0 }, until_us: None, kind });
-    Ledger::over("none", plan)
+    Ledger::checking("none", plan)
 }
 
 const ACT_BEGAN: Event<'_> = Event::World(World::FaultBegan { fault: FaultId(7) });

@@ -101,7 +101,7 @@ mod tests {
         plan.config.change(|config: &mut Config| {
             config.links.references = Some(ReferencesPlan { sent: 1, received: 1 })
         });
-        let mut ledger = Ledger::over(ArrivalOrder::ID, plan);
+        let mut ledger = Ledger::checking(ArrivalOrder::ID, plan);
         let from = NodeId(1);
         let to = NodeId(3);
         let class = Class::Application;

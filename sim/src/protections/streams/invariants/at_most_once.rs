@@ -99,7 +99,7 @@ mod tests {
         let mut sent = transaction(1, 3, 41, 7);
         sent.stream.class = Class::Control;
         sent.expires = WallMs(1_000);
-        let mut ledger = Ledger::over(AtMostOnce::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(AtMostOnce::ID, Ledger::plan());
         ledger.dispatched(3, &sent);
         for wall in walls {
             ledger.arrived_at(3, WallMs(*wall), &sent, COPY);
@@ -119,12 +119,12 @@ mod tests {
 
     #[test]
     fn a_second_dispatch_is_a_violation() {
-        let mut ledger = Ledger::over(AtMostOnce::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(AtMostOnce::ID, Ledger::plan());
         ledger.dispatched(3, &transaction(1, 3, 41, 7));
         ledger.dispatched(3, &transaction(1, 3, 42, 8));
         assert_eq!(ledger.finish(), Vec::<String>::new());
 
-        let mut ledger = Ledger::over(AtMostOnce::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(AtMostOnce::ID, Ledger::plan());
         ledger.dispatched(3, &transaction(1, 3, 41, 7));
         ledger.restarted(3);
         ledger.dispatched(3, &transaction(1, 3, 41, 7));

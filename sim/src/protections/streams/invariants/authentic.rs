@@ -80,7 +80,7 @@ mod tests {
         }
         let mut sent = transaction(1, 3, 0, 1);
         sent.stream.origin = flood.account(plan.seed, account).public().did();
-        let mut ledger = Ledger::over(Authentic::ID, plan);
+        let mut ledger = Ledger::checking(Authentic::ID, plan);
         ledger.arrived(3, &sent, COPY);
         ledger.finish().len()
     }

@@ -152,7 +152,7 @@ mod tests {
     use crate::protections::streams::invariants::fake::{HONEST, Ledger, message, short_lived, transaction};
 
     fn refused(reason: &'static str, records: u64) -> usize {
-        let mut ledger = Ledger::over(Available::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(Available::ID, Ledger::plan());
         ledger.view.store_use = StoreUse { records, bytes: 0 };
         ledger.arrived(3, &transaction(1, 3, 1, 1), HONEST);
         ledger.answered(3, &transaction(1, 3, 1, 1), HONEST, Answer::Refused(reason));
@@ -170,7 +170,7 @@ mod tests {
     #[test]
     fn the_sender_table_is_limited_only_by_its_capacity() {
         for (records, expected_violations) in [(16_383, 1), (16_384, 0)] {
-            let mut ledger = Ledger::over(Available::ID, Ledger::plan());
+            let mut ledger = Ledger::checking(Available::ID, Ledger::plan());
             ledger.view.store_use = StoreUse { records, bytes: 0 };
             let message = message(0);
             let node = NodeId(3);
@@ -196,7 +196,7 @@ mod tests {
     #[test]
     fn a_refusal_as_spent_needs_a_clock_past_the_spent_time() {
         for (clock, expected_violations) in [(4_000, 1), (4_001, 0)] {
-            let mut ledger = Ledger::over(Available::ID, Ledger::plan());
+            let mut ledger = Ledger::checking(Available::ID, Ledger::plan());
             ledger.clock_shows(clock);
             ledger.answered(3, &short_lived(1, 3, 1), HONEST, Answer::Refused(SPENT));
             assert_eq!(ledger.finish().len(), expected_violations, "{clock}");

@@ -7,7 +7,7 @@ use crate::protections::streams::invariants::fake::{HONEST, Image, Ledger, recei
 use groundhog_engine::host::disk::DiskErrorKind;
 
 fn ledger() -> Ledger {
-    Ledger::over(BadRecords::ID, Ledger::plan())
+    Ledger::checking(BadRecords::ID, Ledger::plan())
 }
 
 fn answered(ledger: &mut Ledger, origin: u16, answer: Answer) {
@@ -65,7 +65,7 @@ fn a_bad_record_is_kept_until_a_fault_changes_it() {
         ledger.restarted(3);
         match cause {
             Some(cause) => ledger.apply_fault(3, record, cause, Image::Absent),
-            None => ledger.view.certain(3, record, Image::Absent),
+            None => ledger.view.set_durable(3, record, Image::Absent),
         }
         ledger.crashed(3, Death::Power);
         assert_eq!(ledger.finish().len(), violations, "{cause:?}");

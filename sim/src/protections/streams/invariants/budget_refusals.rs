@@ -55,7 +55,7 @@ mod tests {
 
     /// The violations if a batch with one new value of 100 bytes fails while the store has `free_bytes` left.
     fn after_failed_batch(free_bytes: u64) -> Vec<String> {
-        let mut ledger = Ledger::over(Cost::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
         ledger.observe(3, &OpenedWithBudget(10_000));
         ledger.view.store_use = StoreUse { bytes: 10_000 - free_bytes, records: 5 };
         ledger.engine(3, admission(0, 5, 1, 1));

@@ -114,7 +114,7 @@ mod tests {
         });
         plan.config.change(|config: &mut Config| config.links.chunks = chunks);
         plan.links = [1, 2].map(link).into();
-        Ledger::over(Chunks::ID, plan)
+        Ledger::checking(Chunks::ID, plan)
     }
 
     /// Sends a message with digest tag 7, dispatches it once with each of `digests`, and counts the

@@ -64,7 +64,7 @@ mod tests {
 
     #[test]
     fn a_message_lost_without_a_cause_is_a_violation() {
-        let mut ledger = Ledger::over(Conservation::ID, plan_of_a_burst(1, 3, 3));
+        let mut ledger = Ledger::checking(Conservation::ID, plan_of_a_burst(1, 3, 3));
         ledger.restarted(1);
         (0..3).for_each(|ordinal| intended(&mut ledger, ordinal));
         let sent = transaction(1, 3, 0, 1);
@@ -94,7 +94,7 @@ mod tests {
 
     #[test]
     fn a_cancelled_request_counts_as_a_deviation() {
-        let mut ledger = Ledger::over(Conservation::ID, plan_of_a_burst(1, 3, 1));
+        let mut ledger = Ledger::checking(Conservation::ID, plan_of_a_burst(1, 3, 1));
         intended(&mut ledger, 0);
         ledger.event(&Event::World(World::NotSent {
             message: message(0),

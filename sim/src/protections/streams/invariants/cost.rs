@@ -267,7 +267,7 @@ mod tests {
     fn batch(delay_us: u64, operations: &[DiskOperation]) -> Vec<String> {
         let node = NodeId(3);
         let life = Life(0);
-        let mut ledger = Ledger::over(Cost::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
         ledger.event(&Event::World(World::Ready { node, life }));
         ledger.engine(3, admission(0, 5, 1, 1));
         ledger.stop_time();
@@ -305,7 +305,7 @@ mod tests {
 
     #[test]
     fn only_a_full_batch_justifies_an_overloaded_refusal() {
-        let mut ledger = Ledger::over(Cost::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
         ledger.answered(3, &transaction(1, 3, 0, 1), COPY, Answer::Refused(OVERLOADED));
         assert_eq!(ledger.finish(), ["node 3 refused a call as overloaded before a batch had 65536 entries"]);
     }

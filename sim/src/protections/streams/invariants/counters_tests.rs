@@ -12,7 +12,7 @@ use groundhog_engine::streams::window::VerdictKind;
 type Counter = fn(&mut Counted) -> &mut u64;
 
 fn ledger() -> Ledger {
-    Ledger::over(Counters::ID, Ledger::plan())
+    Ledger::checking(Counters::ID, Ledger::plan())
 }
 
 fn request(ledger: &mut Ledger, sequence: u8, answer: Option<Answer>) {

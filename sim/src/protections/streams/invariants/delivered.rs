@@ -284,7 +284,7 @@ mod tests {
     }
 
     fn violations_with_plan(plan: crate::plan::Plan, ending: impl FnOnce(&mut Ledger)) -> Vec<String> {
-        let mut ledger = Ledger::over(Delivered::ID, plan);
+        let mut ledger = Ledger::checking(Delivered::ID, plan);
         ledger.restarted(1);
         ledger.restarted(3);
         let node = NodeId(1);
@@ -334,7 +334,7 @@ mod tests {
     #[test]
     fn a_disk_error_explains_only_the_first_failure_after_it() {
         for (was_undone, expected_violations) in [(false, 0), (true, 1)] {
-            let mut ledger = Ledger::over(Delivered::ID, plan_of_a_burst(1, 3, 3));
+            let mut ledger = Ledger::checking(Delivered::ID, plan_of_a_burst(1, 3, 3));
             ledger.restarted(1);
             ledger.restarted(3);
             let node = NodeId(1);

@@ -90,7 +90,7 @@ mod tests {
     #[test]
     fn an_honest_first_arrival_may_not_be_refused_by_verdict() {
         for verdict in [VerdictKind::Stale, VerdictKind::Fork, VerdictKind::Replay] {
-            let mut ledger = Ledger::over(Honest::ID, Ledger::plan());
+            let mut ledger = Ledger::checking(Honest::ID, Ledger::plan());
             ledger.arrived(3, &transaction(1, 3, 41, 7), HONEST);
             ledger.answered(3, &transaction(1, 3, 41, 7), HONEST, Answer::Verdict(verdict));
             assert_eq!(ledger.finish().len(), 1, "{verdict:?}");
@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn copies_and_originals_overtaken_by_a_copy_are_not_judged() {
-        let mut ledger = Ledger::over(Honest::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(Honest::ID, Ledger::plan());
         ledger.arrived(3, &transaction(1, 3, 41, 7), HONEST);
         ledger.answered(3, &transaction(1, 3, 41, 7), HONEST, Answer::Verdict(VerdictKind::Advance));
         ledger.arrived(3, &transaction(1, 3, 41, 7), COPY);
@@ -117,12 +117,12 @@ mod tests {
             (WINDOW_SLOTS - 1, VerdictKind::Stale, 1),
             (WINDOW_SLOTS, VerdictKind::Fork, 1),
         ] {
-            let mut ledger = Ledger::over(Honest::ID, Ledger::plan());
+            let mut ledger = Ledger::checking(Honest::ID, Ledger::plan());
             ledger.admitted(3, &transaction(1, 3, 41 + ahead, 8), COPY, VerdictKind::Advance);
             ledger.admitted(3, &transaction(1, 3, 41, 7), HONEST, verdict);
             assert_eq!(ledger.finish().len(), expected_violations, "{ahead} ahead, {verdict:?}");
         }
-        let mut ledger = Ledger::over(Honest::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(Honest::ID, Ledger::plan());
         ledger.admitted(3, &transaction(1, 3, 141, 8), HONEST, VerdictKind::Advance);
         ledger.admitted(3, &transaction(1, 3, 41, 7), HONEST, VerdictKind::Stale);
         assert_eq!(ledger.finish().len(), 1, "an honest arrival does not excuse a stale verdict");
@@ -138,7 +138,7 @@ mod tests {
                 burst.via = via;
             });
             plan.actions.push(other);
-            let mut ledger = Ledger::over(Honest::ID, plan);
+            let mut ledger = Ledger::checking(Honest::ID, plan);
             ledger.admitted(3, &transaction(1, 3, 41, 7), HONEST, VerdictKind::Stale);
             assert_eq!(ledger.finish().len(), usize::from(is_violation), "{via:?}");
         }

@@ -164,7 +164,7 @@ mod tests {
     };
 
     fn ledger() -> Ledger {
-        Ledger::over(Lease::ID, Ledger::plan())
+        Ledger::checking(Lease::ID, Ledger::plan())
     }
 
     #[test]

@@ -61,7 +61,7 @@ mod tests {
     /// Delivers one transaction once per element, over the given connection and with the given verdict.
     /// Returns the violations.
     fn judged(passages: &[(Passage, u32, VerdictKind)]) -> Vec<String> {
-        let mut ledger = Ledger::over(LinkLocal::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(LinkLocal::ID, Ledger::plan());
         for (passage, link, verdict) in passages {
             let passage = Passage { link: Some(*link), ..*passage };
             ledger.admitted(3, &transaction(1, 3, 41, 7), passage, *verdict);
@@ -86,7 +86,7 @@ mod tests {
 
     #[test]
     fn traffic_of_durable_windows_is_ignored() {
-        let mut ledger = Ledger::over(LinkLocal::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(LinkLocal::ID, Ledger::plan());
         ledger.admitted(3, &transaction(1, 3, 41, 7), HONEST, First);
         ledger.admitted(3, &transaction(1, 3, 41, 7), COPY, First);
         assert_eq!(ledger.finish(), Vec::<String>::new());

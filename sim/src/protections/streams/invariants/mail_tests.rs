@@ -51,10 +51,10 @@ fn violations_with_holder(has_admitted: bool, history: &[Action]) -> Vec<String>
     let mut plan = Ledger::plan();
     plan.nodes =
         (0..4).map(|id| NodePlan { id: NodeId(id), cores: 1, clock: ClockPlan::default() }).collect();
-    let mut ledger = Ledger::over(Mail::ID, plan);
+    let mut ledger = Ledger::checking(Mail::ID, plan);
     (0..=2).for_each(|carrier| ledger.restarted(carrier));
     if has_admitted {
-        ledger.view.certain(1, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(41, 7)]));
+        ledger.view.set_durable(1, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(41, 7)]));
     }
     let sent = sent();
     let mut wall = WallMs(0);

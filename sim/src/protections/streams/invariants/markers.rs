@@ -145,7 +145,7 @@ mod tests {
     use groundhog_engine::units::WallMs;
 
     fn ledger() -> Ledger {
-        Ledger::over(Markers::ID, Ledger::plan())
+        Ledger::checking(Markers::ID, Ledger::plan())
     }
 
     fn admitted(ledger: &mut Ledger, origin: u16, sequence: u64) {

@@ -56,7 +56,7 @@ mod tests {
     use crate::units::Life;
 
     fn violations(acts: &[(u16, u32, u8, Option<&'static str>)]) -> usize {
-        let mut ledger = Ledger::over(NamespaceOnce::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(NamespaceOnce::ID, Ledger::plan());
         for (node, life, payload, refused) in acts {
             let event = LinkEvent::Acted { message: None, payload: [*payload; 32], refused: *refused };
             ledger.event(&Event::Seen(Observed::Link { node: NodeId(*node), life: Life(*life), event }));

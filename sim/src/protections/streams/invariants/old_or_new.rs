@@ -186,12 +186,12 @@ mod tests {
 
     /// Node 3 dispatched sequences 1 and 2; then it lost power and held `image`.
     fn receiver(image: Image) -> (Vec<String>, u64) {
-        let mut ledger = Ledger::over(OldOrNew::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(OldOrNew::ID, Ledger::plan());
         ledger.admitted(3, &transaction(1, 3, 1, 1), HONEST, VerdictKind::First);
         ledger.admitted(3, &transaction(1, 3, 2, 2), HONEST, VerdictKind::Advance);
         ledger.arrived(3, &transaction(1, 3, 3, 3), HONEST);
         ledger.answered(3, &transaction(1, 3, 3, 3), HONEST, Answer::FailedBatch);
-        ledger.view.certain(3, receiver_record(1, 3), image);
+        ledger.view.set_durable(3, receiver_record(1, 3), image);
         ledger.crashed(3, Death::Power);
         let (saw, deviations) = ledger.finish_with_deviations();
         (saw, deviations.get(FAILED_BATCH_LANDED).copied().unwrap_or(0))
@@ -223,13 +223,13 @@ mod tests {
     /// admission, and admits the sequences in `then`. It loses power and is left with `image`. Returns the
     /// violations.
     fn short_lived_receiver(clock: u64, then: &[u8], image: Image) -> Vec<String> {
-        let mut ledger = Ledger::over(OldOrNew::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(OldOrNew::ID, Ledger::plan());
         ledger.admitted(3, &short_lived(1, 3, 1), HONEST, VerdictKind::First);
         ledger.clock_shows(clock);
         for sequence in then {
             ledger.admitted(3, &long_lived(*sequence), HONEST, VerdictKind::First);
         }
-        ledger.view.certain(3, record_of(&short_lived(1, 3, 1)), image);
+        ledger.view.set_durable(3, record_of(&short_lived(1, 3, 1)), image);
         ledger.crashed(3, Death::Power);
         ledger.finish()
     }
@@ -271,10 +271,10 @@ mod tests {
     #[test]
     fn a_lease_covers_every_sequence_exposed() {
         for (lease, is_violation) in [(63, false), (5, false), (4, true)] {
-            let mut ledger = Ledger::over(OldOrNew::ID, Ledger::plan());
+            let mut ledger = Ledger::checking(OldOrNew::ID, Ledger::plan());
             ledger.exposed(1, &transaction(1, 3, 4, 4));
             ledger.exposed(1, &transaction(1, 3, 5, 5));
-            ledger.view.certain(1, sender_record(1, 3), Image::Lease(1, (1, 3), lease));
+            ledger.view.set_durable(1, sender_record(1, 3), Image::Lease(1, (1, 3), lease));
             ledger.crashed(1, Death::Process);
             ledger.crashed(1, Death::Process);
             assert_eq!(ledger.finish().len(), usize::from(is_violation), "lease {lease}");

@@ -55,13 +55,13 @@ mod tests {
 
     #[test]
     fn two_digests_for_one_sequence_are_a_violation() {
-        let mut ledger = Ledger::over(OneDigest::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(OneDigest::ID, Ledger::plan());
         ledger.exposed(1, &transaction(1, 3, 41, 7));
         ledger.exposed(1, &transaction(1, 3, 41, 7));
         ledger.exposed(1, &transaction(1, 2, 41, 8));
         assert_eq!(ledger.finish(), Vec::<String>::new());
 
-        let mut ledger = Ledger::over(OneDigest::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(OneDigest::ID, Ledger::plan());
         ledger.exposed(1, &transaction(1, 3, 41, 7));
         ledger.restarted(1);
         ledger.exposed(1, &transaction(1, 3, 41, 9));

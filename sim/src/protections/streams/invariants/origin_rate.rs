@@ -181,7 +181,7 @@ mod tests {
     fn ledger(quota: Option<Quota>) -> Ledger {
         let mut plan = Ledger::plan();
         plan.config.change(|config: &mut Config| config.quota = quota);
-        Ledger::over(OriginRate::ID, plan)
+        Ledger::checking(OriginRate::ID, plan)
     }
 
     fn dispatch(ledger: &mut Ledger, sequence: u64) {
@@ -245,7 +245,7 @@ mod tests {
             let mut one_byte_messages =
                 crate::protections::streams::invariants::fake::plan_of_a_burst(1, 3, 1);
             one_byte_messages.config.change(|config: &mut Config| config.quota = Some(LIMITS));
-            let mut ledger = Ledger::over(OriginRate::ID, one_byte_messages);
+            let mut ledger = Ledger::checking(OriginRate::ID, one_byte_messages);
             for sequence in 1..=arrivals {
                 ledger.arrived(3, &transaction(1, 3, sequence, 1), COPY);
             }

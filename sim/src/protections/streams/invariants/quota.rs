@@ -53,7 +53,7 @@ mod tests {
     fn ledger(quota: Option<streams::Quota>) -> Ledger {
         let mut plan = Ledger::plan();
         plan.config.change(|config: &mut Config| config.quota = quota);
-        let mut ledger = Ledger::over(Quota::ID, plan);
+        let mut ledger = Ledger::checking(Quota::ID, plan);
         ledger.engine(
             3,
             Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(1) }),

@@ -75,7 +75,7 @@ mod tests {
     fn admit(charged: Option<(u64, MessageLimit)>) -> Vec<String> {
         let mut plan = Ledger::plan();
         plan.config.change(|config: &mut Config| config.quota = Some(specified::QUOTA));
-        let mut ledger = Ledger::over(QuotaCharges::ID, plan);
+        let mut ledger = Ledger::checking(QuotaCharges::ID, plan);
         let stream = stream(1, 3);
         ledger.observe(3, &DueCharge { payer: stream, data_bytes: 10, is_delegated: false });
         if let Some((data_bytes, limit)) = charged {

@@ -95,7 +95,7 @@ mod tests {
         plan.config.change(|config: &mut Config| {
             config.links.references = Some(ReferencesPlan { sent: 1, received: 1 })
         });
-        let mut ledger = Ledger::over(ReferenceResolves::ID, plan);
+        let mut ledger = Ledger::checking(ReferenceResolves::ID, plan);
         let frame = FrameNumber(7);
         let message = Some(message(0));
         let from = NodeId(1);

@@ -53,7 +53,7 @@ mod tests {
         plan.config.change(|config: &mut Config| {
             config.slots = Some(SlotLimits { slots: 1, floor: 2, pool: 0, inbox: 1, self_share: 1 })
         });
-        let mut ledger = Ledger::over(RefusalEnds::ID, plan);
+        let mut ledger = Ledger::checking(RefusalEnds::ID, plan);
         let slot: Introducer =
             serde_json::from_value(serde_json::json!({ "Slot": 0 })).expect("an introducer");
         for origin in 0..streams {
@@ -85,7 +85,7 @@ mod tests {
             plan.config.change(|config: &mut Config| {
                 config.slots = Some(SlotLimits { slots: 1, floor: 1, pool: 0, inbox: 1, self_share: 1 })
             });
-            let mut ledger = Ledger::over(RefusalEnds::ID, plan);
+            let mut ledger = Ledger::checking(RefusalEnds::ID, plan);
             let slot: Introducer =
                 serde_json::from_value(serde_json::json!({ "Slot": 0 })).expect("an introducer");
             // One batch holds the stream's first transaction and one that is spent later.
@@ -113,7 +113,7 @@ mod tests {
         plan.config.change(|config: &mut Config| {
             config.slots = Some(SlotLimits { slots: 2, floor: 1, pool: 0, inbox: 1, self_share: 1 })
         });
-        Ledger::over(RefusalEnds::ID, plan)
+        Ledger::checking(RefusalEnds::ID, plan)
     }
 
     #[test]

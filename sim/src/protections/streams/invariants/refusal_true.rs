@@ -59,7 +59,7 @@ mod tests {
     use groundhog_engine::units::WallMs;
 
     fn refused<const N: usize>(verdict: VerdictKind, images: [&Image; N]) -> usize {
-        let mut ledger = Ledger::over(RefusalTrue::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(RefusalTrue::ID, Ledger::plan());
         ledger.view.surviving(3, receiver_record(1, 3), &images.map(Image::clone));
         ledger.admitted(3, &transaction(1, 3, 7, 7), COPY, verdict);
         ledger.finish().len()
@@ -73,7 +73,7 @@ mod tests {
             [(4_000, true, true), (4_001, true, false), (4_001, false, true)]
         {
             for (refused, verdict) in [(sent, VerdictKind::Replay), (fork, VerdictKind::Fork)] {
-                let mut ledger = Ledger::over(RefusalTrue::ID, Ledger::plan());
+                let mut ledger = Ledger::checking(RefusalTrue::ID, Ledger::plan());
                 ledger.view.surviving(3, record_of(&sent), &[Image::Absent]);
                 if was_admitted {
                     ledger.admitted(3, &sent, COPY, VerdictKind::First);

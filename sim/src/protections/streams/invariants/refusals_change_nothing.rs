@@ -73,11 +73,11 @@ mod tests {
     };
 
     fn refused(earlier: bool, answer: Answer, image: Image) -> usize {
-        let mut ledger = Ledger::over(RefusalsChangeNothing::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(RefusalsChangeNothing::ID, Ledger::plan());
         if earlier {
             ledger.admitted(3, &transaction(1, 3, 5, 5), HONEST, VerdictKind::First);
         }
-        ledger.view.certain(3, receiver_record(1, 3), image);
+        ledger.view.set_durable(3, receiver_record(1, 3), image);
         ledger.arrived(3, &transaction(1, 3, 6, 6), COPY);
         ledger.answered(3, &transaction(1, 3, 6, 6), COPY, answer);
         ledger.finish().len()

@@ -97,22 +97,22 @@ mod tests {
             burst.via = Some(NodeId(2));
         });
 
-        let mut ledger = Ledger::over(RelayUnchanged::ID, plan.clone());
-        ledger.view.certain(2, sender_record(2, 3), Image::Lease(1, (2, 3), 63));
-        ledger.view.certain(2, receiver_record(1, 2), Image::Window(1, (1, 2), vec![(0, 1)]));
+        let mut ledger = Ledger::checking(RelayUnchanged::ID, plan.clone());
+        ledger.view.set_durable(2, sender_record(2, 3), Image::Lease(1, (2, 3), 63));
+        ledger.view.set_durable(2, receiver_record(1, 2), Image::Window(1, (1, 2), vec![(0, 1)]));
         assert_eq!(ledger.finish(), Vec::<String>::new());
 
-        let mut ledger = Ledger::over(RelayUnchanged::ID, plan.clone());
+        let mut ledger = Ledger::checking(RelayUnchanged::ID, plan.clone());
         ledger.dispatched(3, &transaction(1, 3, 41, 7));
         assert_eq!(ledger.finish(), Vec::<String>::new());
 
-        let mut ledger = Ledger::over(RelayUnchanged::ID, plan.clone());
+        let mut ledger = Ledger::checking(RelayUnchanged::ID, plan.clone());
         ledger.dispatched(2, &transaction(1, 3, 41, 7));
         let saw = "node 2 ran n1->n3/application#41, which was signed for another node";
         assert_eq!(ledger.finish(), [saw]);
 
-        let mut ledger = Ledger::over(RelayUnchanged::ID, plan);
-        ledger.view.certain(2, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(0, 1)]));
+        let mut ledger = Ledger::checking(RelayUnchanged::ID, plan);
+        ledger.view.set_durable(2, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(0, 1)]));
         assert_eq!(ledger.finish(), ["node 2 has a record of n1->n3/application, which it only relayed"]);
     }
 }

@@ -95,7 +95,7 @@ mod tests {
     use crate::protections::streams::invariants::fake::{Image, Ledger, record, record_of, short_lived};
 
     fn released_over(images: &[Image]) -> Vec<String> {
-        let mut ledger = Ledger::over(Release::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(Release::ID, Ledger::plan());
         ledger.view.surviving(3, record(1), images);
         ledger.released(3, 0, &[(record(1), 5)]);
         ledger.finish()
@@ -106,7 +106,7 @@ mod tests {
         for (removed_by, failed, expected_violations) in
             [(6, None, 0), (5, None, 1), (6, Some(6), 1), (6, Some(5), 1), (6, Some(7), 0)]
         {
-            let mut ledger = Ledger::over(Release::ID, Ledger::plan());
+            let mut ledger = Ledger::checking(Release::ID, Ledger::plan());
             ledger.retired(3, &short_lived(1, 3, 1), removed_by);
             if let Some(batch) = failed {
                 ledger.failed(3, batch, 1);

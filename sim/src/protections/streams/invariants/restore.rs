@@ -48,9 +48,9 @@ mod tests {
 
     /// Reports complete files with empty values.
     fn violations(reports: &[(RecordName, &'static str)]) -> usize {
-        let mut ledger = Ledger::over(Restore::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(Restore::ID, Ledger::plan());
         for &(record, reason) in reports {
-            ledger.view.certain(3, record, Image::Generation(1));
+            ledger.view.set_durable(3, record, Image::Generation(1));
             ledger.engine(3, Report::Own(EngineEvent::Unrestorable { record, reason, spells: None }));
         }
         ledger.finish().len()

@@ -27,7 +27,7 @@ fn ledger_with(floor: u32, pool: u32) -> Ledger {
     plan.config.change(|config: &mut Config| {
         config.slots = Some(SlotLimits { slots: 3, floor, pool, inbox: 1, self_share: 1 })
     });
-    Ledger::over(Slots::ID, plan)
+    Ledger::checking(Slots::ID, plan)
 }
 
 fn request(ledger: &mut Ledger, origin: u16, introducer: Introducer, answer: Answer) {

@@ -26,7 +26,7 @@ fn deliver(ledger: &mut Ledger, wall: u64, mail: &Transaction, answer: Answer) {
 /// Puts `held` mails in custody, of which the first expires earliest, and takes one if `taken` is set. One
 /// more mail then gets `answer` at `wall`. Returns the number of violations.
 fn after(held: u8, taken: bool, wall: u64, answer: Answer) -> usize {
-    let mut ledger = Ledger::over(StallEnds::ID, Ledger::plan());
+    let mut ledger = Ledger::checking(StallEnds::ID, Ledger::plan());
     for sequence in 1..=held {
         let expires = if sequence == 1 { 1_000 } else { 2_000 };
         deliver(&mut ledger, 0, &mail(sequence, expires), Answer::Verdict(VerdictKind::Advance));
@@ -86,7 +86,7 @@ fn a_lost_record_ends_a_stall_at_the_next_boot() {
         (1, Image::Absent, false, (0, 1)),
     ] {
         let violations = |answer| {
-            let mut ledger = Ledger::over(StallEnds::ID, Ledger::plan());
+            let mut ledger = Ledger::checking(StallEnds::ID, Ledger::plan());
             ledger.restarted(3);
             for sequence in 1..=64 {
                 let advance = Answer::Verdict(VerdictKind::Advance);

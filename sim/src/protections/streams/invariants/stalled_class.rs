@@ -214,7 +214,7 @@ mod tests {
         other: Option<(FaultId, bool)>,
         dispatched: bool,
     ) -> Vec<String> {
-        let mut ledger = Ledger::over(StalledClass::ID, plan());
+        let mut ledger = Ledger::checking(StalledClass::ID, plan());
         ledger.wait_us(1_000_000);
         ledger.event(&Event::World(World::FaultBegan { fault: FaultId(0) }));
         let frame = FrameNumber(0);

@@ -123,7 +123,7 @@ mod tests {
 
     /// The violations if the store has this size at the end of the run.
     fn at_end(bytes: u64, records: u64) -> Vec<String> {
-        let mut ledger = Ledger::over(StoreLimits::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(StoreLimits::ID, Ledger::plan());
         ledger.restarted(3);
         ledger.view.store_use = StoreUse { bytes, records };
         ledger.finish()
@@ -139,13 +139,17 @@ mod tests {
     /// Node 3 holds a lease, and a window that is spent after 4,000 ms. It reads `clock`, and then `record`
     /// disappears. Returns the violations.
     fn after_removal(record: RecordName, clock: u64) -> Vec<String> {
-        let mut ledger = Ledger::over(StoreLimits::ID, Ledger::plan());
+        let mut ledger = Ledger::checking(StoreLimits::ID, Ledger::plan());
         ledger.admitted(3, &short_lived(1, 3, 1), HONEST, VerdictKind::First);
-        ledger.view.certain(3, sender_record(3, 1), Image::Lease(1, (3, 1), 63));
-        ledger.view.certain(3, record_of(&short_lived(1, 3, 1)), Image::ShortLived(1, (1, 3), vec![(1, 1)]));
+        ledger.view.set_durable(3, sender_record(3, 1), Image::Lease(1, (3, 1), 63));
+        ledger.view.set_durable(
+            3,
+            record_of(&short_lived(1, 3, 1)),
+            Image::ShortLived(1, (1, 3), vec![(1, 1)]),
+        );
         ledger.restarted(3);
         ledger.clock_shows(clock);
-        ledger.view.certain(3, record, Image::Absent);
+        ledger.view.set_durable(3, record, Image::Absent);
         ledger.finish()
     }
 

@@ -42,7 +42,7 @@ mod tests {
         let violations = |node, answer| {
             let mut plan = Ledger::plan();
             plan.config = plan.config.with_options(&serde_json::json!({ "nodes_without_store": [3] }));
-            let mut ledger = Ledger::over(StoreRequired::ID, plan);
+            let mut ledger = Ledger::checking(StoreRequired::ID, plan);
             ledger.answered(node, &transaction(1, node, 0, 1), HONEST, answer);
             ledger.finish().len()
         };

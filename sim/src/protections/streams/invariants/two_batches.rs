@@ -73,7 +73,7 @@ mod tests {
     use crate::protections::streams::invariants::fake::{Ledger, admission};
 
     fn ledger() -> Ledger {
-        Ledger::over(TwoBatches::ID, Ledger::plan())
+        Ledger::checking(TwoBatches::ID, Ledger::plan())
     }
 
     #[test]

@@ -124,12 +124,12 @@ mod tests {
         for (tables, is_read, is_violation) in
             [(&records[..], true, false), (&records[..1], true, true), (&records[..1], false, false)]
         {
-            let mut ledger = Ledger::over(UndoDigest::ID, Ledger::plan());
-            ledger.view.certain(3, records[0], Image::Window(1, (1, 3), vec![(5, 5)]));
-            ledger.view.certain(3, records[1], Image::Lease(1, (3, 1), 63));
+            let mut ledger = Ledger::checking(UndoDigest::ID, Ledger::plan());
+            ledger.view.set_durable(3, records[0], Image::Window(1, (1, 3), vec![(5, 5)]));
+            ledger.view.set_durable(3, records[1], Image::Lease(1, (3, 1), 63));
             let state_digest = digest_of(&ledger, tables);
             if !is_read {
-                ledger.view.certain(3, records[1], Image::Torn);
+                ledger.view.set_durable(3, records[1], Image::Torn);
             }
             ledger.engine(3, opened());
             let batch = BatchNumber(2);
@@ -150,7 +150,7 @@ mod tests {
         for (is_kept, expected_violations) in [(true, 0), (false, 1)] {
             let mut plan = Ledger::plan();
             plan.config.change(|config: &mut Config| config.quota = Some(limits));
-            let mut ledger = Ledger::over(UndoDigest::ID, plan);
+            let mut ledger = Ledger::checking(UndoDigest::ID, plan);
             let transition = TransitionNumber(0);
             let stream = stream(1, 3);
             let at = MonotonicNs(5);
@@ -180,7 +180,7 @@ mod tests {
     fn a_rollback_is_checked_only_if_the_latest_durable_value_is_on_disk() {
         let record = receiver_record(1, 3);
         for (visible, is_violation) in [(1, false), (2, true), (3, false)] {
-            let mut ledger = Ledger::over(UndoDigest::ID, Ledger::plan());
+            let mut ledger = Ledger::checking(UndoDigest::ID, Ledger::plan());
             ledger.engine(3, opened());
             for batch in [2, 3] {
                 let batch = BatchNumber(batch);
@@ -193,7 +193,7 @@ mod tests {
                     ledger.engine(3, Report::Commit(CommitEvent::BatchDurable { batch }));
                 }
             }
-            ledger.view.certain(3, record, Image::Generation(visible));
+            ledger.view.set_durable(3, record, Image::Generation(visible));
             ledger.engine(
                 3,
                 Report::Commit(CommitEvent::BatchFailed {

@@ -41,7 +41,7 @@ mod tests {
                 "an operating-system thread was started by task `sender of control`, in boot 1",
             ),
         ] {
-            let mut ledger = Ledger::over(id, Ledger::plan());
+            let mut ledger = Ledger::checking(id, Ledger::plan());
             ledger.restarted(2);
             let node = NodeId(2);
             let life = ledger.life(2);

@@ -10,7 +10,7 @@ use crate::protections::streams::invariants::fake::{
 use groundhog_engine::host::disk::DiskErrorKind;
 
 fn ledger() -> Ledger {
-    Ledger::over(Verdict::ID, Ledger::plan())
+    Ledger::checking(Verdict::ID, Ledger::plan())
 }
 
 fn sent(sequence: u64) -> Transaction {
@@ -135,7 +135,7 @@ fn after_a_restart_the_window_is_the_one_on_disk() {
         let mut ledger = ledger();
         judged(&mut ledger, 5, VerdictKind::First);
         ledger.arrived(3, &sent(6), HONEST);
-        ledger.view.certain(3, receiver_record(1, 3), image.clone());
+        ledger.view.set_durable(3, receiver_record(1, 3), image.clone());
         ledger.restarted(3);
         judged(&mut ledger, 5, verdict);
         assert_eq!(ledger.finish().len(), usize::from(is_violation), "{image:?} {verdict:?}");
@@ -183,7 +183,7 @@ fn a_restored_stream_keeps_its_spent_time() {
     ] {
         let mut ledger = ledger();
         let sent = short_lived(1, 3, 5);
-        ledger.view.certain(3, record_of(&sent), Image::ShortLived(1, (1, 3), vec![(5, 5)]));
+        ledger.view.set_durable(3, record_of(&sent), Image::ShortLived(1, (1, 3), vec![(5, 5)]));
         ledger.arrived_at(3, WallMs(clock), &sent, COPY);
         ledger.answered(3, &sent, COPY, Answer::Verdict(verdict));
         assert_eq!(ledger.finish().len(), expected_violations, "{clock} {verdict:?}");
@@ -213,7 +213,7 @@ fn a_boot_is_judged_by_what_it_read_whatever_happens_to_the_record_later() {
         (Image::Torn, true, VerdictKind::Replay, 1),
     ] {
         let mut ledger = ledger();
-        ledger.view.certain(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(5, 6)]));
+        ledger.view.set_durable(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(5, 6)]));
         ledger.restarted(3);
         ledger.apply_fault(3, receiver_record(1, 3), EffectCause::Operator, left.clone());
         if restarts {

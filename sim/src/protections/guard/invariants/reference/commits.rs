@@ -1,4 +1,8 @@
 //! Checks what a guard's batches write, when its results are released, and what a failed batch restores.
+//!
+//! A *transition* is one numbered step of the guard's state, such as judging a message or reserving sequences. Its changes
+//! are gathered into a batch. The batch is *closed* when its write begins, and is then in flight until it becomes durable or
+//! fails. A transition's reply is *released* when it is returned to the caller.
 
 use super::Mismatch;
 use super::tables::{Summary, Tables};
@@ -6,9 +10,10 @@ use crate::program::prelude::*;
 use groundhog_engine::guard::events::Decision;
 use groundhog_engine::host::observe::{BatchNumber, RecordName};
 
-/// The specified number of transitions at which a batch refuses further ones.
+/// The number of transitions in a full batch. A full batch refuses further ones.
 const BATCH_LIMIT: usize = 65_536;
 
+/// The result that a transition must return to its caller.
 #[derive(Clone, Copy)]
 pub(super) enum Reply {
     Verdict(Decision),
@@ -19,10 +24,11 @@ struct Unreleased {
     reply: Reply,
     /// The stored record from which it was computed.
     source: Option<RecordName>,
-    /// Whether a write was pending at the time.
+    /// Whether a write was pending when it was computed. If so, it must not be released until that write is durable.
     must_wait: bool,
 }
 
+/// The state after a failed batch was rolled back.
 struct Rollback {
     digest: [u8; 32],
     committed_changes: u64,
@@ -35,6 +41,7 @@ pub(super) struct Commits {
     unreleased: BTreeMap<u64, Unreleased>,
     /// The last transition that waits for the batch in flight.
     in_flight_through: Option<u64>,
+    /// The last transition whose batch is durable.
     durable_through: Option<u64>,
     in_flight_records: Vec<RecordName>,
     /// Records of failed batches, which may be written again without a change.
@@ -47,6 +54,7 @@ pub(super) struct Commits {
 impl Commits {
     /// Registers the reply of the current transition.
     pub fn hold(&mut self, tables: &Tables, reply: Reply, source: Option<RecordName>) {
+        // If nothing has changed since the batch in flight closed, this reply needs no later batch. It waits for that one.
         if let Some(last) = &mut self.in_flight_through
             && tables.dirty.is_empty()
         {
@@ -57,11 +65,14 @@ impl Commits {
     }
 
     /// Checks that a closed batch writes or removes exactly the changed records.
-    pub fn closed(
+    ///
+    /// `records` gives the length of each record that is written, or `None` for one that is removed. `lease_record` holds
+    /// the node's own sequence lease, and must never be removed.
+    pub fn on_batch_closed(
         &mut self,
         tables: &mut Tables,
         records: &[(RecordName, Option<u32>)],
-        own_record: RecordName,
+        lease_record: RecordName,
     ) -> Result<(), Mismatch> {
         self.in_flight_through = Some(tables.transition);
         self.in_flight_records.clear();
@@ -69,7 +80,7 @@ impl Commits {
         for &(name, length) in records {
             self.in_flight_records.push(name);
             if tables.dirty.binary_search(&name).is_ok() {
-                if length.is_some() != (name == own_record || tables.peers.contains_key(&name)) {
+                if length.is_some() != (name == lease_record || tables.peers.contains_key(&name)) {
                     let did = if length.is_some() { "kept the obsolete" } else { "removed the live" };
                     return Err(format!("{did} record {}", name.short()));
                 }
@@ -77,7 +88,7 @@ impl Commits {
                 return Err(format!("wrote record {}, which had not changed", name.short()));
             }
             if length.is_none() {
-                // A release does not list a record that its batch removes.
+                // A removed record has no version on disk, so the engine omits it from a reply's dependencies.
                 for result in self.unreleased.values_mut() {
                     result.source.take_if(|source| *source == name);
                 }
@@ -90,7 +101,8 @@ impl Commits {
         }
     }
 
-    pub fn durable(&mut self, tables: &mut Tables) {
+    /// Commits the transitions that waited for the batch in flight.
+    pub fn on_batch_durable(&mut self, tables: &mut Tables) {
         self.in_doubt.clear();
         if let Some(last) = self.in_flight_through.take() {
             self.durable_through = Some(last);
@@ -100,7 +112,7 @@ impl Commits {
 
     /// Rolls the model back, and compares the engine's state digest with that of the previous rollback. The
     /// digest covers state that verdicts rarely reveal, such as single bits of a filter.
-    pub fn failed(&mut self, tables: &mut Tables, digest: [u8; 32]) -> Result<(), Mismatch> {
+    pub fn on_batch_failed(&mut self, tables: &mut Tables, digest: [u8; 32]) -> Result<(), Mismatch> {
         tables.roll_back();
         self.in_flight_through = None;
         self.in_doubt.extend(&self.in_flight_records);
@@ -130,8 +142,9 @@ impl Commits {
         Ok(())
     }
 
+    /// Checks that a reply is not released too early, and that `depends` lists the record that it was computed from.
     /// Returns the reply that the caller must get, if one was registered and not rolled back.
-    pub fn released(
+    pub fn on_released(
         &mut self,
         tables: &mut Tables,
         transition: u64,

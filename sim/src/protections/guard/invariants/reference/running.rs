@@ -266,24 +266,24 @@ impl RunningGuard {
                     previous.check_removed(context)?;
                 }
                 self.has_disk_error = false;
-                self.commits.closed(tables, records, context.names.own)?;
+                self.commits.on_batch_closed(tables, records, context.names.own)?;
                 self.stored = Some(StoredRecords::of_batch(records, tables, life, context));
             }
             CommitEvent::BatchFailed { batch, .. } if !self.has_disk_error => {
                 return Err(format!("failed batch {} without a disk error", batch.0));
             }
             CommitEvent::BatchDurable { .. } => {
-                self.commits.durable(tables);
+                self.commits.on_batch_durable(tables);
                 if let Some(stored) = &self.stored {
                     stored.check_values(context)?;
                 }
             }
             CommitEvent::BatchFailed { state_digest, .. } => {
                 self.stored = None;
-                self.commits.failed(tables, state_digest)?;
+                self.commits.on_batch_failed(tables, state_digest)?;
             }
             CommitEvent::Released { transition, depends } => {
-                match self.commits.released(tables, transition.0, depends)? {
+                match self.commits.on_released(tables, transition.0, depends)? {
                     Some(Reply::Verdict(verdict)) => self.returned = Some(verdict),
                     Some(Reply::Sequence { lease_end }) => {
                         self.durable_lease_end = self.durable_lease_end.max(lease_end);

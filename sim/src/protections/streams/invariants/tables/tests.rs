@@ -17,7 +17,7 @@ fn opened(self_share: u32) -> Ledger {
     let mut plan = Ledger::plan();
     plan.config
         .change(|config: &mut Config| config.slots = Some(SlotLimits { self_share, ..config.slot_limits() }));
-    let mut ledger = Ledger::over(Tables::ID, plan);
+    let mut ledger = Ledger::checking(Tables::ID, plan);
     ledger.engine(
         3,
         Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(1) }),
@@ -140,8 +140,8 @@ fn an_open_must_restore_exactly_what_it_has_read() {
         (intact(), 0, true, Some("as bad, but it was read intact")),
         (Image::Torn, 0, false, Some("as bad, but it is incomplete")),
     ] {
-        let mut ledger = Ledger::over(Tables::ID, Ledger::plan());
-        ledger.view.certain(3, record, image);
+        let mut ledger = Ledger::checking(Tables::ID, Ledger::plan());
+        ledger.view.set_durable(3, record, image);
         if is_reported_bad {
             ledger.engine(
                 3,

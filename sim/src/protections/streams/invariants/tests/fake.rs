@@ -200,7 +200,7 @@ impl Ledger {
     }
 
     /// Creates a ledger with eight named nodes that runs only the invariant `id`.
-    pub fn over(id: &str, plan: Plan) -> Self {
+    pub fn checking(id: &str, plan: Plan) -> Self {
         let plan = Arc::new(streams::Plan::of(&Arc::new(plan)).expect("a valid streams plan"));
         let names = Names::new((0..8).map(|node| (NodeId(node), did(node))));
         let invariants = catalogue::build_all();

@@ -123,7 +123,7 @@ impl FakeView {
     }
 
     /// Makes `image` the visible and only surviving version of a record, with a marker.
-    pub fn certain(&mut self, node: u16, record: RecordName, image: Image) {
+    pub fn set_durable(&mut self, node: u16, record: RecordName, image: Image) {
         self.surviving(node, record, std::slice::from_ref(&image));
         self.visible(node, record, image, true);
     }
@@ -140,7 +140,7 @@ impl FakeView {
         let mut lost = FileVersion::Directory;
         if let FileId::Record(record) = file {
             lost = version(self.visible_image(NodeId(node), record));
-            self.certain(node, record, left.clone());
+            self.set_durable(node, record, left.clone());
         }
         let left = version(left.image());
         let kind = if left == FileVersion::Absent { EffectKind::Removed } else { EffectKind::Replaced };
