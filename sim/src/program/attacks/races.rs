@@ -8,7 +8,7 @@ use crate::world::World;
 use std::sync::Arc;
 
 /// The note that an attacker's copy has arrived.
-const COPY_ARRIVES: &str = "attacker-copy-arrives";
+const COPY_ARRIVES: &str = "racing-copy";
 
 /// A race that waits for the next new packet on its route.
 #[derive(Clone, Copy)]
