@@ -8,6 +8,7 @@ import shlex
 import subprocess
 import sys
 import tempfile
+import time
 import tomllib
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -23,6 +24,7 @@ PEER_MESSAGES = {"madsim": MESSAGES, "turmoil": 10_000}
 @dataclass(frozen=True)
 class Measurement:
     cpu_seconds: float
+    real_seconds: float
     peak_mib: int
     output: str
 
@@ -31,23 +33,25 @@ class Measurement:
 Row = tuple[str, list[float]]
 
 
-def measure(binary: Path, *arguments: object) -> Measurement:
+def measure(binary: Path, *arguments: object, exit_code: int = 0) -> Measurement:
     command = [str(word) for word in (binary, *arguments)]
     with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryFile("w+") as output:
+        started = time.monotonic()
         process = subprocess.Popen(command, cwd=folder, stdout=output)
         _, status, usage = os.wait4(process.pid, 0)
         process.returncode = os.waitstatus_to_exitcode(status)
-        if process.returncode != 0:
+        if process.returncode != exit_code:
             raise subprocess.CalledProcessError(process.returncode, shlex.join(command))
         output.seek(0)
-        return Measurement(usage.ru_utime + usage.ru_stime, usage.ru_maxrss // 1024, output.read())
+        real_seconds = time.monotonic() - started
+        return Measurement(usage.ru_utime + usage.ru_stime, real_seconds, usage.ru_maxrss // 1024, output.read())
 
 
 def seed(options: argparse.Namespace) -> Iterator[Row]:
     seeds = 100
     command = ("run", options.catalogue / "crash-mid-batch.toml", "--seeds", seeds, "--jobs", 1)
     seconds = [measure(binary, *command).cpu_seconds for binary in options.binaries]
-    yield "crash-mid-batch, seeds/s", [seeds / time for time in seconds]
+    yield "crash-mid-batch, seeds/s", [seeds / elapsed for elapsed in seconds]
 
 
 def catalogue(options: argparse.Namespace) -> Iterator[Row]:
@@ -60,7 +64,7 @@ def catalogue(options: argparse.Namespace) -> Iterator[Row]:
         total_seeds += seeds
         for index, binary in enumerate(options.binaries):
             seconds[index] += measure(binary, "run", file, "--seeds", seeds).cpu_seconds
-    yield "catalogue, seeds/h", [total_seeds * 3600 / time for time in seconds]
+    yield "catalogue, seeds/h", [total_seeds * 3600 / elapsed for elapsed in seconds]
 
 
 def world(options: argparse.Namespace) -> Iterator[Row]:
@@ -99,7 +103,17 @@ def scale(options: argparse.Namespace) -> Iterator[Row]:
 
 def self_test(options: argparse.Namespace) -> Iterator[Row]:
     seconds = [measure(binary, "self-test").cpu_seconds for binary in options.binaries]
-    yield "self-tests/h", [3600 / time for time in seconds]
+    yield "self-tests/h", [3600 / elapsed for elapsed in seconds]
+
+
+def redis(options: argparse.Namespace) -> Iterator[Row]:
+    """Each row has the real time on two cores, and its goal. This interpreter must have the redis package."""
+    server = "redis-server --bind 127.0.0.1 --port {port} --appendonly yes --appendfsync always"
+    replica = HERE.parent / "own/exec/redis_replica.py"
+    command = ("exec", "--jobs", 2, "--server", server, "--", sys.executable, replica, "{port}")
+    race = measure(options.binaries[0], *command, "--get-then-set", exit_code=1)
+    yield "Redis race found and shrunk, real s", [race.real_seconds, 30]
+    yield "20 passing Redis seeds, real s", [measure(options.binaries[0], *command).real_seconds, 60]
 
 
 BENCHMARKS = {
@@ -109,7 +123,11 @@ BENCHMARKS = {
     "peers": peers,
     "scale": scale,
     "self-test": self_test,
+    "redis": redis,
 }
+
+# These need other programs, so they run only on request.
+OPTIONAL = {"redis"}
 
 
 def existing_path(text: str) -> Path:
@@ -136,7 +154,7 @@ def main() -> None:
     options.binaries = [options.binary, options.baseline] if options.baseline else [options.binary]
     comparison = f"{'other':>13}{'ratio':>8}"
     print(f"{'All times are CPU time':44}{'measured':>13}{comparison}", flush=True)
-    for name in options.only or BENCHMARKS:
+    for name in options.only or [name for name in BENCHMARKS if name not in OPTIONAL]:
         for label, values in BENCHMARKS[name](options):
             ratio = f"{values[0] / values[1]:7.2f}x" if len(values) == 2 and values[1] else ""
             print(f"{label:44}" + "".join(f"{value:13,.1f}" for value in values) + ratio, flush=True)
