@@ -61,7 +61,7 @@ addEventListener('load', () => {
   choose('node', 'all');
   choose('message', 'message 0#5');
   expect('a hidden message appears alone', count('act on') === 1 && count('act on message 0#5') === 1);
-  expect('crashes remain', count('boots') > 0);
+  expect('crashes remain', count('starts boot') > 0);
   choose('node', 'n0');
   expect('filters combine', count('act on') === 0 && count('message 0#5') > 0);
   expect('violations remain', [...document.querySelectorAll('.breach')].every(row => row.offsetHeight));
