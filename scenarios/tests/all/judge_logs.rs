@@ -205,6 +205,13 @@ fn tables_logfmt_and_wrapped_lines_give_the_same_verdicts() {
 }
 
 #[test]
+fn the_fields_of_spans_are_not_ignored_silently() {
+    let has_note = |log: &str| err(&judge(&["guard"], log)).contains("ignored the fields of `tracing` spans");
+    assert!(has_note(&from_tracing()));
+    assert!(!has_note(&logfmt()));
+}
+
+#[test]
 fn a_crlf_is_one_line_end_wherever_a_read_splits_it() {
     // Reads have an even size, so one of the two paddings splits a CRLF of the blank lines.
     for padding in ["", " "] {

@@ -40,6 +40,8 @@ pub struct Diagnostics {
     pub uses_line_times: bool,
     /// Whether colour codes were removed from a line.
     pub has_colours: bool,
+    /// Whether a record followed spans that have fields.
+    pub has_spans: bool,
     /// Whether the log's clock counts from its own start instead of from 1970. The first `at_ms` above 0 decides.
     has_relative_clock: Option<bool>,
     extra_fields: BTreeSet<String>,
@@ -134,6 +136,9 @@ impl Diagnostics {
         }
         if self.has_colours {
             notes.push("ignored terminal colour codes".to_owned());
+        }
+        if self.has_spans {
+            notes.push("ignored the fields of `tracing` spans; log them in the event itself".to_owned());
         }
         if self.uses_line_times {
             notes.push("took a missing `at_ms` from the timestamp of its line".to_owned());

@@ -57,6 +57,8 @@ pub struct LineFormats<'a> {
     has_records: bool,
     /// Whether colour codes were removed from a line.
     pub has_colours: bool,
+    /// Whether a record followed spans that have fields.
+    pub has_spans: bool,
 }
 
 impl<'a> LineFormats<'a> {
@@ -68,6 +70,7 @@ impl<'a> LineFormats<'a> {
             names_in_titles: Vec::new(),
             has_records: false,
             has_colours: false,
+            has_spans: false,
         }
     }
 
@@ -142,6 +145,7 @@ impl<'a> LineFormats<'a> {
         }
         let text = str::from_utf8(&line).unwrap_or_default().trim_end();
         if let Some(item) = self.prefixed_json(text).or_else(|| self.logfmt(text)) {
+            self.has_spans |= after_spans(text).len() < text.len();
             return Ok(item);
         }
         // A line with a brace may be a damaged record, which must not be skipped.

@@ -32,6 +32,7 @@ pub fn judge<J: Judge>(input: &mut dyn Read, options: Options, write: &mut dyn F
     }
     recording.diagnostics.position_noun = reader.position_noun();
     recording.diagnostics.has_colours = reader.has_colours();
+    recording.diagnostics.has_spans = reader.has_spans();
     recording.finish()
 }
 

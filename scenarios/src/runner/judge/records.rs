@@ -72,6 +72,11 @@ impl<'a, R: Read> RecordReader<'a, R> {
         self.formats.has_colours
     }
 
+    /// Whether a record followed spans that have fields.
+    pub const fn has_spans(&self) -> bool {
+        self.formats.has_spans
+    }
+
     pub fn next_item(&mut self) -> io::Result<Option<Item>> {
         self.position += 1 + std::mem::take(&mut self.continuation_lines);
         self.skip_owed_line_feed()?;
