@@ -1,7 +1,11 @@
-//! Compiles the library that gives external programs their simulated clocks.
+//! Compiles the library that gives external programs their simulated clocks, and servers their random bytes.
+
+const SOURCES: [&str; 2] = ["src/external/clock/preload.c", "src/external/random/preload.c"];
 
 fn main() {
-    println!("cargo::rerun-if-changed=src/external/clock/preload.c");
+    for source in SOURCES {
+        println!("cargo::rerun-if-changed={source}");
+    }
     #[cfg(feature = "external")]
     compile_clock_library();
 }
@@ -19,6 +23,6 @@ fn compile_clock_library() {
         return std::fs::write(library, []).expect("the output directory is writable");
     }
     let mut compiler = cc::Build::new().opt_level(2).debug(false).pic(true).get_compiler().to_command();
-    compiler.args(["-std=gnu11", "-shared", "src/external/clock/preload.c", "-ldl", "-o"]).arg(library);
+    compiler.args(["-std=gnu11", "-shared"]).args(SOURCES).args(["-ldl", "-o"]).arg(library);
     assert!(compiler.status().is_ok_and(|status| status.success()), "{compiler:?} failed");
 }

@@ -57,7 +57,9 @@ impl Boot {
         }
         let contents = self.mirror.start();
         let now = self.now();
-        let started = self.session(|session| session.start(program, self.role, port, now, &contents));
+        let random_seed = (self.role == Role::Server).then(|| self.peer.random(0));
+        let started =
+            self.session(|session| session.start(program, self.role, port, now, random_seed, &contents));
         started.map_err(|error| format!("cannot start the program: {error}"))
     }
 

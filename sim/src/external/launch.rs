@@ -4,6 +4,7 @@ use super::ExternalProgram;
 use super::clock::{Reading, SharedClock};
 use super::command::Role;
 use super::directory::Directory;
+use super::random::SharedGenerator;
 use super::trace::{self, AllowedPaths, Recorder};
 use super::workspace::{self, NodeDirectory};
 use std::ffi::OsStr;
@@ -24,6 +25,8 @@ pub struct Launch<'a> {
     /// The value of `{port}`.
     pub port: Option<u16>,
     pub now: Reading,
+    /// The seed of a server's random bytes. `None` leaves the kernel's.
+    pub random_seed: Option<u64>,
 }
 
 /// A command that lacks only its standard streams.
@@ -41,12 +44,15 @@ impl Launch<'_> {
         trace: &PipeWriter,
         stdout: &PipeWriter,
     ) -> io::Result<Launched> {
-        let Self { program, role, home, port, now } = *self;
+        let Self { program, role, home, port, now, random_seed } = *self;
         let command_line = program.command_line(role).map_err(io::Error::other)?;
         self.create_directories(contents)?;
         let disk = home.join(DISK);
         let clock = program.has_simulated_clock().then(|| SharedClock::new(home, now)).transpose()?;
-        let environment = clock.iter().flat_map(SharedClock::environment);
+        let generator =
+            random_seed.map(|seed| SharedGenerator::new(home, seed, program.user(role))).transpose()?;
+        let mut environment: Vec<_> = clock.iter().flat_map(SharedClock::environment).collect();
+        environment.extend(generator.as_ref().map(SharedGenerator::variable));
         let mut command = Command::new(&command_line.executable);
         let mut recorder = None;
         if program.is_traced {
@@ -60,7 +66,9 @@ impl Launch<'_> {
             }
             command = trace::strace(&descriptor_path(trace)?, workspace::is_in_memory(&disk), &options);
             command.arg(&command_line.executable);
-            let allowed = AllowedPaths(program.allowed.iter().cloned().chain([home.join(SCRATCH)]).collect());
+            let mut allowed = AllowedPaths(program.allowed.to_vec());
+            allowed.0.push(home.join(SCRATCH));
+            allowed.0.extend(generator.map(|generator| generator.path));
             let stdout_name = descriptor_path(stdout)?.read_link()?;
             recorder = Some(Recorder::new(disk.clone(), contents.clone(), stdout_name, allowed, port));
         } else {

@@ -36,6 +36,7 @@ mod port;
 mod process;
 mod protection;
 mod protocol;
+mod random;
 mod repetition;
 mod replays;
 mod server_use;

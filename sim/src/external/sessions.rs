@@ -46,10 +46,11 @@ impl Session {
         role: Role,
         port: Option<u16>,
         now: Reading,
+        random_seed: Option<u64>,
         contents: &Directory,
     ) -> io::Result<()> {
         let home = self.home.take().map_or_else(NodeDirectory::new, Ok)?;
-        let launch = Launch { program, role, home: self.home.insert(home), port, now };
+        let launch = Launch { program, role, home: self.home.insert(home), port, now, random_seed };
         self.process = Some(Process::start(&launch, contents)?);
         Ok(())
     }

@@ -64,6 +64,15 @@ fn clients_may_connect_for_each_call_and_may_retry() {
 
 #[test]
 #[ignore = "needs strace and python3"]
+fn a_server_that_uses_random_bytes_repeats_unless_the_library_is_off() {
+    let project = project();
+    let server = with_server("random", "");
+    project.expect(&format!("{RUN} --check {server}"), 0, "PASSED");
+    project.expect(&format!("{RUN} --check --real-clock {server}"), 4, "not deterministic");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
 fn a_refusal_is_excused_only_in_the_request_that_met_the_fault() {
     project().expect(&format!("{RUN} {}", with_server("", "never-reconnects")), 1, "program/accepted");
 }

@@ -13,6 +13,19 @@ mode = sys.argv[2] if len(sys.argv) > 2 else ""
 directory = os.open(".", os.O_RDONLY)
 
 
+def random_bytes() -> bytes:
+    """Two bytes from each of the C library's sources."""
+    import ctypes  # Slow to load under strace, so only this mode does.
+
+    libc = ctypes.CDLL(None)
+    libc.fopen.restype = ctypes.c_void_p
+    from_device = ctypes.create_string_buffer(2)
+    libc.fread(from_device, 1, 2, ctypes.c_void_p(libc.fopen(b"/dev/urandom", b"r")))
+    from_getentropy = ctypes.create_string_buffer(2)
+    libc.getentropy(from_getentropy, 2)
+    return os.urandom(2) + from_device.raw + from_getentropy.raw
+
+
 def serve(connection: socket.socket) -> None:
     with connection, connection.makefile() as lines:
         if mode == "greets":
@@ -32,6 +45,11 @@ def serve(connection: socket.socket) -> None:
                 os.fsync(directory)
 
 
+if mode == "random":
+    # The sizes of writes are part of the fingerprint.
+    with open("noise", "wb", buffering=0) as noise:
+        for size in random_bytes():
+            noise.write(bytes(1 + size))
 if address.isdigit():
     listener = socket.create_server(("127.0.0.1", int(address)))
 else:
