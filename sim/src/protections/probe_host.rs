@@ -1,4 +1,7 @@
-//! The host of an engine that runs beside a node's own, only to be probed.
+//! The [`Host`] of a second engine that a node runs only to probe it, that is, to call it directly with
+//! edge-case input.
+//!
+//! The second engine shares the node's clocks, tasks and disk. Only its reports are treated differently.
 
 use crate::program::Peer;
 use futures_util::future::BoxFuture;
@@ -9,40 +12,42 @@ use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Like the node's host, but reports become observations. As events, they would be counted in the metrics of the node's own
-/// engine.
+/// Like the node's host, but passes the engine's reports to the invariants without recording them as events.
+/// As events, they would be counted in the metrics of the node's own engine.
 pub(super) fn probe_host(peer: &Peer) -> Host {
-    Host::new(Arc::new(ProbeMachine(peer.clone())))
+    Host::new(Arc::new(ProbeMachine { peer: peer.clone() }))
 }
 
-struct ProbeMachine(Peer);
+struct ProbeMachine {
+    peer: Peer,
+}
 
 impl Machine for ProbeMachine {
     fn wall_now(&self) -> WallMs {
-        self.0.host().wall_now()
+        self.peer.host().wall_now()
     }
 
     fn monotonic_now(&self) -> MonotonicNs {
-        self.0.host().monotonic_now()
+        self.peer.host().monotonic_now()
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
-        self.0.host().sleep(duration)
+        self.peer.host().sleep(duration)
     }
 
     fn spawn(&self, name: &'static str, task: BoxFuture<'static, ()>) -> Result<(), Unscheduled> {
-        self.0.host().spawn(name, task)
+        self.peer.host().spawn(name, task)
     }
 
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
-        self.0.host().disk(request)
+        self.peer.host().disk(request)
     }
 
     fn close(&self, file: FileHandle) {
-        self.0.host().close(file);
+        self.peer.host().close(file);
     }
 
     fn report(&self, report: &dyn Reported) {
-        self.0.observe(report);
+        self.peer.observe(report);
     }
 }

@@ -1,8 +1,8 @@
 //! Helpers for the probes of guard, registry and receipts.
 //!
-//! Honest nodes produce tidy input: small counters, unrelated ids, and times far from any limit. A probe is a call that one
-//! node makes directly to its engine with input at those edges. A prober only chooses input. The protection's reference model
-//! judges the result, as it does for every other call.
+//! Honest nodes produce tidy input: small counters, unrelated ids, and times far from any limit. A probe is a
+//! call that one node makes directly to its engine with input at those edges. A prober only chooses input.
+//! The protection's reference model judges the result, as it does for every other call.
 
 use crate::plan::Dice;
 use crate::program::Peer;
@@ -14,33 +14,38 @@ pub(super) const PROBER: NodeId = NodeId(1);
 /// Bit widths at which an integer type, a variable-length encoding or a float runs out.
 const WIDTHS: [u32; 11] = [7, 8, 14, 15, 16, 24, 31, 32, 53, 63, 64];
 
-/// A purpose of [`Peer::random`] that no message or fault uses.
-const PURPOSE: u64 = u64::MAX;
+/// The argument of [`Peer::random`] that seeds the probes. No message or fault uses it.
+const RANDOM_SEED_PURPOSE: u64 = u64::MAX;
 
-/// A random stream of the current boot.
+/// A random number generator that is determined by the seed, the node, its current boot and `purpose`.
 pub(super) fn dice(peer: &Peer, purpose: &str) -> Dice {
-    Dice::new(peer.random(PURPOSE), purpose, 0)
+    Dice::new(peer.random(RANDOM_SEED_PURPOSE), purpose, 0)
 }
 
+/// Picks one of `items` uniformly.
 pub(super) fn one_of<T: Copy>(dice: &mut Dice, items: &[T]) -> T {
     *dice.pick(items).expect("there is at least one item")
 }
 
-/// The largest value of some width up to `max_bits`, or a value just below it.
+/// Picks one of the [`WIDTHS`] up to `max_bits`, and returns the largest value of that width minus 0, 1 or 2.
 pub(super) fn near_width(dice: &mut Dice, max_bits: u32) -> u64 {
     let widths = &WIDTHS[..WIDTHS.partition_point(|bits| *bits <= max_bits)];
-    (u64::MAX >> (u64::BITS - one_of(dice, widths))) - dice.below(3)
+    let width = one_of(dice, widths);
+    let largest_value = u64::MAX >> (u64::BITS - width);
+    largest_value - dice.below(3)
 }
 
 /// Flips one bit, most often in the first or the last byte.
 pub(super) fn flip_bit(dice: &mut Dice, bytes: &mut [u8]) {
-    let anywhere = dice.below(bytes.len() as u64) as usize;
-    bytes[one_of(dice, &[0, bytes.len() - 1, anywhere])] ^= 1 << dice.below(8);
+    let random_index = dice.below(bytes.len() as u64) as usize;
+    let candidate_indices = [0, bytes.len() - 1, random_index];
+    bytes[one_of(dice, &candidate_indices)] ^= 1 << dice.below(8);
 }
 
 /// One of many ids that differ only in their last four bytes.
 pub(super) fn numbered_id<const N: usize>(number: u32) -> [u8; N] {
-    let mut id = [0xcd; N];
+    const FILLER: u8 = 0xcd;
+    let mut id = [FILLER; N];
     id[N - 4..].copy_from_slice(&number.to_be_bytes());
     id
 }
@@ -53,7 +58,9 @@ mod tests {
     #[test]
     fn every_width_up_to_the_limit_is_reached() {
         let mut dice = Dice::new(0, "test", 0);
+        // The first eight widths are those up to 32 bits.
         for (max_bits, expected) in [(32, &WIDTHS[..8]), (64, &WIDTHS[..])] {
+            // `ilog2() + 1` is the number of bits in a value. 500 samples are enough to hit every width.
             let widths: BTreeSet<u32> =
                 (0..500).map(|_| near_width(&mut dice, max_bits).ilog2() + 1).collect();
             assert_eq!(Vec::from_iter(widths), expected);

@@ -1,4 +1,7 @@
-//! The process-wide list that maps ids to protections.
+//! The process-wide list that maps ids to protections, and queries over all of them.
+//!
+//! Commands use the list to resolve the ids in plans and scenarios. It starts with the built-in protections.
+//! Each version of the list is leaked, so that [`all`] can return it without holding a lock.
 
 use super::built_in;
 use crate::invariants::{About, Deviation, Point};
@@ -8,7 +11,7 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 static REGISTERED: OnceLock<Mutex<&'static [Protected]>> = OnceLock::new();
 
-fn registered() -> MutexGuard<'static, &'static [Protected]> {
+fn lock_list() -> MutexGuard<'static, &'static [Protected]> {
     let list = REGISTERED.get_or_init(|| Mutex::new(built_in().leak()));
     list.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -23,7 +26,8 @@ pub fn bring(protections: Vec<Protected>) {
     assert!(is_first, "call `bring` once, before reading any plan or scenario");
 }
 
-/// Appends a protection to the list, or replaces the one with the same id. Existing plans and scenarios keep theirs.
+/// Appends a protection to the list, or replaces the one with the same id. Existing plans and scenarios keep
+/// theirs.
 ///
 /// ```
 /// # use groundhog_sim::plan::{Scenario, generate};
@@ -40,7 +44,7 @@ pub fn bring(protections: Vec<Protected>) {
 /// assert!(Plan::from_json(&stored).is_ok());
 /// ```
 pub fn register(protection: Protected) {
-    let mut current = registered();
+    let mut current = lock_list();
     let mut list = current.to_vec();
     match list.iter_mut().find(|known| **known == protection) {
         Some(known) => *known = protection,
@@ -52,13 +56,14 @@ pub fn register(protection: Protected) {
 
 /// The registered protections. By default these are the [built-in](built_in) ones.
 pub fn all() -> &'static [Protected] {
-    *registered()
+    *lock_list()
 }
 
-/// Concatenates one list from every vocabulary, without duplicates.
-fn union<T: PartialEq>(list: impl Fn(&Vocabulary) -> Vec<T>) -> Vec<T> {
+/// Concatenates what `select` returns for each protection's [`Vocabulary`] (its keys, invariants and bugs),
+/// without duplicates.
+fn union<T: PartialEq>(select: impl Fn(&Vocabulary) -> Vec<T>) -> Vec<T> {
     let mut items = Vec::new();
-    for item in all().iter().flat_map(|protection| list(protection.vocabulary())) {
+    for item in all().iter().flat_map(|protection| select(protection.vocabulary())) {
         if !items.contains(&item) {
             items.push(item);
         }

@@ -1,4 +1,6 @@
-//! Resolves the protection id in a stored plan.
+//! Resolves the protection id in a stored plan to one of the registered protections.
+//!
+//! An id that is not registered resolves to [`UnknownProtection`], whose only job is to explain the problem.
 
 use super::all;
 use crate::invariants::InvariantSelection;
@@ -20,25 +22,30 @@ impl Plan {
     }
 }
 
-/// An unknown id is accepted here and rejected by [`Plan::check`], so that it is not reported as a damaged file.
+/// An unknown id is accepted here and rejected by [`Plan::check`], so that it is not reported as a damaged
+/// file.
 impl<'de> Deserialize<'de> for Protected {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let id = String::deserialize(deserializer)?;
-        Ok(all().iter().copied().find(|known| known.id() == id).unwrap_or_else(|| Unknown(id).into()))
+        let registered = all().iter().copied().find(|known| known.id() == id);
+        Ok(registered.unwrap_or_else(|| UnknownProtection { id }.into()))
     }
 }
 
-/// Stands in for a protection that is not registered. It rejects every plan.
-struct Unknown(String);
+/// Stands in for a protection that is not registered. It rejects every plan, so the callbacks of a run are
+/// never called.
+struct UnknownProtection {
+    id: String,
+}
 
-impl Protection for Unknown {
+impl Protection for UnknownProtection {
     fn id(&self) -> &str {
-        &self.0
+        &self.id
     }
 
     fn vocabulary(&self) -> &Vocabulary {
-        static NONE: LazyLock<Vocabulary> = LazyLock::new(Vocabulary::default);
-        &NONE
+        static EMPTY: LazyLock<Vocabulary> = LazyLock::new(Vocabulary::default);
+        &EMPTY
     }
 
     fn set_up(&self, plan: &Arc<Plan>, _: &InvariantSelection) -> Result<Setup, PlanError> {
@@ -54,14 +61,15 @@ impl Protection for Unknown {
     fn received(&self, _: &mut World, _: Frame, _: bool) {}
 
     fn check(&self, _: &Plan) -> Result<(), PlanError> {
-        if self.0 == crate::protection::EXTERNAL_ID {
+        if self.id == crate::protection::EXTERNAL_ID {
             return Err(PlanError::wrong(
                 "plan",
                 "it tests an external program; add `-- COMMAND` to the command line",
             ));
         }
         let known: Vec<String> = all().iter().map(|known| format!("{:?}", known.id())).collect();
-        let what = format!("this build has no protection called {:?}, only {}", self.0, known.join(" and "));
-        Err(PlanError::wrong("plan", what))
+        let message =
+            format!("this build has no protection called {:?}, only {}", self.id, known.join(" and "));
+        Err(PlanError::wrong("plan", message))
     }
 }

@@ -1,4 +1,8 @@
-//! Observed events of link-local namespaces, delegation references, chunks and the mailbox.
+//! Events that the simulator observes in a streams node's transport and application: link-local namespaces,
+//! delegation references, chunks and the mailbox.
+//!
+//! The *mailbox* holds the messages that were dispatched to the application and are not handled yet. A
+//! *tombstone* remembers a completed chunked message, so that its late chunks do not start it again.
 
 use crate::units::{FrameNumber, MessageId, NodeId};
 use groundhog_engine::host::observe::Encode;
@@ -38,7 +42,8 @@ pub enum LinkEvent {
         /// The number of references, at most two.
         references: u8,
     },
-    /// A receiver reported to a sender whether it has cached a delegation that arrived inline.
+    /// A receiver reported to a sender whether it has cached a delegation that arrived in full. If it has,
+    /// the sender may use a reference from now on.
     Told {
         /// The sender.
         peer: NodeId,
@@ -80,18 +85,32 @@ impl LinkEvent {
     }
 }
 
-/// Encodes the fields unambiguously: a tag, the message, five numbers, a text and, for `Acted`, the digest.
+/// Encodes the event for the run's fingerprint. Every variant has the same layout: its tag, the message, five
+/// numbers padded with zeros, and a text. `Acted` appends its digest.
 impl Encode for LinkEvent {
     fn encode(&self, out: &mut Vec<u8>) {
-        let (tag, numbers, text): (u8, [u64; 5], &str) = match self {
-            Self::Acted { refused, .. } => (0, [refused.is_some().into(), 0, 0, 0, 0], refused.unwrap_or("")),
-            Self::Referenced { to, references, .. } => (1, [to.0.into(), (*references).into(), 0, 0, 0], ""),
-            Self::Resolved { frame, references } => (2, [frame.0, (*references).into(), 0, 0, 0], ""),
-            Self::Told { peer, known } => (3, [peer.0.into(), (*known).into(), 0, 0, 0], ""),
-            Self::Chunk { outcome, cost_bytes, pending, expired, overflowed, .. } => {
-                (4, [*cost_bytes, (*pending).into(), (*expired).into(), (*overflowed).into(), 0], outcome)
+        let tag: u8 = match self {
+            Self::Acted { .. } => 0,
+            Self::Referenced { .. } => 1,
+            Self::Resolved { .. } => 2,
+            Self::Told { .. } => 3,
+            Self::Chunk { .. } => 4,
+            Self::Dropped { .. } => 5,
+        };
+        let numbers: [u64; 5] = match *self {
+            Self::Acted { refused, .. } => [refused.is_some().into(), 0, 0, 0, 0],
+            Self::Referenced { to, references, .. } => [to.0.into(), references.into(), 0, 0, 0],
+            Self::Resolved { frame, references } => [frame.0, references.into(), 0, 0, 0],
+            Self::Told { peer, known } => [peer.0.into(), known.into(), 0, 0, 0],
+            Self::Chunk { cost_bytes, pending, expired, overflowed, .. } => {
+                [cost_bytes, pending.into(), expired.into(), overflowed.into(), 0]
             }
-            Self::Dropped { .. } => (5, [0; 5], ""),
+            Self::Dropped { .. } => [0; 5],
+        };
+        let text: &str = match *self {
+            Self::Acted { refused: Some(reason), .. } => reason,
+            Self::Chunk { outcome, .. } => outcome,
+            _ => "",
         };
         (tag, self.message()).encode(out);
         numbers.iter().for_each(|number| number.encode(out));

@@ -1,11 +1,15 @@
-//! The causes of loss that are specific to streams.
+//! The causes for which a message can be lost that are specific to streams.
+//!
+//! The arguments of [`LossCause::new`] are a unique number, a strength and the id in reports. If the copies
+//! of a message are lost for different causes, the strongest cause counts. Losses after admission are the
+//! strongest, because they make later copies replays. Refusals come next, then losses in transit.
 
 use crate::ledger::loss::LossCause;
 
 impl LossCause {
-    /// The caller gave up waiting for its reservation or its admission.
+    /// The caller gave up waiting for the message's sequence number or for its admission.
     pub const CALLER_GONE: Self = Self::new(4, 11, "caller-gone");
-    /// The batch of its reservation or admission failed.
+    /// The batch that was to reserve its sequence number, or to admit it, failed.
     pub const FAILED_BATCH: Self = Self::new(5, 9, "failed-batch");
     /// Refused by verdict: replay, fork or stale.
     pub const VERDICT: Self = Self::new(7, 7, "verdict");
@@ -25,6 +29,6 @@ impl LossCause {
     pub const LOST_AT_CARRIERS: Self = Self::new(15, 5, "lost-at-carriers");
     /// No member closer to its destination was known, or no connection could be opened.
     pub const NO_ROUTE: Self = Self::new(16, 5, "no-route");
-    /// It used up its hop budget on the ring.
+    /// It reached the maximum number of hops on the ring.
     pub const HOP_BUDGET: Self = Self::new(17, 5, "hop-budget");
 }

@@ -1,4 +1,12 @@
-//! The observed events of streams, and the typed event that its monitors read.
+//! The events of a streams run.
+//!
+//! - [`Observed`] events are recorded by the simulator around a node's engine, so they do not depend on the
+//!   engine reporting correctly.
+//! - [`Event`] is what invariants read. It sorts the ledger's type-erased events by their source: the
+//!   simulated [`World`], an observation, or the engine.
+//!
+//! In all events, `life` is the number of the node's boot. `message` is the workload's message, or `None` for
+//! an adversary's traffic.
 
 pub mod link;
 pub mod loss;
@@ -23,6 +31,8 @@ use std::any::Any;
 use std::fmt;
 use transaction::{Answer, MailStep, Passage, Transaction};
 
+// Each variant is declared as `Name = NUMBER "id" { fields }`. The number identifies its kind in event masks
+// and in the fingerprint, and the id names it in timelines.
 groundhog_engine::events! {
     /// An event of a streams node that is observed outside its engine.
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
@@ -124,6 +134,7 @@ groundhog_engine::events! {
     SecondRuntime = 61 "second-runtime" { node: NodeId, of: NodeId, };
 }
 
+/// The network knows a class only as the index of its lane.
 impl From<Class> for Lane {
     fn from(class: Class) -> Self {
         Self(class as u8)
@@ -140,7 +151,8 @@ impl From<Lane> for Class {
 pub const LANES: &[&str] =
     &[Class::Control.id(), Class::Storage.id(), Class::E2e.id(), Class::Application.id()];
 
-/// Builds the `EventMask` of the listed event kinds.
+/// Builds the `EventMask` of the listed event kinds, as in `kinds![World::FrameSent, Seen::Arrived]`. The
+/// prefix is the event's source. `Seen` stands for [`Observed`].
 macro_rules! kinds {
     (@ World $event:ident) => { $crate::ledger::event::EventKind::$event as u8 };
     (@ Seen $event:ident) => { $crate::protections::streams::event::ObservedKind::$event as u8 };
@@ -162,6 +174,7 @@ pub struct Freed {
     pub under_way: u32,
 }
 
+// The fingerprint encodes a `Freed` as one number, with the slot in the low 16 bits.
 groundhog_engine::encoded! {
     number Freed: |freed| u64::from(freed.under_way) << 16 | u64::from(freed.slot.get());
 }
@@ -198,10 +211,13 @@ impl<'a> Event<'a> {
     #[inline]
     pub fn read(event: &World<'a>) -> Option<Self> {
         Some(match *event {
-            World::Seen { event } => Self::Seen(*(event as &dyn Any).downcast_ref()?),
+            World::Seen { event } => {
+                let observed: &Observed = (event as &dyn Any).downcast_ref()?;
+                Self::Seen(*observed)
+            }
             World::Engine { node, life, event } => {
-                let event = Report::Own(*(event as &dyn Any).downcast_ref()?);
-                Self::Engine { node, life, event }
+                let reported: &EngineEvent = (event as &dyn Any).downcast_ref()?;
+                Self::Engine { node, life, event: Report::Own(*reported) }
             }
             World::Commit { node, life, event } => Self::Engine { node, life, event: Report::Commit(event) },
             other => Self::World(other),
@@ -230,6 +246,7 @@ impl<'a> Event<'a> {
 }
 
 impl Observation for Observed {
+    /// The node and the boot at which the event happened.
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         match *self {
             Self::ReserveAnswered { node, life, .. }
@@ -260,28 +277,34 @@ impl Observation for Observed {
 }
 
 impl Reported for Observed {
-    fn say(&self, out: &mut dyn fmt::Write, whose: Whose<'_>) -> fmt::Result {
+    /// Writes the details of the event's timeline line. `node_of` maps an account to its node's number.
+    fn say(&self, out: &mut dyn fmt::Write, node_of: Whose<'_>) -> fmt::Result {
         match *self {
             Self::ReserveAnswered { message, answer, refusal, .. } => {
                 write!(out, "message {message}")?;
-                answer.map_or(Ok(()), |sequence| write!(out, " got #{sequence}"))?;
-                refusal.map_or(Ok(()), |refusal| write!(out, " refused: {refusal}"))
+                if let Some(sequence) = answer {
+                    write!(out, " got #{sequence}")?;
+                }
+                if let Some(refusal) = refusal {
+                    write!(out, " refused: {refusal}")?;
+                }
+                Ok(())
             }
             Self::Exposed { message, transaction, .. } => {
-                write!(out, "{}{}", transaction.named(whose), MessageSuffix(Some(message)))
+                write!(out, "{}{}", transaction.named(node_of), MessageSuffix(Some(message)))
             }
             Self::Relayed { message, .. } => write!(out, "{}", MessageSuffix(message)),
             Self::Unverified { message, reason, .. } => write!(out, "{reason}{}", MessageSuffix(message)),
             Self::Arrived { wall, transaction, passage, .. } => {
                 let honest = if passage.honest { " honest" } else { "" };
-                write!(out, "{}{honest}{} wall {wall}", transaction.named(whose), passage.copied())
+                write!(out, "{}{honest}{} wall {wall}", transaction.named(node_of), passage.copied())
             }
             Self::Answered { transaction, passage, answer, .. } => {
-                write!(out, "{}{answer}{}", transaction.named(whose), passage.copied())
+                write!(out, "{}{answer}{}", transaction.named(node_of), passage.copied())
             }
-            Self::AdmissionAbandoned { transaction, .. } => out.write_str(&transaction.named(whose)),
+            Self::AdmissionAbandoned { transaction, .. } => out.write_str(&transaction.named(node_of)),
             Self::Dispatched { transaction, verdict, .. } => {
-                write!(out, "{} {}", transaction.named(whose), verdict.id())
+                write!(out, "{} {}", transaction.named(node_of), verdict.id())
             }
             Self::Handled { message, class, .. } => write!(out, "{class}{}", MessageSuffix(message)),
             Self::ConnectionAdmitted { peer, slot, .. } => write!(out, "to n{} on {slot}", peer.0),
@@ -290,7 +313,7 @@ impl Reported for Observed {
                 if under_way > 0 { write!(out, ", {under_way} under way") } else { Ok(()) }
             }
             Self::Mail { message, transaction, step, .. } => {
-                write!(out, "{} {step}{}", transaction.named(whose), MessageSuffix(message))
+                write!(out, "{} {step}{}", transaction.named(node_of), MessageSuffix(message))
             }
             Self::Link { event, .. } => match event.message() {
                 Some(message) => write!(out, "message {message}: {event}"),
@@ -305,7 +328,7 @@ impl Reported for Observed {
                 write!(out, "{} to n{}, hop {hops}{view}", MessageSuffix(message), next.0)
             }
             Self::HandedOff { to, mails, .. } => write!(out, "to n{}, with {mails} mails", to.0),
-            Self::SecondRuntime { of, .. } => write!(out, "a copy of n{}", of.0),
+            Self::SecondRuntime { of: original, .. } => write!(out, "a copy of n{}", original.0),
         }
     }
 }

@@ -1,6 +1,9 @@
-//! Event fields that describe a transaction, its route and the result of its admission.
+//! Event fields that describe a transaction, its route, the result of its admission and its handling as mail.
+//!
+//! `Display` gives their text in a timeline. [`Encode`] gives the bytes that are hashed into the run's
+//! fingerprint; for an enum, the first byte is an arbitrary tag that distinguishes the variants.
 
-use crate::ledger::event::Copy as OfCopy;
+use crate::ledger::event::Copy as CopySuffix;
 use crate::units::NodeId;
 use crate::world::network::REPLAYED;
 use groundhog_engine::host::observe::{Encode, Whose, number};
@@ -23,9 +26,10 @@ pub struct Transaction {
 }
 
 impl Transaction {
-    /// Formats its stream and sequence, such as `n1->n3/control#41`.
-    pub fn named(&self, whose: Whose<'_>) -> String {
-        format!("{}#{}", self.stream.named(whose), self.sequence)
+    /// Formats its stream and sequence, such as `n1->n3/control#41`. `node_of` maps an account to its
+    /// node's number.
+    pub fn named(&self, node_of: Whose<'_>) -> String {
+        format!("{}#{}", self.stream.named(node_of), self.sequence)
     }
 }
 
@@ -39,8 +43,9 @@ pub struct Passage {
     /// The workload's copy number, from 0. It is [`REPLAYED`] for an adversary's frame, and `REPLAYED - 1`
     /// for mail from the relay inbox.
     pub copy: u32,
-    /// The generation of the connection from its origin, if that connection's in-memory window checks it.
-    /// This requires a declared namespace and a connection that is still open.
+    /// For link-local traffic, which only its connection's in-memory window checks: the generation of that
+    /// connection. Generations number the successive connections between two nodes. Traffic is link-local
+    /// only in a declared namespace, and while the connection from its origin is open.
     pub link: Option<u32>,
 }
 
@@ -55,7 +60,11 @@ impl Passage {
 
     /// Describes the copy, as a suffix for a timeline line.
     pub fn copied(&self) -> String {
-        if self.is_from_inbox() { " from the relay inbox".to_owned() } else { OfCopy(self.copy).to_string() }
+        if self.is_from_inbox() {
+            " from the relay inbox".to_owned()
+        } else {
+            CopySuffix(self.copy).to_string()
+        }
     }
 }
 
@@ -157,9 +166,13 @@ impl Encode for Transaction {
 impl Encode for Passage {
     #[inline]
     fn encode(&self, out: &mut Vec<u8>) {
-        out.push(u8::from(self.honest) | u8::from(self.link.is_some()) << 1);
+        let honest_flag = u8::from(self.honest);
+        let link_flag = u8::from(self.link.is_some()) << 1;
+        out.push(honest_flag | link_flag);
         number(u64::from(self.copy), out);
-        self.link.into_iter().for_each(|link| link.encode(out));
+        if let Some(generation) = self.link {
+            generation.encode(out);
+        }
     }
 }
 
@@ -177,8 +190,9 @@ impl fmt::Display for Answer {
 
 impl Encode for Answer {
     fn encode(&self, out: &mut Vec<u8>) {
+        const FIRST_VERDICT_TAG: u8 = 4;
         match self {
-            Self::Verdict(verdict) => out.push(4 + *verdict as u8),
+            Self::Verdict(verdict) => out.push(FIRST_VERDICT_TAG + *verdict as u8),
             Self::Refused(reason) => (0_u8, *reason).encode(out),
             Self::FailedBatch => out.push(1),
             Self::Unscheduled => out.push(2),

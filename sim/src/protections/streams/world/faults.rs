@@ -1,7 +1,10 @@
-//! Faults specific to streams: stalled handlers, tampering with a store, restored backups and second runtimes.
+//! Faults specific to streams: stalled handlers, tampering with a store, restored backups and second
+//! runtimes.
 //!
-//! Changes to a store are durable immediately, and the engine is not notified. A second runtime shares a node's
-//! account and starts from a copy of its durable data, with its own clock, processor and connections.
+//! Changes to a store are durable immediately, and the engine is not notified. A second runtime shares a
+//! node's account and starts from a copy of its durable data, with its own clock, processor and connections.
+//!
+//! `index` is the position of a fault or an action in the plan.
 
 use super::prelude::*;
 use super::store_editor::StoreEditor;
@@ -14,7 +17,8 @@ use groundhog_engine::store::name::record_name;
 use groundhog_engine::streams::record::storage_key;
 
 impl StreamsWorld<'_> {
-    /// Starts a fault, stopping the node first if the plan says so. Returns whether the world must schedule its end.
+    /// Starts a fault, stopping the node first if the plan says so. Returns whether the world must schedule
+    /// its end.
     pub(super) fn begin_own_fault(&mut self, index: usize) -> bool {
         let plan = Arc::clone(&self.streams().plan);
         let fault = &plan.faults[index];
@@ -22,31 +26,34 @@ impl StreamsWorld<'_> {
         let (node, act, stopped_us) = match plan.own(fault).expect("the plan was checked") {
             OwnFault::Store { node, act, stopped_us } => (*node, act, *stopped_us),
             OwnFault::StallHandler { node, class } => {
-                self.node_state(*node).stalls[class.index()] += 1;
+                self.node_state(*node).handler_stalls[class.index()] += 1;
                 return true;
             }
         };
-        let lasts = matches!(act, StoreAct::LowerBudget { .. });
-        let stops = stopped_us > 0 && self.is_up(node);
-        if stops {
-            if !lasts {
+        // A lowered budget lasts until the world ends the fault. Any other act ends when the node that it
+        // stopped boots again, or immediately if it stopped none.
+        let has_planned_end = matches!(act, StoreAct::LowerBudget { .. });
+        let stops_node = stopped_us > 0 && self.is_up(node);
+        if stops_node {
+            if !has_planned_end {
                 self.end_fault_at_boot(node, Some(index));
             }
             self.crash_for_fault(index, node, Death::Process, stopped_us);
         }
-        let rewrite = Rewrite::of(&fault.kind).expect("the plan was checked").map(|(rewrite, _)| rewrite);
+        let rewrite_option = Rewrite::of(&fault.kind).expect("the plan was checked");
+        let rewrite = rewrite_option.map(|(rewrite, _record)| rewrite);
         self.tamper_with_store(node, fault.id, act, rewrite);
-        if !stops && !lasts {
+        if !stops_node && !has_planned_end {
             self.end_fault(index);
         }
-        lasts
+        has_planned_end
     }
 
     /// A store's budget is fixed at boot, so restoring it restarts the node.
     fn restore_budget(&mut self, node: NodeId) {
-        self.node_state(node).budget_bytes = None;
+        self.node_state(node).lowered_budget_bytes = None;
         if self.is_up(node) && self.node_state(node).has_low_budget {
-            self.crash_and_reboot(node, Death::Process, 0);
+            self.crash_without_downtime(node);
         }
     }
 
@@ -62,69 +69,73 @@ impl StreamsWorld<'_> {
                     }
                 }
             }
+            // The fault has ended, so the next boot must not end it again.
             OwnFault::Store { node, .. } => self.end_fault_at_boot(*node, None),
             OwnFault::StallHandler { node, class } => {
-                let stalls = &mut self.node_state(*node).stalls[class.index()];
-                *stalls -= 1;
-                if *stalls == 0 {
+                let active_stalls = &mut self.node_state(*node).handler_stalls[class.index()];
+                *active_stalls -= 1;
+                if *active_stalls == 0 {
+                    // Wake the handlers that wait for the end of this class's stall.
                     self.release(*node, *class as u8);
                 }
             }
         }
     }
 
-    /// Boots `node` as a second runtime of `of`.
-    pub(super) fn begin_second_runtime(&mut self, node: NodeId, of: NodeId) {
-        self.copy_durable_data(of, node);
-        let first = self.node_state(of);
+    /// Boots `node` as a second runtime of `original`.
+    pub(super) fn begin_second_runtime(&mut self, node: NodeId, original: NodeId) {
+        self.copy_durable_data(original, node);
+        let first = self.node_state(original);
         let identity = first.identity.clone();
-        let budget_bytes = first.budget_bytes;
+        let lowered_budget_bytes = first.lowered_budget_bytes;
         let second = self.node_state(node);
         second.identity = identity;
-        second.budget_bytes = budget_bytes;
-        second.belongs = true;
-        self.see(&Observed::SecondRuntime { node, of });
+        second.lowered_budget_bytes = lowered_budget_bytes;
+        second.should_run = true;
+        self.record_observed(&Observed::SecondRuntime { node, of: original });
         let now = self.now();
         self.boot_at(now, node);
     }
 
     /// Stops a second runtime permanently.
     pub(super) fn end_second_runtime(&mut self, node: NodeId) {
-        self.node_state(node).belongs = false;
+        self.node_state(node).should_run = false;
         if self.is_up(node) {
-            self.crash_and_reboot(node, Death::Process, 0);
+            self.crash_without_downtime(node);
         }
     }
 
-    /// Takes a backup at ordinal 0 and restores it at ordinal 1.
-    pub(super) fn put_back(&mut self, action: &Action, index: u32, ordinal: u32, down_us: u64) {
+    /// Runs a restore action, which runs twice. At `ordinal` 0 it backs up the node's disk. At 1, the
+    /// action's planned time, it restores the backup and keeps the node down for `down_us`.
+    pub(super) fn back_up_or_restore(&mut self, action: &Action, index: u32, ordinal: u32, down_us: u64) {
         let node = action.node;
         if ordinal == 0 {
-            let copy = self.disk(node).clone();
-            self.streams_mut().backups.insert(action.id, Box::new(copy));
+            let backup = self.disk(node).clone();
+            self.streams_mut().backups.insert(action.id, Box::new(backup));
             self.act_again(SimTime::from_us(action.at_us), index, 1);
-        } else if let Some(copy) = self.streams_mut().backups.remove(&action.id) {
-            self.restore_disk(node, *copy, down_us);
+        } else if let Some(backup) = self.streams_mut().backups.remove(&action.id) {
+            self.restore_disk(node, *backup, down_us);
         }
     }
 
+    /// Performs `act` on the node's store, and records its effects as those of `fault`.
     fn tamper_with_store(&mut self, node: NodeId, fault: FaultId, act: &StoreAct, rewrite: Option<Rewrite>) {
         let budget_bytes = self.streams().plan.config.store_budget_bytes;
         let root = super::node::store_root();
         let network_id = NetworkId(self.streams().plan.config.network_id);
-        let name = |of: &RecordOf| {
-            let origin = self.did(of.origin);
-            let destination = self.did(of.destination);
-            let stream = StreamKey { network_id, origin, destination, class: of.class };
-            record_name(&storage_key(of.table, &stream))
+        let name_of = |record: &RecordOf| {
+            let origin = self.account_of(record.origin);
+            let destination = self.account_of(record.destination);
+            let stream = StreamKey { network_id, origin, destination, class: record.class };
+            record_name(&storage_key(record.table, &stream))
         };
-        let names: Vec<RecordName> = act.records().iter().map(name).collect();
+        let names: Vec<RecordName> = act.records().iter().map(name_of).collect();
         if !self.is_up(node) {
             // The operator remounts a file system that has turned read-only.
             self.disk_mut(node).start_life();
         }
         if let StoreAct::LowerBudget { to_bytes } = act {
-            self.node_state(node).budget_bytes = Some(*to_bytes);
+            self.node_state(node).lowered_budget_bytes = Some(*to_bytes);
         }
         self.tamper_with_disk(node, Some(fault), |disk| {
             StoreEditor { disk, root, budget_bytes }.perform(act, &names, rewrite);

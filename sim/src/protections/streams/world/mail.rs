@@ -1,10 +1,14 @@
 //! The carriers that hold mail for absent nodes.
 //!
-//! A carrier's storage is separate from the simulated disk. It survives crashes and is reachable while its node is
-//! up. Storing and fetching mail take no simulated time; verifying and admitting it do.
+//! A carrier's storage is separate from the simulated disk. It survives crashes and is reachable while its
+//! node is up. Storing and fetching mail take no simulated time; verifying and admitting it do.
+//!
+//! A node that cannot route a message gives it to a holder, which admits it and replicates it to other
+//! carriers. The destination later reads its inbox in a *drain pass*, and deletes each mail once its
+//! application has taken it. Each step is recorded as a [`MailStep`].
 
 use super::prelude::*;
-use super::traffic::Queued;
+use super::sending::QueuedFrame;
 use crate::protections::streams::MailAct;
 use crate::protections::streams::event::transaction::{MailGone, MailStep, Transaction};
 use groundhog_engine::streams::inbox::{Fetched, HeldMail, PushedOut, copies};
@@ -13,15 +17,36 @@ use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
 /// Mail does not cross a link, so its frame numbers start above those of the network.
-const FRAMES_FROM: u64 = 1 << 61;
+const FIRST_MAIL_FRAME: u64 = 1 << 61;
 
 /// Identifies one mail.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Letter {
+pub(super) struct MailId {
     /// The workload's message, or `None` for an adversary's mail.
     pub message: Option<MessageId>,
     /// The signed transaction.
     pub transaction: Transaction,
+}
+
+/// A mail that a carrier has held at some time.
+pub(super) struct KnownMail {
+    mail_id: MailId,
+    /// Whether the latest recorded event has it on a carrier.
+    is_held: bool,
+}
+
+/// The carriers that an action has made unreachable for one node.
+pub(super) struct UnreachableCarriers {
+    pub until: SimTime,
+    pub carriers: Vec<NodeId>,
+}
+
+/// What the application should do about its oldest untaken mail.
+pub(super) enum NextTake {
+    /// Take this mail now.
+    Now(MailId),
+    /// Ask again when the mail is due.
+    Later { wait_ns: u64 },
 }
 
 impl StreamsWorld<'_> {
@@ -42,36 +67,45 @@ impl StreamsWorld<'_> {
         if plan.ring.is_some() { nodes[node.index()].member.present } else { self.is_ready(node) }
     }
 
-    /// Gives mail to the first carrier that `by` knows, which admits and holds it. Returns `false` if there is none.
-    pub(super) fn hand_over(&mut self, by: NodeId, queued: &Queued) -> bool {
-        let &Queued { message, ref bytes, tag: Tag { name, .. } } = queued;
-        let holder = self.carriers(by, name.destination, |node| self.is_ready(node)).next();
+    /// Gives mail to the first carrier that `sender` knows, which admits and holds it. Returns `false` if
+    /// there is none.
+    pub(super) fn give_to_holder(&mut self, sender: NodeId, queued: &QueuedFrame) -> bool {
+        let &QueuedFrame { message, ref bytes, tag: FrameTag { name, .. } } = queued;
+        let holder = self.carriers(sender, name.destination, |node| self.is_ready(node)).next();
         let Some(holder) = holder else { return false };
         let handed_over = &mut self.streams_mut().mails_handed_over;
         *handed_over += 1;
-        let frame = FrameNumber(FRAMES_FROM + *handed_over);
-        let copy = message.map_or(REPLAYED, |_| name.copy);
-        let alone = Inbound::alone(frame, bytes.clone(), Tag::alone(name, self.now()));
-        let inbound = Inbound { message, copy, duplicate: false, is_mail: true, ..alone };
-        self.hand_to_lane(by, holder, Box::new(inbound));
+        let frame = FrameNumber(FIRST_MAIL_FRAME + *handed_over);
+        let copy = if message.is_some() { name.copy } else { REPLAYED };
+        let defaults = Inbound::without_connection(frame, bytes.clone(), FrameTag::new(name, self.now()));
+        let inbound = Inbound { message, copy, duplicate: false, is_mail: true, ..defaults };
+        self.push_to_lane(sender, holder, Box::new(inbound));
         true
     }
 
     /// Stores mail that its holder has admitted.
-    pub(super) fn hold_mail(&mut self, holder: NodeId, inbound: &Inbound, letter: Letter, payload: &Payload) {
-        let Letter { message, transaction } = letter;
+    pub(super) fn hold_mail(
+        &mut self,
+        holder: NodeId,
+        inbound: &Inbound,
+        mail_id: MailId,
+        payload: &Payload,
+    ) {
+        let MailId { message, transaction } = mail_id;
         let to = inbound.tag.name.destination;
         self.expire_mail();
         let (step, pushed_out) = self.replicate_mail(holder, to, payload, &transaction.digest);
         if let MailStep::Held { .. } = step {
-            let known = self.streams_mut().letters.insert((to, transaction.digest), (letter, true));
-            if !known.is_some_and(|(_, is_kept)| is_kept) {
+            let known = KnownMail { mail_id, is_held: true };
+            let previous = self.streams_mut().known_mail.insert((to, transaction.digest), known);
+            let was_held = previous.is_some_and(|previous| previous.is_held);
+            if !was_held {
                 self.node_state(to).mails_waiting += 1;
             }
         }
-        self.record_mail(to, letter, step);
+        self.record_mail(to, mail_id, step);
         if matches!(step, MailStep::HoldRefused { .. }) {
-            self.not_sent(message, inbound.copy, holder, LossCause::HOLD_REFUSED);
+            self.record_not_sent(message, inbound.copy, holder, LossCause::HOLD_REFUSED);
         }
         // The ledger must see the new mail before the evictions that it caused.
         self.record_mail_gone(to, pushed_out, MailGone::PushedOut);
@@ -87,24 +121,24 @@ impl StreamsWorld<'_> {
         digest: &Digest,
     ) -> (MailStep, Vec<Digest>) {
         let others = self.carriers(holder, to, |node| node != holder && self.is_ready(node));
-        let chain = std::iter::once(holder).chain(others).take(copies(self.streams().bugs));
-        let chain: Vec<NodeId> = chain.collect();
+        let max_copies = copies(self.streams().bugs);
+        let replicas: Vec<NodeId> = std::iter::once(holder).chain(others).take(max_copies).collect();
         let network_id = NetworkId(self.streams().plan.config.network_id);
         let crypto = self.streams().plan.crypto;
         let signer = self.signer(holder);
         let held = HeldMail::sign(payload.clone(), self.wall_now(holder), &signer, network_id, crypto);
-        let did = self.did(to);
-        let asked = chain.len() as u8;
+        let account = self.account_of(to);
+        let asked = replicas.len() as u8;
         let mut copies = 0;
         let mut pushed_out = Vec::new();
-        for node in chain {
+        for node in replicas {
             let now = self.wall_now(node);
-            match self.node_state(node).carrier.hold(did, *digest, held.encoded(), now) {
-                Ok(others) => {
+            match self.node_state(node).carrier.hold(account, *digest, held.encoded(), now) {
+                Ok(evicted) => {
                     copies += 1;
                     self.sample_carrier(node);
                     self.streams_mut().mail_expiry.invalidate(node);
-                    pushed_out.extend(others.into_iter().map(|other| other.digest));
+                    pushed_out.extend(evicted.into_iter().map(|mail| mail.digest));
                 }
                 Err(_) if node == holder => return (MailStep::HoldRefused { reason: "no-room" }, pushed_out),
                 Err(_) => {}
@@ -115,96 +149,111 @@ impl StreamsWorld<'_> {
 
     /// Starts a drain pass if mail is waiting, or was waiting at the previous maintenance pass.
     pub(super) fn drain_at_maintenance(&mut self, node: NodeId) {
-        let NodeState { life, mails_waiting, .. } = self.node_state(node);
-        let waits = *mails_waiting > 0;
-        let is_due = std::mem::replace(&mut life.drained, waits) || waits;
-        if is_due && life.drain.waiting.is_empty() {
-            life.drain.push(());
+        let NodeState { volatile, mails_waiting, .. } = self.node_state(node);
+        let has_mail = *mails_waiting > 0;
+        let had_mail = std::mem::replace(&mut volatile.had_mail_at_maintenance, has_mail);
+        let is_requested = !volatile.drain_requests.waiting.is_empty();
+        if (has_mail || had_mail) && !is_requested {
+            volatile.drain_requests.push(());
         }
     }
 
     /// Reads a node's mail from the carriers that it can reach.
-    pub(super) fn read_inbox(&mut self, node: NodeId) -> Vec<(Letter, Bytes)> {
+    pub(super) fn read_inbox(&mut self, node: NodeId) -> Vec<(MailId, Bytes)> {
         self.expire_mail();
-        let did = self.did(node);
-        let mut found: IndexMap<Digest, Bytes, FxBuildHasher> = IndexMap::default();
+        let account = self.account_of(node);
+        let mut mail_by_digest: IndexMap<Digest, Bytes, FxBuildHasher> = IndexMap::default();
         let carriers = self.carriers(node, node, |carrier| self.reaches(node, carrier));
         for carrier in carriers.take(copies(self.streams().bugs)).collect::<Vec<_>>() {
-            for Fetched { digest, mail, .. } in self.node_state(carrier).carrier.read(did) {
-                found.entry(digest).or_insert(mail);
+            for Fetched { digest, mail, .. } in self.node_state(carrier).carrier.read(account) {
+                mail_by_digest.entry(digest).or_insert(mail);
             }
         }
-        let letters = &self.streams().letters;
-        found.into_iter().filter_map(|(digest, mail)| Some((letters.get(&(node, digest))?.0, mail))).collect()
+        let known_mail = &self.streams().known_mail;
+        let identify = |(digest, bytes): (Digest, Bytes)| {
+            let known = known_mail.get(&(node, digest))?;
+            Some((known.mail_id, bytes))
+        };
+        mail_by_digest.into_iter().filter_map(identify).collect()
     }
 
     /// Whether the carrier is up and no action has made it unreachable for the node.
     fn reaches(&self, node: NodeId, carrier: NodeId) -> bool {
-        let (until, unreachable) = &self.streams().nodes[node.index()].unreachable;
-        self.is_ready(carrier) && !(self.now() < *until && unreachable.contains(&carrier))
+        let unreachable = &self.streams().nodes[node.index()].unreachable;
+        let is_cut_off = || self.now() < unreachable.until && unreachable.carriers.contains(&carrier);
+        self.is_ready(carrier) && !is_cut_off()
     }
 
-    /// The carriers for `of` that are `up`, in ring order according to the view of `by`. Never includes `of`.
-    /// Without a ring, every node is a carrier.
-    fn carriers(&self, by: NodeId, of: NodeId, up: impl Fn(NodeId) -> bool) -> impl Iterator<Item = NodeId> {
-        let RunState { plan, order, nodes, .. } = self.streams();
+    /// The available carriers of mail for `destination`, in ring order according to the members that `viewer`
+    /// knows. Never includes `destination`. Without a ring, every node is a carrier.
+    fn carriers(
+        &self,
+        viewer: NodeId,
+        destination: NodeId,
+        is_available: impl Fn(NodeId) -> bool,
+    ) -> impl Iterator<Item = NodeId> {
+        let RunState { plan, ring_order, nodes, .. } = self.streams();
         let members: Box<dyn Iterator<Item = NodeId>> = if plan.ring.is_some() {
-            Box::new(nodes[by.index()].member.view.holders_of(order, by, order.position(of)))
+            let view = &nodes[viewer.index()].member.view;
+            Box::new(view.holders_of(ring_order, viewer, ring_order.position(destination)))
         } else {
-            Box::new(order.after(of))
+            Box::new(ring_order.after(destination))
         };
-        members.filter(move |node| *node != of && up(*node))
+        members.filter(move |node| *node != destination && is_available(*node))
     }
 
     /// Deletes a mail from every carrier that its destination can reach.
     pub(super) fn delete_mail(&mut self, node: NodeId, digest: &Digest) {
-        let did = self.did(node);
+        let account = self.account_of(node);
         for carrier in (0..self.streams().nodes.len()).map(|index| NodeId(index as u16)) {
             if self.reaches(node, carrier) {
-                self.node_state(carrier).carrier.remove(did, digest);
+                self.node_state(carrier).carrier.remove(account, digest);
             }
         }
         self.record_mail_gone(node, [*digest], MailGone::Fetched);
     }
 
-    /// Returns the next mail for the application to take, or as `Err` the nanoseconds until it is due.
-    pub(super) fn next_to_take(&mut self, node: NodeId, waker: &Waker) -> Poll<Result<Letter, u64>> {
+    /// Polls for the next mail that the application takes. A mail is due at a fixed delay after its dispatch.
+    /// Pending if there is no mail, or while the application takes none.
+    pub(super) fn next_to_take(&mut self, node: NodeId, waker: &Waker) -> Poll<NextTake> {
         let now = self.now();
-        let NodeState { life, takes_after_us, .. } = self.node_state(node);
-        let (Some(after_us), Some((since, _))) = (*takes_after_us, life.untaken.waiting.front()) else {
-            return life.untaken.park(waker);
+        let NodeState { volatile, take_delay_us, .. } = self.node_state(node);
+        let Some(delay_us) = *take_delay_us else { return volatile.untaken.park(waker) };
+        let Some(&(dispatched_at, _)) = volatile.untaken.waiting.front() else {
+            return volatile.untaken.park(waker);
         };
-        let due = since.plus_ns(after_us.saturating_mul(1_000));
-        if due > now {
-            return Poll::Ready(Err(due.0 - now.0));
+        let due_at = dispatched_at.plus_ns(delay_us.saturating_mul(1_000));
+        if due_at > now {
+            return Poll::Ready(NextTake::Later { wait_ns: due_at.0 - now.0 });
         }
-        life.untaken.pop(waker).map(|(_, letter)| Ok(letter))
+        volatile.untaken.pop(waker).map(|(_, mail_id)| NextTake::Now(mail_id))
     }
 
     /// Runs an action on a node's mail.
-    pub(super) fn mail_act(&mut self, action: &Action, ordinal: u32, act: &MailAct) {
+    pub(super) fn run_mail_action(&mut self, action: &Action, ordinal: u32, act: &MailAct) {
         let node = action.node;
-        let did = self.did(node);
+        let account = self.account_of(node);
         match *act {
             MailAct::Lose {} => {
                 let nodes = self.streams_mut().nodes.iter_mut();
-                let lost: Vec<Digest> = nodes.flat_map(|node| node.carrier.lose(did)).collect();
+                let lost: Vec<Digest> = nodes.flat_map(|node| node.carrier.lose(account)).collect();
                 self.record_mail_gone(node, lost, MailGone::LostEverywhere);
             }
             MailAct::LoseOne {} => {
                 if let Some(carrier) = self.carriers_holding_for(node).first() {
-                    let lost = self.node_state(*carrier).carrier.lose(did);
+                    let lost = self.node_state(*carrier).carrier.lose(account);
                     self.record_mail_gone(node, lost, MailGone::CarrierLost);
                 }
             }
             MailAct::Unreachable { for_us } => {
                 let until = self.now().plus_ns(for_us.saturating_mul(1_000));
-                self.node_state(node).unreachable = (until, self.carriers_holding_for(node));
+                let carriers = self.carriers_holding_for(node);
+                self.node_state(node).unreachable = UnreachableCarriers { until, carriers };
             }
             MailAct::Taking { after_us } => {
                 let state = self.node_state(node);
-                state.takes_after_us = after_us;
-                state.life.untaken.wake();
+                state.take_delay_us = after_us;
+                state.volatile.untaken.wake();
             }
             MailAct::Flood { .. } => self.flood_with_mail(action, ordinal),
         }
@@ -212,17 +261,17 @@ impl StreamsWorld<'_> {
 
     /// The carriers that hold mail for a node, in ring order.
     fn carriers_holding_for(&self, node: NodeId) -> Vec<NodeId> {
-        let did = self.did(node);
-        let RunState { order, nodes, .. } = self.streams();
-        let keeps = |carrier: &NodeId| nodes[carrier.index()].carrier.read(did).next().is_some();
-        order.after(node).filter(keeps).collect()
+        let account = self.account_of(node);
+        let RunState { ring_order, nodes, .. } = self.streams();
+        let holds_mail = |carrier: &NodeId| nodes[carrier.index()].carrier.read(account).next().is_some();
+        ring_order.after(node).filter(holds_mail).collect()
     }
 
     fn expire_mail(&mut self) {
         for PushedOut { destination, digest } in self.take_expired_mail() {
-            let node = self.streams().nodes.iter().position(|node| node.identity.did == destination);
-            if let Some(node) = node {
-                self.record_mail_gone(NodeId(node as u16), [digest], MailGone::Expired);
+            let index = self.streams().nodes.iter().position(|node| node.identity.did == destination);
+            if let Some(index) = index {
+                self.record_mail_gone(NodeId(index as u16), [digest], MailGone::Expired);
             }
         }
     }
@@ -230,79 +279,87 @@ impl StreamsWorld<'_> {
     /// Records which of these mails are no longer on any carrier.
     fn record_mail_gone(&mut self, node: NodeId, mails: impl IntoIterator<Item = Digest>, why: MailGone) {
         for digest in mails {
-            if self.is_kept((node, digest)) {
+            if self.is_on_any_carrier(node, digest) {
                 continue;
             }
-            if let Some((letter, is_kept @ true)) = self.streams_mut().letters.get_mut(&(node, digest)) {
-                *is_kept = false;
-                let letter = *letter;
+            if let Some(known) = self.streams_mut().known_mail.get_mut(&(node, digest))
+                && known.is_held
+            {
+                known.is_held = false;
+                let mail_id = known.mail_id;
                 self.node_state(node).mails_waiting -= 1;
-                self.record_mail(node, letter, MailStep::Gone { why });
+                self.record_mail(node, mail_id, MailStep::Gone { why });
             }
         }
     }
 
+    /// Updates the gauge of a carrier's storage.
     fn sample_carrier(&mut self, node: NodeId) {
         let used = self.node_state(node).carrier.used_bytes();
         self.sample(buffer_gauges::CARRIER_BYTES, node, used);
     }
 
-    fn is_kept(&self, (node, digest): (NodeId, Digest)) -> bool {
-        let did = self.did(node);
-        self.streams().nodes.iter().any(|node| node.carrier.keeps(did, &digest))
+    fn is_on_any_carrier(&self, destination: NodeId, digest: Digest) -> bool {
+        let account = self.account_of(destination);
+        self.streams().nodes.iter().any(|node| node.carrier.keeps(account, &digest))
     }
 
     /// Records the mail that carriers still hold at the end of the run.
     pub(super) fn record_stored_mail(&mut self) {
-        let letters = self.streams().letters.iter().map(|(key, (letter, _))| (*key, *letter));
-        for (key, letter) in letters.collect::<Vec<_>>() {
-            if self.is_kept(key) {
-                self.record_mail(key.0, letter, MailStep::Stored);
+        let all_mail = self.streams().known_mail.iter().map(|(key, known)| (*key, known.mail_id));
+        for ((destination, digest), mail_id) in all_mail.collect::<Vec<_>>() {
+            if self.is_on_any_carrier(destination, digest) {
+                self.record_mail(destination, mail_id, MailStep::Stored);
             }
         }
     }
 
-    pub(super) fn record_mail(&mut self, node: NodeId, letter: Letter, step: MailStep) {
-        let Letter { message, transaction } = letter;
+    pub(super) fn record_mail(&mut self, node: NodeId, mail_id: MailId, step: MailStep) {
+        let MailId { message, transaction } = mail_id;
         let life = self.life(node);
-        self.see(&Observed::Mail { message, node, life, transaction, step });
+        self.record_observed(&Observed::Mail { message, node, life, transaction, step });
     }
 
-    /// Copies the mail that `to` is responsible for from `from`, keeping its expiry. Returns the number of new mails.
-    /// If `from` has left the ring, it deletes the mail that was copied.
-    pub(super) fn hand_mail_over(&mut self, from: NodeId, to: NodeId) -> u32 {
+    /// Copies the mail that `to` is responsible for from `from`, keeping its expiry. Returns the number of
+    /// new mails. If `from` has left the ring, it deletes the mail that was copied.
+    pub(super) fn transfer_mail(&mut self, from: NodeId, to: NodeId) -> u32 {
         if self.streams().plan.config.mail.is_none() {
             return 0;
         }
         self.expire_mail();
         let giver_stays = self.can_be_reached(from);
-        let mut taken = 0;
-        for of in (0..self.streams().nodes.len()).map(|index| NodeId(index as u16)) {
-            let did = self.did(of);
-            let RunState { order, nodes, .. } = self.streams();
-            if of == to || !nodes[to.index()].member.view.answers_for(order, to, order.position(of)) {
+        let mut new_mails = 0;
+        for destination in (0..self.streams().nodes.len()).map(|index| NodeId(index as u16)) {
+            let account = self.account_of(destination);
+            let RunState { ring_order, nodes, .. } = self.streams();
+            let view = &nodes[to.index()].member.view;
+            let is_responsible =
+                destination != to && view.answers_for(ring_order, to, ring_order.position(destination));
+            if !is_responsible {
                 continue;
             }
-            let kept: Vec<Fetched> = nodes[from.index()].carrier.read(did).collect();
-            for Fetched { digest, mail, .. } in kept {
-                let Some(until) = self.node_state(from).carrier.keeps_until(did, &digest) else { continue };
+            let mails: Vec<Fetched> = nodes[from.index()].carrier.read(account).collect();
+            for Fetched { digest, mail, .. } in mails {
+                let Some(expiry) = self.node_state(from).carrier.keeps_until(account, &digest) else {
+                    continue;
+                };
                 let taker = &mut self.node_state(to).carrier;
-                let had_it = taker.keeps(did, &digest);
+                let already_held = taker.keeps(account, &digest);
                 // If the recipient has no room, `from` keeps the mail.
-                let Ok(pushed_out) = taker.hold_until(did, digest, &mail, until) else { continue };
+                let Ok(pushed_out) = taker.hold_until(account, digest, &mail, expiry) else { continue };
                 self.streams_mut().mail_expiry.invalidate(to);
                 self.sample_carrier(to);
                 if !giver_stays {
-                    self.node_state(from).carrier.remove(did, &digest);
+                    self.node_state(from).carrier.remove(account, &digest);
                 }
-                taken += u32::from(!had_it);
+                new_mails += u32::from(!already_held);
                 self.record_mail_gone(
-                    of,
+                    destination,
                     pushed_out.into_iter().map(|other| other.digest),
                     MailGone::PushedOut,
                 );
             }
         }
-        taken
+        new_mails
     }
 }

@@ -1,12 +1,14 @@
 //! Finds expired mail without visiting every carrier.
 //!
-//! Mail expires by its carrier's wall clock. Each carrier that holds mail is indexed by a true time before which none of it
-//! can expire. That prediction is valid until a clock is adjusted; then every indexed carrier is checked again.
+//! Mail expires by its carrier's wall clock. Each carrier that holds mail is indexed by a simulated time
+//! before which none of it can expire. That prediction is valid until a clock is adjusted; then every indexed
+//! carrier is checked again.
 
 use super::prelude::*;
 use groundhog_engine::streams::inbox::PushedOut;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The time of the next check of each carrier that holds mail, indexed both ways.
 #[derive(Default)]
 pub(super) struct ExpiryIndex {
     by_time: BTreeSet<(SimTime, NodeId)>,
@@ -16,7 +18,7 @@ pub(super) struct ExpiryIndex {
 }
 
 impl ExpiryIndex {
-    /// Has a carrier checked at the next opportunity, because it received mail.
+    /// Schedules an immediate check of a carrier. New mail may expire sooner than was predicted.
     pub fn invalidate(&mut self, carrier: NodeId) {
         self.schedule(carrier, SimTime(0));
     }
@@ -30,11 +32,11 @@ impl ExpiryIndex {
 
     /// Removes and returns the carriers that need a check.
     fn take_due(&mut self, now: SimTime, clock_changes: u64) -> BTreeSet<NodeId> {
-        let is_stale = self.clock_changes != clock_changes;
+        let clocks_changed = self.clock_changes != clock_changes;
         self.clock_changes = clock_changes;
         let mut due = BTreeSet::new();
         while let Some(&(at, carrier)) = self.by_time.first()
-            && (is_stale || at <= now)
+            && (clocks_changed || at <= now)
         {
             self.by_time.pop_first();
             self.by_carrier.remove(&carrier);
@@ -51,13 +53,14 @@ impl StreamsWorld<'_> {
         let clock_changes = self.clock_changes();
         let mut expired = Vec::new();
         for node in self.streams_mut().mail_expiry.take_due(now, clock_changes) {
-            let wall = self.wall_now(node);
+            let wall_now = self.wall_now(node);
             let carrier = &mut self.node_state(node).carrier;
-            expired.append(&mut carrier.expire(wall));
-            let Some(until) = carrier.earliest_expiry() else { continue };
-            let mut wait_ns = (until.0 - wall.0).saturating_mul(1_000_000);
-            // A fast clock gets there sooner.
-            while self.clock(node).wall_now(now.plus_ns(wait_ns)) > until {
+            expired.append(&mut carrier.expire(wall_now));
+            let Some(next_expiry) = carrier.earliest_expiry() else { continue };
+            let wait_ms = next_expiry.0 - wall_now.0;
+            let mut wait_ns = wait_ms.saturating_mul(1_000_000);
+            // A fast clock reaches the expiry sooner, so shorten the wait until it cannot be late.
+            while self.clock(node).wall_now(now.plus_ns(wait_ns)) > next_expiry {
                 wait_ns /= 2;
             }
             self.streams_mut().mail_expiry.schedule(node, now.plus_ns(wait_ns));

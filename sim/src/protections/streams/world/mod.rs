@@ -1,9 +1,15 @@
-//! The simulated environment of streams nodes: transport, workload, mail carriers, ring, adversaries and faults.
+//! The simulated environment of streams nodes: transport, workload, mail carriers, ring, adversaries and
+//! faults.
 //!
-//! It uses only the public interface of [`World`], like a third-party [`Protection`](crate::protection::Protection).
+//! It uses only the public interface of [`World`], like a third-party
+//! [`Protection`](crate::protection::Protection). `protection` receives the world's callbacks, `state` holds
+//! the data, and most other modules add methods to [`StreamsWorld`]. `node` is the code that runs in a node's
+//! tasks.
+//!
+//! A message goes from `workload` to its origin's `node`, which signs it. It then passes through `sending`,
+//! the simulated network and `receiving` to the destination's `node`, which admits and dispatches it.
 
 mod adversary;
-mod due;
 mod faults;
 mod hostile;
 mod mail;
@@ -14,10 +20,11 @@ mod queue;
 mod receiving;
 mod references;
 mod ring;
+mod scheduled;
+mod sending;
 mod state;
 mod store_editor;
 mod tag;
-mod traffic;
 pub mod transport;
 mod workload;
 
@@ -25,16 +32,17 @@ pub(super) use node::SET_UP_BEFORE_MS;
 
 use self::prelude::*;
 use self::state::VolatileState;
+use crate::plan::Death;
 use std::ops::{Deref, DerefMut};
 
 /// Imports that most submodules need.
 mod prelude {
     pub(super) use super::StreamsWorld;
-    pub(super) use super::due::Due;
     pub(super) use super::receiving::Inbound;
+    pub(super) use super::scheduled::ScheduledEvent;
+    pub(super) use super::sending::Notice;
     pub(super) use super::state::{NodeState, RunState};
-    pub(super) use super::tag::Tag;
-    pub(super) use super::traffic::Notice;
+    pub(super) use super::tag::FrameTag;
     pub(super) use super::workload::burst_of;
     pub(super) use crate::ledger::event::Event;
     pub(super) use crate::ledger::loss::LossCause;
@@ -78,6 +86,7 @@ impl DerefMut for StreamsWorld<'_> {
 }
 
 impl StreamsWorld<'_> {
+    /// The state that the world keeps for streams.
     #[inline]
     fn streams(&self) -> &RunState {
         self.protection_state()
@@ -93,11 +102,26 @@ impl StreamsWorld<'_> {
         &mut self.streams_mut().nodes[node.index()]
     }
 
+    /// The state that a node loses when it crashes.
     #[inline]
     fn volatile(&mut self, node: NodeId) -> &mut VolatileState {
-        &mut self.node_state(node).life
+        &mut self.node_state(node).volatile
     }
 
+    /// Records an event in the ledger.
+    #[inline]
+    fn record_observed(&mut self, event: &Observed) {
+        self.0.see(event);
+    }
+
+    /// Crashes a node's process. The node boots again immediately, unless it should no longer run.
+    fn crash_without_downtime(&mut self, node: NodeId) {
+        let down_us = 0;
+        self.crash_and_reboot(node, Death::Process, down_us);
+    }
+
+    /// The handle that compares one of a node's components with its reference model, and reports a
+    /// difference.
     fn auditor(&self, component: Component, node: NodeId) -> Auditor {
         self.streams().audit.auditor(component, node)
     }
@@ -105,18 +129,18 @@ impl StreamsWorld<'_> {
     /// Checks that no node is stuck with work that nothing will wake it for.
     fn check_idle_nodes(&mut self) {
         for node in self.idle_nodes() {
-            let life = self.volatile(node);
-            let mail_calls = life.mail_calls;
-            let frames = life.unreleased_frames.len();
+            let volatile = self.volatile(node);
+            let unfinished_mail_calls = volatile.unfinished_mail_calls;
+            let unreleased_frames = volatile.unreleased_frames.len();
             let subject = "the number of unfinished drain passes and takes of an idle node";
-            self.auditor(Component::MailDrain, node).compare(subject, mail_calls, 0);
+            self.auditor(Component::MailDrain, node).compare(subject, unfinished_mail_calls, 0);
             let subject = "the number of unreleased frames of an idle node";
-            self.auditor(Component::Pipeline, node).compare(subject, frames, 0);
+            self.auditor(Component::Pipeline, node).compare(subject, unreleased_frames, 0);
         }
     }
 
     /// The account of a node.
-    fn did(&self, node: NodeId) -> Did {
+    fn account_of(&self, node: NodeId) -> Did {
         self.streams().nodes[node.index()].identity.did
     }
 

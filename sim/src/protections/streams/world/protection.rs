@@ -1,8 +1,9 @@
-//! The callbacks through which the simulator plans, sets up and drives a run of streams.
+//! Implements [`Protection`] for streams: the callbacks through which the simulator generates a plan, sets up
+//! a run and drives it. Most of them only forward to [`StreamsWorld`].
 
 use super::node;
 use super::prelude::*;
-use super::traffic::ConnectionChange;
+use super::sending::{ChangeKind, ConnectionChange};
 use crate::invariants::InvariantSelection;
 use crate::ledger::mask::EventMask;
 use crate::ledger::{self, Readers};
@@ -25,7 +26,7 @@ use crate::world::recently_accepted::RecentlyAccepted;
 use futures_util::future::BoxFuture;
 
 /// Events that expose a node's state to others, which the node must honour after a crash.
-const GIVES_OUT: EventMask = kinds![
+const EXPOSING_EVENTS: EventMask = kinds![
     Seen::ReserveAnswered,
     Seen::Exposed,
     World::FrameSent,
@@ -53,6 +54,7 @@ impl Protection for Streams {
         overtaking::scenario_for_seed(scenario, seed)
     }
 
+    /// Tells users how to keep `scenario` from replacing one of their settings.
     fn scenario_remedy(&self) -> &str {
         "this is a quiet seed; set scenes.quiet_per_mille to 0"
     }
@@ -61,10 +63,12 @@ impl Protection for Streams {
         coverage::SWARM_TARGETS
     }
 
+    /// Generates the plan's configuration, actions and faults.
     fn draw(&self, draft: &mut Draft) {
         draft::draw(draft);
     }
 
+    /// An upper bound on the time at which the nodes finish their work.
     fn at_rest_us(&self, plan: &plan::Plan) -> u64 {
         Plan::of(&Arc::new(plan.clone())).map_or(plan.end_us, |plan| settle_time::at_rest_us(&plan))
     }
@@ -73,6 +77,7 @@ impl Protection for Streams {
         Plan::of(&Arc::new(plan.clone()))?.check()
     }
 
+    /// Describes an action for reports.
     fn told(&self, node: NodeId, act: &Entry) -> String {
         if let Some(description) = describe_hostile(node, act) {
             return description;
@@ -80,6 +85,7 @@ impl Protection for Streams {
         act.read().map_or_else(|error| error.to_string(), |act: Act| act.words(node))
     }
 
+    /// Describes a streams-specific fault, whose content is `own`, for reports.
     fn told_fault(&self, plan: &plan::Plan, fault: &Fault, own: &Entry) -> FaultDescription {
         let until = format!(", until {}", time(fault.until_us.unwrap_or(plan.quiesce_us)));
         let description = own.read::<OwnFault>().expect("the plan was checked").told(&until);
@@ -89,13 +95,14 @@ impl Protection for Streams {
         }
     }
 
-    fn link(&self, plan: &plan::Plan, one: NodeId, other: NodeId) -> Option<LinkPlan> {
-        let is_valid_pair = one != other && one.max(other).index() < plan.nodes.len();
+    /// The link that a ring creates on demand between two nodes.
+    fn link(&self, plan: &plan::Plan, node: NodeId, peer: NodeId) -> Option<LinkPlan> {
+        let is_valid_pair = node != peer && node.max(peer).index() < plan.nodes.len();
         if !is_valid_pair {
             return None;
         }
         let Own { ring } = plan.own.read::<Own>().ok()?;
-        Some(ring?.links.link(plan.seed, one, other))
+        Some(ring?.links.link(plan.seed, node, peer))
     }
 
     fn set_up(&self, plan: &Arc<plan::Plan>, selection: &InvariantSelection) -> Result<Setup, PlanError> {
@@ -104,12 +111,13 @@ impl Protection for Streams {
         let bugs = VOCABULARY.bugs(&plan.bugs).map_err(|what| PlanError::wrong("plan", what))?;
         let audit = Audit::new(selection);
         defaults::check(&audit.auditor(Component::Defaults, NodeId(0)));
-        let kept = RunState::new(Arc::clone(&plan), bugs, accepted, Arc::clone(&audit));
+        let state = RunState::new(Arc::clone(&plan), bugs, accepted, Arc::clone(&audit));
         let owners = plan.accounts();
-        let dids = kept.nodes.iter().map(|node| node.identity.did);
+        let node_ids = plan.nodes.iter().map(|node| node.id);
+        let accounts = state.nodes.iter().map(|node| node.identity.did);
         // A second runtime shares an account, which is named after the original node.
-        let accounts = plan.nodes.iter().map(|node| node.id).zip(dids);
-        let names = Names::new(accounts.filter(|(node, _)| owners.of(*node) == *node));
+        let original_nodes = node_ids.zip(accounts).filter(|(node, _)| owners.of(*node) == *node);
+        let names = Names::new(original_nodes);
         let readers = Readers {
             monitor: Box::new(
                 StreamsMonitor::new(&plan, &names, catalogue::build_all(), selection).with_audit(&audit),
@@ -117,23 +125,33 @@ impl Protection for Streams {
             names: ledger::names::Names::new(Box::new(move |did| names.node(did)), LANES, &plan),
             subjects: Box::new(Subjects::new(&plan)),
         };
-        Ok(Setup { kept: Box::new(kept), store_root: node::store_root(), gives_out: GIVES_OUT, readers })
+        Ok(Setup {
+            kept: Box::new(state),
+            store_root: node::store_root(),
+            gives_out: EXPOSING_EVENTS,
+            readers,
+        })
     }
 
+    /// Finds keys that are valid separately but not together.
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
         lost_mail::conflict(scenario)
     }
 
     fn instrument(&self, plan: &plan::Plan) -> Option<Box<dyn Instrument>> {
-        Some(Box::new(StreamsInstrument::new(plan.config.read().ok()?, config::tuning_of(plan).ok()?)))
+        let limits = plan.config.read().ok()?;
+        let tuning = config::tuning_of(plan).ok()?;
+        Some(Box::new(StreamsInstrument::new(limits, tuning)))
     }
 
+    /// Whether streams itself parses this action's `options`.
     fn reads_options(&self, act: &Entry) -> bool {
         is_hostile(act)
     }
 
+    /// Runs one boot of a node.
     fn live(&self, node: Node) -> BoxFuture<'static, ()> {
-        Box::pin(node::live(node))
+        Box::pin(node::run_boot(node))
     }
 
     /// A restore action first runs when its backup is taken.
@@ -142,16 +160,19 @@ impl Protection for Streams {
         if let Act::PutBack { taken_us, .. } = action.act { taken_us } else { action.at_us }
     }
 
+    /// Runs repetition `ordinal` of the plan's action at `index`.
     fn act(&self, world: &mut World, index: u32, ordinal: u32) {
         StreamsWorld(world).run_action(index, ordinal);
     }
 
+    /// Called when the timer of a scheduled event fires.
     fn due(&self, world: &mut World, number: u32) {
         StreamsWorld(world).run_scheduled(number);
     }
 
+    /// Whether a node that is down may boot now.
     fn boots(&self, world: &World, node: NodeId) -> bool {
-        world.protection_state::<RunState>().nodes[node.index()].belongs
+        world.protection_state::<RunState>().nodes[node.index()].should_run
     }
 
     fn ready(&self, world: &mut World, node: NodeId) {
@@ -159,25 +180,30 @@ impl Protection for Streams {
         StreamsWorld(world).replay_recent(node);
     }
 
-    /// Records the loss of every frame and message that the incarnation held.
+    /// Records the loss of every frame and message that the crashed node held. Hash tables are sorted first,
+    /// so that the order of the events is deterministic.
     fn died(&self, world: &mut World, node: NodeId) {
         let mut world = StreamsWorld(world);
-        let life = std::mem::take(world.volatile(node));
-        let mut unreleased_frames = Vec::from_iter(life.unreleased_frames);
+        let volatile = std::mem::take(world.volatile(node));
+        let mut unreleased_frames = Vec::from_iter(volatile.unreleased_frames);
         unreleased_frames.sort_unstable();
-        let waiting = life.lanes.values().flat_map(|lane| &lane.waiting).filter(|inbound| !inbound.duplicate);
-        let waiting = waiting.map(|inbound| (inbound.frame, inbound.message));
+        let queued_frames = volatile
+            .lanes
+            .values()
+            .flat_map(|lane| &lane.waiting)
+            .filter(|inbound| !inbound.duplicate)
+            .map(|inbound| (inbound.frame, inbound.message));
         let cause = LossCause::RECEIVER_CRASH;
-        for (frame, message) in waiting.chain(unreleased_frames) {
+        for (frame, message) in queued_frames.chain(unreleased_frames) {
             world.record(&Event::FrameLost { frame, message, cause });
         }
         world.remove_from_ring(node);
-        // A later incarnation cannot resend a message that never left this one.
-        world.streams_mut().signed.retain(|_, signed| signed.from != node || signed.exposed);
-        let mut unsent_messages = Vec::from_iter(life.unsent_messages);
+        // After its restart, the node cannot resend a message that had not left it yet.
+        world.streams_mut().signed_messages.retain(|_, signed| signed.from != node || signed.exposed);
+        let mut unsent_messages = Vec::from_iter(volatile.unsent_messages);
         unsent_messages.sort_unstable();
-        let waiting = life.jobs.iter().flat_map(|queue| &queue.waiting).map(|job| job.message);
-        for message in waiting.chain(unsent_messages) {
+        let queued_messages = volatile.jobs.iter().flat_map(|queue| &queue.waiting).map(|job| job.message);
+        for message in queued_messages.chain(unsent_messages) {
             world.record(&Event::NotSent { message, node, cause: LossCause::SENDER_CRASH });
         }
     }
@@ -186,32 +212,43 @@ impl Protection for Streams {
         StreamsWorld(world).open_lanes(node, connection);
     }
 
-    fn disconnected(&self, world: &mut World, node: NodeId, connection: Connection, under_way: [u32; 2]) {
+    /// Called when `node` closes a connection. `frames_in_flight` counts the lost frames of `node` and of its
+    /// peer.
+    fn disconnected(
+        &self,
+        world: &mut World,
+        node: NodeId,
+        connection: Connection,
+        frames_in_flight: [u32; 2],
+    ) {
         let mut world = StreamsWorld(world);
         let Connection { peer, generation, .. } = connection;
-        for ((from, to), in_flight) in [(node, peer), (peer, node)].into_iter().zip(under_way) {
+        for ((from, to), in_flight) in [(node, peer), (peer, node)].into_iter().zip(frames_in_flight) {
             let cause = world.network().disconnection_cause(from, to);
             let in_lanes = world.close_lanes(Direction { from, to }, cause);
-            let retired = Some(in_flight + in_lanes);
-            world.volatile(from).changes.push(ConnectionChange { peer: to, generation, retired });
+            let kind = ChangeKind::Closed { lost: in_flight + in_lanes };
+            world.volatile(from).connection_changes.push(ConnectionChange { peer: to, generation, kind });
         }
         world.members_disconnected(node, peer);
     }
 
+    /// Called for each connection of the crashed `node`. The peer notices immediately.
     fn peer_died(&self, world: &mut World, node: NodeId, connection: Connection) {
         let mut world = StreamsWorld(world);
         let Connection { peer, generation, .. } = connection;
         world.close_lanes(Direction { from: node, to: peer }, LossCause::SENDER_CRASH);
         world.close_lanes(Direction { from: peer, to: node }, LossCause::RECEIVER_CRASH);
-        world.volatile(peer).changes.push(ConnectionChange { peer: node, generation, retired: Some(0) });
+        // Losses due to a crash are not counted.
+        let kind = ChangeKind::Closed { lost: 0 };
+        world.volatile(peer).connection_changes.push(ConnectionChange { peer: node, generation, kind });
     }
 
     /// Notifies the sender and resolves the frame's references before it is queued.
     fn arrives(&self, world: &mut World, frame: Frame, duplicate: bool) {
         let mut world = StreamsWorld(world);
-        let Tag { transfer, ends, .. } = *Tag::of(&frame.sent);
+        let FrameTag { transfer, ends_transfer, .. } = *FrameTag::of_frame(&frame.sent);
         if let Some(transfer) = transfer
-            && ends
+            && ends_transfer
             && !duplicate
         {
             world.signal(&frame.return_path(), Notice::Arrived(transfer));
@@ -222,10 +259,10 @@ impl Protection for Streams {
     }
 
     fn received(&self, world: &mut World, frame: Frame, duplicate: bool) {
-        StreamsWorld(world).hand_to_lane(
+        StreamsWorld(world).push_to_lane(
             frame.sent.from,
             frame.sent.to,
-            Box::new(Inbound::of(&frame, duplicate)),
+            Box::new(Inbound::from_frame(&frame, duplicate)),
         );
     }
 
@@ -245,6 +282,7 @@ impl Protection for Streams {
         StreamsWorld(world).end_own_fault(index);
     }
 
+    /// Called at the end of the run.
     fn over(&self, world: &mut World) {
         let mut world = StreamsWorld(world);
         world.record_stored_mail();

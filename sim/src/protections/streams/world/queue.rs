@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::task::{Poll, Waker};
 
+/// A FIFO queue that remembers the waker of its one consumer.
 #[derive(Debug)]
 pub struct Queue<T> {
     pub(super) waiting: VecDeque<T>,
@@ -35,7 +36,7 @@ impl<T> Queue<T> {
     }
 
     /// Registers `waker` and returns [`Poll::Pending`].
-    pub fn park<Found>(&mut self, waker: &Waker) -> Poll<Found> {
+    pub fn park<Output>(&mut self, waker: &Waker) -> Poll<Output> {
         self.waker = Some(waker.clone());
         Poll::Pending
     }

@@ -1,6 +1,10 @@
-//! The receiving side of the simulated transport: one ordered queue per peer and class.
+//! The receiving side of the simulated transport: one ordered queue, or lane, per peer and class.
 //!
-//! A message that does not fit into the application's mailbox is dropped and counted. Its admission is not undone.
+//! A task of the node takes each frame from its lane. When the engine has finished with the frame, its
+//! flow-control credit returns to the sender.
+//!
+//! The *mailbox* counts the messages that were dispatched to the application and are not handled yet. A
+//! message that does not fit is dropped and counted. Its admission is not undone.
 
 use super::prelude::*;
 use super::queue::Queue;
@@ -13,6 +17,7 @@ pub struct Inbound {
     pub(super) message: Option<MessageId>,
     /// The workload's copy number, from 0, or [`REPLAYED`] for an adversary's frame.
     pub(super) copy: u32,
+    /// Whether the network has duplicated it. A duplicate returns no credit, and its loss is not recorded.
     pub(super) duplicate: bool,
     pub(super) payload: Bytes,
     pub(super) class: Class,
@@ -20,12 +25,12 @@ pub struct Inbound {
     pub(super) path: Option<ReturnPath>,
     /// Whether its receiver is to hold it for its destination.
     pub(super) is_mail: bool,
-    pub(super) tag: Tag,
+    pub(super) tag: FrameTag,
 }
 
 impl Inbound {
     /// A frame that came over a connection.
-    pub(super) fn of(frame: &Frame, duplicate: bool) -> Self {
+    pub(super) fn from_frame(frame: &Frame, duplicate: bool) -> Self {
         let sent = &frame.sent;
         Self {
             frame: frame.number,
@@ -36,12 +41,12 @@ impl Inbound {
             class: sent.lane.into(),
             path: Some(frame.return_path()),
             is_mail: false,
-            tag: *Tag::of(sent),
+            tag: *FrameTag::of_frame(sent),
         }
     }
 
     /// A frame that is delivered without a connection.
-    pub(super) fn alone(frame: FrameNumber, payload: Bytes, tag: Tag) -> Self {
+    pub(super) fn without_connection(frame: FrameNumber, payload: Bytes, tag: FrameTag) -> Self {
         Self {
             frame,
             message: None,
@@ -58,18 +63,19 @@ impl Inbound {
 }
 
 impl StreamsWorld<'_> {
-    /// Puts a frame into the lane of its peer and class.
-    pub(super) fn hand_to_lane(&mut self, peer: NodeId, node: NodeId, inbound: Box<Inbound>) {
+    /// Puts a frame from `peer` into the lane of its class at `node`. A new lane is announced, so that the
+    /// node starts a task for it.
+    pub(super) fn push_to_lane(&mut self, peer: NodeId, node: NodeId, inbound: Box<Inbound>) {
         let class = inbound.class;
-        let life = self.volatile(node);
-        let lane = life.lanes.entry((peer, class)).or_insert_with(|| {
-            life.opened.push((peer, class));
+        let volatile = self.volatile(node);
+        let lane = volatile.lanes.entry((peer, class)).or_insert_with(|| {
+            volatile.new_lanes.push((peer, class));
             Queue::default()
         });
         lane.push(inbound);
     }
 
-    /// The next frame of a lane for its task.
+    /// Polls for the next frame of a lane, skipping those whose delegation references cannot be resolved.
     pub(super) fn take_inbound(
         &mut self,
         node: NodeId,
@@ -104,13 +110,16 @@ impl StreamsWorld<'_> {
 
     /// Reserves space in the application's mailbox. Returns `false` if the mailbox is full.
     pub(super) fn reserve_mailbox_space(&mut self, node: NodeId, class: Class) -> bool {
-        let bound = self.streams().plan.config.links.mailbox_messages;
-        let held = &mut self.volatile(node).in_mailbox[class.index()];
-        let has_room = bound == 0 || *held < bound;
-        *held += u32::from(has_room);
-        if bound > 0 {
-            let held = u64::from(*held);
-            self.sample(buffer_gauges::MAILBOX, node, held);
+        let capacity = self.streams().plan.config.links.mailbox_messages;
+        let is_unlimited = capacity == 0;
+        let messages = &mut self.volatile(node).in_mailbox[class.index()];
+        let has_room = is_unlimited || *messages < capacity;
+        if has_room {
+            *messages += 1;
+        }
+        if !is_unlimited {
+            let messages = u64::from(*messages);
+            self.sample(buffer_gauges::MAILBOX, node, messages);
         }
         has_room
     }

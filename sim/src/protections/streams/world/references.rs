@@ -1,16 +1,26 @@
-//! Delegation references in the simulated transport: passes frames through the engine's reference tables at both
-//! ends of a connection, and carries the receiver's answers back.
+//! Delegation references in the simulated transport.
+//!
+//! A sender may replace a delegation by a short reference once the receiver has *answered* that it has cached
+//! it. A reference *misses* if the receiver has evicted the delegation since, and the frame is then dropped.
+//! This module passes frames through the engine's reference tables at both ends of a connection, and carries
+//! the answers back.
 
 use super::prelude::*;
-use super::traffic::Answers;
+use super::sending::Answers;
 use crate::protections::streams::conformance::references::ResolverModel;
 use groundhog_engine::streams::references::{Answer, Resolution, Resolver};
 use smallvec::smallvec;
 
+/// A frame that the resolver holds back after a miss instead of dropping it. Only an injected bug does that.
+struct HeldFrame {
+    frame: Frame,
+    duplicate: bool,
+}
+
 /// A node's receiving tables and their reference model.
 pub(super) struct FrameResolver {
-    /// The tag is the network's frame and whether it is a duplicate.
-    tables: Resolver<NodeId, (Frame, bool)>,
+    /// One table per peer.
+    tables: Resolver<NodeId, HeldFrame>,
     model: ResolverModel,
 }
 
@@ -26,16 +36,16 @@ impl StreamsWorld<'_> {
         let sending = self.streams_mut().sending.get_mut(&direction);
         let Some(table) = sending.and_then(|sending| sending.references.as_mut()) else { return payload };
         let Ok(decoded) = Payload::decode(payload.clone()) else { return payload };
-        let before = table.counters().referenced;
+        let referenced_before = table.counters().referenced;
         let frame = table.frame(&decoded, now);
-        let references =
-            u8::try_from(table.counters().referenced - before).expect("a frame has two delegations");
+        let references = u8::try_from(table.counters().referenced - referenced_before)
+            .expect("a frame has two delegations");
         let entries = table.entries() as u64;
         self.sample(buffer_gauges::REFERENCES_SENT, direction.from, entries);
         // Only a receiver with this bug asks for a delegation again, so other runs need not store them.
         if self.streams().bugs.has(Bug::MissedFrameHeld) {
             let delegations = [decoded.seal.delegation, decoded.transaction.seal.delegation];
-            self.streams_mut().announced.extend(delegations);
+            self.streams_mut().sent_delegations.extend(delegations);
         }
         if references > 0 {
             let event = LinkEvent::Referenced { message, to: direction.to, references };
@@ -49,11 +59,13 @@ impl StreamsWorld<'_> {
         let path = frame.return_path();
         let now = self.monotonic_now(path.receiving_end);
         let Some(resolver) = self.resolver(path.receiving_end) else { return Some(frame) };
-        let tag = || (frame.clone(), duplicate);
+        let to_held = || HeldFrame { frame: frame.clone(), duplicate };
         let generation = path.generation.0.into();
-        let resolution = resolver.tables.on_arrival(path.origin_end, generation, &frame.sent.bytes, now, tag);
+        let resolution =
+            resolver.tables.on_arrival(path.origin_end, generation, &frame.sent.bytes, now, to_held);
         resolver.model.check(path.origin_end, generation, &frame.sent.bytes, now, &resolution);
-        frame.sent.bytes = self.apply_resolution(resolution, &Inbound::of(&frame, duplicate), &path)?;
+        frame.sent.bytes =
+            self.apply_resolution(resolution, &Inbound::from_frame(&frame, duplicate), &path)?;
         Some(frame)
     }
 
@@ -68,11 +80,11 @@ impl StreamsWorld<'_> {
         Some(inbound)
     }
 
-    /// Returns `None` if the plan does not use references.
+    /// The node's receiving tables, created on first use. Returns `None` if the plan does not use references.
     fn resolver(&mut self, node: NodeId) -> Option<&mut FrameResolver> {
         let capacity = self.streams().plan.config.links.references?.received as usize;
         let RunState { nodes, bugs, audit, .. } = self.streams_mut();
-        Some(nodes[node.index()].life.references.get_or_insert_with(|| FrameResolver {
+        Some(nodes[node.index()].volatile.references.get_or_insert_with(|| FrameResolver {
             tables: Resolver::new(capacity, *bugs),
             model: ResolverModel::new(capacity, audit.auditor(Component::References, node)),
         }))
@@ -81,13 +93,14 @@ impl StreamsWorld<'_> {
     /// Frees the receiving tables at the end of the run, which checks that none leaks.
     pub(super) fn free_reference_tables(&mut self) {
         for node in &mut self.streams_mut().nodes {
-            if let Some(FrameResolver { mut tables, model }) = node.life.references.take() {
+            if let Some(FrameResolver { mut tables, model }) = node.volatile.references.take() {
                 model.disconnect_all(&mut tables);
             }
         }
     }
 
-    /// Sends a resolution's answers, records its events and returns its payload.
+    /// Sends a resolution's answers, records its events and returns its payload. Returns `None` if a
+    /// reference missed.
     fn apply_resolution(
         &mut self,
         resolution: Resolution,
@@ -101,6 +114,7 @@ impl StreamsWorld<'_> {
             self.sample(buffer_gauges::REFERENCES_RECEIVED, node, entries as u64);
         }
         self.send_answers(path, answers);
+        // The request for a missing delegation travels like an answer.
         if let Some(request) = request {
             self.send_answers(path, smallvec![request]);
         }
@@ -135,7 +149,9 @@ impl StreamsWorld<'_> {
         answers: Answers,
     ) {
         let now = self.monotonic_now(direction.from);
-        if let Some(table) = self.lanes(direction, generation).and_then(|lanes| lanes.references.as_mut()) {
+        if let Some(table) =
+            self.sending_side(direction, generation).and_then(|sending| sending.references.as_mut())
+        {
             for answer in &answers {
                 table.answered(answer, now);
             }
@@ -146,11 +162,10 @@ impl StreamsWorld<'_> {
     /// Gives a receiver the delegations that its held frames wait for. Only an injected bug holds frames.
     fn resend_delegations(&mut self, direction: Direction) {
         let now = self.monotonic_now(direction.to);
-        let RunState { nodes, announced, .. } = self.streams_mut();
-        let Some(resolver) = &mut nodes[direction.to.index()].life.references else { return };
-        for (payload, (mut frame, duplicate)) in
-            resolver.tables.release_held(direction.from, announced.iter(), now)
-        {
+        let RunState { nodes, sent_delegations, .. } = self.streams_mut();
+        let Some(resolver) = &mut nodes[direction.to.index()].volatile.references else { return };
+        let resolved = resolver.tables.release_held(direction.from, sent_delegations.iter(), now);
+        for (payload, HeldFrame { mut frame, duplicate }) in resolved {
             frame.sent.bytes = payload;
             self.hand_on(frame, duplicate);
         }
@@ -159,6 +174,6 @@ impl StreamsWorld<'_> {
     /// Records an event of a node's transport or application.
     pub(super) fn record_link(&mut self, node: NodeId, event: LinkEvent) {
         let life = self.life(node);
-        self.see(&Observed::Link { node, life, event });
+        self.record_observed(&Observed::Link { node, life, event });
     }
 }

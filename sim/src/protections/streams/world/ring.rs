@@ -1,20 +1,30 @@
 //! Ring membership, connections between members, and routing.
 //!
-//! A member routes using only its own view and connections. It learns of a change when a connection fails, a peer
-//! announces its departure, or a maintenance pass finds it. A connection opens and closes at both ends at once, and
-//! stays open while either end wants it.
+//! Nodes are ordered on a ring by account. A member's *view* is the set of members that it knows, and a
+//! periodic *maintenance pass* refreshes it. A *hand-off* moves held mail to the member that becomes
+//! responsible for it.
+//!
+//! A member routes using only its own view and connections. It learns of a change when a connection fails, a
+//! peer announces its departure, or a maintenance pass finds it. A connection opens and closes at both ends
+//! at once, and stays open while either end wants it.
 //!
 //! An unannounced departure looks like a crash. After an announced one, the node handles frames in flight for
 //! [`LEAVES_AFTER_US`]. Its mail is handed off after the planned delay, if the recipient is still present.
 
 use super::prelude::*;
-use crate::plan::{Death, Dice};
+use crate::plan::Dice;
 use crate::protections::streams::ring::{View, next_hop};
 use groundhog_engine::units::MonotonicNs;
 use std::collections::BTreeSet;
 
 /// How long a member keeps running after it announces its departure.
 const LEAVES_AFTER_US: u64 = 1_000_000;
+
+#[derive(Clone, Copy)]
+enum MembershipChange {
+    Join,
+    Leave,
+}
 
 /// The ring state of one node.
 #[derive(Debug, Default)]
@@ -38,16 +48,18 @@ impl StreamsWorld<'_> {
         &mut self.node_state(node).member
     }
 
-    /// Opens a connection for a first contact if necessary. Returns whether the nodes are connected.
-    pub(super) fn contact(&mut self, node: NodeId, peer: NodeId) -> bool {
+    /// Opens a connection if there is none and the nodes can reach each other. Returns whether the nodes are
+    /// connected.
+    pub(super) fn try_connect(&mut self, node: NodeId, peer: NodeId) -> bool {
         if self.member(node).present && self.member(peer).present && !self.network().is_cut(node, peer) {
-            self.admit_connection(node, peer);
+            self.connect_if_slots_are_free(node, peer);
         }
         self.connection(node, peer).is_some()
     }
 
-    /// Connects two nodes if both have a free slot. A link that the plan does not list uses the ring's template.
-    fn admit_connection(&mut self, node: NodeId, peer: NodeId) {
+    /// Connects two nodes if both have a free slot. A link that the plan does not list uses the ring's
+    /// template.
+    fn connect_if_slots_are_free(&mut self, node: NodeId, peer: NodeId) {
         let plan = &self.streams().plan;
         let Some(ring) = &plan.ring else { return };
         let max_slots = usize::from(plan.config.slot_limits().slots);
@@ -86,13 +98,14 @@ impl StreamsWorld<'_> {
         }
     }
 
-    fn schedule_pass(&mut self, node: NodeId, life: Life, in_ns: u64) {
+    /// Schedules a maintenance pass of the boot `life`, after `delay_ns` by the node's own clock.
+    fn schedule_maintenance(&mut self, node: NodeId, life: Life, delay_ns: u64) {
         let now = self.now();
         let clock = self.clock(node);
-        let deadline = MonotonicNs(clock.monotonic_now(now).0.saturating_add(in_ns));
+        let deadline = MonotonicNs(clock.monotonic_now(now).0.saturating_add(delay_ns));
         // The clock of a paused machine never reaches the deadline. Its pass runs after it resumes.
-        let at = clock.monotonic_reaches(now, deadline).unwrap_or_else(|| now.plus_ns(in_ns));
-        self.schedule_event(at, Some(node), Due::Maintain { node, life });
+        let at = clock.monotonic_reaches(now, deadline).unwrap_or_else(|| now.plus_ns(delay_ns));
+        self.schedule_event(at, Some(node), ScheduledEvent::Maintain { node, life });
     }
 
     /// Runs a maintenance pass and schedules the next one by the member's own clock.
@@ -101,7 +114,7 @@ impl StreamsWorld<'_> {
         let Some(ring) = &plan.ring else { return };
         let Member { present, changes_seen, .. } = *self.member(node);
         let is_stale = present && changes_seen != *ring_changes;
-        self.schedule_pass(node, life, ring.maintenance_ms * 1_000_000);
+        self.schedule_maintenance(node, life, ring.maintenance_ms * 1_000_000);
         if is_stale {
             self.refresh_view(node);
         }
@@ -113,10 +126,10 @@ impl StreamsWorld<'_> {
     /// Rebuilds a member's view from the reachable members, and opens and closes connections to match.
     fn refresh_view(&mut self, node: NodeId) {
         let mut view = std::mem::take(&mut self.member_mut(node).view);
-        let RunState { plan, order, nodes, ring_changes, .. } = self.streams();
+        let RunState { plan, ring_order, nodes, ring_changes, .. } = self.streams();
         let network = self.network();
         let successors = plan.ring.as_ref().map_or(0, |ring| ring.successors.into());
-        view.refresh(order, node, successors, |peer| {
+        view.refresh(ring_order, node, successors, |peer| {
             nodes[peer.index()].member.present && !network.is_cut(node, peer)
         });
         let peers = view.peers().to_vec();
@@ -127,6 +140,7 @@ impl StreamsWorld<'_> {
         for peer in member.connected.clone() {
             let member = self.member(node);
             let other = self.member(peer);
+            // A leaving peer keeps its connections until it stops, for the frames in flight.
             let is_wanted = !other.present || member.view.holds(peer) || other.view.holds(node);
             if self.network().is_cut(node, peer) {
                 self.lose_peer(node, peer);
@@ -135,14 +149,15 @@ impl StreamsWorld<'_> {
             }
         }
         for peer in peers {
-            self.admit_connection(node, peer);
+            self.connect_if_slots_are_free(node, peer);
         }
     }
 
     /// Makes the node a member and boots it, unless it is a member already.
     pub(super) fn join(&mut self, node: NodeId) {
-        if !std::mem::replace(&mut self.node_state(node).belongs, true) {
-            self.see(&Observed::Joined { node });
+        let was_member = std::mem::replace(&mut self.node_state(node).should_run, true);
+        if !was_member {
+            self.record_observed(&Observed::Joined { node });
             let now = self.now();
             self.boot_at(now, node);
         }
@@ -150,15 +165,16 @@ impl StreamsWorld<'_> {
 
     /// Removes the node from the ring, with an announcement or by crashing it.
     pub(super) fn leave(&mut self, node: NodeId, hand_off: bool) {
-        if !std::mem::replace(&mut self.node_state(node).belongs, false) {
+        let was_member = std::mem::replace(&mut self.node_state(node).should_run, false);
+        if !was_member {
             return;
         }
         let life = self.life(node);
-        self.see(&Observed::Left { node, life, hand_off });
+        self.record_observed(&Observed::Left { node, life, hand_off });
         if hand_off && self.is_ready(node) {
             self.announce_departure(node, life);
         } else if self.is_up(node) {
-            self.crash_and_reboot(node, Death::Process, 0);
+            self.crash_without_downtime(node);
         }
     }
 
@@ -170,9 +186,9 @@ impl StreamsWorld<'_> {
             self.member_mut(peer).view.drop_member(node);
         }
         self.streams_mut().ring_changes += 1;
-        self.hand_off(node, false);
+        self.schedule_hand_off(node, MembershipChange::Leave);
         let at = self.now().plus_ns(LEAVES_AFTER_US * 1_000);
-        self.schedule_event(at, Some(node), Due::Gone { node, life });
+        self.schedule_event(at, Some(node), ScheduledEvent::FinishLeaving { node, life });
     }
 
     /// Adds a ready node to the ring and starts its maintenance passes.
@@ -184,10 +200,11 @@ impl StreamsWorld<'_> {
         self.member_mut(node).present = true;
         self.streams_mut().ring_changes += 1;
         self.refresh_view(node);
-        self.hand_off(node, true);
+        self.schedule_hand_off(node, MembershipChange::Join);
         // A random phase keeps members from all running their passes at once.
-        let index = u64::from(node.0) << 32 | u64::from(life.0);
-        self.schedule_pass(node, life, Dice::new(seed, "maintenance phase", index).below(period_ns));
+        let node_and_boot = u64::from(node.0) << 32 | u64::from(life.0);
+        let phase_ns = Dice::new(seed, "maintenance phase", node_and_boot).below(period_ns);
+        self.schedule_maintenance(node, life, phase_ns);
     }
 
     /// Removes a crashed node from the ring. Its peers notice immediately.
@@ -200,32 +217,35 @@ impl StreamsWorld<'_> {
     }
 
     /// Schedules a hand-off: from the node's successor if the node joins, or to the successor if it leaves.
-    fn hand_off(&mut self, node: NodeId, joins: bool) {
+    fn schedule_hand_off(&mut self, node: NodeId, change: MembershipChange) {
         let Some(ring) = &self.streams().plan.ring else { return };
         let Some(successor) = self.member(node).view.successors().first().copied() else { return };
-        let (from, to) = if joins { (successor, node) } else { (node, successor) };
+        let (from, to) = match change {
+            MembershipChange::Join => (successor, node),
+            MembershipChange::Leave => (node, successor),
+        };
         let at = self.now().plus_ns(ring.hand_off_ms * 1_000_000);
-        self.schedule_event(at, None, Due::HandOff { from, to });
+        self.schedule_event(at, None, ScheduledEvent::HandOff { from, to });
     }
 
     /// Performs a scheduled hand-off.
     pub(super) fn run_hand_off(&mut self, from: NodeId, to: NodeId) {
         if self.member(to).present {
-            let mails = self.hand_mail_over(from, to);
-            self.see(&Observed::HandedOff { from, to, mails });
+            let mails = self.transfer_mail(from, to);
+            self.record_observed(&Observed::HandedOff { from, to, mails });
         }
     }
 
     /// The next hop: `to` itself if it is connected, or else its closest connected predecessor.
     pub(super) fn hop_towards(&self, node: NodeId, to: NodeId) -> Option<NodeId> {
-        let direct = self.connection(node, to).map(|_| to);
-        direct.or_else(|| {
-            let RunState { order, nodes, .. } = self.streams();
-            let connected = nodes[node.index()].member.connected.iter().copied();
-            // A leaving member no longer relays.
-            let candidates = connected.filter(|peer| nodes[peer.index()].member.present);
-            next_hop(order, node, order.position(to), candidates)
-        })
+        if self.connection(node, to).is_some() {
+            return Some(to);
+        }
+        let RunState { ring_order, nodes, .. } = self.streams();
+        let connected = nodes[node.index()].member.connected.iter().copied();
+        // A leaving member no longer relays.
+        let candidates = connected.filter(|peer| nodes[peer.index()].member.present);
+        next_hop(ring_order, node, ring_order.position(to), candidates)
     }
 
     /// Selects and records the next hop of a message that has taken `hops` so far, or returns why it is lost.
@@ -242,7 +262,7 @@ impl StreamsWorld<'_> {
             return Err(LossCause::HOP_BUDGET);
         }
         let stale = self.member(node).changes_seen != *ring_changes;
-        self.see(&Observed::Routed { message, node, next, hops: hops + 1, stale });
+        self.record_observed(&Observed::Routed { message, node, next, hops: hops + 1, stale });
         Ok(next)
     }
 }

@@ -10,22 +10,25 @@ use groundhog_engine::store::name::{marker_path, record_name, record_path};
 use groundhog_engine::store::{Record, frame};
 use groundhog_engine::streams::record::{RecordError, SHARED_SNAPSHOT_KEY, decode};
 
-/// Converts a record to the older format, which ends before the charge.
+/// Converts a record's value to the older format, which ends before the *charge*: the introducer that the
+/// stream is charged to. The result is the longest prefix that the engine recognises as that format.
 fn without_charge(value: &[u8]) -> Option<Vec<u8>> {
-    let is_older = |end: &usize| decode(&value[..*end]) == Err(RecordError::WithoutCharge);
-    let end = (1..value.len()).rev().find(is_older)?;
+    let is_older_format = |end: &usize| decode(&value[..*end]) == Err(RecordError::WithoutCharge);
+    let end = (1..value.len()).rev().find(is_older_format)?;
     Some(value[..end].to_vec())
 }
 
-/// Modifies a store directly, as an operator would.
+/// Edits the store in the directory `root` directly, without the engine.
 pub(super) struct StoreEditor<'a> {
     pub disk: &'a mut Disk,
     pub root: DiskPath,
+    /// The store's size limit.
     pub budget_bytes: u64,
 }
 
 impl StoreEditor<'_> {
-    /// `names` are those of the act's records.
+    /// Performs `act`. `names` identifies the records that it affects: none, one, or two for a rename or a
+    /// swap. `rewrite` selects another edit for [`StoreAct::WithoutCharge`].
     pub fn perform(&mut self, act: &StoreAct, names: &[RecordName], rewrite: Option<Rewrite>) {
         let paths: Vec<DiskPath> = names.iter().map(|name| record_path(&self.root, *name)).collect();
         let markers: Vec<DiskPath> = names.iter().map(|name| marker_path(&self.root, *name)).collect();
@@ -42,15 +45,19 @@ impl StoreEditor<'_> {
             }
             StoreAct::Swap { .. } => {
                 if paths.iter().all(|path| self.disk.visible(path).is_some()) {
-                    let between = self.root.join("swapped");
-                    self.rename(&paths[0], &between);
+                    let temporary = self.root.join("swapped");
+                    self.rename(&paths[0], &temporary);
                     self.rename(&paths[1], &paths[0]);
-                    self.rename(&between, &paths[1]);
+                    self.rename(&temporary, &paths[1]);
                 }
             }
             StoreAct::Truncate { to_bytes, .. } => {
-                if let Some(whole) = self.disk.visible(&paths[0]).filter(|whole| !whole.is_empty()) {
-                    self.write(&paths[0], whole.slice(..(*to_bytes as usize).min(whole.len() - 1)));
+                if let Some(content) = self.disk.visible(&paths[0])
+                    && !content.is_empty()
+                {
+                    // At least one byte is cut off.
+                    let length = (*to_bytes as usize).min(content.len() - 1);
+                    self.write(&paths[0], content.slice(..length));
                 }
             }
             StoreAct::FlipBit { bit, .. } => drop(self.disk.flip_bit(&paths[0], u64::from(*bit))),
@@ -66,34 +73,39 @@ impl StoreEditor<'_> {
                 Some(rewrite) => rewrite.apply(value),
                 None => without_charge(value),
             }),
-            // An older build made its directory durable before it wrote anything there, and an open relies on that.
+            // An older build made its directory durable before it wrote anything there, and an open relies on
+            // that. So do nothing if a power failure could still remove the directory, which `surviving`
+            // shows as `None`.
             StoreAct::SharedSnapshot if self.disk.surviving(&self.root).contains(&None) => {}
             StoreAct::SharedSnapshot => {
+                // Older builds kept all streams in one record.
                 let value = Bytes::from_static(b"all streams");
                 let record = Record { storage_key: SHARED_SNAPSHOT_KEY.into(), value };
                 let path = record_path(&self.root, record_name(SHARED_SNAPSHOT_KEY));
-                self.write_within(&path, frame::encode(BatchNumber(1), BatchNumber(0), &record));
+                let written_by = BatchNumber(1);
+                let last_durable = BatchNumber(0);
+                self.write_within_budget(&path, frame::encode(written_by, last_durable, &record));
             }
         }
     }
 
-    /// Ignores errors, because the target may not exist.
+    /// Performs a disk request. Ignores errors, because the target may not exist.
     fn apply(&mut self, request: DiskRequest) -> Option<DiskAnswer> {
         self.disk.apply(&request, None).ok()
     }
 
-    fn flush(&mut self) {
+    fn flush_directory(&mut self) {
         self.apply(DiskRequest::FlushDirectory { path: self.root.clone() });
     }
 
     fn remove(&mut self, path: &DiskPath) {
         self.apply(DiskRequest::Remove { path: path.clone() });
-        self.flush();
+        self.flush_directory();
     }
 
     fn rename(&mut self, from: &DiskPath, to: &DiskPath) {
         self.apply(DiskRequest::Rename { from: from.clone(), to: to.clone() });
-        self.flush();
+        self.flush_directory();
     }
 
     /// Creates or overwrites a file.
@@ -103,13 +115,13 @@ impl StoreEditor<'_> {
         self.apply(DiskRequest::Write { file, offset: 0, bytes });
         self.apply(DiskRequest::Flush { file });
         self.disk.close(file);
-        self.flush();
+        self.flush_directory();
     }
 
     /// Writes a file, unless the store would outgrow its budget and never open again.
-    fn write_within(&mut self, path: &DiskPath, bytes: Bytes) {
+    fn write_within_budget(&mut self, path: &DiskPath, bytes: Bytes) {
         let old_bytes = self.disk.visible(path).map_or(0, |old| old.len() as u64);
-        let (_, used_bytes) = self.disk.counted_files();
+        let (_file_count, used_bytes) = self.disk.counted_files();
         if bytes.len() as u64 <= old_bytes + self.budget_bytes.saturating_sub(used_bytes) {
             self.write(path, bytes);
         }
@@ -121,7 +133,7 @@ impl StoreEditor<'_> {
         let Ok(frame::Frame { header, record }) = frame::decode(&old) else { return };
         let Some(value) = edit(&record.value) else { return };
         let new = frame::encode(header.generation, header.durable, &Record { value: value.into(), ..record });
-        self.write_within(path, new);
+        self.write_within_budget(path, new);
     }
 
     fn remove_all(&mut self) {
@@ -129,7 +141,7 @@ impl StoreEditor<'_> {
         for path in files.collect::<Vec<_>>() {
             self.apply(DiskRequest::Remove { path });
         }
-        self.flush();
+        self.flush_directory();
         self.apply(DiskRequest::RemoveDirectory { path: self.root.clone() });
         if let Some(path) = self.root.parent() {
             self.apply(DiskRequest::FlushDirectory { path });

@@ -12,7 +12,7 @@ use crate::run::{RunError, RunOptions, run};
 use crate::world::Node;
 use futures_util::future::BoxFuture;
 
-/// The longest message that is sent without engines.
+/// The content of every message. Longer messages are truncated to this length.
 const ZEROS: &[u8] = &[0; 65_536];
 
 /// Runs a streams plan without engines. Messages go straight to the network and are discarded on delivery.
@@ -43,23 +43,31 @@ impl Protection for TransportAlone {
         Streams.set_up(plan, invariants)
     }
 
+    /// A node is ready as soon as it boots.
     fn live(&self, node: Node) -> BoxFuture<'static, ()> {
         Box::pin(async move { node.ready(None) })
     }
 
+    /// Sends message number `ordinal` of the plan's action at `index`. Ignores actions that do not send
+    /// messages.
     fn act(&self, world: &mut World, index: u32, ordinal: u32) {
         let mut world = StreamsWorld(world);
         let plan = Arc::clone(&world.streams().plan);
         let action = &plan.actions[index as usize];
         let Act::Send(burst) = &action.act else { return };
-        world.schedule_repetition(index, ordinal, (burst.count, burst.every_us));
+        world.schedule_repetition(index, ordinal, burst.count, burst.every_us);
         let from = action.node;
         let Burst { to, class, .. } = *burst;
         let Some(connection) = world.connection(from, to) else { return };
         let name = FrameName { origin: from, destination: to, class, sequence: ordinal.into(), copy: 0 };
         let length = usize::try_from(burst.bytes).map_or(ZEROS.len(), |bytes| bytes.min(ZEROS.len()));
-        let tag = Tag::alone(name, world.now());
-        world.send(tag.over(&connection, from, class, Bytes::from_static(&ZEROS[..length])));
+        let tag = FrameTag::new(name, world.now());
+        world.send(tag.into_unscheduled_frame(
+            &connection,
+            from,
+            class,
+            Bytes::from_static(&ZEROS[..length]),
+        ));
     }
 
     fn received(&self, _: &mut World, _: Frame, _: bool) {}

@@ -1,7 +1,11 @@
 //! Executes the plan's actions.
 //!
-//! A node sends the messages of a class in the planned order. A copy repeats the same signed bytes, regardless of
-//! what happened to earlier copies.
+//! An action can repeat, and `ordinal` counts its repetitions from 0. A *burst* is an action that sends one
+//! message per repetition. Each message becomes a [`SendJob`] for its node's sending task, which has it
+//! signed and hands it back as a [`SignedMessage`].
+//!
+//! A node sends the messages of a class in the planned order. A burst may send several *copies* of each
+//! message. A copy repeats the same signed bytes, regardless of what happened to earlier copies.
 
 use super::prelude::*;
 use crate::ledger::alias::{Alias, AliasKind};
@@ -11,13 +15,17 @@ use crate::world::nondeterminism::InjectedNondeterminism;
 use smallvec::SmallVec;
 use std::collections::{BTreeSet, VecDeque};
 
+/// The number of repetitions of an action that starts something at ordinal 0 and ends it at ordinal 1.
+const START_AND_END: u32 = 2;
+
 /// One message that a node's sending task is to sign and send.
 #[derive(Clone, Copy, Debug)]
-pub struct Job {
+pub struct SendJob {
     pub(super) message: MessageId,
     /// The signed destination. For a lookup, this is its first hop.
     pub(super) signed_for: NodeId,
-    pub(super) intended: SimTime,
+    /// When the workload meant to send it. Latency is measured from this time.
+    pub(super) intended_at: SimTime,
     /// When its caller gives up waiting for its reservation.
     pub(super) give_up_at: Option<SimTime>,
 }
@@ -29,7 +37,8 @@ pub struct SignedMessage {
     pub(super) transaction: Transaction,
     /// The whole payload, or one frame per chunk.
     pub(super) frames: SmallVec<[Bytes; 1]>,
-    pub(super) intended: SimTime,
+    /// When the workload meant to send it. Latency is measured from this time.
+    pub(super) intended_at: SimTime,
     /// Whether a frame of it has left its origin.
     pub(super) exposed: bool,
 }
@@ -45,36 +54,36 @@ impl StreamsWorld<'_> {
         | Act::Signalling { count, every_us, .. }
         | Act::Mail(MailAct::Flood { mails: count, every_us }) = &action.act
         {
-            self.schedule_repetition(index, ordinal, (*count, *every_us));
+            self.schedule_repetition(index, ordinal, *count, *every_us);
         }
         match &action.act {
-            Act::Send(burst) => self.intend(node, MessageId { action: action.id, ordinal }, burst),
+            Act::Send(burst) => self.queue_message(node, MessageId { action: action.id, ordinal }, burst),
             Act::RotateDelegatee {} => self.rotate_delegatee(node),
-            Act::Mail(act) => self.mail_act(action, ordinal, act),
+            Act::Mail(act) => self.run_mail_action(action, ordinal, act),
             Act::Join {} => self.join(node),
             Act::Leave { hand_off } => self.leave(node, *hand_off),
             &Act::Replay(Replay { frame, to, lane, readdressed }) => {
                 let recorded = self.streams_mut().recorder.recorded(&frame).cloned();
                 let name =
                     FrameName { destination: if readdressed { to } else { frame.destination }, ..frame };
-                let tag = Tag::alone(name, self.now());
-                self.send_as_adversary(action, (to, lane.unwrap_or(name.class)), tag, recorded);
+                let tag = FrameTag::new(name, self.now());
+                self.send_as_adversary(action, to, lane.unwrap_or(name.class), tag, recorded);
             }
             Act::Flood(flood) => match plan.hostilities.get(&action.id) {
                 Some(hostility) => self.act_hostile(action, ordinal, flood, *hostility),
-                None => self.flood(action, ordinal, flood),
+                None => self.send_flood_transaction(action, ordinal, flood),
             },
             Act::Signalling { keys, .. } => self.deliver_signalling(action, ordinal, *keys),
             Act::Reconnect { peer, after_us } if ordinal == 0 => {
                 self.retire_connection(node, *peer);
-                self.schedule_repetition(index, ordinal, (2, *after_us));
+                self.schedule_repetition(index, ordinal, START_AND_END, *after_us);
             }
             Act::Reconnect { peer, .. } => _ = self.connect(node, *peer),
-            Act::PutBack { down_us, .. } => self.put_back(action, index, ordinal, *down_us),
-            Act::SecondRuntime { of, lasts_us } if ordinal == 0 => {
-                self.begin_second_runtime(node, *of);
+            Act::PutBack { down_us, .. } => self.back_up_or_restore(action, index, ordinal, *down_us),
+            Act::SecondRuntime { of: original, lasts_us } if ordinal == 0 => {
+                self.begin_second_runtime(node, *original);
                 if let Some(lasts_us) = lasts_us {
-                    self.schedule_repetition(index, ordinal, (2, *lasts_us));
+                    self.schedule_repetition(index, ordinal, START_AND_END, *lasts_us);
                 }
             }
             Act::SecondRuntime { .. } => self.end_second_runtime(node),
@@ -82,7 +91,7 @@ impl StreamsWorld<'_> {
     }
 
     /// Schedules an action's next repetition, unless it has run `count` times.
-    pub(super) fn schedule_repetition(&mut self, index: u32, ordinal: u32, (count, every_us): (u32, u64)) {
+    pub(super) fn schedule_repetition(&mut self, index: u32, ordinal: u32, count: u32, every_us: u64) {
         if ordinal + 1 < count {
             let after_us = every_us.saturating_mul(u64::from(ordinal) + 1);
             let at_us = self.streams().plan.actions[index as usize].at_us;
@@ -91,7 +100,7 @@ impl StreamsWorld<'_> {
     }
 
     /// Records that the workload wants to send a message, and queues it for the node's sending task.
-    fn intend(&mut self, node: NodeId, message: MessageId, burst: &Burst) {
+    fn queue_message(&mut self, node: NodeId, message: MessageId, burst: &Burst) {
         let now = self.now();
         self.record(&Event::Intended { message, node, to: burst.to, lane: burst.class.into() });
         if !self.is_ready(node) {
@@ -101,70 +110,85 @@ impl StreamsWorld<'_> {
         let give_up_at = gives_up.then(|| now.plus_ns(burst.cancel_after_us.saturating_mul(1_000)));
         if let Some(at) = give_up_at {
             let life = self.life(node);
-            self.schedule_event(at, Some(node), Due::GiveUp { node, life, class: burst.class });
+            self.schedule_event(
+                at,
+                Some(node),
+                ScheduledEvent::CallerGivesUp { node, life, class: burst.class },
+            );
         }
-        let first_hop = (burst.route == Route::Search).then(|| self.hop_towards(node, burst.to)).flatten();
+        let first_hop = if burst.route == Route::Search { self.hop_towards(node, burst.to) } else { None };
         let signed_for = first_hop.unwrap_or(burst.to);
         let queue = &mut self.volatile(node).jobs[burst.class.index()];
-        queue.push(Job { message, signed_for, intended: now, give_up_at });
+        queue.push(SendJob { message, signed_for, intended_at: now, give_up_at });
     }
 
-    /// The next job of a class for the sending task.
-    pub(super) fn take_job(&mut self, node: NodeId, class: Class, waker: &Waker) -> Poll<Job> {
-        let planted = self.nondeterminism().filter(|planted| planted.reorders()).cloned();
-        let RunState { nodes, released, plan, .. } = self.streams_mut();
-        let queue = &mut nodes[node.index()].life.jobs[class.index()];
-        let Some(planted) = planted else { return queue.pop(waker) };
-        let first = pop_in_hash_order(&planted, &mut queue.waiting, released, plan);
-        first.map_or_else(|| queue.park(waker), Poll::Ready)
+    /// Polls for the next job of a class. Jobs are in order, unless injected nondeterminism reorders them.
+    pub(super) fn take_job(&mut self, node: NodeId, class: Class, waker: &Waker) -> Poll<SendJob> {
+        let nondeterminism =
+            self.nondeterminism().filter(|nondeterminism| nondeterminism.reorders()).cloned();
+        let RunState { nodes, ordered_pairs, plan, .. } = self.streams_mut();
+        let queue = &mut nodes[node.index()].volatile.jobs[class.index()];
+        let Some(nondeterminism) = nondeterminism else { return queue.pop(waker) };
+        match pop_in_hash_order(&nondeterminism, &mut queue.waiting, ordered_pairs, plan) {
+            Some(job) => Poll::Ready(job),
+            None => queue.park(waker),
+        }
     }
 
     /// Queues the first copy of a signed message and schedules the others.
     pub(super) fn send_signed(&mut self, message: MessageId, signed: SignedMessage) {
         let node = signed.from;
-        self.alias(|whose| Alias::new(node, message, signed.transaction.named(whose), AliasKind::Preferred));
+        // Let captured logs refer to the message by its stream and sequence.
+        self.alias(|node_of| {
+            Alias::new(node, message, signed.transaction.named(node_of), AliasKind::Preferred)
+        });
         let &Burst { copies, copy_every_us, .. } = burst_of(&self.streams().plan, message);
         let now = self.now();
         for copy in 1..copies {
             let at = now.plus_ns(copy_every_us.saturating_mul(1_000).saturating_mul(copy.into()));
-            self.schedule_event(at, Some(node), Due::Copy { message, copy });
+            self.schedule_event(at, Some(node), ScheduledEvent::SendCopy { message, copy });
         }
-        self.streams_mut().signed.insert(message, signed);
+        self.streams_mut().signed_messages.insert(message, signed);
         self.push_copy(message, 0);
     }
 
     /// Records that a message has left its origin, and frees it if no copy follows.
     pub(super) fn mark_exposed(&mut self, message: MessageId) {
-        let Some(signed) = self.streams_mut().signed.get_mut(&message) else { return };
-        if !std::mem::replace(&mut signed.exposed, true) {
+        let Some(signed) = self.streams_mut().signed_messages.get_mut(&message) else { return };
+        let was_exposed = std::mem::replace(&mut signed.exposed, true);
+        if !was_exposed {
             let SignedMessage { from: node, transaction, .. } = *signed;
             let life = self.life(node);
-            self.see(&Observed::Exposed { message, node, life, transaction });
+            self.record_observed(&Observed::Exposed { message, node, life, transaction });
         }
         if burst_of(&self.streams().plan, message).copies <= 1 {
-            self.streams_mut().signed.remove(&message);
+            self.streams_mut().signed_messages.remove(&message);
         }
     }
 }
 
-/// Injects nondeterminism: waits for a pair of messages from one burst and orders it by a hash map.
-/// `released` contains the pairs that are already ordered.
+/// Injects nondeterminism, to test the determinism check: lets a hash map's order decide which message of a
+/// pair is sent first. Messages 0 and 1 of a burst form a pair, as do 2 and 3, and so on.
+///
+/// Returns `None` until both are queued. `ordered_pairs` contains the messages whose order is already
+/// decided.
 fn pop_in_hash_order(
-    planted: &InjectedNondeterminism,
-    jobs: &mut VecDeque<Job>,
-    released: &mut BTreeSet<MessageId>,
+    nondeterminism: &InjectedNondeterminism,
+    jobs: &mut VecDeque<SendJob>,
+    ordered_pairs: &mut BTreeSet<MessageId>,
     plan: &Plan,
-) -> Option<Job> {
+) -> Option<SendJob> {
     let first = jobs.front()?.message;
     let second = MessageId { ordinal: first.ordinal ^ 1, ..first };
-    let alone = first.ordinal % 2 == 1 || second.ordinal >= burst_of(plan, first).count;
-    if alone || released.contains(&first) {
+    let has_no_later_partner = first.ordinal % 2 == 1 || second.ordinal >= burst_of(plan, first).count;
+    if has_no_later_partner || ordered_pairs.contains(&first) {
         return jobs.pop_front();
     }
-    let index = jobs.iter().position(|job| job.message == second)?;
-    released.extend([first, second]);
-    if planted.swaps(u64::from(first.action.0) * 31 + u64::from(first.ordinal / 2)) {
-        jobs.swap(0, index);
+    let second_index = jobs.iter().position(|job| job.message == second)?;
+    ordered_pairs.extend([first, second]);
+    let pair_hash = u64::from(first.action.0) * 31 + u64::from(first.ordinal / 2);
+    if nondeterminism.swaps(pair_hash) {
+        jobs.swap(0, second_index);
     }
     jobs.pop_front()
 }
@@ -175,8 +199,9 @@ pub(super) fn burst_of(plan: &Plan, message: MessageId) -> &Burst {
     let id = message.action;
     // An id equals its index unless the shrinker has removed actions.
     let at_own_index = actions.get(id.0 as usize).filter(|action| action.id == id);
-    let found = || actions.binary_search_by_key(&id, |action| action.id).ok().map(|index| &actions[index]);
-    match at_own_index.or_else(found).map(|action| &action.act) {
+    let search_by_id =
+        || actions.binary_search_by_key(&id, |action| action.id).ok().map(|index| &actions[index]);
+    match at_own_index.or_else(search_by_id).map(|action| &action.act) {
         Some(Act::Send(burst)) => burst,
         other => unreachable!("a message belongs to a burst, not to {other:?}"),
     }

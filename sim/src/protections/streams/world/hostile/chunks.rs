@@ -1,4 +1,8 @@
-//! Chunks in random order, with repeats, gaps, and fields at and beyond their limits.
+//! Hostile chunks: in random order, with repeats, gaps, and fields at and beyond their limits.
+//!
+//! Each chunk travels in its own signed transaction, its *envelope*. All envelopes of a message must repeat
+//! the message's id, sequence and times. Each frame is returned with its [`Form`], the defect that the victim
+//! must find.
 
 use super::{Form, HostilePeer};
 use crate::protections::streams::conformance::Auditor;
@@ -10,22 +14,47 @@ use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::transaction::{Draft, LIFETIME_MAX_MS};
 use groundhog_engine::units::WallMs;
 
+/// The number of messages whose chunks are mixed. Starting another one abandons the oldest.
 const INTERLEAVED_MESSAGES: usize = 2;
 
-/// Short, so that abandoned messages expire during a burst.
+/// The lifetimes of envelopes. They are short, so that abandoned messages expire during a burst.
 const LIFETIMES_MS: &[u64] = &[20, 60, 150];
 
 /// A timestamp can hit the edge of its validity if the chunk arrives within this time.
 const MAX_TRANSIT_MS: u64 = 2;
 
+/// A message whose chunks the peer is sending.
 pub(super) struct ChunkedMessage {
     envelope: Draft<'static>,
     chunks: Vec<Chunk>,
     form: Form,
 }
 
+/// What is unusual about a stray chunk.
+#[derive(Clone, Copy)]
+enum StrayChunk {
+    LongestLifetime,
+    IssuedAtClockTolerance,
+    ExpiresOnArrival,
+    TotalAtLimit,
+    DataSizeAtLimit,
+    Undecodable,
+    Ordinary,
+}
+
+const STRAY_CHUNKS: &[StrayChunk] = &[
+    StrayChunk::LongestLifetime,
+    StrayChunk::IssuedAtClockTolerance,
+    StrayChunk::ExpiresOnArrival,
+    StrayChunk::TotalAtLimit,
+    StrayChunk::DataSizeAtLimit,
+    StrayChunk::Undecodable,
+    StrayChunk::Ordinary,
+];
+
 impl HostilePeer {
-    pub(super) fn chunk(&mut self, now: WallMs, auditor: &Auditor) -> (Bytes, Form) {
+    /// Returns a stray chunk, or a random chunk of one of the current messages.
+    pub(super) fn next_chunk(&mut self, now: WallMs, auditor: &Auditor) -> (Bytes, Form) {
         if self.dice.per_mille(300) {
             return self.stray_chunk(now);
         }
@@ -37,6 +66,7 @@ impl HostilePeer {
         let message = &self.chunked[self.dice.below(self.chunked.len() as u64) as usize];
         let mut chunk = self.dice.pick(&message.chunks).expect("a message has chunks").clone();
         if self.dice.per_mille(50) {
+            // Contradict the message's other chunks.
             chunk.total += 1;
         }
         (self.sign(message.envelope, &chunk.encode()).encoded().clone(), message.form)
@@ -46,6 +76,7 @@ impl HostilePeer {
         Draft { lifetime_ms: self.pick(LIFETIMES_MS).min(self.lifetime_ms), ..self.next_draft(now) }
     }
 
+    /// Signs a new message, which may have a defect that shows only after reassembly, and splits it.
     fn chunked_message(&mut self, now: WallMs, auditor: &Auditor) -> ChunkedMessage {
         let form = self.pick(&[
             Form::WellFormed,
@@ -56,8 +87,9 @@ impl HostilePeer {
         let envelope = self.next_envelope(now);
         let draft = if form == Form::ChunkOfOtherTransaction { self.next_envelope(now) } else { envelope };
         let kind = if form == Form::ChunkOfChunk { MessageKind::Chunk } else { MessageKind::Custom };
-        let sizes = [(CHUNK_DATA_MIN_BYTES, 5), (CHUNK_DATA_MIN_BYTES - 1, 1), (CHUNK_DATA_MAX_BYTES + 1, 2)];
-        let chunk_bytes = self.dice.weighted(&sizes);
+        let weighted_sizes =
+            [(CHUNK_DATA_MIN_BYTES, 5), (CHUNK_DATA_MIN_BYTES - 1, 1), (CHUNK_DATA_MAX_BYTES + 1, 2)];
+        let chunk_bytes = self.dice.weighted(&weighted_sizes);
         let mut chunks = split(&self.sign_message(draft, kind), chunk_bytes, auditor);
         if form == Form::ChunkOfUndecodableMessage {
             chunks[0].data = vec![0; chunks[0].data.len()].into();
@@ -70,24 +102,31 @@ impl HostilePeer {
         let mut envelope = self.next_envelope(now);
         let mut chunk = Chunk { position: 0, total: 2, data: vec![0; CHUNK_DATA_MIN_BYTES].into() };
         let arrival = now.plus_ms(self.dice.between(0, MAX_TRANSIT_MS));
-        // Long-lived chunks also get an invalid position, or they would fill the buffer for the rest of the run.
-        match self.dice.below(7) {
-            0 => {
+        // Long-lived chunks also get an invalid position, or they would fill the buffer for the rest of the
+        // run.
+        match self.pick(STRAY_CHUNKS) {
+            StrayChunk::LongestLifetime => {
                 envelope.lifetime_ms = LIFETIME_MAX_MS;
                 chunk.position = chunk.total;
             }
-            1 => {
+            StrayChunk::IssuedAtClockTolerance => {
                 envelope.issued = arrival.plus_ms(CLOCK_TOLERANCE_MS);
                 chunk.position = chunk.total;
             }
-            2 => envelope.issued = WallMs(arrival.0.saturating_sub(envelope.lifetime_ms)),
-            3 => chunk.total = self.pick(&[CHUNKS_MAX, CHUNKS_MAX + 1]),
-            4 => chunk.data = vec![0; self.dice.weighted(&[(0, 5), (CHUNK_DATA_MAX_BYTES, 1)])].into(),
-            5 => {
-                let data = self.resize(&chunk.encode(), 1);
+            StrayChunk::ExpiresOnArrival => {
+                envelope.issued = WallMs(arrival.0.saturating_sub(envelope.lifetime_ms))
+            }
+            StrayChunk::TotalAtLimit => chunk.total = self.pick(&[CHUNKS_MAX, CHUNKS_MAX + 1]),
+            StrayChunk::DataSizeAtLimit => {
+                let data_bytes = self.dice.weighted(&[(0, 5), (CHUNK_DATA_MAX_BYTES, 1)]);
+                chunk.data = vec![0; data_bytes].into();
+            }
+            StrayChunk::Undecodable => {
+                // Keep the first byte, which marks the data as a chunk.
+                let data = self.truncate_or_pad(&chunk.encode(), 1);
                 return (self.sign(envelope, &data).encoded().clone(), Form::UndecodableChunk);
             }
-            _ => {}
+            StrayChunk::Ordinary => {}
         }
         (self.sign(envelope, &chunk.encode()).encoded().clone(), Form::WellFormed)
     }

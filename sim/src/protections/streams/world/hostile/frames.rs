@@ -1,4 +1,7 @@
-//! Single frames with damaged encodings or outdated namespace headers.
+//! Hostile single frames: damaged encodings, and namespace payloads with repeated or outdated headers.
+//!
+//! The header of a namespace payload holds the receiver's *epoch* and the sender's *incarnation*, which both
+//! change at a restart, and a number that the receiver checks against a window.
 
 use super::{Form, HostilePeer};
 use crate::protections::streams::conformance::namespace::NamespacePayload;
@@ -9,39 +12,68 @@ use groundhog_engine::streams::payload::{LINK_FRAME_MARKER, PAYLOAD_MARKER};
 use groundhog_engine::streams::references::SentReferences;
 use groundhog_engine::units::{MonotonicNs, WallMs};
 
-/// A payload's sequence number follows its marker, destination and id.
-const SEQUENCE_OFFSET: usize = PAYLOAD_MARKER.len() + 20 + 16;
+const ACCOUNT_BYTES: usize = 20;
+const TRANSACTION_ID_BYTES: usize = 16;
 
-/// Numbers that are adjacent or about one window apart.
+/// A payload's sequence number follows its marker, destination and id.
+const SEQUENCE_OFFSET: usize = PAYLOAD_MARKER.len() + ACCOUNT_BYTES + TRANSACTION_ID_BYTES;
+
+/// Numbers for namespace payloads. They are adjacent or about one of the namespace's windows apart.
 const PAYLOAD_NUMBERS: &[u64] = &[0, 1, 2, 63, 64, 65];
+
+/// The peer pretends to restart after this many payloads.
 const PAYLOADS_PER_INCARNATION: u64 = 12;
 
+/// How a frame's encoding is damaged.
+#[derive(Clone, Copy)]
+enum Damage {
+    Intact,
+    PayloadLength,
+    OverlongSequence,
+    HopSignature,
+    /// Like `PayloadLength`, but in the format that can carry delegation references.
+    LinkFrameLength,
+}
+
+const DAMAGES: &[Damage] = &[
+    Damage::Intact,
+    Damage::PayloadLength,
+    Damage::OverlongSequence,
+    Damage::HopSignature,
+    Damage::LinkFrameLength,
+];
+
 impl HostilePeer {
-    pub(super) fn frame(&mut self, now: WallMs) -> (Bytes, Form) {
+    /// Returns a frame that may be damaged, and the defect that the victim must find.
+    pub(super) fn frame_with_odd_encoding(&mut self, now: WallMs) -> (Bytes, Form) {
         let draft = self.next_draft(now);
         let payload = self.sign_message(draft, MessageKind::Custom);
         let mut bytes = payload.encoded().to_vec();
-        match self.dice.below(5) {
-            0 => (bytes.into(), Form::WellFormed),
-            1 => (self.resize(&bytes, 0), Form::UndecodablePayload),
-            2 => (with_overlong_sequence(bytes), Form::UndecodablePayload),
-            3 => {
-                let hop_signature = bytes.len() - payload.seal.signature.0.len();
-                bytes[hop_signature] ^= 1;
+        match self.pick(DAMAGES) {
+            Damage::Intact => (bytes.into(), Form::WellFormed),
+            Damage::PayloadLength => (self.truncate_or_pad(&bytes, 0), Form::UndecodablePayload),
+            Damage::OverlongSequence => (with_overlong_sequence(bytes), Form::UndecodablePayload),
+            Damage::HopSignature => {
+                // The hop's signature is the last field.
+                let signature_offset = bytes.len() - payload.seal.signature.0.len();
+                bytes[signature_offset] ^= 1;
                 (bytes.into(), Form::BadSignature)
             }
-            _ => {
-                let frame = SentReferences::new(1).frame(&payload, MonotonicNs(0));
-                (self.resize(&frame, LINK_FRAME_MARKER.len()), Form::UndecodableLinkFrame)
+            Damage::LinkFrameLength => {
+                let mut reference_table = SentReferences::new(1);
+                let frame = reference_table.frame(&payload, MonotonicNs(0));
+                (self.truncate_or_pad(&frame, LINK_FRAME_MARKER.len()), Form::UndecodableLinkFrame)
             }
         }
     }
 
-    /// Each payload is in a new transaction, so only the namespace can refuse it.
+    /// Returns a frame for the victim's namespace, whose current epoch is `epoch`. Each payload is in a new
+    /// transaction, so only the namespace can refuse it.
     pub(super) fn namespace_payload(&mut self, now: WallMs, epoch: Option<Epoch>) -> Bytes {
         const UNUSED_EPOCH: Epoch = Epoch([0; 16]);
         let content = vec![0; self.message_bytes];
-        let incarnation = 1 + self.next_sequence / PAYLOADS_PER_INCARNATION;
+        let incarnation = 1 + self.latest_sequence / PAYLOADS_PER_INCARNATION;
+        // The epoch and the incarnation are each wrong in one payload of 16.
         let payload = NamespacePayload {
             epoch: self.dice.weighted(&[(epoch.unwrap_or(UNUSED_EPOCH), 15), (UNUSED_EPOCH, 1)]),
             incarnation: self.dice.weighted(&[(incarnation, 15), (incarnation - 1, 1)]),
@@ -58,11 +90,14 @@ impl HostilePeer {
     }
 }
 
-/// Adds a zero group to the sequence number. The signatures would still match, but the digest would change.
+/// Re-encodes the sequence number, a LEB128 varint, with a redundant zero byte. Its value is unchanged, so
+/// the signatures would still match, but the digest would change.
 fn with_overlong_sequence(mut payload: Vec<u8>) -> Bytes {
-    let last =
-        (SEQUENCE_OFFSET..payload.len()).find(|index| payload[*index] < 0x80).expect("the number ends");
-    payload[last] |= 0x80;
-    payload.insert(last + 1, 0);
+    const CONTINUATION_BIT: u8 = 0x80;
+    let last_index = (SEQUENCE_OFFSET..payload.len())
+        .find(|index| payload[*index] & CONTINUATION_BIT == 0)
+        .expect("the number ends");
+    payload[last_index] |= CONTINUATION_BIT;
+    payload.insert(last_index + 1, 0);
     payload.into()
 }

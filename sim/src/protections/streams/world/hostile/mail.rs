@@ -1,4 +1,5 @@
-//! Invalid mail from a hostile carrier.
+//! Invalid mail from a hostile carrier. Each mail has one defect, and comes with the verdict that the victim
+//! must reach.
 
 use super::HostilePeer;
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
@@ -17,45 +18,70 @@ pub enum MailVerdict {
     Deferred,
     /// It rejects the mail for the reason with this id.
     Rejected(&'static str),
+    /// It accepts the mail's signatures and goes on to admit it.
     Verified,
 }
 
+#[derive(Clone, Copy)]
+enum MailDefect {
+    WrongClass,
+    WrongDestination,
+    HolderSignsForOtherNetwork,
+    HeldBeyondClockTolerance,
+    ForgedHolderDelegation,
+    WrongLength,
+}
+
+const MAIL_DEFECTS: &[MailDefect] = &[
+    MailDefect::WrongClass,
+    MailDefect::WrongDestination,
+    MailDefect::HolderSignsForOtherNetwork,
+    MailDefect::HeldBeyondClockTolerance,
+    MailDefect::ForgedHolderDelegation,
+    MailDefect::WrongLength,
+];
+
 impl HostilePeer {
     /// Returns a mail and the verdict that it must get at `now`.
-    pub fn mail(&mut self, now: WallMs) -> (Bytes, MailVerdict) {
+    pub fn invalid_mail(&mut self, now: WallMs) -> (Bytes, MailVerdict) {
         const UNDECODABLE: MailVerdict = MailVerdict::Rejected("undecodable");
-        let mut held = self.pick(&[now, now.plus_ms(CLOCK_TOLERANCE_MS)]);
-        let mut draft = self.next_draft(held);
+        // Start from the parts of a valid mail, then spoil one.
+        let mut held_at = self.pick(&[now, now.plus_ms(CLOCK_TOLERANCE_MS)]);
+        let mut draft = self.next_draft(held_at);
         let mut kind = MessageKind::Custom;
         let mut holder_network = self.network_id;
         let mut holder_delegation = *self.signer.delegation();
-        let verdict = match self.dice.below(6) {
-            0 => {
+        let verdict = match self.pick(MAIL_DEFECTS) {
+            MailDefect::WrongClass => {
                 kind = MessageKind::plain(Class::Control);
                 MailVerdict::Rejected("not-mail")
             }
-            1 => {
+            MailDefect::WrongDestination => {
                 draft.destination = Did([0; 20]);
                 MailVerdict::Rejected("not-destination")
             }
-            2 => {
+            MailDefect::HolderSignsForOtherNetwork => {
                 holder_network = NetworkId(!self.network_id.0);
                 MailVerdict::Rejected("holder-signature")
             }
-            3 => {
-                held = now.plus_ms(CLOCK_TOLERANCE_MS + 1);
+            MailDefect::HeldBeyondClockTolerance => {
+                held_at = now.plus_ms(CLOCK_TOLERANCE_MS + 1);
                 MailVerdict::Deferred
             }
-            4 => {
+            MailDefect::ForgedHolderDelegation => {
                 holder_delegation.signature.0[0] ^= 1;
                 MailVerdict::Rejected("holder-delegation")
             }
-            _ => UNDECODABLE,
+            MailDefect::WrongLength => UNDECODABLE,
         };
         let holder = Signer::new(self.signer.key().clone(), holder_delegation);
-        let mail = HeldMail::sign(self.sign_message(draft, kind), held, &holder, holder_network, self.crypto);
-        let bytes =
-            if verdict == UNDECODABLE { self.resize(mail.encoded(), 0) } else { mail.encoded().clone() };
+        let mail =
+            HeldMail::sign(self.sign_message(draft, kind), held_at, &holder, holder_network, self.crypto);
+        let bytes = if verdict == UNDECODABLE {
+            self.truncate_or_pad(mail.encoded(), 0)
+        } else {
+            mail.encoded().clone()
+        };
         (bytes, verdict)
     }
 }

@@ -1,4 +1,8 @@
-//! Peers that violate the link protocol. Each labels what it sends, so the receiver's verdict can be checked.
+//! Hostile peers, which send unusual and invalid input to one victim (the `hostile_*` keys of `[peers]`).
+//!
+//! Each hostile action of the plan has one [`HostilePeer`], and each repetition of the action generates one
+//! frame, mail or signal. The submodules implement the kinds of [`Hostility`]. A peer labels a frame with its
+//! [`Form`], the defect that it was built with, so that the victim's verdict can be checked.
 
 mod chunks;
 mod envelopes;
@@ -14,7 +18,7 @@ pub(super) use mail::MailVerdict;
 use self::chunks::ChunkedMessage;
 use self::sequences::EdgeStream;
 use super::prelude::*;
-use super::traffic::Queued;
+use super::sending::QueuedFrame;
 use crate::plan::Dice;
 use crate::protections::streams::Flood;
 use crate::protections::streams::conformance::framing::Form;
@@ -26,39 +30,47 @@ use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
 use groundhog_engine::units::{Sequence, WallMs};
 use std::collections::VecDeque;
 
-/// Keeps the names of hostile frames apart from those of the workload and of other floods.
+/// The sequence in the [`FrameName`] of every hostile frame. It keeps these names apart from those of the
+/// workload and of other floods.
 const FRAME_SEQUENCE: u64 = 1 << 49;
 
+/// The number of frames that [`Hostility::Batches`] queues at once.
 const BATCH_FRAMES: usize = 24;
 
-/// Mostly control, so that it reaches its burst limit.
+/// The weights of the lanes in a batch. Control is the most likely, so that it reaches the scheduler's limit
+/// on consecutive control frames.
 const BATCH_LANES: &[(Class, u32)] =
     &[(Class::Control, 3), (Class::Storage, 1), (Class::E2e, 1), (Class::Application, 1)];
 
 /// The state of one hostile action.
 pub(super) struct HostilePeer {
     action: ActionId,
+    /// The random number generator behind all of the peer's choices.
     dice: Dice,
     signer: Signer,
     network_id: NetworkId,
     crypto: Crypto,
     victim: Did,
+    /// The normal lifetime of a transaction.
     lifetime_ms: u64,
     message_bytes: usize,
-    next_sequence: u64,
+    /// The sequence number of the latest draft.
+    latest_sequence: u64,
     /// The messages whose chunks it is sending, newest first.
     chunked: VecDeque<ChunkedMessage>,
     /// The frames of the next batch.
-    batch: Vec<Queued>,
+    batch: Vec<QueuedFrame>,
     /// The latest payload that was sent without a defect. Later ones may be altered copies of it.
     latest_valid: Option<WirePayload>,
+    /// The stream on which [`Hostility::Sequences`] is sending.
     edge_stream: Option<EdgeStream>,
-    /// The chunks that it has not sent yet.
-    envelopes: Vec<Bytes>,
+    /// The chunks that [`Hostility::Envelopes`] has built and not sent yet.
+    unsent_chunks: Vec<Bytes>,
 }
 
 impl HostilePeer {
     fn new(plan: &Plan, action: ActionId, flood: &Flood, victim: Did) -> Self {
+        // `flood.keys` identifies the attacker, so actions with the same value share an account.
         let mut dice = Dice::new(plan.seed, "hostile-peer", flood.keys.into());
         let key = KeyPair::from_seed(&sha256(&[&dice.bits().to_le_bytes()]));
         let network_id = NetworkId(plan.config.network_id);
@@ -74,12 +86,12 @@ impl HostilePeer {
             victim,
             lifetime_ms: plan.config.transaction_lifetime_ms,
             message_bytes: flood.bytes.max(1) as usize,
-            next_sequence: 0,
+            latest_sequence: 0,
             chunked: VecDeque::new(),
             batch: Vec::new(),
             latest_valid: None,
             edge_stream: None,
-            envelopes: Vec::new(),
+            unsent_chunks: Vec::new(),
         }
     }
 
@@ -89,13 +101,13 @@ impl HostilePeer {
 
     /// A draft with a new id and sequence number, and no data yet.
     fn next_draft(&mut self, issued: WallMs) -> Draft<'static> {
-        self.next_sequence += 1;
-        // Two actions may share an account, but their chunks must not mix.
-        let id = u128::from(self.action.0) << 64 | u128::from(self.next_sequence);
+        self.latest_sequence += 1;
+        // Two actions may share an account, but their chunks must not mix. So the id includes the action.
+        let id = u128::from(self.action.0) << 64 | u128::from(self.latest_sequence);
         Draft {
             destination: self.victim,
             id: TransactionId(id.to_le_bytes()),
-            sequence: Sequence(self.next_sequence),
+            sequence: Sequence(self.latest_sequence),
             reply_via: self.pick(&[None, Some(self.victim)]),
             data: &[],
             issued,
@@ -116,37 +128,39 @@ impl HostilePeer {
         self.sign(draft, &data)
     }
 
-    /// Appends a byte to an encoding, or truncates it to at least `keep` bytes.
-    fn resize(&mut self, encoded: &[u8], keep: usize) -> Bytes {
-        let truncated = self.dice.between(keep as u64, encoded.len() as u64 - 1) as usize;
+    /// Appends a zero byte to an encoding, or truncates it to at least `min_bytes`.
+    fn truncate_or_pad(&mut self, encoded: &[u8], min_bytes: usize) -> Bytes {
+        let truncated_length = self.dice.between(min_bytes as u64, encoded.len() as u64 - 1) as usize;
         let mut bytes = encoded.to_vec();
-        bytes.resize(self.pick(&[truncated, encoded.len() + 1]), 0);
+        let new_length = self.pick(&[truncated_length, encoded.len() + 1]);
+        bytes.resize(new_length, 0);
         bytes.into()
     }
 }
 
 impl StreamsWorld<'_> {
-    /// Runs one repetition of a hostile action.
+    /// Runs repetition `ordinal` of a hostile action. `flood` specifies its victim, class and message size.
     pub(super) fn act_hostile(&mut self, action: &Action, ordinal: u32, flood: &Flood, hostility: Hostility) {
         let node = action.node;
         let &Flood { to, class, .. } = flood;
         // The peer knows its victim's clock, so it can aim at the edges of a lifetime.
         let now = self.wall_now(to);
         let monotonic_now = self.monotonic_now(to);
-        let victim = self.did(to);
+        let victim = self.account_of(to);
         let name =
             FrameName { origin: node, destination: to, class, sequence: FRAME_SEQUENCE, copy: ordinal };
-        let mut tag = Tag { replay: Some(action.id), ..Tag::alone(name, self.now()) };
+        let mut tag = FrameTag { attack: Some(action.id), ..FrameTag::new(name, self.now()) };
         let RunState { plan, hostile_peers, nodes, sending, audit, .. } = self.streams_mut();
         let peer = hostile_peers
             .entry(action.id)
             .or_insert_with(|| HostilePeer::new(plan, action.id, flood, victim));
-        // Building a frame runs the engine's encoder.
+        // Building a frame runs the engine's encoder. `call` reports a panic there as a violation, and
+        // returns `None`.
         let framing = audit.auditor(Component::Framing, node);
         let frame = match hostility {
-            Hostility::Frames | Hostility::Batches => framing.call(|| peer.frame(now)),
+            Hostility::Frames | Hostility::Batches => framing.call(|| peer.frame_with_odd_encoding(now)),
             Hostility::Chunks => {
-                framing.call(|| peer.chunk(now, &audit.auditor(Component::Reassembly, node)))
+                framing.call(|| peer.next_chunk(now, &audit.auditor(Component::Reassembly, node)))
             }
             Hostility::Payloads => {
                 framing.call(|| (peer.namespace_payload(now, nodes[to.index()].epoch), Form::WellFormed))
@@ -156,14 +170,16 @@ impl StreamsWorld<'_> {
             Hostility::Envelopes => {
                 // It carries no label: the verdict depends on the chunks that came before it.
                 let bytes = peer.frame_with_odd_envelope(now);
-                return self.send_as_adversary(action, (to, class), tag, Some(bytes));
+                return self.send_as_adversary(action, to, class, tag, Some(bytes));
             }
             Hostility::Mail | Hostility::MailFields => {
-                return nodes[to.index()].life.hostile_mail.push(action.id);
+                // A task of the victim generates the mail when it takes this entry.
+                return nodes[to.index()].volatile.hostile_mail.push(action.id);
             }
             Hostility::Signals => {
-                if let Some(sending) = sending.get_mut(&Direction { from: to, to: node }) {
-                    peer.signal(sending, nodes[to.index()].identity.signer.delegation(), monotonic_now);
+                if let Some(victim_side) = sending.get_mut(&Direction { from: to, to: node }) {
+                    let victim_delegation = nodes[to.index()].identity.signer.delegation();
+                    peer.send_false_signal(victim_side, victim_delegation, monotonic_now);
                 }
                 return;
             }
@@ -171,11 +187,12 @@ impl StreamsWorld<'_> {
         let Some((bytes, form)) = frame else { return };
         tag.form = Some(form);
         if hostility != Hostility::Batches {
-            return self.send_as_adversary(action, (to, class), tag, Some(bytes));
+            return self.send_as_adversary(action, to, class, tag, Some(bytes));
         }
         tag.name.class = peer.dice.weighted(BATCH_LANES);
-        peer.batch.push(Queued { message: None, bytes, tag });
-        if peer.batch.len() == BATCH_FRAMES || ordinal + 1 == flood.count {
+        peer.batch.push(QueuedFrame { message: None, bytes, tag });
+        let is_last_repetition = ordinal + 1 == flood.count;
+        if peer.batch.len() == BATCH_FRAMES || is_last_repetition {
             let batch = std::mem::take(&mut peer.batch);
             self.push_batch(Direction { from: node, to }, batch);
         }

@@ -1,4 +1,8 @@
-//! Validly signed transactions at the edges of the window and of integer widths, in streams that are nearly equal.
+//! Hostile but validly signed transactions at the edges of the window and of integer widths.
+//!
+//! The peer sends on one stream at a time, and mixes new sequence numbers with replays and forks of recent
+//! transactions. Now and then it moves to a stream that differs in only one component of its key, to find a
+//! receiver that confuses the two.
 
 use super::{Form, HostilePeer};
 use crate::protections::streams::conformance::verification::wire::{CUSTOM, LOOKUPS, WirePayload};
@@ -10,9 +14,11 @@ use groundhog_engine::units::WallMs;
 use std::collections::VecDeque;
 
 /// A stream starts shortly before one of these, where an integer type or an encoding overflows.
-const EDGES: &[u64] = &[0, 1 << 7, 1 << 8, 1 << 15, 1 << 16, 1 << 31, 1 << 32, 1 << 53, 1 << 63, u64::MAX];
+const INTEGER_EDGES: &[u64] =
+    &[0, 1 << 7, 1 << 8, 1 << 15, 1 << 16, 1 << 31, 1 << 32, 1 << 53, 1 << 63, u64::MAX];
 
-/// Distances from the highest sequence number. The large ones look small if they are truncated.
+/// Distances from the highest sequence number. Those around 32 are at the edge of the window. The large ones
+/// look small if they are truncated.
 const DISTANCES: &[u64] = &[
     0,
     1,
@@ -33,61 +39,108 @@ const DISTANCES: &[u64] = &[
     (1 << 63) + 1,
 ];
 
-/// One kind of each class, and both lookups.
-const KINDS: &[u8] = &[0, 9, CUSTOM, 13, LOOKUPS[0], LOOKUPS[1]];
+const CONTROL_KIND: u8 = 0;
+const STORAGE_KIND: u8 = 9;
+const E2E_KIND: u8 = 13;
+
+/// One message kind of each class, and both kinds of lookup. `CUSTOM` is in the application class.
+const KINDS: &[u8] = &[CONTROL_KIND, STORAGE_KIND, CUSTOM, E2E_KIND, LOOKUPS[0], LOOKUPS[1]];
 
 /// Short enough that a stream outside the application class can be retired during a run.
 const SHORT_LIFETIME_MS: u64 = 50;
 
-/// A little more than one window.
-const REMEMBERED: usize = 40;
+/// How many payloads are kept for replays and forks: a little more than one window.
+const REMEMBERED_PAYLOADS: usize = 40;
 
 /// The stream that a peer is sending on.
 pub(super) struct EdgeStream {
+    /// Determines the stream's origin.
     delegation: Delegation,
+    /// The message kind, which determines the stream's class.
     kind: u8,
     destination: Did,
-    high: u64,
+    highest_sequence: u64,
     /// Newest first.
-    sent: VecDeque<WirePayload>,
+    recent_payloads: VecDeque<WirePayload>,
 }
 
+/// A component of a stream's key.
+#[derive(Clone, Copy)]
+enum KeyComponent {
+    Origin,
+    Destination,
+    Class,
+}
+
+/// Where a new sequence number is, relative to the highest one.
+#[derive(Clone, Copy)]
+enum SequenceStep {
+    Next,
+    Ahead,
+    Behind,
+}
+
+/// How a payload is changed before it is sent again.
+#[derive(Clone, Copy)]
+enum Change {
+    Id,
+    IssueTime,
+    ReplyPath,
+    OriginDelegation,
+    HopDelegation,
+    Nothing,
+}
+
+/// Each change with its weight.
+const CHANGES: &[(Change, u32)] = &[
+    (Change::Id, 1),
+    (Change::IssueTime, 1),
+    (Change::ReplyPath, 1),
+    (Change::OriginDelegation, 1),
+    (Change::HopDelegation, 1),
+    (Change::Nothing, 3),
+];
+
 impl HostilePeer {
+    /// Returns a new transaction, a replay or a fork. All of them are well formed.
     pub(super) fn frame_with_odd_sequence(&mut self, now: WallMs) -> (Bytes, Form) {
         let mut stream = self.edge_stream.take().unwrap_or_else(|| EdgeStream {
             delegation: *self.signer.delegation(),
             kind: CUSTOM,
             destination: self.victim,
-            high: 0,
-            sent: VecDeque::new(),
+            highest_sequence: 0,
+            recent_payloads: VecDeque::new(),
         });
         if self.dice.per_mille(80) {
             self.change_one_component(&mut stream);
         }
-        let payload = if !stream.sent.is_empty() && self.dice.per_mille(250) {
-            let index = self.dice.below(stream.sent.len() as u64) as usize;
-            self.replay_or_fork(stream.sent[index].clone())
+        let payload = if !stream.recent_payloads.is_empty() && self.dice.per_mille(250) {
+            let index = self.dice.below(stream.recent_payloads.len() as u64) as usize;
+            self.replay_or_fork(stream.recent_payloads[index].clone())
         } else {
             self.next_in_stream(&mut stream, now)
         };
         let bytes = payload.encode().into();
-        stream.sent.push_front(payload);
-        stream.sent.truncate(REMEMBERED);
+        stream.recent_payloads.push_front(payload);
+        stream.recent_payloads.truncate(REMEMBERED_PAYLOADS);
         self.edge_stream = Some(stream);
         (bytes, Form::WellFormed)
     }
 
-    /// The new stream reuses the sequence numbers of the old one, unless its account is new.
+    /// Moves to a stream with another origin, destination or class. The new stream reuses the sequence
+    /// numbers of the old one, unless its account is new.
     fn change_one_component(&mut self, stream: &mut EdgeStream) {
-        match self.dice.below(3) {
-            0 => {
+        match self.pick(&[KeyComponent::Origin, KeyComponent::Destination, KeyComponent::Class]) {
+            KeyComponent::Origin => {
                 let account = self.new_key();
                 stream.delegation = self.delegation(&account, 0, u64::MAX);
-                stream.high = self.pick(EDGES).saturating_sub(self.dice.below(8));
+                stream.highest_sequence = self.pick(INTEGER_EDGES).saturating_sub(self.dice.below(8));
             }
             // Only a lookup can end at a node that it was not signed for.
-            1 if LOOKUPS.contains(&stream.kind) => self.flip_a_bit(&mut stream.destination.0),
-            _ => {
+            KeyComponent::Destination if LOOKUPS.contains(&stream.kind) => {
+                self.flip_a_bit(&mut stream.destination.0)
+            }
+            KeyComponent::Destination | KeyComponent::Class => {
                 stream.kind = self.pick(KINDS);
                 stream.destination = self.victim;
             }
@@ -96,12 +149,13 @@ impl HostilePeer {
 
     fn next_in_stream(&mut self, stream: &mut EdgeStream, now: WallMs) -> WirePayload {
         let distance = self.pick(DISTANCES);
-        let sequence = match self.dice.below(8) {
-            0..=2 => stream.high.saturating_add(1),
-            3 | 4 => stream.high.wrapping_add(distance),
-            _ => stream.high.saturating_sub(distance),
+        let weighted_steps = [(SequenceStep::Next, 3), (SequenceStep::Ahead, 2), (SequenceStep::Behind, 3)];
+        let sequence = match self.dice.weighted(&weighted_steps) {
+            SequenceStep::Next => stream.highest_sequence.saturating_add(1),
+            SequenceStep::Ahead => stream.highest_sequence.wrapping_add(distance),
+            SequenceStep::Behind => stream.highest_sequence.saturating_sub(distance),
         };
-        stream.high = stream.high.max(sequence);
+        stream.highest_sequence = stream.highest_sequence.max(sequence);
         let mut payload = self.next_payload(stream.kind, now);
         let transaction = &mut payload.transaction;
         transaction.sequence = sequence;
@@ -112,19 +166,23 @@ impl HostilePeer {
         payload
     }
 
-    /// A change to the hop's seal leaves a replay. Any other change makes a fork.
+    /// Signs an earlier payload again. It is a replay if nothing or only the hop's delegation is changed, and
+    /// a fork otherwise.
     fn replay_or_fork(&mut self, mut payload: WirePayload) -> WirePayload {
+        // This differs from the peer's usual delegation only in starting at 1 ms instead of 0.
         let renewed = self.delegation(self.signer.key(), 1, u64::MAX);
         let transaction = &mut payload.transaction;
-        match self.dice.below(8) {
-            0 => transaction.id[15] ^= 1,
-            1 => transaction.issued ^= 1,
-            2 => transaction.reply_via = transaction.reply_via.xor(Some(self.victim)),
-            3 if transaction.seal.delegation.delegator == renewed.delegator => {
+        match self.dice.weighted(CHANGES) {
+            Change::Id => transaction.id[15] ^= 1,
+            Change::IssueTime => transaction.issued ^= 1,
+            // `xor` removes the reply path if there is one, and adds one otherwise.
+            Change::ReplyPath => transaction.reply_via = transaction.reply_via.xor(Some(self.victim)),
+            // A delegation from another account would move the transaction to another stream.
+            Change::OriginDelegation if transaction.seal.delegation.delegator == renewed.delegator => {
                 transaction.seal.delegation = renewed;
             }
-            4 => payload.hop.delegation = renewed,
-            _ => {}
+            Change::HopDelegation => payload.hop.delegation = renewed,
+            Change::OriginDelegation | Change::Nothing => {}
         }
         self.sign_payload(&mut payload);
         payload

@@ -1,7 +1,11 @@
-//! False flow-control signals and answers. They reach the victim's sending side without delay.
+//! False signals from a hostile receiver: acknowledgements, flow-control credit and answers about
+//! delegations.
+//!
+//! They reach the victim's sending side without delay. Its lanes and its reference table each run beside a
+//! reference model, which checks how they react, so the results are ignored here.
 
 use super::HostilePeer;
-use crate::protections::streams::world::traffic::Sending;
+use crate::protections::streams::world::sending::SendingSide;
 use groundhog_engine::identity::delegation::Delegation;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::lanes::TransferId;
@@ -9,20 +13,48 @@ use groundhog_engine::streams::references::{Answer, DelegationDigest};
 use groundhog_engine::units::MonotonicNs;
 use smallvec::SmallVec;
 
+#[derive(Clone, Copy)]
+enum FalseSignal {
+    /// Denies having cached the victim's delegation, or confirms it with a timestamp from the future.
+    DelegationAnswer,
+    /// Returns one more credit than the victim has used.
+    ExcessCredit,
+    /// Queues a transfer that has no frames.
+    EmptyTransfer,
+    /// Acknowledges a transfer that is not in flight.
+    Acknowledgement,
+}
+
+const FALSE_SIGNALS: &[FalseSignal] = &[
+    FalseSignal::DelegationAnswer,
+    FalseSignal::ExcessCredit,
+    FalseSignal::EmptyTransfer,
+    FalseSignal::Acknowledgement,
+];
+
 impl HostilePeer {
-    /// `delegation` and `now` are the victim's. The reference models check the results.
-    pub(super) fn signal(&mut self, victim: &mut Sending, delegation: &Delegation, now: MonotonicNs) {
+    /// Applies one false signal to a random lane. `delegation` and `now` are the victim's.
+    pub(super) fn send_false_signal(
+        &mut self,
+        victim: &mut SendingSide,
+        delegation: &Delegation,
+        now: MonotonicNs,
+    ) {
         let class = self.pick(&Class::ALL);
         let outbound = &mut victim.outbound;
-        match (self.dice.below(4), &mut victim.references) {
-            (0, Some(references)) => {
+        match (self.pick(FALSE_SIGNALS), &mut victim.references) {
+            (FalseSignal::DelegationAnswer, Some(references)) => {
                 let digest = DelegationDigest::of(delegation);
                 let postdated = Answer::Known { digest, stamp: MonotonicNs(now.0 + 1) };
-                references.answered(&self.pick(&[Answer::Disclaimed { digest }, postdated]), now);
+                let answer = self.pick(&[Answer::Disclaimed { digest }, postdated]);
+                references.answered(&answer, now);
             }
-            (1, _) => _ = outbound.credit(class, outbound.uncredited_frames(class) + 1),
-            (2, _) => _ = outbound.push(class, SmallVec::new()),
-            _ => {
+            (FalseSignal::ExcessCredit, _) => {
+                _ = outbound.credit(class, outbound.uncredited_frames(class) + 1)
+            }
+            (FalseSignal::EmptyTransfer, _) => _ = outbound.push(class, SmallVec::new()),
+            // A victim without a reference table gets an acknowledgement in place of an answer.
+            (FalseSignal::Acknowledgement, _) | (FalseSignal::DelegationAnswer, None) => {
                 let number = self.pick(&outbound.not_in_flight(class));
                 _ = outbound.delivered(TransferId { class, number });
             }

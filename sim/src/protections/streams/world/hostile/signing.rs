@@ -1,4 +1,8 @@
-//! Signs arbitrary fields, including those that the engine refuses to sign.
+//! Lets a hostile peer sign arbitrary fields, including those that the engine refuses to sign.
+//!
+//! It uses the checkers' own implementation of the wire format. A payload has two *seals*, one from its
+//! origin and one from its last hop. A [`Seal`] is a delegation and a signature by the delegated key, and a
+//! [`Claim`] is the content that a signature covers.
 
 use super::HostilePeer;
 use crate::protections::streams::conformance::verification::claims::{Claim, Domain};
@@ -8,10 +12,12 @@ use groundhog_engine::identity::signing::{KeyPair, Signature};
 use groundhog_engine::streams::transaction::Seal;
 use groundhog_engine::units::WallMs;
 
-/// Lengths of data around the point where their encoding grows.
+/// Data lengths: the shortest, those around 128, where the length prefix grows to two bytes, and the longest.
+/// Each is capped at the action's message size.
 const DATA_BYTES: &[usize] = &[1, 2, 127, 128, usize::MAX];
 
 impl HostilePeer {
+    /// The network and signature scheme that the victim accepts.
     pub(super) const fn domain(&self) -> Domain {
         Domain { network_id: self.network_id, crypto: self.crypto }
     }
@@ -20,13 +26,13 @@ impl HostilePeer {
         KeyPair::from_seed(&sha256(&[&self.dice.bits().to_le_bytes()]))
     }
 
-    /// Lets the peer's key sign for `account` from `issued` to `expires`.
-    pub(super) fn delegation(&self, account: &KeyPair, issued: u64, expires: u64) -> Delegation {
+    /// Lets the peer's key sign for `account` from `issued_ms` to `expires_ms`.
+    pub(super) fn delegation(&self, account: &KeyPair, issued_ms: u64, expires_ms: u64) -> Delegation {
         let mut delegation = Delegation {
             delegator: *account.public(),
             delegatee: *self.signer.key().public(),
-            issued: WallMs(issued),
-            expires: WallMs(expires),
+            issued: WallMs(issued_ms),
+            expires: WallMs(expires_ms),
             signature: Signature([0; 64]),
         };
         delegation.signature = self.domain().sign(account, &Claim::of_delegator(&delegation));
@@ -38,10 +44,12 @@ impl HostilePeer {
         Seal { delegation: *self.signer.delegation(), signature: Signature([0; 64]) }
     }
 
-    /// An unsigned message to the victim, with a new id and sequence number.
+    /// An unsigned message to the victim, with a new id and sequence number. `kind` is the first byte of its
+    /// data.
     pub(super) fn next_payload(&mut self, kind: u8, now: WallMs) -> WirePayload {
         let draft = self.next_draft(now);
-        let mut data = vec![0; self.pick(DATA_BYTES).min(self.message_bytes)];
+        let data_bytes = self.pick(DATA_BYTES).min(self.message_bytes);
+        let mut data = vec![0; data_bytes];
         data[0] = kind;
         let transaction = WireTransaction {
             destination: draft.destination,
@@ -68,10 +76,11 @@ impl HostilePeer {
         payload.hop.signature = self.domain().sign(self.signer.key(), &claim);
     }
 
+    /// Flips one bit, most often in the first or the last byte. Comparisons and hashes that stop early miss
+    /// the last.
     pub(super) fn flip_a_bit(&mut self, bytes: &mut [u8]) {
-        // Comparisons and hashes that stop early miss the last byte.
-        let any = self.dice.below(bytes.len() as u64) as usize;
-        let index = self.pick(&[0, any, bytes.len() - 1]);
+        let random_index = self.dice.below(bytes.len() as u64) as usize;
+        let index = self.pick(&[0, random_index, bytes.len() - 1]);
         bytes[index] ^= 1 << self.dice.below(8);
     }
 }

@@ -1,5 +1,7 @@
-//! Configures a node's engine. A limit that the plan leaves at its documented value keeps the engine's own default,
-//! so that scenarios run what production runs.
+//! Configures a node's engine. A limit that the plan leaves at its documented value keeps the engine's own
+//! default, so that scenarios run what production runs.
+//!
+//! [`specified`] is the checkers' own copy of the documented values.
 
 use crate::protections::streams::model::specified;
 use crate::protections::streams::model::store_budget::OpenedWithBudget;
@@ -13,8 +15,8 @@ impl StreamsWorld<'_> {
         let RunState { plan, nodes, bugs, .. } = self.streams_mut();
         let planned = &plan.config;
         let state = &mut nodes[node.index()];
-        state.has_low_budget = state.budget_bytes.is_some();
-        let capacity_bytes = state.budget_bytes.unwrap_or(planned.store_budget_bytes);
+        state.has_low_budget = state.lowered_budget_bytes.is_some();
+        let capacity_bytes = state.lowered_budget_bytes.unwrap_or(planned.store_budget_bytes);
 
         let mut config = StreamsConfig::new(NetworkId(planned.network_id), state.identity.did);
         config.crypto = plan.crypto;
@@ -34,11 +36,13 @@ impl StreamsWorld<'_> {
         if let Some(slots) = planned.slots {
             config.slots = slots;
         }
+        // Pass the budget to the invariants. This records no event.
         self.observe(node, &OpenedWithBudget(capacity_bytes));
         config
     }
 }
 
+/// The plan's limits on chunk reassembly, or the documented ones if it sets none.
 pub(super) fn reassembly_limits(plan: &Plan) -> ReassemblyLimits {
     let Some(chunks) = plan.config.links.chunks else { return specified::REASSEMBLY };
     ReassemblyLimits {

@@ -1,62 +1,84 @@
 //! Registers simulated connections with the engine.
 //!
-//! The world queues connection changes, because it must not call the engine while it is locked. The node applies
-//! them before each admission. On a ring, where connections change often, a task also applies them immediately.
+//! The world queues connection changes, because it must not call the engine while it is locked. The node
+//! applies them before each admission. On a ring, where connections change often, a task also applies them
+//! immediately.
 
 use super::Process;
 use crate::protections::streams::event::Freed;
 use crate::protections::streams::world::prelude::*;
-use crate::protections::streams::world::traffic::ConnectionChange;
+use crate::protections::streams::world::sending::{ChangeKind, ConnectionChange};
 use groundhog_engine::streams::node::{Connection, Source};
 use groundhog_engine::streams::slots::SlotIndex;
 use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
 
+/// The connections that one boot has registered. A [`LinkGeneration`] distinguishes successive ones to a
+/// peer.
 #[derive(Debug, Default)]
 pub struct Connections {
-    open: BTreeMap<NodeId, (LinkGeneration, Connection)>,
+    open: BTreeMap<NodeId, OpenConnection>,
     /// Includes closed connections, whose frames may still be queued.
-    sources: BTreeMap<(NodeId, LinkGeneration), (SlotIndex, Source)>,
+    registrations: BTreeMap<(NodeId, LinkGeneration), Registration>,
+}
+
+#[derive(Debug)]
+struct OpenConnection {
+    generation: LinkGeneration,
+    /// The engine's handle. Dropping it frees the slot.
+    connection: Connection,
+}
+
+/// What the engine assigned to a connection.
+#[derive(Clone, Debug)]
+struct Registration {
+    slot: SlotIndex,
+    source: Source,
 }
 
 impl Process {
+    /// The value that tells the engine that a frame arrived over this connection.
     pub(super) fn connection_source(&self, peer: NodeId, generation: LinkGeneration) -> Source {
-        let source = self.connections().sources.get(&(peer, generation)).cloned();
-        source.expect("a connection is registered before it delivers").1
+        let registration = self.connections().registrations.get(&(peer, generation)).cloned();
+        registration.expect("a connection is registered before it delivers").source
     }
 
     /// The slot that a connection was given, and whether the connection is still open.
     pub(super) fn connection_state(&self, peer: NodeId, generation: LinkGeneration) -> (SlotIndex, bool) {
         let connections = self.connections();
-        let is_open = connections.open.get(&peer).is_some_and(|(open, _)| *open == generation);
-        (connections.sources[&(peer, generation)].0, is_open)
+        let is_open = connections.open.get(&peer).is_some_and(|open| open.generation == generation);
+        (connections.registrations[&(peer, generation)].slot, is_open)
     }
 
+    /// Applies all queued changes, oldest first.
     pub(super) fn apply_connection_changes(&self) {
-        while let Some(change) =
-            self.if_alive(|world| world.volatile(self.node).changes.waiting.pop_front()).flatten()
-        {
+        while let Some(change) = self.pop_connection_change() {
             self.apply_connection_change(change);
         }
     }
 
+    fn pop_connection_change(&self) -> Option<ConnectionChange> {
+        self.if_alive(|world| world.volatile(self.node).connection_changes.waiting.pop_front())?
+    }
+
     fn apply_connection_change(&self, change: ConnectionChange) {
         let Self { node, life, .. } = *self;
-        let ConnectionChange { peer, generation, retired } = change;
+        let ConnectionChange { peer, generation, kind } = change;
         let mut connections = self.connections();
-        if let Some(under_way) = retired {
-            if let Some((_, connection)) = connections.open.remove(&peer) {
-                let freed = Freed { slot: connection.slot(), under_way };
+        if let ChangeKind::Closed { lost } = kind {
+            if let Some(OpenConnection { connection, .. }) = connections.open.remove(&peer) {
+                let freed = Freed { slot: connection.slot(), under_way: lost };
                 self.record(&Observed::ConnectionRetired { node, life, peer, freed });
             }
             return;
         }
-        let account = self.with_world(|world| world.did(peer));
+        let account = self.with_world(|world| world.account_of(peer));
         let connection =
             self.engine.connect(account).expect("no node is connected to more peers than it has slots");
         self.record(&Observed::ConnectionAdmitted { node, life, peer, slot: connection.slot() });
-        connections.sources.insert((peer, generation), (connection.slot(), connection.source()));
-        connections.open.insert(peer, (generation, connection));
+        let registration = Registration { slot: connection.slot(), source: connection.source() };
+        connections.registrations.insert((peer, generation), registration);
+        connections.open.insert(peer, OpenConnection { generation, connection });
     }
 
     fn connections(&self) -> MutexGuard<'_, Connections> {
@@ -64,10 +86,12 @@ impl Process {
     }
 }
 
-/// Applies connection changes as they happen.
-pub(super) async fn watch(process: Arc<Process>) {
+/// The task of a ring member that applies connection changes, until the node crashes.
+pub(super) async fn apply_changes_as_they_happen(process: Arc<Process>) {
     loop {
-        process.wait_for(|world, waker| world.volatile(process.node).changes.poll_nonempty(waker)).await;
+        process
+            .wait_for(|world, waker| world.volatile(process.node).connection_changes.poll_nonempty(waker))
+            .await;
         process.apply_connection_changes();
     }
 }

@@ -1,4 +1,7 @@
-//! Translates the engine's pipeline steps into ledger events.
+//! Translates the [`Step`]s that the engine reports for a frame or a mail into ledger events, and compares
+//! them with the reference models.
+//!
+//! `auditor.compare(subject, actual, expected)` reports a violation if the two values differ.
 
 use super::Process;
 use crate::protections::streams::event::link::{CHUNK_AFTER_COMPLETION, CHUNK_COMPLETES};
@@ -6,6 +9,7 @@ use crate::protections::streams::event::transaction::{Answer, Passage, Transacti
 use crate::protections::streams::model::names::DigestKey;
 use crate::protections::streams::model::reference_quota::DueCharge;
 use crate::protections::streams::world::prelude::*;
+use crate::protections::streams::world::state::SubmittedTransaction;
 use groundhog_engine::commit::CommitError;
 use groundhog_engine::store::name::record_name;
 use groundhog_engine::streams::chunks::Reassembled;
@@ -33,13 +37,16 @@ impl Process {
         let Admission { message, transaction, passage, is_link_local } = admission;
         match step {
             Step::Admitting { message: verified, introducer, .. } => self.with_world(|world| {
-                if self.evidence.is_selected() {
-                    world
-                        .streams_mut()
-                        .submitted
-                        .insert((transaction.sequence.0, DigestKey::word(&transaction.digest)));
+                if self.evidence_auditor.is_selected() {
+                    let submitted = SubmittedTransaction {
+                        sequence: transaction.sequence.0,
+                        digest_prefix: DigestKey::word(&transaction.digest),
+                    };
+                    world.streams_mut().submitted.insert(submitted);
                 }
                 if self.plan.config.quota.is_some() {
+                    // Tell the quota's reference model what this admission should cost. This records no
+                    // event.
                     let namespace = self.plan.config.links.namespace;
                     let charge = DueCharge {
                         payer: StreamKey { destination: self.config.account, ..transaction.stream },
@@ -51,7 +58,15 @@ impl Process {
                     world.observe(node, &charge);
                 }
                 let wall = world.wall_now(node);
-                world.see(&Observed::Arrived { message, node, life, wall, transaction, passage, introducer });
+                world.record_observed(&Observed::Arrived {
+                    message,
+                    node,
+                    life,
+                    wall,
+                    transaction,
+                    passage,
+                    introducer,
+                });
             }),
             Step::Answered { message: verified, record, result, .. } => {
                 let record =
@@ -75,30 +90,41 @@ impl Process {
         }
     }
 
+    /// Checks that the engine did not refuse a message as misrouted, and that its evidence of a fork is true.
     fn check_refusal(&self, refused: &Verified, error: &AdmitError) {
         let is_misrouted =
             matches!(error, AdmitError::NotDestination { .. } | AdmitError::ChunkEnvelope { .. });
-        self.pipeline.compare("refusal of a whole message that ends here as misrouted", is_misrouted, false);
+        self.pipeline_auditor.compare(
+            "refusal of a whole message that ends here as misrouted",
+            is_misrouted,
+            false,
+        );
         if let AdmitError::Fork { evidence, .. } = error
-            && self.evidence.is_selected()
+            && self.evidence_auditor.is_selected()
         {
-            self.oracle().check_evidence(evidence, refused, &self.evidence);
-            let accepted = (refused.transaction().sequence.0, DigestKey::word(evidence.accepted()));
-            let is_rival = evidence.accepted() != refused.digest()
+            self.oracle().check_evidence(evidence, refused, &self.evidence_auditor);
+            // A fork needs an earlier transaction with the same sequence and another digest.
+            let accepted = SubmittedTransaction {
+                sequence: refused.transaction().sequence.0,
+                digest_prefix: DigestKey::word(evidence.accepted()),
+            };
+            let is_real_fork = evidence.accepted() != refused.digest()
                 && self.with_world(|world| world.streams().submitted.contains(&accepted));
-            self.evidence.compare(
+            self.evidence_auditor.compare(
                 "an earlier arrival of the digest that fork evidence calls accepted",
-                is_rival,
+                is_real_fork,
                 true,
             );
         }
     }
 
+    /// Records the result of a chunk from `peer`, checks it against the model of reassembly, and updates the
+    /// gauges.
     pub(super) fn record_chunk(&self, message: Option<MessageId>, peer: NodeId, step: Step<'_>) {
-        let Step::Chunk { envelope, now, result, before, reassembly, .. } = step else {
+        let Step::Chunk { envelope, now, result, before: counters_before, reassembly, .. } = step else {
             unreachable!("{step:?} is not about a chunk")
         };
-        let after = reassembly.counters();
+        let counters = reassembly.counters();
         let saturate = |count: u64| u32::try_from(count).unwrap_or(u32::MAX);
         let outcome = match result {
             Ok(Reassembled::Waits) => "waits",
@@ -112,11 +138,11 @@ impl Process {
             outcome,
             cost_bytes: reassembly.cost_bytes() as u64,
             pending: saturate(reassembly.pending_messages() as u64),
-            expired: saturate(after.expired - before.expired),
-            overflowed: saturate(after.tombstones_overflowed - before.tombstones_overflowed),
+            expired: saturate(counters.expired - counters_before.expired),
+            overflowed: saturate(counters.tombstones_overflowed - counters_before.tombstones_overflowed),
         };
         self.if_alive(|world| {
-            let account = world.did(peer);
+            let account = world.account_of(peer);
             let mut model = self.reassembly.lock().expect("a panic ends the incarnation");
             model.check(account, envelope, now, outcome, reassembly);
             world.record_link(self.node, event);
@@ -133,6 +159,7 @@ impl Process {
     }
 }
 
+/// Converts the engine's result of an admission to its form in events.
 pub(super) fn answer_of(result: &Result<VerdictKind, AdmitError>) -> Answer {
     match result {
         Ok(verdict) => Answer::Verdict(*verdict),

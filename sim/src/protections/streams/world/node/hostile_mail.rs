@@ -1,4 +1,7 @@
-//! The task that fetches mail from hostile carriers.
+//! The task that offers a node's engine the mail of hostile carriers, and checks its verdicts.
+//!
+//! Each repetition of a hostile action queues one request. The task then has the action's peer generate mail
+//! for the node's current clock, and runs a pass of the engine over an inbox that holds only this mail.
 
 use super::Process;
 use crate::protections::streams::conformance::verification::mail::is_held_ahead;
@@ -11,7 +14,11 @@ use groundhog_engine::streams::verify::{Verified, Verifier};
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::units::WallMs;
 
+/// The number of mails generated per request of [`Hostility::MailFields`].
 const MAILS_PER_PASS: usize = 3;
+
+/// The digest under which hostile mail is offered. No carrier stores it, so it has no real one.
+const PLACEHOLDER_DIGEST: [u8; 32] = [0; 32];
 
 /// Passes each mail to the engine and checks its verdict, until the node crashes.
 pub(super) async fn drain(process: Arc<Process>) {
@@ -25,15 +32,17 @@ pub(super) async fn drain(process: Arc<Process>) {
         let mail = process.with_world(|world| {
             let now = world.wall_now(node);
             let peer = world.streams_mut().hostile_peers.get_mut(&action).expect("the action has run");
-            process.framing.call(|| peer.mail(now))
+            process.framing_auditor.call(|| peer.invalid_mail(now))
         });
+        // `call` returns `None` if the engine's encoder panicked, which it has reported.
         let Some((bytes, expected)) = mail else { continue };
+        // The engine reports no step for a mail that it defers.
         let mut verdict = MailVerdict::Deferred;
         let mut is_discarded = false;
-        let inbox = vec![Mail::new([0; 32], bytes, &mut verdict)];
+        let inbox = vec![Mail::new(PLACEHOLDER_DIGEST, bytes, &mut verdict)];
         process.engine.drain_inbox(inbox, &VerdictRecorder, |_| is_discarded = true).await;
-        process.framing.compare("the verdict on an invalid mail", verdict, expected);
-        process.framing.compare(
+        process.framing_auditor.compare("the verdict on an invalid mail", verdict, expected);
+        process.framing_auditor.compare(
             "deletion of an invalid mail",
             is_discarded,
             expected != MailVerdict::Deferred,
@@ -44,7 +53,8 @@ pub(super) async fn drain(process: Arc<Process>) {
     }
 }
 
-/// Runs a pass over mail that the engine must not admit, because no carrier of the simulation knows it.
+/// Runs a pass over mail with altered fields. Some of it is valid, but the engine must not admit it, because
+/// no carrier of the simulation knows it. Such mail is only verified, outside the pass.
 async fn drain_altered(process: &Process, action: ActionId) {
     let mut inbox = Vec::new();
     for _ in 0..MAILS_PER_PASS {
@@ -53,17 +63,19 @@ async fn drain_altered(process: &Process, action: ActionId) {
             let peer = world.streams_mut().hostile_peers.get_mut(&action).expect("the action has run");
             (now, peer.mail_with_odd_field(now))
         });
-        // Later in the pass, the clock may have caught up with a mail that is held ahead.
-        let must_wait = inbox.is_empty() && is_held_ahead(&bytes, now);
-        if !must_wait && process.oracle().is_valid_mail(&bytes) {
+        // A mail whose hold time is ahead of the clock is certain to be deferred only if it comes first.
+        // Later in the pass, the clock may have caught up.
+        let will_be_deferred = inbox.is_empty() && is_held_ahead(&bytes, now);
+        if !will_be_deferred && process.oracle().is_valid_mail(&bytes) {
             check_without_admission(process, &bytes, now);
         } else {
-            inbox.push(([0; 32], bytes, ()));
+            inbox.push((PLACEHOLDER_DIGEST, bytes, ()));
         }
     }
-    process.drain_checked(inbox, &RejectionRecorder(process), |()| {}).await;
+    process.drain_checked(inbox, &RejectionRecorder { process }, |()| {}).await;
 }
 
+/// Verifies a mail with the engine's code, and compares the result with an independent prediction.
 fn check_without_admission(process: &Process, bytes: &Bytes, now: WallMs) {
     let config = &process.config;
     let mut verifier = Verifier::new(config.network_id, config.crypto, config.bugs);
@@ -71,23 +83,31 @@ fn check_without_admission(process: &Process, bytes: &Bytes, now: WallMs) {
         Ok(mail) => mail.witness(config.account, now, &mut verifier).map_err(|error| error.id()),
         Err(_) => Err("undecodable"),
     };
-    process.oracle().check_mail(bytes, verdict.as_ref().map_err(|id| *id), Some(now), &process.verification);
+    process.oracle().check_mail(
+        bytes,
+        verdict.as_ref().map_err(|id| *id),
+        Some(now),
+        &process.verification_auditor,
+    );
 }
 
-struct RejectionRecorder<'a>(&'a Process);
+/// Records an event for each mail that the engine rejects.
+struct RejectionRecorder<'a> {
+    process: &'a Process,
+}
 
 impl Application<()> for RejectionRecorder<'_> {
     async fn dispatch(&self, (): &(), _: &Verified, _: VerdictKind) {}
 
     fn observe(&self, (): &mut (), step: Step<'_>) {
-        let Process { node, life, .. } = *self.0;
+        let Process { node, life, .. } = *self.process;
         if let Step::Rejected(error) = step {
-            self.0.record(&Observed::Unverified { message: None, node, life, reason: error.id() });
+            self.process.record(&Observed::Unverified { message: None, node, life, reason: error.id() });
         }
     }
 }
 
-/// Stores the verdict in the mail's tag.
+/// Stores the engine's verdict in the variable that accompanies the mail.
 struct VerdictRecorder;
 
 impl<'a> Application<&'a mut MailVerdict> for VerdictRecorder {

@@ -10,6 +10,12 @@ use groundhog_engine::units::WallMs;
 /// clock within the tolerance.
 pub const SET_UP_BEFORE_MS: u64 = 60_000;
 
+/// The number of a node's account key, among the keys derived for it from the seed.
+const ACCOUNT_KEY: u64 = 0;
+
+/// Each rotation uses the next number after this one.
+const FIRST_DELEGATEE_KEY: u64 = 1;
+
 /// A node's account and its current delegatee.
 #[derive(Clone, Debug)]
 pub struct Identity {
@@ -18,16 +24,17 @@ pub struct Identity {
     pub did: Did,
     /// The current delegated key.
     pub signer: Arc<Signer>,
+    /// How often the delegatee has been replaced.
     rotations: u64,
 }
 
 impl Identity {
     /// Creates a node's identity. Its first delegation is issued shortly before the run begins.
     pub fn new(plan: &Plan, node: NodeId) -> Self {
-        let account = key_pair(plan.seed, node, 0);
+        let account = key_pair(plan.seed, node, ACCOUNT_KEY);
         let did = account.public().did();
         let issued = WallMs(EPOCH_MS - SET_UP_BEFORE_MS);
-        let signer = delegate(plan, node, &account, 1, issued);
+        let signer = delegate(plan, node, &account, FIRST_DELEGATEE_KEY, issued);
         Self { account, did, signer, rotations: 0 }
     }
 }
@@ -39,10 +46,12 @@ impl StreamsWorld<'_> {
         let RunState { plan, nodes, .. } = self.streams_mut();
         let identity = &mut nodes[node.index()].identity;
         identity.rotations += 1;
-        identity.signer = delegate(plan, node, &identity.account, 1 + identity.rotations, issued);
+        identity.signer =
+            delegate(plan, node, &identity.account, FIRST_DELEGATEE_KEY + identity.rotations, issued);
     }
 }
 
+/// Derives the node's key with this number, and delegates `account` to it from `issued` on.
 fn delegate(plan: &Plan, node: NodeId, account: &KeyPair, key_number: u64, issued: WallMs) -> Arc<Signer> {
     let delegatee = key_pair(plan.seed, node, key_number);
     let expires = issued.plus_ms(plan.config.delegation_lifetime_ms);

@@ -1,4 +1,8 @@
 //! Runs one pass of the engine over a relay inbox, and checks what it does with each mail.
+//!
+//! The engine passes a caller-defined *tag* back with each step of a mail. [`CheckedPass`] wraps the caller's
+//! [`Application`] and tags, so that it sees every step. It checks each verdict against an independent
+//! prediction. At the end, each mail that was left or deleted must have a reason.
 
 use super::Process;
 use crate::protections::streams::conformance::drain::{DrainedMail, check_pass};
@@ -8,9 +12,12 @@ use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::streams::window::{Digest, VerdictKind};
 use groundhog_engine::units::WallMs;
 
+/// The caller's tag, and what the checks need to know about the mail.
 struct TrackedMail<Tag> {
     tag: Tag,
-    drained: DrainedMail,
+    /// What the engine has done with the mail so far.
+    history: DrainedMail,
+    /// Whether it is the first mail of the pass.
     is_first: bool,
 }
 
@@ -18,16 +25,20 @@ struct TrackedMail<Tag> {
 struct CheckedPass<'a, A> {
     process: &'a Process,
     application: &'a A,
-    started: WallMs,
+    /// The node's clock at the start of the pass.
+    started_at: WallMs,
+    /// The number of clock adjustments in the run before the pass.
     clock_changes: u64,
 }
 
 impl<A> CheckedPass<'_, A> {
     /// The node's clock, unless the node has crashed or a clock has been adjusted during the pass.
-    fn steady_clock(&self) -> Option<WallMs> {
+    fn now_if_clock_unadjusted(&self) -> Option<WallMs> {
         let node = self.process.node;
-        self.process
-            .if_alive(|world| (world.clock_changes() == self.clock_changes).then(|| world.wall_now(node)))?
+        self.process.if_alive(|world| {
+            let is_unadjusted = world.clock_changes() == self.clock_changes;
+            is_unadjusted.then(|| world.wall_now(node))
+        })?
     }
 }
 
@@ -38,20 +49,22 @@ impl<'m, Tag: Sync, A: Application<Tag>> Application<&'m mut TrackedMail<Tag>> f
     }
 
     fn observe(&self, mail: &mut &'m mut TrackedMail<Tag>, step: Step<'_>) {
-        mail.drained.note(&step);
+        mail.history.note(&step);
         let verdict = match step {
             Step::Rejected(error) => Some(Err(error.id())),
             Step::Admitting { message, .. } => Some(Ok(message)),
             _ => None,
         };
         if let Some(verdict) = verdict {
-            // The engine read its clock before it spent time on verification.
-            let latest = if mail.is_first { Some(self.started) } else { self.steady_clock() };
+            // The engine read its clock before it spent time on verification. For the first mail that was at
+            // the start of the pass. For a later one, the current time is an upper bound.
+            let latest_clock =
+                if mail.is_first { Some(self.started_at) } else { self.now_if_clock_unadjusted() };
             self.process.oracle().check_mail(
-                &mail.drained.bytes,
+                &mail.history.bytes,
                 verdict,
-                latest,
-                &self.process.verification,
+                latest_clock,
+                &self.process.verification_auditor,
             );
         }
         self.application.observe(&mut mail.tag, step);
@@ -60,6 +73,7 @@ impl<'m, Tag: Sync, A: Application<Tag>> Application<&'m mut TrackedMail<Tag>> f
 
 impl Process {
     /// Passes an inbox to the engine. Each mail comes with the digest under which its carrier stores it.
+    /// `discard` is called for each mail that the engine deletes.
     pub(super) async fn drain_checked<Tag: Send + Sync>(
         &self,
         inbox: Vec<(Digest, Bytes, Tag)>,
@@ -67,28 +81,31 @@ impl Process {
         mut discard: impl FnMut(&Tag) + Send,
     ) {
         let node = self.node;
-        let (started, clock_changes) = self.with_world(|world| (world.wall_now(node), world.clock_changes()));
-        let pass = CheckedPass { process: self, application, started, clock_changes };
+        let (started_at, clock_changes) =
+            self.with_world(|world| (world.wall_now(node), world.clock_changes()));
+        let pass = CheckedPass { process: self, application, started_at, clock_changes };
         let mut digests = Vec::new();
         let mut mails = Vec::new();
         for (digest, bytes, tag) in inbox {
-            let drained = DrainedMail::new(bytes, self.untaken_mail().contains(&digest));
-            mails.push(TrackedMail { tag, drained, is_first: digests.is_empty() });
+            let is_untaken = self.untaken_mail().contains(&digest);
+            let history = DrainedMail::new(bytes, is_untaken);
+            mails.push(TrackedMail { tag, history, is_first: digests.is_empty() });
             digests.push(digest);
         }
         let mut offered = Vec::new();
         for (digest, mail) in digests.into_iter().zip(&mut mails) {
-            offered.push(Mail::new(digest, mail.drained.bytes.clone(), mail));
+            offered.push(Mail::new(digest, mail.history.bytes.clone(), mail));
         }
         let delete = |mail: &mut TrackedMail<Tag>| {
-            mail.drained.is_deleted = true;
+            mail.history.is_deleted = true;
             discard(&mail.tag);
         };
-        self.if_alive(|world| world.volatile(node).mail_calls += 1);
+        self.if_alive(|world| world.volatile(node).unfinished_mail_calls += 1);
         self.engine.drain_inbox(offered, &pass, delete).await;
-        if self.if_alive(|world| world.volatile(node).mail_calls -= 1).is_some() {
-            let earliest = pass.steady_clock().map(|_| started);
-            check_pass(mails.iter().map(|mail| &mail.drained), earliest, &self.mail_drain);
+        let is_alive = self.if_alive(|world| world.volatile(node).unfinished_mail_calls -= 1).is_some();
+        if is_alive {
+            let earliest_clock = pass.now_if_clock_unadjusted().is_some().then_some(started_at);
+            check_pass(mails.iter().map(|mail| &mail.history), earliest_clock, &self.mail_drain_auditor);
         }
     }
 }

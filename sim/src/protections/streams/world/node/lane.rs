@@ -1,10 +1,17 @@
-//! The simulated [`Transport`] and [`Application`] of one lane.
+//! The simulated [`Transport`] and [`Application`] of one inbound lane: the frames of one class from one
+//! peer.
+//!
+//! The engine's receive pipeline pulls frames from the transport, reports each [`Step`] to the application,
+//! dispatches what it admits, and finally *releases* each frame, which returns its flow-control credit. The
+//! code here records those steps as events and checks them. The *oracle* is an independent implementation of
+//! decoding and verification, and `auditor.compare(subject, actual, expected)` reports a violation if the two
+//! values differ.
 
 use super::Process;
 use super::events::{Admission, answer_of};
 use crate::protections::streams::conformance::verification::frames::Expected;
 use crate::protections::streams::event::transaction::{Answer, MailStep, Passage, Transaction};
-use crate::protections::streams::world::mail::Letter;
+use crate::protections::streams::world::mail::MailId;
 use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::workload::is_every_nth;
 use crate::world::Wait;
@@ -19,7 +26,7 @@ use std::time::Duration;
 
 /// Runs the engine's receive pipeline for one peer and class until the node crashes.
 pub(super) async fn run(process: Arc<Process>, peer: NodeId, class: Class) {
-    let account = process.with_world(|world| world.did(peer));
+    let account = process.with_world(|world| world.account_of(peer));
     let lane = SimLane {
         process: &process,
         peer,
@@ -43,8 +50,9 @@ struct SimLane<'a> {
 /// What the simulator knows about a frame while the engine processes it.
 struct TrackedFrame {
     inbound: Box<Inbound>,
+    /// Set when its admission starts.
     admission: Option<Admission>,
-    /// `None` if the run does not check `streams/verification`.
+    /// The oracle's prediction. `None` if the run does not check `streams/verification`.
     expected: Option<Expected>,
     /// The frames that the engine passed on.
     forwarded: OnceLock<SmallVec<[Bytes; 1]>>,
@@ -55,8 +63,8 @@ impl TrackedFrame {
         self.admission.expect("the engine reports the start of an admission before its result")
     }
 
-    fn letter(&self) -> Letter {
-        Letter { message: self.inbound.message, transaction: self.admission().transaction }
+    fn mail_id(&self) -> MailId {
+        MailId { message: self.inbound.message, transaction: self.admission().transaction }
     }
 }
 
@@ -76,7 +84,7 @@ impl Transport for SimLane<'_> {
             Route::Forward
         };
         let bytes = std::mem::take(&mut inbound.payload);
-        let expected = self.process.verification.is_selected().then(|| {
+        let expected = self.process.verification_auditor.is_selected().then(|| {
             let now = self.process.with_world(|world| world.wall_now(node));
             self.process.oracle().predict_frame(&bytes, route, now)
         });
@@ -84,6 +92,7 @@ impl Transport for SimLane<'_> {
         Some(Frame::new(bytes, route, frame))
     }
 
+    /// What the frame's stream is charged to if it is new. Mail that this node is to hold has no slot.
     fn source(&self, frame: &TrackedFrame) -> Source {
         self.process.apply_connection_changes();
         let inbound = &frame.inbound;
@@ -106,10 +115,10 @@ impl Transport for SimLane<'_> {
                     &mut expected,
                     forwarded,
                     chunk_bytes,
-                    &self.process.verification,
+                    &self.process.verification_auditor,
                 );
             }
-            expected.check_released(&self.process.verification);
+            expected.check_released(&self.process.verification_auditor);
         }
         self.process.if_alive(|world| world.finish_inbound(self.process.node, &frame.inbound));
     }
@@ -125,7 +134,7 @@ impl Transport for SimLane<'_> {
     fn hold(&self, frame: &TrackedFrame, mail: &Verified) {
         let holder = self.process.node;
         self.process
-            .if_alive(|world| world.hold_mail(holder, &frame.inbound, frame.letter(), mail.payload()));
+            .if_alive(|world| world.hold_mail(holder, &frame.inbound, frame.mail_id(), mail.payload()));
     }
 }
 
@@ -135,12 +144,14 @@ impl Application<TrackedFrame> for SimLane<'_> {
         let Process { node, life, .. } = *process;
         let Admission { message, transaction, .. } = frame.admission();
         let stream = transaction.stream;
-        if process.if_alive(|world| world.reserve_mailbox_space(node, stream.class)) != Some(true) {
+        let has_room =
+            process.if_alive(|world| world.reserve_mailbox_space(node, stream.class)).unwrap_or(false);
+        if !has_room {
             process.if_alive(|world| world.record_link(node, LinkEvent::Dropped { message }));
             return;
         }
-        let intended_ns = frame.inbound.tag.intended.0;
-        let sent_ns = frame.inbound.tag.sent.0;
+        let intended_ns = frame.inbound.tag.intended_at.0;
+        let sent_ns = frame.inbound.tag.sent_at.0;
         process.record(&Observed::Dispatched {
             message,
             node,
@@ -161,7 +172,7 @@ impl Application<TrackedFrame> for SimLane<'_> {
         self.spend_handler_time().await;
         process.if_alive(|world| {
             world.volatile(node).in_mailbox[stream.class.index()] -= 1;
-            world.see(&Observed::Handled { message, node, life, class: self.class });
+            world.record_observed(&Observed::Handled { message, node, life, class: self.class });
         });
     }
 
@@ -169,11 +180,12 @@ impl Application<TrackedFrame> for SimLane<'_> {
         let process = self.process;
         let Process { node, life, .. } = *process;
         let message = frame.inbound.message;
+        // If the sender labelled the frame as valid or as defective, the step must agree with the label.
         if let Some(form) = frame.inbound.tag.form {
-            form.check(&step, &process.framing);
+            form.check(&step, &process.framing_auditor);
         }
         if let Some(expected) = &mut frame.expected {
-            process.oracle().check_step(expected, &step, &process.verification);
+            process.oracle().check_step(expected, &step, &process.verification_auditor);
         }
         self.check_pipeline(&frame.inbound, &step);
         match step {
@@ -191,13 +203,15 @@ impl Application<TrackedFrame> for SimLane<'_> {
                 if let Answer::Refused(reason) = answer_of(result) {
                     let destination = frame.inbound.tag.name.destination;
                     let refused = MailStep::HoldRefused { reason };
-                    process.if_alive(|world| world.record_mail(destination, frame.letter(), refused));
+                    process.if_alive(|world| world.record_mail(destination, frame.mail_id(), refused));
                 }
             }
             _ => process.record_admission(frame.admission(), step),
         }
     }
 
+    /// Makes the caller give up on the admissions that the plan selects. Only the first delivery of an
+    /// original can be selected.
     fn admission_timeout(&self, frame: &TrackedFrame) -> Option<Duration> {
         let inbound = &frame.inbound;
         if inbound.copy != 0 || inbound.duplicate || inbound.is_mail {
@@ -211,19 +225,22 @@ impl Application<TrackedFrame> for SimLane<'_> {
 }
 
 impl SimLane<'_> {
+    /// Queues the payloads that the engine forwards for one frame. It may forward a frame only once.
     fn relay(&self, frame: &TrackedFrame, payloads: &[Payload]) {
         let Process { node, life, .. } = *self.process;
         let frames: SmallVec<[Bytes; 1]> = payloads.iter().map(|payload| payload.encoded().clone()).collect();
         let is_first = frame.forwarded.set(frames.clone()).is_ok();
-        self.process.pipeline.compare("repeated forwarding of a frame", !is_first, false);
+        self.process.pipeline_auditor.compare("repeated forwarding of a frame", !is_first, false);
         self.process.if_alive(|world| {
-            world.see(&Observed::Relayed { message: frame.inbound.message, node, life });
-            world.relay_on(node, &frame.inbound, &frames);
+            world.record_observed(&Observed::Relayed { message: frame.inbound.message, node, life });
+            world.push_relayed(node, &frame.inbound, &frames);
         });
     }
 
+    /// Checks that an admission is charged to the right introducer, and that the engine asks for the next
+    /// frame without waiting for the verdict, so that admissions can share a batch.
     fn check_pipeline(&self, inbound: &Inbound, step: &Step<'_>) {
-        let auditor = &self.process.pipeline;
+        let auditor = &self.process.pipeline_auditor;
         match *step {
             Step::Admitting { introducer, connected, .. } => {
                 self.owes_receive.store(true, Ordering::Relaxed);
@@ -245,8 +262,10 @@ impl SimLane<'_> {
         }
     }
 
+    /// Checks that the previous rejected frame was released, and that a frame is rejected as misaddressed
+    /// only if it was routed to this node.
     fn check_rejection(&self, inbound: &Inbound, error: &ReceiveError) {
-        let framing = &self.process.framing;
+        let framing = &self.process.framing_auditor;
         let owed_release = self.owes_release.swap(true, Ordering::Relaxed);
         framing.compare("release of the previous rejected frame", !owed_release, true);
         if matches!(error, ReceiveError::OtherDestination(_)) {
@@ -259,13 +278,16 @@ impl SimLane<'_> {
         }
     }
 
-    /// Derives the stream key independently of the engine, whose key an injected bug may have changed.
+    /// Builds the description of an admission for its events. `connected` is whether the frame's connection
+    /// is open.
+    ///
+    /// The stream key is derived independently of the engine, whose key an injected bug may have changed.
     fn describe_admission(&self, inbound: &Inbound, verified: &Verified, connected: bool) -> Admission {
         let Inbound { message, tag, copy, duplicate, .. } = *inbound;
         let signed = verified.transaction();
         let origin = match message {
             // The workload's accounts are known, which saves a hash.
-            Some(_) => self.process.with_world(|world| world.did(tag.name.origin)),
+            Some(_) => self.process.with_world(|world| world.account_of(tag.name.origin)),
             None => signed.seal.delegation.delegator.did(),
         };
         let network_id = self.process.config.network_id;
@@ -279,14 +301,19 @@ impl SimLane<'_> {
         let in_namespace =
             self.process.namespace.as_ref().is_some_and(|namespace| namespace.owns(signed.data()));
         // An adversary's frames name its node as their origin, but are signed by other accounts.
-        let is_signed_by_peer = || origin == self.process.with_world(|world| world.did(self.peer));
+        let is_signed_by_peer = || origin == self.process.with_world(|world| world.account_of(self.peer));
         let is_link_local = in_namespace && connected && is_signed_by_peer();
-        let link = match inbound.path {
+        let link_generation = match inbound.path {
             Some(path) if is_link_local && is_from_origin => Some(path.generation.0),
             _ => None,
         };
-        let honest = is_from_origin && tag.in_order && tag.replay.is_none() && !duplicate;
-        Admission { message, transaction, passage: Passage { honest, copy, link }, is_link_local }
+        let honest = is_from_origin && tag.in_order && tag.attack.is_none() && !duplicate;
+        Admission {
+            message,
+            transaction,
+            passage: Passage { honest, copy, link: link_generation },
+            is_link_local,
+        }
     }
 
     /// Waits for any stall of this class's handler to end, then occupies the processor.
@@ -295,7 +322,10 @@ impl SimLane<'_> {
         let class = self.class;
         let shared = self.process.machine.shared();
         let stall = Wait::new(shared.clone(), move |world| {
-            if world.is_alive(node, life) && StreamsWorld(world).node_state(node).stalls[class.index()] == 0 {
+            let may_proceed = world.is_alive(node, life)
+                && StreamsWorld(world).node_state(node).handler_stalls[class.index()] == 0;
+            if may_proceed {
+                // Work of zero duration completes immediately.
                 world.start_busy(node, life, 0)
             } else {
                 world.wait_for_release(node, life, class as u8)

@@ -1,10 +1,14 @@
-//! The tasks that drain a node's relay inbox and take the dispatched mail.
+//! The two tasks that receive a node's mail.
+//!
+//! [`drain`] fetches the relay inbox and has the engine admit each mail, which puts it in custody and
+//! dispatches it. [`take`] plays the application: it later takes each dispatched mail out of custody and
+//! deletes it from the carriers.
 
 use super::Process;
 use super::events::Admission;
 use crate::protections::streams::event::transaction::{MailStep, Passage, Transaction};
 use crate::protections::streams::metrics::NO_LATENCY;
-use crate::protections::streams::world::mail::Letter;
+use crate::protections::streams::world::mail::{MailId, NextTake};
 use crate::protections::streams::world::prelude::*;
 use groundhog_engine::streams::node::{Application, Step};
 use groundhog_engine::streams::record::Introducer;
@@ -20,16 +24,16 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
     let application = MailApplication { process: &process, auditor, undispatched: AtomicI32::new(0) };
     loop {
         if process.plan.ring.is_some() {
-            process.wait_for(|world, waker| world.volatile(node).drain.pop(waker)).await;
+            process.wait_for(|world, waker| world.volatile(node).drain_requests.pop(waker)).await;
         } else {
             process.machine.host().sleep(Duration::from_micros(every_us)).await;
         }
-        let letters = process.if_alive(|world| world.read_inbox(node)).unwrap_or_default();
-        let has_mail = !letters.is_empty();
+        let mails = process.if_alive(|world| world.read_inbox(node)).unwrap_or_default();
+        let has_mail = !mails.is_empty();
         let inbox =
-            letters.into_iter().map(|(letter, bytes)| (letter.transaction.digest, bytes, letter)).collect();
-        let discard = |letter: &Letter| {
-            process.if_alive(|world| world.delete_mail(node, &letter.transaction.digest));
+            mails.into_iter().map(|(mail_id, bytes)| (mail_id.transaction.digest, bytes, mail_id)).collect();
+        let discard = |mail_id: &MailId| {
+            process.if_alive(|world| world.delete_mail(node, &mail_id.transaction.digest));
         };
         process.drain_checked(inbox, &application, discard).await;
         if has_mail {
@@ -42,18 +46,19 @@ pub(super) async fn drain(process: Arc<Process>, every_us: u64) {
 /// Queues dispatched mail for [`take`].
 struct MailApplication<'a> {
     process: &'a Process,
+    /// Reports a violation of the relay inbox's invariant if a compared value differs from the expected one.
     auditor: Auditor,
     /// Admissions minus dispatches.
     undispatched: AtomicI32,
 }
 
-impl Application<Letter> for MailApplication<'_> {
-    async fn dispatch(&self, letter: &Letter, _: &Verified, verdict: VerdictKind) {
+impl Application<MailId> for MailApplication<'_> {
+    async fn dispatch(&self, mail_id: &MailId, _: &Verified, verdict: VerdictKind) {
         self.undispatched.fetch_sub(1, Ordering::Relaxed);
         let Process { node, life, .. } = *self.process;
-        let Letter { message, transaction } = *letter;
+        let MailId { message, transaction } = *mail_id;
         self.process.if_alive(|world| {
-            world.see(&Observed::Dispatched {
+            world.record_observed(&Observed::Dispatched {
                 message,
                 node,
                 life,
@@ -63,16 +68,22 @@ impl Application<Letter> for MailApplication<'_> {
                 sent_ns: NO_LATENCY,
             });
             let now = world.now();
-            world.volatile(node).untaken.push((now, *letter));
-            world.see(&Observed::Handled { message, node, life, class: transaction.stream.class });
+            world.volatile(node).untaken.push((now, *mail_id));
+            world.record_observed(&Observed::Handled {
+                message,
+                node,
+                life,
+                class: transaction.stream.class,
+            });
         });
     }
 
-    fn observe(&self, letter: &mut Letter, step: Step<'_>) {
+    fn observe(&self, mail_id: &mut MailId, step: Step<'_>) {
         let Process { node, life, .. } = *self.process;
-        let Letter { message, transaction } = *letter;
+        let MailId { message, transaction } = *mail_id;
+        // Mail must be charged to the inbox, and must not be admitted again while it waits to be taken.
         if let Step::Admitting { introducer, connected, .. } = step {
-            self.process.pipeline.compare(
+            self.process.pipeline_auditor.compare(
                 "the source of a mail",
                 (introducer, connected),
                 (Introducer::Inbox, false),
@@ -90,7 +101,7 @@ impl Application<Letter> for MailApplication<'_> {
         if let Step::Rejected(error) = step {
             let reason = error.id();
             self.process.record(&Observed::Unverified { message, node, life, reason });
-            self.process.if_alive(|world| world.record_mail(node, *letter, MailStep::NotTaken { reason }));
+            self.process.if_alive(|world| world.record_mail(node, *mail_id, MailStep::NotTaken { reason }));
         } else {
             let admission =
                 Admission { message, transaction, passage: Passage::FROM_INBOX, is_link_local: false };
@@ -103,25 +114,25 @@ impl Application<Letter> for MailApplication<'_> {
 pub(super) async fn take(process: Arc<Process>) {
     let node = process.node;
     loop {
-        let letter = match process.wait_for(|world, waker| world.next_to_take(node, waker)).await {
-            Ok(letter) => letter,
-            Err(wait_ns) => {
+        let mail_id = match process.wait_for(|world, waker| world.next_to_take(node, waker)).await {
+            NextTake::Now(mail_id) => mail_id,
+            NextTake::Later { wait_ns } => {
                 process.machine.host().sleep(Duration::from_nanos(wait_ns)).await;
                 continue;
             }
         };
-        process.if_alive(|world| world.record_mail(node, letter, MailStep::Taking));
-        let Transaction { stream, sequence, digest, .. } = letter.transaction;
-        process.if_alive(|world| world.volatile(node).mail_calls += 1);
+        process.if_alive(|world| world.record_mail(node, mail_id, MailStep::Taking));
+        let Transaction { stream, sequence, digest, .. } = mail_id.transaction;
+        process.if_alive(|world| world.volatile(node).unfinished_mail_calls += 1);
         let result = process.engine.take_mail(&stream, sequence, &digest).await;
-        process.if_alive(|world| world.volatile(node).mail_calls -= 1);
+        process.if_alive(|world| world.volatile(node).unfinished_mail_calls -= 1);
         process.untaken_mail().remove(&digest);
         process.if_alive(|world| match result {
             Ok(()) => {
-                world.record_mail(node, letter, MailStep::Taken);
+                world.record_mail(node, mail_id, MailStep::Taken);
                 world.delete_mail(node, &digest);
             }
-            Err(error) => world.record_mail(node, letter, MailStep::NotTaken { reason: error.id() }),
+            Err(error) => world.record_mail(node, mail_id, MailStep::NotTaken { reason: error.id() }),
         });
     }
 }

@@ -1,6 +1,11 @@
 //! The process of a simulated node: the engine's [`Node`], connected to the simulated network and workload.
 //!
-//! The engine decides what is verified, admitted and dispatched. The code here feeds it and records what it does.
+//! The engine decides what is verified, admitted and dispatched. The code here feeds it, records what it
+//! does, and compares that with reference models. An [`Auditor`] reports a difference as a violation of its
+//! component's invariant.
+//!
+//! [`run_boot`] opens the engine and starts the tasks, which the submodules implement. They share one
+//! [`Process`].
 
 mod configuration;
 mod connections;
@@ -34,31 +39,39 @@ use std::collections::BTreeSet;
 use std::future::poll_fn;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The store's directory. Its parent does not exist before the first boot, so the engine must flush its ancestors.
+/// The store's directory. Its parent does not exist before the first boot, so the engine must flush its
+/// ancestors.
 pub fn store_root() -> DiskPath {
     DiskPath::new(DATA_DIRECTORY).join("node").join("transaction-replay")
 }
 
-/// The state that all tasks of one incarnation share.
+/// The state that all tasks of one boot share.
 struct Process {
+    /// The node's handle to its simulated machine and to the world.
     machine: world::Node,
     node: NodeId,
+    /// The number of this boot.
     life: Life,
     engine: Node,
     config: StreamsConfig,
     connections: Mutex<Connections>,
     plan: Arc<Plan>,
-    planted: Option<Arc<InjectedNondeterminism>>,
+    /// Set only in runs that test the determinism check.
+    nondeterminism: Option<Arc<InjectedNondeterminism>>,
+    /// The application with its own replay protection, if the plan declares one.
     namespace: Option<NamespaceApplication>,
+    /// The reference model of chunk reassembly.
     reassembly: Mutex<ReassemblyModel>,
+    /// An independent implementation of decoding and verification, which predicts the verdict on each frame
+    /// and mail.
     oracle: Mutex<Oracle>,
     /// The digests of dispatched mail for which `take_mail` has not returned yet.
     untaken_mail: Mutex<BTreeSet<Digest>>,
-    framing: Auditor,
-    verification: Auditor,
-    evidence: Auditor,
-    pipeline: Auditor,
-    mail_drain: Auditor,
+    framing_auditor: Auditor,
+    verification_auditor: Auditor,
+    evidence_auditor: Auditor,
+    pipeline_auditor: Auditor,
+    mail_drain_auditor: Auditor,
 }
 
 impl Process {
@@ -69,7 +82,8 @@ impl Process {
         let shared = machine.shared().clone();
         let plan = shared.with(|world| Arc::clone(&StreamsWorld(world).streams().plan));
         let config = shared.with(|world| StreamsWorld(world).configure_boot(node));
-        let planted = shared.with(|world| world.nondeterminism().cloned());
+        let nondeterminism = shared.with(|world| world.nondeterminism().cloned());
+        // With the documented values, leave the tuning to the engine, as production does.
         let opened = if plan.tuning == specified::tuning() {
             Streams::open(host, store_root(), config).await
         } else {
@@ -105,16 +119,16 @@ impl Process {
             config,
             connections: Mutex::default(),
             plan,
-            planted,
+            nondeterminism,
             namespace,
             reassembly: Mutex::new(ReassemblyModel::new(limits, audit.auditor(Component::Reassembly, node))),
             oracle: Mutex::new(Oracle::new(domain, config.account)),
             untaken_mail: Mutex::default(),
-            framing: audit.auditor(Component::Framing, node),
-            verification: audit.auditor(Component::Verification, node),
-            evidence: audit.auditor(Component::Evidence, node),
-            pipeline: audit.auditor(Component::Pipeline, node),
-            mail_drain: audit.auditor(Component::MailDrain, node),
+            framing_auditor: audit.auditor(Component::Framing, node),
+            verification_auditor: audit.auditor(Component::Verification, node),
+            evidence_auditor: audit.auditor(Component::Evidence, node),
+            pipeline_auditor: audit.auditor(Component::Pipeline, node),
+            mail_drain_auditor: audit.auditor(Component::MailDrain, node),
         })
     }
 
@@ -126,12 +140,12 @@ impl Process {
         self.untaken_mail.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Accesses the world, even if this incarnation has crashed during the current poll.
+    /// Accesses the world, even if this boot has crashed during the current poll.
     fn with_world<T>(&self, access: impl FnOnce(&mut StreamsWorld<'_>) -> T) -> T {
         self.machine.shared().with(|world| access(&mut StreamsWorld(world)))
     }
 
-    /// Accesses the world, unless this incarnation has crashed.
+    /// Accesses the world, unless this boot has crashed.
     fn if_alive<T>(&self, access: impl FnOnce(&mut StreamsWorld<'_>) -> T) -> Option<T> {
         self.machine.alive(|world| access(&mut StreamsWorld(world)))
     }
@@ -141,19 +155,21 @@ impl Process {
         poll_fn(|task| self.if_alive(|world| poll(world, task.waker())).unwrap_or(Poll::Pending)).await
     }
 
-    /// Records an event, unless this incarnation has crashed.
+    /// Records an event, unless this boot has crashed.
     fn record(&self, event: &Observed) {
-        self.if_alive(|world| world.see(event));
+        self.if_alive(|world| world.record_observed(event));
     }
 }
 
-/// Runs one incarnation, from boot to crash.
-pub async fn live(machine: world::Node) {
+/// Runs a node from one boot to its next crash.
+pub async fn run_boot(machine: world::Node) {
     let process = match Process::open(machine.clone()).await {
         Ok(process) => Arc::new(process),
         Err(reason) => return machine.open_failed(reason),
     };
-    let start = |does, of, run| machine.start(Task::Program { does, of, peer: None }, run);
+    // `role` and `traffic` name the task in reports.
+    let start =
+        |role, traffic, task| machine.start(Task::Program { does: role, of: traffic, peer: None }, task);
     for class in Class::ALL {
         start("sender", class.id(), Box::pin(sender::run(Arc::clone(&process), class)));
     }
@@ -161,23 +177,21 @@ pub async fn live(machine: world::Node) {
         start("drain", "mail", Box::pin(mail::drain(Arc::clone(&process), mail.drain_every_us)));
         start("taker", "mail", Box::pin(mail::take(Arc::clone(&process))));
     }
-    if process
-        .plan
-        .hostilities
-        .values()
-        .any(|hostility| matches!(hostility, Hostility::Mail | Hostility::MailFields))
-    {
+    let mut hostilities = process.plan.hostilities.values();
+    if hostilities.any(|hostility| matches!(hostility, Hostility::Mail | Hostility::MailFields)) {
         start("drain", "hostile mail", Box::pin(hostile_mail::drain(Arc::clone(&process))));
     }
     if process.plan.ring.is_some() {
-        start("connections", "", Box::pin(connections::watch(Arc::clone(&process))));
+        start("connections", "", Box::pin(connections::apply_changes_as_they_happen(Arc::clone(&process))));
     }
+    // Let the invariants read the engine's counters.
     let counters = process.engine.streams().watch_counters();
     let read_counters: StateProvider = Box::new(move || Some(Box::new(counters()?)));
     machine.ready(Some(read_counters));
+    // Start a reader for each lane when its first frame arrives.
     loop {
         let (peer, class) =
-            process.wait_for(|world, waker| world.volatile(process.node).opened.pop(waker)).await;
+            process.wait_for(|world, waker| world.volatile(process.node).new_lanes.pop(waker)).await;
         let reader = Task::Program { does: "reader", of: class.id(), peer: Some(peer) };
         machine.start(reader, Box::pin(lane::run(Arc::clone(&process), peer, class)));
     }

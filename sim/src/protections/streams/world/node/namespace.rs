@@ -1,4 +1,8 @@
 //! A simulated application that provides its own replay protection, using the engine's reference namespace.
+//!
+//! The namespace counts the node's boots on disk. That count, the *incarnation*, determines the *epoch* to
+//! which senders must address their payloads, so a payload for an earlier boot is refused. Each result is
+//! compared with a [`NamespaceModel`].
 
 use super::DATA_DIRECTORY;
 use crate::protections::streams::conformance::namespace::NamespaceModel;
@@ -12,9 +16,11 @@ use groundhog_engine::streams::link_local::{
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
+/// The namespace's name, which is also the name of its directory.
 const NAME: &str = "onion";
 
-/// The declaration that the engine needs before the first frame arrives.
+/// The declaration that the engine needs before the first frame arrives. With `message_limit`, the namespace
+/// also takes over the quota on the number of messages.
 pub fn declaration(message_limit: bool) -> Namespaces {
     let namespace =
         Namespace::new(NAME, Delegates { replay: true, message_limit }).expect("the name is valid");
@@ -23,39 +29,44 @@ pub fn declaration(message_limit: bool) -> Namespaces {
     namespaces
 }
 
-/// The boots so far of all nodes that share the account of `node`, because a second runtime starts from a copy of the disk.
+/// An upper bound on the node's boot counter: the boots so far of all nodes that share its account. The
+/// others count because a second runtime starts from a copy of the disk.
 fn boots_of_account(world: &mut World, node: NodeId) -> u64 {
     let world = StreamsWorld(world);
-    let account = world.did(node);
-    let sharing = world.streams().plan.nodes.iter().filter(|other| world.did(other.id) == account);
-    sharing.map(|other| u64::from(world.life(other.id).0) + 1).sum()
+    let account = world.account_of(node);
+    let sharing_nodes =
+        world.streams().plan.nodes.iter().filter(|other| world.account_of(other.id) == account);
+    // Boots are numbered from 0.
+    sharing_nodes.map(|other| u64::from(world.life(other.id).0) + 1).sum()
 }
 
-/// The sending and receiving sides of the namespace in one incarnation.
+/// The sending and receiving sides of the namespace during one boot.
 #[derive(Debug)]
 pub struct NamespaceApplication {
     /// Senders must address their payloads to this epoch.
     pub epoch: Epoch,
+    /// The bytes with which the data of the namespace's messages begins.
     prefix: Vec<u8>,
     receiver: Mutex<ReferenceNamespace>,
     sender: Mutex<ReferenceSender>,
     model: Mutex<NamespaceModel>,
     /// Each action's latest payload, for sending it again in another transaction.
-    latest: Mutex<BTreeMap<ActionId, Vec<u8>>>,
+    latest_payloads: Mutex<BTreeMap<ActionId, Vec<u8>>>,
 }
 
 impl NamespaceApplication {
-    /// Starts a new epoch.
+    /// Increments the boot counter on disk, which starts a new epoch. Checks that this leaves no file open.
     pub async fn open(machine: &Node, bugs: Bugs, auditor: Auditor) -> Result<Self, DiskError> {
         let open_files = || machine.alive(|world| world.disk(machine.id()).open_handles());
-        let before = open_files();
+        let open_before = open_files();
         let result = next_incarnation(machine.host(), &DiskPath::new(DATA_DIRECTORY).join(NAME), bugs).await;
-        if let (Some(before), Some(after)) = (before, open_files()) {
-            auditor.compare("the number of files left open", after.saturating_sub(before), 0);
+        if let (Some(open_before), Some(open_after)) = (open_before, open_files()) {
+            auditor.compare("the number of files left open", open_after.saturating_sub(open_before), 0);
         }
         let incarnation = result?;
         if let Some(boots) = machine.alive(|world| boots_of_account(world, machine.id())) {
-            // Only damage gives a higher value. An engine that trusts it would also trust damage that repeats an epoch.
+            // Only damage gives a higher value. An engine that trusts it would also trust damage that repeats
+            // an epoch.
             auditor.compare(
                 "whether the boot counter exceeds the number of boots",
                 incarnation > boots,
@@ -71,7 +82,7 @@ impl NamespaceApplication {
             receiver: Mutex::new(receiver),
             sender: Mutex::new(sender),
             model: Mutex::new(NamespaceModel::new(epoch, incarnation, auditor)),
-            latest: Mutex::default(),
+            latest_payloads: Mutex::default(),
         })
     }
 
@@ -80,16 +91,17 @@ impl NamespaceApplication {
         data.starts_with(&self.prefix)
     }
 
-    /// Returns a message's data. Each group of `envelopes` consecutive messages carries the same payload.
-    pub fn payload(&self, message: MessageId, envelopes: u32, epoch: Epoch, content: &[u8]) -> Vec<u8> {
-        let mut latest = self.latest.lock().expect("a panic ends the incarnation");
-        let is_repeat = !message.ordinal.is_multiple_of(envelopes.max(1));
-        if is_repeat && let Some(data) = latest.get(&message.action) {
+    /// Returns a message's data. Each group of `group_size` consecutive messages carries the same payload, so
+    /// that only the namespace can detect the repeats.
+    pub fn payload(&self, message: MessageId, group_size: u32, epoch: Epoch, content: &[u8]) -> Vec<u8> {
+        let mut latest_payloads = self.latest_payloads.lock().expect("a panic ends the incarnation");
+        let is_repeat = !message.ordinal.is_multiple_of(group_size.max(1));
+        if is_repeat && let Some(data) = latest_payloads.get(&message.action) {
             return data.clone();
         }
         let data = self.sender.lock().expect("a panic ends the incarnation").payload(epoch, content);
         self.model.lock().expect("a panic ends the incarnation").check_sent(epoch, content, &data);
-        latest.insert(message.action, data.clone());
+        latest_payloads.insert(message.action, data.clone());
         data
     }
 

@@ -1,9 +1,13 @@
 //! The sending task of one class. It has the engine number and sign the workload's messages, in order.
+//!
+//! For each [`SendJob`], the task asks the engine to *reserve* a sequence number, which completes once the
+//! number is durable. Many reservations may be pending at once. When the oldest completes, its message is
+//! signed and handed to the simulated transport.
 
 use super::Process;
 use crate::protections::streams::event::transaction::Transaction;
 use crate::protections::streams::world::prelude::*;
-use crate::protections::streams::world::workload::{Job, SignedMessage};
+use crate::protections::streams::world::workload::{SendJob, SignedMessage};
 use groundhog_engine::commit::CommitError;
 use groundhog_engine::streams::link_local::Epoch;
 use groundhog_engine::streams::message::MessageKind;
@@ -30,7 +34,7 @@ pub(super) async fn run(process: Arc<Process>, class: Class) {
 /// The messages that wait for their sequence numbers to become durable, oldest first.
 #[derive(Default)]
 struct Reservations {
-    waiting: VecDeque<(Job, Reserving)>,
+    waiting: VecDeque<(SendJob, Reserving)>,
     /// No caller gives up before this time, so most polls need not scan the queue.
     next_deadline: Option<SimTime>,
 }
@@ -42,14 +46,16 @@ impl Reservations {
         process: &Process,
         class: Class,
         task: &mut Context<'_>,
-    ) -> Poll<(Job, Result<Sequence, ReserveError>)> {
+    ) -> Poll<(SendJob, Result<Sequence, ReserveError>)> {
         let take_job = |world: &mut StreamsWorld<'_>| {
             let job = ready!(world.take_job(process.node, class, task.waker()));
             world.volatile(process.node).unsent_messages.insert(job.message);
-            Poll::Ready((job, world.did(job.signed_for)))
+            Poll::Ready((job, world.account_of(job.signed_for)))
         };
         while let Some(Poll::Ready((job, destination))) = process.if_alive(take_job) {
-            self.next_deadline = self.next_deadline.into_iter().chain(job.give_up_at).min();
+            if let Some(deadline) = job.give_up_at {
+                self.next_deadline = Some(self.next_deadline.map_or(deadline, |next| next.min(deadline)));
+            }
             self.waiting.push_back((job, process.engine.reserve(destination, class)));
         }
         self.drop_abandoned(process);
@@ -78,14 +84,14 @@ impl Reservations {
     }
 }
 
-fn record_not_sent(process: &Process, job: &Job, cause: LossCause) {
+fn record_not_sent(process: &Process, job: &SendJob, cause: LossCause) {
     process.if_alive(|world| {
         world.volatile(process.node).unsent_messages.remove(&job.message);
         world.record(&Event::NotSent { message: job.message, node: process.node, cause });
     });
 }
 
-fn record_refusal(process: &Process, job: &Job, error: &ReserveError) {
+fn record_refusal(process: &Process, job: &SendJob, error: &ReserveError) {
     let Process { node, life, .. } = *process;
     let refusal = Some(error.id());
     process.record(&Observed::ReserveAnswered { message: job.message, node, life, answer: None, refusal });
@@ -96,14 +102,14 @@ fn record_refusal(process: &Process, job: &Job, error: &ReserveError) {
     record_not_sent(process, job, cause);
 }
 
-async fn sign_and_send(process: &Process, job: &Job, sequence: Sequence) {
+async fn sign_and_send(process: &Process, job: &SendJob, sequence: Sequence) {
     let Process { node, life, .. } = *process;
     let message = job.message;
-    if let Some(planted) = &process.planted {
-        planted.before_signing().await;
+    if let Some(nondeterminism) = &process.nondeterminism {
+        nondeterminism.before_signing().await;
     }
     process.record(&Observed::ReserveAnswered { message, node, life, answer: Some(sequence), refusal: None });
-    let destination = process.with_world(|world| world.did(job.signed_for));
+    let destination = process.with_world(|world| world.account_of(job.signed_for));
     let data = message_data(process, message);
     let draft = Draft {
         destination,
@@ -117,8 +123,8 @@ async fn sign_and_send(process: &Process, job: &Job, sequence: Sequence) {
     let signed = process.engine.sign(&draft).await.expect("a checked plan's messages are within the limits");
     let StreamsConfig { network_id, account: origin, .. } = process.config;
     let class = burst_of(&process.plan, message).class;
-    if process.verification.is_selected() {
-        check_signed(&draft, signed.transaction(), &process.verification);
+    if process.verification_auditor.is_selected() {
+        check_signed(&draft, signed.transaction(), &process.verification_auditor);
     }
     let transaction = Transaction {
         stream: StreamKey { network_id, origin, destination, class },
@@ -128,7 +134,8 @@ async fn sign_and_send(process: &Process, job: &Job, sequence: Sequence) {
     };
     assert!(!signed.frames().is_empty(), "the engine signed a message but returned no frame");
     let frames = signed.frames().into();
-    let signed = SignedMessage { from: node, transaction, frames, intended: job.intended, exposed: false };
+    let signed =
+        SignedMessage { from: node, transaction, frames, intended_at: job.intended_at, exposed: false };
     process.if_alive(|world| {
         world.volatile(node).unsent_messages.remove(&message);
         world.send_signed(message, signed);
@@ -137,19 +144,21 @@ async fn sign_and_send(process: &Process, job: &Job, sequence: Sequence) {
 
 /// Checks that the engine has signed what it was asked to. The receiver's oracle checks the encoding.
 fn check_signed(draft: &Draft<'_>, signed: &SignedTransaction, auditor: &Auditor) {
-    let fields =
+    let signed_header =
         (signed.destination, signed.id, signed.sequence, signed.reply_via, signed.issued, signed.lifetime_ms);
-    let drafted =
+    let drafted_header =
         (draft.destination, draft.id, draft.sequence, draft.reply_via, draft.issued, draft.lifetime_ms);
-    auditor.compare("the header of a signed transaction", fields, drafted);
+    auditor.compare("the header of a signed transaction", signed_header, drafted_header);
     auditor.compare("the integrity of signed data", *signed.data() == draft.data, true);
 }
 
-/// The message's kind, its id and zero padding, wrapped in a namespace payload if its burst asks for that.
+/// The message's kind, its id and zero padding, wrapped in a namespace payload if its burst (the action that
+/// sends it) has a nonzero `envelopes`.
 fn message_data(process: &Process, message: MessageId) -> Vec<u8> {
     let burst = burst_of(&process.plan, message);
-    let planted_length = process.planted.as_ref().and_then(|planted| planted.bytes());
-    let length = planted_length.unwrap_or(burst.bytes).max(1) as usize;
+    let injected_length = process.nondeterminism.as_ref().and_then(|nondeterminism| nondeterminism.bytes());
+    let length = injected_length.unwrap_or(burst.bytes).max(1) as usize;
+    // `Route::Search` marks a lookup.
     let kind = match (burst.route, burst.class) {
         (Route::Search, Class::Control) => MessageKind::FindSuccessorRequest,
         (Route::Search, _) => MessageKind::SearchEntry,
@@ -162,12 +171,15 @@ fn message_data(process: &Process, message: MessageId) -> Vec<u8> {
     match &process.namespace {
         Some(namespace) if burst.envelopes > 0 => {
             let epoch = process.with_world(|world| world.node_state(burst.to).epoch);
-            namespace.payload(message, burst.envelopes, epoch.unwrap_or(Epoch([0; 16])), &data)
+            // A destination that has never booted has no epoch yet.
+            let epoch = epoch.unwrap_or(Epoch([0; 16]));
+            namespace.payload(message, burst.envelopes, epoch, &data)
         }
         _ => data,
     }
 }
 
+/// A unique id: the message's action and ordinal, padded with zeros.
 fn transaction_id(message: MessageId) -> TransactionId {
     let mut id = [0; 16];
     id[..4].copy_from_slice(&message.action.0.to_le_bytes());

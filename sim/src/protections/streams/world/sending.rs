@@ -1,9 +1,16 @@
-//! The sending side of the simulated transport: outbound lanes, routing, and the signals that return to a sender.
+//! The sending side of the simulated transport: outbound lanes, routing, and the signals that return to a
+//! sender.
 //!
-//! A frame leaves only when its lane has credit. When a connection closes, its queued frames are recorded as lost
-//! and its remaining signals are ignored.
+//! A message is queued in the lane of its class as one *transfer*: a single frame, or one frame per chunk. A
+//! frame leaves only when its lane has flow-control *credit*. The receiver sends back *signals*, whose
+//! content is a [`Notice`]: that a transfer has arrived, that a frame's credit is free again, or which
+//! delegations it has cached.
+//!
+//! When a connection closes, its queued frames are recorded as lost and its remaining signals are ignored.
+//! Adversaries bypass the lanes, except for hostile batches.
 
 use super::prelude::*;
+use super::tag::FramePath;
 use crate::protections::streams::conformance::framing::Form;
 use crate::protections::streams::conformance::references::CheckedSentReferences;
 use crate::protections::streams::conformance::scheduler::CheckedOutbound;
@@ -19,23 +26,32 @@ const LANE_QUEUE_MAX_FRAMES: u32 = 65_536;
 
 /// A frame in a lane, not sent yet.
 #[derive(Debug)]
-pub(super) struct Queued {
+pub(super) struct QueuedFrame {
     /// The workload's message, or `None` for an adversary's frame that is being relayed.
     pub message: Option<MessageId>,
     pub bytes: Bytes,
     /// Its remaining fields are set when the frame is sent.
-    pub tag: Tag,
+    pub tag: FrameTag,
 }
 
 /// The sending side of one connection.
 #[derive(Debug)]
-pub(super) struct Sending {
+pub(super) struct SendingSide {
     generation: LinkGeneration,
-    pub(super) outbound: CheckedOutbound<Queued>,
-    /// The message and copy number of each queued frame, to record their loss if the connection closes.
-    waiting: [VecDeque<(Option<MessageId>, u32)>; 4],
+    /// The engine's lane scheduler, beside its reference model.
+    pub(super) outbound: CheckedOutbound<QueuedFrame>,
+    /// One entry for each queued frame of each class, to record their loss if the connection closes.
+    waiting: [VecDeque<MessageCopy>; 4],
     /// The sender's reference table, if the plan uses references.
     pub(super) references: Option<Box<CheckedSentReferences>>,
+}
+
+/// One of the workload's transmissions of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct MessageCopy {
+    message: Option<MessageId>,
+    /// 0 for the original.
+    copy: u32,
 }
 
 /// A connection was opened or closed.
@@ -45,9 +61,35 @@ pub(super) struct ConnectionChange {
     pub peer: NodeId,
     /// Distinguishes successive connections to the same peer.
     pub generation: LinkGeneration,
-    /// `None` if it was opened. Otherwise, the number of frames and queued messages that this end lost by
-    /// closing it, not counting losses due to a crash.
-    pub retired: Option<u32>,
+    pub kind: ChangeKind,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum ChangeKind {
+    /// The connection is new.
+    Opened,
+    /// `lost` counts the frames and queued messages that this end lost by closing it, except those lost to a
+    /// crash.
+    Closed { lost: u32 },
+}
+
+/// How an adversary sends one frame.
+#[derive(Clone, Copy)]
+pub(super) struct Attack {
+    /// The plan's action, or an id that no action has.
+    pub id: ActionId,
+    pub from: NodeId,
+    pub to: NodeId,
+    pub lane: Class,
+    /// The recorded frame, if the attack is a replay.
+    pub replayed: Option<FrameName>,
+}
+
+/// Where an adversary's frame enters the network.
+struct FirstHop {
+    connection: Connection,
+    /// 0 for a direct connection to the victim, and 1 for a route over the ring.
+    ring_hops: u8,
 }
 
 /// The content of a signal.
@@ -71,7 +113,7 @@ impl StreamsWorld<'_> {
         let Connection { peer, generation, channels, .. } = connection;
         let config =
             LanesConfig { pool_channels: channels, queue_max_frames: LANE_QUEUE_MAX_FRAMES, bugs: *bugs };
-        let lanes = Sending {
+        let lanes = SendingSide {
             generation,
             outbound: CheckedOutbound::new(
                 config,
@@ -79,25 +121,30 @@ impl StreamsWorld<'_> {
                 audit.auditor(Component::Scheduler, node),
             ),
             waiting: Default::default(),
-            references: plan.config.links.references.map(|plan| {
+            references: plan.config.links.references.map(|limits| {
                 Box::new(CheckedSentReferences::new(
-                    plan.sent as usize,
+                    limits.sent as usize,
                     audit.auditor(Component::References, node),
                 ))
             }),
         };
         sending.insert(Direction { from: node, to: peer }, lanes);
-        self.volatile(node).changes.push(ConnectionChange { peer, generation, retired: None });
+        self.volatile(node).connection_changes.push(ConnectionChange {
+            peer,
+            generation,
+            kind: ChangeKind::Opened,
+        });
     }
 
-    /// Closes the lanes of one direction, records their queued messages as lost, and returns how many there were.
+    /// Closes the lanes of one direction, records their queued messages as lost, and returns how many there
+    /// were.
     pub(super) fn close_lanes(&mut self, direction: Direction, cause: LossCause) -> u32 {
         let Some(sending) = self.streams_mut().sending.swap_remove(&direction) else { return 0 };
         let mut lost: Vec<_> = sending.waiting.into_iter().flatten().collect();
-        // The chunks of a message are adjacent.
+        // The chunks of a message are adjacent, so this leaves one entry per message.
         lost.dedup();
-        for (message, copy) in &lost {
-            self.not_sent(*message, *copy, direction.from, cause);
+        for MessageCopy { message, copy } in &lost {
+            self.record_not_sent(*message, *copy, direction.from, cause);
         }
         lost.len() as u32
     }
@@ -113,51 +160,59 @@ impl StreamsWorld<'_> {
     /// Puts a copy of a signed message into the lane of its first hop.
     pub(super) fn push_copy(&mut self, message: MessageId, copy: u32) {
         let now = self.now();
-        let RunState { signed, plan, .. } = self.streams();
-        let Some(signed) = signed.get(&message).filter(|signed| self.is_ready(signed.from)) else { return };
+        let RunState { signed_messages, plan, .. } = self.streams();
+        let Some(signed) = signed_messages.get(&message) else { return };
+        if !self.is_ready(signed.from) {
+            return;
+        }
         let &Burst { to, via, route, class, .. } = burst_of(plan, message);
         let from = signed.from;
         let sequence = signed.transaction.sequence.0;
-        let tag = Tag {
-            intended: signed.intended,
+        let tag = FrameTag {
+            intended_at: signed.intended_at,
             in_order: copy == 0 && via.is_none() && route == Route::Links,
             out_of_band: route == Route::OutOfBand,
             form: Some(Form::WellFormed),
-            ..Tag::alone(FrameName { origin: from, destination: to, class, sequence, copy }, now)
+            ..FrameTag::new(FrameName { origin: from, destination: to, class, sequence, copy }, now)
         };
         let is_chunked = signed.frames.len() > 1;
         let frames = signed.frames.iter().zip(0_u32..).map(|(bytes, index)| {
-            let tag = Tag { piece: is_chunked.then_some(index), ..tag };
-            Queued { message: Some(message), bytes: bytes.clone(), tag }
+            let tag = FrameTag { chunk_index: is_chunked.then_some(index), ..tag };
+            QueuedFrame { message: Some(message), bytes: bytes.clone(), tag }
         });
         let frames = frames.collect();
         match route {
-            Route::Ring | Route::Search => self.push_by_ring(from, frames),
-            // A first contact opens its connection.
-            Route::OutOfBand if !self.contact(from, to) => {
-                self.not_sent(Some(message), copy, from, LossCause::NO_ROUTE);
+            Route::Ring | Route::Search => self.push_over_ring(from, frames),
+            // Out-of-band signalling opens its own connection, and is lost if it cannot.
+            Route::OutOfBand if !self.try_connect(from, to) => {
+                self.record_not_sent(Some(message), copy, from, LossCause::NO_ROUTE);
             }
             Route::Links | Route::OutOfBand => self.push(Direction { from, to: via.unwrap_or(to) }, frames),
         }
     }
 
     /// Queues a payload that a relay has verified and signed, or the chunks into which it has split one.
-    pub(super) fn relay_on(&mut self, relay: NodeId, inbound: &Inbound, payloads: &[Bytes]) {
-        let tag = Tag { in_order: false, out_of_band: false, ..inbound.tag };
+    pub(super) fn push_relayed(&mut self, relay: NodeId, inbound: &Inbound, payloads: &[Bytes]) {
+        let tag = FrameTag { in_order: false, out_of_band: false, ..inbound.tag };
         let frames = payloads.iter().zip(0_u32..).map(|(bytes, index)| {
-            let piece = if payloads.len() > 1 { Some(index) } else { tag.piece };
-            Queued { message: inbound.message, bytes: bytes.clone(), tag: Tag { piece, ..tag } }
+            let chunk_index = if payloads.len() > 1 { Some(index) } else { tag.chunk_index };
+            QueuedFrame {
+                message: inbound.message,
+                bytes: bytes.clone(),
+                tag: FrameTag { chunk_index, ..tag },
+            }
         });
         let frames = frames.collect();
+        // A frame that came over the ring continues on it.
         if tag.hops > 0 {
-            return self.push_by_ring(relay, frames);
+            return self.push_over_ring(relay, frames);
         }
         self.push(Direction { from: relay, to: tag.name.destination }, frames);
     }
 
     /// Queues a message for its next hop on the ring, if there is one within its hop budget.
-    fn push_by_ring(&mut self, node: NodeId, mut frames: SmallVec<[Queued; 1]>) {
-        let Queued { message, tag: Tag { name, hops, .. }, .. } = frames[0];
+    fn push_over_ring(&mut self, node: NodeId, mut frames: SmallVec<[QueuedFrame; 1]>) {
+        let QueuedFrame { message, tag: FrameTag { name, hops, .. }, .. } = frames[0];
         match self.next_hop(node, message, name.destination, hops) {
             Ok(next) => {
                 frames.iter_mut().for_each(|queued| queued.tag.hops = hops + 1);
@@ -168,53 +223,61 @@ impl StreamsWorld<'_> {
     }
 
     /// Queues a message and sends what its connection allows.
-    fn push(&mut self, direction: Direction, frames: SmallVec<[Queued; 1]>) {
+    fn push(&mut self, direction: Direction, frames: SmallVec<[QueuedFrame; 1]>) {
         self.enqueue(direction, frames);
-        self.pump(direction);
+        self.send_ready_frames(direction);
     }
 
     /// Queues all frames before sending any, so that their lanes compete.
-    pub(super) fn push_batch(&mut self, direction: Direction, batch: Vec<Queued>) {
+    pub(super) fn push_batch(&mut self, direction: Direction, batch: Vec<QueuedFrame>) {
         if !self.streams().sending.contains_key(&direction) {
             return self.record(&Event::ReplayMissed { node: direction.from });
         }
         for frame in batch {
             self.enqueue(direction, smallvec![frame]);
         }
-        self.pump(direction);
+        self.send_ready_frames(direction);
     }
 
     /// Puts a message into its lane, in one frame or more.
-    fn enqueue(&mut self, direction: Direction, frames: SmallVec<[Queued; 1]>) {
+    fn enqueue(&mut self, direction: Direction, frames: SmallVec<[QueuedFrame; 1]>) {
         let Some(sending) = self.streams_mut().sending.get_mut(&direction) else {
             let cause = self.network().disconnection_cause(direction.from, direction.to);
             return self.handle_unroutable(direction.from, &frames[0], cause);
         };
-        let Queued { message, tag: Tag { name, .. }, .. } = frames[0];
-        let count = frames.len();
+        let QueuedFrame { message, tag: FrameTag { name, .. }, .. } = frames[0];
+        let frame_count = frames.len();
         if sending.outbound.push(name.class, frames).is_none() {
-            return self.not_sent(message, name.copy, direction.from, LossCause::LANE_FULL);
+            return self.record_not_sent(message, name.copy, direction.from, LossCause::LANE_FULL);
         }
-        sending.waiting[name.class.index()].extend(std::iter::repeat_n((message, name.copy), count));
+        sending.waiting[name.class.index()]
+            .extend(std::iter::repeat_n(MessageCopy { message, copy: name.copy }, frame_count));
     }
 
     /// Handles a message without a route. Mail goes to a carrier, unless it is chunked or out of hops.
-    fn handle_unroutable(&mut self, node: NodeId, queued: &Queued, cause: LossCause) {
-        let Queued { message, tag: Tag { name, piece, .. }, .. } = *queued;
-        let may_be_held = piece.is_none() && cause != LossCause::HOP_BUDGET;
-        let Some(mail) = message.filter(|message| may_be_held && self.is_mail(*message)) else {
-            return self.not_sent(message, name.copy, node, cause);
+    fn handle_unroutable(&mut self, node: NodeId, queued: &QueuedFrame, cause: LossCause) {
+        let QueuedFrame { message, tag: FrameTag { name, chunk_index, .. }, .. } = *queued;
+        let may_be_held = chunk_index.is_none() && cause != LossCause::HOP_BUDGET;
+        let mail = match message {
+            Some(message) if may_be_held && self.is_mail(message) => message,
+            _ => return self.record_not_sent(message, name.copy, node, cause),
         };
         if node == name.origin {
             self.mark_exposed(mail);
         }
-        if !self.hand_over(node, queued) {
-            self.not_sent(message, name.copy, node, LossCause::HOLD_REFUSED);
+        if !self.give_to_holder(node, queued) {
+            self.record_not_sent(message, name.copy, node, LossCause::HOLD_REFUSED);
         }
     }
 
     /// Records that a copy was not sent. Delivery accounting follows only the first copy.
-    pub(super) fn not_sent(&mut self, message: Option<MessageId>, copy: u32, node: NodeId, cause: LossCause) {
+    pub(super) fn record_not_sent(
+        &mut self,
+        message: Option<MessageId>,
+        copy: u32,
+        node: NodeId,
+        cause: LossCause,
+    ) {
         if let Some(message) = message
             && copy == 0
         {
@@ -223,28 +286,30 @@ impl StreamsWorld<'_> {
     }
 
     /// Hands every frame that may leave now to the network.
-    fn pump(&mut self, direction: Direction) {
+    fn send_ready_frames(&mut self, direction: Direction) {
         let now = self.now();
         loop {
             let Some(sending) = self.streams_mut().sending.get_mut(&direction) else { return };
-            let Some(out) = sending.outbound.next_frame() else { return };
-            sending.waiting[out.transfer.class.index()].pop_front();
-            let Queued { message, bytes, tag } = out.frame;
+            let Some(next) = sending.outbound.next_frame() else { return };
+            sending.waiting[next.transfer.class.index()].pop_front();
+            let QueuedFrame { message, bytes, tag } = next.frame;
             let generation = sending.generation;
             let bytes = self.encode_frame(direction, message, bytes);
-            let tag = Tag { transfer: Some(out.transfer), sent: now, ends: out.is_last, ..tag };
-            let way = (tag.name.class, out.channel, generation);
-            self.send_frame(tag.outgoing((direction.from, direction.to), way, message, bytes));
+            let tag =
+                FrameTag { transfer: Some(next.transfer), sent_at: now, ends_transfer: next.is_last, ..tag };
+            let Direction { from, to } = direction;
+            let path = FramePath { from, to, class: tag.name.class, channel: next.channel, generation };
+            self.send_frame(tag.into_frame(path, message, bytes));
         }
     }
 
     /// Sends a frame, and lets the adversary record it.
     fn send_frame(&mut self, outgoing: Outgoing) {
-        let tag = *Tag::of(&outgoing);
+        let tag = *FrameTag::of_frame(&outgoing);
         self.streams_mut().recorder.record_frame(&tag.name, &outgoing.bytes);
-        let is_own = tag.replay.is_none() && outgoing.from == tag.name.origin;
+        let is_from_origin = tag.attack.is_none() && outgoing.from == tag.name.origin;
         if let Some(message) = outgoing.message
-            && is_own
+            && is_from_origin
         {
             self.mark_exposed(message);
         }
@@ -254,59 +319,62 @@ impl StreamsWorld<'_> {
         }
     }
 
-    /// Sends an adversary's frame from the action's node. Records a miss if there is no frame or no route.
+    /// Sends an adversary's frame from the action's node. See [`Self::send_attack`].
     pub(super) fn send_as_adversary(
         &mut self,
         action: &Action,
-        (to, lane): (NodeId, Class),
-        tag: Tag,
+        to: NodeId,
+        lane: Class,
+        tag: FrameTag,
         bytes: Option<Bytes>,
     ) {
         let replayed = if let Act::Replay(Replay { frame, .. }) = action.act { Some(frame) } else { None };
-        self.send_as_attacker((action.node, action.id), (to, lane), tag, bytes, replayed);
+        self.send_attack(Attack { id: action.id, from: action.node, to, lane, replayed }, tag, bytes);
     }
 
-    /// Like [`Self::send_as_adversary`], for an attack that need not be an action of the plan.
-    pub(super) fn send_as_attacker(
-        &mut self,
-        (node, attack): (NodeId, ActionId),
-        (to, lane): (NodeId, Class),
-        tag: Tag,
-        bytes: Option<Bytes>,
-        replayed: Option<FrameName>,
-    ) {
-        let way = bytes.and_then(|bytes| Some((bytes, self.first_hop(node, to, tag.name.destination)?)));
-        let Some((bytes, (connection, hops))) = way else {
-            return self.record(&Event::ReplayMissed { node });
+    /// Sends an adversary's frame. Records a miss if there is no route, or if `bytes` is `None` because the
+    /// frame to replay was never recorded.
+    pub(super) fn send_attack(&mut self, attack: Attack, tag: FrameTag, bytes: Option<Bytes>) {
+        let Attack { id, from, to, lane, replayed } = attack;
+        let Some(bytes) = bytes else { return self.record(&Event::ReplayMissed { node: from }) };
+        let Some(FirstHop { connection, ring_hops }) = self.first_hop(from, to, tag.name.destination) else {
+            return self.record(&Event::ReplayMissed { node: from });
         };
         if let Some(FrameName { origin, destination, class, sequence, .. }) = replayed {
             self.name_replayed(|| format!("n{}->n{}/{class}#{sequence}", origin.0, destination.0));
         }
-        let tag = Tag { replay: Some(attack), hops, ..tag };
-        self.send_frame(tag.over(&connection, node, lane, bytes));
+        let tag = FrameTag { attack: Some(id), hops: ring_hops, ..tag };
+        self.send_frame(tag.into_unscheduled_frame(&connection, from, lane, bytes));
     }
 
-    /// Returns the connection for an adversary's frame to `to`, and the ring hops that it uses.
+    /// Finds the first hop of an adversary's frame from `node` to `to`.
     ///
-    /// An adversary has only its node's connections. Without a direct one, it can reach only the transaction's
-    /// `destination`, through the ring. The victim then charges the last relay's connection.
-    fn first_hop(&mut self, node: NodeId, to: NodeId, destination: NodeId) -> Option<(Connection, u8)> {
+    /// An adversary has only its node's connections. Without a direct one, it can reach only the
+    /// transaction's `destination`, through the ring. The victim then charges the last relay's connection.
+    fn first_hop(&mut self, node: NodeId, to: NodeId, destination: NodeId) -> Option<FirstHop> {
         if let Some(connection) = self.connection(node, to) {
-            return Some((connection, 0));
+            return Some(FirstHop { connection, ring_hops: 0 });
         }
         if self.streams().plan.ring.is_none() || to != destination || !self.can_be_reached(node) {
             return None;
         }
-        let next = self.next_hop(node, None, to, 0).ok()?;
-        Some((self.connection(node, next)?, 1))
+        let message = None;
+        let hops_so_far = 0;
+        let next = self.next_hop(node, message, to, hops_so_far).ok()?;
+        Some(FirstHop { connection: self.connection(node, next)?, ring_hops: 1 })
     }
 
     /// Schedules the time at which the sender gives up on a lost frame and its lane continues.
     pub(super) fn frame_lost(&mut self, sent: &Outgoing, given_up_at: SimTime) {
-        let Tag { transfer, ends, .. } = *Tag::of(sent);
+        let FrameTag { transfer, ends_transfer, .. } = *FrameTag::of_frame(sent);
         if let Some(transfer) = transfer {
             let direction = Direction { from: sent.from, to: sent.to };
-            let due = Due::FrameGivenUp { direction, generation: sent.generation, transfer, ends };
+            let due = ScheduledEvent::FrameGivenUp {
+                direction,
+                generation: sent.generation,
+                transfer,
+                ends_transfer,
+            };
             self.schedule_event(given_up_at, Some(sent.from), due);
         }
     }
@@ -319,12 +387,16 @@ impl StreamsWorld<'_> {
             Notice::Arrived(_) | Notice::Answered(_) => SignalKind::DeliveryNotice,
         };
         if let Some((signal, at)) = self.network().signal(now, kind, path) {
-            self.schedule_event(at, Some(path.origin_end), Due::Signal(signal, notice));
+            self.schedule_event(at, Some(path.origin_end), ScheduledEvent::Signal(signal, notice));
         }
     }
 
     /// The lanes of a connection, if it is still open.
-    pub(super) fn lanes(&mut self, direction: Direction, generation: LinkGeneration) -> Option<&mut Sending> {
+    pub(super) fn sending_side(
+        &mut self,
+        direction: Direction,
+        generation: LinkGeneration,
+    ) -> Option<&mut SendingSide> {
         let sending = self.streams_mut().sending.get_mut(&direction);
         sending.filter(|sending| sending.generation == generation)
     }
@@ -335,7 +407,7 @@ impl StreamsWorld<'_> {
         let direction = Direction { from: origin_end, to: receiving_end };
         match self.network().signal_arrives(self.now(), &signal) {
             SignalArrival::Retry(at) => {
-                self.schedule_event(at, Some(origin_end), Due::Signal(signal, notice))
+                self.schedule_event(at, Some(origin_end), ScheduledEvent::Signal(signal, notice))
             }
             SignalArrival::Gone => {}
             SignalArrival::Arrived => match notice {
@@ -354,7 +426,7 @@ impl StreamsWorld<'_> {
         delivered: Option<TransferId>,
         credit: Option<Class>,
     ) {
-        let Some(sending) = self.lanes(direction, generation) else { return };
+        let Some(sending) = self.sending_side(direction, generation) else { return };
         if let Some(transfer) = delivered {
             let was_in_flight = sending.outbound.delivered(transfer);
             assert!(was_in_flight, "each transfer is delivered or given up once");
@@ -363,6 +435,6 @@ impl StreamsWorld<'_> {
             let was_outstanding = sending.outbound.credit(class, 1);
             assert!(was_outstanding, "credit comes back once a frame");
         }
-        self.pump(direction);
+        self.send_ready_frames(direction);
     }
 }

@@ -1,0 +1,84 @@
+//! Events that streams schedules for a later simulated time.
+//!
+//! The world's timers carry only a number. Each event is therefore stored in a slab, and its key is that
+//! number.
+
+use super::prelude::*;
+use crate::world::network::Signal;
+use groundhog_engine::streams::lanes::TransferId;
+
+#[derive(Clone, Debug)]
+pub(super) enum ScheduledEvent {
+    /// The sender gives up on a lost frame. `ends_transfer` is set if it was the last frame of its transfer
+    /// (the frames of one message).
+    FrameGivenUp {
+        direction: Direction,
+        generation: LinkGeneration,
+        transfer: TransferId,
+        ends_transfer: bool,
+    },
+    /// A credit, a delivery notice or an answer about references reaches the sender.
+    Signal(Signal, Notice),
+    /// Sends another copy of a message. `copy` starts at 1.
+    SendCopy { message: MessageId, copy: u32 },
+    /// A caller's deadline has passed. Wakes the sending task, which drops the job.
+    CallerGivesUp { node: NodeId, life: Life, class: Class },
+    /// A ring member runs a maintenance pass.
+    Maintain { node: NodeId, life: Life },
+    /// A member that announced its departure stops.
+    FinishLeaving { node: NodeId, life: Life },
+    /// One member hands its part of the ring to another.
+    HandOff { from: NodeId, to: NodeId },
+}
+
+impl ScheduledEvent {
+    /// What the determinism check prints if two runs diverge during this event.
+    const fn description(&self) -> &'static str {
+        match self {
+            Self::FrameGivenUp { .. } => "a lost frame is abandoned",
+            Self::Signal(..) => "a sender learns that a frame arrived or was handled",
+            Self::SendCopy { .. } => "the workload sends another copy",
+            Self::CallerGivesUp { .. } => "a caller gives up",
+            Self::Maintain { .. } => "a member renews its view of the ring",
+            Self::FinishLeaving { .. } => "a leaving member is gone",
+            Self::HandOff { .. } => "a member takes over from another",
+        }
+    }
+}
+
+impl StreamsWorld<'_> {
+    /// Schedules an event. If `node` is given, the event is delayed while that node is paused.
+    pub(super) fn schedule_event(&mut self, at: SimTime, node: Option<NodeId>, event: ScheduledEvent) {
+        let key = self.streams_mut().scheduled_events.insert(event);
+        self.due_at(at, node, key);
+    }
+
+    /// Removes the scheduled event with this key, and runs it.
+    pub(super) fn run_scheduled(&mut self, key: u32) {
+        let event = self.streams_mut().scheduled_events.remove(key);
+        self.describe_step(event.description());
+        match event {
+            // `life` is the boot that set the timer. A crash since then cancels it.
+            ScheduledEvent::CallerGivesUp { node, life, .. }
+            | ScheduledEvent::Maintain { node, life }
+            | ScheduledEvent::FinishLeaving { node, life }
+                if !self.is_alive(node, life) => {}
+            ScheduledEvent::FrameGivenUp { direction, generation, transfer, ends_transfer } => {
+                let finished_transfer = ends_transfer.then_some(transfer);
+                let credit = Some(transfer.class);
+                self.advance_lane(direction, generation, finished_transfer, credit);
+            }
+            ScheduledEvent::Signal(signal, notice) => self.signal_arrives(signal, notice),
+            ScheduledEvent::SendCopy { message, copy } => self.push_copy(message, copy),
+            ScheduledEvent::CallerGivesUp { node, class, .. } => {
+                self.volatile(node).jobs[class.index()].wake()
+            }
+            ScheduledEvent::Maintain { node, life } => self.maintain(node, life),
+            ScheduledEvent::FinishLeaving { node, .. } => {
+                self.lose_all_peers(node);
+                self.crash_without_downtime(node);
+            }
+            ScheduledEvent::HandOff { from, to } => self.run_hand_off(from, to),
+        }
+    }
+}
