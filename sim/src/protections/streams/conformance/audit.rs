@@ -1,4 +1,8 @@
 //! Carries the results of comparisons with reference models from the nodes' tasks to the checkers.
+//!
+//! A run has one [`Audit`]. Each reference model holds an [`Auditor`], through which it compares the engine's
+//! results with its own. The audit counts the comparisons, and queues the first mismatch of each component
+//! until the checkers take it.
 
 use crate::invariants::{InvariantKind, InvariantSelection};
 use crate::protections::streams::invariants::audited;
@@ -26,7 +30,7 @@ pub enum Component {
     Defaults,
 }
 
-/// In the order of [`Component`].
+/// The id of the invariant that each component's mismatches violate, in the order of [`Component`].
 const INVARIANTS: [&str; 11] = [
     audited::Scheduler::ID,
     audited::References::ID,
@@ -41,9 +45,11 @@ const INVARIANTS: [&str; 11] = [
     audited::Defaults::ID,
 ];
 
+/// The comparisons of one component, over all nodes.
 #[derive(Debug)]
 struct Tally {
     invariant: &'static str,
+    /// Whether the run checks this invariant.
     is_selected: bool,
     comparisons: AtomicU64,
     has_diverged: AtomicBool,
@@ -62,6 +68,7 @@ pub enum AuditResult {
 #[derive(Debug)]
 pub struct Audit {
     tallies: [Tally; INVARIANTS.len()],
+    /// The mismatches that the checkers have not taken yet.
     unreported: Mutex<Vec<AuditResult>>,
     /// Avoids taking the lock at every event.
     has_unreported: AtomicBool,
@@ -138,7 +145,9 @@ impl Auditor {
         if actual != expected {
             let actual = describe(actual);
             let expected = describe(expected);
-            self.diverged(format_args!("{subject} is {actual}, but the reference model expects {expected}"));
+            self.report_mismatch(format_args!(
+                "{subject} is {actual}, but the reference model expects {expected}"
+            ));
         }
     }
 
@@ -150,15 +159,15 @@ impl Auditor {
             Ok(result) => Some(result),
             Err(panic) if !self.tally().is_selected => resume_unwind(panic),
             Err(_) => {
-                self.diverged(format_args!("the engine panicked: {}", caught()));
+                self.report_mismatch(format_args!("the engine panicked: {}", caught()));
                 None
             }
         }
     }
 
-    /// Keeps only the first difference, because later ones usually follow from it.
+    /// Queues a mismatch. Only a component's first is kept, because later ones usually follow from it.
     #[cold]
-    fn diverged(&self, difference: Arguments<'_>) {
+    fn report_mismatch(&self, difference: Arguments<'_>) {
         let tally = self.tally();
         if !tally.is_selected || tally.has_diverged.swap(true, Relaxed) {
             return;
@@ -175,7 +184,7 @@ impl Auditor {
     }
 }
 
-/// Returns the invariants that `history` violates.
+/// Runs `history` with an auditor for `component`, and returns the ids of the invariants that it violates.
 #[cfg(test)]
 pub fn violated_by(component: Component, history: impl FnOnce(Auditor)) -> Vec<&'static str> {
     let audit = Audit::new(&InvariantSelection::All);

@@ -1,4 +1,9 @@
-//! `streams/relay-inbox`: what a carrier stores, refuses and drops.
+//! A model of the engine's mail carrier, for the invariant `streams/relay-inbox`.
+//!
+//! A carrier stores mail in one inbox per destination. A full inbox evicts its oldest mail, but a carrier
+//! that has used up its byte budget refuses new mail. [`CheckedCarrier`] applies each call to both the
+//! engine's carrier and the model, and compares the results. If the engine panics, the auditor reports that,
+//! and the call continues with an empty result.
 
 use super::Auditor;
 use bytes::Bytes;
@@ -9,8 +14,9 @@ use groundhog_engine::units::WallMs;
 use std::collections::BTreeMap;
 use std::ops::Deref;
 
-const INBOX_MAILS: usize = 64;
+const MAX_MAILS_PER_INBOX: usize = 64;
 
+/// A mail in the model. It expires after `until`.
 #[derive(Clone, Copy)]
 struct StoredMail {
     digest: Digest,
@@ -23,7 +29,7 @@ pub struct CheckedCarrier {
     carrier: Carrier,
     auditor: Auditor,
     config: CarrierConfig,
-    /// Oldest mail first.
+    /// The model's inbox for each destination, oldest mail first.
     inboxes: BTreeMap<Did, Vec<StoredMail>>,
     stored_bytes: u64,
 }
@@ -36,6 +42,7 @@ impl Deref for CheckedCarrier {
     }
 }
 
+/// The mail that was evicted to make room, or the reason why the new mail was refused.
 type HoldResult = Result<Vec<PushedOut>, HoldRefused>;
 
 impl CheckedCarrier {
@@ -43,6 +50,7 @@ impl CheckedCarrier {
         Self { carrier: Carrier::new(config), auditor, config, inboxes: BTreeMap::new(), stored_bytes: 0 }
     }
 
+    /// Stores a mail for the configured lifetime.
     pub fn hold(&mut self, destination: Did, digest: Digest, mail: &Bytes, now: WallMs) -> HoldResult {
         let result = self.auditor.call(|| self.carrier.hold(destination, digest, mail, now));
         let result = result.unwrap_or(Ok(Vec::new()));
@@ -51,6 +59,7 @@ impl CheckedCarrier {
         result
     }
 
+    /// Stores a mail with a given expiry time.
     pub fn hold_until(
         &mut self,
         destination: Did,
@@ -70,6 +79,7 @@ impl CheckedCarrier {
         self.check_usage();
     }
 
+    /// Simulates the loss of `destination`'s inbox, and returns the digests of the lost mail.
     pub fn lose(&mut self, destination: Did) -> Vec<Digest> {
         let lost = self.auditor.call(|| self.carrier.lose(destination)).unwrap_or_default();
         let expected = self.discard(destination, |_| true);
@@ -78,6 +88,7 @@ impl CheckedCarrier {
         lost
     }
 
+    /// Removes the mail that has expired by `now`, and returns it.
     pub fn expire(&mut self, now: WallMs) -> Vec<PushedOut> {
         let expired = self.auditor.call(|| self.carrier.expire(now)).unwrap_or_default();
         let mut expected = Vec::new();
@@ -109,15 +120,17 @@ impl CheckedCarrier {
         if inbox.iter().any(|stored| stored.digest == mail.digest) {
             return Some(Vec::new());
         }
-        let victim = inbox.iter().nth_back(INBOX_MAILS - 1).copied();
-        let room = self.config.budget_bytes - self.stored_bytes + victim.map_or(0, |victim| victim.bytes);
-        if room < mail.bytes {
+        // This is the oldest mail if the inbox is full, and `None` otherwise.
+        let evicted = inbox.iter().nth_back(MAX_MAILS_PER_INBOX - 1).copied();
+        let freed_bytes = evicted.map_or(0, |evicted| evicted.bytes);
+        let free_bytes = self.config.budget_bytes - self.stored_bytes + freed_bytes;
+        if free_bytes < mail.bytes {
             return None;
         }
         self.inboxes.entry(destination).or_default().push(mail);
         self.stored_bytes += mail.bytes;
-        let Some(victim) = victim else { return Some(Vec::new()) };
-        Some(self.discard(destination, |stored| stored.digest == victim.digest))
+        let Some(evicted) = evicted else { return Some(Vec::new()) };
+        Some(self.discard(destination, |stored| stored.digest == evicted.digest))
     }
 
     /// Removes the matching mail from the model and returns it.
@@ -147,6 +160,7 @@ mod tests {
     use super::*;
     use groundhog_engine::bugs::{Bug, Bugs};
 
+    /// Offers 70 mails of one byte to one inbox, lets them expire, and returns the violated invariants.
     fn overfill(budget_bytes: u64, bugs: Bugs) -> Vec<&'static str> {
         violated_by(Component::RelayInbox, |auditor| {
             let mut carrier =
@@ -161,6 +175,7 @@ mod tests {
 
     #[test]
     fn a_full_inbox_evicts_but_a_full_carrier_must_refuse() {
+        // A budget of 64 bytes is enough for a full inbox. A budget of 10 bytes runs out first.
         assert!(overfill(64, Bugs::NONE).is_empty());
         assert!(overfill(10, Bugs::NONE).is_empty());
         assert_eq!(overfill(10, Bugs::NONE.with(Bug::RelayInboxEvicts)), ["streams/relay-inbox"]);

@@ -1,6 +1,7 @@
 //! `streams/defaults`: the engine's defaults and fixed limits are the documented ones.
 //!
-//! Scenarios reach most of these limits. This comparison also covers those that are too large to reach cheaply.
+//! Scenarios reach most of these limits. This comparison also covers those that are too large to reach
+//! cheaply.
 
 use super::Auditor;
 use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};

@@ -1,4 +1,8 @@
-//! `streams/mail-drain`: a pass over the relay inbox has a reason for every mail that it leaves or deletes.
+//! A model of how a node drains its relay inbox, for the invariant `streams/mail-drain`.
+//!
+//! In one *pass*, a node goes through the mail in its inbox in order and tries to admit each. The simulated
+//! node notes what happens to each mail in a [`DrainedMail`]. [`check_pass`] then checks that the pass had a
+//! reason for every mail that it skipped or deleted.
 
 use super::Auditor;
 use super::verification::mail::is_held_ahead;
@@ -11,6 +15,7 @@ use groundhog_engine::units::WallMs;
 /// The result of a pass's attempt to deliver one mail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Attempt {
+    /// The pass has not tried to deliver it.
     None,
     /// It was delivered, or may be delivered by a later pass.
     Keep,
@@ -24,14 +29,14 @@ enum Attempt {
 pub struct DrainedMail {
     pub bytes: Bytes,
     /// Whether it was waiting for the application when the pass began.
-    is_untaken: bool,
+    awaits_application: bool,
     attempt: Attempt,
     pub is_deleted: bool,
 }
 
 impl DrainedMail {
-    pub const fn new(bytes: Bytes, is_untaken: bool) -> Self {
-        Self { bytes, is_untaken, attempt: Attempt::None, is_deleted: false }
+    pub const fn new(bytes: Bytes, awaits_application: bool) -> Self {
+        Self { bytes, awaits_application, attempt: Attempt::None, is_deleted: false }
     }
 
     /// Records the result of a step that the engine reports for this mail.
@@ -54,18 +59,22 @@ impl DrainedMail {
     }
 }
 
-/// Checks a finished pass. `earliest` is the node's clock at its start, or `None` if a clock was adjusted meanwhile.
+/// Checks a finished pass. `clock_at_start` is the node's clock at its start, or `None` if a clock was
+/// adjusted meanwhile.
 pub fn check_pass<'a>(
     mails: impl IntoIterator<Item = &'a DrainedMail>,
-    earliest: Option<WallMs>,
+    clock_at_start: Option<WallMs>,
     auditor: &Auditor,
 ) {
     let mut has_ended = false;
     for mail in mails {
         let is_attempted = mail.attempt != Attempt::None;
+        // Until the pass ends, it may skip only mail that awaits the application or may be postdated.
         if has_ended {
             auditor.compare("an attempt to deliver mail after custody was full", is_attempted, false);
-        } else if !mail.is_untaken && earliest.is_some_and(|now| !is_held_ahead(&mail.bytes, now)) {
+        } else if !mail.awaits_application
+            && clock_at_start.is_some_and(|now| !is_held_ahead(&mail.bytes, now))
+        {
             auditor.compare("an attempt to deliver a waiting mail", is_attempted, true);
         }
         auditor.compare("deletion of a mail", mail.is_deleted, mail.attempt == Attempt::Delete);
@@ -79,27 +88,29 @@ mod tests {
     use crate::protections::streams::conformance::Component;
     use crate::protections::streams::conformance::audit::violated_by;
 
-    fn is_violation(mails: &[(Attempt, bool)]) -> bool {
-        let mail = |&(attempt, is_deleted)| DrainedMail {
-            attempt,
-            is_deleted,
-            ..DrainedMail::new(Bytes::new(), false)
-        };
-        let mails: Vec<DrainedMail> = mails.iter().map(mail).collect();
-        !violated_by(Component::MailDrain, |auditor| check_pass(&mails, Some(WallMs(0)), &auditor)).is_empty()
+    fn left(attempt: Attempt) -> DrainedMail {
+        DrainedMail { bytes: Bytes::new(), awaits_application: false, attempt, is_deleted: false }
+    }
+
+    fn deleted(attempt: Attempt) -> DrainedMail {
+        DrainedMail { is_deleted: true, ..left(attempt) }
+    }
+
+    fn is_violation(mails: &[DrainedMail]) -> bool {
+        !violated_by(Component::MailDrain, |auditor| check_pass(mails, Some(WallMs(0)), &auditor)).is_empty()
     }
 
     #[test]
     fn mail_is_skipped_only_after_custody_is_full() {
-        assert!(!is_violation(&[(Attempt::EndPass, false), (Attempt::None, false)]));
-        assert!(is_violation(&[(Attempt::Keep, false), (Attempt::None, false)]));
-        assert!(is_violation(&[(Attempt::EndPass, false), (Attempt::Keep, false)]));
+        assert!(!is_violation(&[left(Attempt::EndPass), left(Attempt::None)]));
+        assert!(is_violation(&[left(Attempt::Keep), left(Attempt::None)]));
+        assert!(is_violation(&[left(Attempt::EndPass), left(Attempt::Keep)]));
     }
 
     #[test]
     fn mail_is_deleted_exactly_if_it_can_never_be_delivered() {
-        assert!(!is_violation(&[(Attempt::Delete, true), (Attempt::Keep, false)]));
-        assert!(is_violation(&[(Attempt::Keep, true)]));
-        assert!(is_violation(&[(Attempt::Delete, false)]));
+        assert!(!is_violation(&[deleted(Attempt::Delete), left(Attempt::Keep)]));
+        assert!(is_violation(&[deleted(Attempt::Keep)]));
+        assert!(is_violation(&[left(Attempt::Delete)]));
     }
 }

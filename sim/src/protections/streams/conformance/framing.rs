@@ -1,4 +1,8 @@
-//! `links/framing`: a node rejects a frame as malformed if and only if its sender made it so.
+//! Checks the invariant `links/framing`: a node rejects a frame as malformed if and only if its sender made
+//! it so.
+//!
+//! The simulator knows the [`Form`] in which each frame was built. Each step that the receiving engine
+//! reports implies a form too, and the two must be equal.
 
 use super::Auditor;
 use groundhog_engine::streams::chunks::NotLogical;
@@ -23,19 +27,23 @@ impl Form {
     /// Checks one step in the processing of a frame of this form.
     #[inline]
     pub fn check(self, step: &Step<'_>, auditor: &Auditor) {
-        // A step that finds no defect contradicts only the defects that should have been found by then.
-        let passed = |last: Self| if self <= last { Self::WellFormed } else { self };
-        let found = match step {
-            Step::Rejected(error) => Self::named_by(error).unwrap_or(passed(Self::UndecodablePayload)),
-            Step::Chunk { .. } => passed(Self::UndecodableChunk),
+        // Returns the form that is implied if the engine has passed all checks up to `last_checked`. That
+        // contradicts only the defects that should have been found by then.
+        let implied_by_passing =
+            |last_checked: Self| if self <= last_checked { Self::WellFormed } else { self };
+        let implied = match step {
+            Step::Rejected(error) => {
+                Self::from_error(error).unwrap_or(implied_by_passing(Self::UndecodablePayload))
+            }
+            Step::Chunk { .. } => implied_by_passing(Self::UndecodableChunk),
             Step::Admitting { .. } => Self::WellFormed,
             _ => return,
         };
-        auditor.compare("a received frame", found, self);
+        auditor.compare("a received frame", implied, self);
     }
 
-    /// Returns `None` for errors that depend on the receiver's state or clock.
-    const fn named_by(error: &ReceiveError) -> Option<Self> {
+    /// The defect that `error` reports, or `None` for errors that depend on the receiver's state or clock.
+    const fn from_error(error: &ReceiveError) -> Option<Self> {
         Some(match error {
             ReceiveError::Decode(DecodeError::OutsideLink) => Self::UndecodableLinkFrame,
             ReceiveError::Decode(_) => Self::UndecodablePayload,
@@ -61,10 +69,10 @@ mod tests {
             violated_by(Component::Framing, |auditor| form.check(&Step::Rejected(&error), &auditor))
         };
         let undecodable = DecodeError::NoMarker.into();
-        let full = Rejected::Full { limit: 1 }.into();
+        let reassembly_full = Rejected::Full { limit: 1 }.into();
         assert!(reject(Form::UndecodablePayload, undecodable).is_empty());
-        assert!(reject(Form::ChunkOfChunk, full).is_empty());
+        assert!(reject(Form::ChunkOfChunk, reassembly_full).is_empty());
         assert_eq!(reject(Form::WellFormed, undecodable), ["links/framing"]);
-        assert_eq!(reject(Form::UndecodablePayload, full), ["links/framing"]);
+        assert_eq!(reject(Form::UndecodablePayload, reassembly_full), ["links/framing"]);
     }
 }

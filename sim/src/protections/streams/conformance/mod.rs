@@ -1,7 +1,8 @@
 //! Reference models of the engine's link components.
 //!
-//! The ledger does not record the calls to these components, so each model runs beside its component and compares
-//! every result. The run's [`Audit`] queues the differences, and the checkers receive them after the next event.
+//! The ledger does not record the calls to these components, so each model runs beside its component and
+//! compares every result. The run's [`Audit`] queues the differences, and the checkers receive them after the
+//! next event.
 
 mod audit;
 pub mod carrier;

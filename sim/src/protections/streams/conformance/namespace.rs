@@ -1,7 +1,8 @@
 //! A model of the engine's reference namespace, for the invariant `streams/namespace-window`.
 //!
-//! The reference namespace is an example application with its own replay protection. The model predicts the header of each
-//! payload that it sends, and whether it accepts ("acts on") or refuses each payload that it receives.
+//! The reference namespace is an example application with its own replay protection. The model predicts the
+//! header of each payload that it sends, and whether it accepts ("acts on") or refuses each payload that it
+//! receives.
 
 use super::Auditor;
 use bytes::{Buf, Bytes};
@@ -11,7 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The kind of an application message, followed by the length and name of the simulated namespace.
 const PREFIX: &[u8] = b"\x0c\x05onion";
-/// The size of each origin's replay window. A payload this far or further below the highest accepted number is refused.
+/// The size of each origin's replay window. A payload this far or further below the highest accepted number
+/// is refused.
 const WINDOW_SIZE: u64 = 64;
 /// The maximum number of origins that a receiver tracks in one epoch.
 const MAX_ORIGINS: usize = 1_024;
@@ -64,7 +66,8 @@ impl NamespaceModel {
         Self { auditor, epoch, incarnation, sent: 0, acted: BTreeMap::new() }
     }
 
-    /// Checks the `data` that the engine built for the next payload, which is addressed to the receiver's `epoch`.
+    /// Checks the `data` that the engine built for the next payload, which is addressed to the receiver's
+    /// `epoch`.
     pub fn check_sent(&mut self, epoch: Epoch, content: &[u8], data: &[u8]) {
         let expected = NamespacePayload { epoch, incarnation: self.incarnation, number: self.sent, content };
         self.sent += 1;

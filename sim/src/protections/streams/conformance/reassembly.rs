@@ -1,6 +1,16 @@
-//! `links/reassembly`: the result of each chunk, and the memory that incomplete messages use.
+//! A model of the engine's chunk reassembly, for the invariant `links/reassembly`.
+//!
+//! A long message travels as chunks, each inside a signed *envelope*. The receiver buffers the chunks per
+//! peer until the message is complete. It then keeps a *tombstone*, by which it recognises late chunks of
+//! that message. The *cost* of a buffered chunk is its length plus a fixed overhead, and is limited per peer
+//! and in total.
+//!
+//! The model predicts the outcome of each chunk, as the id that the engine uses for it, and the memory in
+//! use.
 
 use super::Auditor;
+use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
+use crate::protections::streams::model::specified::MAX_LIFETIME_MS;
 use bytes::Bytes;
 use groundhog_engine::identity::Did;
 use groundhog_engine::streams::chunks::{Chunk, Envelope, Reassembly, ReassemblyLimits, cut};
@@ -11,71 +21,83 @@ use groundhog_engine::units::{Sequence, WallMs};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
 
+/// The chunk sizes, in bytes, into which a message may be split.
 const CHUNK_SIZES: RangeInclusive<usize> = 1_024..=64_512;
 
+/// Identifies a message by its origin and transaction id.
 type MessageKey = (Did, TransactionId);
 
+/// A message of which only some chunks have arrived.
 struct PartialMessage {
     /// The sequence, number of chunks and issue time, on which all chunks must agree.
     header: (Sequence, u32, WallMs),
     expires: WallMs,
+    /// The positions of the chunks that have arrived.
     positions: BTreeSet<u32>,
     bytes: usize,
 }
 
+/// The reassembly state of one peer.
 #[derive(Default)]
 struct PeerModel {
     partial: BTreeMap<MessageKey, PartialMessage>,
-    /// Completed messages and their expiry, newest first.
+    /// The tombstones: completed messages and their expiry, newest first.
     completed: VecDeque<(MessageKey, WallMs)>,
 }
 
 impl PeerModel {
-    fn cost(&self, limits: &ReassemblyLimits) -> usize {
+    fn cost_bytes(&self, limits: &ReassemblyLimits) -> usize {
         self.partial
             .values()
             .map(|message| message.bytes + message.positions.len() * limits.slot_cost_bytes)
             .sum()
     }
 
-    /// Returns whether anything remains.
+    /// Removes the expired messages and tombstones. Returns whether anything remains.
     fn expire(&mut self, now: WallMs) -> bool {
         self.partial.retain(|_, message| message.expires >= now);
         self.completed.retain(|(_, expires)| *expires >= now);
-        self.is_needed(now)
+        self.has_entries_to_keep(now)
     }
 
-    fn is_needed(&self, now: WallMs) -> bool {
+    /// Whether the peer has a partial message or an unexpired tombstone.
+    fn has_entries_to_keep(&self, now: WallMs) -> bool {
         !self.partial.is_empty() || self.completed.iter().any(|(_, expires)| *expires >= now)
     }
 }
 
 /// The reassembly state of one incarnation.
 ///
-/// Expiry is lazy. A peer's entries expire when it sends a chunk, and everyone's when a chunk does not fit. A new peer
-/// displaces those that have only expired tombstones.
+/// Expiry is lazy. A peer's entries expire when it sends a chunk, and everyone's when a chunk does not fit. A
+/// new peer displaces those that have only expired tombstones.
 pub struct ReassemblyModel {
     auditor: Auditor,
     limits: ReassemblyLimits,
     peers: BTreeMap<Did, PeerModel>,
-    cost: usize,
+    /// The total cost of all peers.
+    cost_bytes: usize,
 }
 
 impl ReassemblyModel {
     pub const fn new(limits: ReassemblyLimits, auditor: Auditor) -> Self {
-        Self { auditor, limits, peers: BTreeMap::new(), cost: 0 }
+        Self { auditor, limits, peers: BTreeMap::new(), cost_bytes: 0 }
     }
 
     /// Checks the engine's `outcome` for a verified chunk, and its state afterwards.
     pub fn check(&mut self, peer: Did, envelope: &Envelope, now: WallMs, outcome: &str, actual: &Reassembly) {
-        let expected = self.defect(envelope, now).unwrap_or_else(|| self.receive(peer, envelope, now));
+        let expected =
+            self.envelope_defect(envelope, now).unwrap_or_else(|| self.receive(peer, envelope, now));
         self.auditor.compare("the result of a chunk", outcome, expected);
         let usage = (actual.peers(), actual.cost_bytes());
-        self.auditor.compare("reassembly's usage in peers and bytes", usage, (self.peers.len(), self.cost));
+        self.auditor.compare(
+            "reassembly's usage in peers and bytes",
+            usage,
+            (self.peers.len(), self.cost_bytes),
+        );
         let usage = (actual.pending_of(&peer), actual.cost_bytes_of(&peer), actual.tombstones_of(&peer));
         let model = self.peers.get(&peer);
         let expected =
-            model.map(|model| (model.partial.len(), model.cost(&self.limits), model.completed.len()));
+            model.map(|model| (model.partial.len(), model.cost_bytes(&self.limits), model.completed.len()));
         self.auditor.compare(
             "a peer's usage in messages, bytes and tombstones",
             usage,
@@ -83,11 +105,12 @@ impl ReassemblyModel {
         );
     }
 
-    fn defect(&self, envelope: &Envelope, now: WallMs) -> Option<&'static str> {
+    /// Why a chunk is invalid regardless of earlier chunks, if it is.
+    fn envelope_defect(&self, envelope: &Envelope, now: WallMs) -> Option<&'static str> {
         let Chunk { position, total, data } = &envelope.chunk;
         first_unmet([
-            (envelope.lifetime_ms <= 6_000_000, "lifetime-too-long"),
-            (envelope.issued <= now.plus_ms(3_000), "from-the-future"),
+            (envelope.lifetime_ms <= MAX_LIFETIME_MS, "lifetime-too-long"),
+            (envelope.issued <= now.plus_ms(CLOCK_TOLERANCE_MS), "from-the-future"),
             (now <= envelope.issued.plus_ms(envelope.lifetime_ms), "expired"),
             (*total <= self.limits.chunks, "too-many-chunks"),
             (position < total, "no-such-position"),
@@ -95,27 +118,32 @@ impl ReassemblyModel {
         ])
     }
 
+    /// Applies a valid chunk to the model, and returns its outcome.
     fn receive(&mut self, peer: Did, envelope: &Envelope, now: WallMs) -> &'static str {
         let limits = self.limits;
         let mut model = self.peers.remove(&peer).unwrap_or_default();
-        let mut cost_of_others = self.cost - model.cost(&limits);
-        let is_new_peer = !model.expire(now);
-        let needed = model.cost(&limits) + envelope.chunk.data.len() + limits.slot_cost_bytes;
-        if cost_of_others + needed > limits.cost_bytes {
+        let mut cost_of_others = self.cost_bytes - model.cost_bytes(&limits);
+        let has_entries = model.expire(now);
+        let is_new_peer = !has_entries;
+        let peer_cost_with_chunk =
+            model.cost_bytes(&limits) + envelope.chunk.data.len() + limits.slot_cost_bytes;
+        if cost_of_others + peer_cost_with_chunk > limits.cost_bytes {
+            // The chunk does not fit, so try to free memory at the other peers.
             self.peers.retain(|_, other| other.expire(now));
-            cost_of_others = self.peers.values().map(|other| other.cost(&limits)).sum();
+            cost_of_others = self.peers.values().map(|other| other.cost_bytes(&limits)).sum();
         }
         let refusal = self.conflict(&model, envelope).or(first_unmet([
-            (needed <= limits.peer_cost_bytes, "peer-full"),
-            (cost_of_others + needed <= limits.cost_bytes, "reassembly-full"),
+            (peer_cost_with_chunk <= limits.peer_cost_bytes, "peer-full"),
+            (cost_of_others + peer_cost_with_chunk <= limits.cost_bytes, "reassembly-full"),
         ]));
         let outcome = refusal.unwrap_or_else(|| self.store(&mut model, envelope));
-        self.cost = cost_of_others + model.cost(&limits);
+        self.cost_bytes = cost_of_others + model.cost_bytes(&limits);
+        // A new peer is added only if its chunk was accepted.
         if is_new_peer {
             if refusal.is_some() {
                 return outcome;
             }
-            self.peers.retain(|_, other| other.is_needed(now));
+            self.peers.retain(|_, other| other.has_entries_to_keep(now));
         }
         self.peers.insert(peer, model);
         outcome
@@ -125,17 +153,18 @@ impl ReassemblyModel {
     fn conflict(&self, model: &PeerModel, envelope: &Envelope) -> Option<&'static str> {
         let key = (envelope.origin, envelope.id);
         let empty = empty_message(envelope);
-        let known = model.partial.get(&key);
-        let message = known.unwrap_or(&empty);
+        let existing = model.partial.get(&key);
+        let message = existing.unwrap_or(&empty);
         first_unmet([
             (model.completed.iter().all(|(completed, _)| *completed != key), "already-complete"),
             (message.header == empty.header && message.expires == empty.expires, "chunk-mismatch"),
             (!message.positions.contains(&envelope.chunk.position), "duplicate"),
-            (known.is_some() || model.partial.len() < self.limits.pending_messages, "too-many-messages"),
+            (existing.is_some() || model.partial.len() < self.limits.pending_messages, "too-many-messages"),
             (message.bytes + envelope.chunk.data.len() <= self.limits.message_bytes, "message-too-long"),
         ])
     }
 
+    /// Adds an accepted chunk, and replaces its message with a tombstone if it is now complete.
     fn store(&self, model: &mut PeerModel, envelope: &Envelope) -> &'static str {
         let key = (envelope.origin, envelope.id);
         let message = model.partial.entry(key).or_insert_with(|| empty_message(envelope));
@@ -165,7 +194,8 @@ fn first_unmet<const N: usize>(requirements: [(bool, &'static str); N]) -> Optio
     requirements.into_iter().find(|(is_met, _)| !is_met).map(|(_, outcome)| outcome)
 }
 
-/// Splits a payload, even if the rules forbid it. The engine must produce the same chunks, or refuse in that case.
+/// Splits a payload, even if the rules forbid it. The engine must produce the same chunks, or refuse in that
+/// case.
 pub fn split(payload: &Payload, chunk_bytes: usize, auditor: &Auditor) -> Vec<Chunk> {
     let pieces = payload.encoded().chunks(chunk_bytes).map(Bytes::copy_from_slice);
     let total = pieces.len() as u32;
@@ -184,7 +214,8 @@ mod tests {
     use super::super::audit::{Component, violated_by};
     use super::*;
 
-    /// Sends a message of one chunk twice.
+    /// Sends a message of one chunk twice to an engine with room for `engine_tombstones`, and reports
+    /// `second_outcome` for the repeat. Returns the violated invariants.
     fn retransmit(engine_tombstones: usize, second_outcome: &str) -> Vec<&'static str> {
         violated_by(Component::Reassembly, |auditor| {
             let peer = Did([1; 20]);

@@ -1,29 +1,38 @@
-//! `links/scheduler`: which frame a connection sends next.
+//! A model of which frame a connection sends next, for the invariant `links/scheduler`.
+//!
+//! Each class has a lane, which queues *transfers*: the frames of one message. Two limits hold a lane back.
+//! Its *window* bounds how far it may run ahead of its oldest unacknowledged transfer, and its *credit*
+//! bounds the frames that the receiver has not yet returned credit for. The control lane has priority for up
+//! to [`CONTROL_BURST`] frames in a row, and the other lanes take turns.
 
 use super::Auditor;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::lanes::{LanesConfig, Outbound, Outgoing, TransferId};
 use smallvec::SmallVec;
 
+/// A lane's credit is this many frames for each transfer of its window.
 const CREDIT_FRAMES_PER_TRANSFER: u64 = 2;
+/// The most consecutive control frames that are sent while another lane is ready.
 const CONTROL_BURST: u32 = 4;
 
 #[derive(Debug, Default)]
 struct LaneModel {
+    /// The number of transfers queued so far, which is also the number of the next one.
     pushed_transfers: u64,
-    /// Transfers whose last frame has been sent.
+    /// The number of transfers whose last frame has been sent.
     sent_transfers: u64,
     /// Sent transfers that are not acknowledged, oldest first.
     in_flight: SmallVec<[u64; 2]>,
     queued_frames: u32,
+    /// Sent frames for which the receiver has not returned credit.
     uncredited_frames: u32,
 }
 
 impl LaneModel {
     fn may_send(&self, window: u64) -> bool {
-        self.queued_frames > 0
-            && u64::from(self.uncredited_frames) < CREDIT_FRAMES_PER_TRANSFER * window
-            && self.in_flight.first().is_none_or(|oldest| self.sent_transfers < oldest + window)
+        let has_credit = u64::from(self.uncredited_frames) < CREDIT_FRAMES_PER_TRANSFER * window;
+        let is_within_window = |oldest: &u64| self.sent_transfers < oldest + window;
+        self.queued_frames > 0 && has_credit && self.in_flight.first().is_none_or(is_within_window)
     }
 }
 
@@ -33,9 +42,11 @@ pub struct CheckedOutbound<T> {
     outbound: Outbound<T>,
     auditor: Auditor,
     lanes: [LaneModel; 4],
+    /// The window of each lane, in transfers.
     window: u64,
     channels: u8,
     queue_max_frames: u32,
+    /// The number of control frames sent since the last frame of another class.
     control_streak: u32,
     /// The class other than control that was served last.
     last_served: Class,
@@ -55,7 +66,7 @@ impl<T> CheckedOutbound<T> {
         }
     }
 
-    /// Returns `None` if the transfer is refused.
+    /// Queues a transfer. Returns `None` if it is refused.
     pub fn push(&mut self, class: Class, frames: SmallVec<[T; 1]>) -> Option<TransferId> {
         let lane = &mut self.lanes[class.index()];
         let length = frames.len() as u32;
@@ -91,6 +102,7 @@ impl<T> CheckedOutbound<T> {
         frame
     }
 
+    /// The class whose lane must send next, or `None` if no lane may send.
     fn next_class(&self) -> Option<Class> {
         use Class::{Application, Control, E2e, Storage};
         let [first, second, third] = match self.last_served {
@@ -122,7 +134,7 @@ impl<T> CheckedOutbound<T> {
         }
     }
 
-    /// Returns whether the transfer was in flight.
+    /// Applies the peer's acknowledgement of a transfer. Returns whether the transfer was in flight.
     pub fn delivered(&mut self, transfer: TransferId) -> bool {
         let in_flight = &mut self.lanes[transfer.class.index()].in_flight;
         let index = in_flight.iter().position(|number| *number == transfer.number);
@@ -135,7 +147,7 @@ impl<T> CheckedOutbound<T> {
         index.is_some()
     }
 
-    /// Returns whether this much credit was outstanding.
+    /// Applies credit that the peer has returned. Returns whether this much was outstanding.
     pub fn credit(&mut self, class: Class, frames: u32) -> bool {
         let lane = &mut self.lanes[class.index()];
         let is_owed = frames <= lane.uncredited_frames;
@@ -166,10 +178,13 @@ mod tests {
     use super::*;
     use groundhog_engine::bugs::{Bug, Bugs};
 
+    /// Offers each lane more transfers than its queue and its window hold, and sends until all lanes are
+    /// blocked. Returns the violated invariants.
     fn saturate(bugs: Bugs) -> Vec<&'static str> {
         violated_by(Component::Scheduler, |auditor| {
             let config = LanesConfig { pool_channels: 4, queue_max_frames: 10, bugs };
-            let mut outbound = CheckedOutbound::new(config, 8, auditor);
+            let window = 8;
+            let mut outbound = CheckedOutbound::new(config, window, auditor);
             for class in Class::ALL.repeat(11) {
                 _ = outbound.push(class, [()].into());
             }

@@ -1,4 +1,8 @@
-//! `links/reference-tables`: the delegation tables at both ends of a connection.
+//! Models of the delegation tables at both ends of a connection, for the invariant `links/reference-tables`.
+//!
+//! A sender first sends a delegation in full. If the receiver answers that it has kept it, the sender gets a
+//! 25 s *lease*, during which it sends only a *reference*: the delegation's digest. The receiver must keep
+//! the delegation for 75 s after its last use, so that every reference still in flight can be resolved.
 
 mod link_frame;
 mod receiver;
@@ -27,6 +31,7 @@ impl RecentUses {
         self.by_digest.contains_key(&digest)
     }
 
+    /// Records a use of the delegation at `now`, and adds it if it is new.
     fn touch(&mut self, digest: DelegationDigest, now: MonotonicNs) {
         if let Some(previous) = self.by_digest.insert(digest, now) {
             self.by_time.remove(&(previous, digest));
@@ -58,6 +63,7 @@ mod tests {
     use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
     use groundhog_engine::units::{Sequence, WallMs};
 
+    /// A minimal payload, signed with a delegation that differs for each `key_number`.
     fn payload(key_number: u64) -> Payload {
         let key = key_pair(0, NodeId(1), key_number);
         let network = NetworkId(1);
@@ -77,17 +83,23 @@ mod tests {
         Payload::sign(transaction, &signer, network, Crypto::KeyedHash)
     }
 
+    /// Sends frames under two successive keys through tables of one entry, and returns the violated
+    /// invariants.
     fn rotate_keys(bugs: Bugs) -> Vec<&'static str> {
         violated_by(Component::References, |auditor| {
             let peer = NodeId(1);
-            let mut sender = CheckedSentReferences::new(1, auditor.clone());
-            let mut resolver = Resolver::new(1, bugs);
-            let mut model = ResolverModel::new(1, auditor);
+            let capacity = 1;
+            let generation = 0;
+            let mut sender = CheckedSentReferences::new(capacity, auditor.clone());
+            let mut resolver = Resolver::new(capacity, bugs);
+            let mut model = ResolverModel::new(capacity, auditor);
+            // Key 0 is last used at 26 s, so the receiver must keep it until 101 s. Key 1 may replace it only
+            // at 102 s.
             for (seconds, key_number) in [(0, 0), (25, 0), (26, 0), (101, 1), (102, 1)] {
                 let now = MonotonicNs(seconds * 1_000_000_000);
                 let frame = sender.frame(&payload(key_number), now);
-                let resolution = resolver.on_arrival(peer, 0, &frame, now, || ());
-                model.check(peer, 0, &frame, now, &resolution);
+                let resolution = resolver.on_arrival(peer, generation, &frame, now, || ());
+                model.check(peer, generation, &frame, now, &resolution);
                 resolution.answers.iter().for_each(|answer| sender.answered(answer, now));
             }
             model.disconnect_all(&mut resolver);

@@ -1,4 +1,9 @@
-//! A receiver keeps a delegation until it needs the space and no reference to it can still be in flight.
+//! A model of the delegations that a receiver caches for each connection.
+//!
+//! A frame carries each delegation either inline, with a timestamp, or as a reference to an earlier one. The
+//! receiver answers each inline delegation with whether it has kept it, and drops a frame with a reference
+//! that it cannot resolve. It keeps a delegation until it needs the space and no reference to it can still be
+//! in flight.
 
 use super::RecentUses;
 use super::link_frame::{MARKER, Mention, mentions};
@@ -10,14 +15,17 @@ use groundhog_engine::units::MonotonicNs;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
-/// One lease and two delivery timeouts.
+/// How long a delegation must be kept after its last use: the sender's lease and two delivery timeouts, of 25
+/// s each.
 const RETENTION_NS: u64 = 75_000_000_000;
 
 /// The checked parts of a [`Resolution`].
 #[derive(Debug, Default, PartialEq)]
 struct ResolutionSummary {
     is_dropped: bool,
+    /// The number of references that were resolved.
     references: u8,
+    /// The size of the table afterwards, or `None` if the frame did not reach a table.
     entries: Option<usize>,
     answers: SmallVec<[Answer; 2]>,
 }
@@ -38,12 +46,20 @@ impl ResolutionSummary {
     }
 }
 
+/// The table of one connection.
+#[derive(Default)]
+struct Connection {
+    /// Increases with each connection to the same peer.
+    generation: u64,
+    uses: RecentUses,
+}
+
 /// The receiving tables of one incarnation.
 pub struct ResolverModel {
     auditor: Auditor,
     capacity: usize,
-    /// The generation and table of each peer's newest connection.
-    connections: BTreeMap<NodeId, (u64, RecentUses)>,
+    /// Each peer's newest connection.
+    connections: BTreeMap<NodeId, Connection>,
 }
 
 impl ResolverModel {
@@ -78,6 +94,7 @@ impl ResolverModel {
         self.auditor.compare("the number of tables without a connection", resolver.tables(), 0);
     }
 
+    /// Applies a frame to the model, and returns the expected resolution.
     fn resolve(
         &mut self,
         peer: NodeId,
@@ -89,7 +106,7 @@ impl ResolverModel {
         if !frame.starts_with(MARKER) {
             return summary;
         }
-        let (newest, uses) = self.connections.entry(peer).or_default();
+        let Connection { generation: newest, uses } = self.connections.entry(peer).or_default();
         if generation < *newest {
             return ResolutionSummary { is_dropped: true, ..summary };
         }
@@ -98,9 +115,10 @@ impl ResolverModel {
             *uses = RecentUses::default();
         }
         for Mention { digest, stamp } in mentions(frame).into_iter().flatten() {
-            let is_kept = uses.contains(digest) || stamp.is_some() && make_room(uses, self.capacity, now);
+            let is_inline = stamp.is_some();
+            let is_kept = uses.contains(digest) || (is_inline && make_room(uses, self.capacity, now));
             if is_kept {
-                let latest = uses.by_digest.get(&digest).map_or(now, |used| now.max(*used));
+                let latest = uses.by_digest.get(&digest).map_or(now, |last_use| now.max(*last_use));
                 uses.touch(digest, latest);
             }
             match (stamp, is_kept) {
@@ -119,7 +137,8 @@ impl ResolverModel {
 
 /// Returns whether the table has a free entry, after an eviction if necessary.
 fn make_room(uses: &mut RecentUses, capacity: usize, now: MonotonicNs) -> bool {
-    let may_evict = uses.by_time.first().is_some_and(|(used, _)| used.0.saturating_add(RETENTION_NS) < now.0);
+    let may_evict =
+        uses.by_time.first().is_some_and(|(last_use, _)| last_use.0.saturating_add(RETENTION_NS) < now.0);
     if uses.len() >= capacity && may_evict {
         uses.evict_oldest();
     }

@@ -1,4 +1,9 @@
-//! A sender uses a reference if and only if it holds a lease for the delegation.
+//! A model of how a sender chooses between sending a delegation inline and sending a reference to it.
+//!
+//! An inline delegation carries a *stamp*, the sender's clock. If the receiver answers that it has kept the
+//! delegation, it echoes the stamp, and the sender holds a *lease* for [`LEASE_NS`] from then. The sender
+//! must use a reference if and only if it holds a lease. A full table evicts its least recently used
+//! delegation.
 
 use super::RecentUses;
 use super::link_frame::{Mention, mentions};
@@ -18,6 +23,7 @@ pub struct CheckedSentReferences {
     table: SentReferences,
     auditor: Auditor,
     capacity: usize,
+    /// The delegations in the model's table.
     uses: RecentUses,
     lease_ends_ns: BTreeMap<DelegationDigest, u64>,
 }
@@ -36,6 +42,7 @@ impl CheckedSentReferences {
         Self { table, auditor, capacity, uses: RecentUses::default(), lease_ends_ns: BTreeMap::new() }
     }
 
+    /// Lets the engine encode `payload` as a link frame, and checks the form of both delegations in it.
     pub fn frame(&mut self, payload: &Payload, now: MonotonicNs) -> Bytes {
         let frame = self.auditor.call(|| self.table.frame(payload, now)).unwrap_or_default();
         let mentions = mentions(&frame);
@@ -56,10 +63,13 @@ impl CheckedSentReferences {
         frame
     }
 
+    /// Applies the receiver's answer about an inline delegation.
     pub fn answered(&mut self, answer: &Answer, now: MonotonicNs) {
         self.table.answered(answer, now);
         match *answer {
+            // The receiver had no room for it.
             Answer::Disclaimed { digest } => _ = self.lease_ends_ns.remove(&digest),
+            // A stamp from the future is false, and an evicted delegation gets no lease.
             Answer::Known { digest, stamp } if stamp > now || !self.uses.contains(digest) => {}
             Answer::Known { digest, stamp } => {
                 let end = self.lease_ends_ns.entry(digest).or_default();

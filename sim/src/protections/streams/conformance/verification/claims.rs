@@ -1,4 +1,8 @@
-//! What each signature covers. Only SHA-256 and the Ed25519 arithmetic are the engine's.
+//! Defines what each kind of signature covers, independently of the engine.
+//!
+//! A [`Claim`] is the content of a signature, and a [`Domain`] signs and verifies claims for one network. The
+//! signed bytes are the length and text of a tag, the network id, a 32-byte body and two numbers. Only
+//! SHA-256 and the Ed25519 arithmetic are the engine's.
 
 use super::wire::{WireEvidence, WireMail, WireTransaction, sha256};
 use groundhog_engine::identity::NetworkId;
@@ -8,13 +12,18 @@ use groundhog_engine::identity::signing::{Crypto, KeyPair, PublicKey, Purpose, S
 /// The content of one signature, without its network.
 #[derive(Clone, Copy)]
 pub struct Claim {
+    /// The engine's name for `tag`.
     purpose: Purpose,
+    /// Separates the kinds of signature, so that one cannot be passed off as another.
     tag: &'static str,
+    /// The hash or key that is signed.
     body: [u8; 32],
+    /// Two values, mostly times, whose meaning depends on the kind of signature.
     numbers: [u64; 2],
 }
 
 impl Claim {
+    /// What the origin of a transaction signs.
     pub fn of_origin(transaction: &WireTransaction) -> Self {
         Self {
             purpose: Purpose::Transaction,
@@ -24,11 +33,12 @@ impl Claim {
         }
     }
 
-    /// A hop signs the same content as the origin, in another domain.
+    /// What a hop signs: the same content as the origin, under another tag.
     pub const fn by_hop(self) -> Self {
         Self { purpose: Purpose::Payload, tag: "groundhog:payload", ..self }
     }
 
+    /// What an account signs to delegate to another key.
     pub const fn of_delegator(delegation: &Delegation) -> Self {
         Self {
             purpose: Purpose::Delegation,
@@ -38,6 +48,7 @@ impl Claim {
         }
     }
 
+    /// What a node signs when it holds a payload as mail.
     pub fn of_holder(mail: &WireMail) -> Self {
         Self {
             purpose: Purpose::HeldMail,
@@ -47,6 +58,7 @@ impl Claim {
         }
     }
 
+    /// What a destination signs when it has received two transactions with the same sequence.
     pub fn of_witness(evidence: &WireEvidence) -> Self {
         Self {
             purpose: Purpose::ForkEvidence,
@@ -73,21 +85,25 @@ impl Domain {
         let tag_length = [claim.tag.len() as u8];
         let network = self.network_id.0.to_be_bytes();
         let [first, second] = claim.numbers.map(u64::to_be_bytes);
-        let keyed: [&[u8]; 7] =
+        let key_and_message: [&[u8]; 7] =
             [&key.0, &tag_length, claim.tag.as_bytes(), &network, &claim.body, &first, &second];
         match self.crypto {
             Crypto::KeyedHash => {
-                let hash = sha256(&keyed);
+                // In this cheap scheme for simulations, a signature is the hash followed by its bitwise
+                // complement.
+                let hash = sha256(&key_and_message);
                 signature.0[..32] == hash && signature.0[32..] == hash.map(|byte| !byte)
             }
             Crypto::Ed25519 => {
                 let statement = self.statement(claim);
-                statement.as_bytes() == keyed[1..].concat()
+                let message_parts = &key_and_message[1..];
+                statement.as_bytes() == message_parts.concat()
                     && key.verifies(self.crypto, &statement, signature)
             }
         }
     }
 
+    /// The engine's encoding of a claim.
     fn statement(self, claim: &Claim) -> Statement {
         Statement::new(claim.purpose, self.network_id, &claim.body, claim.numbers)
     }

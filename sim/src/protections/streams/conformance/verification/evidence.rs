@@ -1,4 +1,8 @@
-//! `streams/fork-evidence`: the evidence that comes with a fork is true, and a third party can verify it.
+//! Checks the invariant `streams/fork-evidence`: the evidence that comes with a fork is true, and a third
+//! party can verify it.
+//!
+//! A fork is a second, different transaction with a sequence that is already used. The destination, as the
+//! *witness*, signs evidence that holds the digest that it had accepted and the whole incoming transaction.
 
 use super::claims::Claim;
 use super::wire::WireEvidence;
@@ -26,6 +30,8 @@ impl Oracle {
         auditor.compare("the validity of the signature on fork evidence", is_signed, true);
         auditor.compare("the witness of a fork", self.delegator(&witness.delegation), Some(self.account));
 
+        // A third party must accept the unchanged evidence, and reject it if one bit of a signed field is
+        // flipped.
         let alterations: [fn(&mut WireEvidence); 5] = [
             |_| {},
             |evidence| evidence.accepted[31] ^= 1,
@@ -36,14 +42,15 @@ impl Oracle {
         for alter in alterations {
             let mut altered = wire.clone();
             alter(&mut altered);
-            self.check_third_party(&altered, auditor);
+            self.check_third_party_verification(&altered, auditor);
         }
+        // Only the accepted transaction can complete the evidence, so the refused one must not.
         let completed = evidence.complete(incoming.transaction(), self.domain.network_id, self.domain.crypto);
         auditor.compare("completion of fork evidence by the refused transaction", completed.is_ok(), false);
     }
 
     /// Compares the engine's verification of evidence with the specification's.
-    fn check_third_party(&mut self, evidence: &WireEvidence, auditor: &Auditor) {
+    fn check_third_party_verification(&mut self, evidence: &WireEvidence, auditor: &Auditor) {
         let WireEvidence { incoming, witness, witnessed, .. } = evidence;
         let is_valid = lifetime_defects(incoming, *witnessed).is_empty()
             && self.seal_defects(&incoming.seal, &Claim::of_origin(incoming), *witnessed).is_empty()

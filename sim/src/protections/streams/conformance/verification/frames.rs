@@ -1,13 +1,18 @@
-//! Follows one frame through a lane, and compares each step with the prediction.
+//! Predicts what a node must do with a received frame, and checks each step that its engine reports.
+//!
+//! [`Oracle::predict_frame`] returns the first [`Expected`] step. Each check consumes that prediction and
+//! replaces it with the next, until the engine *releases* the frame, which means that it has finished with
+//! it. An *envelope* is the transaction that carries one chunk of a long message. A *lookup* is a message
+//! that ends wherever its route does, instead of at the destination that it was signed for.
 
 use super::wire::{CHUNK, LOOKUPS, WirePayload, WireTransaction};
-use super::{ADMITTED, Auditor, Defects, Facts, Oracle, UNDECODABLE, closest, failed};
+use super::{ADMITTED, Auditor, Defects, Facts, Oracle, UNDECODABLE, expected_defect, unmet_requirements};
 use bytes::Bytes;
 use groundhog_engine::streams::chunks::Reassembled;
 use groundhog_engine::streams::node::{ReceiveError, Route, Step};
 use groundhog_engine::units::WallMs;
 
-const VERDICT: &str = "the verdict on a frame";
+// Verdicts, as they appear in violation messages.
 const FORWARDED: &str = "forwarded";
 const REASSEMBLED: &str = "passed to reassembly";
 const RELEASED: &str = "released";
@@ -15,12 +20,15 @@ const RELEASED: &str = "released";
 /// What the engine must do next with a frame.
 #[derive(Debug, Default)]
 pub enum Expected {
+    /// Reject it for one of these defects.
     Reject(Defects),
-    /// Holds the encoded transaction.
+    /// Relay this encoded transaction.
     Forward(Bytes),
-    /// Holds the chunk's envelope.
+    /// Pass the chunk in this envelope to reassembly. The route applies to the complete message.
     Reassemble(Box<WireTransaction>, Route),
+    /// Submit it for admission with these facts.
     Admit(Facts),
+    /// Nothing: its processing is complete.
     #[default]
     Release,
 }
@@ -40,7 +48,7 @@ impl Oracle {
             }
             _ => transaction.destination == self.account,
         };
-        defects.extend(failed([(ends_here || route == Route::Forward, "other-destination")]));
+        defects.extend(unmet_requirements([(ends_here || route == Route::Forward, "other-destination")]));
         if !defects.is_empty() {
             Expected::Reject(defects)
         } else if !ends_here {
@@ -52,12 +60,13 @@ impl Oracle {
         }
     }
 
-    /// A relay signs the chunks of a lookup for itself.
+    /// Whether this is a chunk of a lookup that a relay has split. A relay addresses such chunks to itself.
     fn is_split_by_relay(&mut self, transaction: &WireTransaction) -> bool {
         transaction.kind() == CHUNK
             && self.delegator(&transaction.seal.delegation) == Some(transaction.destination)
     }
 
+    /// Predicts the next step for the complete message `bytes`, whose last chunk came in `envelope`.
     fn predict_reassembled(
         &mut self,
         bytes: &Bytes,
@@ -70,7 +79,7 @@ impl Oracle {
         };
         let transaction = &payload.transaction;
         let is_relayed_lookup = LOOKUPS.contains(&transaction.kind()) && self.is_split_by_relay(envelope);
-        let mut defects = failed([
+        let mut defects = unmet_requirements([
             (transaction.kind() != CHUNK, "nested-chunk"),
             (transaction.envelope_fields() == envelope.envelope_fields(), "other-transaction"),
             (transaction.destination == self.account || is_relayed_lookup, "other-destination"),
@@ -89,15 +98,16 @@ impl Oracle {
     pub fn check_step(&mut self, expected: &mut Expected, step: &Step<'_>, auditor: &Auditor) {
         match *step {
             // `links/framing` checks the content of envelopes.
-            Step::Rejected(ReceiveError::Envelope(_)) => _ = expected.settle(REASSEMBLED, auditor),
-            Step::Rejected(error) => _ = expected.settle(error.id(), auditor),
+            Step::Rejected(ReceiveError::Envelope(_)) => _ = expected.check_and_take(REASSEMBLED, auditor),
+            Step::Rejected(error) => _ = expected.check_and_take(error.id(), auditor),
             Step::Admitting { message, .. } => {
-                if let Expected::Admit(facts) = expected.settle(ADMITTED, auditor) {
+                if let Expected::Admit(facts) = expected.check_and_take(ADMITTED, auditor) {
                     facts.check(message, auditor);
                 }
             }
             Step::Chunk { result, now, envelope: reported, .. } => {
-                let Expected::Reassemble(envelope, route) = expected.settle(REASSEMBLED, auditor) else {
+                let Expected::Reassemble(envelope, route) = expected.check_and_take(REASSEMBLED, auditor)
+                else {
                     return;
                 };
                 let origin = self.delegator(&envelope.seal.delegation);
@@ -116,8 +126,8 @@ impl Oracle {
         }
     }
 
-    /// Checks that a relay passes on the same transaction, signed by itself as the new hop, and that it splits
-    /// exactly the lookups that exceed `chunk_bytes`.
+    /// Checks that a relay passes on the same transaction, signed by itself as the new hop, and that it
+    /// splits exactly the lookups that exceed `chunk_bytes`.
     pub fn check_forwarded(
         &mut self,
         expected: &mut Expected,
@@ -125,19 +135,19 @@ impl Oracle {
         chunk_bytes: Option<usize>,
         auditor: &Auditor,
     ) {
-        let Expected::Forward(received) = expected.settle(FORWARDED, auditor) else { return };
+        let Expected::Forward(received) = expected.check_and_take(FORWARDED, auditor) else { return };
         let bytes = match frames {
-            [whole] => whole.clone(),
+            [frame] => frame.clone(),
             chunks => join_chunks(chunks),
         };
         let sent = WirePayload::decode(&bytes);
         let is_lookup =
             sent.as_ref().is_some_and(|(payload, _)| LOOKUPS.contains(&payload.transaction.kind()));
-        let pieces = match chunk_bytes {
+        let expected_frames = match chunk_bytes {
             Some(chunk_bytes) if is_lookup => bytes.len().div_ceil(chunk_bytes),
             _ => 1,
         };
-        auditor.compare("the number of frames of a forwarded message", frames.len(), pieces);
+        auditor.compare("the number of frames of a forwarded message", frames.len(), expected_frames);
         let is_unchanged = sent.as_ref().is_some_and(|(_, encoded)| *encoded == received);
         auditor.compare("the integrity of a forwarded transaction", is_unchanged, true);
         let hop = sent.and_then(|(payload, _)| self.delegator(&payload.hop.delegation));
@@ -147,7 +157,10 @@ impl Oracle {
 
 /// Concatenates the data of chunk envelopes, skipping any that do not decode.
 fn join_chunks(frames: &[Bytes]) -> Bytes {
-    let data = |frame| WirePayload::decode(frame)?.0.transaction.chunk_data();
+    let data = |frame| {
+        let (payload, _) = WirePayload::decode(frame)?;
+        payload.transaction.chunk_data()
+    };
     frames.iter().filter_map(data).collect::<Vec<_>>().concat().into()
 }
 
@@ -155,20 +168,21 @@ impl Expected {
     /// Checks that the engine does not drop a frame silently.
     pub fn check_released(mut self, auditor: &Auditor) {
         if !matches!(self, Self::Release) {
-            self.settle(RELEASED, auditor);
+            self.check_and_take(RELEASED, auditor);
         }
     }
 
-    /// Compares the engine's verdict with the prediction, and returns the prediction.
-    fn settle(&mut self, verdict: &'static str, auditor: &Auditor) -> Self {
+    /// Compares the engine's verdict with the prediction. Returns the prediction, and leaves `Release` in its
+    /// place.
+    fn check_and_take(&mut self, verdict: &'static str, auditor: &Auditor) -> Self {
         let expected = match self {
-            Self::Reject(defects) => closest(defects, verdict),
+            Self::Reject(defects) => expected_defect(defects, verdict),
             Self::Forward(_) => FORWARDED,
             Self::Reassemble(..) => REASSEMBLED,
             Self::Admit(_) => ADMITTED,
             Self::Release => RELEASED,
         };
-        auditor.compare(VERDICT, verdict, expected);
+        auditor.compare("the verdict on a frame", verdict, expected);
         std::mem::take(self)
     }
 }

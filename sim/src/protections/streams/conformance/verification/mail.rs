@@ -1,8 +1,14 @@
-//! Predicts the verdict on held mail. All three proofs count as of the hold time, whenever the mail is fetched.
+//! Predicts whether a node must accept or reject a mail from its relay inbox, and checks the engine's
+//! verdict.
+//!
+//! A mail has three signatures: the origin's, the last hop's and the holder's. All are verified as of the
+//! *hold time*, at which the holder stored the mail, however much later it is fetched.
 
 use super::claims::Claim;
 use super::wire::{CUSTOM, WireMail, WirePayload};
-use super::{ADMITTED, Auditor, Defects, Facts, Oracle, UNDECODABLE, closest, failed, is_ahead};
+use super::{
+    ADMITTED, Auditor, Defects, Facts, Oracle, UNDECODABLE, expected_defect, is_ahead, unmet_requirements,
+};
 use bytes::Bytes;
 use groundhog_engine::streams::verify::Verified;
 use groundhog_engine::units::WallMs;
@@ -21,8 +27,8 @@ impl Oracle {
         self.predict_mail(bytes).is_ok()
     }
 
-    /// Checks the engine's verdict on a mail: what it verified, or the id of its error. `now` is the latest that
-    /// the node's clock can have shown, or `None` if that is unknown.
+    /// Checks the engine's verdict on a mail: what it verified, or the id of its error. `now` is the latest
+    /// that the node's clock can have shown, or `None` if that is unknown.
     pub fn check_mail(
         &mut self,
         bytes: &Bytes,
@@ -37,18 +43,22 @@ impl Oracle {
             prediction = Err(defects);
         }
         let actual = verdict.err().unwrap_or(ADMITTED);
-        let expected = prediction.as_ref().map_or_else(|defects| closest(defects, actual), |_| ADMITTED);
+        let expected = match &prediction {
+            Ok(_) => ADMITTED,
+            Err(defects) => expected_defect(defects, actual),
+        };
         auditor.compare("the verdict on a mail", actual, expected);
         if let (Ok(facts), Ok(verified)) = (prediction, verdict) {
             facts.check(verified, auditor);
         }
     }
 
+    /// Returns what admission must receive for a valid mail, or all defects of an invalid one.
     fn predict_mail(&mut self, bytes: &Bytes) -> Result<Facts, Defects> {
         let mail = WireMail::decode(bytes).ok_or_else(|| vec![UNDECODABLE])?;
         let (payload, encoded) = WirePayload::decode(&mail.payload).ok_or_else(|| vec![UNDECODABLE])?;
         let transaction = &payload.transaction;
-        let mut defects = failed([
+        let mut defects = unmet_requirements([
             (transaction.kind() == CUSTOM, "not-mail"),
             (transaction.destination == self.account, "not-destination"),
         ]);

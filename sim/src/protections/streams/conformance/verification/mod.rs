@@ -1,6 +1,12 @@
-//! `streams/verification`: predicts from bytes and a clock whether a frame or a mail is valid.
+//! An independent verifier of frames and mail, for the invariant `streams/verification`.
 //!
-//! The specification does not order the checks, so input with several defects may be rejected for any of them.
+//! Each node has an [`Oracle`], which predicts from the received bytes and the node's clock whether the
+//! engine must admit or reject them. This file has the checks of signatures and lifetimes that `frames`,
+//! `mail` and `evidence` share. A *seal* is a signature together with the delegation that authorises its key.
+//! All times are wall clock milliseconds.
+//!
+//! The specification does not order the checks, so input with several defects may be rejected for any of
+//! them.
 
 pub mod claims;
 pub mod evidence;
@@ -46,7 +52,7 @@ pub struct Facts {
 }
 
 impl Facts {
-    fn reported(verified: &Verified) -> Self {
+    fn from_engine(verified: &Verified) -> Self {
         let transaction = verified.transaction();
         Self {
             origin: verified.stream().origin,
@@ -60,8 +66,9 @@ impl Facts {
         }
     }
 
+    /// Compares these expected facts with what the engine has verified.
     fn check(self, verified: &Verified, auditor: &Auditor) {
-        auditor.compare("the verified transaction", Self::reported(verified), self);
+        auditor.compare("the verified transaction", Self::from_engine(verified), self);
     }
 }
 
@@ -78,7 +85,7 @@ impl Oracle {
         Self { domain, account, delegators: FxHashMap::default() }
     }
 
-    /// Returns `None` if the delegation is forged.
+    /// The account that signed the delegation, or `None` if it is forged.
     fn delegator(&mut self, delegation: &Delegation) -> Option<Did> {
         if let Some(delegator) = self.delegators.get(delegation) {
             return Some(*delegator);
@@ -95,9 +102,10 @@ impl Oracle {
         Some(delegator)
     }
 
+    /// Checks that `seal` is a signature of `claim` under a delegation that is valid at `now`.
     fn seal_defects(&mut self, seal: &Seal, claim: &Claim, now: u64) -> Defects {
         let delegation = &seal.delegation;
-        failed([
+        unmet_requirements([
             (now <= delegation.expires.0, "delegation-expired"),
             (!is_ahead(delegation.issued.0, now), "delegation-not-yet"),
             (self.delegator(delegation).is_some(), "delegation-forged"),
@@ -105,6 +113,7 @@ impl Oracle {
         ])
     }
 
+    /// Checks a payload's lifetime, and the seals of its origin and its hop.
     fn payload_defects(&mut self, payload: &WirePayload, now: u64) -> Defects {
         let transaction = &payload.transaction;
         let claim = Claim::of_origin(transaction);
@@ -114,6 +123,7 @@ impl Oracle {
         defects
     }
 
+    /// The facts of a valid transaction, whose encoding is `encoded`.
     fn facts(&mut self, transaction: &WireTransaction, encoded: &Bytes, verified_at: u64) -> Facts {
         Facts {
             origin: self.delegator(&transaction.seal.delegation).expect("the transaction is valid"),
@@ -128,25 +138,27 @@ impl Oracle {
     }
 }
 
-/// The tolerance applies to the start of a lifetime, never to its end.
+/// Whether `instant` is in the future by more than the clock tolerance. The tolerance applies to the start of
+/// a lifetime, never to its end.
 const fn is_ahead(instant: u64, now: u64) -> bool {
     instant > now.saturating_add(CLOCK_TOLERANCE_MS)
 }
 
 fn lifetime_defects(transaction: &WireTransaction, now: u64) -> Defects {
-    failed([
+    unmet_requirements([
         (transaction.lifetime_ms <= MAX_LIFETIME_MS, "lifetime-too-long"),
         (!is_ahead(transaction.issued, now), "from-the-future"),
         (now <= transaction.expires(), "expired"),
     ])
 }
 
-/// The defects whose conditions do not hold.
-fn failed<const N: usize>(conditions: [(bool, &'static str); N]) -> Defects {
-    conditions.into_iter().filter(|(holds, _)| !holds).map(|(_, defect)| defect).collect()
+/// Takes pairs of a requirement and the defect of missing it, and returns the defects that apply.
+fn unmet_requirements<const N: usize>(requirements: [(bool, &'static str); N]) -> Defects {
+    requirements.into_iter().filter(|(holds, _)| !holds).map(|(_, defect)| defect).collect()
 }
 
-/// The defect to compare a verdict with: the verdict itself if it names one.
-fn closest(defects: &Defects, verdict: &'static str) -> &'static str {
+/// The defect to compare the engine's verdict with. Any of `defects` is correct, so this is the verdict
+/// itself if it is among them, and otherwise the first.
+fn expected_defect(defects: &Defects, verdict: &'static str) -> &'static str {
     if defects.contains(&verdict) { verdict } else { defects[0] }
 }

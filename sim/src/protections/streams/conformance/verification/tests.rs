@@ -21,6 +21,12 @@ use groundhog_engine::units::{Sequence, WallMs};
 const DOMAIN: Domain = Domain { network_id: NetworkId(7), crypto: Crypto::KeyedHash };
 const ISSUED: WallMs = WallMs(100_000);
 const LIFETIME_MS: u64 = 500;
+const TOLERANCE_MS: u64 = 3_000;
+
+// The key seeds of the accounts. The oracle runs at the destination.
+const ORIGIN: u8 = 1;
+const DESTINATION: u8 = 2;
+const HOLDER: u8 = 5;
 
 fn signer(seed: u8) -> Signer {
     let key = KeyPair::from_seed(&[seed; 32]);
@@ -30,12 +36,13 @@ fn signer(seed: u8) -> Signer {
 }
 
 fn oracle() -> Oracle {
-    Oracle::new(DOMAIN, signer(2).account())
+    Oracle::new(DOMAIN, signer(DESTINATION).account())
 }
 
+/// A valid payload from the origin to the destination, issued at `ISSUED`.
 fn payload() -> Payload {
     let draft = Draft {
-        destination: signer(2).account(),
+        destination: signer(DESTINATION).account(),
         id: TransactionId([3; 16]),
         sequence: Sequence(u64::MAX),
         reply_via: Some(Did([4; 20])),
@@ -43,10 +50,11 @@ fn payload() -> Payload {
         issued: ISSUED,
         lifetime_ms: LIFETIME_MS,
     };
-    let transaction = Transaction::sign(&draft, &signer(1), DOMAIN.network_id, DOMAIN.crypto).unwrap();
-    Payload::sign(transaction, &signer(1), DOMAIN.network_id, DOMAIN.crypto)
+    let transaction = Transaction::sign(&draft, &signer(ORIGIN), DOMAIN.network_id, DOMAIN.crypto).unwrap();
+    Payload::sign(transaction, &signer(ORIGIN), DOMAIN.network_id, DOMAIN.crypto)
 }
 
+/// The engine's result of verifying `payload()` at `ISSUED`.
 fn verified() -> Verified {
     Verifier::new(DOMAIN.network_id, DOMAIN.crypto, Bugs::NONE).verify(payload(), ISSUED).unwrap()
 }
@@ -60,15 +68,15 @@ fn frame_defects(bytes: &Bytes, now: WallMs) -> Defects {
 
 #[test]
 fn a_lifetime_has_a_tolerance_only_at_its_start() {
-    let at = |now| frame_defects(payload().encoded(), WallMs(now));
-    assert_eq!(at(ISSUED.0 - 3_001), ["from-the-future"]);
-    assert_eq!(at(ISSUED.0 - 3_000), Defects::new());
-    assert_eq!(at(ISSUED.0 + LIFETIME_MS), Defects::new());
-    assert_eq!(at(ISSUED.0 + LIFETIME_MS + 1), ["expired"]);
+    let defects_at = |now| frame_defects(payload().encoded(), WallMs(now));
+    assert_eq!(defects_at(ISSUED.0 - TOLERANCE_MS - 1), ["from-the-future"]);
+    assert_eq!(defects_at(ISSUED.0 - TOLERANCE_MS), Defects::new());
+    assert_eq!(defects_at(ISSUED.0 + LIFETIME_MS), Defects::new());
+    assert_eq!(defects_at(ISSUED.0 + LIFETIME_MS + 1), ["expired"]);
 }
 
 #[test]
-fn every_byte_of_a_payload_is_covered() {
+fn altering_any_byte_of_a_payload_makes_it_invalid() {
     let bytes = payload().encoded().clone();
     assert_eq!(WirePayload::decode(&bytes).unwrap().0.encode(), bytes);
     for index in 0..bytes.len() {
@@ -88,29 +96,33 @@ fn dropping_a_valid_frame_is_a_violation() {
 
 #[test]
 fn mail_is_judged_as_of_its_hold_time() {
-    let mail = HeldMail::sign(payload(), ISSUED, &signer(5), DOMAIN.network_id, DOMAIN.crypto);
+    let mail = HeldMail::sign(payload(), ISSUED, &signer(HOLDER), DOMAIN.network_id, DOMAIN.crypto);
     assert_eq!(WireMail::decode(mail.encoded()).unwrap().encode(), *mail.encoded());
-    let violations = |verdict, now| {
+    let violation_count = |verdict, now| {
         let check = |auditor| oracle().check_mail(mail.encoded(), verdict, Some(WallMs(now)), &auditor);
         violated_by(Component::Verification, check).len()
     };
     let verified = verified();
-    let later = ISSUED.0 + 10 * LIFETIME_MS;
-    assert_eq!(violations(Ok(&verified), later), 0);
-    assert_eq!(violations(Err("expired"), later), 1);
-    assert_eq!(violations(Ok(&verified), ISSUED.0 - 3_001), 1);
+    // The payload was valid when it was held, so it must still be admitted after it has expired.
+    let after_expiry = ISSUED.0 + 10 * LIFETIME_MS;
+    assert_eq!(violation_count(Ok(&verified), after_expiry), 0);
+    assert_eq!(violation_count(Err("expired"), after_expiry), 1);
+    // It must wait while its hold time is too far in the future.
+    assert_eq!(violation_count(Ok(&verified), ISSUED.0 - TOLERANCE_MS - 1), 1);
 }
 
 #[test]
 fn evidence_must_be_signed_by_this_node_at_the_time_of_verification() {
-    let violations = |witness, witnessed| {
+    let violation_count = |witness, witnessed| {
         let Domain { network_id, crypto } = DOMAIN;
         let incoming = payload().transaction;
-        let evidence = ForkEvidence::sign([9; 32], incoming, witnessed, &signer(witness), network_id, crypto);
+        let accepted_digest = [9; 32];
+        let evidence =
+            ForkEvidence::sign(accepted_digest, incoming, witnessed, &signer(witness), network_id, crypto);
         let check = |auditor| oracle().check_evidence(&evidence, &verified(), &auditor);
         violated_by(Component::Evidence, check).len()
     };
-    assert_eq!(violations(2, ISSUED), 0);
-    assert_eq!(violations(1, ISSUED), 1);
-    assert_eq!(violations(2, WallMs(0)), 1);
+    assert_eq!(violation_count(DESTINATION, ISSUED), 0);
+    assert_eq!(violation_count(ORIGIN, ISSUED), 1);
+    assert_eq!(violation_count(DESTINATION, WallMs(0)), 1);
 }

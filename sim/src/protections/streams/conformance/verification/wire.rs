@@ -1,4 +1,5 @@
-//! The wire format of streams, implemented without the engine's encoder and decoder so that they can be checked.
+//! The wire format of streams, implemented without the engine's encoder and decoder so that they can be
+//! checked.
 //!
 //! | Part | Encoding |
 //! |---|---|
@@ -8,6 +9,9 @@
 //! | Payload | Marker, transaction, the hop's seal |
 //! | Mail | Marker, length and payload, hold time, the holder's seal |
 //! | Fork evidence | Marker, accepted digest, incoming transaction, time, the witness's seal |
+//!
+//! A *seal* is a signature together with the delegation that authorises its key. The *hop* is the node that
+//! last sent a payload. All times are wall clock milliseconds.
 
 use bytes::Bytes;
 use groundhog_engine::identity::Did;
@@ -25,8 +29,9 @@ pub const EVIDENCE_MARKER: &[u8] = b"GROUNDHOG-FORK";
 
 /// The only kind of message that can be held as mail.
 pub const CUSTOM: u8 = 12;
+/// The kind of an *envelope*: a transaction that carries one chunk of a longer message.
 pub const CHUNK: u8 = 18;
-/// The kinds that are signed for their first hop and end wherever their route does.
+/// The kinds of lookup. These are signed for their first hop, and end wherever their route does.
 pub const LOOKUPS: [u8; 2] = [2, 7];
 
 /// The class of a message whose first byte is `kind`, or `None` if the kind is unknown.
@@ -40,6 +45,7 @@ pub const fn class_of(kind: u8) -> Option<Class> {
     }
 }
 
+/// The account of a key, which is the end of the key's hash.
 pub fn account_of(key: &PublicKey) -> Did {
     Did(*sha256(&[&key.0]).last_chunk().expect("a hash has 32 bytes"))
 }
@@ -57,14 +63,14 @@ pub struct WireTransaction {
 }
 
 impl WireTransaction {
-    /// Only a transaction that was not decoded can have no data.
+    /// The kind of message, which is the first byte of the data. Decoding ensures that there is one.
     pub fn kind(&self) -> u8 {
         self.data[0]
     }
 
     /// The part of a message that this chunk envelope carries.
     pub fn chunk_data(&self) -> Option<Bytes> {
-        let mut reader = Reader::after(&[CHUNK], &self.data)?;
+        let mut reader = Reader::after_marker(&[CHUNK], &self.data)?;
         let _position = reader.number()?;
         let _total = reader.number()?;
         reader.bytes()
@@ -111,7 +117,7 @@ pub struct WirePayload {
 impl WirePayload {
     /// Also returns the encoding of the transaction, which its digest covers.
     pub fn decode(bytes: &Bytes) -> Option<(Self, Bytes)> {
-        let mut reader = Reader::after(PAYLOAD_MARKER, bytes)?;
+        let mut reader = Reader::after_marker(PAYLOAD_MARKER, bytes)?;
         let (transaction, encoded) = reader.transaction()?;
         let hop = reader.seal()?;
         reader.rest.is_empty().then_some((Self { transaction, hop }, encoded))
@@ -129,13 +135,14 @@ impl WirePayload {
 pub struct WireMail {
     /// An encoded [`WirePayload`].
     pub payload: Bytes,
+    /// When the holder stored the mail.
     pub held: u64,
     pub holder: Seal,
 }
 
 impl WireMail {
     pub fn decode(bytes: &Bytes) -> Option<Self> {
-        let mut reader = Reader::after(MAIL_MARKER, bytes)?;
+        let mut reader = Reader::after_marker(MAIL_MARKER, bytes)?;
         let mail = Self { payload: reader.bytes()?, held: reader.number()?, holder: reader.seal()? };
         reader.rest.is_empty().then_some(mail)
     }
@@ -149,17 +156,21 @@ impl WireMail {
     }
 }
 
+/// Evidence that an origin signed two different transactions with one sequence.
 #[derive(Clone, Debug)]
 pub struct WireEvidence {
+    /// The digest of the transaction that the witness accepted first.
     pub accepted: [u8; 32],
+    /// The conflicting transaction.
     pub incoming: WireTransaction,
+    /// When the witness verified `incoming`.
     pub witnessed: u64,
     pub witness: Seal,
 }
 
 impl WireEvidence {
     pub fn decode(bytes: &Bytes) -> Option<Self> {
-        let mut reader = Reader::after(EVIDENCE_MARKER, bytes)?;
+        let mut reader = Reader::after_marker(EVIDENCE_MARKER, bytes)?;
         let evidence = Self {
             accepted: reader.array()?,
             incoming: reader.transaction()?.0,
@@ -194,6 +205,7 @@ pub fn encode_chunk(position: u64, total: u64, data: &[u8]) -> Vec<u8> {
     out
 }
 
+/// Writes LEB128: seven bits per byte, lowest first, with the top bit clear in the last byte.
 fn write_number(mut number: u64, out: &mut Vec<u8>) {
     while number >= 0x80 {
         out.push(number as u8 | 0x80);
@@ -216,14 +228,15 @@ fn write_seal(Seal { delegation, signature }: &Seal, out: &mut Vec<u8>) {
     out.extend(signature.0);
 }
 
+/// A cursor over `input`. Each method consumes one field, or returns `None` if it is malformed.
 struct Reader<'a> {
-    whole: &'a Bytes,
+    input: &'a Bytes,
     rest: &'a [u8],
 }
 
 impl<'a> Reader<'a> {
-    fn after(marker: &[u8], whole: &'a Bytes) -> Option<Self> {
-        Some(Self { whole, rest: whole.strip_prefix(marker)? })
+    fn after_marker(marker: &[u8], input: &'a Bytes) -> Option<Self> {
+        Some(Self { input, rest: input.strip_prefix(marker)? })
     }
 
     fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
@@ -232,6 +245,7 @@ impl<'a> Reader<'a> {
         Some(*array)
     }
 
+    /// Reads LEB128, and rejects an encoding that is longer than necessary.
     fn number(&mut self) -> Option<u64> {
         let mut number = 0_u128;
         for shift in (0..u64::BITS).step_by(7) {
@@ -245,11 +259,12 @@ impl<'a> Reader<'a> {
         None
     }
 
+    /// Reads a length and that many bytes.
     fn bytes(&mut self) -> Option<Bytes> {
         let length = self.number()?.try_into().ok()?;
         let (bytes, rest) = self.rest.split_at_checked(length)?;
         self.rest = rest;
-        Some(self.whole.slice_ref(bytes))
+        Some(self.input.slice_ref(bytes))
     }
 
     fn seal(&mut self) -> Option<Seal> {
@@ -263,6 +278,7 @@ impl<'a> Reader<'a> {
         Some(Seal { delegation, signature: Signature(self.array()?) })
     }
 
+    /// Returns the transaction and the bytes that encode it.
     fn transaction(&mut self) -> Option<(WireTransaction, Bytes)> {
         let start = self.rest;
         let transaction = WireTransaction {
@@ -279,7 +295,10 @@ impl<'a> Reader<'a> {
             lifetime_ms: self.number()?,
             seal: self.seal()?,
         };
-        class_of(*transaction.data.first()?)?;
-        Some((transaction, self.whole.slice_ref(&start[..start.len() - self.rest.len()])))
+        // The data must start with a known kind.
+        let kind = *transaction.data.first()?;
+        class_of(kind)?;
+        let encoded = &start[..start.len() - self.rest.len()];
+        Some((transaction, self.input.slice_ref(encoded)))
     }
 }
