@@ -1,7 +1,9 @@
 //! Coverage points for five kinds of fault that coincide with honest traffic, and with each other, at one
 //! node.
 //!
-//! They are counted from observed events, and only in plans with both a flood and a crash.
+//! The five are clock skew, a stalled lane, a crash during a batch, a flood and full custody. Each point
+//! requires a set of them. The points are counted from observed events, and only in plans with both
+//! a flood and a crash.
 
 use crate::invariants;
 use crate::plan::FaultKind;
@@ -10,9 +12,10 @@ use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::protections::streams::model::stalls::Stall;
 use crate::units::REPLAYED;
 
-/// A set of conditions at one node.
+/// A bit set of conditions at one node.
 type Conditions = u8;
 
+const NO_CONDITIONS: Conditions = 0;
 /// A message came from a sender whose wall clock differs from the node's by [`MIN_SKEW_MS`] or more.
 const SKEW: Conditions = 1;
 /// A stalled handler or channel is holding up a message for the node.
@@ -32,9 +35,9 @@ const MIN_SKEW_MS: u64 = 100;
 const RECENT_NS: u64 = 100_000_000;
 
 macro_rules! points {
-    ($($id:literal = $conditions:expr, $says:literal;)*) => {
+    ($($id:literal = $conditions:expr, $description:literal;)*) => {
         pub(in crate::protections::streams) const POINTS: &[invariants::Point] = &[
-            $(invariants::Point { id: $id, says: $says, scenarios: &["all-faults"], per_thousand_seeds: 500 },)*
+            $(invariants::Point { id: $id, says: $description, scenarios: &["all-faults"], per_thousand_seeds: 500 },)*
         ];
 
         /// What each of [`POINTS`] requires.
@@ -67,34 +70,36 @@ points! {
 /// The conditions at one node. The times are those of the latest arrivals in its current incarnation.
 #[derive(Default)]
 struct NodeConditions {
-    honest: Option<SimTime>,
-    skewed: Option<SimTime>,
-    flood: Option<SimTime>,
+    last_honest_arrival: Option<SimTime>,
+    last_skewed_arrival: Option<SimTime>,
+    last_flood_arrival: Option<SimTime>,
     is_custody_stalled: bool,
     /// The stalls that have held up a message for this node. Some may have ended.
-    holding: BTreeSet<FaultId>,
+    blocking_stalls: BTreeSet<FaultId>,
 }
 
 /// Counts the points in `POINTS`.
 #[derive(Default)]
 pub struct Combined {
     nodes: PerNode<NodeConditions>,
+    /// How often each of [`POINTS`] was reached.
     reached: [u64; POINTS.len()],
 }
 
 impl Combined {
-    /// Counts the points whose conditions hold, given those that only the current event meets.
-    fn count(&mut self, node: NodeId, of_event: Conditions, now: &Now<'_>) {
+    /// Counts the points whose conditions hold at `node`. `event_conditions` are those that hold only for the
+    /// current event: a crash or a refusal.
+    fn count(&mut self, node: NodeId, event_conditions: Conditions, now: &Now<'_>) {
         let node = self.nodes.at(node);
-        let is_recent = |at: Option<SimTime>| at.is_some_and(|at| now.at.0 - at.0 <= RECENT_NS);
-        if !is_recent(node.honest) {
+        let is_recent = |arrival: Option<SimTime>| arrival.is_some_and(|time| now.at.0 - time.0 <= RECENT_NS);
+        if !is_recent(node.last_honest_arrival) {
             return;
         }
-        let mut met = of_event;
+        let mut met = event_conditions;
         for (condition, holds) in [
-            (SKEW, is_recent(node.skewed)),
-            (LANES, now.stalls.iter().any(|(fault, _)| node.holding.contains(fault))),
-            (FLOOD, is_recent(node.flood)),
+            (SKEW, is_recent(node.last_skewed_arrival)),
+            (LANES, now.stalls.iter().any(|(fault, _)| node.blocking_stalls.contains(fault))),
+            (FLOOD, is_recent(node.last_flood_arrival)),
             (CUSTODY, node.is_custody_stalled),
         ] {
             if holds {
@@ -102,11 +107,15 @@ impl Combined {
             }
         }
         for (reached, required) in self.reached.iter_mut().zip(REQUIRED) {
-            *reached += u64::from(met & required == required && required & of_event == of_event);
+            let is_met = met & required == required;
+            // A crash or a refusal counts only for the points that require it.
+            let is_about_event = required & event_conditions == event_conditions;
+            *reached += u64::from(is_met && is_about_event);
         }
     }
 
-    fn arrived(
+    /// Records an arrival at the node's clock reading `wall`. `origin` is `None` for a flood's account.
+    fn note_arrival(
         &mut self,
         node: NodeId,
         wall: WallMs,
@@ -116,25 +125,23 @@ impl Combined {
     ) {
         let state = self.nodes.at(node);
         let Some(origin) = origin else {
-            state.flood = Some(now.at);
+            state.last_flood_arrival = Some(now.at);
             return;
         };
         if is_honest {
-            state.honest = Some(now.at);
-            if now
-                .view
-                .wall_clock(origin, now.at)
-                .is_some_and(|other| other.0.abs_diff(wall.0) >= MIN_SKEW_MS)
-            {
-                state.skewed = Some(now.at);
+            state.last_honest_arrival = Some(now.at);
+            let origin_wall = now.view.wall_clock(origin, now.at);
+            if origin_wall.is_some_and(|origin_wall| origin_wall.0.abs_diff(wall.0) >= MIN_SKEW_MS) {
+                state.last_skewed_arrival = Some(now.at);
             }
-            self.count(node, 0, now);
+            self.count(node, NO_CONDITIONS, now);
         }
     }
 
-    fn note_stalls(&mut self, node: NodeId, holds: impl Fn(Stall) -> bool, now: &Now<'_>) {
-        for (fault, _) in now.stalls.iter().filter(|(_, stall)| holds(*stall)) {
-            self.nodes.at(node).holding.insert(*fault);
+    /// Remembers the active stalls that block a message for `node`.
+    fn note_stalls(&mut self, node: NodeId, blocks_message: impl Fn(Stall) -> bool, now: &Now<'_>) {
+        for (fault, _) in now.stalls.iter().filter(|(_, stall)| blocks_message(*stall)) {
+            self.nodes.at(node).blocking_stalls.insert(*fault);
         }
     }
 }
@@ -143,7 +150,7 @@ impl Monitor for Combined {
     reads!(World { FrameSent Died } Seen { Arrived Answered Dispatched });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        // It reads every frame, which most scenarios need not pay for.
+        // This monitor reads every frame, which most scenarios need not pay for.
         plan.actions.iter().any(|action| matches!(action.act, Act::Flood(_)))
             && plan.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Crash { .. }))
     }
@@ -152,7 +159,7 @@ impl Monitor for Combined {
         match *event {
             Event::Seen(Observed::Arrived { node, message, wall, transaction, passage, .. }) => {
                 let is_honest = message.is_some() && passage.copy != REPLAYED && !passage.is_from_inbox();
-                self.arrived(node, wall, now.names.node(&transaction.stream.origin), is_honest, now);
+                self.note_arrival(node, wall, now.names.node(&transaction.stream.origin), is_honest, now);
             }
             Event::Seen(Observed::Answered { node, passage, answer, .. }) if passage.is_from_inbox() => {
                 if answer == Answer::Refused(CUSTODY_FULL) {
@@ -166,11 +173,12 @@ impl Monitor for Combined {
                 self.note_stalls(node, |stall| stall == Stall::Handler(node, transaction.stream.class), now);
             }
             Event::World(World::FrameSent { message: Some(_), from, to, channel, .. }) => {
-                let holds = |stall: Stall| {
+                // The number of channels matters only for a stalled handler.
+                let blocks_message = |stall: Stall| {
                     matches!(stall, Stall::Channel { .. })
                         && stall.channel(from, to, usize::MAX) == Some(channel.into())
                 };
-                self.note_stalls(to, holds, now);
+                self.note_stalls(to, blocks_message, now);
             }
             Event::World(World::Died { node, .. }) => {
                 if now.batches.phases(node).next().is_some() {

@@ -1,5 +1,7 @@
 //! Coverage points: states that a scenario must reach over many seeds. They reveal a scenario that has
 //! stopped testing what it was written for.
+//!
+//! This file lists the points. The monitors in the submodules count them.
 
 pub(super) mod combined;
 mod restarts;
@@ -15,8 +17,11 @@ use crate::invariants::Point;
 use crate::plan::Death;
 pub use single_events::DELEGATION_EXPIRED;
 
+/// Declares the points. Each entry is `Variant = id, [scenarios], target, description;`. The target is how
+/// often each of those scenarios must reach the point per thousand seeds. An optional `(swarm N)` after it is
+/// the target under swarm testing.
 macro_rules! coverage {
-    ($($name:ident = $id:literal, $scenarios:expr, $least:literal $((swarm $swarm:literal))?, $says:literal;)*) => {
+    ($($name:ident = $id:literal, $scenarios:expr, $per_thousand_seeds:literal $((swarm $swarm:literal))?, $says:literal;)*) => {
         /// A coverage point.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[expect(missing_docs, reason = "each coverage point's sentence is in its text")]
@@ -31,10 +36,11 @@ macro_rules! coverage {
 
         /// Every coverage point, in the order of [`CoveragePoint`].
         pub const COVERAGE_POINTS: &[Point] = &[
-            $(Point { id: $id, says: $says, scenarios: &$scenarios, per_thousand_seeds: $least },)*
+            $(Point { id: $id, says: $says, scenarios: &$scenarios, per_thousand_seeds: $per_thousand_seeds },)*
         ];
 
-        /// The targets of the points that swarm testing makes rarer. Each is half of the rate measured with `--swarm`.
+        /// The targets of the points that swarm testing makes rarer. Each is half of the rate measured with
+        /// `--swarm`.
         pub(super) const SWARM_TARGETS: &[(&str, u64)] = &[$($(($id, $swarm),)?)*];
     };
 }
@@ -243,9 +249,12 @@ coverage! {
 impl CoveragePoint {
     /// The coverage point of a crash during a batch. These points come first in the list, ordered by kind of
     /// crash, role and phase.
-    pub(super) const fn of_crash(death: Death, is_receiver: bool, phase: BatchPhase) -> Self {
-        let phases = BatchPhase::BeforeRelease as usize + 1;
-        Self::ALL[(death as usize * 2 + is_receiver as usize) * phases + phase as usize]
+    pub(super) const fn of_crash(crash_kind: Death, table: Table, phase: BatchPhase) -> Self {
+        const ROLES: usize = 2;
+        const PHASES: usize = BatchPhase::BeforeRelease as usize + 1;
+        let is_receiver = matches!(table, Table::Receiver);
+        let group = crash_kind as usize * ROLES + is_receiver as usize;
+        Self::ALL[group * PHASES + phase as usize]
     }
 }
 

@@ -1,4 +1,7 @@
 //! Coverage points that can be recognised from a single event.
+//!
+//! `Event::World` comes from the simulated network and clocks, `Event::Seen` is observed outside the engine,
+//! and `Event::Engine` is the engine's own report. The parent module describes each point.
 
 use crate::protections::streams::event::Freed;
 use crate::protections::streams::event::link::CHUNK_COMPLETES;
@@ -23,7 +26,8 @@ impl Monitor for SingleEvents {
     );
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
-        found.reached(match event {
+        // Most events reach exactly one point. The arms for all other events return early.
+        let point = match event {
             Event::World(World::ClockSet { from, to, .. }) if to < from => Point::ClockBack,
             Event::World(World::NotSent { cause: LossCause::NO_ROUTE, .. }) => Point::NoRoute,
             Event::World(World::NotSent { cause: LossCause::HOP_BUDGET, .. }) => Point::HopBudgetSpent,
@@ -33,15 +37,13 @@ impl Monitor for SingleEvents {
                 Observed::Link { event, .. } => return count_link_event(event, found),
                 Observed::Routed { hops, stale, .. } => {
                     found.reached_if(*stale, Point::StaleHop);
-                    return found.reached_if(*hops == 4, Point::RelayedThrice);
+                    found.reached_if(*hops == 4, Point::RelayedThrice);
+                    return;
                 }
                 Observed::Arrived { message, introducer, .. } => {
-                    let has_namespace = now.plan.config.links.namespace.is_some() && now.link.is_none();
-                    let burst =
-                        if has_namespace { message.and_then(|message| now.burst(message)) } else { None };
-                    let is_namespace_traffic = burst.is_some_and(|(_, burst)| burst.envelopes > 0);
-                    found.reached_if(is_namespace_traffic, Point::LinkLocalRelayed);
-                    return found.reached_if(*introducer == Introducer::Own, Point::SelfCharged);
+                    found.reached_if(is_relayed_namespace_message(*message, now), Point::LinkLocalRelayed);
+                    found.reached_if(*introducer == Introducer::Own, Point::SelfCharged);
+                    return;
                 }
                 Observed::Unverified { reason: DELEGATION_EXPIRED, .. } => Point::DelegationExpired,
                 Observed::Answered { answer: Answer::Refused(reason), .. } => match *reason {
@@ -50,6 +52,7 @@ impl Monitor for SingleEvents {
                     "quota-table-capacity-exhausted" => Point::QuotaRecords,
                     _ => return,
                 },
+                // Only an attacker's frames carry no workload message.
                 Observed::Relayed { message: None, .. } => Point::AdversaryRelayed,
                 Observed::Left { hand_off: true, .. } => Point::LeftWithHandOff,
                 Observed::Left { .. } => Point::LeftWithoutHandOff,
@@ -74,6 +77,7 @@ impl Monitor for SingleEvents {
                     CustodyStall::Over => Point::CustodyOver,
                 },
                 EngineEvent::LimitMet { introducer, limit, .. } => match limit {
+                    // The claim is the slot's fair share of the pool, which two or more slots are using.
                     CapacityLimit::Claim { over_floor: 2.., .. } => Point::ClaimCut,
                     CapacityLimit::Pool { .. } => Point::PoolFull,
                     CapacityLimit::Table { .. } => Point::TableFull,
@@ -85,23 +89,38 @@ impl Monitor for SingleEvents {
                 },
                 _ => return,
             },
-        });
+        };
+        found.reached(point);
     }
 }
 
+/// Whether an arriving message belongs to the namespace but is not link-local, so that the window on disk
+/// judges it.
+fn is_relayed_namespace_message(message: Option<MessageId>, now: &Now<'_>) -> bool {
+    let is_link_local = now.link.is_some();
+    if now.plan.config.links.namespace.is_none() || is_link_local {
+        return false;
+    }
+    // `envelopes` is 0 for a burst that does not use the namespace.
+    message.and_then(|message| now.burst(message)).is_some_and(|(_, burst)| burst.envelopes > 0)
+}
+
 fn count_link_event(event: &LinkEvent, found: &mut Found) {
-    found.reached(match *event {
+    let point = match *event {
         LinkEvent::Acted { refused: Some("already-acted"), .. } => Point::SecondActRefused,
         LinkEvent::Acted { refused: Some("other-epoch"), .. } => Point::OtherEpochRefused,
         LinkEvent::Referenced { .. } => Point::ReferenceSent,
         LinkEvent::Resolved { .. } => Point::ReferenceResolved,
+        // The receiver answered that it has not cached a delegation.
         LinkEvent::Told { known: false, .. } => Point::ReferenceDisclaimed,
         LinkEvent::Dropped { .. } => Point::DroppedAfterAdmission,
         LinkEvent::Chunk { outcome, expired, overflowed, .. } => {
             found.reached_if(outcome == CHUNK_COMPLETES, Point::ChunksReassembled);
             found.reached_if(expired > 0, Point::PartialExpired);
-            return found.reached_if(overflowed > 0, Point::TombstoneOverflow);
+            found.reached_if(overflowed > 0, Point::TombstoneOverflow);
+            return;
         }
         LinkEvent::Acted { .. } | LinkEvent::Told { .. } => return,
-    });
+    };
+    found.reached(point);
 }

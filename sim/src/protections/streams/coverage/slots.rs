@@ -1,4 +1,7 @@
 //! Coverage points for slot charges and the eviction of quota records.
+//!
+//! Slot charges come from the shared slot model, whose `surely` counts the streams that are certainly charged
+//! to each introducer. A quota keeps one record per stream, and a limited number of records per class.
 
 use crate::protections::streams::invariants::prelude::*;
 
@@ -6,9 +9,9 @@ use crate::protections::streams::invariants::prelude::*;
 #[derive(Default)]
 pub struct NodeUsage {
     /// The slots that were above their floors after the latest new stream.
-    over: BTreeSet<Introducer>,
+    slots_above_floor: BTreeSet<Introducer>,
     /// The streams that were charged to quotas in this incarnation, by class.
-    charged: [FxHashSet<StreamKey>; 4],
+    quota_streams: [FxHashSet<StreamKey>; 4],
 }
 
 /// Counts the coverage points of slots and quotas.
@@ -19,28 +22,31 @@ impl Monitor for Slots {
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match *event {
-            Event::World(World::Booted { node, .. }) => self.at(node).charged = Default::default(),
+            Event::World(World::Booted { node, .. }) => self.at(node).quota_streams = Default::default(),
             Event::Engine { node, event: Report::Own(EngineEvent::Quota { stream, charge, .. }), .. } => {
-                let charged = &mut self.at(node).charged[stream.class.index()];
-                let is_new = charge.refused.is_none() && charged.insert(stream);
-                let records = now.plan.config.quota.map_or(usize::MAX, |quota| quota.records as usize);
-                found.reached_if(is_new && charged.len() > records, Point::QuotaVictim);
+                let streams = &mut self.at(node).quota_streams[stream.class.index()];
+                let is_new = charge.refused.is_none() && streams.insert(stream);
+                let max_records = now.plan.config.quota.map_or(usize::MAX, |quota| quota.records as usize);
+                // More streams than records can have been charged only if a record was evicted.
+                found.reached_if(is_new && streams.len() > max_records, Point::QuotaVictim);
             }
             Event::Seen(Observed::ConnectionAdmitted { node, slot, .. }) => {
                 let charged =
                     now.slots.get(node).and_then(|slots| slots.surely().get(&Introducer::Slot(slot)));
                 found.reached_if(charged.is_some_and(|charged| *charged > 0), Point::SlotInheritedDirty);
             }
+            // A new stream was admitted, which may have taken its slot above the floor.
             Event::Seen(Observed::Answered { node, answer: Answer::Verdict(VerdictKind::First), .. }) => {
                 let floor = u64::from(now.limits.floor);
                 let charged = now.slots.get(node).into_iter().flat_map(|slots| slots.surely());
-                let is_over = |(introducer, charged): &(&Introducer, &u64)| {
+                let is_above_floor = |(introducer, charged): &(&Introducer, &u64)| {
                     matches!(introducer, Introducer::Slot(_)) && **charged > floor
                 };
-                let over: BTreeSet<_> = charged.filter(is_over).map(|(introducer, _)| *introducer).collect();
-                let before = &mut self.at(node).over;
-                found.reached_if(!over.is_subset(before), Point::FloorCrossed);
-                *before = over;
+                let slots_above_floor: BTreeSet<_> =
+                    charged.filter(is_above_floor).map(|(introducer, _)| *introducer).collect();
+                let previously_above_floor = &mut self.at(node).slots_above_floor;
+                found.reached_if(!slots_above_floor.is_subset(previously_above_floor), Point::FloorCrossed);
+                *previously_above_floor = slots_above_floor;
             }
             _ => {}
         }

@@ -12,18 +12,20 @@ pub struct Stalls {
     bypassing: FxHashSet<FrameNumber>,
 }
 
-/// Whether another channel between the two is stalled in this direction, and this one is not.
+/// Whether another channel from `from` to `to` is stalled, and `channel` is not.
 fn bypasses_stall(now: &Now<'_>, from: NodeId, to: NodeId, channel: u8) -> bool {
-    let channels = now.stalls.iter().filter(|(_, stall)| matches!(stall, Stall::Channel { .. }));
-    let mut held = channels.filter_map(|(_, stall)| stall.channel(from, to, usize::MAX)).peekable();
-    held.peek().is_some() && held.all(|held| held != usize::from(channel))
+    let channel_stalls = now.stalls.iter().filter(|(_, stall)| matches!(stall, Stall::Channel { .. }));
+    // The number of channels matters only for a stalled handler.
+    let mut stalled_channels =
+        channel_stalls.filter_map(|(_, stall)| stall.channel(from, to, usize::MAX)).peekable();
+    stalled_channels.peek().is_some() && stalled_channels.all(|stalled| stalled != usize::from(channel))
 }
 
 impl Monitor for Stalls {
     reads!(World { Booted FrameSent FrameLost FrameDelivered } Seen { Dispatched Handled });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        // It reads every frame, of which a run has more than of anything else.
+        // Frames are the most frequent events, so this monitor runs only if the plan has a stall.
         plan.faults.iter().any(|fault| Stall::of(plan, fault).is_some())
     }
 
@@ -36,11 +38,15 @@ impl Monitor for Stalls {
             Event::Seen(Observed::Handled { node, class, .. }) => {
                 let unhandled = self.unhandled.at(node);
                 unhandled[class.index()] = unhandled[class.index()].saturating_sub(1);
-                let passed = now.stalls.iter().any(|(_, stall)| match stall {
-                    Stall::Handler(at, held) => *at == node && *held != class && unhandled[held.index()] > 0,
+                let is_other_handler_blocked = now.stalls.iter().any(|(_, stall)| match stall {
+                    Stall::Handler(stalled_node, stalled_class) => {
+                        *stalled_node == node
+                            && *stalled_class != class
+                            && unhandled[stalled_class.index()] > 0
+                    }
                     Stall::Channel { .. } => false,
                 });
-                found.reached_if(passed, Point::StalledHandlerPassed);
+                found.reached_if(is_other_handler_blocked, Point::StalledHandlerPassed);
             }
             Event::World(World::FrameSent { frame, from, to, channel, .. })
                 if bypasses_stall(now, from, to, channel) =>
@@ -53,10 +59,8 @@ impl Monitor for Stalls {
             Event::World(World::FrameDelivered { frame, .. }) if !self.bypassing.is_empty() => {
                 let is_stall_active =
                     now.stalls.iter().any(|(_, stall)| matches!(stall, Stall::Channel { .. }));
-                found.reached_if(
-                    self.bypassing.remove(&frame) && is_stall_active,
-                    Point::StalledChannelPassed,
-                );
+                let was_bypassing = self.bypassing.remove(&frame);
+                found.reached_if(was_bypassing && is_stall_active, Point::StalledChannelPassed);
             }
             _ => {}
         }

@@ -1,11 +1,13 @@
-//! Coverage points for acts on stores, retirement, and streams that start again afterwards.
+//! Coverage points for store acts, retirement, and streams that start again afterwards.
 //!
-//! An act counts only when its effect is observed at its node.
+//! A *store act* is a fault that edits a node's store, for example by removing or truncating a record. An act
+//! may have no effect, so it counts only when its node reports the expected effect.
 
 use crate::protections::streams::invariants::prelude::*;
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::events::CustodyStall;
 
+/// What has happened to one node's store.
 #[derive(Default)]
 struct NodeStore {
     /// Acts that have begun, but whose effect has not been observed yet.
@@ -13,18 +15,20 @@ struct NodeStore {
     /// Records that this incarnation has reported as missing after an act removed one.
     missing: BTreeSet<RecordName>,
     custody_is_full: bool,
-    /// The store was removed while custody was full.
-    was_reset: bool,
+    /// Whether the store was removed while custody was full, and no mail has been admitted since.
+    was_removed_while_custody_full: bool,
     /// Batches that retire streams and are not durable yet.
-    retiring: BTreeSet<BatchNumber>,
+    retiring_batches: BTreeSet<BatchNumber>,
 }
 
 /// Counts the coverage points of store acts and retirement.
 #[derive(Default)]
 pub struct Stores {
     nodes: PerNode<NodeStore>,
-    signed: DenseMap<RecordNumber, bool>,
-    admitted: DenseMap<TransactionNumber, bool>,
+    /// Whether a transaction has been signed under each sender record.
+    has_signed: DenseMap<RecordNumber, bool>,
+    /// Whether each transaction has been admitted.
+    was_admitted: DenseMap<TransactionNumber, bool>,
 }
 
 impl Monitor for Stores {
@@ -38,39 +42,42 @@ impl Monitor for Stores {
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match *event {
             Event::World(World::FaultBegan { fault }) => {
-                let Some(touch) = now.acts.get(&fault) else { return };
-                let state = self.nodes.at(touch.node);
-                state.pending_acts.push(touch.act);
-                if touch.is_of_all() {
-                    state.was_reset = std::mem::take(&mut state.custody_is_full);
+                let Some(change) = now.acts.get(&fault) else { return };
+                let state = self.nodes.at(change.node);
+                state.pending_acts.push(change.act);
+                let removes_store = change.is_of_all();
+                if removes_store {
+                    state.was_removed_while_custody_full = std::mem::take(&mut state.custody_is_full);
                 }
             }
             Event::World(World::Booted { node, .. }) => self.nodes.at(node).missing.clear(),
             Event::World(World::Died { node, .. }) => {
-                let retiring = std::mem::take(&mut self.nodes.at(node).retiring);
-                found.reached_if(!retiring.is_empty(), Point::RetirementCut);
+                let retiring_batches = std::mem::take(&mut self.nodes.at(node).retiring_batches);
+                found.reached_if(!retiring_batches.is_empty(), Point::RetirementCut);
             }
             Event::World(World::OpenFailed { node, .. }) => self.nodes.at(node).count_effect(event, found),
             Event::Engine { node, event: ref report, .. } => {
                 let state = self.nodes.at(node);
-                state.engine(report, found);
+                state.note_report(report, found);
                 state.count_effect(event, found);
             }
+            // The remaining points need a store act.
             _ if now.acts.is_empty() => {}
+            // A newly signed transaction leaves its sender.
             Event::Seen(Observed::Exposed { node, transaction, .. }) => {
-                let again = std::mem::replace(self.signed.at(now.record()), true);
-                let is_first = again && transaction.sequence.0 == 0;
-                let began_again = || now.begun_again(node, &transaction.stream, Table::Sender) > 0;
-                found.reached_if(is_first && began_again(), Point::SenderBeganAgain);
+                let signed_before = std::mem::replace(self.has_signed.at(now.record()), true);
+                let repeats_sequence_zero = signed_before && transaction.sequence.0 == 0;
+                let stream_was_reset = || now.begun_again(node, &transaction.stream, Table::Sender) > 0;
+                found.reached_if(repeats_sequence_zero && stream_was_reset(), Point::SenderBeganAgain);
             }
             Event::Seen(Observed::Answered { node, transaction, passage, answer, .. }) if answer.admits() => {
                 if passage.is_from_inbox() {
-                    let was_reset = std::mem::take(&mut self.nodes.at(node).was_reset);
-                    found.reached_if(was_reset, Point::CustodyReset);
+                    let ends_stall = std::mem::take(&mut self.nodes.at(node).was_removed_while_custody_full);
+                    found.reached_if(ends_stall, Point::CustodyReset);
                 }
-                let again = std::mem::replace(self.admitted.at(now.transaction()), true);
-                let began_again = || now.begun_again(node, &transaction.stream, Table::Receiver) > 0;
-                found.reached_if(again && began_again(), Point::AdmittedAgain);
+                let admitted_before = std::mem::replace(self.was_admitted.at(now.transaction()), true);
+                let stream_was_reset = || now.begun_again(node, &transaction.stream, Table::Receiver) > 0;
+                found.reached_if(admitted_before && stream_was_reset(), Point::AdmittedAgain);
             }
             _ => {}
         }
@@ -78,7 +85,8 @@ impl Monitor for Stores {
 }
 
 impl NodeStore {
-    fn engine(&mut self, event: &Report<'_>, found: &mut Found) {
+    /// Follows custody and retiring batches, and counts the points that one engine report reaches.
+    fn note_report(&mut self, event: &Report<'_>, found: &mut Found) {
         match *event {
             Report::Own(EngineEvent::UnavailableRefused { record, .. }) => {
                 found.reached_if(self.missing.contains(&record), Point::MissingRefused);
@@ -86,10 +94,10 @@ impl NodeStore {
             Report::Own(EngineEvent::CustodyStall { stall, .. }) => {
                 self.custody_is_full = !matches!(stall, CustodyStall::Over);
             }
-            Report::Own(EngineEvent::Retired { staged, .. }) => _ = self.retiring.insert(staged),
-            Report::Commit(CommitEvent::BatchDurable { batch }) => _ = self.retiring.remove(&batch),
+            Report::Own(EngineEvent::Retired { staged, .. }) => _ = self.retiring_batches.insert(staged),
+            Report::Commit(CommitEvent::BatchDurable { batch }) => _ = self.retiring_batches.remove(&batch),
             Report::Commit(CommitEvent::BatchFailed { batch, .. }) => {
-                found.reached_if(self.retiring.remove(&batch), Point::RetirementUndone);
+                found.reached_if(self.retiring_batches.remove(&batch), Point::RetirementUndone);
             }
             _ => {}
         }
@@ -115,6 +123,7 @@ impl NodeStore {
 
 /// The coverage point of `act`, if `event` is its expected effect.
 fn point_of_effect(act: &StoreAct, event: &Event<'_>) -> Option<Point> {
+    // The reason that the node reported. Two effects have none, and get a label of their own.
     let reason = match event {
         Event::World(World::OpenFailed { reason, .. }) => *reason,
         Event::Engine { event: Report::Own(EngineEvent::Unrestorable { reason, .. }), .. } => *reason,

@@ -8,50 +8,56 @@ use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
 struct StreamProgress {
     /// The highest sequence admitted since the stream last started.
     highest: Option<u64>,
-    /// The connection whose window last accepted something.
-    link: Option<u32>,
+    /// The connection whose in-memory window last accepted a link-local transaction.
+    last_link: Option<u32>,
     /// Whether it was retired and has admitted nothing since.
     is_retired: bool,
     /// The last sequence that was sent, and the incarnation that sent it.
-    exposed: Option<(u64, Life)>,
+    last_sent: Option<(u64, Life)>,
 }
 
 /// Counts the coverage points of windows and leases.
 #[derive(Default)]
 pub struct Windows {
     streams: DenseMap<RecordNumber, StreamProgress>,
-    /// The node that first signed each sequence. `None` unless two runtimes share an account.
-    signed: Option<FxHashMap<(StreamNumber, u64), NodeId>>,
+    /// The node that first signed each sequence of each stream. `None` unless two nodes share an account.
+    first_signers: Option<FxHashMap<(StreamNumber, u64), NodeId>>,
 }
 
 impl Monitor for Windows {
     reads!(Seen { Exposed Answered } Engine { Retired });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        self.signed = plan.second_runtimes().next().map(|_| FxHashMap::default());
+        self.first_signers = plan.second_runtimes().next().map(|_| FxHashMap::default());
         true
     }
 
     fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
         match *event {
+            // A newly signed transaction leaves its sender. `life` numbers the incarnation.
             Event::Seen(Observed::Exposed { node, life, transaction, .. }) => {
                 let sequence = transaction.sequence.0;
-                let before = self.streams.at(now.record()).exposed.replace((sequence, life));
-                let skips =
-                    |(last, earlier): (u64, Life)| earlier < life && sequence > last.saturating_add(1);
-                found.reached_if(before.is_some_and(skips), Point::LeaseGap);
-                if let Some(signed) = &mut self.signed {
-                    let first = *signed.entry((now.numbers.stream(), sequence)).or_insert(node);
-                    found.reached_if(first != node && now.fates.life(first).is_some(), Point::TwoAtOnce);
+                let previous = self.streams.at(now.record()).last_sent.replace((sequence, life));
+                if let Some((previous_sequence, previous_life)) = previous {
+                    let has_gap = sequence > previous_sequence.saturating_add(1);
+                    found.reached_if(previous_life < life && has_gap, Point::LeaseGap);
+                }
+                if let Some(first_signers) = &mut self.first_signers {
+                    let first_signer = *first_signers.entry((now.numbers.stream(), sequence)).or_insert(node);
+                    let is_running = |node| now.fates.life(node).is_some();
+                    found.reached_if(first_signer != node && is_running(first_signer), Point::TwoAtOnce);
                 }
             }
             Event::Seen(Observed::Answered { message, node, life, transaction, answer, .. }) => {
                 let Answer::Verdict(verdict) = answer else { return };
                 self.streams.at(now.record()).count_verdict(transaction.sequence.0, verdict, now.link, found);
                 if verdict == VerdictKind::Replay {
-                    let before = message.and_then(|message| now.fates.dispatched_by(message));
-                    let is_restarted = before.is_some_and(|(at, earlier)| at == node && earlier < life);
-                    found.reached_if(is_restarted, Point::ReplayAfterRestart);
+                    let first_dispatch = message.and_then(|message| now.fates.dispatched_by(message));
+                    let was_dispatched_before_restart =
+                        first_dispatch.is_some_and(|(dispatcher, dispatch_life)| {
+                            dispatcher == node && dispatch_life < life
+                        });
+                    found.reached_if(was_dispatched_before_restart, Point::ReplayAfterRestart);
                 }
             }
             Event::Engine { event: Report::Own(EngineEvent::Retired { .. }), .. } => {
@@ -63,24 +69,25 @@ impl Monitor for Windows {
 }
 
 impl StreamProgress {
+    /// Counts the points that a verdict reaches. `link` is the connection if the transaction is link-local.
     fn count_verdict(&mut self, sequence: u64, verdict: VerdictKind, link: Option<u32>, found: &mut Found) {
         if link.is_some() && verdict.dispatches() {
             found.reached(Point::LinkWindowUsed);
-            let before = std::mem::replace(&mut self.link, link);
-            found.reached_if(before.is_some() && before != link, Point::LinkGenerationEnded);
+            let previous_link = std::mem::replace(&mut self.last_link, link);
+            found.reached_if(previous_link.is_some() && previous_link != link, Point::LinkGenerationEnded);
         }
         let highest = self.highest.unwrap_or(sequence);
-        let is_below = sequence.saturating_add(WINDOW_SLOTS) <= highest;
-        found.reached_if(verdict == VerdictKind::Redelivered && is_below, Point::RedeliveredBelow);
+        let is_below_window = sequence.saturating_add(WINDOW_SLOTS) <= highest;
+        found.reached_if(verdict == VerdictKind::Redelivered && is_below_window, Point::RedeliveredBelow);
         if !verdict.admits() {
             return;
         }
-        let skips = verdict == VerdictKind::Advance && sequence > highest.saturating_add(1);
+        let skips_sequences = verdict == VerdictKind::Advance && sequence > highest.saturating_add(1);
         found.reached_if(verdict == VerdictKind::Late, Point::WindowLate);
-        found.reached_if(skips, Point::AdvanceOverGap);
+        found.reached_if(skips_sequences, Point::AdvanceOverGap);
         found.reached_if(std::mem::take(&mut self.is_retired), Point::RetiredBeganAgain);
         // A stream that starts again may do so below its previous highest sequence.
-        let begins = verdict == VerdictKind::First;
-        self.highest = Some(if begins { sequence } else { sequence.max(highest) });
+        let starts_stream = verdict == VerdictKind::First;
+        self.highest = Some(if starts_stream { sequence } else { sequence.max(highest) });
     }
 }

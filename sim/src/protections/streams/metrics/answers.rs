@@ -1,14 +1,18 @@
-//! Counts the verdicts of admissions and the reasons for refusals.
+//! Counts the engines' answers to admissions by verdict, and all refusals by reason.
 
 use super::*;
 
 /// Counts answers by verdict, refusals by reason, and undispatched admissions over time.
 #[derive(Default)]
 pub struct Answers {
+    /// The number of admissions with each verdict.
     verdicts: BTreeMap<&'static str, u64>,
+    /// The number of refused admissions, refused sequence reservations and failed opens, by reason.
     reasons: BTreeMap<&'static str, u64>,
+    /// Divides the run into time slices.
     slices: Slices,
-    refused: Vec<u64>,
+    /// The number of admissions in each time slice that led to no dispatch.
+    undispatched: Vec<u64>,
 }
 
 impl Monitor for Answers {
@@ -32,7 +36,7 @@ impl Monitor for Answers {
                     Answer::Unscheduled => "unscheduled",
                 };
                 *self.verdicts.entry(verdict).or_default() += 1;
-                *self.slices.entry(&mut self.refused, now.at) += u64::from(!answer.dispatches());
+                *self.slices.entry(&mut self.undispatched, now.at) += u64::from(!answer.dispatches());
             }
             Event::Seen(Observed::ReserveAnswered { refusal: Some(reason), .. })
             | Event::World(World::OpenFailed { reason, .. }) => *self.reasons.entry(reason).or_default() += 1,
@@ -41,9 +45,9 @@ impl Monitor for Answers {
     }
 
     fn figures(&mut self, _: &Now<'_>) -> Figures {
-        let Self { verdicts, reasons, refused, .. } = self;
-        let [verdicts, reasons] = [verdicts, reasons].map(|counts| Shape::Counts(take(counts)));
-        let refused = Shape::Rates([("refused", take(refused))].into_iter().collect());
+        let verdicts = Shape::Counts(take(&mut self.verdicts));
+        let reasons = Shape::Counts(take(&mut self.reasons));
+        let refused = Shape::Rates([("refused", take(&mut self.undispatched))].into_iter().collect());
         vec![
             ("verdicts", Figure::new("Verdicts on admissions", "admissions", verdicts)),
             ("refusals", Figure::new("Refusals, by reason", "refusals", reasons)),

@@ -13,17 +13,25 @@ const MAX_BATCHES: u64 = 2;
 pub struct Commits {
     slices: Slices,
     /// The time slice in which each node's store was last sampled.
-    sampled_in: PerNode<Option<usize>>,
-    sizes: BTreeMap<u32, u64>,
-    batches: Vec<u64>,
-    records: Vec<u64>,
-    // The limits of these three come from the plan, and are filled in at the end.
+    last_sampled_slice: PerNode<Option<usize>>,
+    /// The number of batches with each number of records.
+    batches_by_size: BTreeMap<u32, u64>,
+    /// The number of batches that became durable in each time slice.
+    durable_batches: Vec<u64>,
+    /// The number of records in those batches.
+    durable_records: Vec<u64>,
+    // Peaks over all nodes. Their limits come from the plan, and are filled in at the end.
     batches_in_flight: LimitUse,
     store_bytes: LimitUse,
     store_records: LimitUse,
 }
 
 impl Commits {
+    fn sample_unfinished_batches(&mut self, node: NodeId, now: &Now<'_>) {
+        let unfinished = now.batches.in_hand(node);
+        self.batches_in_flight.rise(unfinished.into());
+    }
+
     fn sample_store(&mut self, node: NodeId, now: &Now<'_>) {
         let StoreUse { records, bytes } = now.view.store_use(node);
         self.store_bytes.rise(bytes);
@@ -45,17 +53,20 @@ impl Monitor for Commits {
             Event::Engine { node, ref event, .. } => match event {
                 Report::Commit(CommitEvent::BatchClosed { records, .. }) => {
                     let records = u32::try_from(records.len()).unwrap_or(u32::MAX);
-                    *self.sizes.entry(records).or_default() += 1;
-                    self.batches_in_flight.rise(now.batches.in_hand(node).into());
+                    *self.batches_by_size.entry(records).or_default() += 1;
+                    self.sample_unfinished_batches(node, now);
                 }
+                // A change was added to the gathering batch, which may be new.
                 Report::Own(EngineEvent::Transition { staged: Some(_), .. }) => {
-                    self.batches_in_flight.rise(now.batches.in_hand(node).into());
+                    self.sample_unfinished_batches(node, now);
                 }
                 Report::Commit(CommitEvent::BatchDurable { .. }) => {
-                    *self.slices.entry(&mut self.batches, now.at) += 1;
-                    *self.slices.entry(&mut self.records, now.at) += now.batches.records(node).len() as u64;
+                    *self.slices.entry(&mut self.durable_batches, now.at) += 1;
+                    *self.slices.entry(&mut self.durable_records, now.at) +=
+                        now.batches.records(node).len() as u64;
                     let slice = Some(self.slices.index(now.at));
-                    if std::mem::replace(self.sampled_in.at(node), slice) != slice {
+                    let previous_slice = std::mem::replace(self.last_sampled_slice.at(node), slice);
+                    if previous_slice != slice {
                         self.sample_store(node, now);
                     }
                 }
@@ -67,21 +78,23 @@ impl Monitor for Commits {
 
     fn figures(&mut self, now: &Now<'_>) -> Figures {
         now.plan.nodes.iter().for_each(|node| self.sample_store(node.id, now));
-        let durable = [("records", take(&mut self.records)), ("batches", take(&mut self.batches))];
+        let durable =
+            [("records", take(&mut self.durable_records)), ("batches", take(&mut self.durable_batches))];
         let durable = Shape::Rates(durable.into_iter().collect());
-        let limit = |title, unit, used, limit| {
+        let limit_figure = |title, unit, used, limit| {
             let used = LimitUse { limit, ..used };
             Figure::new(title, unit, Shape::Limit { used, over_time: Vec::new() })
         };
         let config = &now.plan.config;
         let budget = config.store_budget_bytes;
-        let most_records = 2 * u64::from(config.stream_capacity);
-        let sizes = Shape::Sizes(take(&mut self.sizes));
+        // A store holds both the sender table and the receiver table.
+        let max_records = 2 * u64::from(config.stream_capacity);
+        let batches_by_size = Shape::Sizes(take(&mut self.batches_by_size));
         vec![
-            ("largest-store", limit("largest store", "bytes", self.store_bytes, budget)),
-            ("fullest-store", limit("fullest store", "records", self.store_records, most_records)),
-            ("busiest-store", limit("busiest store", "batches", self.batches_in_flight, MAX_BATCHES)),
-            ("batches", Figure::new("Batches, by their size in records", "records", sizes)),
+            ("largest-store", limit_figure("largest store", "bytes", self.store_bytes, budget)),
+            ("fullest-store", limit_figure("fullest store", "records", self.store_records, max_records)),
+            ("busiest-store", limit_figure("busiest store", "batches", self.batches_in_flight, MAX_BATCHES)),
+            ("batches", Figure::new("Batches, by their size in records", "records", batches_by_size)),
             ("durable", Figure::new("Records and batches made durable", "records", durable)),
         ]
     }

@@ -21,10 +21,15 @@ const COLUMNS: &[&str] = &[
 struct Victim {
     /// The nodes that flood it. Each has its own connection and slot.
     attackers: BTreeSet<NodeId>,
-    /// The counts of the first four [`COLUMNS`].
-    streams: [u64; 4],
+    flood_streams_opened: u64,
+    flood_streams_refused: u64,
+    /// Refusals of honest new streams whose introducer was certainly below its floor.
+    honest_refused_below_floor: u64,
+    /// All other refusals of honest new streams.
+    honest_refused_above_floor: u64,
     /// The peak number of unspent streams in its table.
-    most: u64,
+    peak_streams: u64,
+    /// The longest time from a refusal of an introducer's new stream until one was admitted again.
     longest_refusal_ns: u64,
     /// The introducers whose new streams are being refused, and since when.
     refused_since: BTreeMap<Introducer, SimTime>,
@@ -61,7 +66,8 @@ impl Monitor for Floods {
             }
             Event::Seen(Observed::Answered { node, message, answer, .. }) => {
                 if let Some(victim) = self.victims.get_mut(node) {
-                    victim.answered(message.is_some(), *answer, *node, now);
+                    let is_honest = message.is_some();
+                    victim.count_answer(is_honest, *answer, *node, now);
                 }
             }
             _ => {}
@@ -72,11 +78,18 @@ impl Monitor for Floods {
         let limit = now.limits.max_streams().min(now.plan.config.stream_capacity.into());
         let mut rows = BTreeMap::new();
         for victim in self.victims.values() {
-            let ns = victim.longest_refusal_ns;
             let still_refused = victim.refused_since.len() as u64;
-            let table = LimitUse { most: victim.most, limit };
-            let more = [Cell::Longest { ns }, Cell::Count(still_refused), Cell::Limit(table)];
-            let row = victim.streams.map(Cell::Count).into_iter().chain(more).collect();
+            let table = LimitUse { most: victim.peak_streams, limit };
+            let row = vec![
+                Cell::Count(victim.flood_streams_opened),
+                Cell::Count(victim.flood_streams_refused),
+                Cell::Count(victim.honest_refused_below_floor),
+                Cell::Count(victim.honest_refused_above_floor),
+                Cell::Longest { ns: victim.longest_refusal_ns },
+                Cell::Count(still_refused),
+                Cell::Limit(table),
+            ];
+            // Victims with the same number of attackers share a row.
             add_row(&mut rows, victim.attackers.len() as u64, row);
         }
         let shape = Shape::Table { columns: COLUMNS, rows };
@@ -88,21 +101,25 @@ impl Monitor for Floods {
 }
 
 impl Victim {
-    fn answered(&mut self, is_honest: bool, answer: Answer, node: NodeId, now: &Now<'_>) {
+    /// Counts an answer that refuses a new stream for lack of room, or that opens one.
+    fn count_answer(&mut self, is_honest: bool, answer: Answer, node: NodeId, now: &Now<'_>) {
         let introducer = self.unanswered.remove(&now.transaction());
+        // `told` is what the slot model has concluded from this answer.
         if let Some(SlotFinding::Refused(refused)) = now.told {
+            // `most` is an upper bound on the streams charged to the introducer.
             let is_below_floor = refused.most < now.limits.floor.into();
-            let column = match (is_honest, is_below_floor) {
-                (false, _) => 1,
-                (true, true) => 2,
-                (true, false) => 3,
-            };
-            self.streams[column] += 1;
+            if !is_honest {
+                self.flood_streams_refused += 1;
+            } else if is_below_floor {
+                self.honest_refused_below_floor += 1;
+            } else {
+                self.honest_refused_above_floor += 1;
+            }
             self.refused_since.entry(refused.introducer).or_insert(now.at);
         } else if answer == Answer::Verdict(VerdictKind::First) {
-            self.streams[0] += u64::from(!is_honest);
-            let charged = now.slots.get(node).map_or(0, |slots| slots.surely().values().sum());
-            self.most = self.most.max(charged);
+            self.flood_streams_opened += u64::from(!is_honest);
+            let certainly_charged = now.slots.get(node).map_or(0, |slots| slots.surely().values().sum());
+            self.peak_streams = self.peak_streams.max(certainly_charged);
             if let Some(since) = introducer.and_then(|introducer| self.refused_since.remove(&introducer)) {
                 self.longest_refusal_ns = self.longest_refusal_ns.max(now.at.0 - since.0);
             }

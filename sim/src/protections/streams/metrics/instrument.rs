@@ -1,4 +1,7 @@
-//! Deliveries, refusals, leases and limits of streams. The gauges of the receiver's table are in `usage.rs`.
+//! Feeds the events of streams into the metrics that all protections share: deliveries, refusals, leases, and
+//! the use of each limit.
+//!
+//! The gauges of the receiver's table are in `usage.rs`.
 
 use super::NO_LATENCY;
 use crate::figures::{ByName, Figure, Shape};
@@ -23,24 +26,33 @@ use std::any::Any;
 use std::collections::BTreeMap;
 
 const SENDER_TABLE: Gauge = Gauge::new("sender-table", "sender table", "streams");
-const SLOTS: Gauge = Gauge::new("connection-slots", "connection slots", "slots");
+const CONNECTION_SLOTS: Gauge = Gauge::new("connection-slots", "connection slots", "slots");
 const QUOTA_BURST: Gauge = Gauge::new("quota-messages", "quota burst", "messages");
 const QUOTA_BYTES: Gauge = Gauge::new("quota-bytes", "quota byte burst", "bytes");
 
 /// Held mail is reported as a class of its own, because its latency includes the time spent at carriers.
 const MAIL_CLASS: &str = "mail";
 
-/// The upper bound that the engine's memory test enforces.
+/// The most bytes of memory that one stream uses, as the engine's memory test enforces.
 const MEMORY_PER_STREAM: u64 = 2_048;
 
+/// Mirrors the quota of one stream, to measure how much of each burst is in use.
+#[derive(Default)]
+struct QuotaBuckets {
+    messages: TokenBucket,
+    bytes: TokenBucket,
+}
+
+/// The measuring state of one run.
 pub(crate) struct StreamsInstrument {
     config: Config,
     tuning: Tuning,
     leases: Leases<StreamKey>,
-    /// Kept here because the table survives a crash, and a gauge's reading does not.
+    /// The number of streams in each node's sender table. It is kept here because the table survives a crash,
+    /// and a gauge's reading does not.
     sender_streams: BTreeMap<NodeId, u64>,
-    /// The bucket of messages and the bucket of bytes of each stream.
-    quotas: BTreeMap<NodeId, BTreeMap<StreamKey, [TokenBucket; 2]>>,
+    /// The quota use of each stream at each node.
+    quotas: BTreeMap<NodeId, BTreeMap<StreamKey, QuotaBuckets>>,
     mail_latency: Latency,
 }
 
@@ -56,6 +68,8 @@ impl StreamsInstrument {
         }
     }
 
+    /// Declares each configured limit, so that reports can name those that differ from production.
+    /// `limit_against` takes the production value for keys whose default is not that value.
     fn declare_limits(&self, metrics: &mut Metrics) {
         let config = &self.config;
         let slots = config.slot_limits();
@@ -100,8 +114,10 @@ impl StreamsInstrument {
         }
     }
 
-    fn on_observed(&mut self, seen: &Observed, metrics: &mut Metrics) {
-        match *seen {
+    /// Counts deliveries, refusals, losses and connections, from events observed outside the engine.
+    fn on_observed(&mut self, observed: &Observed, metrics: &mut Metrics) {
+        match *observed {
+            // `NO_LATENCY` marks held mail.
             Observed::Dispatched { message: Some(message), intended_ns: NO_LATENCY, .. } => {
                 if let Some(latency_ns) = metrics.delivered_in_class(message, MAIL_CLASS) {
                     self.mail_latency.record(latency_ns, latency_ns);
@@ -122,14 +138,17 @@ impl StreamsInstrument {
             | Observed::Mail { message: Some(message), step: MailStep::Gone { .. }, .. } => {
                 metrics.lost(message)
             }
-            Observed::ConnectionAdmitted { node, .. } => metrics.update(SLOTS, node, |slots| slots + 1),
+            Observed::ConnectionAdmitted { node, .. } => {
+                metrics.update(CONNECTION_SLOTS, node, |slots| slots + 1)
+            }
             Observed::ConnectionRetired { node, .. } => {
-                metrics.update(SLOTS, node, |slots| slots.saturating_sub(1))
+                metrics.update(CONNECTION_SLOTS, node, |slots| slots.saturating_sub(1))
             }
             _ => {}
         }
     }
 
+    /// Updates the gauges of leases, the sender table and quotas, from the engine's reports.
     fn on_reported(&mut self, node: NodeId, report: &EngineEvent, metrics: &mut Metrics) {
         match *report {
             EngineEvent::Transition {
@@ -138,7 +157,8 @@ impl StreamsInstrument {
                 decision: Decision::Reserved { first, last, .. },
                 ..
             } => {
-                let is_new = self.leases.reserve((node, stream), first.0..=last.0, staged.is_some(), metrics);
+                let writes_record = staged.is_some();
+                let is_new = self.leases.reserve((node, stream), first.0..=last.0, writes_record, metrics);
                 let streams = self.sender_streams.entry(node).or_default();
                 // The count is capped, because a stream whose first record was lost leaves its table entry to
                 // another.
@@ -147,7 +167,8 @@ impl StreamsInstrument {
             }
             EngineEvent::Quota { stream, charge, .. } => {
                 let Some(quota) = self.config.quota else { return };
-                let [messages, bytes] = self.quotas.entry(node).or_default().entry(stream).or_default();
+                let QuotaBuckets { messages, bytes } =
+                    self.quotas.entry(node).or_default().entry(stream).or_default();
                 let used = messages.take(metrics.now(), quota.messages_per_s, quota.message_burst);
                 metrics.sample(QUOTA_BURST, used);
                 if charge.refused.is_none() {
@@ -169,7 +190,7 @@ impl Instrument for StreamsInstrument {
     fn begin(&mut self, metrics: &mut Metrics) {
         Class::ALL.iter().for_each(|class| metrics.declare_class(class.id()));
         metrics.declare(SENDER_TABLE, self.config.stream_capacity.into());
-        metrics.declare(SLOTS, self.config.slot_limits().slots.into());
+        metrics.declare(CONNECTION_SLOTS, self.config.slot_limits().slots.into());
         metrics.declare(LEASE, self.tuning.lease_length.get());
         if let Some(quota) = self.config.quota {
             metrics.declare(QUOTA_BURST, quota.message_burst);
@@ -182,9 +203,9 @@ impl Instrument for StreamsInstrument {
 
     fn event(&mut self, event: &Event<'_>, metrics: &mut Metrics) {
         if let Event::Seen { event } = *event
-            && let Some(seen) = (event as &dyn Any).downcast_ref()
+            && let Some(observed) = (event as &dyn Any).downcast_ref()
         {
-            self.on_observed(seen, metrics);
+            self.on_observed(observed, metrics);
         } else if let Some((node, report)) = event.reported() {
             self.on_reported(node, report, metrics);
         } else if let Event::Died { node, .. } = event {

@@ -13,6 +13,7 @@ use groundhog_engine::streams::lanes::credit_frames;
 #[derive(Clone, Copy, Debug, Default)]
 struct Lane {
     in_flight: u32,
+    /// Frames are numbered in sending order, so a lower one that is delivered later was overtaken.
     highest_delivered: Option<FrameNumber>,
 }
 
@@ -21,13 +22,14 @@ struct Lane {
 pub struct Lanes {
     lanes: IndexMap<(NodeId, NodeId, LaneNumber), Lane, FxBuildHasher>,
     /// The index in `lanes` of each frame's lane.
-    in_flight: FxHashMap<FrameNumber, usize>,
-    most: u32,
+    lane_of_frame: FxHashMap<FrameNumber, usize>,
+    /// The most frames that any one lane had in flight.
+    peak_in_flight: u32,
 }
 
 impl Lanes {
     fn remove_frame(&mut self, frame: FrameNumber) -> Option<&mut Lane> {
-        let index = self.in_flight.remove(&frame)?;
+        let index = self.lane_of_frame.remove(&frame)?;
         let lane = &mut self.lanes[index];
         lane.in_flight -= 1;
         Some(lane)
@@ -41,10 +43,10 @@ impl Monitor for Lanes {
         match *event {
             Event::World(World::FrameSent { frame, message: Some(_), from, to, lane, .. }) => {
                 let entry = self.lanes.entry((from, to, lane));
-                self.in_flight.insert(frame, entry.index());
+                self.lane_of_frame.insert(frame, entry.index());
                 let lane = entry.or_default();
                 lane.in_flight += 1;
-                self.most = self.most.max(lane.in_flight);
+                self.peak_in_flight = self.peak_in_flight.max(lane.in_flight);
             }
             Event::World(World::FrameDelivered { frame, duplicate: false, .. }) => {
                 if let Some(lane) = self.remove_frame(frame) {
@@ -59,10 +61,10 @@ impl Monitor for Lanes {
 
     fn figures(&mut self, now: &Now<'_>) -> Vec<(&'static str, Figure)> {
         // A transfer of many frames is bounded by the receive credit of its lane.
-        let chunks = now.plan.config.links.chunks;
+        let has_chunks = now.plan.config.links.chunks.is_some();
         let window = now.plan.tuning.lane_window.get();
-        let limit = chunks.map_or(window, |_| credit_frames(window).into());
-        let used = LimitUse { most: self.most.into(), limit };
+        let limit = if has_chunks { u64::from(credit_frames(window)) } else { window };
+        let used = LimitUse { most: self.peak_in_flight.into(), limit };
         let shape = Shape::Limit { used, over_time: Vec::new() };
         vec![("busiest-lane", Figure::new("busiest lane", "frames", shape))]
     }
@@ -76,36 +78,59 @@ mod tests {
     use crate::protections::streams::samples::{EMPTY, TestLedger, message, plan};
     use groundhog_engine::streams::key::Class;
 
+    const ORIGINAL: bool = false;
+    const DUPLICATE: bool = true;
+
     fn sent(frame: u64, class: Class) -> Event<'static> {
-        let (frame, message) = (FrameNumber(frame), Some(message(0)));
-        let (copy, from, to, lane, channel, bytes) = (0, NodeId(0), NodeId(1), class.into(), 0, 1);
-        Event::World(World::FrameSent { frame, message, copy, from, to, lane, channel, bytes })
+        Event::World(World::FrameSent {
+            frame: FrameNumber(frame),
+            message: Some(message(0)),
+            copy: 0,
+            from: NodeId(0),
+            to: NodeId(1),
+            lane: class.into(),
+            channel: 0,
+            bytes: 1,
+        })
     }
 
     fn delivered(frame: u64, duplicate: bool) -> Event<'static> {
-        let (frame, message, to) = (FrameNumber(frame), None, NodeId(1));
-        Event::World(World::FrameDelivered { frame, message, to, duplicate })
+        Event::World(World::FrameDelivered {
+            frame: FrameNumber(frame),
+            message: None,
+            to: NodeId(1),
+            duplicate,
+        })
     }
 
-    /// Returns the number of frames that were overtaken within their lane, and the peak number in flight in
-    /// one lane.
-    fn counted(events: &[Event<'_>]) -> (u64, u64) {
-        let mut ledger = TestLedger::new(&plan(2, 8, vec![]), vec![], LedgerOptions::default());
+    struct Counts {
+        /// The frames that were overtaken within their lane.
+        overtaken: u64,
+        peak_in_flight: u64,
+    }
+
+    fn counted(events: &[Event<'_>]) -> Counts {
+        let nodes = 2;
+        let messages = 8;
+        let mut ledger = TestLedger::new(&plan(nodes, messages, vec![]), vec![], LedgerOptions::default());
         events.iter().for_each(|event| ledger.record(SimTime(1), event, &EMPTY));
         let outcome = ledger.finish(SimTime(2), &EMPTY);
         let Shape::Limit { used, .. } = &outcome.figures["busiest-lane"].shape else {
             panic!("unexpected shape")
         };
-        (outcome.coverage.get("frame/reordered-within-class").copied().unwrap_or(0), used.most)
+        let overtaken = outcome.coverage.get("frame/reordered-within-class").copied().unwrap_or(0);
+        Counts { overtaken, peak_in_flight: used.most }
     }
 
     #[test]
     fn only_a_frame_overtaken_within_its_lane_counts_as_reordered() {
         let frames = [(0, Class::E2e), (1, Class::E2e), (2, Class::Control), (3, Class::E2e)];
         let mut events = frames.map(|(frame, class)| sent(frame, class)).to_vec();
+        // Frame 2 is in another lane, so only frame 0 is overtaken, by frame 1. Its second delivery is not
+        // counted.
         for (frame, overtaken) in [(2, 0), (1, 0), (0, 1), (3, 1), (0, 1)] {
-            events.push(delivered(frame, false));
-            assert_eq!(counted(&events).0, overtaken, "frame {frame}");
+            events.push(delivered(frame, ORIGINAL));
+            assert_eq!(counted(&events).overtaken, overtaken, "frame {frame}");
         }
     }
 
@@ -113,10 +138,14 @@ mod tests {
     fn frames_in_flight_are_counted_by_lane_until_delivered_or_lost() {
         let lost = World::FrameLost { frame: FrameNumber(0), message: None, cause: LossCause::LINK_LOSS };
         let mut events = vec![sent(0, Class::E2e), sent(1, Class::Control)];
-        assert_eq!(counted(&events).1, 1);
+        assert_eq!(counted(&events).peak_in_flight, 1);
         events.extend([Event::World(lost), sent(2, Class::E2e)]);
-        assert_eq!(counted(&events).1, 1);
-        events.extend([delivered(2, true), sent(3, Class::E2e)]);
-        assert_eq!(counted(&events).1, 2, "delivering a duplicate leaves the original in flight");
+        assert_eq!(counted(&events).peak_in_flight, 1);
+        events.extend([delivered(2, DUPLICATE), sent(3, Class::E2e)]);
+        assert_eq!(
+            counted(&events).peak_in_flight,
+            2,
+            "delivering a duplicate leaves the original in flight"
+        );
     }
 }

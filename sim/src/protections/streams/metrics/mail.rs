@@ -7,18 +7,27 @@ use super::*;
 use crate::figures::Span;
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 
+/// A custody stall that has not ended yet.
+struct OngoingStall {
+    from: SimTime,
+    /// The number of deliveries refused in it.
+    refused: u64,
+}
+
 /// Collects mail outcomes and custody stalls.
 #[derive(Default)]
 pub struct Mail {
     counts: BTreeMap<&'static str, u64>,
-    /// The start of each node's current stall, and the number of deliveries refused in it.
-    stalled: BTreeMap<NodeId, (SimTime, u64)>,
+    /// Each node's current stall.
+    stalled: BTreeMap<NodeId, OngoingStall>,
+    /// The stalls that have ended.
     stalls: Vec<Span>,
 }
 
 impl Mail {
+    /// Ends the node's stall, if it has one. `suffix` is appended to its label in the report.
     fn end_stall(&mut self, until: SimTime, node: NodeId, suffix: &str) {
-        if let Some((from, refused)) = self.stalled.remove(&node) {
+        if let Some(OngoingStall { from, refused }) = self.stalled.remove(&node) {
             let label = format!("{node} refused {refused} deliveries{suffix}");
             self.stalls.push(Span { label, from, until });
         }
@@ -44,7 +53,11 @@ impl Monitor for Mail {
             }
             Event::Seen(Observed::Answered { node, passage, answer, .. }) if passage.is_from_inbox() => {
                 match answer {
-                    Answer::Refused(CUSTODY_FULL) => self.stalled.entry(node).or_insert((now.at, 0)).1 += 1,
+                    Answer::Refused(CUSTODY_FULL) => {
+                        let stall =
+                            self.stalled.entry(node).or_insert(OngoingStall { from: now.at, refused: 0 });
+                        stall.refused += 1;
+                    }
                     Answer::Verdict(verdict) if verdict.admits() => self.end_stall(now.at, node, ""),
                     _ => {}
                 }

@@ -43,16 +43,18 @@ impl Collector {
     /// Reads one event.
     #[inline]
     pub fn event(&mut self, event: &Event<'_>, now: &Now<'_>) {
+        let Self(totals) = self;
         match event {
-            Event::Seen(Observed::Answered { .. } | Observed::Mail { .. }) => self.0.arrived += 1,
-            Event::World(event) => self.0.event(now.at, event, &now.plan),
+            Event::Seen(Observed::Answered { .. } | Observed::Mail { .. }) => totals.arrived += 1,
+            Event::World(event) => totals.event(now.at, event, &now.plan),
             _ => {}
         }
     }
 
     /// The outcome, without the results of the monitors.
     pub fn finish(&mut self, now: &Now<'_>) -> Outcome {
-        let endings = now.fates.endings().map(|(_, ending)| ending);
-        Outcome { slice_ns: Slices::of(&now.plan).width_ns(), ..self.0.finish(now.at, endings) }
+        let Self(totals) = self;
+        let delivery_statuses = now.fates.endings().map(|(_, status)| status);
+        Outcome { slice_ns: Slices::of(&now.plan).width_ns(), ..totals.finish(now.at, delivery_statuses) }
     }
 }

@@ -7,8 +7,9 @@ use super::*;
 use groundhog_engine::streams::TableUse;
 
 /// The numbers of a [`TableUse`], in the order of [`LIMITS`].
-type Used = [u32; 6];
+type UsePerLimit = [u32; 6];
 
+/// The id, title and unit of the metric for each limit.
 const LIMITS: [(&str, &str, &str); 6] = [
     ("busiest-connection", "busiest connection", "streams"),
     ("shared-pool", "shared pool", "streams"),
@@ -22,24 +23,26 @@ const LIMITS: [(&str, &str, &str); 6] = [
 #[derive(Default)]
 pub struct Usage {
     slices: Slices,
-    latest: BTreeMap<NodeId, Used>,
-    over_time: Vec<Used>,
+    /// Each node's last report.
+    latest: BTreeMap<NodeId, UsePerLimit>,
+    /// The peak use in each time slice.
+    over_time: Vec<UsePerLimit>,
 }
 
 impl Usage {
     fn record(&mut self, node: NodeId, used: TableUse, now: &Now<'_>) {
         let TableUse { streams, fullest_slot, pool, inbox, own, custody } = used;
         let used = [fullest_slot, pool, inbox, own, streams, custody];
-        let slice = self.slice(now);
+        let slice = self.current_slice(now);
         *slice = max_each(*slice, used);
         self.latest.insert(node, used);
     }
 
     /// Returns the current time slice. A new slice starts with the current use.
-    fn slice(&mut self, now: &Now<'_>) -> &mut Used {
+    fn current_slice(&mut self, now: &Now<'_>) -> &mut UsePerLimit {
         let index = self.slices.index(now.at);
         if index >= self.over_time.len() {
-            let current = self.latest.values().copied().fold(Used::default(), max_each);
+            let current = self.latest.values().copied().fold(UsePerLimit::default(), max_each);
             self.over_time.resize(index + 1, current);
         }
         &mut self.over_time[index]
@@ -65,22 +68,27 @@ impl Monitor for Usage {
     }
 
     fn figures(&mut self, now: &Now<'_>) -> Figures {
-        self.slice(now);
+        // Extend the series to the end of the run.
+        self.current_slice(now);
         let SlotLimits { floor, pool, inbox, self_share, .. } = now.limits;
         let table = now.limits.max_streams().min(now.plan.config.stream_capacity.into());
-        let [busiest, pool, inbox, own] = [floor + pool, pool, inbox, self_share].map(u64::from);
-        let limits = [busiest, pool, inbox, own, table, now.plan.tuning.custody_entries.get() as u64];
-        let rows = LIMITS.into_iter().zip(limits).enumerate();
-        rows.map(|(index, ((id, title, unit), limit))| {
+        let busiest_connection = floor + pool;
+        let custody = now.plan.tuning.custody_entries.get() as u64;
+        // In the order of `LIMITS`.
+        let limits: [u64; 6] =
+            [busiest_connection.into(), pool.into(), inbox.into(), self_share.into(), table, custody];
+        let mut figures = Vec::with_capacity(LIMITS.len());
+        for (index, (id, title, unit)) in LIMITS.into_iter().enumerate() {
             let over_time: Vec<u64> = self.over_time.iter().map(|used| used[index].into()).collect();
-            let used = LimitUse { most: over_time.iter().copied().max().unwrap_or(0), limit };
-            (id, Figure::new(title, unit, Shape::Limit { used, over_time }))
-        })
-        .collect()
+            let peak = over_time.iter().copied().max().unwrap_or(0);
+            let used = LimitUse { most: peak, limit: limits[index] };
+            figures.push((id, Figure::new(title, unit, Shape::Limit { used, over_time })));
+        }
+        figures
     }
 }
 
 /// The element-wise maximum.
-fn max_each(one: Used, other: Used) -> Used {
-    std::array::from_fn(|index| one[index].max(other[index]))
+fn max_each(left: UsePerLimit, right: UsePerLimit) -> UsePerLimit {
+    std::array::from_fn(|index| left[index].max(right[index]))
 }
