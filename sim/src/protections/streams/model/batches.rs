@@ -9,6 +9,9 @@
 //! - `BeforeRelease`, until the next result is released or the next batch is durable.
 //!
 //! A batch that only removes records skips `Temporaries` and `Renames`.
+//!
+//! A *transition* is one change to a stream's state, such as an admission or a reservation of sequences. A
+//! batch's *roles* show whether it has sender records (`leases`), receiver records (`windows`) or both.
 
 use crate::protections::streams::event::Report;
 use crate::protections::streams::model::interning::PerNode;
@@ -32,8 +35,11 @@ pub enum BatchPhase {
 struct Writing {
     batch: BatchNumber,
     roles: Roles,
+    /// The number of records that it writes.
     writes: usize,
+    /// The number of those whose temporary file is flushed.
     flushed: usize,
+    /// The number of those that are renamed into place.
     renamed: usize,
 }
 
@@ -42,6 +48,7 @@ struct Writing {
 pub struct NodeBatches {
     gathering: Option<(BatchNumber, Roles)>,
     writing: Option<Writing>,
+    /// The roles of the durable batch that has not released a result yet.
     unreleased: Option<Roles>,
     /// The records of the latest closed batch, each with `true` for a write and `false` for a removal.
     records: Vec<(RecordName, bool)>,
@@ -88,35 +95,38 @@ impl Batches {
         let node = self.at(node);
         match *event {
             Report::Own(EngineEvent::Transition { table, staged: Some(batch), .. }) => {
-                node.gather(batch, Roles::of([table]))
+                node.note_gathering(batch, Roles::of([table]))
             }
             Report::Commit(CommitEvent::Step { step: Step::Gathering, batch, roles }) => {
-                node.gather(batch, roles)
+                node.note_gathering(batch, roles)
             }
-            Report::Commit(CommitEvent::BatchClosed { batch, records, .. }) => node.close(batch, records),
-            Report::Commit(CommitEvent::Step { step, batch, .. }) => node.step(step, batch),
-            Report::Commit(CommitEvent::BatchDurable { batch }) => node.durable(batch),
+            Report::Commit(CommitEvent::BatchClosed { batch, records, .. }) => {
+                node.note_closed(batch, records)
+            }
+            Report::Commit(CommitEvent::Step { step, batch, .. }) => node.note_step(step, batch),
+            Report::Commit(CommitEvent::BatchDurable { batch }) => node.note_durable(batch),
             Report::Commit(CommitEvent::Released { .. }) => node.unreleased = None,
-            Report::Commit(CommitEvent::BatchFailed { batch, .. }) => node.failed(batch),
+            Report::Commit(CommitEvent::BatchFailed { batch, .. }) => node.note_failed(batch),
             _ => {}
         }
     }
 }
 
 impl NodeBatches {
-    /// A transition and its commit step both report this, so the counts in `Roles` show only whether a role
-    /// is present.
-    fn gather(&mut self, batch: BatchNumber, more: Roles) {
+    /// Adds roles to the gathering batch. A transition and its commit step both report them, so the counts in
+    /// `Roles` show only whether a role is present.
+    fn note_gathering(&mut self, batch: BatchNumber, added_roles: Roles) {
         match &mut self.gathering {
             Some((gathering, roles)) if *gathering == batch => {
-                roles.leases = roles.leases.saturating_add(more.leases);
-                roles.windows = roles.windows.saturating_add(more.windows);
+                roles.leases = roles.leases.saturating_add(added_roles.leases);
+                roles.windows = roles.windows.saturating_add(added_roles.windows);
             }
-            gathering => *gathering = Some((batch, more)),
+            gathering => *gathering = Some((batch, added_roles)),
         }
     }
 
-    fn close(&mut self, batch: BatchNumber, records: &[(RecordName, Option<u32>)]) {
+    /// Starts writing a batch. Each record comes with its size in bytes, or `None` if it is removed.
+    fn note_closed(&mut self, batch: BatchNumber, records: &[(RecordName, Option<u32>)]) {
         let gathered = self.gathering.take_if(|(gathering, _)| *gathering == batch);
         let roles = gathered.map(|(_, roles)| roles).unwrap_or_default();
         self.records.clear();
@@ -126,19 +136,20 @@ impl NodeBatches {
         self.closed += 1;
     }
 
-    fn step(&mut self, step: Step, batch: BatchNumber) {
+    fn note_step(&mut self, step: Step, batch: BatchNumber) {
         if let Some(writing) = self.writing.as_mut().filter(|writing| writing.batch == batch) {
             match step {
                 Step::TemporaryFlushed => writing.flushed += 1,
                 Step::Renamed => writing.renamed += 1,
-                Step::BeforeRelease => self.durable(batch),
+                Step::BeforeRelease => self.note_durable(batch),
                 _ => {}
             }
         }
     }
 
-    /// Both `BatchDurable` and the step `BeforeRelease` report this. The second call does nothing.
-    fn durable(&mut self, batch: BatchNumber) {
+    /// Ends the writing of a batch. Both `BatchDurable` and the step `BeforeRelease` report this, and the
+    /// second call does nothing.
+    fn note_durable(&mut self, batch: BatchNumber) {
         if let Some(written) = self.writing.take_if(|writing| writing.batch == batch) {
             self.unreleased = Some(written.roles);
             self.closed = self.closed.saturating_sub(1);
@@ -146,9 +157,11 @@ impl NodeBatches {
     }
 
     /// A failure is reported after the rollback, which also discards the gathering batch.
-    fn failed(&mut self, batch: BatchNumber) {
+    fn note_failed(&mut self, batch: BatchNumber) {
         self.failed_with_another = self.gathering.take().is_some();
-        if self.writing.take_if(|writing| writing.batch == batch).is_none() {
+        let failed_write = self.writing.take_if(|writing| writing.batch == batch);
+        if failed_write.is_none() {
+            // The records are those of another batch.
             self.records.clear();
         }
         self.closed = self.closed.saturating_sub(1);

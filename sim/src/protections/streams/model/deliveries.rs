@@ -1,7 +1,7 @@
 //! Follows each message through senders, relays and carriers, for the common delivery accounting.
 //!
-//! No event reports the messages that a crashed node held, so this module tracks who holds each one. It reads only events
-//! that the world observed.
+//! No event reports the messages that a crashed node held, so this module tracks who holds each one. It reads
+//! only events that the world observed.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::deliveries::*;
@@ -33,10 +33,11 @@ enum Stage {
 struct MessageState {
     stage: Stage,
     /// Whether `holder` still has it in memory, so that a crash would lose it.
-    held: bool,
+    is_in_memory: bool,
     /// Whether a carrier stores it as mail.
-    stored: bool,
-    /// Whether it was dispatched after a replayed chunk had completed it. That event does not name the message.
+    is_stored_as_mail: bool,
+    /// Whether it was dispatched after a replayed chunk had completed it. That event does not name the
+    /// message.
     completed_by_replay: bool,
     /// Whether one of its own chunks completed it.
     reassembled: bool,
@@ -45,34 +46,36 @@ struct MessageState {
     /// The node that holds it at the stages `Sender` and `Receiver`, or that first dispatched it at
     /// `Dispatched`.
     holder: NodeId,
-    life: Life,
+    /// The incarnation of `holder` at that time.
+    holder_life: Life,
 }
 
 /// The delivery state of every message of one plan.
 #[derive(Clone, Debug)]
 pub struct Deliveries {
-    fates: PerMessage<MessageState>,
+    messages: PerMessage<MessageState>,
     /// Each node's current incarnation, or `None` while it is down.
     incarnations: PerNode<Option<Life>>,
     /// The message of each transaction, if the plan has chunks.
-    by_digest: Option<BTreeMap<Digest, MessageId>>,
+    message_by_digest: Option<BTreeMap<Digest, MessageId>>,
 }
 
 impl Deliveries {
     /// Creates an entry for each message in the bursts of `plan`.
     pub fn new(plan: &Plan) -> Self {
-        let mut fates = PerMessage::default();
+        let mut messages = PerMessage::default();
         for action in &plan.actions {
             if let Act::Send(burst) = &action.act
                 && let Some(last) = burst.count.checked_sub(1)
             {
-                fates.entry(MessageId { action: action.id, ordinal: last });
+                // Creating the last entry of a burst also creates the earlier ones.
+                messages.entry(MessageId { action: action.id, ordinal: last });
             }
         }
         Self {
-            fates,
+            messages,
             incarnations: PerNode::default(),
-            by_digest: plan.config.links.chunks.map(|_| BTreeMap::new()),
+            message_by_digest: plan.config.links.chunks.map(|_| BTreeMap::new()),
         }
     }
 
@@ -85,7 +88,7 @@ impl Deliveries {
             Event::World(World::Died { node, .. }) => *self.incarnations.at(node) = None,
             Event::World(World::Intended { message, node, .. }) => {
                 // A closed loop sends more messages than its action's `count`.
-                self.fates.entry(message);
+                self.messages.entry(message);
                 self.advance(Some(message), Stage::Sender, node, self.life(node));
             }
             Event::Seen(Observed::ReserveAnswered { message, node, life, .. })
@@ -96,16 +99,17 @@ impl Deliveries {
             Event::World(World::FrameSent { message, from, .. }) => {
                 self.advance(message, Stage::Network, from, None);
             }
-            Event::World(World::FrameLost { message, cause, .. }) => self.lost(message, cause),
+            Event::World(World::FrameLost { message, cause, .. }) => self.note_loss(message, cause),
             Event::World(World::FrameDelivered { message, to, .. }) => {
                 self.advance(message, Stage::Receiver, to, self.life(to));
             }
             Event::Seen(Observed::Relayed { message, node, .. }) => {
                 // The relay has forwarded its copy, which is in flight again.
-                let at_relay =
-                    |fate: &&mut MessageState| fate.stage == Stage::Receiver && fate.holder == node;
-                if let Some(fate) = self.state_mut(message).filter(at_relay) {
-                    fate.stage = Stage::Network;
+                if let Some(state) = self.state_mut(message)
+                    && state.stage == Stage::Receiver
+                    && state.holder == node
+                {
+                    state.stage = Stage::Network;
                 }
             }
             Event::Seen(Observed::Unverified { message, .. }) => self.discard(message, LossCause::UNVERIFIED),
@@ -126,29 +130,31 @@ impl Deliveries {
                 self.discard(message, LossCause::DROP_AFTER_ADMISSION);
             }
             Event::Seen(Observed::Link { event: LinkEvent::Chunk { message, outcome, .. }, .. }) => {
-                self.chunk(message, outcome);
+                self.note_chunk(message, outcome);
             }
-            Event::Seen(Observed::Mail { message, step, .. }) => self.mail(message, step),
+            Event::Seen(Observed::Mail { message, step, .. }) => self.note_mail_step(message, step),
             Event::Seen(Observed::Dispatched { message, node, life, .. }) => {
                 self.advance(message, Stage::Dispatched, node, Some(life));
-                return self.state_mut(message).is_some_and(|fate| fate.reported.dispatch());
+                return self.state_mut(message).is_some_and(|state| state.reported.dispatch());
             }
             _ => {}
         }
         false
     }
 
+    /// Notices a dispatch of a message that a replayed chunk completed. That event does not name the message,
+    /// so it is looked up by the digest that was recorded when its transaction left the sender (`Exposed`).
     #[inline]
     fn follow_replayed_chunks(&mut self, event: &Event<'_>) {
-        let Some(by_digest) = &mut self.by_digest else { return };
+        let Some(message_by_digest) = &mut self.message_by_digest else { return };
         match event {
             Event::Seen(Observed::Exposed { message, transaction, .. }) => {
-                by_digest.insert(transaction.digest, *message);
+                message_by_digest.insert(transaction.digest, *message);
             }
             Event::Seen(Observed::Dispatched { message: None, transaction, .. }) => {
-                let message = by_digest.get(&transaction.digest).copied();
-                if let Some(fate) = self.state_mut(message) {
-                    fate.completed_by_replay = true;
+                let message = message_by_digest.get(&transaction.digest).copied();
+                if let Some(state) = self.state_mut(message) {
+                    state.completed_by_replay = true;
                 }
             }
             _ => {}
@@ -157,8 +163,8 @@ impl Deliveries {
 
     /// The node and incarnation that first dispatched the message, if any.
     pub fn dispatched_by(&self, message: MessageId) -> Option<(NodeId, Life)> {
-        let fate = self.fates.get(message)?;
-        (fate.stage == Stage::Dispatched).then_some((fate.holder, fate.life))
+        let state = self.messages.get(message)?;
+        (state.stage == Stage::Dispatched).then_some((state.holder, state.holder_life))
     }
 
     /// The node's current incarnation, or `None` while it is down.
@@ -169,12 +175,12 @@ impl Deliveries {
 
     /// What became of one message if the run ended now.
     pub fn ending(&self, message: MessageId) -> DeliveryStatus {
-        self.fates.get(message).map_or(DeliveryStatus::NotIntended, |fate| self.ending_of(fate))
+        self.messages.get(message).map_or(DeliveryStatus::NotIntended, |state| self.status_of(state))
     }
 
     /// Every message with its ending if the run ended now, in the order of the plan.
     pub fn endings(&self) -> impl Iterator<Item = (MessageId, DeliveryStatus)> + '_ {
-        self.fates.iter().map(|(message, fate)| (message, self.ending_of(fate)))
+        self.messages.iter().map(|(message, state)| (message, self.status_of(state)))
     }
 
     /// The number of dispatched messages, and the number of lost messages by cause. Messages without a known
@@ -183,69 +189,78 @@ impl Deliveries {
         tally(self.endings().map(|(_, ending)| ending))
     }
 
-    fn ending_of(&self, fate: &MessageState) -> DeliveryStatus {
-        let holder_crashed = || fate.held && self.life(fate.holder) != Some(fate.life);
-        let mut ending = match fate.stage {
+    /// Derives the status from the stage, from crashes of the holder, and from the reported losses.
+    fn status_of(&self, state: &MessageState) -> DeliveryStatus {
+        let holder_crashed = || state.is_in_memory && self.life(state.holder) != Some(state.holder_life);
+        let mut status = match state.stage {
             Stage::Unknown => return DeliveryStatus::NotIntended,
             Stage::Dispatched => return DeliveryStatus::Dispatched,
-            _ if fate.stored => return DeliveryStatus::Held,
+            _ if state.is_stored_as_mail => return DeliveryStatus::Held,
             Stage::Sender if holder_crashed() => DeliveryStatus::Lost(LossCause::SENDER_CRASH),
             Stage::Receiver if holder_crashed() => DeliveryStatus::Lost(LossCause::RECEIVER_CRASH),
             Stage::Sender | Stage::Receiver | Stage::Network => DeliveryStatus::Unexplained,
         };
-        if let DeliveryStatus::Lost(cause) = fate.reported {
-            ending.lose(cause);
+        if let DeliveryStatus::Lost(cause) = state.reported {
+            status.lose(cause);
         }
-        if ending == DeliveryStatus::Unexplained && fate.completed_by_replay {
+        if status == DeliveryStatus::Unexplained && state.completed_by_replay {
             DeliveryStatus::Dispatched
         } else {
-            ending
+            status
         }
     }
 
     #[inline]
     fn state_mut(&mut self, message: Option<MessageId>) -> Option<&mut MessageState> {
-        self.fates.get_mut(message?)
+        self.messages.get_mut(message?)
     }
 
-    /// Records that a copy reached a stage, unless another copy is already further along.
+    /// Records that a copy reached a stage at `node`, unless another copy is already further along. `life` is
+    /// the incarnation of `node`, and does not matter at the stage `Network`.
     #[inline]
     fn advance(&mut self, message: Option<MessageId>, stage: Stage, node: NodeId, life: Option<Life>) {
-        if let Some(fate) = self.state_mut(message)
-            && fate.stage <= stage
-            && fate.stage != Stage::Dispatched
+        if let Some(state) = self.state_mut(message)
+            && state.stage <= stage
+            && state.stage != Stage::Dispatched
         {
-            *fate = MessageState { stage, held: true, holder: node, life: life.unwrap_or_default(), ..*fate };
+            *state = MessageState {
+                stage,
+                is_in_memory: true,
+                holder: node,
+                holder_life: life.unwrap_or_default(),
+                ..*state
+            };
         }
     }
 
-    /// If an attacker's copy of a chunk completes the message first, the original is rejected as a replay by reassembly.
-    fn chunk(&mut self, message: Option<MessageId>, outcome: &str) {
-        let Some(fate) = self.state_mut(message) else { return };
-        fate.reassembled |= outcome == CHUNK_COMPLETES;
-        if outcome == CHUNK_AFTER_COMPLETION && !fate.reassembled {
+    /// Records the outcome of one of the message's own chunks. If an attacker's copy of a chunk completes the
+    /// message first, reassembly rejects the original as a replay.
+    fn note_chunk(&mut self, message: Option<MessageId>, outcome: &str) {
+        let Some(state) = self.state_mut(message) else { return };
+        state.reassembled |= outcome == CHUNK_COMPLETES;
+        if outcome == CHUNK_AFTER_COMPLETION && !state.reassembled {
             self.discard(message, LossCause::VERDICT);
         }
     }
 
     /// Records that carriers have started or stopped storing the message.
-    fn mail(&mut self, message: Option<MessageId>, step: MailStep) {
-        let Some(fate) = self.state_mut(message) else { return };
+    fn note_mail_step(&mut self, message: Option<MessageId>, step: MailStep) {
+        let Some(state) = self.state_mut(message) else { return };
         match step {
-            MailStep::Held { .. } if fate.stage != Stage::Dispatched => {
-                fate.stage = Stage::Network;
-                fate.held = false;
-                fate.stored = true;
+            MailStep::Held { .. } if state.stage != Stage::Dispatched => {
+                state.stage = Stage::Network;
+                state.is_in_memory = false;
+                state.is_stored_as_mail = true;
             }
             MailStep::Gone { why } => {
-                fate.stored = false;
+                state.is_stored_as_mail = false;
                 let cause = match why {
                     MailGone::Fetched => return,
                     MailGone::PushedOut => LossCause::PUSHED_OUT,
                     MailGone::Expired => LossCause::MAIL_EXPIRED,
                     MailGone::LostEverywhere | MailGone::CarrierLost => LossCause::LOST_AT_CARRIERS,
                 };
-                self.lost(message, cause);
+                self.note_loss(message, cause);
             }
             _ => {}
         }
@@ -253,15 +268,15 @@ impl Deliveries {
 
     /// Records that the holder has discarded its copy.
     fn discard(&mut self, message: Option<MessageId>, cause: LossCause) {
-        if let Some(fate) = self.state_mut(message) {
-            fate.held = false;
+        if let Some(state) = self.state_mut(message) {
+            state.is_in_memory = false;
         }
-        self.lost(message, cause);
+        self.note_loss(message, cause);
     }
 
-    fn lost(&mut self, message: Option<MessageId>, cause: LossCause) {
-        if let Some(fate) = self.state_mut(message) {
-            fate.reported.lose(cause);
+    fn note_loss(&mut self, message: Option<MessageId>, cause: LossCause) {
+        if let Some(state) = self.state_mut(message) {
+            state.reported.lose(cause);
         }
     }
 }

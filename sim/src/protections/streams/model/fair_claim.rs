@@ -1,5 +1,9 @@
 //! Checks each slot's fair share of the pool (its *claim*) against the bounds of the slot model.
 //!
+//! The slot model knows only which streams are *certainly* charged to an introducer (`surely`) and which are
+//! *possibly* charged (`at_most`). One check here finds a stream that should have been refused, and the other
+//! finds a refusal that was wrong.
+//!
 //! Both checks are conservative. A claim counts as used up only if the streams certainly charged before the
 //! arrival fill it. A refusal counts as wrong only if all possibly charged streams leave the slot within its
 //! claim, and leave room in the pool and the table.
@@ -30,8 +34,8 @@ impl fmt::Display for OverClaim {
     }
 }
 
-/// The specified claim of each of `claimants` slots: an even share of the pool, rounded up. The engine's own arithmetic is what
-/// is being checked, so it is not called here.
+/// The specified claim of each of `claimants` slots: an even share of the pool, rounded up. The engine's own
+/// arithmetic is what is being checked, so it is not called here.
 pub(crate) fn fair_share(limits: &SlotLimits, claimants: u32) -> u32 {
     limits.pool.div_ceil(claimants)
 }
@@ -57,19 +61,21 @@ impl ReferenceSlots {
     /// restart a spent one.
     pub(crate) fn over_claim(&mut self, introducer: Introducer, limits: &SlotLimits) -> Option<OverClaim> {
         let floor = floor_of(introducer, limits)?;
-        self.settle();
+        self.drop_spent_from_certain();
         let certain = self.surely();
         let charged = certain.get(&introducer).copied().unwrap_or(0);
         if charged < floor {
             return None;
         }
-        let above = |(introducer, charged): &(&Introducer, &u64)| {
+        let is_above_floor = |(introducer, charged): &(&Introducer, &u64)| {
             floor_of(**introducer, limits).is_some_and(|floor| **charged > floor)
         };
-        let over_floor = certain.iter().filter(above).count() + usize::from(charged == floor);
+        // An introducer that is exactly at its floor would go above it with the new stream.
+        let over_floor = certain.iter().filter(is_above_floor).count() + usize::from(charged == floor);
         let over_floor = u32::try_from(over_floor).expect("slots have 16 bits");
         let claim = fair_share(limits, over_floor);
-        (charged - floor >= claim.into()).then_some(OverClaim { introducer, charged, over_floor, claim })
+        let is_used_up = charged - floor >= claim.into();
+        is_used_up.then_some(OverClaim { introducer, charged, over_floor, claim })
     }
 
     /// Describes the introducer's usage if a refusal was wrong: the introducer was certainly within its
@@ -80,28 +86,33 @@ impl ReferenceSlots {
         limits: &SlotLimits,
         capacity: u64,
     ) -> Option<String> {
-        let RefusedNew { introducer, most, .. } = *refused;
+        let RefusedNew { introducer, most: max_charged, .. } = *refused;
         let floor = floor_of(introducer, limits)?;
-        let above = most.saturating_sub(floor);
-        // The largest claim is the whole pool. If streams have moved since the refusal, the charges at that
-        // time are unknown.
-        if above >= limits.pool.into() || capacity < sum_of_shares(limits) || refused.moved > 0 {
+        let max_pool_use = max_charged.saturating_sub(floor);
+        // The largest possible claim is the whole pool.
+        let may_fill_pool = max_pool_use >= limits.pool.into();
+        let is_table_too_small = capacity < sum_of_shares(limits);
+        // If streams have changed introducer since the refusal, the charges at that time are unknown.
+        let are_charges_unknown = refused.moved > 0;
+        if may_fill_pool || is_table_too_small || are_charges_unknown {
             return None;
         }
-        let mut over_floor = 0;
+        // Upper bounds over all introducers.
+        let mut claimants = 0;
         let mut pooled = 0;
         let mut total = 0;
-        for (introducer, most) in self.at_most() {
-            total += most;
-            let above = floor_of(introducer, limits).map_or(0, |floor| most.saturating_sub(floor));
-            over_floor += u32::from(above > 0);
-            pooled += above;
+        for (other, charged) in self.at_most() {
+            total += charged;
+            let pool_use = floor_of(other, limits).map_or(0, |floor| charged.saturating_sub(floor));
+            claimants += u32::from(pool_use > 0);
+            pooled += pool_use;
         }
-        let claim = fair_share(limits, over_floor + u32::from(most <= floor));
-        let is_wrong = above < claim.into() && pooled < limits.pool.into() && total < capacity;
+        // The new stream would make its introducer a claimant, if it is not one yet.
+        let claim = fair_share(limits, claimants + u32::from(max_charged <= floor));
+        let is_wrong = max_pool_use < claim.into() && pooled < limits.pool.into() && total < capacity;
         is_wrong.then(|| {
             format!(
-                "{introducer}, which had at most {most} streams: its fair share was at least {claim} above its floor, and at most {pooled} streams of the pool were in use"
+                "{introducer}, which had at most {max_charged} streams: its fair share was at least {claim} above its floor, and at most {pooled} streams of the pool were in use"
             )
         })
     }

@@ -96,14 +96,20 @@ struct EventIndices {
 /// The indices assigned so far, and those that the current event refers to.
 #[derive(Debug, Default)]
 pub struct Interner {
+    /// The key of each stream, by its number.
     streams: IndexSet<StreamKey, FxBuildHasher>,
+    /// The numbers for the record that a node has of a stream in a table.
     records: FxHashMap<(NodeId, Table, StreamKey), (StreamNumber, RecordNumber)>,
-    names: Vec<RecordName>,
-    identities: Vec<(Table, StreamNumber)>,
+    /// The file name of each record, by its number.
+    record_names: Vec<RecordName>,
+    /// The table and stream of each record, by its number.
+    record_identities: Vec<(Table, StreamNumber)>,
     receiver_records: PerNode<Vec<(RecordNumber, StreamNumber)>>,
-    by_name: FxHashMap<(NodeId, RecordName), RecordNumber>,
+    records_by_name: FxHashMap<(NodeId, RecordName), RecordNumber>,
+    /// The numbers for each transaction, by its receiver and digest.
     transactions: FxHashMap<(NodeId, DigestKey), (StreamNumber, RecordNumber, TransactionNumber)>,
-    named: EventIndices,
+    /// What the current event refers to.
+    current: EventIndices,
 }
 
 impl Interner {
@@ -116,19 +122,21 @@ impl Interner {
     /// Assigns indices to what the event refers to, and makes them current until the next event.
     #[inline]
     pub(crate) fn event(&mut self, event: &Event<'_>) {
-        self.named = match event {
+        self.current = match event {
             Event::Seen(Observed::Arrived { node, transaction, .. })
             | Event::Seen(Observed::Answered { node, transaction, .. })
             | Event::Seen(Observed::AdmissionAbandoned { node, transaction, .. })
             | Event::Seen(Observed::Dispatched { node, transaction, .. })
-            | Event::Seen(Observed::Mail { node, transaction, .. }) => self.received(*node, transaction),
+            | Event::Seen(Observed::Mail { node, transaction, .. }) => {
+                self.intern_transaction(*node, transaction)
+            }
             Event::Seen(Observed::Exposed { node, transaction, .. }) => {
-                self.of_record(*node, Table::Sender, &transaction.stream)
+                self.record_indices(*node, Table::Sender, &transaction.stream)
             }
             Event::Engine { node, event: Report::Own(event), .. } => match event {
-                EngineEvent::Retired { stream, .. } => self.of_record(*node, Table::Receiver, stream),
+                EngineEvent::Retired { stream, .. } => self.record_indices(*node, Table::Receiver, stream),
                 EngineEvent::Transition { stream, decision: Decision::Reserved { .. }, .. } => {
-                    self.of_record(*node, Table::Sender, stream)
+                    self.record_indices(*node, Table::Sender, stream)
                 }
                 _ => EventIndices::default(),
             },
@@ -136,12 +144,13 @@ impl Interner {
         };
     }
 
-    /// The run has ended, so there is no current event.
+    /// Clears the current indices when the run ends.
     pub(crate) fn forget_event(&mut self) {
-        self.named = EventIndices::default();
+        self.current = EventIndices::default();
     }
 
-    fn received(&mut self, node: NodeId, transaction: &Transaction) -> EventIndices {
+    /// Returns the indices of a transaction that `node` has received, and assigns them if it is new.
+    fn intern_transaction(&mut self, node: NodeId, transaction: &Transaction) -> EventIndices {
         let key = (node, DigestKey::of(&transaction.digest));
         let (stream, record, transaction) = self.transactions.get(&key).copied().unwrap_or_else(|| {
             let (stream, record) = self.intern_record(node, Table::Receiver, &transaction.stream);
@@ -152,11 +161,13 @@ impl Interner {
         EventIndices { stream: Some(stream), record: Some(record), transaction: Some(transaction) }
     }
 
-    fn of_record(&mut self, node: NodeId, table: Table, key: &StreamKey) -> EventIndices {
+    fn record_indices(&mut self, node: NodeId, table: Table, key: &StreamKey) -> EventIndices {
         let (stream, record) = self.intern_record(node, table, key);
         EventIndices { stream: Some(stream), record: Some(record), transaction: None }
     }
 
+    /// Returns the numbers of a stream and of its record in the node's table, and assigns them if they are
+    /// new.
     pub(super) fn intern_record(
         &mut self,
         node: NodeId,
@@ -164,12 +175,13 @@ impl Interner {
         key: &StreamKey,
     ) -> (StreamNumber, RecordNumber) {
         *self.records.entry((node, table, *key)).or_insert_with(|| {
-            let stream = StreamNumber::nth(self.streams.insert_full(*key).0);
-            let record = RecordNumber::nth(self.names.len());
+            let (stream_index, _) = self.streams.insert_full(*key);
+            let stream = StreamNumber::nth(stream_index);
+            let record = RecordNumber::nth(self.record_names.len());
             let name = record_name_of(table, key);
-            self.names.push(name);
-            self.identities.push((table, stream));
-            self.by_name.insert((node, name), record);
+            self.record_names.push(name);
+            self.record_identities.push((table, stream));
+            self.records_by_name.insert((node, name), record);
             if table == Table::Receiver {
                 self.receiver_records.at(node).push((record, stream));
             }
@@ -182,36 +194,37 @@ impl Interner {
     /// # Panics
     /// If the event names no stream. [`Interner::record`] and [`Interner::transaction`] panic likewise.
     pub fn stream(&self) -> StreamNumber {
-        self.named.stream.expect("the event names a stream")
+        self.current.stream.expect("the event names a stream")
     }
 
     /// The record that the event names.
     pub fn record(&self) -> RecordNumber {
-        self.named.record.expect("the event names a record")
+        self.current.record.expect("the event names a record")
     }
 
     /// The transaction that the event names, at the node that receives it.
     pub fn transaction(&self) -> TransactionNumber {
-        self.named.transaction.expect("the event names a transaction at its receiver")
+        self.current.transaction.expect("the event names a transaction at its receiver")
     }
 
     /// The name of a record's file.
     pub fn name(&self, record: RecordNumber) -> RecordName {
-        self.names[record.index()]
+        self.record_names[record.index()]
     }
 
     /// The record of this name, if an event has named its stream.
     pub fn of_name(&self, node: NodeId, name: RecordName) -> Option<RecordNumber> {
-        self.by_name.get(&(node, name)).copied()
+        self.records_by_name.get(&(node, name)).copied()
     }
 
+    /// The table and stream that a record belongs to.
     pub(crate) fn identity(&self, record: RecordNumber) -> (Table, StreamNumber) {
-        self.identities[record.index()]
+        self.record_identities[record.index()]
     }
 
     /// The record that the event names, if any.
     pub(crate) fn named_record(&self) -> Option<RecordName> {
-        self.named.record.map(|record| self.name(record))
+        self.current.record.map(|record| self.name(record))
     }
 
     /// The transaction with this digest, if it has arrived at the node.

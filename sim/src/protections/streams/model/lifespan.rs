@@ -12,7 +12,8 @@ pub const CLOCK_TOLERANCE_MS: u64 = 3_000;
 /// How long mail may wait in a relay inbox, in milliseconds.
 pub const RELAY_INBOX_MAX_MS: u64 = 604_800_000;
 
-/// The last instant at which a transaction can be delivered by a clock up to the tolerance behind.
+/// The transaction's *spent time*: the last instant at which a node whose clock is behind by the tolerance
+/// can still deliver it. An application message may also wait as mail, which extends this.
 pub const fn spent(transaction: &Transaction) -> WallMs {
     let spent = transaction.expires.plus_ms(CLOCK_TOLERANCE_MS);
     match transaction.stream.class {
@@ -24,58 +25,62 @@ pub const fn spent(transaction: &Transaction) -> WallMs {
 /// Each node's clock readings at admissions, and the spent time of each receiver record.
 #[derive(Debug, Default)]
 pub struct Lifespans {
-    latest: PerNode<WallMs>,
-    latest_since_boot: PerNode<WallMs>,
+    /// Each node's highest clock reading at any admission.
+    highest_clock: PerNode<WallMs>,
+    /// The same for the node's current incarnation only.
+    highest_clock_since_boot: PerNode<WallMs>,
     /// The spent time of each receiver record, according to the admissions answered so far.
     spent_times: DenseMap<RecordNumber, Option<WallMs>>,
     /// The spent time of each transaction's record when the transaction first arrived.
-    at_arrival: DenseMap<TransactionNumber, Option<WallMs>>,
+    spent_at_arrival: DenseMap<TransactionNumber, Option<WallMs>>,
 }
 
 impl Lifespans {
     /// Records the node's wall clock at an admission.
     #[inline]
     pub fn arrived(&mut self, node: NodeId, wall: WallMs) {
-        for latest in [self.latest.at(node), self.latest_since_boot.at(node)] {
+        for latest in [self.highest_clock.at(node), self.highest_clock_since_boot.at(node)] {
             *latest = wall.max(*latest);
         }
     }
 
     pub(crate) fn booted(&mut self, node: NodeId) {
-        *self.latest_since_boot.at(node) = WallMs::default();
+        *self.highest_clock_since_boot.at(node) = WallMs::default();
     }
 
     /// The latest reading at an admission of the node's current incarnation.
     pub(crate) fn latest_since_boot(&self, node: NodeId) -> WallMs {
-        self.latest_since_boot.get(node).copied().unwrap_or_default()
+        self.highest_clock_since_boot.get(node).copied().unwrap_or_default()
     }
 
     /// Extends the spent time of `record` to cover an accepted transaction.
     #[inline]
     pub fn accepted(&mut self, record: RecordNumber, transaction: &Transaction) {
-        let until = self.spent_times.at(record);
-        *until = (*until).max(Some(spent(transaction)));
+        let spent_time = self.spent_times.at(record);
+        *spent_time = (*spent_time).max(Some(spent(transaction)));
     }
 
-    /// A fault has changed the record. `spent` is from the version that was restored, if any.
+    /// Replaces the spent time of a record that a fault has changed with that of the restored version, if
+    /// any.
     pub(super) fn restore(&mut self, record: RecordNumber, spent: Option<WallMs>) {
         *self.spent_times.at(record) = spent;
     }
 
+    /// Remembers the record's current spent time for `transaction`, unless an earlier arrival has done so.
     pub(crate) fn note_arrival(&mut self, transaction: TransactionNumber, record: RecordNumber) {
         let spent = self.of(record);
-        let noted = self.at_arrival.at(transaction);
-        *noted = noted.or(spent);
+        let first_noted = self.spent_at_arrival.at(transaction);
+        *first_noted = first_noted.or(spent);
     }
 
     /// When the transaction's record was due to be spent at the transaction's arrival.
     pub(crate) fn at_arrival(&self, transaction: TransactionNumber) -> Option<WallMs> {
-        self.at_arrival.get(transaction).copied().flatten()
+        self.spent_at_arrival.get(transaction).copied().flatten()
     }
 
     /// The node's highest wall clock reading at any admission.
     pub fn latest(&self, node: NodeId) -> WallMs {
-        self.latest.get(node).copied().unwrap_or_default()
+        self.highest_clock.get(node).copied().unwrap_or_default()
     }
 
     /// Whether the node's clock was past this instant at an admission.
@@ -100,6 +105,7 @@ mod tests {
     use crate::protections::streams::invariants::fake::transaction;
 
     fn expiring(class: Class, expires: u64) -> Transaction {
+        // Only the class and the expiry matter.
         let mut transaction = transaction(1, 3, 0, 0);
         transaction.stream.class = class;
         transaction.expires = WallMs(expires);
@@ -108,6 +114,7 @@ mod tests {
 
     #[test]
     fn application_transactions_are_spent_seven_days_later() {
+        // The tolerance adds 3 s. Mail adds 7 days and the tolerance again.
         for class in [Class::Control, Class::Storage, Class::E2e] {
             assert_eq!(spent(&expiring(class, 1_000)), WallMs(4_000));
         }
@@ -120,15 +127,18 @@ mod tests {
         let mut lifespans = Lifespans::default();
         let known = RecordNumber(1);
         let unknown = RecordNumber(2);
+        // The later expiry counts, so the record is spent at 2,000 + 3,000 ms.
         lifespans.accepted(known, &expiring(Class::E2e, 2_000));
         lifespans.accepted(known, &expiring(Class::E2e, 1_000));
         assert!(!lifespans.may_be_retired(node, Some(unknown)), "no clock was read");
+        // Setting the clock back to 1 ms cannot undo a retirement.
         for (wall, retired) in [(5_000, false), (5_001, true), (1, true)] {
             lifespans.arrived(node, WallMs(wall));
             assert_eq!(lifespans.may_be_retired(node, Some(known)), retired, "{wall}");
         }
         assert!(lifespans.may_be_retired(node, Some(unknown)), "its contents are unknown");
         assert!(lifespans.may_be_retired(node, None), "no event has named the record");
+        // A new transaction moves the spent time past the clock again.
         lifespans.accepted(known, &expiring(Class::E2e, 9_000));
         assert!(!lifespans.may_be_retired(node, Some(known)));
         assert!(!lifespans.may_be_retired(NodeId(4), Some(known)), "another node, another clock");

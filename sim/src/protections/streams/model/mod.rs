@@ -1,8 +1,11 @@
 //! State that is derived from events once and shared by all monitors.
 //!
 //! Batches and quotas come from the engine's reports, so outcome invariants must not use them. Everything
-//! else comes from observed events and from what each open has read. Charges and arrivals exclude link-local windows, which are
-//! never stored.
+//! else comes from observed events and from what each open has read. Charges and arrivals exclude link-local
+//! windows, which are never stored.
+//!
+//! For each event, `SharedModel::before` runs first, then the monitors, then `SharedModel::after`. A *store
+//! act* is a fault that edits a node's store, and a *bad record* is one that an open could not restore.
 
 pub mod batches;
 pub mod deliveries;
@@ -85,9 +88,13 @@ pub struct SharedModel {
     pub slots: PerNode<ReferenceSlots>,
     /// What each node's current admission must be charged, according to the wire.
     pub(super) due_charges: PerNode<Option<DueCharge>>,
+    /// Bounds on the growth of each node's store.
     pub(super) budget: StoreBudget,
+    /// The nodes that have signed in each stream.
     pub(super) signers: Signers,
+    /// What each node found when it last opened its store.
     stores: PerNode<Store>,
+    /// The number of arrivals of each transaction, by its [`DigestKey::word`].
     arrivals: FxHashMap<u64, u32>,
 }
 
@@ -148,13 +155,15 @@ impl SharedModel {
             }
             Event::World(World::Ready { node, .. }) => self.load_store(*node, view),
             Event::World(World::FaultBegan { fault }) => {
-                if let Some(touch) = self.acts.get_mut(fault) {
-                    touch.has_begun = true;
+                if let Some(change) = self.acts.get_mut(fault) {
+                    change.has_begun = true;
                 }
                 let stall = self.fault(*fault).and_then(|fault| Stall::of(&self.plan, fault));
-                self.stalls.extend(stall.map(|stall| (*fault, stall)));
+                if let Some(stall) = stall {
+                    self.stalls.push((*fault, stall));
+                }
             }
-            Event::World(World::FaultEnded { fault }) => self.stalls.retain(|(stall, _)| stall != fault),
+            Event::World(World::FaultEnded { fault }) => self.stalls.retain(|(id, _)| id != fault),
             Event::Seen(Observed::Arrived { node, passage, .. }) => {
                 self.link = passage.link;
                 self.update_slots(*node, event);
@@ -171,39 +180,45 @@ impl SharedModel {
         }
     }
 
-    /// Restarts the models from each receiver record that a fault has touched. The others must be as the node left them.
+    /// Reads what the node's open found, and resets the lifespan, slot and custody models for each receiver
+    /// record that a fault has touched. The other records must be as the node left them, so their models are
+    /// kept.
     fn load_store(&mut self, node: NodeId, view: &dyn View) {
         let store = self.stores.at(node);
-        let disturbed = store.load(node, view);
-        if disturbed.is_empty() {
+        let touched_records = store.load(node, view);
+        if touched_records.is_empty() {
             return;
         }
-        for restored in disturbed.iter().filter_map(|name| store.open.restored.get(name)) {
+        // A restored record may belong to a stream that no event has named at this node.
+        for restored in touched_records.iter().filter_map(|name| store.open.restored.get(name)) {
             self.numbers.intern_record(node, restored.stored.table(), restored.stored.key());
         }
-        let mut streams = BTreeSet::new();
-        let mut held = BTreeSet::new();
-        for name in disturbed {
+        let mut touched_streams = BTreeSet::new();
+        let mut mail_in_custody = BTreeSet::new();
+        for name in touched_records {
             let Some(record) = self.numbers.of_name(node, name) else { continue };
             let (Table::Receiver, stream) = self.numbers.identity(record) else { continue };
+            // The introducer and spent time of the restored record. A missing or bad record has none.
             let mut charge = None;
             if let Some(Stored::Receiver { introducer, spent, custody, .. }) =
                 store.open.restored.get(&name).map(|restored| &restored.stored)
             {
                 charge = Some((*introducer, *spent));
-                held.extend(custody.iter().filter_map(|mail| self.numbers.of_digest(node, &mail.digest)));
+                mail_in_custody
+                    .extend(custody.iter().filter_map(|mail| self.numbers.of_digest(node, &mail.digest)));
             }
-            streams.insert(stream);
+            touched_streams.insert(stream);
             self.lifespans.restore(record, charge.map(|(_, spent)| spent));
             self.slots.at(node).restore(record, charge);
         }
         for (transaction, delivery) in self.custody.deliveries_mut(node) {
-            if streams.contains(&delivery.stream) {
-                delivery.restore(held.contains(transaction));
+            if touched_streams.contains(&delivery.stream) {
+                delivery.restore(mail_in_custody.contains(transaction));
             }
         }
     }
 
+    /// Passes an event to the slot model, unless it is link-local and therefore charged to no slot.
     fn update_slots(&mut self, node: NodeId, event: &Event<'_>) {
         if self.link.is_none() {
             self.told = self.slots.at(node).event(event, &self.limits, &self.numbers);
@@ -253,7 +268,8 @@ impl SharedModel {
         self.stores.get(node)?.bad.get(&record)
     }
 
-    /// Whether the node's bad records, which are charged to no slot, leave its table too small for all shares.
+    /// Whether the node's bad records, which are charged to no slot, leave its table too small for all
+    /// shares.
     pub(crate) fn is_crowded(&self, node: NodeId) -> bool {
         let bad = self.stores.get(node).map_or(0, |store| store.bad.len() as u64);
         u64::from(self.plan.config.stream_capacity) < fair_claim::sum_of_shares(&self.limits) + bad
@@ -273,14 +289,17 @@ impl SharedModel {
 
     /// The sender's stream of a message, unless its first hop depends on the ring.
     pub(crate) fn stream_of(&self, message: MessageId) -> Option<StreamKey> {
-        let (origin, burst) = self.burst(message).filter(|(_, burst)| burst.route != Route::Search)?;
+        let (origin, burst) = self.burst(message)?;
+        if burst.route == Route::Search {
+            return None;
+        }
         let accounts = self.plan.accounts();
         self.names.key(&self.plan, (accounts.of(origin), accounts.of(burst.to), burst.class))
     }
 
     /// How many of the acts that have begun were meant to reset this stream in a table of the node.
     pub fn begun_again(&self, node: NodeId, stream: &StreamKey, table: Table) -> usize {
-        self.acts.values().filter(|touch| touch.has_begun && touch.forgets(node, stream, table)).count()
+        self.acts.values().filter(|change| change.has_begun && change.forgets(node, stream, table)).count()
     }
 
     /// How often the transaction with this [`DigestKey::word`] has arrived, at any node.

@@ -30,9 +30,14 @@ impl Names {
 
     /// The stream of a class between two nodes, or `None` if either has no account of its own.
     pub fn key(&self, plan: &Plan, (origin, destination, class): StreamEndpoints) -> Option<StreamKey> {
-        let did = |node| self.0.iter().find(|(_, of)| **of == node).map(|(did, _)| *did);
+        let account_of = |node| self.0.iter().find(|(_, owner)| **owner == node).map(|(did, _)| *did);
         let network_id = NetworkId(plan.config.network_id);
-        Some(StreamKey { network_id, origin: did(origin)?, destination: did(destination)?, class })
+        Some(StreamKey {
+            network_id,
+            origin: account_of(origin)?,
+            destination: account_of(destination)?,
+            class,
+        })
     }
 
     /// The nodes and class of a stream, or `None` if either account belongs to no node.
@@ -65,8 +70,8 @@ impl DigestKey {
         Self(word(0), word(8))
     }
 
-    /// The first 64 bits of the digest, changed to 1 if they are 0. This is enough to compare the digests at
-    /// one sequence of one stream.
+    /// The first 64 bits of the digest, changed to 1 if they are 0, because windows use 0 for an empty slot.
+    /// This is enough to compare the digests at one sequence of one stream.
     #[inline]
     pub fn word(digest: &[u8; 32]) -> u64 {
         Self::of(digest).0.max(1)

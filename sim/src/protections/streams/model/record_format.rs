@@ -1,4 +1,5 @@
-//! The stored format of streams, implemented without the engine's encoder and decoder so that invariants can check them.
+//! The stored format of streams, implemented without the engine's encoder and decoder so that invariants can
+//! check them.
 //!
 //! | Part | Encoding |
 //! |---|---|
@@ -9,7 +10,7 @@
 
 use super::prelude::*;
 use super::stored_records::WINDOW_SLOTS;
-use groundhog_engine::host::observe::number;
+use groundhog_engine::host::observe::number as append_leb128;
 use groundhog_engine::identity::{Did, NetworkId};
 use groundhog_engine::streams::record::{CustodyEntry, KEY_MAX_BYTES};
 use groundhog_engine::streams::slots::SlotIndex;
@@ -34,7 +35,7 @@ const ACCOUNT_PREFIX: [u8; 3] = [42, b'0', b'x'];
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Defect {
     Undecodable,
-    /// A legacy receiver record, which ends after its window or its custody list.
+    /// A legacy receiver record, which ends after its window or its custody list and so names no introducer.
     WithoutCharge,
     InvalidWindow,
 }
@@ -56,7 +57,7 @@ fn append_hex(bytes: &[u8], out: &mut Vec<u8>) {
 
 pub fn encode_key(stream: &StreamKey) -> Vec<u8> {
     let mut key = Vec::with_capacity(KEY_MAX_BYTES);
-    number(stream.network_id.0.into(), &mut key);
+    append_leb128(stream.network_id.0.into(), &mut key);
     for account in [stream.origin, stream.destination] {
         key.extend(ACCOUNT_PREFIX);
         append_hex(&account.0, &mut key);
@@ -75,13 +76,13 @@ pub fn storage_key(table: Table, stream: &StreamKey) -> String {
 
 /// Decodes the value of a record file.
 pub fn parse(value: &[u8]) -> Result<Stored, Defect> {
-    let mut parser = Parser(value);
+    let mut parser = Parser { rest: value };
     let record = match parser.byte()? {
         SENDER_TAG => Stored::Sender { key: parser.key()?, leased: Sequence(parser.number()?) },
         RECEIVER_TAG => parser.receiver()?,
         _ => return Err(Defect::Undecodable),
     };
-    require(parser.0.is_empty(), Defect::Undecodable)?;
+    require(parser.rest.is_empty(), Defect::Undecodable)?;
     Ok(record)
 }
 
@@ -89,13 +90,15 @@ const fn require(holds: bool, defect: Defect) -> Result<(), Defect> {
     if holds { Ok(()) } else { Err(defect) }
 }
 
-/// The bytes that are still to be read.
-struct Parser<'a>(&'a [u8]);
+/// A cursor over a record. Each method consumes one field.
+struct Parser<'a> {
+    rest: &'a [u8],
+}
 
 impl Parser<'_> {
     fn bytes<const N: usize>(&mut self) -> Result<[u8; N], Defect> {
-        let (bytes, rest) = self.0.split_first_chunk().ok_or(Defect::Undecodable)?;
-        self.0 = rest;
+        let (bytes, rest) = self.rest.split_first_chunk().ok_or(Defect::Undecodable)?;
+        self.rest = rest;
         Ok(*bytes)
     }
 
@@ -103,6 +106,7 @@ impl Parser<'_> {
         self.bytes().map(|[byte]| byte)
     }
 
+    /// Reads LEB128: seven bits per byte, lowest first, with the top bit clear in the last byte.
     fn number<T: TryFrom<u128>>(&mut self) -> Result<T, Defect> {
         let mut value = 0;
         for shift in (0..u64::BITS).step_by(7) {
@@ -132,11 +136,11 @@ impl Parser<'_> {
     fn receiver(&mut self) -> Result<Stored, Defect> {
         let key = self.key()?;
         let window = self.window()?;
-        require(!self.0.is_empty(), Defect::WithoutCharge)?;
+        require(!self.rest.is_empty(), Defect::WithoutCharge)?;
         let entries: usize = self.number()?;
         require(entries <= MAX_CUSTODY_ENTRIES, Defect::Undecodable)?;
         let custody = (0..entries).map(|_| self.custody_entry()).collect::<Result<_, _>>()?;
-        require(!self.0.is_empty(), Defect::WithoutCharge)?;
+        require(!self.rest.is_empty(), Defect::WithoutCharge)?;
         Ok(Stored::Receiver {
             key,
             window,
@@ -146,7 +150,9 @@ impl Parser<'_> {
         })
     }
 
-    /// The last slot belongs to the highest sequence and must be set. Slots of negative sequences must be empty.
+    /// Reads the highest sequence and the window's slots, oldest first. Each slot is 0 if it is empty, or 1
+    /// and a digest. The last slot belongs to the highest sequence and must be set. Slots of negative
+    /// sequences must be empty.
     fn window(&mut self) -> Result<Window, Defect> {
         let high: u64 = self.number()?;
         let mut slots = [None; WINDOW_SLOTS as usize];

@@ -1,5 +1,9 @@
-//! A reference model of relay custody, built from observed events and sharing no code with the engine.
-//! Custody is unknown for mail whose result was never returned.
+//! A reference model of which mail each node has in custody, built from observed events and sharing no code
+//! with the engine.
+//!
+//! A mail enters custody when its admission is durable, and leaves when the application takes it or it is
+//! spent. If an admission is never answered or its batch fails, the mail may or may not be on disk. The model
+//! therefore distinguishes mail that is certainly held from mail that may be held.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::reference_custody::*;
@@ -64,17 +68,18 @@ impl Delivery {
     /// Whether earlier arrivals may have left it in custody in incarnation `life`, when the clock shows
     /// `now`.
     pub fn may_be_held(&self, life: Life, now: WallMs) -> bool {
-        let landed = self.failed_in.is_some_and(|failed_in| failed_in < life);
-        let entered_unseen = self.unanswered || landed;
+        let failed_batch_may_be_on_disk = self.failed_in.is_some_and(|failed_in| failed_in < life);
+        let may_have_entered_unobserved = self.unanswered || failed_batch_may_be_on_disk;
         let is_possible = match self.memory {
-            RecordState::Kept => (self.dispatched || entered_unseen) && !self.taken,
-            RecordState::Unsure => self.dispatched && !self.taken || entered_unseen,
-            RecordState::Gone => entered_unseen,
+            RecordState::Kept => (self.dispatched || may_have_entered_unobserved) && !self.taken,
+            RecordState::Unsure => (self.dispatched && !self.taken) || may_have_entered_unobserved,
+            RecordState::Gone => may_have_entered_unobserved,
         };
         is_possible && now <= self.spent
     }
 
-    /// The node has restored a record that a fault had changed. What was answered before no longer counts.
+    /// Resets the state to what the node has restored from a record that a fault had changed. Earlier answers
+    /// no longer count.
     pub(crate) const fn restore(&mut self, is_in_custody: bool) {
         self.pending = false;
         self.unanswered = false;
@@ -87,20 +92,24 @@ impl Delivery {
         }
     }
 
-    fn answered(&mut self, life: Life, answer: Answer) {
+    /// Applies the answer that incarnation `life` gave to the mail's latest arrival.
+    fn note_answer(&mut self, life: Life, answer: Answer) {
+        // An engine that is shutting down returns `Unscheduled` instead of a result.
         self.pending = matches!(answer, Answer::Unscheduled);
         match answer {
             Answer::Verdict(verdict) if verdict.dispatches() => {
                 self.dispatched = true;
                 self.unanswered = false;
                 self.failed_in = None;
+                // The mail enters custody afresh in the record that replaced the damaged one.
                 if self.memory != RecordState::Kept {
                     self.memory = RecordState::Kept;
                     self.taking = false;
                     self.taken = false;
                 }
             }
-            // Neither answer shows whether an earlier arrival entered custody.
+            // Neither a failed batch nor an unavailable record shows whether an earlier arrival entered
+            // custody.
             Answer::FailedBatch if !self.dispatched || self.memory != RecordState::Kept => {
                 self.failed_in = self.failed_in.or(Some(life))
             }
@@ -121,12 +130,14 @@ pub struct ReferenceCustody {
 }
 
 impl ReferenceCustody {
+    /// Updates the model from an arrival, an answer, or a step of the application taking mail.
     #[inline]
     pub(crate) fn observe(&mut self, event: &Event<'_>, numbers: &Interner) {
         match event {
             Event::Seen(Observed::Arrived { node, wall, transaction, passage, .. }) => {
                 if !passage.is_from_inbox() {
-                    return *self.other_way.at(numbers.transaction()) = true;
+                    *self.other_way.at(numbers.transaction()) = true;
+                    return;
                 }
                 let delivery = self.nodes.at(*node).entry(numbers.transaction()).or_insert_with(|| {
                     let stream = numbers.stream();
@@ -142,7 +153,7 @@ impl ReferenceCustody {
                 if passage.is_from_inbox() =>
             {
                 if let Some(delivery) = self.nodes.at(*node).get_mut(&numbers.transaction()) {
-                    delivery.answered(*life, *answer);
+                    delivery.note_answer(*life, *answer);
                 }
             }
             Event::Seen(Observed::Mail { node, step, .. }) => {

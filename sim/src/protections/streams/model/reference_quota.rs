@@ -2,21 +2,26 @@
 //!
 //! It follows the engine's reports of transitions and batches, but uses none of the engine's arithmetic. If
 //! it cannot determine which batch a transition waits for, its state is unknown until the node restarts.
+//!
+//! A *transition* is the engine's processing of one call, such as an admission. A *record* here is the pair
+//! of buckets of one stream. A message's limit is *delegated* if its namespace limits its own message rate:
+//! it then uses no message token, but pays a minimum number of bytes.
 
 use super::prelude::*;
 use crate::protections::streams::Quota;
-use groundhog_engine::host::observe::{TransitionNumber, number};
+use groundhog_engine::host::observe::{TransitionNumber, number as append_leb128};
 use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
 
 /// The specified minimum charge of a message whose message limit is delegated.
 const DELEGATED_MIN_CHARGE_BYTES: u64 = 16_384;
 
 /// Buckets count in billionths of a token, so a rate of one token per second adds one part per nanosecond.
-const PARTS: u128 = 1_000_000_000;
+const PARTS_PER_TOKEN: u128 = 1_000_000_000;
 
 /// The inputs of the quota for one admission. A node shows this to the checkers before the admission.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DueCharge {
+    /// The stream whose buckets are charged.
     pub payer: StreamKey,
     pub data_bytes: u64,
     pub is_delegated: bool,
@@ -49,6 +54,7 @@ pub struct ReferenceQuota {
     /// Whether a batch has failed since the last one was closed. The engine may then start a batch to rewrite
     /// the affected records without reporting it.
     is_after_failure: bool,
+    /// Whether the model has lost track of the engine's state.
     is_unknown: bool,
 }
 
@@ -63,8 +69,10 @@ impl ReferenceQuota {
                 self.unattached = Some((transition, undo));
                 return (!self.is_unknown).then_some(answer);
             }
+            // Retiring a stream removes its record, which starts a batch if none is gathering.
             Report::Own(EngineEvent::Retired { .. }) => _ = self.gathering.get_or_insert_default(),
             Report::Own(EngineEvent::Transition { transition, staged, .. }) => {
+                // `staged` is set if the transition has added a record to the gathering batch.
                 if staged.is_some() {
                     self.gathering.get_or_insert_default();
                 }
@@ -93,15 +101,18 @@ impl ReferenceQuota {
         if let Some(gathering) = &mut self.gathering {
             gathering.push(undo);
         } else if self.is_after_failure && !undo.is_empty() {
+            // The charge may wait for a batch that the engine has not reported.
             self.is_unknown = true;
         } else if let Some(in_flight) = &mut self.in_flight {
             in_flight.push(undo);
         }
     }
 
+    /// Undoes the charges of both unfinished batches, newest first.
     fn roll_back(&mut self) {
-        let undone = [self.gathering.take(), self.in_flight.take()].into_iter().flatten();
-        for (stream, buckets) in undone.flat_map(|charges| charges.into_iter().rev()).flatten() {
+        let failed_batches = [self.gathering.take(), self.in_flight.take()].into_iter().flatten();
+        let undo_logs = failed_batches.flat_map(|charges| charges.into_iter().rev());
+        for (stream, buckets) in undo_logs.flatten() {
             match buckets {
                 Some(buckets) => self.records.insert(stream, buckets),
                 None => self.records.remove(&stream),
@@ -113,76 +124,88 @@ impl ReferenceQuota {
     /// Attempts a charge, and returns its result and its undo log.
     fn try_charge(&mut self, stream: &StreamKey, charge: &QuotaCharge, limits: &Quota) -> (Refusal, UndoLog) {
         let now = charge.at.0;
-        let known = self.records.get(stream).copied();
-        let held = known.map_or_else(|| Some(full(now, limits)), |buckets| refilled(buckets, now, limits));
-        let Some(held) = held else { return (Some("quota-clock-regressed"), UndoLog::new()) };
-        let (messages, bytes) = match charge.limit {
-            MessageLimit::Enforced => (PARTS, charge.data_bytes),
+        let previous = self.records.get(stream).copied();
+        let available = match previous {
+            Some(buckets) => refilled(buckets, now, limits),
+            None => Some(full_buckets(now, limits)),
+        };
+        let Some(available) = available else { return (Some("quota-clock-regressed"), UndoLog::new()) };
+        let (message_cost, charged_bytes) = match charge.limit {
+            MessageLimit::Enforced => (PARTS_PER_TOKEN, charge.data_bytes),
             MessageLimit::Delegated => (0, charge.data_bytes.max(DELEGATED_MIN_CHARGE_BYTES)),
         };
-        let bytes = u128::from(bytes) * PARTS;
-        let refused = if held.messages < messages {
+        let byte_cost = u128::from(charged_bytes) * PARTS_PER_TOKEN;
+        let refused = if available.messages < message_cost {
             Some("message-rate-exhausted")
-        } else if held.bytes < bytes {
+        } else if available.bytes < byte_cost {
             Some("byte-rate-exhausted")
         } else {
             None
         };
         let mut undo = UndoLog::new();
-        match (known, refused) {
+        match (previous, refused) {
+            // A refused stream gets no new record.
             (None, Some(_)) => return (refused, undo),
-            (None, None) if self.of_class(stream.class).count() >= limits.records as usize => {
-                let Some(victim) = self.victim(stream.class, now, limits) else {
+            // A new record needs room in its class's table.
+            (None, None) if self.records_of_class(stream.class).count() >= limits.records as usize => {
+                let Some(evicted) = self.evictable_stream(stream.class, now, limits) else {
                     return (Some("quota-table-capacity-exhausted"), undo);
                 };
-                undo.push((victim, self.records.remove(&victim)));
+                undo.push((evicted, self.records.remove(&evicted)));
             }
             _ => {}
         }
-        undo.insert(0, (*stream, known));
-        let kept = match refused {
-            Some(_) => held,
-            None => Buckets { messages: held.messages - messages, bytes: held.bytes - bytes, ..held },
+        undo.insert(0, (*stream, previous));
+        // A refused charge still stores the refill.
+        let remaining = match refused {
+            Some(_) => available,
+            None => Buckets {
+                messages: available.messages - message_cost,
+                bytes: available.bytes - byte_cost,
+                ..available
+            },
         };
-        self.records.insert(*stream, kept);
+        self.records.insert(*stream, remaining);
         (refused, undo)
     }
 
-    fn of_class(&self, class: Class) -> impl Iterator<Item = (&StreamKey, &Buckets)> {
+    fn records_of_class(&self, class: Class) -> impl Iterator<Item = (&StreamKey, &Buckets)> {
         self.records.iter().filter(move |(stream, _)| stream.class == class)
     }
 
     /// The record to evict: the least recently refilled among those whose buckets are full by now.
-    fn victim(&self, class: Class, now: u64, limits: &Quota) -> Option<StreamKey> {
-        let is_full = |buckets: Buckets| refilled(buckets, now, limits) == Some(full(now, limits));
-        let full = self.of_class(class).filter(|(_, buckets)| is_full(**buckets));
+    fn evictable_stream(&self, class: Class, now: u64, limits: &Quota) -> Option<StreamKey> {
+        let is_full = |buckets: Buckets| refilled(buckets, now, limits) == Some(full_buckets(now, limits));
+        let full = self.records_of_class(class).filter(|(_, buckets)| is_full(**buckets));
         full.map(|(stream, buckets)| (buckets.last_refill, *stream)).min().map(|(_, stream)| stream)
     }
 }
 
-/// Does not use the engine's encoder, because a field that it omits would then be missing from both digests.
+/// Encodes a record for the state digest. It does not use the engine's encoder, because a field that the
+/// encoder omits would then be missing from both digests.
 fn digest_input(stream: &StreamKey, buckets: &Buckets) -> Vec<u8> {
     let mut input = b"q".to_vec();
-    number(stream.network_id.0.into(), &mut input);
+    append_leb128(stream.network_id.0.into(), &mut input);
     input.extend([stream.origin.0, stream.destination.0].as_flattened());
     input.push(stream.class as u8);
-    number(buckets.last_refill, &mut input);
+    append_leb128(buckets.last_refill, &mut input);
     input.extend([buckets.messages, buckets.bytes].map(u128::to_le_bytes).as_flattened());
     input
 }
 
-fn full(now: u64, limits: &Quota) -> Buckets {
-    let whole = |burst: u64| u128::from(burst) * PARTS;
-    Buckets { last_refill: now, messages: whole(limits.message_burst), bytes: whole(limits.byte_burst) }
+fn full_buckets(now: u64, limits: &Quota) -> Buckets {
+    let to_parts = |burst: u64| u128::from(burst) * PARTS_PER_TOKEN;
+    Buckets { last_refill: now, messages: to_parts(limits.message_burst), bytes: to_parts(limits.byte_burst) }
 }
 
+/// The buckets as refilled until `now`, or `None` if the clock has gone back.
 fn refilled(buckets: Buckets, now: u64, limits: &Quota) -> Option<Buckets> {
     let elapsed = u128::from(now.checked_sub(buckets.last_refill)?);
-    let full = full(now, limits);
-    let gained = |held: u128, per_s: u64| held.saturating_add(elapsed * u128::from(per_s));
+    let full = full_buckets(now, limits);
+    let after_refill = |available: u128, per_s: u64| available.saturating_add(elapsed * u128::from(per_s));
     Some(Buckets {
         last_refill: now,
-        messages: gained(buckets.messages, limits.messages_per_s).min(full.messages),
-        bytes: gained(buckets.bytes, limits.bytes_per_s).min(full.bytes),
+        messages: after_refill(buckets.messages, limits.messages_per_s).min(full.messages),
+        bytes: after_refill(buckets.bytes, limits.bytes_per_s).min(full.bytes),
     })
 }

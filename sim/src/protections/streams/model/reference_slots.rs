@@ -6,6 +6,9 @@
 //! - A stream is *certainly* charged from the answer to its first admission, until the clock at some
 //!   admission is past the spent time of everything that it accepted.
 //! - A stream is *possibly* charged from the arrival that may have started it, until long after it is spent.
+//!
+//! A *charge* is a stream that counts against its introducer's share of the table. Methods identify a stream
+//! by its index in `ReferenceSlots::streams`.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::reference_slots::*;
@@ -23,7 +26,7 @@ const MAY_LINGER_MS: u64 = 600_000;
 /// An arrival that has no answer yet.
 struct PendingArrival {
     sequence: u64,
-    word: u64,
+    digest_word: u64,
     passage: Passage,
     introducer: Introducer,
     /// Other introducers that the stream was charged to at the arrival or since.
@@ -31,15 +34,24 @@ struct PendingArrival {
     /// Introducers of identical copies that were already answered. Such an answer may have belonged to this
     /// copy.
     duplicates_from: SmallVec<[Introducer; 1]>,
+    /// The transaction's spent time.
     spent: WallMs,
+    /// The node's clock at the arrival.
     wall: WallMs,
     /// Whether an earlier admission's clock was ahead of this one's.
     is_clock_behind: bool,
     /// Set if the introducer had certainly used up its fair share at the arrival, so that a new stream must
     /// be refused.
-    over: Option<OverClaim>,
-    /// The value of `ReferenceSlots::moved` at the arrival.
-    moved: u64,
+    used_up_claim: Option<OverClaim>,
+    /// The value of `ReferenceSlots::introducer_moves` at the arrival.
+    moves_at_arrival: u64,
+}
+
+impl PendingArrival {
+    /// Every introducer whose charges this arrival may add to.
+    fn candidate_introducers(&self) -> impl Iterator<Item = &Introducer> {
+        std::iter::once(&self.introducer).chain(&self.also_charged).chain(&self.duplicates_from)
+    }
 }
 
 /// Stream indices, ordered by spent time. A stream's key may be earlier than its real spent time, but never
@@ -47,11 +59,17 @@ struct PendingArrival {
 /// set.
 type SpentSet = BTreeSet<(WallMs, usize)>;
 
+/// A connection has taken or freed a slot.
+enum ConnectionChange {
+    Opened(SlotIndex),
+    Closed(SlotIndex),
+}
+
 /// The charge state of one stream.
 #[derive(Default)]
 struct StreamCharge {
     /// Its introducer and spent time, according to the answers so far.
-    charged: Option<(Introducer, WallMs)>,
+    charge: Option<(Introducer, WallMs)>,
     /// Its key in the introducer's set of possibly charged streams.
     possible_key: Option<WallMs>,
     /// Its key in the set of certainly charged streams.
@@ -112,18 +130,19 @@ pub struct ReferenceSlots {
     possible: FxHashMap<Introducer, SpentSet>,
     /// The streams that are certainly charged.
     certain: SpentSet,
+    /// The number of streams in `certain` for each introducer.
     certain_counts: BTreeMap<Introducer, u64>,
     /// The highest wall clock reading at any admission.
     pub(crate) latest: WallMs,
     /// The number of streams that have restarted under a different introducer.
-    moved: u64,
+    introducer_moves: u64,
     /// The slots that have a connection.
-    taken: BTreeSet<SlotIndex>,
-    /// The slots that were taken (`true`) or freed (`false`) since the last arrival. They are applied at the
-    /// next arrival, because its clock reading determines which streams still count.
-    changes: Vec<(SlotIndex, bool)>,
+    occupied_slots: BTreeSet<SlotIndex>,
+    /// The changes since the last arrival. They are applied at the next arrival, because its clock reading
+    /// determines which streams still count.
+    connection_changes: Vec<ConnectionChange>,
     /// The number of streams that each slot's current connection has started.
-    own: FxHashMap<Introducer, u64>,
+    started_by_connection: FxHashMap<Introducer, u64>,
 }
 
 impl ReferenceSlots {
@@ -135,46 +154,79 @@ impl ReferenceSlots {
         numbers: &Interner,
     ) -> Option<SlotFinding> {
         match event {
-            Event::World(World::Booted { .. }) => self.booted(),
+            Event::World(World::Booted { .. }) => self.note_boot(),
             Event::Seen(Observed::Arrived { wall, transaction, passage, introducer, .. }) => {
-                let is_clock_behind = *wall < self.latest;
-                self.latest = self.latest.max(*wall);
-                let finding = self.apply_connection_changes(limits);
-                let entry = self.streams.entry(numbers.record());
-                let stream = entry.index();
-                entry.or_default();
-                let may_begin = self.streams[stream].charged.is_none_or(|(_, spent)| spent < self.latest);
-                let over = if may_begin { self.over_claim(*introducer, limits) } else { None };
-                let state = &mut self.streams[stream];
-                let also_charged =
-                    state.charged.map(|(charged, _)| charged).filter(|charged| charged != introducer);
-                let also_charged: SmallVec<[Introducer; 1]> = also_charged.into_iter().collect();
-                for introducer in [*introducer].iter().chain(&also_charged) {
-                    *self.pending_counts.entry(*introducer).or_default() += 1;
-                }
-                state.pending.push(PendingArrival {
-                    sequence: transaction.sequence.0,
-                    word: DigestKey::word(&transaction.digest),
-                    passage: *passage,
-                    introducer: *introducer,
-                    also_charged,
-                    duplicates_from: SmallVec::new(),
-                    spent: spent(transaction),
-                    wall: *wall,
-                    is_clock_behind,
-                    over,
-                    moved: self.moved,
-                });
-                return finding;
+                return self.note_arrival(
+                    numbers.record(),
+                    transaction,
+                    *passage,
+                    *introducer,
+                    *wall,
+                    limits,
+                );
             }
             Event::Seen(Observed::Answered { transaction, passage, answer, .. }) => {
-                return self.answered(numbers.record(), transaction, *passage, *answer);
+                return self.note_answer(numbers.record(), transaction, *passage, *answer);
             }
-            Event::Seen(Observed::ConnectionAdmitted { slot, .. }) => self.changes.push((*slot, true)),
-            Event::Seen(Observed::ConnectionRetired { freed, .. }) => self.changes.push((freed.slot, false)),
+            Event::Seen(Observed::ConnectionAdmitted { slot, .. }) => {
+                self.connection_changes.push(ConnectionChange::Opened(*slot))
+            }
+            Event::Seen(Observed::ConnectionRetired { freed, .. }) => {
+                self.connection_changes.push(ConnectionChange::Closed(freed.slot))
+            }
             _ => {}
         }
         None
+    }
+
+    /// Adds a pending arrival, after applying the queued connection changes. Returns what those reveal.
+    fn note_arrival(
+        &mut self,
+        record: RecordNumber,
+        transaction: &Transaction,
+        passage: Passage,
+        introducer: Introducer,
+        wall: WallMs,
+        limits: &SlotLimits,
+    ) -> Option<SlotFinding> {
+        let is_clock_behind = wall < self.latest;
+        self.latest = self.latest.max(wall);
+        let finding = self.apply_connection_changes(limits);
+        let stream = self.stream_index(record);
+        let may_start_stream = self.streams[stream].charge.is_none_or(|(_, spent)| spent < self.latest);
+        let used_up_claim = if may_start_stream { self.over_claim(introducer, limits) } else { None };
+        let state = &mut self.streams[stream];
+        let mut also_charged: SmallVec<[Introducer; 1]> = SmallVec::new();
+        if let Some((current_introducer, _)) = state.charge
+            && current_introducer != introducer
+        {
+            also_charged.push(current_introducer);
+        }
+        for candidate in [introducer].iter().chain(&also_charged) {
+            *self.pending_counts.entry(*candidate).or_default() += 1;
+        }
+        state.pending.push(PendingArrival {
+            sequence: transaction.sequence.0,
+            digest_word: DigestKey::word(&transaction.digest),
+            passage,
+            introducer,
+            also_charged,
+            duplicates_from: SmallVec::new(),
+            spent: spent(transaction),
+            wall,
+            is_clock_behind,
+            used_up_claim,
+            moves_at_arrival: self.introducer_moves,
+        });
+        finding
+    }
+
+    /// The index of the record's stream, which is added if it is new.
+    fn stream_index(&mut self, record: RecordNumber) -> usize {
+        let entry = self.streams.entry(record);
+        let index = entry.index();
+        entry.or_default();
+        index
     }
 
     /// Records an admission's clock reading. Streams that are spent by then may be gone.
@@ -185,32 +237,35 @@ impl ReferenceSlots {
     /// Applies the queued connection changes. Returns the first wrong choice of a slot, if any.
     fn apply_connection_changes(&mut self, limits: &SlotLimits) -> Option<SlotFinding> {
         let mut finding = None;
-        for (slot, is_taken) in std::mem::take(&mut self.changes) {
-            if is_taken {
-                finding = finding.or_else(|| self.find_less_used_slot(slot, limits));
-                self.taken.insert(slot);
-                self.own.insert(Introducer::Slot(slot), 0);
-            } else {
-                self.taken.remove(&slot);
+        for change in std::mem::take(&mut self.connection_changes) {
+            match change {
+                ConnectionChange::Opened(slot) => {
+                    finding = finding.or_else(|| self.find_less_used_slot(slot, limits));
+                    self.occupied_slots.insert(slot);
+                    self.started_by_connection.insert(Introducer::Slot(slot), 0);
+                }
+                ConnectionChange::Closed(slot) => _ = self.occupied_slots.remove(&slot),
             }
         }
         finding
     }
 
-    /// The node has restored a record that a fault had changed. `charge` is its introducer and when it is spent.
+    /// The node has restored a record that a fault had changed. `charge` is its introducer and when it is
+    /// spent.
     ///
-    /// The stream only raises the upper bounds: an open restores a record even if its introducer has filled its share since.
+    /// The stream only raises the upper bounds: an open restores a record even if its introducer has filled
+    /// its share since.
     pub(super) fn restore(&mut self, record: RecordNumber, charge: Option<(Introducer, WallMs)>) {
-        let entry = self.streams.entry(record);
-        let stream = entry.index();
-        entry.or_default();
+        let stream = self.stream_index(record);
         self.mark_uncertain(stream);
         let state = std::mem::take(&mut self.streams[stream]);
-        if let (Some(at), Some((introducer, _))) = (state.possible_key, state.charged) {
-            self.possible.entry(introducer).or_default().remove(&(at, stream));
+        if let (Some(key), Some((introducer, _))) = (state.possible_key, state.charge) {
+            self.possible.entry(introducer).or_default().remove(&(key, stream));
         }
-        self.streams[stream].charged = charge;
-        self.streams[stream].possible_introducers.extend(charge.map(|(introducer, _)| introducer));
+        self.streams[stream].charge = charge;
+        if let Some((introducer, _)) = charge {
+            self.streams[stream].possible_introducers.insert(introducer);
+        }
         self.list_as_possible(stream);
     }
 
@@ -221,44 +276,43 @@ impl ReferenceSlots {
         }
     }
 
+    /// Removes the stream from the certain charges.
     fn mark_uncertain(&mut self, stream: usize) {
         let state = &mut self.streams[stream];
-        if let (Some(at), Some((introducer, _))) = (state.certain_key.take(), state.charged) {
-            self.certain.remove(&(at, stream));
+        if let (Some(key), Some((introducer, _))) = (state.certain_key.take(), state.charge) {
+            self.certain.remove(&(key, stream));
             *self.certain_counts.entry(introducer).or_default() -= 1;
         }
     }
 
     /// Resets the volatile state. Arrivals that were never answered may still have become durable.
-    fn booted(&mut self) {
-        self.taken.clear();
-        self.changes.clear();
-        self.own.clear();
+    fn note_boot(&mut self) {
+        self.occupied_slots.clear();
+        self.connection_changes.clear();
+        self.started_by_connection.clear();
         self.pending_counts.clear();
         for stream in 0..self.streams.len() {
             self.streams[stream].spent_answered_early = None;
             let arrivals = std::mem::take(&mut self.streams[stream].pending);
-            arrivals.iter().for_each(|arrival| self.may_have_landed(stream, arrival));
+            arrivals.iter().for_each(|arrival| self.note_possibly_durable(stream, arrival));
         }
     }
 
     /// An unanswered or failed admission may have reached the disk, where the next incarnation will find it.
-    fn may_have_landed(&mut self, stream: usize, arrival: &PendingArrival) {
-        for introducer in
-            [arrival.introducer].iter().chain(&arrival.also_charged).chain(&arrival.duplicates_from)
-        {
-            self.may_be_charged(stream, *introducer, arrival.spent);
+    fn note_possibly_durable(&mut self, stream: usize, arrival: &PendingArrival) {
+        for introducer in arrival.candidate_introducers() {
+            self.add_possible_charge(stream, *introducer, arrival.spent);
         }
         for introducer in [arrival.introducer].iter().chain(&arrival.duplicates_from) {
-            self.may_have_begun(stream, *introducer);
+            self.note_possible_start(stream, *introducer);
         }
     }
 
     /// Notes that a first admission through `introducer` may be durable without an answer. The stream's
     /// charge is then uncertain until another first admission is answered.
-    fn may_have_begun(&mut self, stream: usize, introducer: Introducer) {
+    fn note_possible_start(&mut self, stream: usize, introducer: Introducer) {
         let state = &mut self.streams[stream];
-        if state.charged.is_some_and(|(charged, _)| charged == introducer) {
+        if state.charge.is_some_and(|(charged, _)| charged == introducer) {
             return;
         }
         state.possible_introducers.insert(introducer);
@@ -267,7 +321,7 @@ impl ReferenceSlots {
 
     /// Adds an extra entry for the stream to the introducer's possible charges. The stream's own key is
     /// corrected first, so that the extra entry is not mistaken for it.
-    fn may_be_charged(&mut self, stream: usize, introducer: Introducer, spent: WallMs) {
+    fn add_possible_charge(&mut self, stream: usize, introducer: Introducer, spent: WallMs) {
         self.refresh_key(stream);
         self.possible.entry(introducer).or_default().insert((spent, stream));
     }
@@ -275,17 +329,18 @@ impl ReferenceSlots {
     /// Updates the stream's key among the possible charges to its real spent time.
     fn refresh_key(&mut self, stream: usize) {
         let state = &mut self.streams[stream];
-        if let (Some((introducer, spent)), Some(at)) = (state.charged, state.possible_key)
-            && at != spent
+        if let (Some((introducer, spent)), Some(key)) = (state.charge, state.possible_key)
+            && key != spent
         {
             let possible = self.possible.entry(introducer).or_default();
-            possible.remove(&(at, stream));
+            possible.remove(&(key, stream));
             possible.insert((spent, stream));
             state.possible_key = Some(spent);
         }
     }
 
-    fn answered(
+    /// Matches an answer with its pending arrival, and updates the charges according to the verdict.
+    fn note_answer(
         &mut self,
         record: RecordNumber,
         transaction: &Transaction,
@@ -293,57 +348,62 @@ impl ReferenceSlots {
         answer: Answer,
     ) -> Option<SlotFinding> {
         let sequence = transaction.sequence.0;
-        let word = DigestKey::word(&transaction.digest);
+        let digest_word = DigestKey::word(&transaction.digest);
         let (stream, _, StreamCharge { pending: arrivals, .. }) = self.streams.get_full_mut(&record)?;
         let matches_answer = |arrival: &PendingArrival| {
-            (arrival.sequence, arrival.word, arrival.passage) == (sequence, word, passage)
+            (arrival.sequence, arrival.digest_word, arrival.passage) == (sequence, digest_word, passage)
         };
         let index = arrivals.iter().position(matches_answer)?;
         let arrival = arrivals.remove(index);
         // If two introducers delivered identical copies, the answer may belong to either.
-        let mut others = arrival.duplicates_from.clone();
+        let mut copy_introducers = arrival.duplicates_from.clone();
         for other in arrivals
             .iter_mut()
             .filter(|other| matches_answer(other) && other.introducer != arrival.introducer)
         {
-            others.push(other.introducer);
+            copy_introducers.push(other.introducer);
             other.duplicates_from.push(arrival.introducer);
             *self.pending_counts.entry(arrival.introducer).or_default() += 1;
         }
-        for introducer in
-            [arrival.introducer].iter().chain(&arrival.also_charged).chain(&arrival.duplicates_from)
-        {
+        for introducer in arrival.candidate_introducers() {
             *self.pending_counts.entry(*introducer).or_default() -= 1;
         }
         match answer {
             Answer::Verdict(VerdictKind::First) => {
-                self.record_start(stream, &arrival, &others);
-                self.settle();
-                return if others.is_empty() { arrival.over.map(SlotFinding::BegunBeyond) } else { None };
+                self.record_start(stream, &arrival, &copy_introducers);
+                self.drop_spent_from_certain();
+                return if copy_introducers.is_empty() {
+                    arrival.used_up_claim.map(SlotFinding::BegunBeyond)
+                } else {
+                    None
+                };
             }
             Answer::Verdict(verdict) if verdict.dispatches() => self.record_continuation(stream, &arrival),
-            Answer::Refused(super::refusals::CAPACITY) if others.is_empty() => {
-                return Some(SlotFinding::Refused(self.refused(&arrival)));
+            Answer::Refused(super::refusals::CAPACITY) if copy_introducers.is_empty() => {
+                return Some(SlotFinding::Refused(self.bounds_at_refusal(&arrival)));
             }
-            Answer::FailedBatch | Answer::Unscheduled => self.may_have_landed(stream, &arrival),
+            Answer::FailedBatch | Answer::Unscheduled => self.note_possibly_durable(stream, &arrival),
             Answer::Verdict(_) | Answer::Refused(_) => {}
         }
         None
     }
 
     /// Records a stream's first admission. The stream is charged to the arrival's introducer, or to one of
-    /// `others`, which delivered identical copies.
-    fn record_start(&mut self, stream: usize, arrival: &PendingArrival, others: &[Introducer]) {
+    /// `copy_introducers`, which delivered identical copies.
+    fn record_start(&mut self, stream: usize, arrival: &PendingArrival, copy_introducers: &[Introducer]) {
         self.mark_uncertain(stream);
         let state = &mut self.streams[stream];
         state.possible_introducers.clear();
         // Within one batch, a later admission can be answered before the stream's first.
-        let spent = state.spent_answered_early.take().map_or(arrival.spent, |ahead| ahead.max(arrival.spent));
-        if let (Some(at), Some((introducer, _))) = (state.possible_key.take(), state.charged) {
-            self.possible.entry(introducer).or_default().remove(&(at, stream));
-            self.moved += u64::from(introducer != arrival.introducer);
+        let spent = state
+            .spent_answered_early
+            .take()
+            .map_or(arrival.spent, |early_spent| early_spent.max(arrival.spent));
+        if let (Some(key), Some((introducer, _))) = (state.possible_key.take(), state.charge) {
+            self.possible.entry(introducer).or_default().remove(&(key, stream));
+            self.introducer_moves += u64::from(introducer != arrival.introducer);
         }
-        state.charged = Some((arrival.introducer, spent));
+        state.charge = Some((arrival.introducer, spent));
         self.list_as_certain(stream);
         // Pending arrivals may already have extended the stream's lifetime.
         for unanswered in &mut self.streams[stream].pending {
@@ -354,31 +414,31 @@ impl ReferenceSlots {
                 *self.pending_counts.entry(arrival.introducer).or_default() += 1;
             }
         }
-        for introducer in others {
-            self.may_be_charged(stream, *introducer, spent);
-            self.may_have_begun(stream, *introducer);
+        for introducer in copy_introducers {
+            self.add_possible_charge(stream, *introducer, spent);
+            self.note_possible_start(stream, *introducer);
         }
-        for introducer in std::iter::once(&arrival.introducer).chain(others) {
-            if let Some(own) = self.own.get_mut(introducer) {
-                *own += 1;
+        for introducer in std::iter::once(&arrival.introducer).chain(copy_introducers) {
+            if let Some(started) = self.started_by_connection.get_mut(introducer) {
+                *started += 1;
             }
         }
     }
 
     /// Records an admission to an existing stream, which may extend its lifetime.
     fn record_continuation(&mut self, stream: usize, arrival: &PendingArrival) {
-        let until = arrival.spent;
+        let arrival_spent = arrival.spent;
         for introducer in self.streams[stream].possible_introducers.clone() {
-            self.may_be_charged(stream, introducer, until);
+            self.add_possible_charge(stream, introducer, arrival_spent);
         }
         let state = &mut self.streams[stream];
-        let is_alone = state.pending.is_empty();
-        state.spent_answered_early =
-            (!is_alone).then(|| state.spent_answered_early.map_or(until, |ahead| ahead.max(until)));
-        let Some((_, spent)) = &mut state.charged else { return };
+        let has_pending = !state.pending.is_empty();
+        let latest_spent = state.spent_answered_early.map_or(arrival_spent, |early| early.max(arrival_spent));
+        state.spent_answered_early = if has_pending { Some(latest_spent) } else { None };
+        let Some((_, spent)) = &mut state.charge else { return };
         // If the stream seemed spent at this arrival, a pending arrival has either restarted or extended it.
-        let is_certain = is_alone || *spent >= arrival.wall;
-        *spent = until.max(*spent);
+        let is_certain = !has_pending || *spent >= arrival.wall;
+        *spent = arrival_spent.max(*spent);
         if state.possible_introducers.is_empty() && is_certain {
             self.list_as_certain(stream);
             return;
@@ -391,7 +451,7 @@ impl ReferenceSlots {
     fn list_as_certain(&mut self, stream: usize) {
         self.list_as_possible(stream);
         let state = &mut self.streams[stream];
-        if let (None, Some((introducer, spent))) = (state.certain_key, state.charged) {
+        if let (None, Some((introducer, spent))) = (state.certain_key, state.charge) {
             self.certain.insert((spent, stream));
             state.certain_key = Some(spent);
             *self.certain_counts.entry(introducer).or_default() += 1;
@@ -400,20 +460,21 @@ impl ReferenceSlots {
 
     fn list_as_possible(&mut self, stream: usize) {
         let state = &mut self.streams[stream];
-        if let (None, Some((introducer, spent))) = (state.possible_key, state.charged) {
+        if let (None, Some((introducer, spent))) = (state.possible_key, state.charge) {
             self.possible.entry(introducer).or_default().insert((spent, stream));
             state.possible_key = Some(spent);
         }
     }
 
-    fn refused(&mut self, arrival: &PendingArrival) -> RefusedNew {
+    /// Computes upper bounds on the charges of a refused arrival's introducer.
+    fn bounds_at_refusal(&mut self, arrival: &PendingArrival) -> RefusedNew {
         let pending = self.pending_counts.get(&arrival.introducer).copied().unwrap_or(0);
-        let own = self.own.get(&arrival.introducer).copied().unwrap_or(u64::MAX);
+        let own = self.started_by_connection.get(&arrival.introducer).copied().unwrap_or(u64::MAX);
         self.refresh_and_prune(arrival.introducer);
         let possible = self.possible.entry(arrival.introducer).or_default();
         let unspent = possible.iter().rev().take_while(|(spent, _)| *spent >= arrival.wall).count();
         // The refusal was decided before this answer, and streams may have moved in between.
-        let moved = self.moved - arrival.moved;
+        let moved = self.introducer_moves - arrival.moves_at_arrival;
         RefusedNew {
             introducer: arrival.introducer,
             most: possible.len() as u64 + pending + moved,
@@ -428,9 +489,9 @@ impl ReferenceSlots {
     fn refresh_and_prune(&mut self, introducer: Introducer) {
         let latest = self.latest;
         let possible = self.possible.entry(introducer).or_default();
-        let before: Vec<_> = possible.range(..(latest, usize::MIN)).copied().collect();
-        for (at, stream) in before {
-            if self.streams[stream].possible_key == Some(at) {
+        let passed_keys: Vec<_> = possible.range(..(latest, usize::MIN)).copied().collect();
+        for (key, stream) in passed_keys {
+            if self.streams[stream].possible_key == Some(key) {
                 self.refresh_key(stream);
             }
         }
@@ -440,8 +501,11 @@ impl ReferenceSlots {
         {
             possible.pop_first();
             let state = &mut self.streams[stream];
-            let is_own_entry = state.charged.is_some_and(|(charged, _)| charged == introducer);
-            state.possible_key = state.possible_key.filter(|at| !is_own_entry || *at != spent);
+            // The entry may instead be an extra one from `add_possible_charge`.
+            let is_own_entry = state.charge.is_some_and(|(charged, _)| charged == introducer);
+            if is_own_entry && state.possible_key == Some(spent) {
+                state.possible_key = None;
+            }
         }
     }
 
@@ -451,13 +515,13 @@ impl ReferenceSlots {
     }
 
     /// Removes the streams that are now spent from the certain charges.
-    pub(crate) fn settle(&mut self) {
-        while let Some((at, stream)) = self.certain.first().copied()
-            && at < self.latest
+    pub(crate) fn drop_spent_from_certain(&mut self) {
+        while let Some((key, stream)) = self.certain.first().copied()
+            && key < self.latest
         {
             self.certain.pop_first();
             let state = &mut self.streams[stream];
-            let (introducer, spent) = state.charged.expect("a certainly charged stream has an introducer");
+            let (introducer, spent) = state.charge.expect("a certainly charged stream has an introducer");
             if spent < self.latest {
                 state.certain_key = None;
                 *self.certain_counts.entry(introducer).or_default() -= 1;
@@ -470,19 +534,21 @@ impl ReferenceSlots {
 
     /// Looks for a free slot that certainly has fewer streams than `slot`, which is about to be taken.
     fn find_less_used_slot(&mut self, slot: SlotIndex, limits: &SlotLimits) -> Option<SlotFinding> {
-        self.settle();
+        self.drop_spent_from_certain();
+        // Slots are compared only by how much of their floor is used.
         let floor = u64::from(limits.floor);
         let charged = self.certain_counts.get(&Introducer::Slot(slot)).copied()?.min(floor);
         if charged == 0 {
             return None;
         }
-        let of_slot = |(introducer, most): (Introducer, u64)| match introducer {
+        let capped_slot_bound = |(introducer, most): (Introducer, u64)| match introducer {
             Introducer::Slot(slot) => Some((slot, most.min(floor))),
             Introducer::Inbox | Introducer::Own | Introducer::Slotless => None,
         };
-        let mut free: BTreeMap<SlotIndex, u64> = self.at_most().filter_map(of_slot).collect();
-        free.retain(|other, _| !self.taken.contains(other));
-        if free.len() + self.taken.len() < usize::from(limits.slots) {
+        let mut free: BTreeMap<SlotIndex, u64> = self.at_most().filter_map(capped_slot_bound).collect();
+        free.retain(|other, _| !self.occupied_slots.contains(other));
+        // A slot that is in neither set has never been used, and so is empty.
+        if free.len() + self.occupied_slots.len() < usize::from(limits.slots) {
             return Some(SlotFinding::OnDirtySlot { slot, charged, cleaner: (None, 0) });
         }
         let (other, most) = free.into_iter().find(|(other, most)| *other != slot && *most < charged)?;
@@ -491,13 +557,13 @@ impl ReferenceSlots {
 
     /// An upper bound on the streams charged to each introducer seen so far, in no particular order.
     pub(crate) fn at_most(&self) -> impl Iterator<Item = (Introducer, u64)> {
-        let of = |introducer| self.pending_counts.get(introducer).copied().unwrap_or(0);
-        let state = self
+        let pending_of = |introducer| self.pending_counts.get(introducer).copied().unwrap_or(0);
+        let with_streams = self
             .possible
             .iter()
-            .map(move |(introducer, possible)| (*introducer, possible.len() as u64 + of(introducer)));
-        let new =
+            .map(move |(introducer, possible)| (*introducer, possible.len() as u64 + pending_of(introducer)));
+        let only_pending =
             self.pending_counts.iter().filter(|(introducer, _)| !self.possible.contains_key(introducer));
-        state.chain(new.map(|(introducer, arrival)| (*introducer, *arrival)))
+        with_streams.chain(only_pending.map(|(introducer, pending)| (*introducer, *pending)))
     }
 }

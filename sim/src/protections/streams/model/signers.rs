@@ -1,8 +1,12 @@
-//! Which nodes sign in each stream, and in which incarnation they reserved a sequence.
+//! Tracks which nodes sign in each stream, and in which incarnation each sequence was reserved.
+//!
+//! A stream normally has one signer. It has two if a second node runs with the same account. A transaction is
+//! *exposed* when its signature first leaves the node that made it.
 
 use super::interning::Interner;
 use super::prelude::*;
 
+/// The first node that signed in a stream, and whether another node has too.
 #[derive(Clone, Copy)]
 struct StreamSigners {
     first: NodeId,
@@ -12,7 +16,8 @@ struct StreamSigners {
 #[derive(Default)]
 pub(crate) struct Signers {
     streams: DenseMap<StreamNumber, Option<StreamSigners>>,
-    /// Messages that have a sequence but have not left their node. They can do so after a restart.
+    /// The reserving incarnation of each message that has a sequence but has not left its node. It can still
+    /// leave after a restart.
     unsent: FxHashMap<MessageId, Life>,
     /// The incarnation that reserved the sequence of the latest exposed transaction.
     pub reserved_in: Life,
@@ -37,7 +42,7 @@ impl Signers {
 
     /// The node that signed first in the stream.
     pub fn first(&self, stream: StreamNumber) -> Option<NodeId> {
-        Some((*self.streams.get(stream)?)?.first)
+        self.streams.get(stream).copied().flatten().map(|signers| signers.first)
     }
 
     /// Whether two runtimes of the origin's account have both signed in the stream.

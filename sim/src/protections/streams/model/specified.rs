@@ -1,4 +1,5 @@
-//! The documented production limits. Checkers use these instead of the engine's constants, which they are checking.
+//! The documented production limits. Checkers use these instead of the engine's constants, which they are
+//! checking.
 
 use crate::protections::streams::Quota;
 use groundhog_engine::streams::Tuning;
@@ -19,6 +20,7 @@ pub const BATCH_LIMIT: u32 = 65_536;
 /// The number of files that a batch writes concurrently.
 pub const CONCURRENT_FILES: u64 = 32;
 
+/// The slot limits for the default successor list, which has three entries.
 pub const SLOTS: SlotLimits = slots(3);
 
 pub const QUOTA: Quota = Quota {
@@ -40,9 +42,12 @@ pub const REASSEMBLY: ReassemblyLimits = ReassemblyLimits {
     tombstones: 1_024,
 };
 
-/// Two slots for each finger, each successor and the predecessor.
+/// The slot limits of a ring member. It has two slots for each entry of its finger table, each successor and
+/// its predecessor.
 pub const fn slots(successors: u8) -> SlotLimits {
-    let slots = 2 * (160 + successors as u16 + 1);
+    const FINGERS: u16 = 160;
+    const PREDECESSORS: u16 = 1;
+    let slots = 2 * (FINGERS + successors as u16 + PREDECESSORS);
     SlotLimits { slots, floor: 32, pool: 3_328, inbox: 768, self_share: 1_024 }
 }
 

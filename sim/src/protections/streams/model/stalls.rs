@@ -44,10 +44,12 @@ impl Stall {
     /// channels.
     pub fn channel(self, sender: NodeId, receiver: NodeId, channels: usize) -> Option<usize> {
         match self {
+            // A stalled handler blocks the channel to which its class's lane is pinned.
             Self::Handler(node, class) => (node == receiver).then_some(class.index() % channels),
             Self::Channel { from, to, one_way, channel } => {
-                let applies =
-                    (from, to) == (sender, receiver) || !one_way && (to, from) == (sender, receiver);
+                let is_forward = (from, to) == (sender, receiver);
+                let is_backward = (to, from) == (sender, receiver);
+                let applies = is_forward || (is_backward && !one_way);
                 applies.then_some(channel.into())
             }
         }

@@ -1,4 +1,5 @@
-//! The acts of a plan on its nodes' stores, with the records that each one names.
+//! Lists a plan's *store acts*, with the records that each one names. A store act is a fault that edits a
+//! node's store, for example by removing or truncating a record.
 //!
 //! Coverage points count these. Invariants must not read them, because an act may have no effect.
 
@@ -44,7 +45,9 @@ impl StoreChange {
 
     /// Whether the act names this stream's record in a table.
     pub(crate) fn names(&self, stream: &StreamKey, table: Table) -> bool {
-        self.records.iter().any(|(_, of, in_table)| (of, *in_table) == (stream, table))
+        self.records
+            .iter()
+            .any(|(_, record_stream, record_table)| record_stream == stream && *record_table == table)
     }
 }
 
@@ -54,13 +57,14 @@ pub type StoreActs = BTreeMap<FaultId, StoreChange>;
 /// Collects the store acts of `plan`, none of which has begun.
 pub fn of_run(plan: &Plan, names: &Names) -> StoreActs {
     let accounts = plan.accounts();
-    let key = |of: &RecordOf| -> Option<(RecordName, StreamKey, Table)> {
-        let stream = names.key(plan, (accounts.of(of.origin), accounts.of(of.destination), of.class))?;
-        Some((record_name_of(of.table, &stream), stream, of.table))
+    let resolve = |record: &RecordOf| -> Option<(RecordName, StreamKey, Table)> {
+        let endpoints = (accounts.of(record.origin), accounts.of(record.destination), record.class);
+        let stream = names.key(plan, endpoints)?;
+        Some((record_name_of(record.table, &stream), stream, record.table))
     };
-    let touches = plan.store_acts().map(|(fault, node, act, stopped_us)| {
-        let records = act.records().iter().filter_map(key).collect();
+    let changes = plan.store_acts().map(|(fault, node, act, stopped_us)| {
+        let records = act.records().iter().filter_map(resolve).collect();
         (fault, StoreChange { node, act: *act, while_it_runs: stopped_us == 0, records, has_begun: false })
     });
-    touches.collect()
+    changes.collect()
 }

@@ -1,5 +1,8 @@
-//! Decodes leases and windows from record files. The reference window follows `docs/streams.md` and shares no
-//! code with the engine's.
+//! Decodes leases and windows from record files, and implements a reference window.
+//!
+//! The reference window follows `docs/streams.md` and shares no code with the engine's. It stores each digest
+//! as a *word*: its first 64 bits, which are never 0. A record's *image* is the state of its file on the
+//! simulated disk.
 
 use super::prelude::*;
 use super::record_format::{parse, storage_key};
@@ -24,8 +27,8 @@ impl ReferenceWindow {
     /// `high`.
     pub fn of(high: u64, accepted: &[u64; WINDOW_SLOTS as usize]) -> Self {
         let mut slots = [0; WINDOW_SLOTS as usize];
-        for (back, word) in accepted.iter().rev().enumerate() {
-            if let Some(sequence) = high.checked_sub(back as u64) {
+        for (below_high, word) in accepted.iter().rev().enumerate() {
+            if let Some(sequence) = high.checked_sub(below_high as u64) {
                 slots[Self::slot(sequence)] = *word;
             }
         }
@@ -53,8 +56,9 @@ impl ReferenceWindow {
 
     /// The digest word accepted at `sequence`, or `None` if the slot is empty or outside the window.
     pub fn at(&self, sequence: u64) -> Option<u64> {
-        let inside = self.high.is_some_and(|high| sequence <= high) && sequence >= self.lowest();
-        Some(self.slots[Self::slot(sequence)]).filter(|word| inside && *word != 0)
+        let is_inside = self.high.is_some_and(|high| sequence <= high) && sequence >= self.lowest();
+        let word = self.slots[Self::slot(sequence)];
+        (is_inside && word != 0).then_some(word)
     }
 
     /// The accepted sequences in the window with their digest words, in ascending order.
@@ -74,7 +78,7 @@ impl ReferenceWindow {
         }
         match self.slots[Self::slot(sequence)] {
             0 => VerdictKind::Late,
-            taken if taken == word => VerdictKind::Replay,
+            accepted if accepted == word => VerdictKind::Replay,
             _ => VerdictKind::Fork,
         }
     }
@@ -116,7 +120,7 @@ pub fn read_record(image: &RecordImage) -> Option<Stored> {
 
 /// Whether the image is a valid record that belongs under `name`.
 pub fn is_in_place(name: RecordName, image: &RecordImage) -> bool {
-    read_record(image).is_some_and(|read| record_name_of(read.table(), read.key()) == name)
+    read_record(image).is_some_and(|record| record_name_of(record.table(), record.key()) == name)
 }
 
 /// The last sequence that the image of a sender's record covers.
@@ -127,7 +131,8 @@ pub(crate) fn lease_in(image: &RecordImage) -> Option<u64> {
     }
 }
 
-/// Whether the image of a receiver's record prevents a dispatch of the transaction with this sequence and digest word.
+/// Whether the image of a receiver's record prevents a dispatch of the transaction with this sequence and
+/// digest word.
 pub(crate) fn refuses(image: &RecordImage, sequence: u64, word: u64) -> bool {
     window_in(image).is_some_and(|window| !window.classify(sequence, word).dispatches())
 }
@@ -149,26 +154,30 @@ mod tests {
     #[test]
     fn records_encoded_by_the_engine_are_decoded_correctly() {
         let stream = crate::protections::streams::invariants::fake::stream(1, 3);
-        let whole = |value| RecordImage::Whole { generation: 1, value };
-        let lease = whole(encode_sender(&stream, Sequence(63)));
+        let image_of = |value| RecordImage::Whole { generation: 1, value };
+        let lease = image_of(encode_sender(&stream, Sequence(63)));
         assert_eq!(read_record(&lease), Some(Stored::Sender { key: stream, leased: Sequence(63) }));
 
-        let (mut window, mut reference) = (Window::first(Sequence(40), [1; 32]), ReferenceWindow::default());
+        // The engine's window and the reference get the same transactions. Each digest repeats one byte.
+        let mut window = Window::first(Sequence(40), [1; 32]);
+        let mut reference = ReferenceWindow::default();
         reference.observe(40, DigestKey::word(&[1; 32]));
-        for (sequence, tag) in [(20, 2), (50, 3), (9, 4), (18, 5)] {
-            let verdict = window.observe(Sequence(sequence), &[tag; 32]).0.kind();
-            assert_eq!(verdict, reference.observe(sequence, DigestKey::word(&[tag; 32])));
+        for (sequence, digest_byte) in [(20, 2), (50, 3), (9, 4), (18, 5)] {
+            let verdict = window.observe(Sequence(sequence), &[digest_byte; 32]).0.kind();
+            assert_eq!(verdict, reference.observe(sequence, DigestKey::word(&[digest_byte; 32])));
         }
+        // A truncated record does not decode, and a complete one yields the reference window.
         let value = encode_receiver(&stream, &window, &[], Introducer::Inbox, WallMs(1));
-        assert_eq!(read_record(&whole(value.slice(..value.len() - 1))), None);
-        let read = read_record(&whole(value.clone()));
+        assert_eq!(read_record(&image_of(value.slice(..value.len() - 1))), None);
+        let read = read_record(&image_of(value.clone()));
         assert!(matches!(read, Some(Stored::Receiver { key, spent: WallMs(1), .. }) if key == stream));
-        assert_eq!(window_in(&whole(value)), Some(reference));
+        assert_eq!(window_in(&image_of(value)), Some(reference));
     }
 
     #[test]
     fn a_window_covers_exactly_32_sequences() {
         let mut window = ReferenceWindow::default();
+        // The arguments are a sequence and an arbitrary digest word. The window starts as 9..=40.
         assert_eq!(window.observe(40, 1), VerdictKind::First);
         assert_eq!(window.observe(9, 2), VerdictKind::Late, "the 31 sequences below the first are late");
         assert_eq!(window.observe(8, 3), VerdictKind::Stale);
@@ -196,6 +205,7 @@ mod tests {
 
     #[test]
     fn a_constructed_window_equals_an_observed_one() {
+        // With a highest sequence of 40, the indices 31, 30 and 0 are the sequences 40, 39 and 9.
         let mut accepted = [0; 32];
         accepted[31] = 3;
         accepted[30] = 2;

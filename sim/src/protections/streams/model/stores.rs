@@ -1,7 +1,10 @@
 //! What each node found in its store when it opened it.
 //!
-//! A node reads its store once per boot and then works from memory. The models therefore ignore what happens to the disk
-//! until the next open, and then restart from what that open really read.
+//! A node reads its store once per boot and then works from memory. The models therefore ignore what happens
+//! to the disk until the next open, and then restart from what that open really read.
+//!
+//! An [`Effect`] is a change that a fault made to a file. It is *unavoidable* if even a correct program loses
+//! data to it, unlike the effects of a power failure or of an error that the disk reported.
 
 use super::prelude::*;
 use crate::invariants::{Effect, EffectKind, FileId, LoadedRecord};
@@ -10,12 +13,15 @@ use groundhog_engine::store::name::FileName;
 /// A record that cannot be restored.
 #[derive(Clone, Debug)]
 pub(crate) struct BadRecord {
+    /// The reason, as it appears in violation messages.
     pub why: &'static str,
     /// The effect of the fault that damaged it, if any.
     pub damage: Option<Effect>,
 }
 
+/// A valid record that an open has read.
 pub(crate) struct RestoredRecord {
+    /// The number of the batch that wrote it.
     pub generation: u64,
     pub stored: Stored,
 }
@@ -28,6 +34,7 @@ pub(crate) struct Open {
     pub previous: Option<(Life, BTreeMap<RecordName, BadRecord>)>,
 }
 
+/// The model of one node's store.
 #[derive(Default)]
 pub(crate) struct Store {
     /// The node's latest incarnation that has booted.
@@ -35,7 +42,9 @@ pub(crate) struct Store {
     pub open: Open,
     /// The records that the latest open could not restore.
     pub bad: BTreeMap<RecordName, BadRecord>,
+    /// The incarnation of the latest open.
     opened_in: Option<Life>,
+    /// When the current incarnation became ready, if it has.
     ready_at: Option<SimTime>,
 }
 
@@ -68,15 +77,16 @@ impl Store {
                 }
             }
         }
-        let mut disturbed: BTreeSet<RecordName> =
+        let mut touched: BTreeSet<RecordName> =
             previously_bad.keys().chain(self.bad.keys()).copied().collect();
         match previous_life {
-            Some(life) => disturbed.extend(view.effects(node, life).iter().filter_map(changed_record)),
-            // A second runtime starts with another node's records.
-            None => disturbed.extend(restored.keys()),
+            Some(life) => touched.extend(view.effects(node, life).iter().filter_map(changed_record)),
+            // This is the node's first open. A second runtime of an account starts with another node's
+            // records.
+            None => touched.extend(restored.keys()),
         }
         self.open = Open { restored, previous: previous_life.map(|life| (life, previously_bad)) };
-        disturbed
+        touched
     }
 
     /// Whether the store's directory was removed after the node had become ready.
@@ -87,6 +97,7 @@ impl Store {
     }
 }
 
+/// Decodes a record that an open has read, or returns why it cannot be restored.
 fn restore(loaded: &LoadedRecord) -> Result<RestoredRecord, &'static str> {
     let generation = match loaded.image {
         RecordImage::Absent => return Err("missing"),
@@ -100,13 +111,16 @@ fn restore(loaded: &LoadedRecord) -> Result<RestoredRecord, &'static str> {
     Ok(RestoredRecord { generation, stored })
 }
 
-/// The fault that made a record bad.
+/// The effect of the fault that made a record bad, if there is one.
 fn damage_of(loaded: &LoadedRecord, node: NodeId, life: Life, view: &dyn View) -> Option<Effect> {
+    if let Some(latest_damage) = loaded.damage.last() {
+        return Some(latest_damage.clone());
+    }
     let mut effects = match loaded.image {
-        _ if !loaded.damage.is_empty() => return loaded.damage.last().cloned(),
         // A record is also missing if a fault has brought back its marker.
         RecordImage::Absent => view.effects_on(node, FileId::Marker(loaded.name), life),
         // An open rewrites complete files without decoding them, so an invalid value outlives its file.
+        // Search all incarnations for the effect that left this value.
         RecordImage::Whole { .. } => {
             let mut effects = view.effects_on(node, FileId::Record(loaded.name), Life(0));
             effects.retain(|effect| effect.left.record() == loaded.image);
