@@ -32,69 +32,81 @@ pub struct CustodyCounters {
 
 /// One delivery in custody.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Held {
+pub(super) struct HeldDelivery {
     pub(super) stream: StreamKey,
     pub(super) entry: CustodyEntry,
 }
 
-/// All deliveries in custody, ordered by spent time. The index depends only on its entries, not on their
-/// history.
+/// All deliveries in custody, ordered by the time after which each is spent. Two indexes with the same
+/// entries are equal, whatever their history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct CustodyIndex(BTreeSet<(WallMs, Held)>);
+pub(super) struct CustodyIndex {
+    by_spent_time: BTreeSet<(WallMs, HeldDelivery)>,
+}
 
 impl CustodyIndex {
-    pub(super) fn insert(&mut self, held: Held) {
-        assert!(self.0.insert((held.entry.spent, held)), "a delivery enters custody once");
+    pub(super) fn insert(&mut self, held: HeldDelivery) {
+        assert!(self.by_spent_time.insert((held.entry.spent, held)), "a delivery enters custody once");
     }
 
-    pub(super) fn remove(&mut self, held: Held) {
-        assert!(self.0.remove(&(held.entry.spent, held)), "a delivery that leaves is in custody");
+    pub(super) fn remove(&mut self, held: HeldDelivery) {
+        assert!(self.by_spent_time.remove(&(held.entry.spent, held)), "a delivery that leaves is in custody");
     }
 
     pub(super) fn len(&self) -> usize {
-        self.0.len()
+        self.by_spent_time.len()
     }
 
     /// Iterates in order of spent time.
-    pub(super) fn iter(&self) -> impl Iterator<Item = Held> {
-        self.0.iter().map(|(_, held)| *held)
+    pub(super) fn iter(&self) -> impl Iterator<Item = HeldDelivery> {
+        self.by_spent_time.iter().map(|(_, held)| *held)
     }
 
     /// The earliest spent time of any delivery.
-    pub(super) fn until(&self) -> Option<WallMs> {
+    pub(super) fn earliest_spent(&self) -> Option<WallMs> {
         self.iter().next().map(|held| held.entry.spent)
     }
 }
 
 impl Streams {
-    /// Reports a transition's effects on custody in the order in which they happened. Custody held `before`
-    /// entries, then `expired` left it, then `change` applied. Call this before reporting the transition
-    /// itself.
+    /// Reports the effects on custody of one transition (an atomic operation on the tables), in the order in
+    /// which they happened: custody had `len_before` entries, then `expired` left it, then `change` applied.
+    /// Call this before reporting the transition itself.
     pub(super) fn report_custody(
         &self,
-        (before, expired): (usize, &[Held]),
-        change: Option<(Held, CustodyChange)>,
+        len_before: usize,
+        expired: &[HeldDelivery],
+        change: Option<(HeldDelivery, CustodyChange)>,
         tables: &Tables,
         staging: &Staging<'_, Tables>,
     ) {
-        let (transition, custody) = (staging.transition(), tables.custody());
-        let now = custody.len();
-        let report = |Held { stream, entry }: Held, change: CustodyChange, left: usize| {
-            let (sequence, digest, held) = (entry.sequence, entry.digest, count(left));
+        let transition = staging.transition();
+        let custody = tables.custody();
+        let len_after = custody.len();
+        let report = |HeldDelivery { stream, entry }: HeldDelivery,
+                      change: CustodyChange,
+                      remaining: usize| {
+            let CustodyEntry { sequence, digest, .. } = entry;
+            let held = count(remaining);
             self.host.report(&EngineEvent::Custody { transition, stream, sequence, digest, change, held });
         };
-        for (gone, held) in (1..).zip(expired) {
-            report(*held, CustodyChange::Expired { spent: held.entry.spent }, before - gone);
+        for (expired_so_far, delivery) in (1..).zip(expired) {
+            let remaining = len_before - expired_so_far;
+            report(*delivery, CustodyChange::Expired { spent: delivery.entry.spent }, remaining);
         }
-        if let Some((held, change)) = change {
-            report(held, change, now);
+        if let Some((delivery, change)) = change {
+            report(delivery, change, len_after);
         }
+
+        // A stall begins when custody becomes full, and is over when it has room again.
         let limit = tables.tuning.custody_entries.get();
-        let stall = match (before >= limit, now >= limit, custody.until()) {
-            (false, true, Some(until)) => CustodyStall::Full { until },
-            (true, false, _) => CustodyStall::Over,
+        let was_full = len_before >= limit;
+        let is_full = len_after >= limit;
+        let stall = match custody.earliest_spent() {
+            Some(until) if is_full && !was_full => CustodyStall::Full { until },
+            _ if was_full && !is_full => CustodyStall::Over,
             _ => return,
         };
-        self.host.report(&EngineEvent::CustodyStall { transition, stall, held: count(now) });
+        self.host.report(&EngineEvent::CustodyStall { transition, stall, held: count(len_after) });
     }
 }

@@ -2,6 +2,10 @@
 //!
 //! Reservations and admissions take effect when they are called, in call order. A result is returned once all
 //! the state that it depends on is durable. Dropping the future only abandons the wait.
+//!
+//! Each such call runs as one *transition*: an atomic operation on the [`Tables`], under the lock of group
+//! commit. The tables make the decision and *stage* their changes for the next batch. This file starts the
+//! transitions and reports their events to the host.
 
 use super::error::{AdmitError, OpenError, Refusal, ReserveError};
 use super::events::{CustodyChange, CustodyStall, EngineEvent};
@@ -11,10 +15,10 @@ use super::message::MessageKind;
 use super::quota::QuotaConfig;
 use super::record::Introducer;
 use super::slots::{DEFAULT_SUCCESSORS, NoFreeSlot, Occupancy, SlotLease, SlotLimits};
-use super::tables::{Arriving, BadStream, Counters, Decided, Tables};
-use super::transaction::spent_by;
+use super::tables::{ArrivingTransaction, BadStream, Counters, Tables, TransitionOutcome};
+use super::transaction::spent_with_bugs;
 use super::tuning::Tuning;
-use super::verify::{Verified, keyed};
+use super::verify::{Verified, apply_key_bugs};
 use super::waits::{Admitting, PendingVerdict, Reserving, Taking, Waiting};
 use super::window::{Digest, Verdict};
 use crate::bugs::{Bug, Bugs};
@@ -104,7 +108,9 @@ pub struct Streams {
     pub(super) host: Host,
     pub(super) config: StreamsConfig,
     namespaces: Arc<Namespaces>,
+    /// Which slots have a connection.
     occupancy: Occupancy,
+    /// Owns the tables and the store. `None` with [`Storage::Unavailable`].
     commit: Option<GroupCommit<Tables>>,
 }
 
@@ -128,21 +134,25 @@ impl Streams {
         config: StreamsConfig,
         tuning: Tuning,
     ) -> Result<Self, OpenError> {
-        let (occupancy, namespaces) = (Occupancy::new(config.slots.slots), Arc::default());
+        let occupancy = Occupancy::new(config.slots.slots);
+        let namespaces = Arc::default();
         let mut streams = Self { host: host.clone(), config, namespaces, occupancy, commit: None };
         let Storage::Authoritative { capacity_bytes } = config.storage else { return Ok(streams) };
         let bugs = config.bugs;
         let opened = FileStore::open(host, root, StoreConfig { capacity_bytes, bugs }).await;
-        let failed = |error: &store::OpenError| host.observe(CommitEvent::LoadFailed { reason: error.id() });
-        let (store, scan) = opened.inspect_err(failed)?;
+        let report_failure =
+            |error: &store::OpenError| host.observe(CommitEvent::LoadFailed { reason: error.id() });
+        let (store, scan) = opened.inspect_err(report_failure)?;
         let mut tables = Tables::new(config, tuning);
         let (restored, bad) = tables.restore(scan);
+        // `spells` is the table and stream in the bad record's storage key, if that is readable.
         for BadStream { record, why, spells } in &bad {
             host.report(&EngineEvent::Unrestorable { record: *record, reason: why.id(), spells: *spells });
         }
-        let (unrestorable, next_batch) = (count(tables.unrestorable().len()), store.next_batch());
+        let unrestorable = count(tables.unrestorable().len());
+        let next_batch = store.next_batch();
         host.observe(CommitEvent::Opened { restored: count(restored.len()), unrestorable, next_batch });
-        if let Some(used) = tables.changed_use() {
+        if let Some(used) = tables.table_use_if_changed() {
             host.report(&EngineEvent::TableUse { used });
         }
         streams.commit = Some(GroupCommit::open(host, store, tables, restored, bugs)?);
@@ -161,25 +171,25 @@ impl Streams {
     pub fn reserve(&self, signer: &Signer, destination: Did, class: Class, count: NonZeroU64) -> Reserving {
         let StreamsConfig { network_id, bugs, .. } = self.config;
         let stream = StreamKey { network_id, origin: signer.account(), destination, class };
-        let stream = keyed(stream, signer.delegation(), bugs);
+        let stream = apply_key_bugs(stream, signer.delegation(), bugs);
         self.transact(|tables, staging| {
-            let decided = tables.reserve(&stream, count, staging);
-            let refusal = match &decided.result {
+            let outcome = tables.reserve(&stream, count, staging);
+            let refusal = match &outcome.result {
                 Err(ReserveError::Refused(refusal)) => Some(refusal),
                 _ => None,
             };
-            self.report(Table::Sender, &stream, &decided, refusal, tables, staging);
-            decided.result
+            self.report_transition(Table::Sender, &stream, &outcome, refusal, tables, staging);
+            outcome.result
         })
     }
 
     /// Admits a verified transaction if this node is its destination and its stream's window accepts it.
     #[doc(hidden)]
     pub fn admit(&self, verified: &Verified, arrival: Arrival<'_>) -> Admitting {
-        let (destination, account) = (verified.transaction().destination, self.config.account);
+        let destination = verified.transaction().destination;
+        let account = self.config.account;
         if destination != account {
-            let refused = AdmitError::NotDestination { destination, account };
-            return Admitting { record: None, verdict: Waiting(Err(Some(refused))) };
+            return Admitting::refused(AdmitError::NotDestination { destination, account });
         }
         self.admit_here(verified, arrival)
     }
@@ -190,50 +200,64 @@ impl Streams {
     #[doc(hidden)]
     pub fn admit_here(&self, verified: &Verified, arrival: Arrival<'_>) -> Admitting {
         let transaction = verified.transaction();
-        let (stream, sequence) = (*verified.stream(), transaction.sequence);
+        let stream = *verified.stream();
+        let sequence = transaction.sequence;
         let bugs = self.config.bugs;
         if transaction.kind() == MessageKind::Chunk && !bugs.has(Bug::ChunkEnvelopesAdmitted) {
-            let refused = AdmitError::ChunkEnvelope { stream, sequence };
-            return Admitting { record: None, verdict: Waiting(Err(Some(refused))) };
+            return Admitting::refused(AdmitError::ChunkEnvelope { stream, sequence });
         }
         let mut record = None;
+        // The namespace decides whether the transaction is link-local, and whether it needs a message token.
         let treatment = self.namespaces.treatment(&stream, transaction.data(), arrival.link, bugs);
-        let monotonic = || match bugs.has(Bug::QuotaClockBeforeLock) {
-            true => MonotonicNs(verified.at().0.saturating_mul(1_000_000)),
-            false => self.host.monotonic_now(),
-        };
         let verdict = self.transact(|tables, staging| {
-            let arriving = Arriving {
+            let arriving = ArrivingTransaction {
                 stream: &stream,
                 sequence,
                 digest: verified.digest(),
                 data_bytes: transaction.data().len() as u64,
-                spent: spent_by(transaction, bugs),
+                spent: spent_with_bugs(transaction, bugs),
                 introducer: arrival.introducer,
                 treatment,
                 now: self.host.wall_now(),
-                monotonic: monotonic(),
+                monotonic_now: self.quota_clock(verified),
             };
-            let before = tables.custody().len();
+
+            // Remove what is spent first, so that it cannot cause a refusal.
+            let custody_before = tables.custody().len();
             let expired = tables.expire_custody(arriving.now, staging);
             tables.sweep(&arriving, staging).iter().for_each(|retired| self.host.report(retired));
-            let admitted = tables.admit(&arriving, staging);
-            let (change, refusal) = match &admitted.result {
-                Ok(Verdict::Redelivered) => (Some(CustodyChange::Redelivered), None),
-                Ok(_) if tables.custody().len() + expired.len() > before => {
-                    (Some(CustodyChange::TakenIn { spent: arriving.spent }), None)
-                }
-                Err(AdmitError::Refused(refusal)) => (None, Some(refusal)),
-                _ => (None, None),
+
+            let outcome = tables.admit(&arriving, staging);
+
+            let entered_custody = tables.custody().len() + expired.len() > custody_before;
+            let change = match &outcome.result {
+                Ok(Verdict::Redelivered) => Some(CustodyChange::Redelivered),
+                Ok(_) if entered_custody => Some(CustodyChange::TakenIn { spent: arriving.spent }),
+                _ => None,
             };
-            let change = change.map(|change| (arriving.held(), change));
-            self.report_custody((before, &expired), change, tables, staging);
-            record = admitted.record;
-            self.report(Table::Receiver, &stream, &admitted, refusal, tables, staging);
-            let verdict = admitted.result?;
+            let change = change.map(|change| (arriving.held_delivery(), change));
+            self.report_custody(custody_before, &expired, change, tables, staging);
+            let refusal = match &outcome.result {
+                Err(AdmitError::Refused(refusal)) => Some(refusal),
+                _ => None,
+            };
+            record = outcome.record;
+            self.report_transition(Table::Receiver, &stream, &outcome, refusal, tables, staging);
+            let verdict = outcome.result?;
             PendingVerdict::new(verdict, verified, arrival.witness, &self.config)
         });
         Admitting { record, verdict }
+    }
+
+    /// The time at which the quota charges `verified`. Call it under the lock, so that successive admissions
+    /// never see time go backwards.
+    fn quota_clock(&self, verified: &Verified) -> MonotonicNs {
+        const NS_PER_MS: u64 = 1_000_000;
+        if self.config.bugs.has(Bug::QuotaClockBeforeLock) {
+            let verified_at_ms = verified.at().0;
+            return MonotonicNs(verified_at_ms.saturating_mul(NS_PER_MS));
+        }
+        self.host.monotonic_now()
     }
 
     /// Removes dispatched mail from custody. The caller owns the mail once the future succeeds, which happens
@@ -241,13 +265,14 @@ impl Streams {
     #[doc(hidden)]
     pub fn taken(&self, stream: &StreamKey, sequence: Sequence, digest: &Digest) -> Taking {
         self.transact(|tables, staging| {
-            let before = tables.custody().len();
+            let custody_before = tables.custody().len();
             let expired = tables.expire_custody(self.host.wall_now(), staging);
-            let decided = tables.take(stream, sequence, digest, staging);
-            let change = decided.result.as_ref().ok().map(|held| (*held, CustodyChange::Taken));
-            self.report_custody((before, &expired), change, tables, staging);
-            self.report(Table::Receiver, stream, &decided, None, tables, staging);
-            decided.result.map(drop)
+            let outcome = tables.take(stream, sequence, digest, staging);
+            let change = outcome.result.as_ref().ok().map(|held| (*held, CustodyChange::Taken));
+            self.report_custody(custody_before, &expired, change, tables, staging);
+            let refusal = None;
+            self.report_transition(Table::Receiver, stream, &outcome, refusal, tables, staging);
+            outcome.result.map(drop)
         })
     }
 
@@ -259,7 +284,10 @@ impl Streams {
         if self.config.bugs.has(Bug::CustodyDroppedOnAbsentCarrier) && read.is_empty() {
             let dropped: Waiting<(), Refusal> = self.transact(|tables, staging| {
                 for held in tables.drop_unread(staging) {
-                    self.report_custody((0, &[]), Some((held, CustodyChange::Dropped)), tables, staging);
+                    // Report custody as previously empty, so that no stall event follows.
+                    let custody_before = 0;
+                    let change = Some((held, CustodyChange::Dropped));
+                    self.report_custody(custody_before, &[], change, tables, staging);
                 }
                 Ok(())
             });
@@ -267,6 +295,7 @@ impl Streams {
         }
     }
 
+    /// Runs `run` as one transition, and returns a future that yields its result once that is durable.
     fn transact<T, E: From<Refusal>>(
         &self,
         run: impl FnOnce(&mut Tables, &mut Staging<'_, Tables>) -> Result<T, E>,
@@ -279,17 +308,18 @@ impl Streams {
     }
 
     /// Reports a transition's events in order: details of its refusal, its quota charge, its decision, and
-    /// any change in table use.
-    fn report<T, E>(
+    /// any change in table use. `refusal` is the [`Refusal`] inside the outcome's error, if there is one.
+    fn report_transition<T, E>(
         &self,
         table: Table,
         stream: &StreamKey,
-        decided: &Decided<T, E>,
+        outcome: &TransitionOutcome<T, E>,
         refusal: Option<&Refusal>,
         tables: &mut Tables,
         staging: &Staging<'_, Tables>,
     ) {
-        let (transition, stream) = (staging.transition(), *stream);
+        let transition = staging.transition();
+        let stream = *stream;
         match refusal {
             Some(&Refusal::RelayCustodyFull { until, held, .. }) => {
                 let stall = CustodyStall::Refused { until };
@@ -304,17 +334,20 @@ impl Streams {
             }
             _ => {}
         }
-        let Decided { record, decision, staged, charge, .. } = *decided;
+        let TransitionOutcome { record, decision, staged, charge, .. } = *outcome;
         if let Some(charge) = charge {
+            // An origin has one quota per class at this node, whichever destination it signs for.
             let payer = StreamKey { destination: self.config.account, ..stream };
             self.host.report(&EngineEvent::Quota { transition, stream: payer, charge });
         }
-        self.host.report(&match record {
+        // Only a link-local transaction is decided without a record.
+        let event = match record {
             Some(record) => EngineEvent::Transition { transition, stream, table, record, staged, decision },
             None => EngineEvent::LinkLocal { transition, stream, decision },
-        });
+        };
+        self.host.report(&event);
         if table == Table::Receiver
-            && let Some(used) = tables.changed_use()
+            && let Some(used) = tables.table_use_if_changed()
         {
             self.host.report(&EngineEvent::TableUse { used });
         }
@@ -327,15 +360,15 @@ impl Streams {
     /// [`NoFreeSlot`]. The caller must then refuse the connection.
     #[doc(hidden)]
     pub fn connected(&self, peer: Did) -> Result<SlotLease, NoFreeSlot> {
-        let unused = || vec![0; usize::from(self.config.slots.slots)];
-        let charged = || {
+        let all_unused = || vec![0; usize::from(self.config.slots.slots)];
+        let floor_use_by_slot = || {
             if self.config.bugs.has(Bug::AnyFreeSlot) {
-                return unused();
+                return all_unused();
             }
             let now = self.host.wall_now();
-            self.read(|tables| tables.used_floors(now)).unwrap_or_else(unused)
+            self.read(|tables| tables.used_floors(now)).unwrap_or_else(all_unused)
         };
-        self.occupancy.take(peer, charged)
+        self.occupancy.take(peer, floor_use_by_slot)
     }
 
     /// How many streams each introducer has, staged ones included.
@@ -355,11 +388,15 @@ impl Streams {
     /// Returns a function that reads the counters without blocking or keeping the store open. The function
     /// returns `None` while the tables are locked and after they are closed.
     pub fn watch_counters(&self) -> impl Fn() -> Option<Counters> + use<> {
-        let read = |commit: &GroupCommit<Tables>| {
+        let reader_for = |commit: &GroupCommit<Tables>| {
             commit.watch(|tables, persistence_failure| Counters { persistence_failure, ..*tables.counters() })
         };
-        let read = self.commit.as_ref().map(read);
-        move || read.as_ref().map_or_else(|| Some(Counters::default()), |read| read())
+        let reader = self.commit.as_ref().map(reader_for);
+        move || match &reader {
+            Some(read_counters) => read_counters(),
+            // A node without a store counts nothing.
+            None => Some(Counters::default()),
+        }
     }
 
     /// How many streams a table holds, staged ones included.
@@ -367,6 +404,7 @@ impl Streams {
         self.read(|tables| tables.streams(table)).unwrap_or(0)
     }
 
+    /// Calls `read` with the tables locked. Returns `None` if the node has no store.
     fn read<T>(&self, read: impl FnOnce(&Tables) -> T) -> Option<T> {
         self.commit.as_ref().map(|commit| commit.read(read))
     }

@@ -1,6 +1,9 @@
 //! Errors from opening streams, reserving, admitting and taking mail.
 //!
 //! A refusal identifies its stream and the limit or condition that caused it, and has an id in kebab case.
+//!
+//! The macro `named!` generates an `id` method for each enum. After a variant, `= "text"` gives its id, and
+//! `=> function` computes the id from the wrapped error.
 
 use super::evidence::ForkEvidence;
 use super::key::StreamKey;
@@ -62,7 +65,7 @@ crate::named! {
         SenderTableFull { stream: StreamKey, capacity: usize } = "stream-capacity-exceeded",
         /// The result could not be stored.
         #[error(transparent)]
-        Commit(#[from] CommitError) => not_durable,
+        Commit(#[from] CommitError) => commit_error_id,
         /// The machine is shutting down.
         #[error(transparent)]
         Unscheduled(#[from] Unscheduled) = "unscheduled",
@@ -87,7 +90,8 @@ crate::named! {
         /// The same transaction was admitted before.
         #[error("a replay of {stream} at {sequence}")]
         Replay { stream: StreamKey, sequence: Sequence } = "replay",
-        /// Another transaction was admitted at this sequence. The evidence has both digests, signed by this node.
+        /// Another transaction was admitted at this sequence. The evidence has both digests, signed by this
+        /// node.
         #[error("a fork of {stream} at {}", evidence.incoming().sequence)]
         Fork { stream: StreamKey, evidence: Box<ForkEvidence> } = "fork",
         /// The sequence number is below the window.
@@ -96,7 +100,8 @@ crate::named! {
         /// The transaction passed its last possible delivery time between verification and admission.
         #[error("{stream} at {sequence} expired at {spent}, and it is now {now}")]
         Spent { stream: StreamKey, sequence: Sequence, spent: WallMs, now: WallMs } = "spent",
-        /// This node is not the transaction's destination: it relays, and its tables do not change.
+        /// This node is not the transaction's destination. A relay does not admit, so its tables do not
+        /// change.
         #[error("the transaction is for {destination}, but this node is {account}")]
         NotDestination { destination: Did, account: Did } = "not-destination",
         /// It is a single chunk. Only the reassembled transaction can be admitted.
@@ -120,7 +125,8 @@ crate::named! {
     }
 }
 
-const fn not_durable(error: &CommitError) -> &'static str {
+/// The id of a [`Refusal::Commit`].
+const fn commit_error_id(error: &CommitError) -> &'static str {
     match error {
         CommitError::Failed(_) => "persistence",
         CommitError::Overloaded { .. } => "overloaded",
@@ -128,10 +134,10 @@ const fn not_durable(error: &CommitError) -> &'static str {
     }
 }
 
-/// Why the streams do not open.
+/// Why the streams could not be opened.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
-    /// The store does not open.
+    /// The store could not be opened.
     #[error(transparent)]
     Store(#[from] store::OpenError),
     /// The machine is shutting down.

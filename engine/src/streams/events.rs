@@ -1,7 +1,11 @@
 //! The events that streams report in addition to the store's commit events.
 //!
-//! The events of a transition are reported under the lock, in the order in which they happened. Each is
-//! self-contained and borrows nothing.
+//! A *transition* is one atomic operation on a node's tables: a reservation, an admission, or taking mail.
+//! Its events are reported under the lock, in the order in which they happened. Each is self-contained and
+//! borrows nothing.
+//!
+//! An event has three representations, which follow the declarations: an alert for the log of a real node, a
+//! line for the simulator's timeline, and the bytes ([`Encode`]) that go into a run's fingerprint.
 
 use super::TableUse;
 use super::key::{Class, StreamKey, Table};
@@ -52,13 +56,14 @@ crate::named! {
         /// Custody is full, so the next new delivery from the relay inbox will be refused. `until` is the
         /// earliest spent time of its entries.
         Full { until: WallMs } = "full",
-        /// A delivery was refused; `until` as above.
+        /// A delivery was refused. `until` is the earliest spent time of the entries in custody.
         Refused { until: WallMs } = "refused",
-        /// It is below its limit again.
+        /// The stall is over: custody is below its limit again.
         Over = "over",
     }
 }
 
+// Each event is declared as `Variant = permanent number "first word of its timeline line" { fields }`.
 crate::events! {
     /// An event reported by a node's streams.
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
@@ -133,8 +138,8 @@ crate::events! {
         record: RecordName,
         /// What is wrong with it, in kebab case.
         reason: &'static str,
-        /// The table and stream in its storage key, if that is readable. For a misfiled record, they belong
-        /// to another name.
+        /// The table and stream in its storage key, if that is readable. For a record that was found in the
+        /// wrong file, they are not those that the file's name was derived from.
         spells: Option<(Table, StreamKey)>,
     };
     /// A call was refused because its stream's record is bad. `refused` counts such calls since the open,
@@ -166,14 +171,16 @@ impl Reported for EngineEvent {
     }
 
     fn describe_alert(&self, out: &mut dyn fmt::Write) -> fmt::Result {
+        // A real node has no names for accounts, so the lookup finds none.
         let name = |stream: StreamKey| stream.named(&|_| None);
         match *self {
-            Self::Unrestorable { reason, spells, .. } => {
+            Self::Unrestorable { reason, spells: parsed_key, .. } => {
                 write!(
                     out,
                     "a record cannot be restored ({reason}), so its stream is refused until it is cleared"
                 )?;
-                spells.map_or(Ok(()), |(_, stream)| write!(out, "; its key names stream {}", name(stream)))
+                let Some((_table, stream)) = parsed_key else { return Ok(()) };
+                write!(out, "; its key names stream {}", name(stream))
             }
             Self::UnavailableRefused { refused, .. } => write!(
                 out,
@@ -202,25 +209,26 @@ impl Reported for EngineEvent {
         }
     }
 
-    fn say(&self, out: &mut dyn fmt::Write, whose: Whose<'_>) -> fmt::Result {
+    /// Writes the event's timeline line. `node_of` finds the node that owns an account, to print its name.
+    fn say(&self, out: &mut dyn fmt::Write, node_of: Whose<'_>) -> fmt::Result {
         match *self {
             Self::Transition { transition, stream, table, decision, staged, .. } => {
                 let side = if table == Table::Sender { "reserves" } else { "admits" };
-                write!(out, "{} {side} {}{decision}", transition.0, stream.named(whose))?;
+                write!(out, "{} {side} {}{decision}", transition.0, stream.named(node_of))?;
                 staged.map_or(Ok(()), |batch| write!(out, ", batch {}", batch.0))
             }
             Self::Retired { stream, introducer, spent, staged, .. } => {
-                let stream = stream.named(whose);
+                let stream = stream.named(node_of);
                 write!(out, "{stream} of {introducer}, expired at {spent}, batch {}", staged.0)
             }
             Self::LimitMet { introducer, limit, .. } => write!(out, "{introducer}: {limit}"),
             Self::LinkLocal { transition, stream, decision } => {
-                let stream = stream.named(whose);
+                let stream = stream.named(node_of);
                 write!(out, "{} by its connection's window {stream}{decision}", transition.0)
             }
             Self::Quota { transition, stream, charge } => {
                 let messages = u8::from(charge.limit == MessageLimit::Enforced);
-                let stream = stream.named(whose);
+                let stream = stream.named(node_of);
                 write!(out, "{} {stream} {messages} messages, {} B", transition.0, charge.data_bytes)?;
                 charge.refused.map_or(Ok(()), |reason| write!(out, " refused: {reason}"))
             }
@@ -229,7 +237,7 @@ impl Reported for EngineEvent {
                 write!(out, "inbox {inbox}, own {own}), {custody} in custody")
             }
             Self::Custody { stream, sequence, change, held, .. } => {
-                write!(out, "{}#{sequence} {}, {held} in custody", stream.named(whose), change.id())
+                write!(out, "{}#{sequence} {}, {held} in custody", stream.named(node_of), change.id())
             }
             Self::CustodyStall { stall, held, .. } => {
                 write!(out, "{}, {held} in custody", stall.id())?;
@@ -240,11 +248,11 @@ impl Reported for EngineEvent {
                     CustodyStall::Over => Ok(()),
                 }
             }
-            Self::Unrestorable { record, reason, spells } => {
+            Self::Unrestorable { record, reason, spells: parsed_key } => {
                 write!(out, "record {record} is {reason}")?;
-                let Some((table, stream)) = spells else { return Ok(()) };
+                let Some((table, stream)) = parsed_key else { return Ok(()) };
                 let table = if table == Table::Sender { "sender" } else { "receiver" };
-                write!(out, ", {table} record of {}", stream.named(whose))
+                write!(out, ", {table} record of {}", stream.named(node_of))
             }
             Self::UnavailableRefused { transition, refused, .. } => {
                 write!(out, "{} refused, {refused} since the store was opened", transition.0)
@@ -270,14 +278,19 @@ impl fmt::Display for Decision {
 
 impl Encode for Decision {
     fn encode(&self, out: &mut Vec<u8>) {
+        const RESERVED_TAG: u8 = 0;
+        const REFUSED_TAG: u8 = 1;
+        const TAKEN_TAG: u8 = 2;
+        // Each kind of verdict has its own tag, counted from this one.
+        const FIRST_VERDICT_TAG: u8 = 4;
         match self {
             Self::Verdict { verdict, sequence, digest } => {
-                (4 + *verdict as u8).encode(out);
+                (FIRST_VERDICT_TAG + *verdict as u8).encode(out);
                 (sequence, digest).encode(out);
             }
-            Self::Reserved { first, last, lease } => (0_u8, (first, (last, lease))).encode(out),
-            Self::Taken { sequence, digest } => (2_u8, (sequence, digest)).encode(out),
-            Self::Refused { reason } => (1_u8, *reason).encode(out),
+            Self::Reserved { first, last, lease } => (RESERVED_TAG, (first, (last, lease))).encode(out),
+            Self::Taken { sequence, digest } => (TAKEN_TAG, (sequence, digest)).encode(out),
+            Self::Refused { reason } => (REFUSED_TAG, *reason).encode(out),
         }
     }
 }
@@ -331,6 +344,7 @@ impl Encode for Introducer {
 impl Encode for CapacityLimit {
     fn encode(&self, out: &mut Vec<u8>) {
         self.id().encode(out);
+        // Every limit is encoded as a number of streams and a number of slots. Only a claim has slots.
         let (streams, slots) = match *self {
             Self::Claim { claim, over_floor } => (u64::from(claim), over_floor),
             Self::Floor { floor: streams }
@@ -351,6 +365,7 @@ impl Encode for StreamKey {
     }
 }
 
+// Implements `Encode` for the types that convert to one byte or one number.
 crate::encoded! {
     byte Class: |class| *class as u8;
     byte VerdictKind: |verdict| *verdict as u8;

@@ -6,6 +6,9 @@
 //! longer relies on trusting the destination.
 //!
 //! A digest covers the delegation. The same content under another valid delegation is a fork too.
+//!
+//! The *witness* is the destination, in its role as the signer of the evidence. A `Seal` is a signature
+//! together with the delegation of the key that made it.
 
 use super::key::{NetworkId, StreamKey};
 use super::transaction::{DecodeError, Seal, Transaction};
@@ -24,9 +27,12 @@ pub const EVIDENCE_MARKER: &[u8; 14] = b"GROUNDHOG-FORK";
 /// A destination's signed report of a fork, with the transaction that arrived second.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForkEvidence {
+    /// The digest of the transaction that arrived first.
     accepted: Digest,
     incoming: Transaction,
+    /// When the destination saw the fork, by its own clock.
     witnessed: WallMs,
+    /// The destination's signature over both digests, the sequence and that time.
     seal: Seal,
 }
 
@@ -77,7 +83,7 @@ impl ForkEvidence {
         network_id: NetworkId,
         crypto: Crypto,
     ) -> Self {
-        let statement = statement(&accepted, &incoming, &incoming.digest(), witnessed, network_id);
+        let statement = witness_statement(&accepted, &incoming, &incoming.digest(), witnessed, network_id);
         Self { accepted, incoming, witnessed, seal: Seal::sign(witness, crypto, &statement) }
     }
 
@@ -100,22 +106,24 @@ impl ForkEvidence {
         let mut verifier = Verifier::new(network_id, crypto, Bugs::NONE);
         let origin = verifier.check_transaction(&self.incoming, self.witnessed);
         let origin = origin.map_err(EvidenceError::Incoming)?;
-        let (_, witness) =
+        let (_cache_missed, witness_account) =
             VerifiedDelegations::default().check(&self.seal.delegation, self.witnessed, network_id, crypto);
-        if witness.map_err(EvidenceError::Witness)? != self.incoming.destination {
+        let witness_account = witness_account.map_err(EvidenceError::Witness)?;
+        if witness_account != self.incoming.destination {
             return Err(EvidenceError::NotDestination);
         }
-        let incoming = self.incoming.digest();
-        if incoming == self.accepted {
+        let incoming_digest = self.incoming.digest();
+        if incoming_digest == self.accepted {
             return Err(EvidenceError::SameDigest);
         }
-        let statement = statement(&self.accepted, &self.incoming, &incoming, self.witnessed, network_id);
+        let statement =
+            witness_statement(&self.accepted, &self.incoming, &incoming_digest, self.witnessed, network_id);
         if !self.seal.signs(crypto, &statement) {
             return Err(EvidenceError::BadSignature);
         }
         let Transaction { destination, sequence, .. } = self.incoming;
         let stream = StreamKey { network_id, origin, destination, class: self.incoming.class() };
-        Ok(Fork { stream, sequence, accepted: self.accepted, incoming })
+        Ok(Fork { stream, sequence, accepted: self.accepted, incoming: incoming_digest })
     }
 
     /// Like [`ForkEvidence::verify`], and also checks that `accepted` is the accepted transaction, signed by
@@ -132,19 +140,24 @@ impl ForkEvidence {
         let fork = self.verify(network_id, crypto)?;
         let seal = &accepted.seal;
         let statement = accepted.statement(Purpose::Transaction, network_id);
-        let proven = accepted.digest() == self.accepted
+        let is_authentic = accepted.digest() == self.accepted
             && seal.delegation.is_signed(network_id, crypto)
-            && seal.signs(crypto, &statement)
-            && seal.delegation.delegator.did() == fork.stream.origin
+            && seal.signs(crypto, &statement);
+        if !is_authentic {
+            return Err(EvidenceError::NotAccepted);
+        }
+        let has_same_stream_and_sequence = seal.delegation.delegator.did() == fork.stream.origin
             && accepted.destination == fork.stream.destination
             && accepted.class() == fork.stream.class
             && accepted.sequence == fork.sequence;
-        if proven { Ok(fork) } else { Err(EvidenceError::NotAccepted) }
+        if has_same_stream_and_sequence { Ok(fork) } else { Err(EvidenceError::NotAccepted) }
     }
 
     /// Encodes the evidence for sending.
     pub fn encode(&self) -> Bytes {
-        let mut out = Vec::with_capacity(self.incoming.encoded().len() + 300);
+        // Room for the marker, the digest, the time and the seal.
+        const OTHER_FIELDS_BYTES: usize = 300;
+        let mut out = Vec::with_capacity(self.incoming.encoded().len() + OTHER_FIELDS_BYTES);
         out.extend_from_slice(EVIDENCE_MARKER);
         out.extend_from_slice(&self.accepted);
         out.extend_from_slice(self.incoming.encoded());
@@ -168,15 +181,16 @@ impl ForkEvidence {
     }
 }
 
-fn statement(
+/// The statement that the witness signs: both digests, the sequence and the time.
+fn witness_statement(
     accepted: &Digest,
     incoming: &Transaction,
-    digest: &Digest,
+    incoming_digest: &Digest,
     witnessed: WallMs,
     network_id: NetworkId,
 ) -> Statement {
-    let both = sha256(&[accepted, digest]);
-    Statement::new(Purpose::ForkEvidence, network_id, &both, [incoming.sequence.0, witnessed.0])
+    let both_digests = sha256(&[accepted, incoming_digest]);
+    Statement::new(Purpose::ForkEvidence, network_id, &both_digests, [incoming.sequence.0, witnessed.0])
 }
 
 #[cfg(test)]

@@ -1,46 +1,61 @@
 //! Tests of signing, verifying and completing fork evidence.
+//!
+//! *Completing* evidence means supplying the transaction that was accepted first, so that the origin's own
+//! two signatures prove the fork.
 
 use super::*;
-use crate::streams::fixtures::{self, CRYPTO, NETWORK, NOW, signer};
+use crate::streams::fixtures::{self, CRYPTO, NETWORK, NOW, origin_signer, signer};
 use crate::streams::key::Class;
 use crate::streams::transaction::DEFAULT_LIFETIME_MS;
 use bytes::Bytes;
 
+/// The sequence at which the origin signs two transactions.
+const FORKED_SEQUENCE: u64 = 7;
+const ACCEPTED_CONTENT: u8 = 1;
+const INCOMING_CONTENT: u8 = 2;
+
+/// An application transaction from the usual origin.
 fn transaction(destination: &Signer, sequence: u64, content: u8) -> Transaction {
-    let lifetime = (NOW, DEFAULT_LIFETIME_MS);
-    fixtures::sign(&signer(1, 2), destination.account(), Class::Application, sequence, content, lifetime)
+    let validity = (NOW, DEFAULT_LIFETIME_MS);
+    fixtures::sign(&origin_signer(), destination.account(), Class::Application, sequence, content, validity)
 }
 
-struct Case {
+/// A fork: the destination accepted one transaction, and then received another with the same sequence.
+struct ForkCase {
     destination: Signer,
     accepted: Transaction,
     incoming: Transaction,
 }
 
-impl Case {
+impl ForkCase {
     fn new() -> Self {
         let destination = signer(3, 4);
-        let accepted = transaction(&destination, 7, 1);
-        let incoming = transaction(&destination, 7, 2);
+        let accepted = transaction(&destination, FORKED_SEQUENCE, ACCEPTED_CONTENT);
+        let incoming = transaction(&destination, FORKED_SEQUENCE, INCOMING_CONTENT);
         Self { destination, accepted, incoming }
     }
 
+    /// The destination's honest evidence.
     fn evidence(&self) -> ForkEvidence {
-        let (accepted, incoming) = (self.accepted.digest(), self.incoming.clone());
-        ForkEvidence::sign(accepted, incoming, NOW, &self.destination, NETWORK, CRYPTO)
+        self.evidence_signed_by(&self.destination, self.accepted.digest())
+    }
+
+    /// Evidence in which `witness` claims to have accepted `accepted` before the incoming transaction.
+    fn evidence_signed_by(&self, witness: &Signer, accepted: Digest) -> ForkEvidence {
+        ForkEvidence::sign(accepted, self.incoming.clone(), NOW, witness, NETWORK, CRYPTO)
     }
 }
 
 #[test]
 fn anybody_verifies_evidence_and_the_accepted_transaction_completes_it() {
-    let case = Case::new();
+    let case = ForkCase::new();
     let evidence = ForkEvidence::decode(&case.evidence().encode()).unwrap();
     assert_eq!(evidence, case.evidence());
     let fork = evidence.verify(NETWORK, CRYPTO).unwrap();
     assert_eq!(fork.accepted, case.accepted.digest());
     assert_eq!(fork.incoming, case.incoming.digest());
-    assert_eq!(fork.sequence, Sequence(7));
-    assert_eq!(fork.stream.origin, signer(1, 2).account());
+    assert_eq!(fork.sequence, Sequence(FORKED_SEQUENCE));
+    assert_eq!(fork.stream.origin, origin_signer().account());
     assert_eq!(fork.stream.destination, case.destination.account());
     assert_eq!(evidence.complete(&case.accepted, NETWORK, CRYPTO), Ok(fork));
     assert_eq!(evidence.complete(&case.incoming, NETWORK, CRYPTO), Err(EvidenceError::NotAccepted));
@@ -48,37 +63,26 @@ fn anybody_verifies_evidence_and_the_accepted_transaction_completes_it() {
 
 #[test]
 fn evidence_with_a_wrong_network_witness_digest_or_time_is_invalid() {
-    let case = Case::new();
+    let case = ForkCase::new();
     let good = case.evidence();
-    let elsewhere = good.verify(NetworkId(2), CRYPTO).unwrap_err();
-    assert!(matches!(elsewhere, EvidenceError::Incoming(_)));
+    let on_other_network = good.verify(NetworkId(2), CRYPTO).unwrap_err();
+    assert!(matches!(on_other_network, EvidenceError::Incoming(_)));
 
-    let third_party = ForkEvidence::sign(
-        case.accepted.digest(),
-        case.incoming.clone(),
-        NOW,
-        &signer(5, 6),
-        NETWORK,
-        CRYPTO,
-    );
+    let third_party_signer = signer(5, 6);
+    let third_party = case.evidence_signed_by(&third_party_signer, case.accepted.digest());
     assert_eq!(third_party.verify(NETWORK, CRYPTO), Err(EvidenceError::NotDestination));
 
-    let replay = ForkEvidence::sign(
-        case.incoming.digest(),
-        case.incoming.clone(),
-        NOW,
-        &case.destination,
-        NETWORK,
-        CRYPTO,
-    );
+    let replay = case.evidence_signed_by(&case.destination, case.incoming.digest());
     assert_eq!(replay.verify(NETWORK, CRYPTO), Err(EvidenceError::SameDigest));
 
+    // The witness's signature covers the accepted digest and the time.
     let forged = ForkEvidence { accepted: [9; 32], ..good.clone() };
     assert_eq!(forged.verify(NETWORK, CRYPTO), Err(EvidenceError::BadSignature));
 
     let later = ForkEvidence { witnessed: NOW.plus_ms(1), ..good.clone() };
     assert_eq!(later.verify(NETWORK, CRYPTO), Err(EvidenceError::BadSignature));
 
+    // The incoming transaction must have been valid when the fork was witnessed.
     let too_late = ForkEvidence { witnessed: NOW.plus_ms(DEFAULT_LIFETIME_MS + 1), ..good };
     assert!(matches!(
         too_late.verify(NETWORK, CRYPTO),
@@ -87,18 +91,17 @@ fn evidence_with_a_wrong_network_witness_digest_or_time_is_invalid() {
 }
 
 #[test]
-fn a_transaction_of_another_sequence_or_class_does_not_complete_evidence() {
-    let case = Case::new();
-    let other = transaction(&case.destination, 8, 1);
-    let evidence =
-        ForkEvidence::sign(other.digest(), case.incoming.clone(), NOW, &case.destination, NETWORK, CRYPTO);
+fn a_transaction_of_another_sequence_does_not_complete_evidence() {
+    let case = ForkCase::new();
+    let other = transaction(&case.destination, FORKED_SEQUENCE + 1, ACCEPTED_CONTENT);
+    let evidence = case.evidence_signed_by(&case.destination, other.digest());
     assert!(evidence.verify(NETWORK, CRYPTO).is_ok(), "the destination's report verifies");
     assert_eq!(evidence.complete(&other, NETWORK, CRYPTO), Err(EvidenceError::NotAccepted));
 }
 
 #[test]
 fn evidence_without_its_marker_or_with_trailing_bytes_does_not_decode() {
-    let encoded = Case::new().evidence().encode();
+    let encoded = ForkCase::new().evidence().encode();
     assert_eq!(ForkEvidence::decode(&encoded.slice(1..)).unwrap_err(), DecodeError::NoMarker);
     let longer = Bytes::from([&encoded[..], &[0]].concat());
     assert!(matches!(ForkEvidence::decode(&longer).unwrap_err(), DecodeError::Wire(_)));

@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 pub(super) const NETWORK: NetworkId = NetworkId(1);
 pub(super) const NOW: WallMs = WallMs(10_000_000);
+/// A cheap stand-in for real signatures.
 pub(super) const CRYPTO: Crypto = Crypto::KeyedHash;
 
 /// A signer whose keys are derived from the `account` and `delegatee` seeds, and whose delegation never
@@ -23,6 +24,7 @@ pub(super) fn signer(account: u8, delegatee: u8) -> Signer {
     signer_until(account, delegatee, WallMs(u64::MAX), NETWORK, CRYPTO)
 }
 
+/// Like [`signer`], with a delegation that is valid from time zero until `until`.
 pub(super) fn signer_until(
     account: u8,
     delegatee: u8,
@@ -30,9 +32,21 @@ pub(super) fn signer_until(
     network_id: NetworkId,
     crypto: Crypto,
 ) -> Signer {
-    let (account, key) = (KeyPair::from_seed(&[account; 32]), KeyPair::from_seed(&[delegatee; 32]));
-    let delegation = Delegation::sign(&account, *key.public(), (WallMs(0), until), network_id, crypto);
-    Signer::new(key, delegation)
+    let account_key = KeyPair::from_seed(&[account; 32]);
+    let delegated_key = KeyPair::from_seed(&[delegatee; 32]);
+    let validity = (WallMs(0), until);
+    let delegation = Delegation::sign(&account_key, *delegated_key.public(), validity, network_id, crypto);
+    Signer::new(delegated_key, delegation)
+}
+
+/// The signer of the usual origin of a transaction.
+pub(super) fn origin_signer() -> Signer {
+    signer(1, 2)
+}
+
+/// The signer of a relay, which has another account than [`origin_signer`].
+pub(super) fn hop_signer() -> Signer {
+    signer(3, 4)
 }
 
 /// The receiving node's signer.
@@ -40,6 +54,7 @@ pub(super) fn receiver() -> Arc<Signer> {
     Arc::new(signer(200, 201))
 }
 
+/// The receiving node's configuration, without a quota.
 pub(super) fn config(bugs: Bugs) -> StreamsConfig {
     StreamsConfig { crypto: CRYPTO, quota: None, bugs, ..StreamsConfig::new(NETWORK, receiver().account()) }
 }
@@ -49,6 +64,7 @@ pub(super) fn transaction(origin: &Signer, sequence: u64, content: u8) -> Transa
     sign(origin, receiver().account(), Class::Application, sequence, content, (NOW, DEFAULT_LIFETIME_MS))
 }
 
+/// A transaction whose data is a message kind of `class`, followed by `content`.
 pub(super) fn sign(
     origin: &Signer,
     destination: Did,
@@ -71,6 +87,6 @@ pub(super) fn sign(
 
 /// Wraps a transaction in a payload and verifies it at [`NOW`].
 pub(super) fn verified(transaction: Transaction, bugs: Bugs) -> Verified {
-    let payload = Payload::sign(transaction, &signer(1, 2), NETWORK, CRYPTO);
+    let payload = Payload::sign(transaction, &origin_signer(), NETWORK, CRYPTO);
     Verifier::new(NETWORK, CRYPTO, bugs).verify(payload, NOW).unwrap()
 }

@@ -20,7 +20,8 @@ pub struct Inspected {
     pub is_marked: bool,
     /// Its contents, or why it cannot be restored.
     pub finding: Result<Stored, Unrestorable>,
-    /// Its table and stream, if they can be recovered. For a misfiled record, they belong to another name.
+    /// The table and stream that the record itself names, if they can be recovered. For a record that is in
+    /// the wrong file, they are not those that the file's name was derived from.
     pub spells: Option<(Table, StreamKey)>,
 }
 
@@ -39,26 +40,27 @@ pub struct Inspection {
 /// [`OpenError`]; `Locked` if a node has the store open, `RootMissing` if the directory does not exist.
 pub async fn inspect(host: &Host, root: &DiskPath) -> Result<Inspection, OpenError> {
     let StoreContents { scan, file_bytes, unmarked, temporaries } = read_contents(host, root).await?;
-    let describe = |record: RecordName, finding, spells| Inspected {
+    let describe = |record: RecordName, finding, table_and_stream| Inspected {
         record,
         file_bytes: file_bytes.get(&record).copied(),
         is_marked: !unmarked.contains(&record),
         finding,
-        spells,
+        spells: table_and_stream,
     };
-    let valid = scan.records.iter().map(|StoredRecord { name, record, .. }| {
+    // A file that the store could read may still hold a value that is not a valid record.
+    let readable = scan.records.iter().map(|StoredRecord { name, record, .. }| {
         let finding = decode_stream(*name, record);
-        let spells = match &finding {
+        let table_and_stream = match &finding {
             Ok(stored) => Some((stored.table(), *stored.key())),
             Err(_) => record::parse_storage_key(&record.storage_key),
         };
-        describe(*name, finding, spells)
+        describe(*name, finding, table_and_stream)
     });
-    let bad = scan.bad.iter().cloned().map(|bad| {
-        let BadStream { record, why, spells } = bad.into();
-        describe(record, Err(why), spells)
+    let damaged_or_missing = scan.bad.iter().cloned().map(|bad| {
+        let BadStream { record, why, spells: table_and_stream } = bad.into();
+        describe(record, Err(why), table_and_stream)
     });
-    let mut records: Vec<Inspected> = valid.chain(bad).collect();
+    let mut records: Vec<Inspected> = readable.chain(damaged_or_missing).collect();
     records.sort_by_key(|inspected| inspected.record);
     Ok(Inspection { records, temporaries })
 }

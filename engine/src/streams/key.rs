@@ -1,4 +1,7 @@
-//! Stream keys. Both ends derive the key from signed data.
+//! Traffic classes, and the key that identifies a stream.
+//!
+//! Sender and receiver both derive the key from signed data, so a relay cannot move a transaction to another
+//! stream.
 
 pub use crate::host::observe::Table;
 use crate::host::observe::Whose;
@@ -13,13 +16,13 @@ crate::named! {
     #[serde(rename_all = "kebab-case")]
     #[repr(u8)]
     pub enum Class {
-        /// DHT control.
+        /// Maintenance of the overlay (a distributed hash table): connections, routing and probes.
         Control = "control",
-        /// Storage.
+        /// Searching, changing and synchronising the entries that the overlay stores.
         Storage = "storage",
-        /// End to end.
+        /// End-to-end sessions: their handshakes and frames.
         E2e = "e2e",
-        /// Application.
+        /// The application's own messages.
         Application = "application",
     }
 }
@@ -28,7 +31,7 @@ impl Class {
     /// Every class, in lane order.
     pub const ALL: [Class; 4] = [Class::Control, Class::Storage, Class::E2e, Class::Application];
 
-    /// The class's lane.
+    /// The index of the class's lane, which is its position in [`Self::ALL`].
     pub const fn index(self) -> usize {
         self as usize
     }
@@ -45,19 +48,21 @@ impl fmt::Display for Class {
 pub struct StreamKey {
     /// The receiver's network.
     pub network_id: NetworkId,
-    /// The delegator of the delegation in the transaction's proof: never the delegatee, never a relay.
+    /// The account that sent the transaction. It is never the delegated key that signed for the account, and
+    /// never a relay.
     pub origin: Did,
     /// The final destination.
     pub destination: Did,
-    /// Derived from the signed data.
+    /// The traffic class, which follows from the message kind in the signed data.
     pub class: Class,
 }
 
 impl StreamKey {
     /// Formats the key with node names for the accounts that belong to nodes, as in `n1->n3/control`.
+    /// `node_of` finds the node that owns an account.
     #[doc(hidden)]
-    pub fn named(&self, whose: Whose<'_>) -> String {
-        format!("{}->{}/{}", self.origin.named(whose), self.destination.named(whose), self.class)
+    pub fn named(&self, node_of: Whose<'_>) -> String {
+        format!("{}->{}/{}", self.origin.named(node_of), self.destination.named(node_of), self.class)
     }
 }
 

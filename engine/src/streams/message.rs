@@ -1,4 +1,8 @@
 //! Message kinds and their traffic classes.
+//!
+//! The first byte of a transaction's signed data is its [`MessageKind`]. The kind determines the traffic
+//! class, and thereby the stream and the lane. The kinds are those of a Chord-like overlay; the engine does
+//! not implement their handlers.
 
 use super::key::Class;
 use serde::Deserialize;
@@ -39,7 +43,7 @@ pub struct InvalidMessage {
 }
 
 impl MessageKind {
-    /// The kind of signed `data`.
+    /// Reads the kind from the first byte of a transaction's data.
     ///
     /// # Errors
     /// [`InvalidMessage`] for empty data or an unknown kind.
@@ -60,8 +64,8 @@ impl MessageKind {
         }
     }
 
-    /// Whether it is a lookup, which is signed for its first hop and ends at the last node named in its
-    /// header.
+    /// Whether it is a lookup. The origin of a lookup does not know which node will answer, so it signs the
+    /// lookup for its first hop. The lookup ends at the last node named in its routing header.
     pub const fn is_lookup(self) -> bool {
         matches!(self, MessageKind::FindSuccessorRequest | MessageKind::SearchEntry)
     }
@@ -87,15 +91,16 @@ mod tests {
 
     #[test]
     fn the_first_byte_determines_the_class_and_unknown_kinds_are_refused() {
+        // The second byte is arbitrary, and must not matter.
         let class = |byte: u8| MessageKind::of(&[byte, 0xff]).map(MessageKind::class);
-        let table: [(&[u8], Class); 4] = [
+        let kinds_by_class: [(&[u8], Class); 4] = [
             (&[0, 1, 2, 3, 4, 5, 6, 16, 17, 19], Class::Control),
             (&[7, 8, 9, 10, 11], Class::Storage),
             (&[13, 14, 15], Class::E2e),
             (&[12, 18], Class::Application),
         ];
         let mut known = Vec::new();
-        for (bytes, expected) in table {
+        for (bytes, expected) in kinds_by_class {
             for byte in bytes {
                 assert_eq!(class(*byte), Ok(expected), "kind {byte}");
                 known.push(*byte);

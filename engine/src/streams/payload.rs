@@ -2,6 +2,9 @@
 //!
 //! Bytes without the marker are never parsed. Each relay replaces the hop's signature, and leaves the
 //! transaction as its origin signed it.
+//!
+//! The encoding is [`PAYLOAD_MARKER`], the encoded transaction, and the hop's *seal*: its signature, with the
+//! delegation of the key that made it.
 
 use super::key::NetworkId;
 use super::transaction::{DecodeError, Seal, Transaction, signing_work};
@@ -24,7 +27,8 @@ pub struct Payload {
     encoded: Bytes,
     /// The transaction.
     pub transaction: Transaction,
-    /// The hop's signature over the same hash as the origin's, in the payload domain.
+    /// The hop's signature. It covers the same hash as the origin's, but is tagged with another purpose, so
+    /// that neither signature can be used as the other.
     pub seal: Seal,
 }
 
@@ -32,12 +36,12 @@ impl Payload {
     /// Signs `transaction` as `hop`, which is its origin or a relay.
     pub fn sign(transaction: Transaction, hop: &Signer, network_id: NetworkId, crypto: Crypto) -> Self {
         let seal = Seal::sign(hop, crypto, &transaction.statement(Purpose::Payload, network_id));
-        let length = PAYLOAD_MARKER.len() + transaction.encoded().len() + Seal::MAX_BYTES;
-        let mut out = Vec::with_capacity(length);
+        let max_length = PAYLOAD_MARKER.len() + transaction.encoded().len() + Seal::MAX_BYTES;
+        let mut out = Vec::with_capacity(max_length);
         out.extend_from_slice(PAYLOAD_MARKER);
         out.extend_from_slice(transaction.encoded());
         seal.put(&mut out);
-        crate::self_assert!(out.len() <= length);
+        crate::self_assert!(out.len() <= max_length);
         Self { encoded: Bytes::from(out), transaction, seal }
     }
 
@@ -49,6 +53,7 @@ impl Payload {
         if bytes.starts_with(LINK_FRAME_MARKER) {
             return Err(DecodeError::OutsideLink);
         }
+        // `behind` checks the marker, and starts reading after it.
         let mut reader = Reader::behind(PAYLOAD_MARKER, &bytes).ok_or(DecodeError::NoMarker)?;
         let transaction = Transaction::read(&bytes, &mut reader)?;
         let seal = Seal::read(&mut reader, "hop's signature")?;
@@ -61,12 +66,12 @@ impl Payload {
         &self.encoded
     }
 
-    /// The cost of signing it, excluding the transaction's own signature.
+    /// The processor work of signing it, excluding the transaction's own signature.
     pub fn signing_work(&self) -> Work {
         signing_work(self.transaction.data(), &self.encoded)
     }
 
-    /// The cost of decoding it.
+    /// The processor work of decoding it.
     pub fn decoding_work(&self) -> Work {
         Work { coded_bytes: count(self.encoded.len()), ..Work::default() }
     }

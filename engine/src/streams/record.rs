@@ -2,6 +2,10 @@
 //!
 //! A record always has all its fields, and never exceeds the sizes declared below. A value that does not
 //! decode completely, or whose window is invalid, gives a specific error.
+//!
+//! A sender record holds its stream and the end of its lease. A receiver record holds its stream, window and
+//! custody entries, and its *charge*: the introducer that the stream is charged to, and the time after which
+//! it is spent. The *storage key* is the text under which the store files a record.
 
 use super::key::{StreamKey, Table};
 use super::slots::SlotIndex;
@@ -36,17 +40,23 @@ pub const CUSTODY_ENTRY_MAX_BYTES: usize = 61;
 /// The maximum length of an encoded introducer and spent time, in bytes.
 pub const CHARGE_MAX_BYTES: usize = 23;
 
-/// The maximum length of a sender record, in bytes.
+/// The maximum length of a sender record, in bytes: the tag, the key and a 64-bit varint.
 pub const SENDER_RECORD_MAX_BYTES: usize = 1 + KEY_MAX_BYTES + 10;
 
 /// The maximum length of a receiver record in bytes, including a two-byte length prefix.
-pub const RECEIVER_RECORD_MAX_BYTES: usize = 2
-    + 1
+pub const RECEIVER_RECORD_MAX_BYTES: usize = 2 // length prefix
+    + 1 // tag
     + KEY_MAX_BYTES
     + WINDOW_MAX_BYTES
-    + 1
+    + 1 // number of custody entries
     + CUSTODY_MAX_ENTRIES * CUSTODY_ENTRY_MAX_BYTES
     + CHARGE_MAX_BYTES;
+
+/// The first byte of a sender record: the index of its variant in [`Layout`].
+const SENDER_TAG: u8 = 0;
+
+/// The first byte of a receiver record.
+const RECEIVER_TAG: u8 = 1;
 
 /// The source through which a stream entered the receiver table, and to which it is charged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -158,10 +168,13 @@ crate::named! {
 /// the same varint encoding, so a larger one fails to decode.
 #[derive(Serialize, Deserialize)]
 enum Layout {
+    /// The stream, and the last leased sequence.
     Sender(StreamKey, Sequence),
+    /// The fields of [`Stored::Receiver`], in the same order. The last is the spent time.
     Receiver(StreamKey, Box<LayoutWindow>, Vec<CustodyEntry>, Introducer, WallMs),
 }
 
+/// The postcard layout of a window. `accepted` ends with the slot of the highest sequence, `high`.
 #[derive(Serialize, Deserialize)]
 struct LayoutWindow {
     high: Sequence,
@@ -173,10 +186,11 @@ struct LayoutWindow {
 /// # Errors
 /// [`RecordError`].
 pub fn decode(value: &[u8]) -> Result<Stored, RecordError> {
-    let (layout, rest) = postcard::take_from_bytes(value).map_err(|_| match is_without_charge(value) {
-        true => RecordError::WithoutCharge,
-        false => RecordError::Undecodable,
-    })?;
+    let (layout, rest) = match postcard::take_from_bytes::<Layout>(value) {
+        Ok(decoded) => decoded,
+        Err(_) if is_without_charge(value) => return Err(RecordError::WithoutCharge),
+        Err(_) => return Err(RecordError::Undecodable),
+    };
     if !rest.is_empty() {
         return Err(RecordError::Undecodable);
     }
@@ -195,17 +209,17 @@ pub fn decode(value: &[u8]) -> Result<Stored, RecordError> {
 /// Whether `value` is a complete receiver record from a build before streams were charged: the variant tag,
 /// key and window, optionally followed by custody.
 fn is_without_charge(value: &[u8]) -> bool {
-    let older = postcard::take_from_bytes::<(u8, StreamKey, Box<LayoutWindow>)>(value);
-    older.is_ok_and(|((variant, ..), rest)| {
-        let custody = postcard::take_from_bytes::<Vec<CustodyEntry>>(rest);
-        variant == 1 && (rest.is_empty() || custody.is_ok_and(|(_, rest)| rest.is_empty()))
-    })
+    let head = postcard::take_from_bytes::<(u8, StreamKey, Box<LayoutWindow>)>(value);
+    let Ok(((tag, _key, _window), after_window)) = head else { return false };
+    let custody = postcard::take_from_bytes::<Vec<CustodyEntry>>(after_window);
+    let ends_after_custody = custody.is_ok_and(|(_entries, after_custody)| after_custody.is_empty());
+    tag == RECEIVER_TAG && (after_window.is_empty() || ends_after_custody)
 }
 
 /// The value of a sender record.
 pub fn encode_sender(key: &StreamKey, leased: Sequence) -> Bytes {
     let mut out = Vec::with_capacity(SENDER_RECORD_MAX_BYTES);
-    out.push(0);
+    out.push(SENDER_TAG);
     put_key(&mut out, key);
     put_number(&mut out, leased.0);
     out.into()
@@ -222,7 +236,7 @@ pub fn encode_receiver(
     assert!(custody.len() <= CUSTODY_MAX_ENTRIES, "custody is bounded for each stream");
     let unused_bytes = (CUSTODY_MAX_ENTRIES - custody.len()) * CUSTODY_ENTRY_MAX_BYTES;
     let mut out = Vec::with_capacity(RECEIVER_RECORD_MAX_BYTES - unused_bytes);
-    out.push(1);
+    out.push(RECEIVER_TAG);
     put_key(&mut out, key);
     put_number(&mut out, window.high().0);
     for digest in window.slots() {
@@ -270,15 +284,15 @@ pub fn parse_storage_key(text: &str) -> Option<(Table, StreamKey)> {
     let rest = text.strip_prefix(STORAGE_KEY_PREFIX)?;
     let (table, digits) = [(Table::Sender, ":sender:"), (Table::Receiver, ":receiver:")]
         .into_iter()
-        .find_map(|(table, word)| Some((table, rest.strip_prefix(word)?)))?;
+        .find_map(|(table, label)| Some((table, rest.strip_prefix(label)?)))?;
     let pairs = digits.as_bytes().chunks_exact(2);
     if !pairs.remainder().is_empty() {
         return None;
     }
-    let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
-    let encoded = pairs.map(byte).collect::<Option<Vec<u8>>>()?;
+    let parse_hex_byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
+    let encoded = pairs.map(parse_hex_byte).collect::<Option<Vec<u8>>>()?;
     let (key, rest) = postcard::take_from_bytes::<StreamKey>(&encoded).ok()?;
-    // Accept only the canonical form.
+    // Accept only the text that `storage_key` writes, so that no stream has two keys.
     (rest.is_empty() && *storage_key(table, &key) == *text).then_some((table, key))
 }
 

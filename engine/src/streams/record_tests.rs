@@ -1,10 +1,14 @@
 //! Checks record sizes, and the encoder against the declared layout.
+//!
+//! The size constants allow for 128-bit times, as the disk format does, but the encoder writes 64-bit times.
+//! A receiver record ends with its *charge*: its introducer and its spent time.
 
 use super::*;
 use crate::identity::Did;
 use crate::streams::key::{Class, NetworkId};
 use proptest::prelude::*;
 
+/// A key with the longest possible encoding.
 fn widest_key() -> StreamKey {
     StreamKey {
         network_id: NetworkId(u32::MAX),
@@ -14,6 +18,7 @@ fn widest_key() -> StreamKey {
     }
 }
 
+/// A window with the longest possible encoding: the highest sequence, and all 32 slots filled.
 fn full_window() -> Window {
     let high = u64::MAX;
     let mut window = Window::first(Sequence(high), [1; 32]);
@@ -25,7 +30,15 @@ fn full_window() -> Window {
 
 /// How much shorter the longest encoding of a 64-bit time is than that of the 128-bit time that the format
 /// allows.
-const INSTANT_SLACK_BYTES: usize = 19 - 10;
+const TIME_SLACK_BYTES: usize = 19 - 10;
+
+/// The length of a receiver record whose other fields have their longest encodings.
+fn widest_receiver_bytes(window: &Window, custody_entries: usize) -> usize {
+    let entry = CustodyEntry { sequence: Sequence(u64::MAX), digest: [3; 32], spent: WallMs(u64::MAX) };
+    let custody = vec![entry; custody_entries];
+    let introducer = Introducer::Slot(SlotIndex::new(u16::MAX));
+    encode_receiver(&widest_key(), window, &custody, introducer, WallMs(u64::MAX)).len()
+}
 
 #[test]
 fn maximum_encoded_sizes_match_their_constants() {
@@ -33,42 +46,27 @@ fn maximum_encoded_sizes_match_their_constants() {
     put_key(&mut key, &widest_key());
     assert_eq!(key.len(), 92);
     assert_eq!(KEY_MAX_BYTES, 92);
-    assert_eq!(postcard::to_allocvec(&u128::MAX).unwrap().len(), 19);
+    assert_eq!(postcard::to_allocvec(&u128::MAX).unwrap().len(), 19, "the longest 128-bit time");
 
-    let empty = |window: &Window| {
-        encode_receiver(
-            &widest_key(),
-            window,
-            &[],
-            Introducer::Slot(SlotIndex::new(u16::MAX)),
-            WallMs(u64::MAX),
-        )
-        .len()
-    };
+    // A full window has 31 more digests, of 32 bytes each, than a window with one slot.
+    let without_custody = |window: &Window| widest_receiver_bytes(window, 0);
     let one_slot = Window::first(Sequence(u64::MAX), [1; 32]);
-    assert_eq!(empty(&full_window()) - empty(&one_slot), 31 * 32);
-    let around_window = 1 + 92 + 1 + (23 - INSTANT_SLACK_BYTES);
-    assert_eq!(empty(&full_window()) - around_window, 1_066);
+    assert_eq!(without_custody(&full_window()) - without_custody(&one_slot), 31 * 32);
+    // The other fields are the tag, the key, the number of custody entries and the charge.
+    let other_fields_bytes = 1 + 92 + 1 + (23 - TIME_SLACK_BYTES);
+    assert_eq!(without_custody(&full_window()) - other_fields_bytes, 1_066);
     assert_eq!(WINDOW_MAX_BYTES, 1_066);
 
-    let entry = CustodyEntry { sequence: Sequence(u64::MAX), digest: [3; 32], spent: WallMs(u64::MAX) };
-    let with = |count| {
-        let custody = vec![entry; count];
-        encode_receiver(
-            &widest_key(),
-            &full_window(),
-            &custody,
-            Introducer::Slot(SlotIndex::new(u16::MAX)),
-            WallMs(u64::MAX),
-        )
-    };
-    assert_eq!(with(1).len() - with(0).len(), 61 - INSTANT_SLACK_BYTES);
+    let with_custody = |entries| widest_receiver_bytes(&full_window(), entries);
+    assert_eq!(with_custody(1) - with_custody(0), 61 - TIME_SLACK_BYTES);
     assert_eq!(CUSTODY_ENTRY_MAX_BYTES, 61);
+    // A charge is the introducer's tag, a 16-bit slot as a varint, and a time.
     assert_eq!(CHARGE_MAX_BYTES, 1 + 3 + 19);
 
-    let widest = with(64).len() + 65 * INSTANT_SLACK_BYTES;
+    // The largest record has 65 times: one in each of its 64 custody entries, and one in its charge.
+    let widest = with_custody(64) + 65 * TIME_SLACK_BYTES;
     assert_eq!(widest, 5_087);
-    assert_eq!(RECEIVER_RECORD_MAX_BYTES, widest + 2);
+    assert_eq!(RECEIVER_RECORD_MAX_BYTES, widest + 2, "the constant includes a length prefix");
     assert_eq!(RECEIVER_RECORD_MAX_BYTES, 5_089);
 
     assert_eq!(encode_sender(&widest_key(), Sequence(u64::MAX)).len(), 103);
@@ -81,12 +79,15 @@ fn a_full_store_has_the_expected_size() {
     let sender_key = storage_key(Table::Sender, &widest_key()).len();
     let receiver_key = storage_key(Table::Receiver, &widest_key()).len();
     assert_eq!((sender_key, receiver_key), (228, 230));
+    // A pair is a storage key and a value, each with a length prefix of one or two bytes. The receiver's
+    // constant includes its value's prefix. Custody is limited for the whole store, so it is added once.
     let sender_pair = 2 + sender_key + 1 + SENDER_RECORD_MAX_BYTES;
     let receiver_pair =
         2 + receiver_key + RECEIVER_RECORD_MAX_BYTES - CUSTODY_MAX_ENTRIES * CUSTODY_ENTRY_MAX_BYTES;
     assert_eq!((sender_pair, receiver_pair), (334, 1_417));
     let custody = CUSTODY_MAX_ENTRIES * CUSTODY_ENTRY_MAX_BYTES;
-    assert_eq!(16_384 * (sender_pair + receiver_pair) + custody, 28_692_288);
+    let streams_per_table = 16_384;
+    assert_eq!(streams_per_table * (sender_pair + receiver_pair) + custody, 28_692_288);
 }
 
 #[test]
@@ -97,6 +98,8 @@ fn a_storage_key_is_prefix_table_and_hex() {
         destination: Did([0; 20]),
         class: Class::E2e,
     };
+    // The hex digits encode the network (01), two DIDs and the class (02). A DID is encoded as its text,
+    // after its length of 42 (2a).
     let hex_of_did =
         |did: &str| format!("2a{}", did.bytes().map(|byte| format!("{byte:02x}")).collect::<String>());
     let expected = format!(
@@ -114,32 +117,44 @@ fn invalid_records_give_specific_errors() {
     assert_eq!(decode(&good[..good.len() - 1]), Err(RecordError::Undecodable));
     assert_eq!(decode(&[&good[..], &[0]].concat()), Err(RecordError::Undecodable));
     assert_eq!(decode(&[]), Err(RecordError::Undecodable));
-    assert_eq!(decode(&[2]), Err(RecordError::Undecodable));
+    let unknown_tag = 2;
+    assert_eq!(decode(&[unknown_tag]), Err(RecordError::Undecodable));
 
-    let layout = |high, accepted, custody, spent: u128| {
-        let layout = (1u8, widest_key(), (Sequence(high), accepted), custody, Introducer::Own, spent);
+    // Build records with postcard, because the encoder cannot produce invalid ones.
+    let high = Sequence(7);
+    let build_record = |slots, custody, spent_ms: u128| {
+        let layout = (RECEIVER_TAG, widest_key(), (high, slots), custody, Introducer::Own, spent_ms);
         postcard::to_allocvec(&layout).unwrap()
     };
     let entry = CustodyEntry { sequence: Sequence(1), digest: [0; 32], spent: WallMs(1) };
+    let spent_ms = 1;
+
+    // The last slot belongs to the highest sequence, and must be filled.
     let mut slots = [None; 32];
-    let highest_empty = InvalidWindow::HighestEmpty { high: Sequence(7) };
-    assert_eq!(decode(&layout(7, slots, vec![], 1)), Err(RecordError::InvalidWindow(highest_empty)));
+    let highest_empty = RecordError::InvalidWindow(InvalidWindow::HighestEmpty { high });
+    assert_eq!(decode(&build_record(slots, vec![], spent_ms)), Err(highest_empty));
     slots[31] = Some([1; 32]);
-    assert!(decode(&layout(7, slots, vec![entry; 64], 1)).is_ok());
-    let long = RecordError::CustodyTooLong { entries: 65 };
-    assert_eq!(decode(&layout(7, slots, vec![entry; 65], 1)), Err(long));
-    assert!(decode(&layout(7, slots, vec![], u128::from(u64::MAX))).is_ok());
-    assert_eq!(decode(&layout(7, slots, vec![], u128::from(u64::MAX) + 1)), Err(RecordError::Undecodable));
+
+    // A record holds at most 64 custody entries.
+    assert!(decode(&build_record(slots, vec![entry; 64], spent_ms)).is_ok());
+    let too_long = RecordError::CustodyTooLong { entries: 65 };
+    assert_eq!(decode(&build_record(slots, vec![entry; 65], spent_ms)), Err(too_long));
+
+    // A time must fit in 64 bits.
+    let latest_ms = u128::from(u64::MAX);
+    assert!(decode(&build_record(slots, vec![], latest_ms)).is_ok());
+    assert_eq!(decode(&build_record(slots, vec![], latest_ms + 1)), Err(RecordError::Undecodable));
 }
 
 #[test]
 fn a_record_from_a_build_without_charges_is_recognised_and_refused() {
     let full = encode_receiver(&widest_key(), &full_window(), &[], Introducer::Own, WallMs(9));
-    let charge = 1 + 1;
-    let bare = &full[..full.len() - charge];
-    assert_eq!(decode(bare), Err(RecordError::WithoutCharge), "key, window and custody");
-    assert_eq!(decode(&bare[..bare.len() - 1]), Err(RecordError::WithoutCharge), "key and window");
-    assert_eq!(decode(&bare[..bare.len() - 2]), Err(RecordError::Undecodable), "half a window");
+    // This introducer and this time take one byte each. So does the empty custody list before them.
+    let charge_bytes = 1 + 1;
+    let uncharged = &full[..full.len() - charge_bytes];
+    assert_eq!(decode(uncharged), Err(RecordError::WithoutCharge), "key, window and custody");
+    assert_eq!(decode(&uncharged[..uncharged.len() - 1]), Err(RecordError::WithoutCharge), "key and window");
+    assert_eq!(decode(&uncharged[..uncharged.len() - 2]), Err(RecordError::Undecodable), "half a window");
     assert_eq!(decode(&full[..full.len() - 1]), Err(RecordError::Undecodable), "half a charge");
 }
 
@@ -188,7 +203,9 @@ proptest! {
     fn records_match_the_postcard_layout_and_round_trip(
         key in keys(),
         leased in any::<u64>(),
-        steps in proptest::collection::vec((0u64..80, any::<u8>()), 1..60),
+        // Pairs of a sequence and a digest seed, which fill the window.
+        arrivals in proptest::collection::vec((0u64..80, any::<u8>()), 1..60),
+        // The sequence, digest seed and spent time of each entry.
         custody in proptest::collection::vec((any::<u64>(), any::<u8>(), any::<u64>()), 0..5),
         introducer in introducers(),
         spent in any::<u64>(),
@@ -197,8 +214,9 @@ proptest! {
         prop_assert_eq!(&sender, &postcard::to_allocvec(&Layout::Sender(key, Sequence(leased))).unwrap());
         prop_assert_eq!(decode(&sender), Ok(Stored::Sender { key, leased: Sequence(leased) }));
 
-        let mut window = Window::first(Sequence(steps[0].0), [0; 32]);
-        for (sequence, seed) in steps {
+        let (first_sequence, _) = arrivals[0];
+        let mut window = Window::first(Sequence(first_sequence), [0; 32]);
+        for (sequence, seed) in arrivals {
             window.observe(Sequence(sequence), &[seed; 32]);
         }
         let entry = |(sequence, seed, spent)| CustodyEntry {

@@ -1,5 +1,9 @@
 //! Signed transactions. The origin's signature covers the destination, id, sequence number, reply path, data
 //! and lifetime.
+//!
+//! A transaction is encoded as: destination, id, sequence, optional reply relay, length-prefixed data, issue
+//! time, lifetime, and the origin's [`Seal`] (its delegation and signature). Numbers are varints. This file
+//! also computes when a transaction is [`spent`].
 
 use super::key::{Class, NetworkId};
 use super::message::{InvalidMessage, MessageKind};
@@ -63,7 +67,7 @@ pub enum DraftError {
     DataTooLong { bytes: usize },
 }
 
-/// A transaction with its proof. Cheap to clone: encoding and data are shared.
+/// A transaction with its origin's signature. Cheap to clone: encoding and data are shared.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transaction {
     encoded: Bytes,
@@ -108,7 +112,7 @@ impl Transaction {
         let Draft { destination, id, sequence, reply_via, data, issued, lifetime_ms } = *draft;
         let hash = signed_hash(destination, id, sequence, reply_via, data);
         let statement = Statement::new(Purpose::Transaction, network_id, &hash, [issued.0, lifetime_ms]);
-        let mut out = Vec::with_capacity(ENCODED_AROUND_DATA_MAX_BYTES + data.len());
+        let mut out = Vec::with_capacity(OVERHEAD_MAX_BYTES + data.len());
         out.extend_from_slice(&destination.0);
         out.extend_from_slice(&id.0);
         put_number(&mut out, sequence.0);
@@ -122,7 +126,7 @@ impl Transaction {
         put_number(&mut out, lifetime_ms);
         let seal = Seal::sign(signer, crypto, &statement);
         seal.put(&mut out);
-        crate::self_assert!(out.len() <= ENCODED_AROUND_DATA_MAX_BYTES + data.len());
+        crate::self_assert!(out.len() <= OVERHEAD_MAX_BYTES + data.len());
         let encoded = Bytes::from(out);
         let data = encoded.slice(data_range);
         Ok(Self { encoded, data, kind, destination, id, sequence, reply_via, issued, lifetime_ms, seal })
@@ -134,15 +138,14 @@ impl Transaction {
         let destination = Did(reader.array("destination")?);
         let id = TransactionId(reader.array("transaction id")?);
         let sequence = Sequence(reader.number("sequence")?);
-        let reply_via = match reader.is_some("reply path")? {
-            true => Some(Did(reader.array("reply path")?)),
-            false => None,
-        };
+        let has_reply_path = reader.is_some("reply path")?;
+        let reply_via = if has_reply_path { Some(Did(reader.array("reply path")?)) } else { None };
         let data = reader.slice("data", DATA_MAX_BYTES)?;
         let issued = WallMs(reader.number("issued")?);
         let lifetime_ms = reader.number("lifetime")?;
         let seal = Seal::read(reader, "signature")?;
-        let (kind, encoded) = (MessageKind::of(&data)?, bytes.slice(start..reader.position()));
+        let kind = MessageKind::of(&data)?;
+        let encoded = bytes.slice(start..reader.position());
         Ok(Self { encoded, data, kind, destination, id, sequence, reply_via, issued, lifetime_ms, seal })
     }
 
@@ -210,7 +213,7 @@ pub fn spent(transaction: &Transaction) -> WallMs {
 }
 
 /// [`spent`], unless an injected bug changes it.
-pub(super) fn spent_by(transaction: &Transaction, bugs: Bugs) -> WallMs {
+pub(super) fn spent_with_bugs(transaction: &Transaction, bugs: Bugs) -> WallMs {
     if bugs.has(Bug::RetiredTooEarly) { transaction.expires() } else { spent(transaction) }
 }
 
@@ -231,11 +234,25 @@ pub enum DecodeError {
     InvalidMessage(#[from] InvalidMessage),
 }
 
-/// The maximum length of an encoded transaction, excluding its data.
-const ENCODED_AROUND_DATA_MAX_BYTES: usize = 20 + 16 + 10 + 21 + 5 + 10 + 10 + Seal::MAX_BYTES;
+const DID_BYTES: usize = 20;
+const ID_BYTES: usize = 16;
+const PUBLIC_KEY_BYTES: usize = 32;
+const SIGNATURE_BYTES: usize = 64;
+const U32_VARINT_MAX_BYTES: usize = 5;
+const U64_VARINT_MAX_BYTES: usize = 10;
 
-/// The maximum length of an encoded delegation.
-pub(super) const DELEGATION_MAX_BYTES: usize = 32 + 32 + 10 + 10 + 64;
+/// The maximum length of an encoded transaction, excluding its data.
+const OVERHEAD_MAX_BYTES: usize = DID_BYTES // destination
+    + ID_BYTES
+    + U64_VARINT_MAX_BYTES // sequence
+    + (1 + DID_BYTES) // presence byte and reply relay
+    + U32_VARINT_MAX_BYTES // length of the data
+    + 2 * U64_VARINT_MAX_BYTES // issue time and lifetime
+    + Seal::MAX_BYTES;
+
+/// The maximum length of an encoded delegation: two keys, two times and a signature.
+pub(super) const DELEGATION_MAX_BYTES: usize =
+    2 * PUBLIC_KEY_BYTES + 2 * U64_VARINT_MAX_BYTES + SIGNATURE_BYTES;
 
 /// A signature by a delegated key, with its delegation.
 #[doc(hidden)]
@@ -249,7 +266,7 @@ pub struct Seal {
 
 impl Seal {
     /// The maximum length of an encoded seal.
-    pub(super) const MAX_BYTES: usize = DELEGATION_MAX_BYTES + 64;
+    pub(super) const MAX_BYTES: usize = DELEGATION_MAX_BYTES + SIGNATURE_BYTES;
 
     pub(super) fn sign(signer: &Signer, crypto: Crypto, statement: &Statement) -> Self {
         Self { delegation: *signer.delegation(), signature: signer.key().sign(crypto, statement) }
@@ -260,13 +277,18 @@ impl Seal {
         self.delegation.delegatee.verifies(crypto, statement, &self.signature)
     }
 
+    /// Appends the encoded seal to `out`.
     pub(super) fn put(&self, out: &mut Vec<u8>) {
         put_delegation(out, &self.delegation);
         out.extend_from_slice(&self.signature.0);
     }
 
-    pub(super) fn read(reader: &mut Reader<'_>, signature: &'static str) -> Result<Self, WireError> {
-        Ok(Self { delegation: read_delegation(reader)?, signature: Signature(reader.array(signature)?) })
+    /// Decodes a seal. `signature_field` is the name that errors use for its signature.
+    pub(super) fn read(reader: &mut Reader<'_>, signature_field: &'static str) -> Result<Self, WireError> {
+        Ok(Self {
+            delegation: read_delegation(reader)?,
+            signature: Signature(reader.array(signature_field)?),
+        })
     }
 }
 
@@ -290,8 +312,12 @@ pub(super) fn read_delegation(reader: &mut Reader<'_>) -> Result<Delegation, Wir
 
 /// The cost of hashing and signing `data`, and of producing `encoded`.
 pub(super) fn signing_work(data: &Bytes, encoded: &Bytes) -> Work {
-    let (hashed_bytes, coded_bytes) = (count(data.len()), count(encoded.len()));
-    Work { signatures: 1, verifications: 0, hashed_bytes, coded_bytes }
+    Work {
+        signatures: 1,
+        verifications: 0,
+        hashed_bytes: count(data.len()),
+        coded_bytes: count(encoded.len()),
+    }
 }
 
 /// SHA-256 of destination, id, sequence (big endian), reply path (after its presence byte) and data.
@@ -302,14 +328,20 @@ fn signed_hash(
     reply_via: Option<Did>,
     data: &[u8],
 ) -> [u8; 32] {
-    let mut head = [0; 20 + 16 + 8 + 1 + 20];
-    head[..20].copy_from_slice(&destination.0);
-    head[20..36].copy_from_slice(&id.0);
-    head[36..44].copy_from_slice(&sequence.0.to_be_bytes());
-    let mut length = 45;
+    // The offsets of the fields that precede the data.
+    const ID_OFFSET: usize = DID_BYTES;
+    const SEQUENCE_OFFSET: usize = ID_OFFSET + ID_BYTES;
+    const PRESENCE_OFFSET: usize = SEQUENCE_OFFSET + size_of::<u64>();
+    const REPLY_OFFSET: usize = PRESENCE_OFFSET + 1;
+
+    let mut head = [0; REPLY_OFFSET + DID_BYTES];
+    head[..ID_OFFSET].copy_from_slice(&destination.0);
+    head[ID_OFFSET..SEQUENCE_OFFSET].copy_from_slice(&id.0);
+    head[SEQUENCE_OFFSET..PRESENCE_OFFSET].copy_from_slice(&sequence.0.to_be_bytes());
+    let mut length = REPLY_OFFSET;
     if let Some(via) = reply_via {
-        head[44] = 1;
-        head[45..].copy_from_slice(&via.0);
+        head[PRESENCE_OFFSET] = 1;
+        head[REPLY_OFFSET..].copy_from_slice(&via.0);
         length = head.len();
     }
     sha256(&[&head[..length], data])

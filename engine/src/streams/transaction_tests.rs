@@ -6,11 +6,29 @@ use crate::streams::payload::{PAYLOAD_MARKER, Payload};
 use proptest::prelude::*;
 use serde::Serialize;
 
+const DESTINATION: [u8; 20] = [7; 20];
+const TRANSACTION_ID: [u8; 16] = [8; 16];
+const SEQUENCE: u64 = 300;
+
+/// A valid first byte of a transaction's data.
+const KNOWN_KIND: u8 = MessageKind::Custom as u8;
+const UNKNOWN_KIND: u8 = 200;
+
+/// Signs the transactions. The numbers are the seeds of its account and its delegated key.
+fn origin() -> Signer {
+    signer(1, 101)
+}
+
+/// Signs the payloads that carry them.
+fn hop() -> Signer {
+    signer(2, 102)
+}
+
 fn draft(data: &[u8]) -> Draft<'_> {
     Draft {
-        destination: Did([7; 20]),
-        id: TransactionId([8; 16]),
-        sequence: Sequence(300),
+        destination: Did(DESTINATION),
+        id: TransactionId(TRANSACTION_ID),
+        sequence: Sequence(SEQUENCE),
         reply_via: None,
         data,
         issued: WallMs(1_000_000),
@@ -18,9 +36,9 @@ fn draft(data: &[u8]) -> Draft<'_> {
     }
 }
 
-/// A payload after its marker, as postcard would lay it out.
+/// The fields of a transaction, for postcard to encode as a reference.
 #[derive(Serialize)]
-struct Mirror<'a> {
+struct PostcardTransaction<'a> {
     destination: [u8; 20],
     id: [u8; 16],
     sequence: u64,
@@ -28,31 +46,34 @@ struct Mirror<'a> {
     data: &'a [u8],
     issued: u64,
     lifetime_ms: u64,
-    delegation: MirrorProof,
-    hop: Option<MirrorProof>,
+    seal: PostcardSeal,
+    /// Always `None`. It adds one byte, which is not part of a transaction.
+    hop: Option<PostcardSeal>,
 }
 
+/// A delegation and a signature. Signatures are split in halves, because serde supports arrays of at most 32
+/// elements.
 #[derive(Serialize)]
-struct MirrorProof {
+struct PostcardSeal {
     delegator: [u8; 32],
     delegatee: [u8; 32],
     issued: u64,
     expires: u64,
-    delegated: ([u8; 32], [u8; 32]),
-    signed: ([u8; 32], [u8; 32]),
+    delegation_signature: ([u8; 32], [u8; 32]),
+    signature: ([u8; 32], [u8; 32]),
 }
 
-fn mirror_proof(delegation: &Delegation, signature: &Signature) -> MirrorProof {
+fn postcard_seal(delegation: &Delegation, signature: &Signature) -> PostcardSeal {
     let halves = |signature: &Signature| {
         (signature.0[..32].try_into().unwrap(), signature.0[32..].try_into().unwrap())
     };
-    MirrorProof {
+    PostcardSeal {
         delegator: delegation.delegator.0,
         delegatee: delegation.delegatee.0,
         issued: delegation.issued.0,
         expires: delegation.expires.0,
-        delegated: halves(&delegation.signature),
-        signed: halves(signature),
+        delegation_signature: halves(&delegation.signature),
+        signature: halves(signature),
     }
 }
 
@@ -65,27 +86,32 @@ proptest! {
         reply_via in proptest::option::of(any::<[u8; 20]>()),
         tail in proptest::collection::vec(any::<u8>(), 0..300),
     ) {
-        let mut data = vec![12];
+        let mut data = vec![KNOWN_KIND];
         data.extend(tail);
         let draft = Draft {
-            sequence: Sequence(sequence), issued: WallMs(issued), lifetime_ms, reply_via: reply_via.map(Did), ..draft(&data)
+            sequence: Sequence(sequence),
+            issued: WallMs(issued),
+            lifetime_ms,
+            reply_via: reply_via.map(Did),
+            ..draft(&data)
         };
-        let transaction = Transaction::sign(&draft, &signer(1, 101), NETWORK, CRYPTO).unwrap();
-        let payload = Payload::sign(transaction.clone(), &signer(2, 102), NETWORK, CRYPTO);
-        let mirror = Mirror {
-            destination: [7; 20],
-            id: [8; 16],
+        let transaction = Transaction::sign(&draft, &origin(), NETWORK, CRYPTO).unwrap();
+        let payload = Payload::sign(transaction.clone(), &hop(), NETWORK, CRYPTO);
+        let layout = PostcardTransaction {
+            destination: DESTINATION,
+            id: TRANSACTION_ID,
             sequence,
             reply_via,
             data: &data,
             issued,
             lifetime_ms,
-            delegation: mirror_proof(&transaction.seal.delegation, &transaction.seal.signature),
+            seal: postcard_seal(&transaction.seal.delegation, &transaction.seal.signature),
             hop: None,
         };
-        let expected = postcard::to_allocvec(&mirror).unwrap();
-        prop_assert_eq!(transaction.encoded(), &expected[..expected.len() - 1]);
-        prop_assert_eq!(transaction.digest(), sha256(&[&expected[..expected.len() - 1]]));
+        let with_hop_tag = postcard::to_allocvec(&layout).unwrap();
+        let expected = &with_hop_tag[..with_hop_tag.len() - 1];
+        prop_assert_eq!(transaction.encoded(), expected);
+        prop_assert_eq!(transaction.digest(), sha256(&[expected]));
 
         let decoded = Payload::decode(payload.encoded().clone()).unwrap();
         prop_assert_eq!(decoded.transaction.encoded(), transaction.encoded());
@@ -100,30 +126,31 @@ proptest! {
     }
 
     #[test]
-    fn a_flipped_bit_never_decodes_to_the_same_payload(at in 0usize..600, bit in 0u8..8) {
-        let transaction = Transaction::sign(&draft(&[12; 40]), &signer(1, 101), NETWORK, CRYPTO).unwrap();
-        let payload = Payload::sign(transaction, &signer(2, 102), NETWORK, CRYPTO);
+    fn a_flipped_bit_never_decodes_to_the_same_payload(offset in 0usize..600, bit in 0u8..8) {
+        let transaction = Transaction::sign(&draft(&[KNOWN_KIND; 40]), &origin(), NETWORK, CRYPTO).unwrap();
+        let payload = Payload::sign(transaction, &hop(), NETWORK, CRYPTO);
         let mut bytes = payload.encoded().to_vec();
-        let at = at % bytes.len();
-        bytes[at] ^= 1 << bit;
+        let offset = offset % bytes.len();
+        bytes[offset] ^= 1 << bit;
         if let Ok(decoded) = Payload::decode(Bytes::from(bytes.clone())) {
             prop_assert_eq!(decoded.encoded(), &bytes);
-            let same = (decoded.transaction.encoded(), decoded.seal) == (payload.transaction.encoded(), payload.seal);
-            prop_assert!(!same);
+            let same_transaction = decoded.transaction.encoded() == payload.transaction.encoded();
+            let same_hop_seal = decoded.seal == payload.seal;
+            prop_assert!(!(same_transaction && same_hop_seal));
         }
     }
 }
 
 #[test]
-fn payloads_without_the_marker_are_refused_before_they_are_read() {
-    let transaction = Transaction::sign(&draft(&[12]), &signer(1, 101), NETWORK, CRYPTO).unwrap();
-    let payload = Payload::sign(transaction, &signer(2, 102), NETWORK, CRYPTO);
-    let whole = payload.encoded();
-    assert_eq!(Payload::decode(whole.slice(1..)).unwrap_err(), DecodeError::NoMarker);
+fn a_payload_without_its_marker_or_with_a_wrong_length_does_not_decode() {
+    let transaction = Transaction::sign(&draft(&[KNOWN_KIND]), &origin(), NETWORK, CRYPTO).unwrap();
+    let payload = Payload::sign(transaction, &hop(), NETWORK, CRYPTO);
+    let encoded = payload.encoded();
+    assert_eq!(Payload::decode(encoded.slice(1..)).unwrap_err(), DecodeError::NoMarker);
     assert_eq!(Payload::decode(Bytes::new()).unwrap_err(), DecodeError::NoMarker);
-    let short = Payload::decode(whole.slice(..whole.len() - 1)).unwrap_err();
+    let short = Payload::decode(encoded.slice(..encoded.len() - 1)).unwrap_err();
     assert!(matches!(short, DecodeError::Wire(WireError::Short { .. })));
-    let mut long = whole.to_vec();
+    let mut long = encoded.to_vec();
     long.push(0);
     let long = Payload::decode(Bytes::from(long)).unwrap_err();
     assert_eq!(long, DecodeError::Wire(WireError::Trailing { bytes: 1 }));
@@ -133,26 +160,26 @@ fn payloads_without_the_marker_are_refused_before_they_are_read() {
 
 #[test]
 fn an_invalid_draft_is_not_signed() {
-    let sign = |draft: &Draft<'_>| Transaction::sign(draft, &signer(1, 101), NETWORK, CRYPTO).err();
-    let unknown = DraftError::InvalidMessage(InvalidMessage { first: Some(200) });
-    assert_eq!(sign(&draft(&[200])), Some(unknown));
+    let sign = |draft: &Draft<'_>| Transaction::sign(draft, &origin(), NETWORK, CRYPTO).err();
+    let unknown = DraftError::InvalidMessage(InvalidMessage { first: Some(UNKNOWN_KIND) });
+    assert_eq!(sign(&draft(&[UNKNOWN_KIND])), Some(unknown));
     assert_eq!(sign(&draft(&[])), Some(DraftError::InvalidMessage(InvalidMessage { first: None })));
-    let long = Draft { lifetime_ms: LIFETIME_MAX_MS + 1, ..draft(&[12]) };
+    let long = Draft { lifetime_ms: LIFETIME_MAX_MS + 1, ..draft(&[KNOWN_KIND]) };
     assert_eq!(sign(&long), Some(DraftError::LifetimeTooLong { lifetime_ms: LIFETIME_MAX_MS + 1 }));
-    assert_eq!(sign(&Draft { lifetime_ms: LIFETIME_MAX_MS, ..draft(&[12]) }), None);
+    assert_eq!(sign(&Draft { lifetime_ms: LIFETIME_MAX_MS, ..draft(&[KNOWN_KIND]) }), None);
 }
 
 #[test]
 fn the_signed_hash_has_the_documented_layout() {
     let via = Did([9; 20]);
-    let draft = Draft { reply_via: Some(via), ..draft(&[12, 34]) };
-    let transaction = Transaction::sign(&draft, &signer(1, 101), NETWORK, CRYPTO).unwrap();
+    let draft = Draft { reply_via: Some(via), ..draft(&[KNOWN_KIND, 34]) };
+    let transaction = Transaction::sign(&draft, &origin(), NETWORK, CRYPTO).unwrap();
     let mut bytes = Vec::new();
-    bytes.extend([7; 20]);
-    bytes.extend([8; 16]);
-    bytes.extend(300u64.to_be_bytes());
-    bytes.push(1);
-    bytes.extend([9; 20]);
-    bytes.extend([12, 34]);
+    bytes.extend(DESTINATION);
+    bytes.extend(TRANSACTION_ID);
+    bytes.extend(SEQUENCE.to_be_bytes());
+    bytes.push(1); // A reply path is present.
+    bytes.extend(via.0);
+    bytes.extend([KNOWN_KIND, 34]);
     assert_eq!(transaction.signed_hash(), sha256(&[&bytes]));
 }

@@ -1,4 +1,11 @@
 //! Verifies a payload's signatures, delegations and lifetime.
+//!
+//! A payload has two *proofs*: the origin's over the transaction, and that of the hop that sent the payload.
+//! Each is a `Seal`: a signature, with the delegation from an account to the key that made it. Admission
+//! accepts only a [`Verified`] payload.
+//!
+//! The verifier also adds up its hashing and signature checks as `Work`, which the simulator turns into
+//! processor time.
 
 use super::inbox::{HeldMail, WitnessError};
 use super::key::{NetworkId, StreamKey};
@@ -66,6 +73,7 @@ pub struct Verified {
     payload: Payload,
     stream: StreamKey,
     digest: Digest,
+    /// The time of verification.
     at: WallMs,
 }
 
@@ -113,6 +121,7 @@ pub struct Verifier {
     crypto: Crypto,
     bugs: Bugs,
     delegations: VerifiedDelegations,
+    /// The work done since the last [`Self::take_work`].
     work: Work,
 }
 
@@ -129,8 +138,10 @@ impl Verifier {
     pub fn verify(&mut self, payload: Payload, now: WallMs) -> Result<Verified, VerifyError> {
         let transaction = &payload.transaction;
         check_lifetime(transaction, now)?;
-        let (hash, numbers) = (transaction.signed_hash(), [transaction.issued.0, transaction.lifetime_ms]);
-        let statement = |purpose| Statement::new(purpose, self.network_id, &hash, numbers);
+        // Origin and hop sign the same hash and times, each tagged with its own purpose.
+        let hash = transaction.signed_hash();
+        let issued_and_lifetime = [transaction.issued.0, transaction.lifetime_ms];
+        let statement = |purpose| Statement::new(purpose, self.network_id, &hash, issued_and_lifetime);
         let (of_origin, of_hop) = (statement(Purpose::Transaction), statement(Purpose::Payload));
         self.work.hashed_bytes += count(transaction.data().len());
         let origin = self.check(Proof::Transaction, &transaction.seal, &of_origin, now)?;
@@ -139,7 +150,7 @@ impl Verifier {
         self.work.hashed_bytes += count(transaction.encoded().len());
         let (destination, class) = (transaction.destination, transaction.class());
         let stream = StreamKey { network_id: self.network_id, origin, destination, class };
-        let stream = keyed(stream, &transaction.seal.delegation, self.bugs);
+        let stream = apply_key_bugs(stream, &transaction.seal.delegation, self.bugs);
         Ok(Verified { payload, stream, digest, at: now })
     }
 
@@ -154,7 +165,7 @@ impl Verifier {
         self.check(Proof::Transaction, &transaction.seal, &statement, now)
     }
 
-    /// Verifies one proof over a statement, and returns the delegator.
+    /// Verifies one proof over a statement, and returns the account that the signing key acts for.
     fn check(
         &mut self,
         proof: Proof,
@@ -162,9 +173,10 @@ impl Verifier {
         statement: &Statement,
         now: WallMs,
     ) -> Result<Did, VerifyError> {
-        let (verified, delegator) =
+        let (cache_missed, delegator) =
             self.delegations.check(&seal.delegation, now, self.network_id, self.crypto);
-        self.work.verifications += u32::from(verified);
+        // The delegation's own signature is verified only if the cache does not have it.
+        self.work.verifications += u32::from(cache_missed);
         let delegator = delegator.map_err(|error| VerifyError::Delegation { proof, error })?;
         self.work.verifications += 1;
         let is_valid = seal.signs(self.crypto, statement);
@@ -173,9 +185,9 @@ impl Verifier {
 
     /// Verifies the holder's proof over held mail, as of the hold time.
     pub(super) fn check_holder(&mut self, mail: &HeldMail) -> Result<(), WitnessError> {
-        let (verified, holder) =
+        let (cache_missed, holder) =
             self.delegations.check(&mail.seal.delegation, mail.held, self.network_id, self.crypto);
-        self.work.verifications += 1 + u32::from(verified);
+        self.work.verifications += 1 + u32::from(cache_missed);
         self.work.hashed_bytes += count(mail.encoded().len());
         holder.map_err(WitnessError::Delegation)?;
         let statement = mail.statement(self.network_id);
@@ -191,7 +203,9 @@ impl Verifier {
 /// Checks a transaction's lifetime at `now`. The clock tolerance applies to the issue time but never to the
 /// expiry, because retiring streams relies on the expiry.
 const fn check_lifetime(transaction: &Transaction, now: WallMs) -> Result<(), VerifyError> {
-    let (issued, lifetime_ms, expires) = (transaction.issued, transaction.lifetime_ms, transaction.expires());
+    let issued = transaction.issued;
+    let lifetime_ms = transaction.lifetime_ms;
+    let expires = transaction.expires();
     if lifetime_ms > LIFETIME_MAX_MS {
         Err(VerifyError::LifetimeTooLong { lifetime_ms })
     } else if issued.0 > now.plus_ms(CLOCK_TOLERANCE_MS).0 {
@@ -205,7 +219,7 @@ const fn check_lifetime(transaction: &Transaction, now: WallMs) -> Result<(), Ve
 
 /// Returns `stream` unchanged, unless an injected bug alters how streams are keyed. Sender and receiver both
 /// use it.
-pub(super) fn keyed(stream: StreamKey, delegation: &Delegation, bugs: Bugs) -> StreamKey {
+pub(super) fn apply_key_bugs(stream: StreamKey, delegation: &Delegation, bugs: Bugs) -> StreamKey {
     let origin = if bugs.has(Bug::KeyedByDelegatee) { delegation.delegatee.did() } else { stream.origin };
     let class = if bugs.has(Bug::OneStreamForAllClasses) { Class::Control } else { stream.class };
     StreamKey { origin, class, ..stream }

@@ -1,25 +1,32 @@
 //! Tests of verification: signatures, validity times, networks and cost.
+//!
+//! `signer(account, key)` derives an account and its delegated key from two seeds. The *origin* signs a
+//! transaction, and the *hop* signs the payload that carries it.
 
 use super::*;
 use crate::identity::delegation::Signer;
 use crate::identity::signing::KeyPair;
-use crate::streams::fixtures::{CRYPTO, NETWORK, NOW, signer, signer_until};
+use crate::streams::fixtures::{CRYPTO, NETWORK, NOW, hop_signer, origin_signer, signer, signer_until};
+use crate::streams::message::MessageKind;
 use crate::streams::transaction::{DEFAULT_LIFETIME_MS, Draft, TransactionId};
 use crate::units::Sequence;
 
+const DESTINATION: Did = Did([7; 20]);
+
+/// An application message that is issued at [`NOW`].
 fn draft() -> Draft<'static> {
     Draft {
-        destination: Did([7; 20]),
+        destination: DESTINATION,
         id: TransactionId([8; 16]),
         sequence: Sequence(3),
         reply_via: None,
-        data: &[12, 1, 2, 3],
+        data: &[MessageKind::Custom as u8, 1, 2, 3],
         issued: NOW,
         lifetime_ms: DEFAULT_LIFETIME_MS,
     }
 }
 
-fn payload(
+fn signed_payload(
     draft: &Draft<'_>,
     origin: &Signer,
     hop: &Signer,
@@ -37,62 +44,73 @@ fn verify(payload: Payload, now: WallMs) -> Result<Verified, VerifyError> {
 #[test]
 fn a_payload_verifies_for_its_own_network_only() {
     for crypto in [Crypto::Ed25519, Crypto::KeyedHash] {
-        let end = WallMs(u64::MAX);
-        let signer = |account, key| signer_until(account, key, end, NETWORK, crypto);
-        let (origin, hop) = (signer(1, 2), signer(3, 4));
-        let payload = payload(&draft(), &origin, &hop, NETWORK, crypto);
-        let here = Verifier::new(NETWORK, crypto, Bugs::NONE).verify(payload.clone(), NOW).unwrap();
+        let never = WallMs(u64::MAX);
+        let signer = |account, key| signer_until(account, key, never, NETWORK, crypto);
+        let origin = signer(1, 2);
+        let hop = signer(3, 4);
+        let payload = signed_payload(&draft(), &origin, &hop, NETWORK, crypto);
+        let verified = Verifier::new(NETWORK, crypto, Bugs::NONE).verify(payload.clone(), NOW).unwrap();
         let expected = StreamKey {
             network_id: NETWORK,
             origin: origin.account(),
-            destination: Did([7; 20]),
+            destination: DESTINATION,
             class: Class::Application,
         };
-        assert_eq!(*here.stream(), expected);
-        assert_eq!(*here.digest(), payload.transaction.digest());
-        let elsewhere = Verifier::new(NetworkId(2), crypto, Bugs::NONE).verify(payload, NOW).unwrap_err();
-        assert_eq!(elsewhere.id(), "delegation-forged");
+        assert_eq!(*verified.stream(), expected);
+        assert_eq!(*verified.digest(), payload.transaction.digest());
+
+        // A delegation is signed for one network, and it is the first signature to be checked.
+        let on_other_network =
+            Verifier::new(NetworkId(2), crypto, Bugs::NONE).verify(payload, NOW).unwrap_err();
+        assert_eq!(on_other_network.id(), "delegation-forged");
     }
 }
 
 #[test]
 fn a_transaction_is_valid_from_the_tolerance_before_its_issue_until_its_expiry() {
-    let end = NOW.0 + DEFAULT_LIFETIME_MS;
+    // The clock tolerance of 3 s applies before the issue time, but not after the expiry.
+    let expires_ms = NOW.0 + DEFAULT_LIFETIME_MS;
     let cases = [
         (NOW.0 - 3_001, Err("from-the-future")),
         (NOW.0 - 3_000, Ok(())),
         (NOW.0, Ok(())),
-        (end, Ok(())),
-        (end + 1, Err("expired")),
-        (end + 3_001, Err("expired")),
+        (expires_ms, Ok(())),
+        (expires_ms + 1, Err("expired")),
+        (expires_ms + 3_001, Err("expired")),
     ];
     for (now, expected) in cases {
-        let verdict = verify(payload(&draft(), &signer(1, 2), &signer(3, 4), NETWORK, CRYPTO), WallMs(now));
+        let verdict =
+            verify(signed_payload(&draft(), &origin_signer(), &hop_signer(), NETWORK, CRYPTO), WallMs(now));
         assert_eq!(verdict.map(|_| ()).map_err(|error| error.id()), expected, "at {now}");
     }
 }
 
 #[test]
 fn both_delegations_must_be_unexpired() {
-    let until = |end| signer_until(1, 2, WallMs(end), NETWORK, CRYPTO);
-    let lasting = signer(3, 4);
+    let expiring_at = |expires_ms| signer_until(1, 2, WallMs(expires_ms), NETWORK, CRYPTO);
+    let lasting = hop_signer();
+    // Each case has a payload, and the proof whose delegation has expired, if any.
     let cases = [
-        (payload(&draft(), &until(NOW.0 - 1), &lasting, NETWORK, CRYPTO), Some(Proof::Transaction)),
-        (payload(&draft(), &lasting, &until(NOW.0 - 1), NETWORK, CRYPTO), Some(Proof::Payload)),
-        (payload(&draft(), &until(NOW.0), &until(NOW.0), NETWORK, CRYPTO), None),
+        (
+            signed_payload(&draft(), &expiring_at(NOW.0 - 1), &lasting, NETWORK, CRYPTO),
+            Some(Proof::Transaction),
+        ),
+        (signed_payload(&draft(), &lasting, &expiring_at(NOW.0 - 1), NETWORK, CRYPTO), Some(Proof::Payload)),
+        (signed_payload(&draft(), &expiring_at(NOW.0), &expiring_at(NOW.0), NETWORK, CRYPTO), None),
     ];
-    for (payload, refused) in cases {
+    for (payload, expired_proof) in cases {
         let error = verify(payload, NOW).err();
         let expired = DelegationError::Expired { expires: WallMs(NOW.0 - 1), now: NOW };
-        assert_eq!(error, refused.map(|proof| VerifyError::Delegation { proof, error: expired }));
+        assert_eq!(error, expired_proof.map(|proof| VerifyError::Delegation { proof, error: expired }));
     }
 }
 
 #[test]
 fn every_part_of_both_proofs_is_checked() {
-    let good = payload(&draft(), &signer(1, 2), &signer(3, 4), NETWORK, CRYPTO);
+    let good = signed_payload(&draft(), &origin_signer(), &hop_signer(), NETWORK, CRYPTO);
     assert!(verify(good.clone(), NOW).is_ok());
     type Change = fn(&mut Payload);
+    // Each entry has a field, a change to it after signing, and the id of the expected error.
     let changes: [(&str, Change, &str); 9] = [
         ("destination", |payload| payload.transaction.destination = Did([1; 20]), "bad-signature"),
         ("id", |payload| payload.transaction.id = TransactionId([1; 16]), "bad-signature"),
@@ -113,6 +131,8 @@ fn every_part_of_both_proofs_is_checked() {
         change(&mut changed);
         assert_eq!(verify(changed, NOW).unwrap_err().id(), expected, "{name}");
     }
+
+    // The origin's signature must not pass as the hop's, although both cover the same hash.
     let mut swapped = good.clone();
     swapped.seal = swapped.transaction.seal;
     let refused = verify(swapped, NOW).unwrap_err();
@@ -121,29 +141,32 @@ fn every_part_of_both_proofs_is_checked() {
 
 #[test]
 fn relaying_changes_the_payload_but_not_the_transaction() {
-    let first = payload(&draft(), &signer(1, 2), &signer(1, 2), NETWORK, CRYPTO);
-    let arrived = verify(first.clone(), NOW).unwrap();
-    let relayed = Payload::sign(arrived.transaction().clone(), &signer(5, 6), NETWORK, CRYPTO);
+    let direct = signed_payload(&draft(), &origin_signer(), &origin_signer(), NETWORK, CRYPTO);
+    let arrived = verify(direct.clone(), NOW).unwrap();
+    let relay = signer(5, 6);
+    let relayed = Payload::sign(arrived.transaction().clone(), &relay, NETWORK, CRYPTO);
     let verified = verify(relayed.clone(), NOW).unwrap();
-    assert_eq!(*verified.digest(), first.transaction.digest());
-    assert_eq!(verified.stream().origin, signer(1, 2).account());
-    assert_ne!(relayed.encoded(), first.encoded());
+    assert_eq!(*verified.digest(), direct.transaction.digest());
+    assert_eq!(verified.stream().origin, origin_signer().account());
+    assert_ne!(relayed.encoded(), direct.encoded());
 }
 
 #[test]
 fn another_delegatee_keeps_the_stream() {
-    let of = |delegatee| {
-        verify(payload(&draft(), &signer(1, delegatee), &signer(3, 4), NETWORK, CRYPTO), NOW).unwrap()
+    // Account 1 signs the same draft with the keys of seeds 2 and 9.
+    let signed_with = |delegatee| {
+        verify(signed_payload(&draft(), &signer(1, delegatee), &hop_signer(), NETWORK, CRYPTO), NOW).unwrap()
     };
-    assert_eq!(of(2).stream(), of(9).stream());
-    assert_ne!(of(2).digest(), of(9).digest());
+    assert_eq!(signed_with(2).stream(), signed_with(9).stream());
+    assert_ne!(signed_with(2).digest(), signed_with(9).digest());
 }
 
 #[test]
 fn a_known_delegation_saves_its_verification() {
     let mut verifier = Verifier::new(NETWORK, CRYPTO, Bugs::NONE);
-    let payload = payload(&draft(), &signer(1, 2), &signer(3, 4), NETWORK, CRYPTO);
+    let payload = signed_payload(&draft(), &origin_signer(), &hop_signer(), NETWORK, CRYPTO);
     let hashed_bytes = count(payload.transaction.data().len() + payload.transaction.encoded().len());
+    // The first time, two signatures and two delegations are verified. Then the delegations are cached.
     verifier.verify(payload.clone(), NOW).unwrap();
     assert_eq!(verifier.take_work(), Work { verifications: 4, hashed_bytes, ..Work::default() });
     verifier.verify(payload, NOW).unwrap();
@@ -153,15 +176,16 @@ fn a_known_delegation_saves_its_verification() {
 #[cfg(feature = "bugs")]
 #[test]
 fn the_injected_key_bugs_have_their_described_effects() {
-    let key = |bugs| {
+    let stream_with = |bugs| {
         let mut verifier = Verifier::new(NETWORK, CRYPTO, bugs);
-        let payload = payload(&draft(), &signer(1, 2), &signer(3, 4), NETWORK, CRYPTO);
+        let payload = signed_payload(&draft(), &origin_signer(), &hop_signer(), NETWORK, CRYPTO);
         *verifier.verify(payload, NOW).unwrap().stream()
     };
-    let plain_key = key(Bugs::NONE);
+    let plain_key = stream_with(Bugs::NONE);
+    // The delegated key of `origin_signer` has seed 2.
     let delegatee = KeyPair::from_seed(&[2; 32]).public().did();
-    let keyed = key(Bugs::NONE.with(Bug::KeyedByDelegatee));
-    assert_eq!(keyed, StreamKey { origin: delegatee, ..plain_key });
-    let shared = key(Bugs::NONE.with(Bug::OneStreamForAllClasses));
+    let by_delegatee = stream_with(Bugs::NONE.with(Bug::KeyedByDelegatee));
+    assert_eq!(by_delegatee, StreamKey { origin: delegatee, ..plain_key });
+    let shared = stream_with(Bugs::NONE.with(Bug::OneStreamForAllClasses));
     assert_eq!(shared, StreamKey { class: Class::Control, ..plain_key });
 }

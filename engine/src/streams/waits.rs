@@ -27,18 +27,25 @@ pub struct Reservation {
     pub last: Sequence,
 }
 
-/// Waits until an operation that has already taken effect is durable. It holds a ticket, or the error that
-/// prevented the operation until that is returned.
+/// Waits until an operation that has already taken effect is durable.
 #[must_use = "the operation takes effect even if its result is not awaited"]
 #[derive(Debug)]
-pub struct Waiting<T, E>(pub(super) Result<Ticket<Result<T, E>>, Option<E>>);
+pub struct Waiting<T, E>(pub(super) TicketOrRefusal<T, E>);
+
+/// `Ok` holds group commit's *ticket*: a future that yields the operation's result once it is durable.
+///
+/// `Err` holds the error that prevented the operation from running. The first poll takes it, leaving `None`.
+type TicketOrRefusal<T, E> = Result<Ticket<Result<T, E>>, Option<E>>;
 
 impl<T, E: From<Refusal> + Unpin> Future for Waiting<T, E> {
     type Output = Result<T, E>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         match &mut self.0 {
-            Ok(ticket) => Pin::new(ticket).poll(context).map(|committed| committed.map_err(Refusal::from)?),
+            Ok(ticket) => match ready!(Pin::new(ticket).poll(context)) {
+                Ok(result) => Poll::Ready(result),
+                Err(commit_error) => Poll::Ready(Err(E::from(Refusal::from(commit_error)))),
+            },
             Err(refusal) => Poll::Ready(Err(refusal.take().expect("polled after it gave its result"))),
         }
     }
@@ -50,21 +57,25 @@ pub type Reserving = Waiting<Reservation, ReserveError>;
 /// Waits until mail has durably left custody. The application must not act on the mail before this succeeds.
 pub type Taking = Waiting<(), TakeError>;
 
-/// A verdict that waits to become durable. For a fork, it holds a closure that signs the evidence outside the
-/// lock.
+/// A verdict that waits to become durable.
 pub(super) enum PendingVerdict {
+    /// The transaction may be dispatched.
     Dispatches(VerdictKind),
+    /// The transaction is a fork. The closure signs the evidence, which is too slow to do under the lock.
     Fork(Box<dyn FnOnce() -> AdmitError + Send>),
 }
 
 impl PendingVerdict {
+    /// Converts the verdict on `verified`. A replay or a stale transaction needs no further work, and becomes
+    /// an error at once. `witness` is the key that will sign the evidence of a fork.
     pub(super) fn new(
         verdict: Verdict,
         verified: &Verified,
         witness: &Arc<Signer>,
         config: &StreamsConfig,
     ) -> Result<Self, AdmitError> {
-        let (stream, sequence) = (*verified.stream(), verified.transaction().sequence);
+        let stream = *verified.stream();
+        let sequence = verified.transaction().sequence;
         match verdict {
             Verdict::First | Verdict::Advance | Verdict::Late | Verdict::Redelivered => {
                 Ok(PendingVerdict::Dispatches(verdict.kind()))
@@ -72,11 +83,13 @@ impl PendingVerdict {
             Verdict::Replay => Err(AdmitError::Replay { stream, sequence }),
             Verdict::Stale { retained_min } => Err(AdmitError::Stale { stream, sequence, retained_min }),
             Verdict::Fork { accepted, .. } => {
-                let (incoming, at, witness) =
-                    (verified.transaction().clone(), verified.at(), Arc::clone(witness));
+                let incoming = verified.transaction().clone();
+                let verified_at = verified.at();
+                let witness = Arc::clone(witness);
                 let StreamsConfig { network_id, crypto, .. } = *config;
                 Ok(PendingVerdict::Fork(Box::new(move || {
-                    let evidence = ForkEvidence::sign(accepted, incoming, at, &witness, network_id, crypto);
+                    let evidence =
+                        ForkEvidence::sign(accepted, incoming, verified_at, &witness, network_id, crypto);
                     AdmitError::Fork { stream, evidence: Box::new(evidence) }
                 })))
             }
@@ -93,6 +106,11 @@ pub struct Admitting {
 }
 
 impl Admitting {
+    /// An admission that was refused before it reached the tables. It yields `error` at once.
+    pub(super) fn refused(error: AdmitError) -> Self {
+        Self { record: None, verdict: Waiting(Err(Some(error))) }
+    }
+
     /// The record of the transaction's stream; `None` if no record was consulted.
     pub const fn record(&self) -> Option<RecordName> {
         self.record
@@ -103,9 +121,10 @@ impl Future for Admitting {
     type Output = Result<VerdictKind, AdmitError>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        Poll::Ready(match ready!(Pin::new(&mut self.verdict).poll(context))? {
+        let pending = ready!(Pin::new(&mut self.verdict).poll(context))?;
+        Poll::Ready(match pending {
             PendingVerdict::Dispatches(verdict) => Ok(verdict),
-            PendingVerdict::Fork(sign) => Err(sign()),
+            PendingVerdict::Fork(sign_evidence) => Err(sign_evidence()),
         })
     }
 }

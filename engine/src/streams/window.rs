@@ -1,5 +1,8 @@
 //! The verdicts of a stream's 32-slot window. They depend only on the window, the sequence number and the
 //! digest.
+//!
+//! A *slot* here is the place for one sequence's digest, and is unrelated to connection slots. Every
+//! acceptance can be undone, because its batch may fail or the quota may refuse the transaction afterwards.
 
 use crate::units::Sequence;
 
@@ -90,7 +93,9 @@ impl Verdict {
 #[doc(hidden)]
 #[derive(Clone)]
 pub struct Window {
+    /// The highest accepted sequence.
     high: Sequence,
+    /// Bit `i` is set if `digests[i]` holds an accepted digest.
     occupied: u32,
     digests: Box<[Digest; WINDOW_SLOTS as usize]>,
 }
@@ -99,10 +104,12 @@ pub struct Window {
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct WindowUndo {
-    high: Sequence,
-    occupied: u32,
+    previous_high: Sequence,
+    previous_occupied: u32,
+    /// The sequence that was accepted.
     sequence: Sequence,
-    digest: Digest,
+    /// What the ring held at that sequence's index.
+    previous_digest: Digest,
 }
 
 /// Why stored slots are not a window.
@@ -120,7 +127,11 @@ pub enum InvalidWindow {
 impl Window {
     /// The window after the first transaction of a stream. Any sequence is allowed.
     pub fn first(sequence: Sequence, digest: Digest) -> Self {
-        let mut window = Self { high: sequence, occupied: 0, digests: Box::new([[0; 32]; 32]) };
+        let mut window = Self {
+            high: sequence,
+            occupied: 0,
+            digests: Box::new([Digest::default(); WINDOW_SLOTS as usize]),
+        };
         window.set(sequence, digest);
         window
     }
@@ -137,19 +148,22 @@ impl Window {
 
     /// The digest accepted at `sequence`, if it is retained.
     pub fn accepted(&self, sequence: Sequence) -> Option<&Digest> {
-        let retained = sequence >= self.retained_min() && sequence <= self.high;
-        (retained && self.occupied & bit(sequence) != 0).then(|| &self.digests[slot_index(sequence)])
+        let is_in_window = sequence >= self.retained_min() && sequence <= self.high;
+        let is_accepted = is_in_window && self.occupied & slot_bit(sequence) != 0;
+        is_accepted.then(|| &self.digests[slot_index(sequence)])
     }
 
-    /// The slots in record order, ending with that of the highest sequence.
+    /// The slots in the order in which a record stores them: from 31 below the highest sequence up to the
+    /// highest. Slots that would be below sequence zero are empty.
     pub fn slots(&self) -> [Option<&Digest>; WINDOW_SLOTS as usize] {
         std::array::from_fn(|slot| {
-            let below = WINDOW_BACKTRACK - slot as u64;
-            self.high.0.checked_sub(below).and_then(|sequence| self.accepted(Sequence(sequence)))
+            let distance_from_high = WINDOW_BACKTRACK - slot as u64;
+            let sequence = self.high.0.checked_sub(distance_from_high)?;
+            self.accepted(Sequence(sequence))
         })
     }
 
-    /// Rebuilds a window from stored slots.
+    /// Rebuilds a window from stored slots, in the order of [`Self::slots`].
     ///
     /// # Errors
     /// [`InvalidWindow`]: the highest slot must be set, and those below sequence zero empty.
@@ -173,22 +187,27 @@ impl Window {
 
     /// Returns the verdict on a transaction. If the verdict admits it, records it and also returns an undo.
     pub fn observe(&mut self, sequence: Sequence, digest: &Digest) -> (Verdict, Option<WindowUndo>) {
-        let before = self.digests[slot_index(sequence)];
+        let stored_digest = self.digests[slot_index(sequence)];
         let verdict = if sequence > self.high {
             Verdict::Advance
         } else if sequence < self.retained_min() {
             Verdict::Stale { retained_min: self.retained_min() }
-        } else if self.occupied & bit(sequence) == 0 {
+        } else if self.occupied & slot_bit(sequence) == 0 {
             Verdict::Late
-        } else if before == *digest {
+        } else if stored_digest == *digest {
             Verdict::Replay
         } else {
-            Verdict::Fork { accepted: before, incoming: *digest }
+            Verdict::Fork { accepted: stored_digest, incoming: *digest }
         };
         if !verdict.kind().admits() {
             return (verdict, None);
         }
-        let undo = WindowUndo { high: self.high, occupied: self.occupied, sequence, digest: before };
+        let undo = WindowUndo {
+            previous_high: self.high,
+            previous_occupied: self.occupied,
+            sequence,
+            previous_digest: stored_digest,
+        };
         if sequence > self.high {
             self.leave_behind(sequence.0 - self.high.0);
             self.high = sequence;
@@ -199,9 +218,9 @@ impl Window {
 
     /// Undoes the latest acceptance that has not been undone yet.
     pub fn undo(&mut self, undo: &WindowUndo) {
-        self.high = undo.high;
-        self.occupied = undo.occupied;
-        self.digests[slot_index(undo.sequence)] = undo.digest;
+        self.high = undo.previous_high;
+        self.occupied = undo.previous_occupied;
+        self.digests[slot_index(undo.sequence)] = undo.previous_digest;
     }
 
     /// Clears the lowest `gap` slots before the window advances by `gap`.
@@ -210,15 +229,16 @@ impl Window {
         if gap >= WINDOW_SLOTS {
             self.occupied = 0;
         } else {
-            // They have the same ring indexes as the next `gap` sequences.
-            let left_behind = (1u32 << gap) - 1;
-            let from = u32::try_from((self.high.0 + 1) % WINDOW_SLOTS).expect("below 32");
-            self.occupied &= !left_behind.rotate_left(from);
+            // The slots that leave have the same ring indexes as the `gap` sequences after `high`. So take a
+            // mask of `gap` one bits, rotate it to the index of `high + 1`, and clear those bits.
+            let gap_mask = (1u32 << gap) - 1;
+            let first_index = u32::try_from((self.high.0 + 1) % WINDOW_SLOTS).expect("below 32");
+            self.occupied &= !gap_mask.rotate_left(first_index);
         }
     }
 
     fn set(&mut self, sequence: Sequence, digest: Digest) {
-        self.occupied |= bit(sequence);
+        self.occupied |= slot_bit(sequence);
         self.digests[slot_index(sequence)] = digest;
     }
 }
@@ -242,7 +262,8 @@ const fn slot_index(sequence: Sequence) -> usize {
     (sequence.0 % WINDOW_SLOTS) as usize
 }
 
-const fn bit(sequence: Sequence) -> u32 {
+/// The mask of a sequence's bit in the `occupied` bitmap.
+const fn slot_bit(sequence: Sequence) -> u32 {
     1 << slot_index(sequence)
 }
 

@@ -1,4 +1,7 @@
 //! Edge cases of the window, and a comparison with a simple model.
+//!
+//! A test transaction is a pair of a sequence and a seed for its digest. The window has 32 slots, and slot 31
+//! belongs to the highest sequence.
 
 use super::*;
 use groundhog_filter::{All, Filter, Item, Promise, check};
@@ -8,13 +11,14 @@ fn digest(seed: u8) -> Digest {
     [seed; 32]
 }
 
-/// A reference window: 32 slots that are shifted, a new state for each acceptance.
+/// A reference window. It shifts an array instead of using a ring, and is copied instead of changed.
 #[derive(Clone, Debug, PartialEq)]
 struct Model {
     high: u64,
     slots: [Option<Digest>; 32],
 }
 
+/// Returns the model's verdict and its next state. The state is `None` before the first transaction.
 fn model_observe(state: &Option<Model>, sequence: u64, digest: Digest) -> (Verdict, Option<Model>) {
     let Some(state) = state else {
         let mut slots = [None; 32];
@@ -53,19 +57,23 @@ fn as_model(window: &Option<Window>) -> Option<Model> {
         .map(|window| Model { high: window.high().0, slots: window.slots().map(|slot| slot.copied()) })
 }
 
-fn verdicts(sequences: &[(u64, u8)]) -> Vec<VerdictKind> {
+/// The verdicts of a new stream on these pairs of a sequence and a digest seed.
+fn verdicts(arrivals: &[(u64, u8)]) -> Vec<VerdictKind> {
     let mut window = None;
-    sequences
-        .iter()
-        .map(|(sequence, seed)| observe(&mut window, Sequence(*sequence), &digest(*seed)).0.kind())
-        .collect()
+    let mut kinds = Vec::new();
+    for (sequence, seed) in arrivals {
+        let (verdict, _undo) = observe(&mut window, Sequence(*sequence), &digest(*seed));
+        kinds.push(verdict.kind());
+    }
+    kinds
 }
 
 #[test]
-fn edge_cases_of_the_window() {
+fn verdicts_are_correct_at_the_edges_of_the_window_and_of_u64() {
     use VerdictKind::{Advance, First, Fork, Late, Replay, Stale};
     const MAX: u64 = u64::MAX;
     type Arrivals<'a> = &'a [(u64, u8)];
+    // Each case has a description, its arrivals as (sequence, digest seed), and the verdict on each.
     let cases: &[(&str, Arrivals<'_>, &[VerdictKind])] = &[
         ("a first sequence may be zero", &[(0, 1)], &[First]),
         ("a first sequence may be the highest", &[(MAX, 1)], &[First]),
@@ -83,29 +91,32 @@ fn edge_cases_of_the_window() {
         ("below the window of the highest", &[(MAX, 1), (MAX - 32, 1)], &[First, Stale]),
         ("a late one is then a replay", &[(5, 1), (3, 2), (3, 2), (3, 3)], &[First, Late, Replay, Fork]),
     ];
-    for (name, sequences, expected) in cases {
-        assert_eq!(verdicts(sequences), *expected, "{name}");
+    for (name, arrivals, expected) in cases {
+        assert_eq!(verdicts(arrivals), *expected, "{name}");
     }
 }
 
 #[test]
 fn fork_and_stale_verdicts_include_their_details() {
     let mut window = Some(Window::first(Sequence(100), digest(1)));
-    let fork = observe(&mut window, Sequence(100), &digest(2)).0;
+    let (fork, _undo) = observe(&mut window, Sequence(100), &digest(2));
     assert_eq!(fork, Verdict::Fork { accepted: digest(1), incoming: digest(2) });
-    let stale = observe(&mut window, Sequence(68), &digest(2)).0;
+    // The window covers 69..=100.
+    let (stale, _undo) = observe(&mut window, Sequence(68), &digest(2));
     assert_eq!(stale, Verdict::Stale { retained_min: Sequence(69) });
 }
 
 #[test]
 fn restore_accepts_only_valid_slots() {
-    let set = |slots: &[usize]| {
+    let with_slots_filled = |slots: &[usize]| {
         let mut all = [None; 32];
         for slot in slots {
             all[*slot] = Some(digest(7));
         }
         all
     };
+    // Each case has the highest sequence, the filled slots, and whether that is valid. Slot `n` belongs to
+    // sequence `high - 31 + n`. Slot 31 must be filled, and no filled slot may be below sequence zero.
     let cases: &[(u64, &[usize], bool)] = &[
         (0, &[31], true),
         (0, &[31, 30], false),
@@ -120,20 +131,21 @@ fn restore_accepts_only_valid_slots() {
         (u64::MAX, &[0], false),
     ];
     for (high, slots, valid) in cases {
-        let restored = Window::restore(Sequence(*high), &set(slots));
+        let restored = Window::restore(Sequence(*high), &with_slots_filled(slots));
         assert_eq!(restored.is_ok(), *valid, "high {high}, slots {slots:?}: {restored:?}");
         if let Ok(window) = restored {
-            assert_eq!(window.slots().map(|slot| slot.copied()), set(slots));
+            assert_eq!(window.slots().map(|slot| slot.copied()), with_slots_filled(slots));
         }
     }
 }
 
 /// A stream's window, which is saved and restored at each restart.
-struct Recorded(Option<Window>);
+struct RestartableWindow(Option<Window>);
 
-impl Filter for Recorded {
+impl Filter for RestartableWindow {
     fn accepts(&mut self, item: &Item) -> bool {
-        observe(&mut self.0, Sequence(item.number), &item.nonce()).0.kind().dispatches()
+        let (verdict, _undo) = observe(&mut self.0, Sequence(item.number), &item.nonce());
+        verdict.kind().dispatches()
     }
 
     fn restart(&mut self) {
@@ -146,10 +158,13 @@ impl Filter for Recorded {
 
 #[test]
 fn the_window_passes_the_filter_check_for_32_slots() {
-    check(Promise::window(WINDOW_SLOTS).numbers(0..=u64::MAX).restart_keeps(All), || Recorded(None));
+    // The promise: a sliding window over all of `u64` that forgets nothing at a restart.
+    let promise = Promise::window(WINDOW_SLOTS).numbers(0..=u64::MAX).restart_keeps(All);
+    check(promise, || RestartableWindow(None));
 }
 
-fn steps() -> impl Strategy<Value = Vec<(u64, u8)>> {
+/// Random arrivals: dense, near `u64::MAX`, or sparse. With three digest seeds, both replays and forks occur.
+fn arrivals() -> impl Strategy<Value = Vec<(u64, u8)>> {
     let near = |high: u64| (high.saturating_sub(40)..=high.saturating_add(40), 0u8..3);
     prop_oneof![
         proptest::collection::vec((0u64..100, 0u8..3), 1..80),
@@ -160,9 +175,9 @@ fn steps() -> impl Strategy<Value = Vec<(u64, u8)>> {
 
 proptest! {
     #[test]
-    fn the_window_agrees_with_the_model(steps in steps()) {
+    fn the_window_agrees_with_the_model(arrivals in arrivals()) {
         let (mut window, mut model) = (None, None);
-        for (sequence, seed) in steps {
+        for (sequence, seed) in arrivals {
             let before = window.clone();
             let (verdict, undo) = observe(&mut window, Sequence(sequence), &digest(seed));
             let (expected, next) = model_observe(&model, sequence, digest(seed));
@@ -177,16 +192,18 @@ proptest! {
     }
 
     #[test]
-    fn acceptances_are_undone_in_reverse_order(steps in steps(), keep in 0usize..80) {
+    fn acceptances_are_undone_in_reverse_order(arrivals in arrivals(), arrivals_kept in 0usize..80) {
         let mut window = None;
         let mut undos = Vec::new();
         let mut states = Vec::new();
-        for (sequence, seed) in steps {
+        for (sequence, seed) in arrivals {
             states.push(as_model(&window));
-            undos.push(observe(&mut window, Sequence(sequence), &digest(seed)).1);
+            let (_verdict, undo) = observe(&mut window, Sequence(sequence), &digest(seed));
+            undos.push(undo);
         }
-        while undos.len() > keep.max(1) {
-            if let Some(undo) = undos.pop().expect("there is one") {
+        // The first arrival creates the window and has no undo, so it always stays.
+        while undos.len() > arrivals_kept.max(1) {
+            if let Some(undo) = undos.pop().expect("the loop checks the length") {
                 window.as_mut().expect("a window").undo(&undo);
             }
             prop_assert_eq!(as_model(&window), states.pop().expect("a state for each step"));
@@ -194,9 +211,9 @@ proptest! {
     }
 
     #[test]
-    fn a_stored_window_restores_to_itself(steps in steps()) {
+    fn a_stored_window_restores_to_itself(arrivals in arrivals()) {
         let mut window = None;
-        for (sequence, seed) in steps {
+        for (sequence, seed) in arrivals {
             observe(&mut window, Sequence(sequence), &digest(seed));
         }
         let window = window.expect("at least one step");

@@ -3,7 +3,7 @@
 //! Values round-trip byte for byte. Overlong numbers are refused, so every encoding is canonical and a digest
 //! can be computed directly from the received bytes.
 
-use crate::host::observe::number;
+use crate::host::observe::number as encode_varint;
 use crate::identity::Did;
 use bytes::Bytes;
 
@@ -28,17 +28,26 @@ pub enum WireError {
     Trailing { bytes: usize },
 }
 
-/// A cursor over encoded bytes.
+/// A varint of 64 bits has at most this many bytes, each with one group of seven bits.
+const VARINT_MAX_GROUPS: u32 = 10;
+
+/// The bits of a varint's byte that hold its group.
+const GROUP_MASK: u8 = 0x7f;
+
+/// The bit of a varint's byte that is set if another byte follows.
+const CONTINUATION_BIT: u8 = 0x80;
+
+/// A cursor over encoded bytes. Each read takes the name of its `field`, for use in errors.
 #[derive(Debug)]
 pub struct Reader<'a> {
     bytes: &'a Bytes,
-    at: usize,
+    offset: usize,
 }
 
 impl<'a> Reader<'a> {
-    /// Creates a reader at offset `at`.
-    pub const fn new(bytes: &'a Bytes, at: usize) -> Self {
-        Self { bytes, at }
+    /// Creates a reader at `offset`.
+    pub const fn new(bytes: &'a Bytes, offset: usize) -> Self {
+        Self { bytes, offset }
     }
 
     /// Creates a reader positioned after `marker`; `None` if the bytes do not start with it.
@@ -48,7 +57,7 @@ impl<'a> Reader<'a> {
 
     /// The current offset.
     pub const fn position(&self) -> usize {
-        self.at
+        self.offset
     }
 
     /// The next `N` bytes.
@@ -56,9 +65,9 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// [`WireError::Short`].
     pub fn array<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], WireError> {
-        let end = self.at + N;
-        let bytes = self.bytes.get(self.at..end).ok_or(WireError::Short { field })?;
-        self.at = end;
+        let end = self.offset + N;
+        let bytes = self.bytes.get(self.offset..end).ok_or(WireError::Short { field })?;
+        self.offset = end;
         Ok(bytes.try_into().expect("the range has N bytes"))
     }
 
@@ -68,21 +77,25 @@ impl<'a> Reader<'a> {
     /// [`WireError::Short`] or [`WireError::Number`].
     pub fn number(&mut self, field: &'static str) -> Result<u64, WireError> {
         let mut value = 0u64;
-        for group in 0..10 {
-            let byte = *self.bytes.get(self.at).ok_or(WireError::Short { field })?;
-            self.at += 1;
-            if group == 9 && byte > 1 || group > 0 && byte == 0 {
+        for group in 0..VARINT_MAX_GROUPS {
+            let byte = *self.bytes.get(self.offset).ok_or(WireError::Short { field })?;
+            self.offset += 1;
+            // Nine groups hold 63 bits, which leaves one bit for the last group.
+            let overflows = group == VARINT_MAX_GROUPS - 1 && byte > 1;
+            // A final byte of zero adds nothing, so a shorter encoding exists.
+            let is_overlong = group > 0 && byte == 0;
+            if overflows || is_overlong {
                 return Err(WireError::Number { field });
             }
-            value |= u64::from(byte & 0x7f) << (7 * group);
-            if byte & 0x80 == 0 {
+            value |= u64::from(byte & GROUP_MASK) << (7 * group);
+            if byte & CONTINUATION_BIT == 0 {
                 return Ok(value);
             }
         }
         Err(WireError::Number { field })
     }
 
-    /// Reads an option's tag.
+    /// Reads an option's tag, and returns whether a value follows.
     ///
     /// # Errors
     /// [`WireError::Short`] or [`WireError::Tag`].
@@ -100,14 +113,14 @@ impl<'a> Reader<'a> {
     /// [`WireError`].
     pub fn slice(&mut self, field: &'static str, limit: usize) -> Result<Bytes, WireError> {
         let length = self.number(field)?;
-        let fits = usize::try_from(length).ok().filter(|length| *length <= limit);
-        let length = fits.ok_or(WireError::TooLong { field, length, limit: limit as u64 })?;
-        let end = self.at + length;
+        let allowed_length = usize::try_from(length).ok().filter(|length| *length <= limit);
+        let length = allowed_length.ok_or(WireError::TooLong { field, length, limit: limit as u64 })?;
+        let end = self.offset + length;
         if end > self.bytes.len() {
             return Err(WireError::Short { field });
         }
-        let slice = self.bytes.slice(self.at..end);
-        self.at = end;
+        let slice = self.bytes.slice(self.offset..end);
+        self.offset = end;
         Ok(slice)
     }
 
@@ -116,7 +129,7 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// [`WireError::Trailing`].
     pub const fn end(&self) -> Result<(), WireError> {
-        match self.bytes.len() - self.at {
+        match self.bytes.len() - self.offset {
             0 => Ok(()),
             bytes => Err(WireError::Trailing { bytes }),
         }
@@ -125,7 +138,7 @@ impl<'a> Reader<'a> {
 
 /// Appends a varint: groups of seven bits, lowest first.
 pub fn put_number(out: &mut Vec<u8>, value: u64) {
-    number(value, out);
+    encode_varint(value, out);
 }
 
 /// Appends a length-prefixed byte string.
@@ -134,7 +147,7 @@ pub fn put_slice(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend_from_slice(bytes);
 }
 
-/// Appends a DID as records hold it: its 42-character hex string.
+/// Appends a DID (an account's id) as records hold it: its 42-character hex string.
 pub fn put_did(out: &mut Vec<u8>, did: &Did) {
     put_slice(out, &did.to_hex());
 }
@@ -178,8 +191,10 @@ mod tests {
     #[test]
     fn numbers_that_are_longer_than_needed_are_refused() {
         let cases: &[&[u8]] = &[
+            // Zero and one, padded with empty groups.
             &[0x80, 0x00],
             &[0x81, 0x80, 0x00],
+            // More than 64 bits.
             &[0xff; 10],
             &[0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x02],
             &[0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x81],

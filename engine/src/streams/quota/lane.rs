@@ -1,7 +1,11 @@
-//! The token buckets of each lane, in bounded tables.
+//! The token buckets of the quota, in one bounded table per lane (traffic class).
 //!
-//! Only a full bucket is evicted, because it is identical to a new one. Among the full buckets, the least
-//! recently refilled goes first, and ties go to the lowest key. Every change can be undone exactly.
+//! A stream's *record* in such a table is its pair of buckets: one for messages and one for bytes. The
+//! buckets are refilled lazily, when they are next charged.
+//!
+//! A record is evicted only if both buckets are full, because it is then identical to a new one. Among those
+//! records, the least recently refilled goes first, and ties go to the lowest key. Every change can be undone
+//! exactly.
 
 use super::{DELEGATED_MIN_CHARGE_BYTES, LaneQuota, MessageLimit, QuotaConfig, QuotaError, encode_record};
 use crate::streams::key::StreamKey;
@@ -10,7 +14,7 @@ use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
 /// Fixed-point units per token.
-const PARTS: u128 = 1_000_000_000;
+const UNITS_PER_TOKEN: u128 = 1_000_000_000;
 
 /// A bucket's level, in billionths of a token. A rate of one token per second adds exactly one unit per
 /// nanosecond, so nothing is rounded and the level does not depend on how often it is refilled.
@@ -19,25 +23,26 @@ pub(super) struct Tokens(u128);
 
 impl Tokens {
     /// Converts from whole tokens.
-    const fn of(tokens: u64) -> Self {
-        Self(tokens as u128 * PARTS)
+    const fn from_whole(tokens: u64) -> Self {
+        Self(tokens as u128 * UNITS_PER_TOKEN)
     }
 
-    /// The level after refilling for `elapsed_ns` at `per_s` tokens per second, capped at `full`.
-    fn refilled(self, elapsed_ns: u64, per_s: u64, full: Self) -> Self {
+    /// The level after refilling for `elapsed_ns` at `tokens_per_s` tokens per second, capped at `full`.
+    fn refilled(self, elapsed_ns: u64, tokens_per_s: u64, full: Self) -> Self {
         // The product of two 64-bit numbers fits, but adding the current level may overflow.
-        let gained = u128::from(elapsed_ns) * u128::from(per_s);
+        let gained = u128::from(elapsed_ns) * u128::from(tokens_per_s);
         Self(self.0.saturating_add(gained)).min(full)
     }
 
     /// The level after removing `tokens`, or `None` if there are too few.
     fn take(self, tokens: u64) -> Option<Self> {
-        self.0.checked_sub(Self::of(tokens).0).map(Self)
+        self.0.checked_sub(Self::from_whole(tokens).0).map(Self)
     }
 
     /// Whole tokens.
-    fn whole(self) -> u64 {
-        u64::try_from(self.0 / PARTS).expect("a bucket holds at most a burst, which is 64 bits wide")
+    fn whole_tokens(self) -> u64 {
+        u64::try_from(self.0 / UNITS_PER_TOKEN)
+            .expect("a bucket holds at most a burst, which is 64 bits wide")
     }
 }
 
@@ -50,11 +55,14 @@ pub(super) struct Buckets {
 }
 
 impl LaneQuota {
+    /// The buckets of a new stream, which are full.
     const fn full(&self, now: MonotonicNs) -> Buckets {
-        let (messages, bytes) = (Tokens::of(self.message_burst), Tokens::of(self.byte_burst));
+        let messages = Tokens::from_whole(self.message_burst);
+        let bytes = Tokens::from_whole(self.byte_burst);
         Buckets { last_refill: now, messages, bytes }
     }
 
+    /// The buckets after refilling them up to `now`. Fails if the clock went backwards.
     fn refilled(&self, buckets: &Buckets, now: MonotonicNs) -> Result<Buckets, QuotaError> {
         let last_refill = buckets.last_refill;
         let elapsed_ns =
@@ -71,6 +79,7 @@ impl LaneQuota {
     }
 }
 
+/// The limits and the table of one traffic class.
 #[derive(Debug)]
 pub(super) struct Lane {
     limits: LaneQuota,
@@ -82,25 +91,30 @@ pub(super) struct Lane {
 #[derive(Debug)]
 pub struct QuotaUndo {
     key: StreamKey,
+    /// The stream's buckets before the call; `None` if it had no record.
     previous: Option<Buckets>,
+    /// The record that was evicted to make room.
     evicted: Option<Box<(StreamKey, Buckets)>>,
 }
 
 /// The buckets of recently admitted streams, in one table per lane.
 #[derive(Debug)]
-pub struct OriginQuota(pub(super) [Lane; 4]);
+pub struct OriginQuota {
+    /// Indexed by `Class::index`.
+    pub(super) lanes: [Lane; 4],
+}
 
 impl OriginQuota {
     /// Creates empty tables.
     pub fn new(config: &QuotaConfig) -> Self {
-        Self(config.lanes.map(|limits| Lane { limits, buckets: IndexMap::default() }))
+        Self { lanes: config.lanes.map(|limits| Lane { limits, buckets: IndexMap::default() }) }
     }
 
     /// Charges one message of `data_bytes` to its stream. `now` must be read under the lock that serialises
     /// admissions, so that a bucket never sees time go backwards.
     ///
-    /// The second value undoes the change: the charge, or the refill if the message was rejected. Undo in
-    /// reverse order.
+    /// The second value undoes the change: the charge, or the refill if the message was rejected. It is
+    /// `None` if nothing changed. Undo in reverse order.
     ///
     /// # Errors
     /// [`QuotaError`]: nothing was consumed.
@@ -111,7 +125,7 @@ impl OriginQuota {
         limit: MessageLimit,
         now: MonotonicNs,
     ) -> (Result<(), QuotaError>, Option<QuotaUndo>) {
-        let lane = &mut self.0[stream.class.index()];
+        let lane = &mut self.lanes[stream.class.index()];
         let previous = lane.buckets.get(stream).copied();
         let refilled = match &previous {
             Some(buckets) => match lane.limits.refilled(buckets, now) {
@@ -121,8 +135,9 @@ impl OriginQuota {
             None => lane.limits.full(now),
         };
         let charged = refilled.charged(stream, data_bytes, limit);
-        let kept = match (&charged, &previous) {
+        let new_buckets = match (&charged, &previous) {
             (Ok(charged), _) => *charged,
+            // A rejected message consumes nothing, but the refill is kept.
             (Err(_), Some(_)) => refilled,
             // A first admission that is rejected leaves no record.
             (Err(_), None) => return (charged.map(drop), None),
@@ -130,19 +145,19 @@ impl OriginQuota {
         let mut evicted = None;
         let capacity = lane.limits.records;
         if previous.is_none() && lane.buckets.len() >= capacity {
-            let Some(victim) = lane.victim(now) else {
+            let Some(victim) = lane.eviction_candidate(now) else {
                 return (Err(QuotaError::TableCapacityExhausted { lane: stream.class, capacity }), None);
             };
             evicted = lane.buckets.swap_remove_entry(&victim).map(Box::new);
         }
-        lane.buckets.insert(*stream, kept);
+        lane.buckets.insert(*stream, new_buckets);
         (charged.map(drop), Some(QuotaUndo { key: *stream, previous, evicted }))
     }
 
     /// Undoes one reservation, including any eviction that it caused. Later reservations must be undone
     /// first.
     pub fn undo(&mut self, undo: QuotaUndo) {
-        let buckets = &mut self.0[undo.key.class.index()].buckets;
+        let buckets = &mut self.lanes[undo.key.class.index()].buckets;
         match undo.previous {
             Some(previous) => buckets.insert(undo.key, previous),
             None => buckets.swap_remove(&undo.key),
@@ -153,12 +168,12 @@ impl OriginQuota {
     /// How many streams of a lane have buckets.
     #[cfg(test)]
     pub(in crate::streams) fn records(&self, lane: super::Class) -> usize {
-        self.0[lane.index()].buckets.len()
+        self.lanes[lane.index()].buckets.len()
     }
 
     /// Every record, encoded with [`encode_record`] for the state digest, in no particular order.
     pub fn encoded(&self) -> impl Iterator<Item = Vec<u8>> {
-        self.0.iter().flat_map(|lane| &lane.buckets).map(|(key, buckets)| {
+        self.lanes.iter().flat_map(|lane| &lane.buckets).map(|(key, buckets)| {
             encode_record(key, buckets.last_refill, buckets.messages.0, buckets.bytes.0)
         })
     }
@@ -167,9 +182,9 @@ impl OriginQuota {
 impl Lane {
     /// The least recently refilled key whose buckets are full at `now`. This linear search runs only when a
     /// new stream finds the table full.
-    fn victim(&self, now: MonotonicNs) -> Option<StreamKey> {
-        let full = self.buckets.iter().filter(|(_, buckets)| self.limits.are_full(buckets, now));
-        full.min_by_key(|(key, buckets)| (buckets.last_refill, **key)).map(|(key, _)| *key)
+    fn eviction_candidate(&self, now: MonotonicNs) -> Option<StreamKey> {
+        let evictable = self.buckets.iter().filter(|(_, buckets)| self.limits.are_full(buckets, now));
+        evictable.min_by_key(|(key, buckets)| (buckets.last_refill, **key)).map(|(key, _)| *key)
     }
 }
 
@@ -182,9 +197,13 @@ impl Buckets {
             MessageLimit::Delegated => (Some(self.messages), data_bytes.max(DELEGATED_MIN_CHARGE_BYTES)),
         };
         let messages = messages.ok_or(QuotaError::MessageRateExhausted { stream })?;
-        let too_few =
-            || QuotaError::ByteRateExhausted { stream, cost_bytes, available_bytes: self.bytes.whole() };
-        Ok(Self { messages, bytes: self.bytes.take(cost_bytes).ok_or_else(too_few)?, ..self })
+        let too_few_bytes = || QuotaError::ByteRateExhausted {
+            stream,
+            cost_bytes,
+            available_bytes: self.bytes.whole_tokens(),
+        };
+        let bytes = self.bytes.take(cost_bytes).ok_or_else(too_few_bytes)?;
+        Ok(Self { messages, bytes, ..self })
     }
 }
 
@@ -194,33 +213,34 @@ mod tests {
     use proptest::prelude::*;
 
     const PER_S: u64 = 8;
-    const FULL: Tokens = Tokens::of(32);
+    const FULL: Tokens = Tokens::from_whole(32);
 
     #[test]
     fn a_token_is_not_available_a_nanosecond_early() {
         let empty = Tokens(0);
-        let one_after = 125_000_000;
-        assert_eq!(empty.refilled(one_after - 1, PER_S, FULL).take(1), None);
-        assert_eq!(empty.refilled(one_after, PER_S, FULL).take(1), Some(Tokens(0)));
+        // At 8 tokens per second, one token takes 125 ms.
+        let one_token_ns = 125_000_000;
+        assert_eq!(empty.refilled(one_token_ns - 1, PER_S, FULL).take(1), None);
+        assert_eq!(empty.refilled(one_token_ns, PER_S, FULL).take(1), Some(Tokens(0)));
         assert_eq!(empty.refilled(u64::MAX, PER_S, FULL), FULL);
     }
 
     #[test]
     fn maximum_values_do_not_overflow() {
-        let widest = Tokens::of(u64::MAX);
-        assert_eq!(widest.refilled(u64::MAX, u64::MAX, widest), widest);
-        assert_eq!(widest.take(u64::MAX), Some(Tokens(0)));
-        assert_eq!(widest.whole(), u64::MAX);
+        let largest = Tokens::from_whole(u64::MAX);
+        assert_eq!(largest.refilled(u64::MAX, u64::MAX, largest), largest);
+        assert_eq!(largest.take(u64::MAX), Some(Tokens(0)));
+        assert_eq!(largest.whole_tokens(), u64::MAX);
     }
 
     proptest! {
         #[test]
         fn refilling_in_two_steps_equals_refilling_once(
             tokens in 0..=32_000_000_000u128,
-            (first, second) in (0..5_000_000_000u64, 0..5_000_000_000u64),
+            (first_ns, second_ns) in (0..5_000_000_000u64, 0..5_000_000_000u64),
         ) {
-            let twice = Tokens(tokens).refilled(first, PER_S, FULL).refilled(second, PER_S, FULL);
-            prop_assert_eq!(twice, Tokens(tokens).refilled(first + second, PER_S, FULL));
+            let twice = Tokens(tokens).refilled(first_ns, PER_S, FULL).refilled(second_ns, PER_S, FULL);
+            prop_assert_eq!(twice, Tokens(tokens).refilled(first_ns + second_ns, PER_S, FULL));
         }
     }
 }

@@ -3,6 +3,9 @@
 //! In any period, an origin is admitted at most its burst plus its rate times the period. A rejection
 //! consumes nothing, a reservation can be undone exactly, and the tables are bounded. A restart resets the
 //! quota, because it limits load and plays no part in replay protection.
+//!
+//! One bucket counts messages and the other bytes. This file has the limits, errors and counters; the buckets
+//! are in [`OriginQuota`]. A *lane* here is a traffic class, and a *record* is one stream's pair of buckets.
 
 mod lane;
 #[cfg(test)]
@@ -14,7 +17,7 @@ use super::key::{Class, StreamKey};
 use super::wire::put_number;
 use crate::units::MonotonicNs;
 
-/// The minimum byte charge for a message whose message limit is delegated. At the default rates, this allows
+/// The minimum byte charge for a message with [`MessageLimit::Delegated`]. At the default rates, this allows
 /// 256 such messages per second.
 pub const DELEGATED_MIN_CHARGE_BYTES: u64 = 16_384;
 
@@ -70,14 +73,14 @@ impl QuotaConfig {
     /// [`ZeroLimit`] names the first limit that is zero.
     pub fn new(lanes: [LaneQuota; 4]) -> Result<Self, ZeroLimit> {
         for (lane, limits) in Class::ALL.into_iter().zip(&lanes) {
-            let named = [
+            let limits_by_name = [
                 ("messages_per_s", limits.messages_per_s),
                 ("message_burst", limits.message_burst),
                 ("bytes_per_s", limits.bytes_per_s),
                 ("byte_burst", limits.byte_burst),
                 ("records", limits.records as u64),
             ];
-            if let Some((limit, _)) = named.into_iter().find(|(_, value)| *value == 0) {
+            if let Some((limit, _)) = limits_by_name.into_iter().find(|(_, value)| *value == 0) {
                 return Err(ZeroLimit { lane, limit });
             }
         }
@@ -88,11 +91,11 @@ impl QuotaConfig {
 /// Whether an admission needs a message token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MessageLimit {
-    /// It needs one and consumes it.
+    /// The admission consumes one token of the message bucket.
     Enforced,
-    /// Its namespace limits its own message rate, so the message bucket is neither checked nor charged. The
-    /// byte bucket is charged at least [`DELEGATED_MIN_CHARGE_BYTES`], and the table's capacity still
-    /// applies.
+    /// The message's namespace limits its own message rate, so the message bucket is neither checked nor
+    /// charged. The byte bucket is charged at least [`DELEGATED_MIN_CHARGE_BYTES`], and the table's capacity
+    /// still applies.
     Delegated,
 }
 
@@ -125,7 +128,7 @@ pub struct QuotaCounters {
     pub byte_rate_exhausted: [u64; 4],
     /// Messages of new streams for which the table had no room.
     pub table_capacity_exhausted: [u64; 4],
-    /// Messages at which the clock had gone backwards.
+    /// Messages refused because the clock had gone backwards.
     pub arithmetic_failure: [u64; 4],
 }
 
@@ -170,11 +173,11 @@ pub struct QuotaCharge {
     pub refused: Option<&'static str>,
 }
 
-/// Encodes a quota record for the state digest: its key, the time of its last refill, and its bucket levels
-/// at that time in billionths of a token. The result is never stored.
+/// Encodes a quota record: its key, the time of its last refill, and its bucket levels at that time in
+/// billionths of a token. The result is never stored. It is hashed into the digest of the tables' state.
 pub fn encode_record(key: &StreamKey, last_refill: MonotonicNs, messages: u128, bytes: u128) -> Vec<u8> {
     let mut out = Vec::with_capacity(128);
-    // No record of a stream begins with this byte.
+    // The digest also covers the streams' stored records. None of them begins with this byte.
     out.push(b'q');
     put_number(&mut out, u64::from(key.network_id.0));
     out.extend_from_slice(&key.origin.0);

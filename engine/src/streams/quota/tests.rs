@@ -1,4 +1,7 @@
 //! Tests of the token buckets, including a comparison with a simple model.
+//!
+//! The default quota of a stream is 8 messages per second (one per 125 ms) with a burst of 32, and 4 MiB per
+//! second with a burst of 64 MiB. Each lane's table has 1,024 records, one per stream.
 
 use super::*;
 use crate::identity::Did;
@@ -8,7 +11,19 @@ use std::collections::BTreeMap;
 
 const SECOND_NS: u64 = 1_000_000_000;
 
-fn stream(origin: u64, class: Class) -> StreamKey {
+/// The number of an origin's account.
+#[derive(Clone, Copy)]
+struct Origin(u64);
+
+/// The length of a message.
+#[derive(Clone, Copy)]
+struct DataBytes(u64);
+
+/// A transaction's maximum size. It nearly empties the default byte bucket, which needs over 14 s to recover.
+const LARGEST_MESSAGE: DataBytes = DataBytes(60_000_000);
+
+/// The origin's number is stored big-endian at the end of its DID, so keys sort by that number.
+fn stream(Origin(origin): Origin, class: Class) -> StreamKey {
     let mut did = [0; 20];
     did[12..].copy_from_slice(&origin.to_be_bytes());
     StreamKey { network_id: NetworkId(1), origin: Did(did), destination: Did([9; 20]), class }
@@ -18,11 +33,17 @@ fn config(limits: LaneQuota) -> QuotaConfig {
     QuotaConfig::new([limits; 4]).unwrap()
 }
 
-fn at(ms: u64) -> MonotonicNs {
+fn at_ms(ms: u64) -> MonotonicNs {
     MonotonicNs(ms * 1_000_000)
 }
 
-fn charge(quota: &mut OriginQuota, origin: u64, bytes: u64, now: MonotonicNs) -> &'static str {
+/// Charges one application message. Returns "admitted", or the id of the refusal.
+fn charge(
+    quota: &mut OriginQuota,
+    origin: Origin,
+    DataBytes(bytes): DataBytes,
+    now: MonotonicNs,
+) -> &'static str {
     let (result, _) = quota.reserve(&stream(origin, Class::Application), bytes, MessageLimit::Enforced, now);
     result.map_or_else(|error| error.id(), |()| "admitted")
 }
@@ -30,19 +51,29 @@ fn charge(quota: &mut OriginQuota, origin: u64, bytes: u64, now: MonotonicNs) ->
 #[test]
 fn an_idle_stream_may_send_a_burst_and_is_then_limited_to_its_rate() {
     let mut quota = OriginQuota::new(&QuotaConfig::DEFAULT);
-    let admitted = (0..100).filter(|_| charge(&mut quota, 1, 10, at(5_000)) == "admitted").count();
+    let admitted =
+        (0..100).filter(|_| charge(&mut quota, Origin(1), DataBytes(10), at_ms(5_000)) == "admitted").count();
     assert_eq!(admitted, 32);
-    assert_eq!(charge(&mut quota, 1, 10, at(5_124)), "message-rate-exhausted");
-    assert_eq!(charge(&mut quota, 1, 10, at(5_125)), "admitted");
-    assert_eq!(charge(&mut quota, 1, 10, at(5_125)), "message-rate-exhausted");
-    assert_eq!(charge(&mut quota, 2, 10, at(5_125)), "admitted", "another origin has its own buckets");
+    // The next token arrives after exactly 125 ms.
+    assert_eq!(charge(&mut quota, Origin(1), DataBytes(10), at_ms(5_124)), "message-rate-exhausted");
+    assert_eq!(charge(&mut quota, Origin(1), DataBytes(10), at_ms(5_125)), "admitted");
+    assert_eq!(charge(&mut quota, Origin(1), DataBytes(10), at_ms(5_125)), "message-rate-exhausted");
+    assert_eq!(
+        charge(&mut quota, Origin(2), DataBytes(10), at_ms(5_125)),
+        "admitted",
+        "another origin has its own buckets"
+    );
 }
 
 #[test]
 fn lanes_have_buckets_of_their_own() {
     let mut quota = OriginQuota::new(&QuotaConfig::DEFAULT);
     for class in Class::ALL {
-        let mut reserve = || quota.reserve(&stream(1, class), 0, MessageLimit::Enforced, at(1_000)).0;
+        let mut reserve = || {
+            let (result, _undo) =
+                quota.reserve(&stream(Origin(1), class), 0, MessageLimit::Enforced, at_ms(1_000));
+            result
+        };
         assert!((0..32).all(|_| reserve().is_ok()), "{class}");
         assert!(reserve().is_err(), "{class}");
     }
@@ -52,27 +83,34 @@ fn lanes_have_buckets_of_their_own() {
 fn bytes_are_limited_too_and_the_message_limit_is_checked_first() {
     let limits = LaneQuota { message_burst: 2, byte_burst: 100, bytes_per_s: 10, ..LaneQuota::DEFAULT };
     let mut quota = OriginQuota::new(&config(limits));
-    assert_eq!(charge(&mut quota, 1, 101, at(1_000)), "byte-rate-exhausted");
+    assert_eq!(charge(&mut quota, Origin(1), DataBytes(101), at_ms(1_000)), "byte-rate-exhausted");
     assert_eq!(quota.records(Class::Application), 0, "a first admission that is rejected leaves no record");
-    assert_eq!(charge(&mut quota, 1, 100, at(1_000)), "admitted");
-    let key = stream(1, Class::Application);
-    let (result, _) = quota.reserve(&key, 6, MessageLimit::Enforced, at(1_500));
+    assert_eq!(charge(&mut quota, Origin(1), DataBytes(100), at_ms(1_000)), "admitted");
+
+    // Half a second later, the empty byte bucket has gained 5 bytes.
+    let key = stream(Origin(1), Class::Application);
+    let (result, _) = quota.reserve(&key, 6, MessageLimit::Enforced, at_ms(1_500));
     let expected = QuotaError::ByteRateExhausted { stream: key, cost_bytes: 6, available_bytes: 5 };
     assert_eq!(result, Err(expected));
-    assert_eq!(charge(&mut quota, 1, 5, at(1_500)), "admitted", "what was rejected consumed nothing");
     assert_eq!(
-        charge(&mut quota, 1, 0, at(1_500)),
+        charge(&mut quota, Origin(1), DataBytes(5), at_ms(1_500)),
         "admitted",
-        "four message tokens had been gained, two kept"
+        "the refusal consumed nothing"
     );
-    assert_eq!(charge(&mut quota, 1, 1_000, at(1_500)), "message-rate-exhausted");
+    assert_eq!(
+        charge(&mut quota, Origin(1), DataBytes(0), at_ms(1_500)),
+        "admitted",
+        "the message bucket had refilled to its burst of two"
+    );
+    // Now both buckets are empty, and the message limit is the one reported.
+    assert_eq!(charge(&mut quota, Origin(1), DataBytes(1_000), at_ms(1_500)), "message-rate-exhausted");
 }
 
 #[test]
 fn a_message_of_the_maximum_size_fits_a_full_bucket() {
     let mut quota = OriginQuota::new(&QuotaConfig::DEFAULT);
-    assert_eq!(charge(&mut quota, 1, 60_000_000, at(0)), "admitted");
-    assert_eq!(charge(&mut quota, 1, 60_000_000, at(0)), "byte-rate-exhausted");
+    assert_eq!(charge(&mut quota, Origin(1), LARGEST_MESSAGE, at_ms(0)), "admitted");
+    assert_eq!(charge(&mut quota, Origin(1), LARGEST_MESSAGE, at_ms(0)), "byte-rate-exhausted");
 }
 
 #[test]
@@ -84,28 +122,32 @@ fn a_delegated_message_skips_only_the_message_bucket() {
         ..LaneQuota::DEFAULT
     };
     let mut quota = OriginQuota::new(&config(limits));
-    let key = stream(1, Class::Application);
-    for expected in [true, true, true, false] {
-        let (result, _) = quota.reserve(&key, 1, MessageLimit::Delegated, at(1_000));
-        assert_eq!(result.is_ok(), expected, "each pays the minimum charge");
+    let key = stream(Origin(1), Class::Application);
+    // The byte bucket holds three minimum charges. The message burst of one does not apply.
+    for is_admitted in [true, true, true, false] {
+        let (result, _) = quota.reserve(&key, 1, MessageLimit::Delegated, at_ms(1_000));
+        assert_eq!(result.is_ok(), is_admitted, "each pays the minimum charge");
     }
+
+    // A delegated message leaves the only message token for the next ordinary message.
     let mut quota = OriginQuota::new(&config(limits));
-    assert!(quota.reserve(&key, 1_000, MessageLimit::Delegated, at(1_000)).0.is_ok());
-    assert!(
-        quota.reserve(&key, 500, MessageLimit::Enforced, at(1_000)).0.is_ok(),
-        "its message token is there"
-    );
-    assert!(quota.reserve(&key, 0, MessageLimit::Enforced, at(1_000)).0.is_err());
+    let mut admits = |data_bytes, limit| {
+        let (result, _undo) = quota.reserve(&key, data_bytes, limit, at_ms(1_000));
+        result.is_ok()
+    };
+    assert!(admits(1_000, MessageLimit::Delegated));
+    assert!(admits(500, MessageLimit::Enforced));
+    assert!(!admits(0, MessageLimit::Enforced));
 }
 
 #[test]
 fn a_clock_that_goes_backwards_lets_nothing_pass_and_changes_nothing() {
     let mut quota = OriginQuota::new(&QuotaConfig::DEFAULT);
-    assert_eq!(charge(&mut quota, 1, 0, at(2_000)), "admitted");
+    assert_eq!(charge(&mut quota, Origin(1), DataBytes(0), at_ms(2_000)), "admitted");
     let before: Vec<_> = quota.encoded().collect();
-    assert_eq!(charge(&mut quota, 1, 0, at(1_000)), "quota-clock-regressed");
+    assert_eq!(charge(&mut quota, Origin(1), DataBytes(0), at_ms(1_000)), "quota-clock-regressed");
     assert_eq!(quota.encoded().collect::<Vec<_>>(), before);
-    assert_eq!(charge(&mut quota, 1, 0, at(2_000)), "admitted");
+    assert_eq!(charge(&mut quota, Origin(1), DataBytes(0), at_ms(2_000)), "admitted");
 }
 
 #[test]
@@ -129,40 +171,48 @@ fn a_limit_of_zero_is_rejected() {
 fn a_full_table_evicts_the_least_recently_refilled_full_bucket() {
     let limits = LaneQuota { records: 3, ..LaneQuota::DEFAULT };
     let mut quota = OriginQuota::new(&config(limits));
-    assert_eq!(charge(&mut quota, 1, 60_000_000, at(0)), "admitted");
-    assert_eq!(charge(&mut quota, 3, 0, at(1_000)), "admitted");
-    assert_eq!(charge(&mut quota, 2, 0, at(1_000)), "admitted");
-    assert_eq!(charge(&mut quota, 4, 0, at(1_100)), "quota-table-capacity-exhausted");
-    let held = |quota: &OriginQuota| {
-        let lane = &quota.0[Class::Application.index()];
+    assert_eq!(charge(&mut quota, Origin(1), LARGEST_MESSAGE, at_ms(0)), "admitted");
+    assert_eq!(charge(&mut quota, Origin(3), DataBytes(0), at_ms(1_000)), "admitted");
+    assert_eq!(charge(&mut quota, Origin(2), DataBytes(0), at_ms(1_000)), "admitted");
+    // The table is full, and no record can be evicted: origins 2 and 3 regain their token only at 1,125 ms.
+    assert_eq!(charge(&mut quota, Origin(4), DataBytes(0), at_ms(1_100)), "quota-table-capacity-exhausted");
+    let origins_in_table = |quota: &OriginQuota| {
+        let lane = &quota.lanes[Class::Application.index()];
         let mut origins: Vec<u8> = lane.buckets.keys().map(|key| key.origin.0[19]).collect();
         origins.sort_unstable();
         origins
     };
-    assert_eq!(charge(&mut quota, 4, 0, at(1_125)), "admitted");
-    assert_eq!(held(&quota), [1, 3, 4], "1 is older and not full; 2 has a lower key than 3");
-    assert_eq!(charge(&mut quota, 5, 0, at(16_000)), "admitted");
-    assert_eq!(held(&quota), [3, 4, 5], "now 1 is the oldest that is full");
+    assert_eq!(charge(&mut quota, Origin(4), DataBytes(0), at_ms(1_125)), "admitted");
+    assert_eq!(origins_in_table(&quota), [1, 3, 4], "origin 1 is not full yet, and 2 has a lower key than 3");
+    assert_eq!(charge(&mut quota, Origin(5), DataBytes(0), at_ms(16_000)), "admitted");
+    assert_eq!(origins_in_table(&quota), [3, 4, 5], "origin 1 is now the oldest that is full");
 }
 
 #[test]
 fn a_flooded_table_admits_a_new_origin_within_one_refill_time() {
     let mut quota = OriginQuota::new(&QuotaConfig::DEFAULT);
     for origin in 0..1_024 {
-        assert_eq!(charge(&mut quota, origin, 60_000_000, at(1_000)), "admitted");
+        assert_eq!(charge(&mut quota, Origin(origin), LARGEST_MESSAGE, at_ms(1_000)), "admitted");
     }
     // The time that an empty byte bucket takes to refill, which is longer than for the message bucket.
     let outage_ns = 16 * SECOND_NS;
-    assert_eq!(charge(&mut quota, 5_000, 1, at(1_000)), "quota-table-capacity-exhausted");
-    assert_eq!(charge(&mut quota, 5_000, 1, MonotonicNs(SECOND_NS + outage_ns)), "admitted");
+    assert_eq!(
+        charge(&mut quota, Origin(5_000), DataBytes(1), at_ms(1_000)),
+        "quota-table-capacity-exhausted"
+    );
+    assert_eq!(
+        charge(&mut quota, Origin(5_000), DataBytes(1), MonotonicNs(SECOND_NS + outage_ns)),
+        "admitted"
+    );
     assert_eq!(quota.records(Class::Application), 1_024);
 }
 
 #[test]
 fn refusals_are_counted_by_lane_and_reason() {
     let mut counters = QuotaCounters::default();
-    let stream = stream(1, Class::Storage);
-    let (last_refill, now) = (at(2_000), at(1_000));
+    let stream = stream(Origin(1), Class::Storage);
+    let last_refill = at_ms(2_000);
+    let now = at_ms(1_000);
     for error in [
         QuotaError::MessageRateExhausted { stream },
         QuotaError::MessageRateExhausted { stream },
@@ -172,6 +222,7 @@ fn refusals_are_counted_by_lane_and_reason() {
     ] {
         *counters.of(Class::Storage, &error) += 1;
     }
+    // Storage is the second lane.
     let expected = QuotaCounters {
         message_rate_exhausted: [0, 2, 0, 0],
         byte_rate_exhausted: [0, 1, 0, 0],
@@ -181,69 +232,95 @@ fn refusals_are_counted_by_lane_and_reason() {
     assert_eq!((counters, counters.total()), (expected, 5));
 }
 
-/// A simple model of the quota, with exact fixed-point levels and a linear search for eviction.
-#[derive(Clone, Debug)]
-struct Naive {
-    limits: LaneQuota,
-    records: BTreeMap<StreamKey, (u64, u128, u128)>,
+/// The model counts in billionths of a token, so one token per second is one unit per nanosecond.
+const UNITS_PER_TOKEN: u128 = 1_000_000_000;
+
+/// The levels of a stream's two buckets, in those units.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Levels {
+    messages: u128,
+    bytes: u128,
 }
 
-impl Naive {
-    fn full(&self) -> (u128, u128) {
-        let parts = |burst: u64| u128::from(burst) * 1_000_000_000;
-        (parts(self.limits.message_burst), parts(self.limits.byte_burst))
+#[derive(Clone, Copy, Debug)]
+struct ModelRecord {
+    last_refill_ns: u64,
+    levels: Levels,
+}
+
+/// A simple model of the quota, with exact fixed-point levels and a linear search for eviction.
+#[derive(Clone, Debug)]
+struct Model {
+    limits: LaneQuota,
+    records: BTreeMap<StreamKey, ModelRecord>,
+}
+
+impl Model {
+    fn full_levels(&self) -> Levels {
+        Levels {
+            messages: u128::from(self.limits.message_burst) * UNITS_PER_TOKEN,
+            bytes: u128::from(self.limits.byte_burst) * UNITS_PER_TOKEN,
+        }
     }
 
-    fn as_of(&self, (last, messages, bytes): (u64, u128, u128), now: u64) -> Option<(u128, u128)> {
-        let elapsed = u128::from(now.checked_sub(last)?);
-        let full = self.full();
-        let gain = |rate: u64| elapsed * u128::from(rate);
-        Some((
-            full.0.min(messages + gain(self.limits.messages_per_s)),
-            full.1.min(bytes + gain(self.limits.bytes_per_s)),
-        ))
+    /// A record's levels after refilling until `now_ns`; `None` if the clock went backwards.
+    fn levels_at(&self, record: ModelRecord, now_ns: u64) -> Option<Levels> {
+        let elapsed_ns = u128::from(now_ns.checked_sub(record.last_refill_ns)?);
+        let full = self.full_levels();
+        let gain = |rate: u64| elapsed_ns * u128::from(rate);
+        Some(Levels {
+            messages: full.messages.min(record.levels.messages + gain(self.limits.messages_per_s)),
+            bytes: full.bytes.min(record.levels.bytes + gain(self.limits.bytes_per_s)),
+        })
     }
 
-    fn reserve(&mut self, key: &StreamKey, bytes: u64, limit: MessageLimit, now: u64) -> &'static str {
-        let known = self.records.get(key).copied();
-        let held = match known {
-            Some(record) => match self.as_of(record, now) {
-                Some(held) => held,
+    /// Charges one message. Returns "admitted", or the id of the refusal.
+    fn reserve(&mut self, key: &StreamKey, bytes: u64, limit: MessageLimit, now_ns: u64) -> &'static str {
+        let existing = self.records.get(key).copied();
+        let levels = match existing {
+            Some(record) => match self.levels_at(record, now_ns) {
+                Some(levels) => levels,
                 None => return "quota-clock-regressed",
             },
-            None => self.full(),
+            None => self.full_levels(),
         };
         let (message_cost, byte_cost) = match limit {
-            MessageLimit::Enforced => (1_000_000_000, u128::from(bytes) * 1_000_000_000),
-            MessageLimit::Delegated => (0, u128::from(bytes.max(DELEGATED_MIN_CHARGE_BYTES)) * 1_000_000_000),
+            MessageLimit::Enforced => (UNITS_PER_TOKEN, u128::from(bytes) * UNITS_PER_TOKEN),
+            MessageLimit::Delegated => {
+                (0, u128::from(bytes.max(DELEGATED_MIN_CHARGE_BYTES)) * UNITS_PER_TOKEN)
+            }
         };
-        let (outcome, kept) = if held.0 < message_cost {
-            ("message-rate-exhausted", held)
-        } else if held.1 < byte_cost {
-            ("byte-rate-exhausted", held)
+        let (outcome, new_levels) = if levels.messages < message_cost {
+            ("message-rate-exhausted", levels)
+        } else if levels.bytes < byte_cost {
+            ("byte-rate-exhausted", levels)
         } else {
-            ("admitted", (held.0 - message_cost, held.1 - byte_cost))
+            ("admitted", Levels { messages: levels.messages - message_cost, bytes: levels.bytes - byte_cost })
         };
-        if known.is_none() {
+        // A new stream gets a record only if its message is admitted and the table has or can make room.
+        if existing.is_none() {
             if outcome != "admitted" {
                 return outcome;
             }
             if self.records.len() == self.limits.records {
-                let is_full = |record: &(u64, u128, u128)| self.as_of(*record, now) == Some(self.full());
-                let full = self.records.iter().filter(|(_, record)| is_full(record));
-                let Some(victim) = full.map(|(key, record)| (record.0, *key)).min() else {
+                let is_full =
+                    |record: ModelRecord| self.levels_at(record, now_ns) == Some(self.full_levels());
+                let evictable = self.records.iter().filter(|(_, record)| is_full(**record));
+                let oldest = evictable.map(|(key, record)| (record.last_refill_ns, *key)).min();
+                let Some((_, victim)) = oldest else {
                     return "quota-table-capacity-exhausted";
                 };
-                self.records.remove(&victim.1);
+                self.records.remove(&victim);
             }
         }
-        self.records.insert(*key, (now, kept.0, kept.1));
+        self.records.insert(*key, ModelRecord { last_refill_ns: now_ns, levels: new_levels });
         outcome
     }
 
     fn encoded(&self) -> Vec<Vec<u8>> {
-        let encode = |(key, record): (&StreamKey, &(u64, u128, u128))| {
-            encode_record(key, MonotonicNs(record.0), record.1, record.2)
+        let encode = |(key, record): (&StreamKey, &ModelRecord)| {
+            let Levels { messages, bytes } = record.levels;
+            encode_record(key, MonotonicNs(record.last_refill_ns), messages, bytes)
         };
         sorted(self.records.iter().map(encode).collect())
     }
@@ -254,27 +331,28 @@ fn sorted(mut records: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
     records
 }
 
+/// One step of the comparison with the model: a reservation, and possibly some undos.
 #[derive(Clone, Debug)]
 struct Action {
     origin: u64,
     bytes: u64,
     delegated: bool,
-    /// Milliseconds that pass before it; now and then the clock goes back.
-    pass_ms: i64,
+    /// The time that passes before the reservation. It is negative if the clock goes back.
+    elapsed_ms: i64,
     /// The number of most recent reservations to undo afterwards.
-    undo: usize,
+    undo_count: usize,
 }
 
 fn actions() -> impl Strategy<Value = Vec<Action>> {
-    let pass_ms = prop_oneof![6 => 0i64..300, 2 => 300i64..4_000, 1 => -200i64..0];
+    let elapsed_ms = prop_oneof![6 => 0i64..300, 2 => 300i64..4_000, 1 => -200i64..0];
     let undo = prop_oneof![5 => Just(0usize), 1 => 1usize..5];
-    let action = (0u64..8, 0u64..29_000, proptest::bool::weighted(0.2), pass_ms, undo);
-    let action = action.prop_map(|(origin, bytes, delegated, pass_ms, undo)| Action {
+    let action = (0u64..8, 0u64..29_000, proptest::bool::weighted(0.2), elapsed_ms, undo);
+    let action = action.prop_map(|(origin, bytes, delegated, elapsed_ms, undo)| Action {
         origin,
         bytes,
         delegated,
-        pass_ms,
-        undo,
+        elapsed_ms,
+        undo_count: undo,
     });
     proptest::collection::vec(action, 1..150)
 }
@@ -282,49 +360,60 @@ fn actions() -> impl Strategy<Value = Vec<Action>> {
 proptest! {
     #[test]
     fn verdicts_buckets_and_undos_match_the_model(actions in actions()) {
-        let limits = LaneQuota { messages_per_s: 3, message_burst: 4, bytes_per_s: 16_000, byte_burst: 32_000, records: 3 };
+        // Small limits, so that every kind of refusal occurs.
+        let limits = LaneQuota {
+            messages_per_s: 3,
+            message_burst: 4,
+            bytes_per_s: 16_000,
+            byte_burst: 32_000,
+            records: 3,
+        };
         let mut quota = OriginQuota::new(&config(limits));
-        let mut naive = Naive { limits, records: BTreeMap::new() };
+        let mut model = Model { limits, records: BTreeMap::new() };
+        // Each undo is paired with the model's state that it must restore.
         let mut undos = Vec::new();
         let mut now = 10 * SECOND_NS;
         for action in actions {
-            now = now.saturating_add_signed(action.pass_ms * 1_000_000);
+            now = now.saturating_add_signed(action.elapsed_ms * 1_000_000);
             let limit = if action.delegated { MessageLimit::Delegated } else { MessageLimit::Enforced };
-            let key = stream(action.origin, Class::Storage);
-            let before = naive.clone();
-            let expected = naive.reserve(&key, action.bytes, limit, now);
+            let key = stream(Origin(action.origin), Class::Storage);
+            let before = model.clone();
+            let expected = model.reserve(&key, action.bytes, limit, now);
             let (result, undo) = quota.reserve(&key, action.bytes, limit, MonotonicNs(now));
             prop_assert_eq!(result.map_or_else(|error| error.id(), |()| "admitted"), expected);
             match undo {
                 Some(undo) => undos.push((undo, before)),
-                None => prop_assert_eq!(naive.encoded(), before.encoded(), "nothing changed"),
+                None => prop_assert_eq!(model.encoded(), before.encoded(), "nothing changed"),
             }
-            for _ in 0..action.undo {
+            for _ in 0..action.undo_count {
                 let Some((undo, before)) = undos.pop() else { break };
                 quota.undo(undo);
-                naive = before;
+                model = before;
             }
-            prop_assert_eq!(sorted(quota.encoded().collect()), naive.encoded());
+            prop_assert_eq!(sorted(quota.encoded().collect()), model.encoded());
             prop_assert!(quota.records(Class::Storage) <= limits.records);
         }
     }
 
     #[test]
-    fn an_origin_is_never_admitted_more_than_its_burst_and_what_its_rate_gains(
+    fn an_origin_is_never_admitted_more_than_its_burst_plus_its_rate(
         pauses_ms in proptest::collection::vec(0u64..400, 1..400),
     ) {
         let mut quota = OriginQuota::new(&QuotaConfig::DEFAULT);
-        let (mut now_ms, mut admitted) = (0u64, Vec::new());
+        let mut now_ms = 0u64;
+        let mut admitted = Vec::new();
         for pause_ms in pauses_ms {
             now_ms += pause_ms;
-            if charge(&mut quota, 1, 10, MonotonicNs(now_ms * 1_000_000)) == "admitted" {
+            if charge(&mut quota, Origin(1), DataBytes(10), at_ms(now_ms)) == "admitted" {
                 admitted.push(now_ms);
             }
         }
         for (first, begin_ms) in admitted.iter().enumerate() {
             for (last, end_ms) in admitted.iter().enumerate().skip(first) {
-                let within = (last - first + 1) as u64;
-                prop_assert!(within * 1_000 <= 32_000 + 8 * (end_ms - begin_ms), "{within} in {begin_ms}..{end_ms}");
+                let messages = (last - first + 1) as u64;
+                // A burst of 32 plus 8 per second, in thousandths of a message to avoid rounding.
+                let allowed_thousandths = 32_000 + 8 * (end_ms - begin_ms);
+                prop_assert!(messages * 1_000 <= allowed_thousandths, "{messages} in {begin_ms}..{end_ms}");
             }
         }
     }

@@ -2,6 +2,12 @@
 //!
 //! The receiver rebuilds the original payload byte for byte, so digests and signatures do not depend on how a
 //! delegation was sent.
+//!
+//! A link frame has these fields, in order:
+//! 1. [`LINK_FRAME_MARKER`].
+//! 2. Two [`Slot`]s, for the delegations of the origin and the hop. Each holds the delegation or its digest.
+//! 3. The length-prefixed *head*: the encoded transaction without its seal (its delegation and signature).
+//! 4. The origin's signature and the hop's.
 
 use super::{Answer, DelegationDigest, Miss, ReceivedReferences, SentReferences, Slot};
 use crate::identity::delegation::Delegation;
@@ -16,8 +22,17 @@ use crate::units::MonotonicNs;
 use bytes::Bytes;
 use smallvec::SmallVec;
 
-/// The maximum length of the part of a transaction that precedes its delegation.
+/// The maximum length of a transaction's head. Its fields other than the data fit in 128 bytes.
 const HEAD_MAX_BYTES: usize = DATA_MAX_BYTES + 128;
+
+/// Room for a frame's marker, tags, stamps, length prefix and signatures.
+const SMALL_FIELDS_BYTES: usize = 256;
+
+/// The first byte of an encoded [`Slot::Inline`].
+const INLINE_TAG: u8 = 0;
+
+/// The first byte of an encoded [`Slot::Reference`].
+const REFERENCE_TAG: u8 = 1;
 
 /// Why a frame cannot be turned into a payload, and is dropped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -34,19 +49,22 @@ pub enum FrameError {
 impl SentReferences {
     /// The frame that carries `payload` when it is sent at `now`.
     pub fn frame(&mut self, payload: &Payload, now: MonotonicNs) -> Bytes {
-        let (of_origin, of_hop) = (&payload.transaction.seal, &payload.seal);
-        let (origin, hop) = (self.slot(&of_origin.delegation, now), self.slot(&of_hop.delegation, now));
-        let mut seal = Vec::with_capacity(Seal::MAX_BYTES);
-        of_origin.put(&mut seal);
+        let origin_seal = &payload.transaction.seal;
+        let hop_seal = &payload.seal;
+        let origin_slot = self.slot(&origin_seal.delegation, now);
+        let hop_slot = self.slot(&hop_seal.delegation, now);
+        // The seal ends the encoded transaction, so its encoded length shows where the head ends.
+        let mut encoded_seal = Vec::with_capacity(Seal::MAX_BYTES);
+        origin_seal.put(&mut encoded_seal);
         let encoded = payload.transaction.encoded();
-        let (head, _) = encoded.split_at(encoded.len() - seal.len());
-        let mut out = Vec::with_capacity(head.len() + 2 * DELEGATION_MAX_BYTES + 256);
+        let (head, _) = encoded.split_at(encoded.len() - encoded_seal.len());
+        let mut out = Vec::with_capacity(head.len() + 2 * DELEGATION_MAX_BYTES + SMALL_FIELDS_BYTES);
         out.extend_from_slice(LINK_FRAME_MARKER);
-        put_slot(&mut out, &origin);
-        put_slot(&mut out, &hop);
+        put_slot(&mut out, &origin_slot);
+        put_slot(&mut out, &hop_slot);
         put_slice(&mut out, head);
-        out.extend_from_slice(&of_origin.signature.0);
-        out.extend_from_slice(&of_hop.signature.0);
+        out.extend_from_slice(&origin_seal.signature.0);
+        out.extend_from_slice(&hop_seal.signature.0);
         out.into()
     }
 }
@@ -63,11 +81,12 @@ impl ReceivedReferences {
         if !frame.starts_with(LINK_FRAME_MARKER) {
             return (Payload::decode(frame).map_err(FrameError::from), answers);
         }
-        let parts = read(&frame).map_err(FrameError::from);
+        let parts = read_frame(&frame).map_err(FrameError::from);
         let payload = parts.and_then(|parts| self.assemble(&parts, now, &mut answers));
         (payload, answers)
     }
 
+    /// Resolves both delegations and rebuilds the payload. Adds an answer for each inline delegation.
     fn assemble(
         &mut self,
         parts: &FrameParts,
@@ -103,7 +122,7 @@ struct FrameParts {
     signatures: [Signature; 2],
 }
 
-fn read(frame: &Bytes) -> Result<FrameParts, DecodeError> {
+fn read_frame(frame: &Bytes) -> Result<FrameParts, DecodeError> {
     let mut reader = Reader::new(frame, LINK_FRAME_MARKER.len());
     let parts = FrameParts {
         origin: read_slot(&mut reader)?,
@@ -118,19 +137,21 @@ fn read(frame: &Bytes) -> Result<FrameParts, DecodeError> {
 fn put_slot(out: &mut Vec<u8>, slot: &Slot) {
     match slot {
         Slot::Inline { delegation, stamp } => {
-            out.push(0);
+            out.push(INLINE_TAG);
             put_number(out, stamp.0);
             put_delegation(out, delegation);
         }
         Slot::Reference(digest) => {
-            out.push(1);
+            out.push(REFERENCE_TAG);
             out.extend_from_slice(&digest.0);
         }
     }
 }
 
 fn read_slot(reader: &mut Reader<'_>) -> Result<Slot, WireError> {
-    if reader.is_some("reference")? {
+    // The two tags are those of an option: 0 and 1.
+    let is_reference = reader.is_some("reference")?;
+    if is_reference {
         return Ok(Slot::Reference(DelegationDigest(reader.array("reference")?)));
     }
     let stamp = MonotonicNs(reader.number("stamp")?);

@@ -1,5 +1,8 @@
 //! Delegation references: a delegation is sent inline over a link once, and afterwards as its digest.
 //!
+//! The *delivery bound* is the longest time that the transport takes to deliver a frame. A reference
+//! *resolves* if the receiver still has its delegation, and *misses* otherwise.
+//!
 //! An honest sender's reference always resolves if its frame is in flight for less than two delivery bounds,
 //! however frames and answers are reordered or lost. If a reference misses, its frame is dropped and never
 //! delivered late, so a lane's frames reach admission in arrival order.
@@ -13,7 +16,7 @@
 //! and no entry may be evicted yet, the receiver *disclaims* the new delegation, and the sender keeps sending
 //! it inline.
 //!
-//! A table belongs to one direction of one connection generation, and ends with it. Resolve frames on
+//! A table belongs to one direction of one connection, and ends with it. Resolve frames on
 //! arrival, before they are queued in their lane, so that queueing time cannot make a reference miss.
 //!
 //! Without a link, both delegations are always inline, as in

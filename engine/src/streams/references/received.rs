@@ -1,4 +1,9 @@
-//! The receiver's table of delegations.
+//! The receiver's table of the delegations that its peer may send by reference, as a digest.
+//!
+//! The table stores each delegation that arrives in full (*inline*), and answers `Known` with the sender's
+//! time *stamp*. That permits references for a limited time. An entry can be evicted only after its
+//! *retention time* without use, when no such reference can still be in flight. If there is no room, the
+//! table *disclaims* the new delegation, and the sender keeps sending it inline.
 
 use super::{Answer, DelegationDigest, RETENTION_NS, Slot};
 use crate::bugs::{Bug, Bugs};
@@ -8,7 +13,7 @@ use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
 #[derive(Clone, Copy, Debug)]
-struct Received {
+struct ReceivedEntry {
     delegation: Delegation,
     last_use: MonotonicNs,
 }
@@ -39,7 +44,7 @@ pub struct ReceiverCounters {
 /// The receiver's side of one direction of one connection.
 #[derive(Debug)]
 pub struct ReceivedReferences {
-    table: IndexMap<DelegationDigest, Received, FxBuildHasher>,
+    table: IndexMap<DelegationDigest, ReceivedEntry, FxBuildHasher>,
     capacity: usize,
     retention_ns: u64,
     counters: ReceiverCounters,
@@ -65,8 +70,8 @@ impl ReceivedReferences {
         Self { retention_ns, ..Self::default() }
     }
 
-    /// Resolves a slot of a frame that arrives at `now`. For an inline delegation, also returns the answer
-    /// for the sender.
+    /// Resolves `slot`, a delegation field of a frame that arrives at `now`. For an inline delegation, also
+    /// returns the answer for the sender.
     ///
     /// # Errors
     /// [`Miss`]. The caller must drop the frame.
@@ -74,43 +79,50 @@ impl ReceivedReferences {
         match slot {
             Slot::Inline { delegation, stamp } => {
                 let digest = DelegationDigest::of(delegation);
-                let answer = match self.keep(digest, delegation, now) {
-                    true => Answer::Known { digest, stamp: *stamp },
-                    false => Answer::Disclaimed { digest },
+                let is_stored = self.store_or_refresh(digest, delegation, now);
+                let answer = if is_stored {
+                    Answer::Known { digest, stamp: *stamp }
+                } else {
+                    Answer::Disclaimed { digest }
                 };
                 Ok((*delegation, Some(answer)))
             }
             Slot::Reference(digest) => {
-                let Some(received) = self.table.get_mut(digest) else {
+                let Some(entry) = self.table.get_mut(digest) else {
                     self.counters.missed += 1;
                     return Err(Miss { digest: *digest });
                 };
-                received.last_use = received.last_use.max(now);
+                entry.last_use = entry.last_use.max(now);
                 self.counters.resolved += 1;
-                Ok((received.delegation, None))
+                Ok((entry.delegation, None))
             }
         }
     }
 
     /// Stores or refreshes a delegation. Returns `false` if there is no room.
-    fn keep(&mut self, digest: DelegationDigest, delegation: &Delegation, now: MonotonicNs) -> bool {
-        if let Some(received) = self.table.get_mut(&digest) {
-            received.last_use = received.last_use.max(now);
+    fn store_or_refresh(
+        &mut self,
+        digest: DelegationDigest,
+        delegation: &Delegation,
+        now: MonotonicNs,
+    ) -> bool {
+        if let Some(entry) = self.table.get_mut(&digest) {
+            entry.last_use = entry.last_use.max(now);
             return true;
         }
         if self.table.len() == self.capacity {
             // Evict the least recently used delegation, but only after its retention time, when no timely
             // reference to it can still be in flight.
-            let oldest = self.table.iter().map(|(digest, received)| (received.last_use, *digest)).min();
+            let oldest = self.table.iter().map(|(digest, entry)| (entry.last_use, *digest)).min();
             let is_expired = |last_use: MonotonicNs| now.0.saturating_sub(last_use.0) > self.retention_ns;
-            let Some((_, oldest)) = oldest.filter(|(last_use, _)| is_expired(*last_use)) else {
+            let Some((_, oldest_digest)) = oldest.filter(|(last_use, _)| is_expired(*last_use)) else {
                 self.counters.disclaimed += 1;
                 return false;
             };
-            self.table.swap_remove(&oldest);
+            self.table.swap_remove(&oldest_digest);
             self.counters.evicted += 1;
         }
-        self.table.insert(digest, Received { delegation: *delegation, last_use: now });
+        self.table.insert(digest, ReceivedEntry { delegation: *delegation, last_use: now });
         self.counters.learned += 1;
         true
     }

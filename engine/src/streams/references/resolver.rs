@@ -1,4 +1,8 @@
 //! Resolves the delegation references in the frames that a node receives, with one table per connection.
+//!
+//! A *link frame* may carry the digest of a delegation that was sent earlier on its connection. The resolver
+//! turns such a frame back into a plain payload. If the delegation is not in the table, the reference
+//! *misses* and the frame is dropped. A *generation* numbers the successive connections to one peer.
 
 use super::{Answer, FrameError, ReceivedReferences, Slot};
 use crate::bugs::{Bug, Bugs};
@@ -24,7 +28,7 @@ pub struct Resolver<Peer, Tag = ()> {
 struct ConnectionTable<Tag> {
     generation: u64,
     table: ReceivedReferences,
-    /// Only [`Bug::MissedFrameHeld`] uses this.
+    /// Frames whose reference missed. Only [`Bug::MissedFrameHeld`] keeps them.
     held: Vec<(Bytes, Tag)>,
 }
 
@@ -62,8 +66,9 @@ impl<Peer: Copy + Ord, Tag> Resolver<Peer, Tag> {
 
     /// Resolves a frame that has just arrived.
     ///
-    /// `generation` must increase with each connection to `peer`. A newer connection replaces the peer's table,
-    /// and link frames from older connections are dropped from then on.
+    /// `generation` must increase with each connection to `peer`. A newer connection replaces the peer's
+    /// table, and link frames from older connections are dropped from then on. `tag` is called only if an
+    /// injected bug holds the frame back.
     pub fn on_arrival(
         &mut self,
         peer: Peer,
@@ -104,7 +109,8 @@ impl<Peer: Copy + Ord, Tag> Resolver<Peer, Tag> {
         Resolution::unchanged(frame)
     }
 
-    /// The hook for [`Bug::MissedFrameHeld`]: resolves the held frames with delegations that the peer has resent.
+    /// The hook for [`Bug::MissedFrameHeld`]: resolves the held frames with delegations that the peer has
+    /// resent.
     #[doc(hidden)]
     pub fn release_held<'a>(
         &mut self,
@@ -116,6 +122,7 @@ impl<Peer: Copy + Ord, Tag> Resolver<Peer, Tag> {
             Some(connection) if !connection.held.is_empty() => std::mem::take(&mut connection.held),
             _ => return Vec::new(),
         };
+        // A temporary table without a limit, which knows only the resent delegations.
         let mut table = ReceivedReferences::new(usize::MAX, Bugs::NONE);
         for &delegation in resent {
             table.resolve(&Slot::Inline { delegation, stamp: now }, now).expect("only a reference can miss");
@@ -129,11 +136,13 @@ impl<Peer: Copy + Ord, Tag> Resolver<Peer, Tag> {
         released
     }
 
+    /// Resolves a link frame with its connection's table. Any other frame passes unchanged.
     fn resolve(&mut self, peer: Peer, generation: u64, frame: &Bytes, now: MonotonicNs) -> Resolution {
         if !frame.starts_with(LINK_FRAME_MARKER) {
             return Resolution::unchanged(frame);
         }
         let Some(ConnectionTable { table, .. }) = self.connection(peer, generation) else {
+            // The frame is from a replaced connection. Without a payload, it is dropped.
             return Resolution::default();
         };
         let resolved_before = table.counters().resolved;
@@ -156,16 +165,17 @@ impl<Peer: Copy + Ord, Tag> Resolver<Peer, Tag> {
         resolution
     }
 
-    /// Returns `None` if a newer connection has replaced this one.
+    /// The table of a connection, which is created on first use. Returns `None` if a newer connection has
+    /// replaced this one.
     fn connection(&mut self, peer: Peer, generation: u64) -> Option<&mut ConnectionTable<Tag>> {
-        let empty = || ConnectionTable {
+        let empty_table = || ConnectionTable {
             generation,
             table: ReceivedReferences::new(self.capacity, self.bugs),
             held: Vec::new(),
         };
-        let connection = self.connections.entry(peer).or_insert_with(empty);
+        let connection = self.connections.entry(peer).or_insert_with(empty_table);
         if connection.generation < generation {
-            *connection = empty();
+            *connection = empty_table();
         }
         (connection.generation == generation).then_some(connection)
     }
@@ -174,31 +184,42 @@ impl<Peer: Copy + Ord, Tag> Resolver<Peer, Tag> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::streams::fixtures::{CRYPTO, NETWORK, signer, transaction};
+    use crate::streams::fixtures::{CRYPTO, NETWORK, origin_signer, transaction};
     use crate::streams::payload::Payload;
     use crate::streams::references::SentReferences;
 
     #[test]
     fn references_resolve_only_on_the_connection_that_sent_the_delegation() {
+        const CAPACITY: usize = 4;
+        const PEER: char = 'a';
+        const OTHER_PEER: char = 'b';
+        const OLD_GENERATION: u64 = 1;
+        const NEW_GENERATION: u64 = 2;
         let now = MonotonicNs(0);
-        let origin = signer(1, 2);
+        let origin = origin_signer();
         let payload = Payload::sign(transaction(&origin, 0, 0), &origin, NETWORK, CRYPTO);
-        let mut sender = SentReferences::new(4);
-        let mut resolver = Resolver::new(4, Bugs::NONE);
+        let mut sender = SentReferences::new(CAPACITY);
+        let mut resolver = Resolver::new(CAPACITY, Bugs::NONE);
+
+        // The first frame carries the delegation. After the answer, the second only refers to it.
         let inline = sender.frame(&payload, now);
-        for answer in resolver.on_arrival('a', 1, &inline, now, || ()).answers {
+        for answer in resolver.on_arrival(PEER, OLD_GENERATION, &inline, now, || ()).answers {
             sender.answered(&answer, now);
         }
         let referring = sender.frame(&payload, now);
         let mut resolve =
             |peer, generation, frame| resolver.on_arrival(peer, generation, frame, now, || ()).payload;
-        assert_eq!(resolve('a', 1, &referring).as_ref(), Some(payload.encoded()));
-        assert_eq!(resolve('b', 1, &referring), None);
-        assert_eq!(resolve('a', 2, &referring), None);
-        assert_eq!(resolve('a', 1, &inline), None);
-        assert!(resolve('a', 2, &inline).is_some());
-        assert!(resolve('a', 2, &referring).is_some());
-        resolver.remove('a');
-        assert_eq!(resolver.on_arrival('a', 2, &referring, now, || ()).payload, None);
+        assert_eq!(resolve(PEER, OLD_GENERATION, &referring).as_ref(), Some(payload.encoded()));
+        assert_eq!(resolve(OTHER_PEER, OLD_GENERATION, &referring), None);
+
+        // A new connection starts with an empty table, and frames of the old one are dropped.
+        assert_eq!(resolve(PEER, NEW_GENERATION, &referring), None);
+        assert_eq!(resolve(PEER, OLD_GENERATION, &inline), None);
+        assert!(resolve(PEER, NEW_GENERATION, &inline).is_some());
+        assert!(resolve(PEER, NEW_GENERATION, &referring).is_some());
+
+        // Disconnecting frees the table.
+        resolver.remove(PEER);
+        assert_eq!(resolver.on_arrival(PEER, NEW_GENERATION, &referring, now, || ()).payload, None);
     }
 }

@@ -1,4 +1,9 @@
-//! The sender's table of delegations that it may send by reference.
+//! The sender's table of delegations that it may send by reference, as a digest.
+//!
+//! A delegation is first sent in full (*inline*), with the current time as its *stamp*. If the receiver
+//! stores it, its answer echoes the stamp. That grants a *lease*: the sender may use references until
+//! [`LEASE_NS`] after the stamp. If the receiver has no room, it *disclaims* the delegation, which ends any
+//! lease.
 
 use super::{Answer, DelegationDigest, LEASE_NS, Slot};
 use crate::identity::delegation::Delegation;
@@ -7,11 +12,11 @@ use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
 #[derive(Clone, Copy, Debug)]
-struct Sent {
+struct SentEntry {
     digest: DelegationDigest,
     last_sent: MonotonicNs,
-    /// The latest stamp that the receiver echoed.
-    lease_from: Option<MonotonicNs>,
+    /// The latest stamp that the receiver echoed; `None` if there is no lease.
+    lease_start: Option<MonotonicNs>,
 }
 
 /// Counters of a sender's table.
@@ -29,7 +34,7 @@ pub struct SenderCounters {
 /// delegation is evicted, and is sent inline the next time.
 #[derive(Debug)]
 pub struct SentReferences {
-    table: IndexMap<Delegation, Sent, FxBuildHasher>,
+    table: IndexMap<Delegation, SentEntry, FxBuildHasher>,
     capacity: usize,
     counters: SenderCounters,
 }
@@ -51,10 +56,11 @@ impl SentReferences {
     pub fn slot(&mut self, delegation: &Delegation, now: MonotonicNs) -> Slot {
         let sent = match self.table.get_mut(delegation) {
             Some(sent) => sent,
-            None => self.begin(delegation, now),
+            None => self.insert_without_lease(delegation, now),
         };
         sent.last_sent = now;
-        if sent.lease_from.is_some_and(|stamp| now.0.saturating_sub(stamp.0) <= LEASE_NS) {
+        // Use a reference for as long as the lease lasts.
+        if sent.lease_start.is_some_and(|stamp| now.0.saturating_sub(stamp.0) <= LEASE_NS) {
             let digest = sent.digest;
             self.counters.referenced += 1;
             return Slot::Reference(digest);
@@ -64,15 +70,15 @@ impl SentReferences {
     }
 
     /// Adds an entry without a lease, evicting the least recently sent one if the table is full.
-    fn begin(&mut self, delegation: &Delegation, now: MonotonicNs) -> &mut Sent {
+    fn insert_without_lease(&mut self, delegation: &Delegation, now: MonotonicNs) -> &mut SentEntry {
         if self.table.len() == self.capacity {
             let oldest =
                 self.table.values().enumerate().min_by_key(|(_, sent)| (sent.last_sent, sent.digest));
-            let (oldest, _) = oldest.expect("a full table holds something");
-            self.table.swap_remove_index(oldest);
+            let (oldest_index, _) = oldest.expect("a full table is not empty");
+            self.table.swap_remove_index(oldest_index);
         }
         let digest = DelegationDigest::of(delegation);
-        self.table.entry(*delegation).or_insert(Sent { digest, last_sent: now, lease_from: None })
+        self.table.entry(*delegation).or_insert(SentEntry { digest, last_sent: now, lease_start: None })
     }
 
     /// Applies an answer from the receiver. A stamp later than `now` cannot be from this sender, and is
@@ -82,12 +88,13 @@ impl SentReferences {
         let Some(sent) = self.table.values_mut().find(|sent| sent.digest == *digest) else { return };
         match answer {
             Answer::Known { stamp, .. } if *stamp <= now => {
-                sent.lease_from = sent.lease_from.max(Some(*stamp))
+                // Answers can be reordered, and an older one must not shorten the lease.
+                sent.lease_start = sent.lease_start.max(Some(*stamp))
             }
             Answer::Known { .. } => {}
             Answer::Disclaimed { .. } => {
                 self.counters.disclaimed += 1;
-                sent.lease_from = None;
+                sent.lease_start = None;
             }
         }
     }

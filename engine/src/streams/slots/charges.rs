@@ -2,27 +2,35 @@
 //!
 //! Each update takes constant time. The counts depend only on the current set of streams, not on the order of
 //! updates.
+//!
+//! A slot may always have its *floor* of streams. Streams above the floors come from a shared *pool*, of
+//! which each slot may use its *fair claim*: the pool divided by the number of slots above their floor.
+//! Senders without a slot count as one slot with a floor of zero. The inbox and the node itself have fixed
+//! shares instead.
 
 use super::limits::{CapacityLimit, SlotLimits};
 use crate::streams::record::Introducer;
 
+/// The counts that follow those of the slots: slots that do not exist, `Inbox`, `Own` and `Slotless`.
+const OTHER_COUNTS: usize = 4;
+
 /// Stream counts by introducer. A restored stream's slot may no longer exist if the node now has fewer
-/// successors. Such a stream is charged to no slot, and counts only against the table's capacity.
+/// slots. Such a stream is charged to no slot, and counts only against the table's capacity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Charges {
     limits: SlotLimits,
-    /// The count of each slot, followed by those of the other introducers; see [`Self::place`].
+    /// The count of each slot, followed by those of the other introducers; see [`Self::index_of`].
     streams: Vec<u32>,
     /// The number of slots above their floor. Slotless senders count as one if they have any streams.
     over_floor: u32,
-    /// Streams above these floors.
+    /// The number of streams above their floors, which is the use of the pool.
     pooled: u32,
 }
 
 impl Charges {
     /// Creates charges with all counts at zero.
     pub fn new(limits: SlotLimits) -> Self {
-        Self { limits, streams: vec![0; usize::from(limits.slots) + 4], over_floor: 0, pooled: 0 }
+        Self { limits, streams: vec![0; usize::from(limits.slots) + OTHER_COUNTS], over_floor: 0, pooled: 0 }
     }
 
     /// Streams of each slot, in the order of slots.
@@ -37,12 +45,13 @@ impl Charges {
 
     /// The introducer's index in `streams`.
     fn index_of(&self, introducer: Introducer) -> usize {
-        let no_slot = usize::from(self.limits.slots);
+        let slot_count = usize::from(self.limits.slots);
         match introducer {
-            Introducer::Slot(slot) => no_slot.min(slot.get().into()),
-            Introducer::Inbox => no_slot + 1,
-            Introducer::Own => no_slot + 2,
-            Introducer::Slotless => no_slot + 3,
+            // All slots that do not exist share the index after the last slot.
+            Introducer::Slot(slot) => slot_count.min(slot.get().into()),
+            Introducer::Inbox => slot_count + 1,
+            Introducer::Own => slot_count + 2,
+            Introducer::Slotless => slot_count + 3,
         }
     }
 
@@ -75,6 +84,7 @@ impl Charges {
             Introducer::Own if charged >= self_share => Err(CapacityLimit::SelfShare { share: self_share }),
             Introducer::Inbox | Introducer::Own => Ok(()),
             Introducer::Slot(_) | Introducer::Slotless => match self.floor_of(introducer) {
+                // The slot does not exist.
                 None => Err(CapacityLimit::Floor { floor: 0 }),
                 Some(floor) if charged < floor => Ok(()),
                 Some(floor) if pool == 0 => Err(CapacityLimit::Floor { floor }),
@@ -87,7 +97,9 @@ impl Charges {
 
     /// Checks that an introducer that has filled its floor is below its fair claim on the pool.
     pub(in crate::streams) fn within_claim(&self, introducer: Introducer) -> Result<(), CapacityLimit> {
-        let (charged, floor) = (self.of(introducer), self.floor_of(introducer).unwrap_or(0));
+        let charged = self.of(introducer);
+        let floor = self.floor_of(introducer).unwrap_or(0);
+        // An introducer that is exactly at its floor is not counted yet, but would be with the new stream.
         let over_floor = self.over_floor + u32::from(charged == floor);
         let claim = self.limits.fair_claim(over_floor);
         if charged - floor < claim { Ok(()) } else { Err(CapacityLimit::Claim { claim, over_floor }) }
@@ -95,23 +107,31 @@ impl Charges {
 
     /// Charges a stream.
     pub(in crate::streams) fn add(&mut self, introducer: Introducer) {
-        let (index, floor) = (self.index_of(introducer), self.floor_of(introducer));
+        let index = self.index_of(introducer);
+        let floor = self.floor_of(introducer);
         let before = self.streams[index];
         self.streams[index] = before + 1;
-        if let Some(floor) = floor.filter(|floor| before >= *floor) {
+        if let Some(floor) = floor
+            && before >= floor
+        {
             self.pooled += 1;
+            // Its first stream in the pool takes the introducer above its floor.
             self.over_floor += u32::from(before == floor);
         }
     }
 
     /// Removes a stream's charge.
     pub(in crate::streams) fn remove(&mut self, introducer: Introducer) {
-        let (index, floor) = (self.index_of(introducer), self.floor_of(introducer));
+        let index = self.index_of(introducer);
+        let floor = self.floor_of(introducer);
         let before = self.streams[index];
         assert!(before > 0, "only an existing charge can be removed");
         self.streams[index] = before - 1;
-        if let Some(floor) = floor.filter(|floor| before > *floor) {
+        if let Some(floor) = floor
+            && before > floor
+        {
             self.pooled -= 1;
+            // Without its last stream in the pool, the introducer is back at its floor.
             self.over_floor -= u32::from(before == floor + 1);
         }
     }

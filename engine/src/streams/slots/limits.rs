@@ -1,6 +1,7 @@
-//! The number of slots, and the limits on new streams.
+//! The number of connection slots, and the limits on new streams in the receiver table.
 //!
-//! This is pure arithmetic. A refusal names the limit that was reached.
+//! The number of slots follows from the node's neighbours in a Chord ring, such as its fingers (routing
+//! entries) and its successors. This file is pure arithmetic. A refusal names the limit that was reached.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -8,7 +9,7 @@ use std::fmt;
 /// The default number of ring successors that a node keeps.
 pub const DEFAULT_SUCCESSORS: u8 = 3;
 
-/// Bits of a ring identifier: a node has a finger for each.
+/// The number of bits in a ring identifier. A node has one finger for each bit.
 const RING_BITS: u16 = 160;
 
 /// The index of a connection slot, from 0. Only a [`super::SlotLease`] assigns one to a peer.
@@ -107,24 +108,25 @@ mod tests {
 
     #[test]
     fn production_limits_have_the_documented_totals() {
-        for (successors, slots, most_streams) in
+        for (successors, slots, max_streams) in
             [(0, 322, 15_424), (3, 328, 15_616), (4, 330, 15_680), (15, 352, 16_384), (16, 354, 16_448)]
         {
             let limits = SlotLimits::for_successors(successors);
-            assert_eq!((limits.slots, limits.max_streams()), (slots, most_streams), "{successors}");
+            assert_eq!((limits.slots, limits.max_streams()), (slots, max_streams), "{successors}");
         }
         assert_eq!(SlotLimits::for_successors(u8::MAX).slots, 832);
+        // By default: the floors of all slots, the pool, the node's own share and the inbox's.
         assert_eq!(328 * 32 + 3_328 + 1_024 + 768, 15_616);
     }
 
     #[test]
     fn a_fair_claim_is_the_even_share_rounded_up() {
         let limits = SlotLimits::for_successors(DEFAULT_SUCCESSORS);
-        for (over_floor, claim, together) in
+        for (over_floor, claim, sum_of_claims) in
             [(1, 3_328, 3_328), (2, 1_664, 3_328), (3, 1_110, 3_330), (100, 34, 3_400), (328, 11, 3_608)]
         {
             assert_eq!(limits.fair_claim(over_floor), claim, "one of {over_floor}");
-            assert_eq!(claim * over_floor, together, "more than the pool where it does not divide");
+            assert_eq!(claim * over_floor, sum_of_claims, "rounding up can exceed the pool");
         }
     }
 }

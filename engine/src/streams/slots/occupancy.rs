@@ -1,7 +1,8 @@
 //! Which slots have a connection.
 //!
 //! A new connection takes the free slot that uses least of its floor, with ties going to the lowest index,
-//! and frees it when it closes. After a restart all slots are free, but keep their charges.
+//! and frees it when it closes. After a restart all slots are free, but their streams stay
+//! charged to them.
 
 use super::limits::SlotIndex;
 use crate::identity::Did;
@@ -17,21 +18,24 @@ pub struct NoFreeSlot {
     pub slots: u16,
 }
 
-/// Which slots are taken in this incarnation.
+/// Which slots have a connection now. Clones share the state.
 #[derive(Clone, Debug)]
-pub struct Occupancy(Arc<Mutex<Vec<bool>>>);
+pub struct Occupancy {
+    /// Indexed by slot.
+    is_taken: Arc<Mutex<Vec<bool>>>,
+}
 
 impl Occupancy {
     pub fn new(slots: u16) -> Self {
-        Self(Arc::new(Mutex::new(vec![false; usize::from(slots)])))
+        Self { is_taken: Arc::new(Mutex::new(vec![false; usize::from(slots)])) }
     }
 
-    /// Takes the least used free slot. `used` returns how much of its floor each slot uses.
-    pub fn take(&self, peer: Did, used: impl FnOnce() -> Vec<u32>) -> Result<SlotLease, NoFreeSlot> {
-        let mut taken = locked(&self.0);
+    /// Takes the least used free slot. `floor_use` returns how much of its floor each slot uses.
+    pub fn take(&self, peer: Did, floor_use: impl FnOnce() -> Vec<u32>) -> Result<SlotLease, NoFreeSlot> {
+        let mut taken = locked(&self.is_taken);
         let slots = u16::try_from(taken.len()).expect("slots are numbered in 16 bits");
-        let used = used();
-        let free = (0..slots).zip(used.iter().copied()).filter(|(slot, _)| !taken[usize::from(*slot)]);
+        let floor_use = floor_use();
+        let free = (0..slots).zip(floor_use.iter().copied()).filter(|(slot, _)| !taken[usize::from(*slot)]);
         let slot = least_used(free).ok_or(NoFreeSlot { slots })?;
         taken[usize::from(slot)] = true;
         let link = Arc::new(Link::authenticated(peer));
@@ -39,7 +43,8 @@ impl Occupancy {
     }
 }
 
-/// The first of the slots with the fewest streams. Most slots have none, which ends the search.
+/// The first slot with the least use, from pairs of a slot and its use. Most slots are unused, so the search
+/// usually ends at the first of those.
 fn least_used(free: impl Iterator<Item = (u16, u32)> + Clone) -> Option<u16> {
     let unused = free.clone().find(|(_, used)| *used == 0);
     unused.or_else(|| free.min_by_key(|(_, used)| *used)).map(|(slot, _)| slot)
@@ -77,7 +82,7 @@ impl SlotLease {
 
 impl Drop for SlotLease {
     fn drop(&mut self) {
-        locked(&self.occupancy.0)[usize::from(self.slot.get())] = false;
+        locked(&self.occupancy.is_taken)[usize::from(self.slot.get())] = false;
     }
 }
 
@@ -85,31 +90,36 @@ impl Drop for SlotLease {
 mod tests {
     use super::*;
 
-    fn take(occupancy: &Occupancy, charged: &[u32]) -> Result<SlotLease, NoFreeSlot> {
-        occupancy.take(Did([7; 20]), || charged.to_vec())
+    const PEER: Did = Did([7; 20]);
+
+    /// Connects [`PEER`] while each slot has the given number of streams.
+    fn take(occupancy: &Occupancy, streams_per_slot: &[u32]) -> Result<SlotLease, NoFreeSlot> {
+        occupancy.take(PEER, || streams_per_slot.to_vec())
     }
 
     #[test]
     fn a_connection_takes_the_least_used_free_slot_with_the_lowest_index() {
         let occupancy = Occupancy::new(5);
-        let charged = [3, 1, 40, 1, 2];
-        let leases: Vec<_> = (0..5).map(|_| take(&occupancy, &charged).unwrap()).collect();
+        let streams_per_slot = [3, 1, 40, 1, 2];
+        let leases: Vec<_> = (0..5).map(|_| take(&occupancy, &streams_per_slot).unwrap()).collect();
         let slots: Vec<_> = leases.iter().map(|lease| lease.slot().get()).collect();
         assert_eq!(slots, [1, 3, 4, 0, 2]);
-        assert_eq!(leases[0].peer(), Did([7; 20]));
-        assert_eq!(take(&occupancy, &charged).unwrap_err(), NoFreeSlot { slots: 5 });
+        assert_eq!(leases[0].peer(), PEER);
+        assert_eq!(take(&occupancy, &streams_per_slot).unwrap_err(), NoFreeSlot { slots: 5 });
     }
 
     #[test]
     fn dropping_a_lease_frees_only_its_slot() {
         let occupancy = Occupancy::new(2);
-        let (first, second) = (take(&occupancy, &[0, 0]).unwrap(), take(&occupancy, &[9, 0]).unwrap());
+        let first = take(&occupancy, &[0, 0]).unwrap();
+        // From here on, slot 0 has 9 streams and slot 1 has none.
+        let second = take(&occupancy, &[9, 0]).unwrap();
         assert_eq!((first.slot().get(), second.slot().get()), (0, 1));
         drop(first);
         assert_eq!(
             take(&occupancy, &[9, 0]).unwrap().slot().get(),
             0,
-            "charged, and the only one that is free"
+            "slot 0 has streams, but is the only free slot"
         );
         drop(second);
         assert_eq!(take(&occupancy, &[9, 0]).unwrap().slot().get(), 1);

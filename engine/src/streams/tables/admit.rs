@@ -2,7 +2,7 @@
 //!
 //! The steps run in this order, so that only admitted transactions use quota:
 //!
-//! 1. Retire spent streams.
+//! 1. Retire spent streams. The caller does this, with `sweep`.
 //! 2. Refuse a stream whose record is bad, and a transaction that is spent.
 //! 3. Pass a link-local transaction to its link's window.
 //! 4. Redeliver mail that is in custody.
@@ -11,6 +11,12 @@
 //! 7. Get the window's verdict.
 //! 8. Charge the quota.
 //! 9. Stage the record.
+//!
+//! Each method that takes a `Staging` is part of one transition (an atomic operation under the lock of group
+//! commit). It *stages* its changes for the next batch, together with the undo to run if that batch fails.
+//! A refusal calls `depend_on`, so that it is not returned before the record that justifies it is durable.
+//!
+//! Branches that test `bugs.has(..)` implement injected bugs, and never run in production.
 
 use super::*;
 use crate::streams::error::AdmitError;
@@ -21,7 +27,7 @@ use crate::streams::window::{Digest, Verdict};
 use crate::units::MonotonicNs;
 
 /// A transaction at admission.
-pub struct Arriving<'a> {
+pub struct ArrivingTransaction<'a> {
     pub stream: &'a StreamKey,
     pub sequence: Sequence,
     pub digest: &'a Digest,
@@ -30,39 +36,47 @@ pub struct Arriving<'a> {
     /// When it can no longer be delivered.
     pub spent: WallMs,
     pub introducer: Introducer,
+    /// Which window checks it, and whether it needs a message token of the quota.
     pub treatment: Treatment<'a>,
     /// The wall clock, read under the lock so that readings follow admission order unless the clock steps
     /// back.
     pub now: WallMs,
     /// The quota's clock, read under the lock so that no bucket sees it go backwards.
-    pub monotonic: MonotonicNs,
+    pub monotonic_now: MonotonicNs,
 }
 
-type Admitted = Decided<Verdict, AdmitError>;
+type AdmissionOutcome = TransitionOutcome<Verdict, AdmitError>;
 
-impl Arriving<'_> {
+impl ArrivingTransaction<'_> {
     /// The custody entry for this transaction.
-    pub const fn held(&self) -> Held {
+    pub const fn held_delivery(&self) -> HeldDelivery {
         let Self { stream, sequence, digest, spent, .. } = *self;
-        Held { stream: *stream, entry: CustodyEntry { sequence, digest: *digest, spent } }
+        HeldDelivery { stream: *stream, entry: CustodyEntry { sequence, digest: *digest, spent } }
     }
 }
 
 impl Tables {
     /// Decides a transaction's verdict, and admits it if the verdict dispatches. Call `sweep` first.
-    pub fn admit(&mut self, arriving: &Arriving<'_>, staging: &mut Staging<'_, Self>) -> Admitted {
-        let Arriving { stream, sequence, spent, now, .. } = *arriving;
+    pub fn admit(
+        &mut self,
+        arriving: &ArrivingTransaction<'_>,
+        staging: &mut Staging<'_, Self>,
+    ) -> AdmissionOutcome {
+        let ArrivingTransaction { stream, sequence, spent, now, .. } = *arriving;
         let is_spent = now > spent;
-        if (!is_spent || self.config.bugs.has(Bug::BadRecordFailsTheStore))
-            && let Some((record, refusal)) = self.unavailable(Table::Receiver, stream, staging)
+        // A spent transaction is reported as spent even if its stream's record is bad.
+        let checks_record = !is_spent || self.config.bugs.has(Bug::BadRecordFailsTheStore);
+        if checks_record
+            && let Some((record, refusal)) = self.refuse_if_unavailable(Table::Receiver, stream, staging)
         {
-            return refused_by(Some(record), refusal);
+            return refusal_outcome(Some(record), refusal);
         }
         // The stream may have been retired since verification, in which case no window would detect a replay.
         if is_spent {
-            self.count(|counters| &mut counters.spent, staging);
+            self.increment_counter(|counters| &mut counters.spent, staging);
             let error = AdmitError::Spent { stream: *stream, sequence, spent, now };
-            return refused(Some(RecordId::new(Table::Receiver, stream).key.name), error.id(), error);
+            let record = RecordId::new(Table::Receiver, stream).key.name;
+            return error_outcome(Some(record), error.id(), error);
         }
         match arriving.treatment.link_local {
             Some(link) => self.admit_link_local(link, arriving, staging),
@@ -72,80 +86,93 @@ impl Tables {
     }
 
     /// Admission to an existing stream.
-    fn admit_next(&mut self, arriving: &Arriving<'_>, staging: &mut Staging<'_, Self>) -> Admitted {
+    fn admit_next(
+        &mut self,
+        arriving: &ArrivingTransaction<'_>,
+        staging: &mut Staging<'_, Self>,
+    ) -> AdmissionOutcome {
         let receiver = &self.receivers[arriving.stream];
-        let (key, spent) = (receiver.filed.key, receiver.spent);
+        let (key, spent) = (receiver.record_id.key, receiver.spent);
         if self.is_redelivery(receiver, arriving) {
             staging.depend_on(key);
-            self.count(|counters| &mut counters.custody.redelivered, staging);
-            return with_verdict(Some(key.name), arriving, Verdict::Redelivered);
+            self.increment_counter(|counters| &mut counters.custody.redelivered, staging);
+            return verdict_outcome(Some(key.name), arriving, Verdict::Redelivered);
         }
-        if let Err(refusal) = self.custody_room(arriving, staging) {
+        if let Err(refusal) = self.check_custody_room(arriving, staging) {
             staging.depend_on(key);
-            return refused_by(Some(key.name), refusal);
+            return refusal_outcome(Some(key.name), refusal);
         }
         let receiver = self.receivers.get_mut(arriving.stream).expect("the stream is in the table");
         let (verdict, undo) = receiver.window.observe(arriving.sequence, arriving.digest);
-        let Some(window) = undo else {
+        // There is no undo if the window refused the transaction as a replay, a fork or stale.
+        let Some(window_undo) = undo else {
             staging.depend_on(key);
             self.count_verdict(verdict, staging);
-            let pays = self.config.bugs.has(Bug::RejectionChargesQuota);
-            let charge = if pays { self.charge(arriving, staging).0 } else { None };
-            return Decided { charge, ..with_verdict(Some(key.name), arriving, verdict) };
+            let bug_charges_refusals = self.config.bugs.has(Bug::RejectionChargesQuota);
+            let charge = if bug_charges_refusals { self.charge(arriving, staging).0 } else { None };
+            return TransitionOutcome { charge, ..verdict_outcome(Some(key.name), arriving, verdict) };
         };
         let (charge, result) = self.charge(arriving, staging);
         let receiver = self.receivers.get_mut(arriving.stream).expect("the stream is in the table");
         if let Err(error) = result {
-            receiver.window.undo(&window);
+            // The quota refused what the window had accepted, and a refusal must leave the window unchanged.
+            receiver.window.undo(&window_undo);
             staging.depend_on(key);
-            return Decided { charge, ..refused_by(Some(key.name), error.into()) };
+            return TransitionOutcome { charge, ..refusal_outcome(Some(key.name), error.into()) };
         }
-        staging.stage(key, Undo::Admitted { stream: key.stream, window, spent });
+        staging.stage(key, Undo::Admitted { stream: key.stream, window_undo, spent_before: spent });
         // The spent index is updated lazily, when this stream reaches its front.
         receiver.spent = spent.max(arriving.spent);
-        // A stream stays charged to the introducer of its first transaction.
+        // Without this bug, a stream stays charged to the introducer of its first transaction.
         if self.config.bugs.has(Bug::ExistingStreamRecharged)
             && let Some(receiver) = self.remove_receiver(arriving.stream)
         {
             self.insert_receiver(Box::new(ReceiverStream { introducer: arriving.introducer, ..*receiver }));
         }
         self.take_into_custody(key, arriving, staging);
-        Decided { charge, staged: Some(staging.batch()), ..with_verdict(Some(key.name), arriving, verdict) }
+        TransitionOutcome {
+            charge,
+            staged: Some(staging.batch()),
+            ..verdict_outcome(Some(key.name), arriving, verdict)
+        }
     }
 
     /// Admission that creates a stream.
-    fn admit_first(&mut self, arriving: &Arriving<'_>, staging: &mut Staging<'_, Self>) -> Admitted {
-        let Arriving { stream, sequence, digest, introducer, spent, .. } = *arriving;
-        let filed = RecordId::new(Table::Receiver, stream);
-        let key = filed.key;
-        if let Err(limit) = self.room_for(introducer, arriving.now) {
-            self.count(move |counters| counters.stream_capacity_exceeded.at(limit), staging);
-            self.depend_on_count(Table::Receiver, staging);
+    fn admit_first(
+        &mut self,
+        arriving: &ArrivingTransaction<'_>,
+        staging: &mut Staging<'_, Self>,
+    ) -> AdmissionOutcome {
+        let ArrivingTransaction { stream, sequence, digest, introducer, spent, .. } = *arriving;
+        let record_id = RecordId::new(Table::Receiver, stream);
+        let key = record_id.key;
+        if let Err(limit) = self.check_room_for_new_stream(introducer, arriving.now) {
+            self.increment_counter(move |counters| counters.stream_capacity_exceeded.at(limit), staging);
+            self.depend_on_stream_count(Table::Receiver, staging);
             let refusal = Refusal::StreamCapacityExceeded { stream: *stream, introducer, limit };
-            return refused_by(Some(key.name), refusal);
+            return refusal_outcome(Some(key.name), refusal);
         }
-        if let Err(refusal) = self.custody_room(arriving, staging) {
-            return refused_by(Some(key.name), refusal);
+        if let Err(refusal) = self.check_custody_room(arriving, staging) {
+            return refusal_outcome(Some(key.name), refusal);
         }
         let (charge, result) = self.charge(arriving, staging);
         if let Err(error) = result {
-            return Decided { charge, ..refused_by(Some(key.name), error.into()) };
+            return TransitionOutcome { charge, ..refusal_outcome(Some(key.name), error.into()) };
         }
-        let (window, custody) = (Window::first(sequence, *digest), Vec::new());
         self.insert_receiver(Box::new(ReceiverStream {
-            filed,
-            window,
-            custody,
+            record_id,
+            window: Window::first(sequence, *digest),
+            custody: Vec::new(),
             introducer,
             spent,
             indexed: spent,
         }));
         self.stage_new_stream(key, staging);
         self.take_into_custody(key, arriving, staging);
-        Decided {
+        TransitionOutcome {
             charge,
             staged: Some(staging.batch()),
-            ..with_verdict(Some(key.name), arriving, Verdict::First)
+            ..verdict_outcome(Some(key.name), arriving, Verdict::First)
         }
     }
 
@@ -153,53 +180,59 @@ impl Tables {
     fn admit_link_local(
         &mut self,
         link: &Link,
-        arriving: &Arriving<'_>,
+        arriving: &ArrivingTransaction<'_>,
         staging: &mut Staging<'_, Self>,
-    ) -> Admitted {
+    ) -> AdmissionOutcome {
         let (verdict, undo) = link.observe(arriving.sequence, arriving.digest);
-        let Some(window) = undo else {
+        let Some(window_undo) = undo else {
             self.count_verdict(verdict, staging);
-            return with_verdict(None, arriving, verdict);
+            return verdict_outcome(None, arriving, verdict);
         };
         let (charge, result) = self.charge(arriving, staging);
         if let Err(error) = result {
-            window.undo();
-            return Decided { charge, ..refused_by(None, error.into()) };
+            window_undo.undo();
+            return TransitionOutcome { charge, ..refusal_outcome(None, error.into()) };
         }
-        staging.stage_unwritten(Undo::LinkLocal(window));
-        Decided { charge, ..with_verdict(None, arriving, verdict) }
+        staging.stage_unwritten(Undo::LinkLocal(window_undo));
+        TransitionOutcome { charge, ..verdict_outcome(None, arriving, verdict) }
     }
 
     /// Charges the origin's quota. The charge is undone if the batch fails.
+    ///
+    /// Returns the attempt to report (`None` if the node has no quota), and whether the quota allowed it.
     fn charge(
         &mut self,
-        arriving: &Arriving<'_>,
+        arriving: &ArrivingTransaction<'_>,
         staging: &mut Staging<'_, Self>,
     ) -> (Option<QuotaCharge>, Result<(), QuotaError>) {
         let Some(quota) = &mut self.quota else { return (None, Ok(())) };
-        let Arriving { stream, data_bytes, monotonic: at, treatment: Treatment { limit, .. }, .. } =
-            *arriving;
+        let ArrivingTransaction { stream, data_bytes, monotonic_now, .. } = *arriving;
+        let limit = arriving.treatment.limit;
         // An origin has one quota per class at this node, whichever destination it signs for.
         let payer = StreamKey { destination: self.config.account, ..*stream };
-        let (result, undo) = quota.reserve(&payer, data_bytes, limit, at);
+        let (result, undo) = quota.reserve(&payer, data_bytes, limit, monotonic_now);
         if let Err(error) = result {
-            self.count(move |counters| counters.quota.of(payer.class, &error), staging);
+            self.increment_counter(move |counters| counters.quota.of(payer.class, &error), staging);
         }
-        if let Some(undo) = undo.filter(|_| !self.config.bugs.has(Bug::QuotaNotUndone)) {
+        if let Some(undo) = undo
+            && !self.config.bugs.has(Bug::QuotaNotUndone)
+        {
             staging.stage_unwritten(Undo::Quota(undo));
         }
         let refused = result.err().map(|error| error.id());
-        (Some(QuotaCharge { at, data_bytes, limit, refused }), result)
+        (Some(QuotaCharge { at: monotonic_now, data_bytes, limit, refused }), result)
     }
 
-    fn room_for(&self, introducer: Introducer, now: WallMs) -> Result<(), CapacityLimit> {
+    /// Checks a new stream against the table's capacity and its introducer's share.
+    fn check_room_for_new_stream(&self, introducer: Introducer, now: WallMs) -> Result<(), CapacityLimit> {
         if !self.has_room(Table::Receiver) {
             return Err(CapacityLimit::Table { capacity: self.config.capacity });
         }
-        // Spent streams must not cause a refusal, although one admission retires only a limited number of
-        // them. Later admissions retire the rest, and this one has already removed more streams than it adds.
-        let share = self.share_of(introducer, &self.charges);
-        share.or_else(|_| self.share_of(introducer, &self.unspent_charges(now)))
+        // Spent streams must not cause a refusal, but one admission retires only a limited number of them.
+        // So if the share is full, check it again without them. This is safe: later admissions retire the
+        // rest, and this one has already removed more streams than it adds.
+        let share = self.check_share(introducer, &self.charges);
+        share.or_else(|_| self.check_share(introducer, &self.unspent_charges(now)))
     }
 
     /// How much of its floor each slot uses, excluding spent streams.
@@ -208,39 +241,47 @@ impl Tables {
         self.unspent_charges(now).slots().iter().map(|charged| (*charged).min(floor)).collect()
     }
 
+    /// The stream counts of the introducers, without the streams that are spent at `now`.
     fn unspent_charges(&self, now: WallMs) -> Charges {
         let mut charges = self.charges.clone();
         if !self.config.bugs.has(Bug::NeverRetired) {
-            for (introducer, spent) in self.spent_index.spent(now, |stream| self.receivers[stream].spent) {
-                (0..spent).for_each(|_| charges.remove(introducer));
+            let spent_time_of = |stream: &StreamKey| self.receivers[stream].spent;
+            for (introducer, spent_streams) in self.spent_index.count_spent(now, spent_time_of) {
+                (0..spent_streams).for_each(|_| charges.remove(introducer));
             }
         }
         charges
     }
 
-    /// Whether the introducer's share has room.
-    fn share_of(&self, introducer: Introducer, charges: &Charges) -> Result<(), CapacityLimit> {
+    /// Checks that the introducer's share has room. This is [`Charges::room_for`], unless an injected bug
+    /// overrides its result.
+    fn check_share(&self, introducer: Introducer, charges: &Charges) -> Result<(), CapacityLimit> {
         let limits = self.config.slots;
-        let found = charges.room_for(introducer);
-        let of_the_node = !matches!(introducer, Introducer::Slot(_));
-        let together = charges.of(Introducer::Inbox) + charges.of(Introducer::Own);
-        match found {
+        let correct_result = charges.room_for(introducer);
+        let has_no_slot = !matches!(introducer, Introducer::Slot(_));
+        let inbox_and_own = charges.of(Introducer::Inbox) + charges.of(Introducer::Own);
+        match correct_result {
             _ if self.config.bugs.has(Bug::LimitPerTableOnly) => Ok(()),
             Err(CapacityLimit::Pool { .. }) if self.config.bugs.has(Bug::PoolTotalNotEnforced) => {
                 charges.within_claim(introducer)
             }
             Err(CapacityLimit::Claim { .. }) if self.config.bugs.has(Bug::FairClaimNotEnforced) => Ok(()),
-            _ if of_the_node && self.config.bugs.has(Bug::InboxAndSelfMerged) => {
+            _ if has_no_slot && self.config.bugs.has(Bug::InboxAndSelfMerged) => {
                 let share = limits.inbox + limits.self_share;
-                if together < share { Ok(()) } else { Err(CapacityLimit::SelfShare { share }) }
+                if inbox_and_own < share { Ok(()) } else { Err(CapacityLimit::SelfShare { share }) }
             }
-            found => found,
+            _ => correct_result,
         }
     }
 }
 
-fn with_verdict(record: Option<RecordName>, arriving: &Arriving<'_>, verdict: Verdict) -> Admitted {
-    let Arriving { sequence, digest, .. } = *arriving;
+/// An outcome that holds only `verdict`. The caller adds the batch and the quota charge, if there are any.
+fn verdict_outcome(
+    record: Option<RecordName>,
+    arriving: &ArrivingTransaction<'_>,
+    verdict: Verdict,
+) -> AdmissionOutcome {
+    let ArrivingTransaction { sequence, digest, .. } = *arriving;
     let decision = Decision::Verdict { verdict: verdict.kind(), sequence, digest: *digest };
-    Decided { record, decision, staged: None, charge: None, result: Ok(verdict) }
+    TransitionOutcome { record, decision, staged: None, charge: None, result: Ok(verdict) }
 }

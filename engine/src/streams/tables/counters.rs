@@ -1,7 +1,8 @@
 //! Counters of the tables' calls and streams, and the use of the receiver table's limits.
 //!
-//! The counters match the results that callers receive. A failed batch undoes the counts of its transitions
-//! and of the batch gathering behind it, and counts as one failure.
+//! The counters match the results that callers receive. If a batch fails, the callers that wait for it or for
+//! the batch gathering behind it get only that failure. Their counts are therefore undone, and one
+//! persistence failure is counted instead.
 
 use super::*;
 use crate::streams::custody::CustodyCounters;
@@ -15,7 +16,7 @@ use crate::units::count;
 pub struct RefusedByLimit {
     /// At a slot's floor, if there is no pool.
     pub floor: u64,
-    /// At a slot's fair claim.
+    /// At a slot's fair claim: its even share of the pool.
     pub claim: u64,
     /// At the pool's total.
     pub pool: u64,
@@ -96,15 +97,16 @@ pub struct TableUse {
     pub custody: u32,
 }
 
-/// Selects one counter.
-pub type Counted = Box<dyn Fn(&mut Counters) -> &mut u64 + Send>;
+/// Selects one field of [`Counters`], so that an undo can decrement the field that was incremented.
+pub type CounterSelector = Box<dyn Fn(&mut Counters) -> &mut u64 + Send>;
 
 impl Tables {
     /// The use of the receiver table's limits, or `None` if it has not changed since the last call.
     /// Admissions that change nothing thus skip the computation.
-    pub fn changed_use(&mut self) -> Option<TableUse> {
-        let custody_told = std::mem::replace(&mut self.custody_told, self.custody.len());
-        if std::mem::take(&mut self.changes) == 0 && custody_told == self.custody_told {
+    pub fn table_use_if_changed(&mut self) -> Option<TableUse> {
+        let previous_custody_len = std::mem::replace(&mut self.reported_custody_len, self.custody.len());
+        let stream_changes = std::mem::take(&mut self.pending_changes);
+        if stream_changes == 0 && previous_custody_len == self.custody.len() {
             return None;
         }
         let charges = &self.charges;
@@ -118,8 +120,8 @@ impl Tables {
         })
     }
 
-    /// Increments a counter, and stages an undo in case the transition's batch fails.
-    pub(super) fn count(
+    /// Increments a counter, and stages an undo in case the current batch fails.
+    pub(super) fn increment_counter(
         &mut self,
         counter: impl Fn(&mut Counters) -> &mut u64 + Send + 'static,
         staging: &mut Staging<'_, Self>,
@@ -131,9 +133,9 @@ impl Tables {
     /// Counts the verdict if it is a refusal.
     pub(super) fn count_verdict(&mut self, verdict: Verdict, staging: &mut Staging<'_, Self>) {
         match verdict {
-            Verdict::Replay => self.count(|counters| &mut counters.replay, staging),
-            Verdict::Fork { .. } => self.count(|counters| &mut counters.fork, staging),
-            Verdict::Stale { .. } => self.count(|counters| &mut counters.stale, staging),
+            Verdict::Replay => self.increment_counter(|counters| &mut counters.replay, staging),
+            Verdict::Fork { .. } => self.increment_counter(|counters| &mut counters.fork, staging),
+            Verdict::Stale { .. } => self.increment_counter(|counters| &mut counters.stale, staging),
             Verdict::First | Verdict::Advance | Verdict::Late | Verdict::Redelivered => {}
         }
     }

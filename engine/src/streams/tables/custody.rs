@@ -1,8 +1,11 @@
 //! Custody operations on the tables: adding, redelivering, taking and expiring mail.
 //!
-//! Every change belongs to a transition and is undone if its batch fails. A spent entry leaves memory at the
-//! next admission or take, and leaves its record when that is next written. An absent carrier never causes a
-//! removal.
+//! Each entry is kept in two places: its stream's list, which is written to the record, and the node-wide
+//! custody index. A spent entry leaves memory at the next admission or take, and leaves its record when that
+//! is next written. An absent carrier never causes a removal.
+//!
+//! Each method that takes a `Staging` is part of one transition (an atomic operation under the lock of group
+//! commit). It *stages* its changes for the next batch, together with the undo to run if that batch fails.
 
 use super::*;
 use crate::streams::custody::CustodyCounters;
@@ -15,7 +18,7 @@ pub(super) type DepartureCounter = fn(&mut CustodyCounters) -> &mut u64;
 
 impl Tables {
     /// Removes every spent entry from memory and returns them. The custody limit bounds their number.
-    pub fn expire_custody(&mut self, now: WallMs, staging: &mut Staging<'_, Self>) -> Vec<Held> {
+    pub fn expire_custody(&mut self, now: WallMs, staging: &mut Staging<'_, Self>) -> Vec<HeldDelivery> {
         let expired: Vec<_> = self.custody.iter().take_while(|held| now > held.entry.spent).collect();
         for held in &expired {
             let (_, undo) = self.leave_custody(*held, |custody| &mut custody.expired);
@@ -24,38 +27,41 @@ impl Tables {
         expired
     }
 
-    /// Removes mail that the application takes from custody: from memory now, and from its record with the
-    /// batch.
+    /// Removes mail from custody because the application takes it. The entry leaves memory now, and leaves
+    /// its record when the batch is written.
     pub fn take(
         &mut self,
         stream: &StreamKey,
         sequence: Sequence,
         digest: &Digest,
         staging: &mut Staging<'_, Self>,
-    ) -> Decided<Held, TakeError> {
+    ) -> TransitionOutcome<HeldDelivery, TakeError> {
         let receiver = self.receivers.get(stream);
+        // `CustodyEntry::is` compares the sequence and the digest.
         let entry =
             receiver.and_then(|receiver| receiver.custody.iter().find(|entry| entry.is(sequence, digest)));
         if let Some(entry) = entry {
-            let held = Held { stream: *stream, entry: *entry };
+            let held = HeldDelivery { stream: *stream, entry: *entry };
             let (key, undo) = self.leave_custody(held, |custody| &mut custody.taken);
             staging.stage(key, undo);
             let decision = Decision::Taken { sequence, digest: *digest };
             let (record, staged) = (Some(key.name), Some(staging.batch()));
-            return Decided { record, decision, staged, charge: None, result: Ok(held) };
+            return TransitionOutcome { record, decision, staged, charge: None, result: Ok(held) };
         }
-        let key = receiver.map(|receiver| receiver.filed.key);
+        // The mail is not in custody. The refusal waits for the stream's record, in case an earlier take of
+        // this mail is not durable yet.
+        let key = receiver.map(|receiver| receiver.record_id.key);
         if let Some(key) = key {
             staging.depend_on(key);
         }
         let record = key.unwrap_or_else(|| RecordId::new(Table::Receiver, stream).key).name;
-        self.count(|counters| &mut counters.custody.not_in_custody, staging);
+        self.increment_counter(|counters| &mut counters.custody.not_in_custody, staging);
         let error = TakeError::NotInCustody { stream: *stream, sequence };
-        refused(Some(record), error.id(), error)
+        error_outcome(Some(record), error.id(), error)
     }
 
     /// Empties custody after a drain pass that read nothing. Only an injected bug calls this.
-    pub fn drop_unread(&mut self, staging: &mut Staging<'_, Self>) -> Vec<Held> {
+    pub fn drop_unread(&mut self, staging: &mut Staging<'_, Self>) -> Vec<HeldDelivery> {
         let dropped: Vec<_> = self.custody.iter().collect();
         for held in &dropped {
             let (key, undo) = self.leave_custody(*held, |custody| &mut custody.expired);
@@ -65,48 +71,61 @@ impl Tables {
     }
 
     /// Whether this delivery from the relay inbox is already in custody.
-    pub(super) fn is_redelivery(&self, receiver: &ReceiverStream, arriving: &Arriving<'_>) -> bool {
-        let Arriving { sequence, digest, introducer, .. } = *arriving;
-        introducer == Introducer::Inbox
-            && receiver.custody.iter().any(|entry| entry.is(sequence, digest))
-            && (!self.config.bugs.has(Bug::CustodyNeedsReplay)
-                || receiver.window.accepted(sequence) == Some(digest))
+    pub(super) fn is_redelivery(
+        &self,
+        receiver: &ReceiverStream,
+        arriving: &ArrivingTransaction<'_>,
+    ) -> bool {
+        let ArrivingTransaction { sequence, digest, introducer, .. } = *arriving;
+        if self.config.bugs.has(Bug::CustodyNeedsReplay) && receiver.window.accepted(sequence) != Some(digest)
+        {
+            return false;
+        }
+        introducer == Introducer::Inbox && receiver.custody.iter().any(|entry| entry.is(sequence, digest))
     }
 
-    /// Checks that custody has room for a new delivery. A refusal depends on the record of every entry in
-    /// custody.
-    pub(super) fn custody_room(
+    /// Checks that custody has room for a new delivery. A refusal waits until the record of every entry in
+    /// custody is durable, because a failed batch could remove the entries that caused it.
+    pub(super) fn check_custody_room(
         &mut self,
-        arriving: &Arriving<'_>,
+        arriving: &ArrivingTransaction<'_>,
         staging: &mut Staging<'_, Self>,
     ) -> Result<(), Refusal> {
         if arriving.introducer != Introducer::Inbox {
             return Ok(());
         }
         let in_stream = self.receivers.get(arriving.stream).map_or(0, |receiver| receiver.custody.len());
-        let bounds =
-            [(self.custody.len(), self.tuning.custody_entries.get()), (in_stream, CUSTODY_MAX_ENTRIES)];
-        let Some((held, limit)) = bounds.into_iter().find(|(held, limit)| held >= limit) else {
-            return Ok(());
-        };
-        self.count(|counters| &mut counters.custody.refused_full, staging);
-        self.custody.iter().for_each(|held| staging.depend_on(self.receivers[&held.stream].filed.key));
-        let (stream, sequence) = (*arriving.stream, arriving.sequence);
-        let until = self.custody.until().expect("custody is full");
-        Err(Refusal::RelayCustodyFull { stream, sequence, held, limit, until })
+        // The node has a limit, and so has each stream, because its entries must fit in one record.
+        let node_use_and_limit = (self.custody.len(), self.tuning.custody_entries.get());
+        let stream_use_and_limit = (in_stream, CUSTODY_MAX_ENTRIES);
+        let reached =
+            [node_use_and_limit, stream_use_and_limit].into_iter().find(|(held, limit)| held >= limit);
+        let Some((held, limit)) = reached else { return Ok(()) };
+        self.increment_counter(|counters| &mut counters.custody.refused_full, staging);
+        for delivery in self.custody.iter() {
+            staging.depend_on(self.receivers[&delivery.stream].record_id.key);
+        }
+        let until = self.custody.earliest_spent().expect("custody is full");
+        Err(Refusal::RelayCustodyFull {
+            stream: *arriving.stream,
+            sequence: arriving.sequence,
+            held,
+            limit,
+            until,
+        })
     }
 
     /// Puts an admitted transaction into custody if it came from the relay inbox.
     pub(super) fn take_into_custody(
         &mut self,
         key: RecordKey,
-        arriving: &Arriving<'_>,
+        arriving: &ArrivingTransaction<'_>,
         staging: &mut Staging<'_, Self>,
     ) {
         if arriving.introducer != Introducer::Inbox || self.config.bugs.has(Bug::NoCustody) {
             return;
         }
-        let held = arriving.held();
+        let held = arriving.held_delivery();
         self.custody.insert(held);
         let receiver = self.receivers.get_mut(&held.stream).expect("the stream is in the table");
         receiver.custody.push(held.entry);
@@ -115,13 +134,14 @@ impl Tables {
     }
 
     /// Removes an entry from custody. Returns the record that changed and the undo entry.
-    fn leave_custody(&mut self, left: Held, counter: DepartureCounter) -> (RecordKey, Undo) {
-        let receiver = self.receivers.get_mut(&left.stream).expect("a stream with custody is in the table");
-        let index = receiver.custody.iter().position(|entry| *entry == left.entry);
+    fn leave_custody(&mut self, delivery: HeldDelivery, counter: DepartureCounter) -> (RecordKey, Undo) {
+        let receiver =
+            self.receivers.get_mut(&delivery.stream).expect("a stream with custody is in the table");
+        let index = receiver.custody.iter().position(|entry| *entry == delivery.entry);
         let index = index.expect("an indexed entry is in its stream");
         receiver.custody.remove(index);
-        self.custody.remove(left);
+        self.custody.remove(delivery);
         *counter(&mut self.counters.custody) += 1;
-        (receiver.filed.key, Undo::LeftCustody { left, index, counter })
+        (receiver.record_id.key, Undo::LeftCustody { delivery, index, counter })
     }
 }

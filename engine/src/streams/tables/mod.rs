@@ -1,7 +1,14 @@
-//! A node's tables: the sender's leases and the receiver's windows.
+//! A node's in-memory tables: the sender's leases and the receiver's windows.
 //!
-//! A transition either changes memory and stages the change, or changes nothing. Every staged effect can be
-//! undone exactly. A bad record is never used to serve its stream.
+//! This file defines [`Tables`], its entries and their shared helpers. The submodules add the operations.
+//!
+//! A *transition* is one atomic operation on the tables, such as an admission, under the lock of group
+//! commit. It either changes memory and *stages* the change for the next batch, or changes nothing. Every
+//! staged effect can be undone exactly, in case the batch fails. A transition that only reads a record
+//! declares that it *depends* on the record, so that its result waits until the record is durable.
+//!
+//! A *bad* or *unrestorable* record is one that was damaged or missing at the open. It is never used to serve
+//! its stream.
 
 mod admit;
 mod counters;
@@ -11,7 +18,7 @@ mod restore;
 mod state;
 mod sweep;
 
-pub(super) use admit::Arriving;
+pub(super) use admit::ArrivingTransaction;
 pub use counters::{Counters, RefusedByLimit, TableUse};
 pub(super) use restore::decode_stream;
 pub use restore::{BadStream, Unrestorable};
@@ -21,7 +28,7 @@ pub use sweep::SWEPT_AT_A_TIME;
 use state::Undo;
 
 // The submodules all implement `Tables`, and share these imports through `use super::*`.
-use super::custody::{CustodyIndex, Held};
+use super::custody::{CustodyIndex, HeldDelivery};
 use super::error::Refusal;
 use super::key::{StreamKey, Table};
 use super::quota::{OriginQuota, QuotaCharge};
@@ -70,55 +77,63 @@ impl RecordId {
     }
 }
 
+/// An entry of the sender table.
 struct SenderStream {
-    filed: RecordId,
+    record_id: RecordId,
+    /// The last used sequence and the end of the lease.
     counter: Counter,
 }
 
+/// An entry of the receiver table.
 pub(super) struct ReceiverStream {
-    filed: RecordId,
+    record_id: RecordId,
     window: Window,
     custody: Vec<CustodyEntry>,
     introducer: Introducer,
+    /// The time after which all its transactions are spent, so that it can be retired.
     spent: WallMs,
-    /// Its indexed time in the spent index, which is never later than `spent`.
+    /// The time under which the lazily updated [`SpentIndex`] lists it. It is never later than `spent`.
     indexed: WallMs,
 }
 
 /// A transition's result for its caller, and the details for its events.
-pub(super) struct Decided<T, E> {
+pub(super) struct TransitionOutcome<T, E> {
     /// The stream's record; `None` if a link's window decided and no record was used.
     pub(super) record: Option<RecordName>,
     pub(super) decision: Decision,
+    /// The batch that will write the record; `None` if the transition wrote nothing.
     pub(super) staged: Option<BatchNumber>,
     /// The attempt to charge the quota, if there was one.
     pub(super) charge: Option<QuotaCharge>,
     pub(super) result: Result<T, E>,
 }
 
-type Streams<T> = IndexMap<StreamKey, T, FxBuildHasher>;
+type StreamMap<T> = IndexMap<StreamKey, T, FxBuildHasher>;
 
 /// Both tables of one node.
 pub(super) struct Tables {
     config: StreamsConfig,
     pub(super) tuning: Tuning,
-    senders: Streams<SenderStream>,
+    senders: StreamMap<SenderStream>,
     /// Boxed, so that the map's spare capacity does not reserve memory for whole streams.
-    receivers: Streams<Box<ReceiverStream>>,
+    receivers: StreamMap<Box<ReceiverStream>>,
+    /// The number of receiver streams of each introducer.
     charges: Charges,
     spent_index: SpentIndex,
     custody: CustodyIndex,
     /// `None` if there is no quota.
     quota: Option<OriginQuota>,
+    /// The bad records, each with its defect.
     unrestorable: BTreeMap<RecordName, Unrestorable>,
-    /// The newest stream of each table. The table's size is durable once that stream's record is.
+    /// The newest stream of each table, indexed by [`Table`]. The table's size is durable once that stream's
+    /// record is.
     newest: [Option<RecordKey>; 2],
     counters: Counters,
     /// Changes in table use that have not been reported yet. It starts at 1, so that the restored state is
     /// reported.
-    changes: u64,
+    pending_changes: u64,
     /// The number of custody entries at the last report.
-    custody_told: usize,
+    reported_custody_len: usize,
 }
 
 impl Tables {
@@ -126,8 +141,8 @@ impl Tables {
         Self {
             config,
             tuning,
-            senders: Streams::default(),
-            receivers: Streams::default(),
+            senders: StreamMap::default(),
+            receivers: StreamMap::default(),
             charges: Charges::new(config.slots),
             spent_index: SpentIndex::default(),
             custody: CustodyIndex::default(),
@@ -135,33 +150,33 @@ impl Tables {
             unrestorable: BTreeMap::new(),
             newest: [None; 2],
             counters: Counters::default(),
-            changes: 1,
-            custody_told: 0,
+            pending_changes: 1,
+            reported_custody_len: 0,
         }
     }
 
-    /// Refuses a stream that is not in the table because its record is bad. With
-    /// [`Bug::BadRecordFailsTheStore`], any bad record refuses every stream.
-    fn unavailable(
+    /// If the stream is missing from the table because its record is bad, counts and returns the refusal,
+    /// with the record's name. With [`Bug::BadRecordFailsTheStore`], any bad record refuses every stream.
+    fn refuse_if_unavailable(
         &mut self,
         table: Table,
         stream: &StreamKey,
         staging: &mut Staging<'_, Self>,
     ) -> Option<(RecordName, Refusal)> {
-        let serves_none = self.config.bugs.has(Bug::BadRecordFailsTheStore);
+        let refuses_every_stream = self.config.bugs.has(Bug::BadRecordFailsTheStore);
         // Computing a record's name is expensive, and the set is nearly always empty.
-        if self.unrestorable.is_empty() || !serves_none && self.holds(table, stream) {
+        if self.unrestorable.is_empty() || (!refuses_every_stream && self.contains_stream(table, stream)) {
             return None;
         }
         let record = RecordId::new(table, stream).key.name;
-        if !serves_none && !self.unrestorable.contains_key(&record) {
+        if !refuses_every_stream && !self.unrestorable.contains_key(&record) {
             return None;
         }
-        self.count(|counters| &mut counters.unavailable_stream, staging);
+        self.increment_counter(|counters| &mut counters.unavailable_stream, staging);
         Some((record, Refusal::StreamUnavailable { stream: *stream, record }))
     }
 
-    fn holds(&self, table: Table, stream: &StreamKey) -> bool {
+    fn contains_stream(&self, table: Table, stream: &StreamKey) -> bool {
         match table {
             Table::Sender => self.senders.contains_key(stream),
             Table::Receiver => self.receivers.contains_key(stream),
@@ -174,7 +189,7 @@ impl Tables {
     }
 
     /// Makes the result depend on the table's size, as the refusal of a new stream does.
-    fn depend_on_count(&self, table: Table, staging: &mut Staging<'_, Self>) {
+    fn depend_on_stream_count(&self, table: Table, staging: &mut Staging<'_, Self>) {
         if let Some(newest) = self.newest[table as usize] {
             staging.depend_on(newest);
         }
@@ -184,30 +199,31 @@ impl Tables {
     fn stage_new_stream(&mut self, key: RecordKey, staging: &mut Staging<'_, Self>) {
         let newest = &mut self.newest[key.table as usize];
         let newest_before = newest.replace(key);
-        staging.stage(key, Undo::Began { key, newest_before });
+        staging.stage(key, Undo::Created { key, newest_before });
         assert!(self.streams(key.table) <= self.config.capacity, "a table stays within its limit");
     }
 
     /// Inserts a receiver stream, and adds it to the charges, the spent index and the custody index.
     fn insert_receiver(&mut self, mut receiver: Box<ReceiverStream>) {
-        let (stream, introducer) = (receiver.filed.key.stream, receiver.introducer);
+        let stream = receiver.record_id.key.stream;
+        let introducer = receiver.introducer;
         receiver.indexed = receiver.spent;
-        self.changes += 1;
+        self.pending_changes += 1;
         self.charges.add(introducer);
         self.spent_index.insert(introducer, receiver.spent, stream);
-        receiver.custody.iter().for_each(|entry| self.custody.insert(Held { stream, entry: *entry }));
-        let before = self.receivers.insert(stream, receiver);
-        assert!(before.is_none(), "a stream joins its table once");
+        receiver.custody.iter().for_each(|entry| self.custody.insert(HeldDelivery { stream, entry: *entry }));
+        let replaced = self.receivers.insert(stream, receiver);
+        assert!(replaced.is_none(), "a stream joins its table once");
     }
 
     /// The inverse of [`Self::insert_receiver`].
     fn remove_receiver(&mut self, stream: &StreamKey) -> Option<Box<ReceiverStream>> {
         let receiver = self.receivers.swap_remove(stream)?;
-        self.changes += 1;
+        self.pending_changes += 1;
         self.charges.remove(receiver.introducer);
         self.spent_index.remove(receiver.introducer, receiver.indexed, *stream);
         for entry in &receiver.custody {
-            self.custody.remove(Held { stream: *stream, entry: *entry });
+            self.custody.remove(HeldDelivery { stream: *stream, entry: *entry });
         }
         Some(receiver)
     }
@@ -237,6 +253,7 @@ impl Tables {
         &self.unrestorable
     }
 
+    /// The encoded buckets of the quota, sorted.
     #[cfg(test)]
     pub(super) fn quota_records(&self) -> Vec<Vec<u8>> {
         let mut records: Vec<_> = self.quota.iter().flat_map(OriginQuota::encoded).collect();
@@ -256,27 +273,38 @@ impl Tables {
         self.receivers.get(stream).map(|receiver| receiver.introducer)
     }
 
-    fn sender_value(&self, sender: &SenderStream) -> bytes::Bytes {
+    /// Encodes the value of a sender's record. It holds the end of the lease, where a restart resumes.
+    fn encode_sender_value(&self, sender: &SenderStream) -> bytes::Bytes {
         let counter = &sender.counter;
         let last =
             if self.config.bugs.has(Bug::ResumedAtLastUsed) { counter.last_used() } else { counter.lease() };
         let last = last.expect("a sender stream begins with a reservation");
-        record::encode_sender(&sender.filed.key.stream, Sequence(last))
+        record::encode_sender(&sender.record_id.key.stream, Sequence(last))
     }
 }
 
 impl ReceiverStream {
-    fn value(&self) -> bytes::Bytes {
-        let ReceiverStream { filed, window, custody, introducer, spent, indexed: _ } = self;
-        record::encode_receiver(&filed.key.stream, window, custody, *introducer, *spent)
+    /// Encodes the value of the stream's record.
+    fn encode_value(&self) -> bytes::Bytes {
+        let ReceiverStream { record_id, window, custody, introducer, spent, indexed: _ } = self;
+        record::encode_receiver(&record_id.key.stream, window, custody, *introducer, *spent)
     }
 }
 
-fn refused<T, E>(record: Option<RecordName>, reason: &'static str, error: E) -> Decided<T, E> {
+/// The outcome of a transition that fails with `error` and writes nothing. `reason` is the error's id.
+fn error_outcome<T, E>(
+    record: Option<RecordName>,
+    reason: &'static str,
+    error: E,
+) -> TransitionOutcome<T, E> {
     let decision = Decision::Refused { reason };
-    Decided { record, decision, staged: None, charge: None, result: Err(error) }
+    TransitionOutcome { record, decision, staged: None, charge: None, result: Err(error) }
 }
 
-fn refused_by<T, E: From<Refusal>>(record: Option<RecordName>, refusal: Refusal) -> Decided<T, E> {
-    refused(record, refusal.id(), refusal.into())
+/// Like [`error_outcome`], for an error that all operations share.
+fn refusal_outcome<T, E: From<Refusal>>(
+    record: Option<RecordName>,
+    refusal: Refusal,
+) -> TransitionOutcome<T, E> {
+    error_outcome(record, refusal.id(), refusal.into())
 }

@@ -1,4 +1,11 @@
-//! Reserves sequence numbers of a sender stream under its lease.
+//! Reserves sequence numbers in the sender table.
+//!
+//! A stream's record holds the end of its *lease*: the block of sequences that may be used without another
+//! write. A reservation inside the lease changes only memory. One beyond it extends the lease and writes the
+//! record. In both cases, the result is returned only when the lease that covers it is durable.
+//!
+//! Each method that takes a `Staging` is part of one transition (an atomic operation under the lock of group
+//! commit). It *stages* its changes for the next batch, together with the undo to run if that batch fails.
 
 use super::*;
 use crate::streams::Reservation;
@@ -6,29 +13,32 @@ use crate::streams::error::ReserveError;
 use std::num::NonZeroU64;
 
 impl Tables {
-    /// Reserves `count` sequences of a stream.
+    /// Reserves the next `count` sequences of a stream, and creates the stream if it is new.
     pub fn reserve(
         &mut self,
         stream: &StreamKey,
         count: NonZeroU64,
         staging: &mut Staging<'_, Self>,
-    ) -> Decided<Reservation, ReserveError> {
+    ) -> TransitionOutcome<Reservation, ReserveError> {
         if self.config.bugs.has(Bug::LeaseWrittenAfterExposure) {
             staging.release_early();
         }
-        if let Some((record, refusal)) = self.unavailable(Table::Sender, stream, staging) {
-            return refused_by(Some(record), refusal);
+        if let Some((record, refusal)) = self.refuse_if_unavailable(Table::Sender, stream, staging) {
+            return refusal_outcome(Some(record), refusal);
         }
         let (key, reserved) = match self.senders.get_mut(stream) {
             Some(sender) => {
-                let (key, counter) = (sender.filed.key, sender.counter);
+                let key = sender.record_id.key;
+                let counter_before = sender.counter;
                 let Some(reserved) = sender.counter.reserve(count, self.tuning.lease_length) else {
                     staging.depend_on(key);
-                    self.count(|counters| &mut counters.sequence_exhausted, staging);
+                    self.increment_counter(|counters| &mut counters.sequence_exhausted, staging);
                     let error = ReserveError::SequenceExhausted { stream: *stream, count: count.get() };
-                    return refused(Some(key.name), error.id(), error);
+                    return error_outcome(Some(key.name), error.id(), error);
                 };
-                let undo = Undo::Reserved { stream: *stream, counter };
+                let undo = Undo::Reserved { stream: *stream, counter_before };
+                // `writes` is true if the lease grew. Otherwise nothing is written, but the result still
+                // depends on the record, because the write of the current lease may be pending.
                 if reserved.writes {
                     staging.stage(key, undo);
                 } else {
@@ -38,29 +48,33 @@ impl Tables {
                 (key, reserved)
             }
             None => {
-                let filed = RecordId::new(Table::Sender, stream);
-                let key = filed.key;
+                let record_id = RecordId::new(Table::Sender, stream);
+                let key = record_id.key;
                 if !self.has_room(Table::Sender) {
-                    self.count(|counters| &mut counters.stream_capacity_exceeded.sender_table, staging);
-                    self.depend_on_count(Table::Sender, staging);
+                    self.increment_counter(
+                        |counters| &mut counters.stream_capacity_exceeded.sender_table,
+                        staging,
+                    );
+                    self.depend_on_stream_count(Table::Sender, staging);
                     let refusal =
                         Refusal::SenderTableFull { stream: *stream, capacity: self.config.capacity };
-                    return refused_by(Some(key.name), refusal);
+                    return refusal_outcome(Some(key.name), refusal);
                 }
                 let mut counter = Counter::default();
                 // A first reservation ends at count - 1, so it always fits.
                 let reserved = counter
                     .reserve(count, self.tuning.lease_length)
-                    .expect("u64::MAX numbers fit from zero on");
-                self.senders.insert(key.stream, SenderStream { filed, counter });
+                    .expect("a first reservation cannot overflow");
+                self.senders.insert(key.stream, SenderStream { record_id, counter });
                 self.stage_new_stream(key, staging);
                 (key, reserved)
             }
         };
         let [first, last, lease] = [reserved.first, reserved.last, reserved.lease].map(Sequence);
         let decision = Decision::Reserved { first, last, lease };
-        let (record, staged) = (Some(key.name), reserved.writes.then_some(staging.batch()));
+        let record = Some(key.name);
+        let staged = reserved.writes.then_some(staging.batch());
         let result = Ok(Reservation { stream: *stream, first, last });
-        Decided { record, decision, staged, charge: None, result }
+        TransitionOutcome { record, decision, staged, charge: None, result }
     }
 }

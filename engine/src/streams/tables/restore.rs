@@ -1,4 +1,9 @@
-//! Restores the tables from the store's scan.
+//! Rebuilds the tables from the *scan*: the list of valid and bad record files that the store read at its
+//! open.
+//!
+//! A record that cannot be restored stays on disk and is remembered as bad, so that its stream is refused
+//! instead of starting again with an empty window. A record is *misfiled* if it decodes, but its file name or
+//! storage key is not that of the stream in its value.
 
 use super::*;
 use crate::store::{BadReason, BadRecord, Record, Scan, StoredRecord};
@@ -31,8 +36,8 @@ pub struct BadStream {
     pub record: RecordName,
     /// What is wrong with it.
     pub why: Unrestorable,
-    /// The table and stream in its storage key, if that is readable. For a misfiled record, they belong to
-    /// another name.
+    /// The table and stream in its storage key, if that is readable. For a misfiled record, they are not
+    /// those that the file's name was derived from.
     pub spells: Option<(Table, StreamKey)>,
 }
 
@@ -48,24 +53,32 @@ impl From<BadRecord> for BadStream {
 /// # Errors
 /// Why the record cannot be restored.
 pub fn decode_stream(name: RecordName, record: &Record) -> Result<Stored, Unrestorable> {
-    let (stored, _, in_place) = decoded(name, record)?;
-    if in_place { Ok(stored) } else { Err(Unrestorable::Misfiled) }
+    let decoded = decode_record(name, record)?;
+    if decoded.is_misfiled { Err(Unrestorable::Misfiled) } else { Ok(decoded.stored) }
 }
 
-/// Decodes a record. Also returns the keys that its contents imply, and whether it is stored under them.
-fn decoded(name: RecordName, record: &Record) -> Result<(Stored, RecordId, bool), Unrestorable> {
+struct DecodedRecord {
+    stored: Stored,
+    /// The name and storage key that the contents imply.
+    record_id: RecordId,
+    /// Whether the record was found under another name or storage key.
+    is_misfiled: bool,
+}
+
+/// Decodes the record that was found under `name`, even if it is misfiled.
+fn decode_record(name: RecordName, record: &Record) -> Result<DecodedRecord, Unrestorable> {
     if *record.storage_key == *record::SHARED_SNAPSHOT_KEY {
         return Err(Unrestorable::SharedSnapshot);
     }
     let stored = record::decode(&record.value).map_err(Unrestorable::Value)?;
-    let filed = RecordId::new(stored.table(), stored.key());
-    let in_place = filed.key.name == name && filed.storage_key == record.storage_key;
-    Ok((stored, filed, in_place))
+    let record_id = RecordId::new(stored.table(), stored.key());
+    let is_misfiled = record_id.key.name != name || record_id.storage_key != record.storage_key;
+    Ok(DecodedRecord { stored, record_id, is_misfiled })
 }
 
 impl Tables {
     /// Loads the scan, rebuilding the charges and the spent index from the records. Returns the restored
-    /// records with their generations, and the records that could not be restored.
+    /// records, each with the batch that last wrote it, and the records that could not be restored.
     pub fn restore(&mut self, scan: Scan) -> (Vec<(RecordKey, BatchNumber)>, Vec<BadStream>) {
         let mut bad: Vec<BadStream> = scan.bad.into_iter().map(BadStream::from).collect();
         let mut restored = Vec::with_capacity(scan.records.len());
@@ -85,31 +98,33 @@ impl Tables {
         (restored, bad)
     }
 
+    /// Decodes one record and inserts its stream into its table.
     fn restore_record(&mut self, name: RecordName, record: &Record) -> Result<RecordKey, Unrestorable> {
-        let (stored, filed, in_place) = decoded(name, record)?;
-        let key = filed.key;
-        if !in_place
-            && (!self.config.bugs.has(Bug::MisfiledRecordServed) || self.holds(key.table, &key.stream))
-        {
+        let DecodedRecord { stored, record_id, is_misfiled } = decode_record(name, record)?;
+        let key = record_id.key;
+        // This bug accepts a misfiled record, unless its stream has been restored already.
+        let bug_accepts_misfiled =
+            self.config.bugs.has(Bug::MisfiledRecordServed) && !self.contains_stream(key.table, &key.stream);
+        if is_misfiled && !bug_accepts_misfiled {
             return Err(Unrestorable::Misfiled);
         }
         match stored {
             Stored::Sender { leased, .. } => {
                 let counter = Counter::resume(leased.0);
-                self.senders.insert(key.stream, SenderStream { filed, counter });
+                self.senders.insert(key.stream, SenderStream { record_id, counter });
             }
             Stored::Receiver { window, custody, mut introducer, spent, .. } => {
                 if self.config.bugs.has(Bug::ChargesNotRebuilt) {
+                    // No node has this slot, so the stream counts against no share.
                     introducer = Introducer::Slot(SlotIndex::new(u16::MAX));
                 }
-                let indexed = spent;
                 self.insert_receiver(Box::new(ReceiverStream {
-                    filed,
+                    record_id,
                     window,
                     custody,
                     introducer,
                     spent,
-                    indexed,
+                    indexed: spent,
                 }));
             }
         }

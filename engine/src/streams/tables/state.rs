@@ -1,6 +1,9 @@
 //! The tables' interface to group commit: encoding records, undoing effects and computing the state digest.
+//!
+//! Each change to the tables stages an [`Undo`]. If a batch fails, group commit applies them in reverse
+//! order. The [`StateDigest`] lets a checker confirm that this restored the previous state exactly.
 
-use super::counters::Counted;
+use super::counters::CounterSelector;
 use super::custody::DepartureCounter;
 use super::*;
 use crate::commit::State;
@@ -12,16 +15,16 @@ use crate::streams::window::WindowUndo;
 
 /// Undoes one effect on the tables.
 pub enum Undo {
-    /// A stream was created.
-    Began { key: RecordKey, newest_before: Option<RecordKey> },
+    /// A stream was created. `newest_before` was its table's newest stream until then.
+    Created { key: RecordKey, newest_before: Option<RecordKey> },
     /// Sequence numbers were reserved.
-    Reserved { stream: StreamKey, counter: Counter },
+    Reserved { stream: StreamKey, counter_before: Counter },
     /// A transaction was admitted to an existing stream.
-    Admitted { stream: StreamKey, window: WindowUndo, spent: WallMs },
+    Admitted { stream: StreamKey, window_undo: WindowUndo, spent_before: WallMs },
     /// An entry was appended to a stream's custody list.
     TakenIntoCustody { stream: StreamKey },
-    /// An entry was removed from index `place` of its stream's custody list.
-    LeftCustody { left: Held, index: usize, counter: DepartureCounter },
+    /// An entry was removed from `index` of its stream's custody list, and counted in `counter`.
+    LeftCustody { delivery: HeldDelivery, index: usize, counter: DepartureCounter },
     /// A stream was retired.
     Retired(Box<ReceiverStream>),
     /// An origin's quota was charged, or refilled by a refused attempt.
@@ -29,7 +32,7 @@ pub enum Undo {
     /// A link's volatile window accepted a transaction.
     LinkLocal(LinkUndo),
     /// A refusal or a redelivery was counted.
-    Counted(Counted),
+    Counted(CounterSelector),
 }
 
 /// An order-independent digest of the tables. Barring SHA-256 collisions, two states have the same digest if
@@ -71,15 +74,16 @@ impl State for Tables {
     }
 
     fn encode(&self, key: RecordKey) -> Option<Record> {
-        let record = |filed: &RecordId, value| Record { storage_key: Arc::clone(&filed.storage_key), value };
+        let record =
+            |record_id: &RecordId, value| Record { storage_key: Arc::clone(&record_id.storage_key), value };
         match key.table {
             Table::Sender => {
                 let sender = self.senders.get(&key.stream)?;
-                Some(record(&sender.filed, self.sender_value(sender)))
+                Some(record(&sender.record_id, self.encode_sender_value(sender)))
             }
             Table::Receiver => {
                 let receiver = self.receivers.get(&key.stream)?;
-                Some(record(&receiver.filed, receiver.value()))
+                Some(record(&receiver.record_id, receiver.encode_value()))
             }
         }
     }
@@ -87,7 +91,7 @@ impl State for Tables {
     fn undo(&mut self, undo: Undo) {
         const IN_ORDER: &str = "effects are undone in reverse order";
         match undo {
-            Undo::Began { key, newest_before } => {
+            Undo::Created { key, newest_before } => {
                 let was_there = match key.table {
                     Table::Sender => self.senders.swap_remove(&key.stream).is_some(),
                     Table::Receiver => self.remove_receiver(&key.stream).is_some(),
@@ -95,15 +99,16 @@ impl State for Tables {
                 assert!(was_there, "{IN_ORDER}");
                 self.newest[key.table as usize] = newest_before;
             }
-            Undo::Reserved { stream, counter } => {
-                self.senders.get_mut(&stream).expect(IN_ORDER).counter = counter;
+            Undo::Reserved { stream, counter_before } => {
+                self.senders.get_mut(&stream).expect(IN_ORDER).counter = counter_before;
             }
-            Undo::Admitted { stream, window, spent } => {
+            Undo::Admitted { stream, window_undo, spent_before: spent } => {
                 let receiver = self.receivers.get_mut(&stream).expect(IN_ORDER);
-                receiver.window.undo(&window);
+                receiver.window.undo(&window_undo);
                 receiver.spent = spent;
+                // The spent index must never list a stream later than its spent time, which just moved back.
                 if receiver.indexed > spent {
-                    self.spent_index.change(receiver.introducer, (receiver.indexed, spent), stream);
+                    self.spent_index.move_stream(receiver.introducer, receiver.indexed, spent, stream);
                     receiver.indexed = spent;
                 }
             }
@@ -112,12 +117,12 @@ impl State for Tables {
                 let receiver = self.receivers.get_mut(&stream).expect(IN_ORDER);
                 let entry = receiver.custody.pop().expect(IN_ORDER);
                 self.counters.custody.taken_in -= 1;
-                self.custody.remove(Held { stream, entry });
+                self.custody.remove(HeldDelivery { stream, entry });
             }
-            Undo::LeftCustody { left, index, counter } => {
-                let receiver = self.receivers.get_mut(&left.stream).expect(IN_ORDER);
-                receiver.custody.insert(index, left.entry);
-                self.custody.insert(left);
+            Undo::LeftCustody { delivery, index, counter } => {
+                let receiver = self.receivers.get_mut(&delivery.stream).expect(IN_ORDER);
+                receiver.custody.insert(index, delivery.entry);
+                self.custody.insert(delivery);
                 *counter(&mut self.counters.custody) -= 1;
             }
             Undo::Retired(receiver) => {
@@ -141,19 +146,25 @@ impl State for Tables {
     /// them affect the digest only if they are inconsistent with the records.
     fn digest(&self) -> [u8; 32] {
         let mut digest = StateDigest::default();
-        self.senders.values().for_each(|sender| digest.add(&self.sender_value(sender)));
-        let (mut charges, mut spent_index) = (Charges::new(self.config.slots), SpentIndex::default());
+        self.senders.values().for_each(|sender| digest.add(&self.encode_sender_value(sender)));
+        // Rebuild the derived structures from the receiver streams, to compare them with the live ones.
+        let mut charges = Charges::new(self.config.slots);
+        let mut spent_index = SpentIndex::default();
         let mut custody = CustodyIndex::default();
         for (stream, receiver) in &self.receivers {
-            digest.add(&receiver.value());
+            digest.add(&receiver.encode_value());
             charges.add(receiver.introducer);
             spent_index.insert(receiver.introducer, receiver.indexed, *stream);
-            receiver.custody.iter().for_each(|entry| custody.insert(Held { stream: *stream, entry: *entry }));
+            for entry in &receiver.custody {
+                custody.insert(HeldDelivery { stream: *stream, entry: *entry });
+            }
         }
         self.quota.iter().flat_map(OriginQuota::encoded).for_each(|record| digest.add(&record));
+        // Each inconsistency adds a value that no record has, so the digest matches no valid state.
         if charges != self.charges {
             digest.add(format!("{:?}", self.charges).as_bytes());
         }
+        // Whether the spent index lists any stream later than its spent time.
         let too_late = self.receivers.values().any(|receiver| receiver.indexed > receiver.spent);
         if spent_index != self.spent_index || too_late {
             digest.add(b"the index of spent instants");
@@ -172,14 +183,14 @@ mod tests {
 
     #[test]
     fn the_digest_is_independent_of_record_order() {
-        let of = |values: &[&[u8]]| {
+        let digest_of = |values: &[&[u8]]| {
             let mut digest = StateDigest::default();
             values.iter().for_each(|value| digest.add(value));
             digest
         };
-        assert_eq!(of(&[]).to_bytes(), [0; 32]);
-        assert_eq!(of(&[b"one", b"two"]), of(&[b"two", b"one"]));
-        assert_ne!(of(&[b"one"]), of(&[b"two"]));
-        assert_eq!(of(&[b"one"]).to_bytes(), <[u8; 32]>::from(Sha256::digest(b"one")));
+        assert_eq!(digest_of(&[]).to_bytes(), [0; 32]);
+        assert_eq!(digest_of(&[b"one", b"two"]), digest_of(&[b"two", b"one"]));
+        assert_ne!(digest_of(&[b"one"]), digest_of(&[b"two"]));
+        assert_eq!(digest_of(&[b"one"]).to_bytes(), <[u8; 32]>::from(Sha256::digest(b"one")));
     }
 }

@@ -3,6 +3,9 @@
 //! A sweep retires at most [`SWEPT_AT_A_TIME`] spent streams: first the arriving transaction's own stream,
 //! then those of its introducer, then the earliest of all. They are removed in the admission's batch, and
 //! restored with their charges if it fails.
+//!
+//! Each method that takes a `Staging` is part of one transition (an atomic operation under the lock of group
+//! commit). It *stages* its changes for the next batch, together with the undo to run if that batch fails.
 
 use super::*;
 use crate::streams::events::EngineEvent;
@@ -12,29 +15,45 @@ pub const SWEPT_AT_A_TIME: usize = 64;
 
 impl Tables {
     /// Retires streams that are spent at `arriving.now`, and returns the events to report.
-    pub fn sweep(&mut self, arriving: &Arriving<'_>, staging: &mut Staging<'_, Self>) -> Vec<EngineEvent> {
+    pub fn sweep(
+        &mut self,
+        arriving: &ArrivingTransaction<'_>,
+        staging: &mut Staging<'_, Self>,
+    ) -> Vec<EngineEvent> {
         let mut retired = Vec::new();
         while retired.len() < SWEPT_AT_A_TIME
             && let Some(stream) = self.next_spent(arriving)
         {
             let receiver = self.remove_receiver(&stream).expect("a spent stream is in the table");
             self.counters.retired += 1;
-            let ReceiverStream { filed: RecordId { key, .. }, introducer, spent, .. } = *receiver;
+            let key = receiver.record_id.key;
+            let ReceiverStream { introducer, spent, .. } = *receiver;
             staging.stage(key, Undo::Retired(receiver));
-            let (transition, record, staged) = (staging.transition(), key.name, staging.batch());
-            retired.push(EngineEvent::Retired { transition, stream, record, introducer, spent, staged });
+            let event = EngineEvent::Retired {
+                transition: staging.transition(),
+                stream,
+                record: key.name,
+                introducer,
+                spent,
+                staged: staging.batch(),
+            };
+            retired.push(event);
         }
         retired
     }
 
-    fn next_spent(&mut self, arriving: &Arriving<'_>) -> Option<StreamKey> {
+    /// The next stream to retire. Those that could make this admission fail come first, because a sweep is
+    /// limited.
+    fn next_spent(&mut self, arriving: &ArrivingTransaction<'_>) -> Option<StreamKey> {
         if self.config.bugs.has(Bug::NeverRetired) {
             return None;
         }
-        let Arriving { stream, introducer, now, .. } = *arriving;
+        let ArrivingTransaction { stream, introducer, now, .. } = *arriving;
         if self.receivers.get(stream).is_some_and(|receiver| now > receiver.spent) {
             return Some(*stream);
         }
+        // The index is updated lazily, and may list a stream earlier than its spent time. It calls `reindex`
+        // to get the actual time, and then lists the stream under that time.
         let receivers = &mut self.receivers;
         let mut reindex = |stream: &StreamKey| {
             let receiver = receivers.get_mut(stream).expect("an indexed stream is in the table");
@@ -42,8 +61,7 @@ impl Tables {
             receiver.spent
         };
         let index = &mut self.spent_index;
-        index
-            .first_spent(Some(introducer), now, &mut reindex)
-            .or_else(|| index.first_spent(None, now, &mut reindex))
+        let from_same_introducer = index.first_spent(Some(introducer), now, &mut reindex);
+        from_same_introducer.or_else(|| index.first_spent(None, now, &mut reindex))
     }
 }
