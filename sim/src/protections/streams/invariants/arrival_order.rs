@@ -2,16 +2,32 @@
 //!
 //! It is checked only in plans with delegation references and without chunks, so that each frame leads to one
 //! admission.
+//!
+//! A frame is *delivered* when the receiver's transport has it. The event `Arrived` follows when its
+//! transaction is submitted for admission.
 
 use super::prelude::*;
 use std::collections::VecDeque;
 
-/// A message, its copy number and its receiver.
-type MessageCopy = (MessageId, u32, NodeId);
+/// One copy of a message at one receiver. This is what links an admission to its frame.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct MessageCopy {
+    message: MessageId,
+    copy: u32,
+    receiver: NodeId,
+}
+
+#[derive(Default)]
+struct LaneProgress {
+    delivered_frames: u64,
+    /// The position of the last frame that reached admission, or 0 if none has.
+    last_admitted_position: u64,
+}
 
 struct DeliveredFrame {
     frame: FrameNumber,
     lane: StreamEndpoints,
+    /// Its position in the lane's order of delivery, from 1.
     position: u64,
 }
 
@@ -19,18 +35,19 @@ struct DeliveredFrame {
 #[derive(Default)]
 pub struct ArrivalOrder {
     in_flight: FxHashMap<FrameNumber, (StreamEndpoints, MessageCopy)>,
+    /// The frames that are delivered but have not reached admission.
     delivered: FxHashMap<MessageCopy, VecDeque<DeliveredFrame>>,
-    /// For each lane, the number of delivered frames and the position of the last one that reached admission.
-    lanes: FxHashMap<StreamEndpoints, (u64, u64)>,
+    lanes: FxHashMap<StreamEndpoints, LaneProgress>,
 }
 
 impl ArrivalOrder {
-    fn arrived(&mut self, message_copy: MessageCopy, found: &mut Found) -> Option<String> {
+    /// Describes the violation if a frame that was delivered later has already reached admission.
+    fn check_order(&mut self, message_copy: MessageCopy, findings: &mut Found) -> Option<String> {
         let DeliveredFrame { frame, lane, position } = self.delivered.get_mut(&message_copy)?.pop_front()?;
-        let (_, last) = self.lanes.get_mut(&lane)?;
-        found.checked();
-        if position > *last {
-            *last = position;
+        let progress = self.lanes.get_mut(&lane)?;
+        findings.checked();
+        if position > progress.last_admitted_position {
+            progress.last_admitted_position = position;
             return None;
         }
         let (from, to, class) = lane;
@@ -48,25 +65,26 @@ impl Monitor for ArrivalOrder {
         plan.config.links.references.is_some()
     }
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         if now.plan.config.links.chunks.is_some() {
             if let Event::Seen(Observed::Arrived { .. }) = event {
-                found.skipped();
+                findings.skipped();
             }
             return;
         }
         match *event {
-            Event::World(World::Died { node, .. }) => self.delivered.retain(|(_, _, at), _| *at != node),
+            Event::World(World::Died { node, .. }) => self.delivered.retain(|copy, _| copy.receiver != node),
             Event::World(World::FrameSent {
                 frame, message: Some(message), copy, from, to, lane, ..
             }) => {
-                self.in_flight.insert(frame, ((from, to, lane.into()), (message, copy, to)));
+                let message_copy = MessageCopy { message, copy, receiver: to };
+                self.in_flight.insert(frame, ((from, to, lane.into()), message_copy));
             }
             Event::World(World::FrameDelivered { frame, .. }) => {
                 let Some((lane, message_copy)) = self.in_flight.get(&frame).copied() else { return };
-                let (count, _) = self.lanes.entry(lane).or_default();
-                *count += 1;
-                let delivered = DeliveredFrame { frame, lane, position: *count };
+                let progress = self.lanes.entry(lane).or_default();
+                progress.delivered_frames += 1;
+                let delivered = DeliveredFrame { frame, lane, position: progress.delivered_frames };
                 self.delivered.entry(message_copy).or_default().push_back(delivered);
             }
             Event::World(World::FrameLost { frame, .. }) => {
@@ -76,8 +94,9 @@ impl Monitor for ArrivalOrder {
                 }
             }
             Event::Seen(Observed::Arrived { node, message: Some(message), passage, .. }) => {
-                let wrong = self.arrived((message, passage.copy, node), found);
-                found.violation(node, wrong);
+                let violation =
+                    self.check_order(MessageCopy { message, copy: passage.copy, receiver: node }, findings);
+                findings.violation(node, violation);
             }
             _ => {}
         }
@@ -88,7 +107,9 @@ impl Monitor for ArrivalOrder {
 mod tests {
     use super::*;
     use crate::ledger::loss::LossCause;
-    use crate::protections::streams::invariants::fake::{HONEST, Ledger, message, transaction};
+    use crate::protections::streams::invariants::fake::{
+        DIGEST_TAG, HONEST, Ledger, RECEIVER, SENDER, message, transaction,
+    };
     use crate::protections::streams::{Config, ReferencesPlan};
     use crate::units::Life;
     use groundhog_engine::streams::record::Introducer;
@@ -102,25 +123,13 @@ mod tests {
             config.links.references = Some(ReferencesPlan { sent: 1, received: 1 })
         });
         let mut ledger = Ledger::checking(ArrivalOrder::ID, plan);
-        let from = NodeId(1);
-        let to = NodeId(3);
-        let class = Class::Application;
+        let to = NodeId(RECEIVER);
+
         for ordinal in 0..3 {
             let frame = FrameNumber(ordinal.into());
             let message = Some(message(ordinal));
             let copy = 0;
-            let channel = 0;
-            let bytes = 64;
-            ledger.event(&Event::World(World::FrameSent {
-                frame,
-                message,
-                copy,
-                from,
-                to,
-                lane: class.into(),
-                channel,
-                bytes,
-            }));
+            ledger.frame_sent(frame, message, copy, Class::Application);
             ledger.event(&Event::World(World::FrameDelivered { frame, message, to, duplicate: false }));
         }
         for ordinal in lost {
@@ -138,7 +147,7 @@ mod tests {
                 node: to,
                 life: Life(0),
                 wall: WallMs(0),
-                transaction: transaction(1, 3, u64::from(*ordinal), 1),
+                transaction: transaction(SENDER, RECEIVER, u64::from(*ordinal), DIGEST_TAG),
                 passage: HONEST,
                 introducer: Introducer::Own,
             }));
@@ -148,7 +157,9 @@ mod tests {
 
     #[test]
     fn frames_may_be_dropped_but_not_admitted_out_of_order() {
-        assert_eq!((violations(&[], &[0, 1, 2]), violations(&[1], &[0, 2])), (0, 0));
-        assert_eq!(violations(&[], &[0, 2, 1]), 1);
+        let none_lost = &[];
+        assert_eq!(violations(none_lost, &[0, 1, 2]), 0);
+        assert_eq!(violations(&[1], &[0, 2]), 0, "frame 1 was lost");
+        assert_eq!(violations(none_lost, &[0, 2, 1]), 1, "frame 2 overtook frame 1");
     }
 }

@@ -3,6 +3,11 @@
 //! If a node's clock passes a transaction's spent time and is then set back, the node may forget a
 //! transaction that can still arrive. A second dispatch then counts as the tolerated deviation
 //! `clock-excursion`.
+//!
+//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
+//! An *image* is one version of a record's file. A *digest word* is the first 64 bits of a digest.
+//!
+//! `now.record()` and `now.transaction()` are dense indices for the current event's record and transaction.
 
 use super::excuses;
 use super::prelude::*;
@@ -21,65 +26,75 @@ pub const CLEARED_RECEIVER: &str = "cleared-receiver";
 #[derive(Default)]
 pub struct Dispatches {
     /// The latest dispatch.
-    dispatched: Option<(SimTime, Life)>,
+    last_dispatch: Option<(SimTime, Life)>,
     /// Whether it arrived after the clock had passed its spent time and had been set back before that time.
-    excursion: bool,
+    had_clock_excursion: bool,
 }
 
 /// Checks each dispatch against the earlier dispatches of its transaction.
 pub type AtMostOnce = DenseMap<TransactionNumber, Dispatches>;
 
-/// A second dispatch is excused only if the first was in a lost version, and a later boot has restored the stream without it.
+/// Excuses a second dispatch only if a fault destroyed the version of the record that held the first, and a
+/// later boot restored the stream without it. `subject.since` is the boot of the first dispatch, and `life`
+/// that of the second.
 fn excuse(subject: Subject, life: Life, transaction: &Transaction, now: &Now<'_>) -> excuses::Excuse {
-    let Subject { node, record, since } = subject;
-    let word = DigestKey::word(&transaction.digest);
+    let Subject { node, record, since: first_life } = subject;
+    let digest_word = DigestKey::word(&transaction.digest);
     // A version that is spent is retired before the admission, so it refuses nothing.
-    let is_live = |image: &RecordImage| matches!(read_record(image), Some(Stored::Receiver { spent, .. }) if !now.lifespans.is_past(node, spent));
-    let holds = |image: &RecordImage| is_live(image) && refuses(image, transaction.sequence.0, word);
-    if life == since
-        || now.bad_record(node, record).is_some()
-        || holds(&now.view.loaded_record(node, record).image)
-    {
+    let is_unspent = |image: &RecordImage| match read_record(image) {
+        Some(Stored::Receiver { spent, .. }) => !now.lifespans.is_past(node, spent),
+        _ => false,
+    };
+    let prevents_dispatch =
+        |image: &RecordImage| is_unspent(image) && refuses(image, transaction.sequence.0, digest_word);
+    // Within one boot, the window is in memory. A record that cannot be restored must block its stream.
+    if life == first_life || now.bad_record(node, record).is_some() {
         return None;
     }
-    excuses::forgotten(subject, now, holds)
+    if prevents_dispatch(&now.view.loaded_record(node, record).image) {
+        return None;
+    }
+    excuses::forgotten(subject, now, prevents_dispatch)
 }
 
 impl Monitor for AtMostOnce {
     reads!(Seen { Arrived Answered Dispatched });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
             Event::Seen(Observed::Answered {
                 node, life, transaction, passage, answer: REDELIVERED, ..
             }) => {
-                found.checked();
+                findings.checked();
                 let delivery = now.custody.get(*node, now.transaction());
-                let is_held = delivery.is_some_and(|delivery| delivery.may_be_held(*life, delivery.wall));
-                if !passage.is_from_inbox() || !is_held {
-                    let sent = now.names.transaction(transaction);
-                    let saw = "again as mail in custody, but it was not in custody";
-                    found.violation(*node, format!("{node} dispatched {sent} {saw}"));
+                let may_be_in_custody =
+                    delivery.is_some_and(|delivery| delivery.may_be_held(*life, delivery.wall));
+                if !passage.is_from_inbox() || !may_be_in_custody {
+                    let name = now.names.transaction(transaction);
+                    let detail = "again as mail in custody, but it was not in custody";
+                    findings.violation(*node, format!("{node} dispatched {name} {detail}"));
                 }
             }
             Event::Seen(Observed::Arrived { node, wall, transaction, .. }) => {
                 let spent = spent(transaction);
                 let is_excursion = *wall <= spent && now.lifespans.is_past(*node, spent);
-                self.at(now.transaction()).excursion |= is_excursion;
+                self.at(now.transaction()).had_clock_excursion |= is_excursion;
             }
             // A redelivery is checked at its answer, above.
             Event::Seen(Observed::Dispatched { verdict: VerdictKind::Redelivered, .. }) => {}
             Event::Seen(Observed::Dispatched { node, life, transaction, .. }) => {
-                found.checked();
-                let known = self.at(now.transaction());
-                let Some((before, since)) = known.dispatched.replace((now.at, *life)) else { return };
-                if known.excursion {
-                    return found.tolerated(CLOCK_EXCURSION);
+                findings.checked();
+                let history = self.at(now.transaction());
+                let Some((previous_time, since)) = history.last_dispatch.replace((now.at, *life)) else {
+                    return;
+                };
+                if history.had_clock_excursion {
+                    return findings.tolerated(CLOCK_EXCURSION);
                 }
                 let subject = Subject { node: *node, record: now.numbers.name(now.record()), since };
-                let sent = now.names.transaction(transaction);
-                let saw = format!("{node} dispatched {sent} twice (t={before}, t={})", now.at);
-                found.broken_unless(excuse(subject, *life, transaction, now), *node, subject, saw);
+                let name = now.names.transaction(transaction);
+                let description = format!("{node} dispatched {name} twice (t={previous_time}, t={})", now.at);
+                findings.broken_unless(excuse(subject, *life, transaction, now), *node, subject, description);
             }
             _ => {}
         }
@@ -89,47 +104,59 @@ impl Monitor for AtMostOnce {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::invariants::fake::{COPY, Ledger, transaction};
+    use crate::protections::streams::invariants::fake::{
+        Ledger, RECEIVER, RETRANSMITTED, SENDER, SHORT_LIVED_SPENT_MS, sample_transaction, transaction,
+    };
     use groundhog_engine::streams::key::Class;
     use groundhog_engine::units::WallMs;
 
-    /// Dispatches a transaction twice, with arrivals at the clock readings `walls` in between. Returns the
-    /// number of violations and of deviations.
-    fn dispatch_twice(walls: &[u64]) -> (usize, u64) {
-        let mut sent = transaction(1, 3, 41, 7);
+    /// Dispatches a transaction twice, with arrivals at the clock readings `clocks_ms` in between. Returns
+    /// the number of violations and of deviations.
+    fn dispatch_twice(clocks_ms: &[u64]) -> (usize, u64) {
+        // With the clock tolerance of 3 s, this transaction is spent after `SHORT_LIVED_SPENT_MS`.
+        let mut sent = sample_transaction();
         sent.stream.class = Class::Control;
         sent.expires = WallMs(1_000);
         let mut ledger = Ledger::checking(AtMostOnce::ID, Ledger::plan());
-        ledger.dispatched(3, &sent);
-        for wall in walls {
-            ledger.arrived_at(3, WallMs(*wall), &sent, COPY);
+        ledger.dispatched(RECEIVER, &sent);
+        for clock_ms in clocks_ms {
+            ledger.arrived_at(RECEIVER, WallMs(*clock_ms), &sent, RETRANSMITTED);
         }
-        ledger.dispatched(3, &sent);
-        let (saw, deviations) = ledger.finish_with_deviations();
-        (saw.len(), deviations.get(CLOCK_EXCURSION).copied().unwrap_or(0))
+        ledger.dispatched(RECEIVER, &sent);
+        let (descriptions, deviations) = ledger.finish_with_deviations();
+        (descriptions.len(), deviations.get(CLOCK_EXCURSION).copied().unwrap_or(0))
     }
 
     #[test]
     fn a_second_dispatch_is_tolerated_only_after_a_clock_excursion() {
-        assert_eq!(dispatch_twice(&[4_001, 4_000]), (0, 1));
-        assert_eq!(dispatch_twice(&[4_000, 3_000]), (1, 0), "the clock never passed the spent time");
-        assert_eq!(dispatch_twice(&[4_001]), (1, 0), "the clock was not set back");
+        assert_eq!(dispatch_twice(&[SHORT_LIVED_SPENT_MS + 1, SHORT_LIVED_SPENT_MS]), (0, 1));
+        assert_eq!(
+            dispatch_twice(&[SHORT_LIVED_SPENT_MS, SHORT_LIVED_SPENT_MS - 1_000]),
+            (1, 0),
+            "the clock never passed the spent time"
+        );
+        assert_eq!(dispatch_twice(&[SHORT_LIVED_SPENT_MS + 1]), (1, 0), "the clock was not set back");
         assert_eq!(dispatch_twice(&[]), (1, 0));
     }
 
     #[test]
     fn a_second_dispatch_is_a_violation() {
+        let next_sequence = 42;
+        let other_digest_tag = 8;
         let mut ledger = Ledger::checking(AtMostOnce::ID, Ledger::plan());
-        ledger.dispatched(3, &transaction(1, 3, 41, 7));
-        ledger.dispatched(3, &transaction(1, 3, 42, 8));
+        ledger.dispatched(RECEIVER, &sample_transaction());
+        ledger.dispatched(RECEIVER, &transaction(SENDER, RECEIVER, next_sequence, other_digest_tag));
         assert_eq!(ledger.finish(), Vec::<String>::new());
 
         let mut ledger = Ledger::checking(AtMostOnce::ID, Ledger::plan());
-        ledger.dispatched(3, &transaction(1, 3, 41, 7));
-        ledger.restarted(3);
-        ledger.dispatched(3, &transaction(1, 3, 41, 7));
-        let saw = ledger.finish();
-        assert_eq!(saw.len(), 1);
-        assert!(saw[0].starts_with("node 3 dispatched n1->n3/application#41 twice"), "{saw:?}");
+        ledger.dispatched(RECEIVER, &sample_transaction());
+        ledger.restarted(RECEIVER);
+        ledger.dispatched(RECEIVER, &sample_transaction());
+        let descriptions = ledger.finish();
+        assert_eq!(descriptions.len(), 1);
+        assert!(
+            descriptions[0].starts_with("node 3 dispatched n1->n3/application#41 twice"),
+            "{descriptions:?}"
+        );
     }
 }

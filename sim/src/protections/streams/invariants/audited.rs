@@ -1,8 +1,11 @@
-//! Catalogue entries for the invariants that the models in `conformance` check. They read no events: their
-//! checkers receive the results of the comparisons as observations.
+//! Placeholders that give the invariants of the `conformance` module an entry in the catalogue.
+//!
+//! That module runs reference models beside the real components and reports their differences itself. The
+//! monitors here therefore read no events and do nothing.
 
 use super::prelude::*;
 
+/// Declares an empty monitor for each name.
 macro_rules! audited {
     ($($name:ident)*) => {$(
         #[derive(Default)]

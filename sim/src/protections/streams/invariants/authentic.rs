@@ -1,6 +1,10 @@
 //! `streams/authentic`: a forged transaction never reaches admission.
 //!
 //! Forgeries are recognised by their origin, so an account that also sends valid transactions is not checked.
+//!
+//! Forgeries come from *floods*: actions of the plan that send each transaction from a generated account. An
+//! account is identified by its party (`keys` in the plan) and its number within that party. Flood traffic
+//! has no message id.
 
 use super::prelude::*;
 use crate::protections::streams::{Flood, Forgery};
@@ -12,7 +16,7 @@ pub struct Authentic {
     forgers: FxHashMap<Did, Forgery>,
 }
 
-/// The party and account number of each transaction.
+/// The party and number of each account that the flood sends from.
 fn accounts(flood: &Flood) -> impl Iterator<Item = (u32, u32)> {
     (flood.first_key..flood.first_key.saturating_add(flood.count)).map(|number| (flood.keys, number))
 }
@@ -21,12 +25,14 @@ impl Monitor for Authentic {
     reads!(Seen { Arrived Unverified });
 
     fn begin(&mut self, plan: &Plan) -> bool {
+        // Collect the accounts that send forgeries.
         let mut forged = BTreeMap::new();
         for action in &plan.actions {
             if let Act::Flood(flood @ Flood { forgery: Some(forgery), .. }) = &action.act {
                 forged.extend(accounts(flood).map(|account| (account, (flood, *forgery))));
             }
         }
+        // Remove those that also send valid transactions.
         for action in &plan.actions {
             match &action.act {
                 Act::Flood(flood @ Flood { forgery: None, .. }) => {
@@ -44,17 +50,20 @@ impl Monitor for Authentic {
         !self.forgers.is_empty()
     }
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
-            Event::Seen(Observed::Unverified { message: None, .. }) => found.checked(),
+            // Rejected by verification, as a forgery should be.
+            Event::Seen(Observed::Unverified { message: None, .. }) => findings.checked(),
             Event::Seen(Observed::Arrived { message: None, node, transaction, .. }) => {
-                found.checked();
+                findings.checked();
                 if let Some(forgery) = self.forgers.get(&transaction.stream.origin) {
                     let name = now.names.transaction(transaction);
-                    let proof = forgery.id();
-                    found.violation(
+                    let signature_kind = forgery.id();
+                    findings.violation(
                         *node,
-                        format!("{name} reached admission at {node} with a forged {proof} signature"),
+                        format!(
+                            "{name} reached admission at {node} with a forged {signature_kind} signature"
+                        ),
                     );
                 }
             }
@@ -67,28 +76,36 @@ impl Monitor for Authentic {
 mod tests {
     use super::*;
     use crate::plan::Action;
-    use crate::protections::streams::invariants::fake::{COPY, Ledger, transaction};
+    use crate::protections::streams::invariants::fake::{
+        Ledger, RECEIVER, RETRANSMITTED, SENDER, first_transaction,
+    };
     use crate::units::ActionId;
 
-    /// Account 0 sends one flood per element, and a transaction of `account` arrives.
+    /// Account 0 sends one flood per element, which is valid if the element is `None`. Then a transaction of
+    /// `account` reaches admission. Returns the number of violations.
     fn violations(forgeries: &[Option<Forgery>], account: u32) -> usize {
-        let flood = Flood::one(NodeId(3), Class::Application, 0);
+        let party = 0;
+        let flood = Flood::one(NodeId(RECEIVER), Class::Application, party);
         let mut plan = Ledger::plan();
         for (id, &forgery) in (0..).zip(forgeries) {
             let act = Act::Flood(Flood { forgery, ..flood.clone() }).into();
-            plan.actions.push(Action { id: ActionId(id), at_us: 0, node: NodeId(1), act });
+            plan.actions.push(Action { id: ActionId(id), at_us: 0, node: NodeId(SENDER), act });
         }
-        let mut sent = transaction(1, 3, 0, 1);
+        let mut sent = first_transaction();
         sent.stream.origin = flood.account(plan.seed, account).public().did();
         let mut ledger = Ledger::checking(Authentic::ID, plan);
-        ledger.arrived(3, &sent, COPY);
+        ledger.arrived(RECEIVER, &sent, RETRANSMITTED);
         ledger.finish().len()
     }
 
     #[test]
     fn only_an_arrival_that_must_be_forged_is_a_violation() {
-        assert_eq!(violations(&[Some(Forgery::Payload)], 0), 1);
-        assert_eq!(violations(&[Some(Forgery::Payload)], 1), 0);
-        assert_eq!(violations(&[Some(Forgery::Payload), None], 0), 0);
+        let forger = 0;
+        let other_account = 1;
+        let forged = Some(Forgery::Payload);
+        let valid = None;
+        assert_eq!(violations(&[forged], forger), 1);
+        assert_eq!(violations(&[forged], other_account), 0);
+        assert_eq!(violations(&[forged, valid], forger), 0);
     }
 }

@@ -1,37 +1,57 @@
 //! Tests of `streams/bad-records`.
+//!
+//! Each test feeds scripted events to the invariant through a fake `Ledger`, whose `finish` returns the
+//! violations. An *open* is the reading of the store at boot. A record is *bad* if the node could not restore
+//! it at boot.
 
 use super::*;
 use crate::invariants::EffectCause;
 use crate::plan::Death;
-use crate::protections::streams::invariants::fake::{HONEST, Image, Ledger, receiver_record, transaction};
+use crate::protections::streams::invariants::fake::{
+    DIGEST_TAG, HONEST, Image, Ledger, Marker, OTHER_SENDER, RECEIVER, SENDER, receiver_record, transaction,
+    with_sequence,
+};
 use groundhog_engine::host::disk::DiskErrorKind;
 
 fn ledger() -> Ledger {
     Ledger::checking(BadRecords::ID, Ledger::plan())
 }
 
-fn answered(ledger: &mut Ledger, origin: u16, answer: Answer) {
-    let sent = transaction(origin, 3, 1, 1);
-    ledger.arrived(3, &sent, HONEST);
-    ledger.answered(3, &sent, HONEST, answer);
+/// A transaction from `origin` arrives at the receiver and gets `answer`.
+fn arrive_and_answer(ledger: &mut Ledger, origin: u16, answer: Answer) {
+    let sequence = 1;
+    let sent = transaction(origin, RECEIVER, sequence, DIGEST_TAG);
+    ledger.arrived(RECEIVER, &sent, HONEST);
+    ledger.answered(RECEIVER, &sent, HONEST, answer);
 }
 
-/// Boots node 3 with `image` as its record of node 1's stream, or with only the marker if `orphan` is set. It
-/// then answers nodes 1 and 2. Returns the violations.
-fn after_a_boot(image: Image, orphan: bool, to_bad_stream: Answer, to_good_stream: Answer) -> Vec<String> {
+/// A valid record of the stream from `OTHER_SENDER`.
+fn other_senders_record() -> Image {
+    Image::Window { generation: 1, ends: (OTHER_SENDER, RECEIVER), sequences_and_tags: vec![(0, 2)] }
+}
+
+/// Boots the receiver with `image` as its record of the stream from `SENDER`, or with only the marker if
+/// `has_only_marker` is set. It then answers that stream and the intact one from `OTHER_SENDER`. Returns the
+/// violations.
+fn violations_after_boot(
+    image: Image,
+    has_only_marker: bool,
+    to_bad_stream: Answer,
+    to_good_stream: Answer,
+) -> Vec<String> {
     let mut ledger = ledger();
-    let bad = receiver_record(1, 3);
-    let good = receiver_record(2, 3);
-    if orphan {
-        ledger.view.orphans.push((NodeId(3), bad));
+    let bad = receiver_record(SENDER, RECEIVER);
+    let good = receiver_record(OTHER_SENDER, RECEIVER);
+    if has_only_marker {
+        ledger.view.orphans.push((NodeId(RECEIVER), bad));
     } else {
-        ledger.view.visible(3, bad, image, true);
+        ledger.view.set_visible(RECEIVER, bad, image, Marker::Present);
     }
-    ledger.view.visible(3, good, Image::Window(1, (2, 3), vec![(0, 2)]), true);
-    ledger.crashed(3, Death::Process);
-    ledger.restarted(3);
-    answered(&mut ledger, 1, to_bad_stream);
-    answered(&mut ledger, 2, to_good_stream);
+    ledger.view.set_visible(RECEIVER, good, other_senders_record(), Marker::Present);
+    ledger.crashed(RECEIVER, Death::Process);
+    ledger.restarted(RECEIVER);
+    arrive_and_answer(&mut ledger, SENDER, to_bad_stream);
+    arrive_and_answer(&mut ledger, OTHER_SENDER, to_good_stream);
     ledger.finish()
 }
 
@@ -40,61 +60,69 @@ const FIRST: Answer = Answer::Verdict(VerdictKind::First);
 
 #[test]
 fn a_bad_record_refuses_its_own_stream_and_no_other() {
-    let misfiled = || Image::Window(1, (2, 3), vec![(0, 2)]);
-    for (image, orphan, why) in [
+    for (image, has_only_marker, reason) in [
         (Image::Torn, false, "incomplete or unreadable"),
-        (misfiled(), false, "the record of another stream"),
+        (other_senders_record(), false, "the record of another stream"),
         (Image::Absent, true, "its record is missing"),
     ] {
-        assert_eq!(after_a_boot(image.clone(), orphan, REFUSED, FIRST), Vec::<String>::new(), "{why}");
-        let served = after_a_boot(image.clone(), orphan, FIRST, FIRST);
-        assert!(served.len() == 1 && served[0].contains(why), "{served:?}");
-        let refused = after_a_boot(image, orphan, REFUSED, REFUSED);
+        assert_eq!(
+            violations_after_boot(image.clone(), has_only_marker, REFUSED, FIRST),
+            Vec::<String>::new(),
+            "{reason}"
+        );
+        let served = violations_after_boot(image.clone(), has_only_marker, FIRST, FIRST);
+        assert!(served.len() == 1 && served[0].contains(reason), "{served:?}");
+        let refused = violations_after_boot(image, has_only_marker, REFUSED, REFUSED);
         assert!(refused.len() == 1 && refused[0].contains("its record is intact"), "{refused:?}");
     }
 }
 
 #[test]
 fn a_bad_record_is_kept_until_a_fault_changes_it() {
-    for (cause, violations) in
+    // The damaged record disappears. Without a cause, the node itself must have removed it.
+    for (cause, expected_violations) in
         [(Some(EffectCause::Operator), 0), (Some(EffectCause::PowerFailure), 0), (None, 1)]
     {
         let mut ledger = ledger();
-        let record = receiver_record(1, 3);
-        ledger.apply_fault(3, record, EffectCause::FlippedBit, Image::Torn);
-        ledger.restarted(3);
+        let record = receiver_record(SENDER, RECEIVER);
+        ledger.apply_fault(RECEIVER, record, EffectCause::FlippedBit, Image::Torn);
+        ledger.restarted(RECEIVER);
         match cause {
-            Some(cause) => ledger.apply_fault(3, record, cause, Image::Absent),
-            None => ledger.view.set_durable(3, record, Image::Absent),
+            Some(cause) => ledger.apply_fault(RECEIVER, record, cause, Image::Absent),
+            None => ledger.view.set_durable(RECEIVER, record, Image::Absent),
         }
-        ledger.crashed(3, Death::Power);
-        assert_eq!(ledger.finish().len(), violations, "{cause:?}");
+        ledger.crashed(RECEIVER, Death::Power);
+        assert_eq!(ledger.finish().len(), expected_violations, "{cause:?}");
     }
 }
 
 #[test]
 fn a_node_whose_store_is_removed_admits_nothing_new_until_it_restarts() {
     let mut ledger = ledger();
-    ledger.restarted(3);
-    let before = transaction(1, 3, 9, 9);
-    ledger.arrived(3, &before, HONEST);
-    ledger.remove_store(3);
-    ledger.answered(3, &before, HONEST, FIRST);
-    answered(&mut ledger, 1, Answer::FailedBatch);
-    ledger.admitted(3, &transaction(2, 3, 7, 7), HONEST, VerdictKind::First);
-    ledger.restarted(3);
-    ledger.admitted(3, &transaction(2, 3, 8, 8), HONEST, VerdictKind::First);
-    let saw = ledger.finish();
-    assert!(saw.len() == 1 && saw[0].contains("#7, but the directory"), "{saw:?}");
+    ledger.restarted(RECEIVER);
+    // A transaction that arrived before the removal may have become durable in time.
+    let before = with_sequence(9);
+    ledger.arrived(RECEIVER, &before, HONEST);
+    ledger.remove_store(RECEIVER);
+    ledger.answered(RECEIVER, &before, HONEST, FIRST);
+    // Later arrivals must fail, so the admission of sequence 7 is the violation.
+    arrive_and_answer(&mut ledger, SENDER, Answer::FailedBatch);
+    let from_other_sender = |sequence: u8| transaction(OTHER_SENDER, RECEIVER, u64::from(sequence), sequence);
+    ledger.admitted(RECEIVER, &from_other_sender(7), HONEST, VerdictKind::First);
+    // The restart creates a new store.
+    ledger.restarted(RECEIVER);
+    ledger.admitted(RECEIVER, &from_other_sender(8), HONEST, VerdictKind::First);
+    let descriptions = ledger.finish();
+    assert!(descriptions.len() == 1 && descriptions[0].contains("#7, but the directory"), "{descriptions:?}");
 }
 
 #[test]
 fn a_link_local_window_admits_without_a_store_directory() {
     for (link, expected_violations) in [(None, 1), (Some(1), 0)] {
         let mut ledger = ledger();
-        ledger.restarted(3);
-        ledger.remove_store(3);
-        ledger.admitted(3, &transaction(1, 3, 9, 9), Passage { link, ..HONEST }, VerdictKind::First);
+        ledger.restarted(RECEIVER);
+        ledger.remove_store(RECEIVER);
+        ledger.admitted(RECEIVER, &with_sequence(9), Passage { link, ..HONEST }, VerdictKind::First);
         assert_eq!(ledger.finish().len(), expected_violations);
     }
 }
@@ -102,8 +130,8 @@ fn a_link_local_window_admits_without_a_store_directory() {
 #[test]
 fn a_node_may_create_a_directory_that_was_removed_before_it_was_ready() {
     let mut ledger = ledger();
-    ledger.remove_store(3);
-    answered(&mut ledger, 1, FIRST);
+    ledger.remove_store(RECEIVER);
+    arrive_and_answer(&mut ledger, SENDER, FIRST);
     assert_eq!(ledger.finish(), Vec::<String>::new());
 }
 
@@ -111,24 +139,19 @@ fn a_node_may_create_a_directory_that_was_removed_before_it_was_ready() {
 fn a_store_is_read_by_its_open_and_never_again() {
     let mut ledger = ledger();
     let read = |ledger: &mut Ledger| {
-        let node = NodeId(3);
-        let life = ledger.life(3);
-        let number = 9;
-        let operation = DiskOperation::Read;
-        let bytes = 0;
-        let error = None::<DiskErrorKind>;
+        let life = ledger.life(RECEIVER);
         ledger.event(&Event::World(World::DiskAnswered {
-            node,
+            node: NodeId(RECEIVER),
             life,
-            number,
-            operation,
-            bytes,
-            error,
+            number: 9,
+            operation: DiskOperation::Read,
+            bytes: 0,
+            error: None::<DiskErrorKind>,
             injected: false,
         }));
     };
     read(&mut ledger);
-    ledger.restarted(3);
+    ledger.restarted(RECEIVER);
     read(&mut ledger);
     assert!(ledger.finish()[0].contains("read its store again"));
 }

@@ -1,4 +1,7 @@
 //! Part of `commit/cost`: on a healthy disk, a batch fails only if it does not fit the store's byte budget.
+//!
+//! The monitor in `cost.rs` keeps one `BudgetRefusals` per node, and passes it disk errors and batches. When
+//! a batch fails, it computes an upper bound on the size that the store would have had with that batch.
 
 use super::prelude::*;
 
@@ -10,36 +13,39 @@ const MAX_FRAME_BYTES: u64 = 404;
 pub(super) struct BudgetRefusals {
     /// The records that the latest batch writes, with the length of each new value.
     writes: Vec<(RecordName, u32)>,
-    has_met_error: bool,
+    had_disk_error: bool,
 }
 
 impl BudgetRefusals {
     pub(super) fn disk_failed(&mut self) {
-        self.has_met_error = true;
+        self.had_disk_error = true;
     }
 
+    /// `records` has the length of each new value, or `None` for a record that the batch removes.
     pub(super) fn batch_closed(&mut self, records: &[(RecordName, Option<u32>)]) {
         self.writes.clear();
         self.writes.extend(records.iter().filter_map(|&(record, length)| Some((record, length?))));
     }
 
+    /// An error describes the violation, as the rest of a sentence that starts with the node's name.
     pub(super) fn batch_failed(&self, node: NodeId, now: &Now<'_>) -> Result<(), String> {
         // After an error or damage, the files no longer show how much the store believes that it holds.
-        if self.has_met_error || !now.view.effects(node, now.life(node)).is_empty() {
+        if self.had_disk_error || !now.view.effects(node, now.life(node)).is_empty() {
             return Ok(());
         }
-        let Some(budget) = now.budget.bytes(node) else { return Ok(()) };
-        let mut required = now.view.store_use(node).bytes;
+        let Some(budget_bytes) = now.budget.bytes(node) else { return Ok(()) };
+        let mut required_bytes = now.view.store_use(node).bytes;
         for &(record, length) in &self.writes {
-            required += u64::from(length);
+            required_bytes += u64::from(length);
+            // The new value replaces an old one, or needs a new file.
             match now.view.visible_image(node, record) {
-                RecordImage::Whole { value, .. } => required -= value.len() as u64,
-                RecordImage::Absent | RecordImage::Torn => required += MAX_FRAME_BYTES,
+                RecordImage::Whole { value, .. } => required_bytes -= value.len() as u64,
+                RecordImage::Absent | RecordImage::Torn => required_bytes += MAX_FRAME_BYTES,
             }
         }
-        if required <= budget {
+        if required_bytes <= budget_bytes {
             return Err(format!(
-                "failed a batch without a disk error, although it needs at most {required} of {budget} bytes"
+                "failed a batch without a disk error, although it needs at most {required_bytes} of {budget_bytes} bytes"
             ));
         }
         Ok(())
@@ -50,26 +56,29 @@ impl BudgetRefusals {
 mod tests {
     use super::*;
     use crate::protections::streams::invariants::cost::Cost;
-    use crate::protections::streams::invariants::fake::{Ledger, admission, receiver_record};
+    use crate::protections::streams::invariants::fake::{
+        Ledger, RECEIVER, SENDER, first_admission, receiver_record,
+    };
     use crate::protections::streams::model::store_budget::OpenedWithBudget;
 
     /// The violations if a batch with one new value of 100 bytes fails while the store has `free_bytes` left.
     fn after_failed_batch(free_bytes: u64) -> Vec<String> {
         let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
-        ledger.observe(3, &OpenedWithBudget(10_000));
+        ledger.observe(RECEIVER, &OpenedWithBudget(10_000));
         ledger.view.store_use = StoreUse { bytes: 10_000 - free_bytes, records: 5 };
-        ledger.engine(3, admission(0, 5, 1, 1));
+        ledger.engine(RECEIVER, first_admission());
         ledger.stop_time();
-        let records = &[(receiver_record(1, 3), Some(100))];
+        let records = &[(receiver_record(SENDER, RECEIVER), Some(100))];
         let closed = CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records };
-        ledger.engine(3, Report::Commit(closed));
-        ledger.failed(3, 1, 1);
+        ledger.engine(RECEIVER, Report::Commit(closed));
+        let undone_transitions = 1;
+        ledger.batch_failed(RECEIVER, BatchNumber(1), undone_transitions);
         ledger.finish()
     }
 
     #[test]
     fn a_batch_that_fits_the_budget_may_not_fail_on_a_healthy_disk() {
         assert_eq!(after_failed_batch(99), Vec::<String>::new());
-        assert!(after_failed_batch(504)[0].contains("needs at most 10000 of 10000 bytes"));
+        assert!(after_failed_batch(100 + MAX_FRAME_BYTES)[0].contains("needs at most 10000 of 10000 bytes"));
     }
 }

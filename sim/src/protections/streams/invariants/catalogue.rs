@@ -1,6 +1,9 @@
 //! Every invariant, and which invariant detects which injected bug.
 //!
 //! `list` and `explain` read only this table. Every injected bug has an outcome invariant that detects it.
+//!
+//! An *outcome* invariant uses only what is observed outside the engine. A *mechanism* invariant checks how a
+//! component works, and may read the engine's own reports.
 
 use super::prelude::Monitor;
 use super::*;
@@ -18,8 +21,11 @@ pub struct Entry {
     pub detects: &'static [Bug],
 }
 
-/// Builds `INVARIANTS` and an `ID` constant for each invariant. A `UniversalMonitor` entry wraps a
-/// protection-independent invariant, which supplies its own id and statement.
+/// Builds `INVARIANTS` and an `ID` constant for each invariant. An entry has one of two forms:
+///
+/// - `module::Type, Kind, "id", "statement", detects BugA BugB;`, in which the `detects` part is optional.
+/// - `universal::UniversalMonitor<Type>;`, for a protection-independent invariant, which supplies its own id
+///   and statement.
 macro_rules! invariants {
     ($(
         $file:ident::$Invariant:ident $(<$Universal:ident>)?
@@ -227,13 +233,13 @@ pub fn build_all() -> Vec<(About, Box<dyn Monitor>)> {
 /// The invariants that detect an injected bug: its outcome invariant, and its mechanism invariant if there is
 /// one.
 pub fn detected_by(bug: Bug) -> (&'static str, Option<&'static str>) {
-    let of_kind = |kind| {
+    let first_detector = |kind| {
         let detects = |entry: &&Entry| entry.about.kind == kind && entry.detects.contains(&bug);
         INVARIANTS.iter().find(detects).map(|entry| entry.about.id)
     };
-    let outcome = of_kind(InvariantKind::Outcome);
+    let outcome = first_detector(InvariantKind::Outcome);
     let outcome = outcome.unwrap_or_else(|| unreachable!("{}: no invariant is named for it", bug.id()));
-    (outcome, of_kind(InvariantKind::Mechanism))
+    (outcome, first_detector(InvariantKind::Mechanism))
 }
 
 #[cfg(test)]
@@ -251,7 +257,7 @@ mod tests {
                 "{}",
                 entry.about.id
             );
-            assert_eq!(by_id(entry.about.id).map(|found| found.about.states), Some(entry.about.states));
+            assert_eq!(by_id(entry.about.id).map(|entry| entry.about.states), Some(entry.about.states));
         }
     }
 
@@ -269,12 +275,12 @@ mod tests {
     #[test]
     fn every_bug_is_detected_by_one_outcome_invariant_and_at_most_one_mechanism_invariant() {
         for bug in [groundhog_engine::store::bugs::ALL, groundhog_engine::streams::bugs::ALL].concat() {
-            let detect = |kind: InvariantKind| {
+            let count_detectors = |kind: InvariantKind| {
                 let of_kind = INVARIANTS.iter().filter(|entry| entry.about.kind == kind);
                 of_kind.filter(|entry| entry.detects.contains(&bug)).count()
             };
-            let outcome = detect(InvariantKind::Outcome);
-            let mechanism = detect(InvariantKind::Mechanism);
+            let outcome = count_detectors(InvariantKind::Outcome);
+            let mechanism = count_detectors(InvariantKind::Mechanism);
             assert!(outcome == 1 && mechanism <= 1, "{}: {outcome}, {mechanism}", bug.id());
         }
     }

@@ -1,5 +1,7 @@
 //! `streams/chunks`: a chunked message is dispatched at most once and exactly as it was sent, and incomplete
 //! messages stay within their limits.
+//!
+//! A transaction is *exposed* once it is signed and leaves its sender.
 
 use super::prelude::*;
 use crate::protections::streams::ChunksPlan;
@@ -7,7 +9,9 @@ use crate::protections::streams::ChunksPlan;
 /// Checks each dispatch, and the usage of reassembly after each chunk.
 #[derive(Default)]
 pub struct Chunks {
-    exposed: FxHashMap<MessageId, DigestKey>,
+    /// The digest with which each message was first sent.
+    sent_digests: FxHashMap<MessageId, DigestKey>,
+    /// The boot and time of the latest dispatch of each message at each node.
     dispatched: FxHashMap<(MessageId, NodeId), (Life, SimTime)>,
 }
 
@@ -20,11 +24,15 @@ fn exceeded_limit(node: NodeId, cost_bytes: u64, pending: u32, plan: &Plan) -> O
         ));
     }
     // The limit on incomplete messages applies per peer.
-    let linked = plan.links.iter().filter(|link| [link.a, link.b].contains(&node)).count();
-    let peers = if plan.ring.is_some() { plan.nodes.len() - 1 } else { linked } as u64;
-    let most = u64::from(pending_messages) * peers;
-    let saw = || format!("{node} holds {pending} incomplete messages; the limit for its peers is {most}");
-    (u64::from(pending) > most).then(saw)
+    let links_of_node = plan.links.iter().filter(|link| [link.a, link.b].contains(&node)).count();
+    let peers = if plan.ring.is_some() { plan.nodes.len() - 1 } else { links_of_node } as u64;
+    let max_pending = u64::from(pending_messages) * peers;
+    if u64::from(pending) > max_pending {
+        return Some(format!(
+            "{node} holds {pending} incomplete messages; the limit for its peers is {max_pending}"
+        ));
+    }
+    None
 }
 
 impl Monitor for Chunks {
@@ -34,10 +42,10 @@ impl Monitor for Chunks {
         plan.config.links.chunks.is_some()
     }
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match *event {
             Event::Seen(Observed::Exposed { message, transaction, .. }) => {
-                self.exposed.entry(message).or_insert_with(|| DigestKey::of(&transaction.digest));
+                self.sent_digests.entry(message).or_insert_with(|| DigestKey::of(&transaction.digest));
             }
             Event::Seen(Observed::Dispatched {
                 message: Some(message),
@@ -47,31 +55,34 @@ impl Monitor for Chunks {
                 verdict,
                 ..
             }) => {
-                found.checked();
+                findings.checked();
                 let digest = DigestKey::of(&transaction.digest);
-                let at = now.at;
+                let time = now.at;
                 // With link-local windows, a message may be dispatched once per connection.
-                let may_come_again = now.plan.config.links.namespace.is_some();
+                let has_link_local_windows = now.plan.config.links.namespace.is_some();
                 // Repeats from custody, after a restart or after expiry are left to `streams/at-most-once`,
                 // which knows when they are legal.
-                let is_excused = may_come_again
+                let is_excused = has_link_local_windows
                     || verdict == VerdictKind::Redelivered
                     || now.lifespans.is_past(node, spent(&transaction));
-                if let Some((earlier_life, before)) = self.dispatched.insert((message, node), (life, at))
-                    && found.checked_if(earlier_life == life && !is_excused)
+                let previous_dispatch = self.dispatched.insert((message, node), (life, time));
+                if let Some((earlier_life, earlier_time)) = previous_dispatch
+                    && findings.checked_if(earlier_life == life && !is_excused)
                 {
-                    let saw = format!("{node} dispatched message {message} twice (t={before}, t={at})");
-                    found.violation(node, saw);
-                } else if self.exposed.get(&message).is_some_and(|exposed| *exposed != digest) {
+                    let description =
+                        format!("{node} dispatched message {message} twice (t={earlier_time}, t={time})");
+                    findings.violation(node, description);
+                } else if self.sent_digests.get(&message).is_some_and(|sent| *sent != digest) {
                     let name = now.names.transaction(&transaction);
-                    found.violation(node, format!("{node} dispatched {name}, but it is not what was sent"));
+                    findings
+                        .violation(node, format!("{node} dispatched {name}, but it is not what was sent"));
                 }
             }
             Event::Seen(Observed::Link {
                 node, event: LinkEvent::Chunk { cost_bytes, pending, .. }, ..
             }) => {
-                found.checked();
-                found.violation(node, exceeded_limit(node, cost_bytes, pending, &now.plan));
+                findings.checked();
+                findings.violation(node, exceeded_limit(node, cost_bytes, pending, &now.plan));
             }
             _ => {}
         }
@@ -83,16 +94,25 @@ mod tests {
     use super::*;
     use crate::plan::LinkPlan;
     use crate::protections::streams::Config;
-    use crate::protections::streams::invariants::fake::{Ledger, message, transaction};
+    use crate::protections::streams::invariants::fake::{
+        Ledger, OTHER_SENDER, RECEIVER, SENDER, message, transaction,
+    };
     use crate::units::Life;
-    use groundhog_engine::streams::window::VerdictKind;
 
-    /// A link between node `a` and node 3.
-    fn link(a: u16) -> LinkPlan {
+    const MAX_COST_BYTES: u64 = 5_000;
+
+    /// Two messages for each of the receiver's two peers.
+    const MAX_PENDING_MESSAGES: u32 = 4;
+
+    const SENT_DIGEST_TAG: u8 = 7;
+    const OTHER_DIGEST_TAG: u8 = 8;
+
+    /// A link between `peer` and the receiver.
+    fn link(peer: u16) -> LinkPlan {
         LinkPlan {
             number: 0,
-            a: NodeId(a),
-            b: NodeId(3),
+            a: NodeId(peer),
+            b: NodeId(RECEIVER),
             latency_us: 0,
             jitter_us: 0,
             bandwidth_bytes_per_s: 0,
@@ -108,64 +128,56 @@ mod tests {
         let chunks = Some(ChunksPlan {
             chunk_bytes: 1_024,
             pending_messages: 2,
-            cost_bytes: 5_000,
-            peer_cost_bytes: 5_000,
+            cost_bytes: MAX_COST_BYTES,
+            peer_cost_bytes: MAX_COST_BYTES,
             tombstones: 1,
         });
         plan.config.change(|config: &mut Config| config.links.chunks = chunks);
-        plan.links = [1, 2].map(link).into();
+        plan.links = [SENDER, OTHER_SENDER].map(link).into();
         Ledger::checking(Chunks::ID, plan)
     }
 
-    /// Sends a message with digest tag 7, dispatches it once with each of `digests`, and counts the
-    /// violations.
-    fn dispatched(digests: &[u8]) -> usize {
+    /// Sends a message, dispatches it once with each of `digest_tags`, and counts the violations.
+    fn violations_after_dispatches(digest_tags: &[u8]) -> usize {
         let mut ledger = ledger();
-        let node = NodeId(3);
-        let life = Life(0);
-        let verdict = VerdictKind::First;
-        let sent = transaction(1, 3, 41, 7);
+        let sequence = 41;
         ledger.event(&Event::Seen(Observed::Exposed {
             message: message(0),
-            node: NodeId(1),
-            life,
-            transaction: sent,
+            node: NodeId(SENDER),
+            life: Life(0),
+            transaction: transaction(SENDER, RECEIVER, sequence, SENT_DIGEST_TAG),
         }));
-        for digest in digests {
-            let transaction = &transaction(1, 3, 41, *digest);
-            let message = Some(message(0));
-            let intended_ns = 0;
-            let sent_ns = 0;
-            ledger.event(&Event::Seen(Observed::Dispatched {
-                message,
-                node,
-                life,
-                transaction: *transaction,
-                verdict,
-                intended_ns,
-                sent_ns,
-            }));
+        for digest_tag in digest_tags {
+            ledger.message_dispatched(message(0), &transaction(SENDER, RECEIVER, sequence, *digest_tag));
         }
         ledger.finish().len()
     }
 
     #[test]
     fn a_message_is_dispatched_unchanged_and_at_most_once() {
-        assert_eq!((dispatched(&[]), dispatched(&[7]), dispatched(&[7, 7]), dispatched(&[8])), (0, 0, 1, 1));
+        assert_eq!(violations_after_dispatches(&[]), 0);
+        assert_eq!(violations_after_dispatches(&[SENT_DIGEST_TAG]), 0);
+        assert_eq!(violations_after_dispatches(&[SENT_DIGEST_TAG, SENT_DIGEST_TAG]), 1);
+        assert_eq!(violations_after_dispatches(&[OTHER_DIGEST_TAG]), 1);
     }
 
     #[test]
     fn incomplete_messages_must_stay_within_their_limits() {
         let violations = |cost_bytes, pending| {
             let mut ledger = ledger();
-            let message = None;
-            let outcome = "waits";
-            let expired = 0;
-            let overflowed = 0;
-            let event = LinkEvent::Chunk { message, outcome, cost_bytes, pending, expired, overflowed };
-            ledger.event(&Event::Seen(Observed::Link { node: NodeId(3), life: Life(0), event }));
+            let event = LinkEvent::Chunk {
+                message: None,
+                outcome: "waits",
+                cost_bytes,
+                pending,
+                expired: 0,
+                overflowed: 0,
+            };
+            ledger.event(&Event::Seen(Observed::Link { node: NodeId(RECEIVER), life: Life(0), event }));
             ledger.finish().len()
         };
-        assert_eq!((violations(5_000, 4), violations(5_001, 4), violations(5_000, 5)), (0, 1, 1));
+        assert_eq!(violations(MAX_COST_BYTES, MAX_PENDING_MESSAGES), 0);
+        assert_eq!(violations(MAX_COST_BYTES + 1, MAX_PENDING_MESSAGES), 1);
+        assert_eq!(violations(MAX_COST_BYTES, MAX_PENDING_MESSAGES + 1), 1);
     }
 }

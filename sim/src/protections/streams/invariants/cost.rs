@@ -1,4 +1,10 @@
 //! `commit/cost`: a node does only the disk work that its batches need, and does it without delay.
+//!
+//! When a batch closes, the monitor computes the disk operations that its records need. Each operation that
+//! completes is deducted from this allowance.
+//!
+//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail. A
+//! batch *gathers* changes until it *closes*, and is then *in flight* until it is durable or fails.
 
 use super::budget_refusals::BudgetRefusals;
 use super::prelude::*;
@@ -6,6 +12,7 @@ use crate::plan::DiskOperation;
 use crate::protections::streams::model::specified::{BATCH_LIMIT, CONCURRENT_FILES, MAX_RECORD_BYTES};
 use groundhog_engine::streams::events::{CustodyChange, Decision};
 
+/// The engine's reason for refusing a call because the gathering batch is full.
 const OVERLOADED: &str = "overloaded";
 
 /// The disk operations that the latest batch may still use.
@@ -23,7 +30,7 @@ struct Allowance {
 #[derive(Default)]
 struct Gathering {
     /// When it got its first record.
-    since: Option<SimTime>,
+    first_record_at: Option<SimTime>,
     records: FxHashSet<RecordName>,
     /// Includes transitions that wait only for the batch in flight.
     transitions: u32,
@@ -34,31 +41,38 @@ struct Gathering {
 pub struct NodeCost {
     is_ready: bool,
     /// After a disk error, cleaning up and repairing markers may create, rename and remove more files.
-    has_met_error: bool,
+    had_disk_error: bool,
     /// Whether each record that this incarnation has written or removed exists now.
-    exists: FxHashMap<RecordName, bool>,
+    record_exists: FxHashMap<RecordName, bool>,
     gathering: Gathering,
-    /// The records of the batch in flight and of failed batches. After a failure, the next batch may write them again.
+    /// The records of the batch in flight and of failed batches. After a failure, the next batch may write
+    /// them again.
     unsettled: FxHashSet<RecordName>,
     allowance: Allowance,
     /// Whether the batch in flight has flushed the directory, which is all that its results wait for.
     is_flushed: bool,
+    /// One more than the highest number of a completed disk operation.
     next_operation: u64,
     /// The operations below this number are those that the latest batch must start together.
     concurrent_until: u64,
-    last_answer: SimTime,
+    /// When the latest disk operation completed.
+    last_disk_answer_at: SimTime,
+    /// Whether a batch may have reached its limit, which justifies refusals as overloaded.
     was_full: bool,
-    refusals: BudgetRefusals,
+    budget_refusals: BudgetRefusals,
 }
 
+/// Checks the disk operations and the timing of each node's batches.
 pub type Cost = PerNode<NodeCost>;
 
 impl NodeCost {
+    /// Adds a changed record to the gathering batch.
     fn stage(&mut self, record: RecordName, at: SimTime) {
-        self.gathering.since.get_or_insert(at);
+        self.gathering.first_record_at.get_or_insert(at);
         self.gathering.records.insert(record);
     }
 
+    /// Tracks the gathering batch, and checks that only a call that changes something writes a record.
     fn check_engine(&mut self, event: &EngineEvent, at: SimTime) -> Result<(), String> {
         match *event {
             EngineEvent::Retired { record, .. } => self.stage(record, at),
@@ -83,8 +97,9 @@ impl NodeCost {
         Ok(())
     }
 
-    /// Checks the records and timing of a batch that has closed, and computes its allowance.
-    fn check_closed(
+    /// Checks the records and timing of a batch that has closed, and computes its allowance. `records` has
+    /// the length of each new value, or `None` for a removal.
+    fn check_closed_batch(
         &mut self,
         node: NodeId,
         records: &[(RecordName, Option<u32>)],
@@ -92,20 +107,21 @@ impl NodeCost {
         now: &Now<'_>,
     ) -> Result<(), String> {
         let mut gathering = std::mem::take(&mut self.gathering);
-        let mut unchanged = None;
+        let mut unchanged_record = None;
         let mut allowance = Allowance { directory_flushes: 1, ..Allowance::default() };
         for &(record, bytes) in records {
             if !gathering.records.remove(&record) && !self.unsettled.contains(&record) {
-                unchanged = Some(record);
+                unchanged_record = Some(record);
             }
             let was_restored =
                 || now.store(node).is_some_and(|store| store.open.restored.contains_key(&record));
-            let existed = self.exists.insert(record, bytes.is_some()).unwrap_or_else(was_restored);
+            let existed = self.record_exists.insert(record, bytes.is_some()).unwrap_or_else(was_restored);
             if bytes.is_some() {
                 // A new record also gets a marker.
                 allowance.creates += if existed { 1 } else { 2 };
                 allowance.writes += 1;
             } else {
+                // The record and its marker.
                 allowance.removes += 2;
             }
         }
@@ -115,18 +131,18 @@ impl NodeCost {
         self.allowance = allowance;
         self.unsettled.extend(records.iter().map(|(record, _)| *record));
 
-        if let Some(record) = unchanged {
+        if let Some(record) = unchanged_record {
             return Err(format!("wrote {}, which no call had changed", now.record_title(node, record)));
         }
-        if let Some(bytes) =
-            records.iter().filter_map(|(_, bytes)| *bytes).find(|bytes| *bytes > MAX_RECORD_BYTES)
-        {
+        let mut value_lengths = records.iter().filter_map(|(_, bytes)| *bytes);
+        if let Some(bytes) = value_lengths.find(|bytes| *bytes > MAX_RECORD_BYTES) {
             return Err(format!("wrote a record of {bytes} bytes, but the limit is {MAX_RECORD_BYTES}"));
         }
         if transitions > BATCH_LIMIT {
             return Err(format!("put {transitions} calls into one batch, but the limit is {BATCH_LIMIT}"));
         }
-        match gathering.since.map(|since| since.max(self.last_answer)) {
+        // The batch should have started as soon as it had a record and the disk was free.
+        match gathering.first_record_at.map(|first_record_at| first_record_at.max(self.last_disk_answer_at)) {
             Some(due) if due < now.at => {
                 Err(format!("left its disk idle from {due} while a batch was waiting"))
             }
@@ -134,8 +150,10 @@ impl NodeCost {
         }
     }
 
+    /// Deducts a completed disk operation from the allowance.
     fn check_operation(&mut self, number: u64, operation: DiskOperation) -> Result<(), String> {
-        if number < self.concurrent_until && operation != DiskOperation::Create && !self.has_met_error {
+        // Operations are numbered as they start, so concurrent writes begin with an unbroken run of creates.
+        if number < self.concurrent_until && operation != DiskOperation::Create && !self.had_disk_error {
             return Err("did not start the files of a batch concurrently".to_owned());
         }
         if self.is_flushed {
@@ -143,7 +161,7 @@ impl NodeCost {
         }
         let allowance = &mut self.allowance;
         let remaining = match operation {
-            DiskOperation::Create | DiskOperation::Rename | DiskOperation::Remove if self.has_met_error => {
+            DiskOperation::Create | DiskOperation::Rename | DiskOperation::Remove if self.had_disk_error => {
                 return Ok(());
             }
             DiskOperation::Create => &mut allowance.creates,
@@ -152,6 +170,7 @@ impl NodeCost {
             DiskOperation::Rename => &mut allowance.renames,
             DiskOperation::Remove => &mut allowance.removes,
             DiskOperation::FlushDirectory => &mut allowance.directory_flushes,
+            // A running node has no allowance for anything else, such as reads.
             _ => &mut 0,
         };
         let excess = || format!("did one more {} operation than its latest batch needs", operation.id());
@@ -159,25 +178,27 @@ impl NodeCost {
         Ok(())
     }
 
+    /// Applies one event. An error describes a violation, as the rest of a sentence that starts with the
+    /// node's name.
     fn check(
         &mut self,
         node: NodeId,
         event: &Event<'_>,
         now: &Now<'_>,
-        found: &mut Found,
+        findings: &mut Found,
     ) -> Result<(), String> {
         match *event {
             Event::World(World::Booted { .. }) => *self = Self::default(),
             Event::World(World::Ready { .. }) => self.is_ready = true,
             Event::World(World::DiskAnswered { number, operation, error, .. }) => {
                 self.next_operation = self.next_operation.max(number + 1);
-                self.last_answer = now.at;
-                self.has_met_error |= error.is_some();
+                self.last_disk_answer_at = now.at;
+                self.had_disk_error |= error.is_some();
                 if self.is_ready {
                     if error.is_some() {
-                        self.refusals.disk_failed();
+                        self.budget_refusals.disk_failed();
                     }
-                    found.checked();
+                    findings.checked();
                     self.check_operation(number, operation)?;
                     self.is_flushed = operation == DiskOperation::FlushDirectory && error.is_none();
                 }
@@ -185,16 +206,16 @@ impl NodeCost {
             Event::Engine { event: Report::Own(event), .. } => self.check_engine(&event, now.at)?,
             Event::Engine { event: Report::Commit(event), .. } => match event {
                 CommitEvent::BatchClosed { records, transitions, .. } => {
-                    found.checked();
-                    self.refusals.batch_closed(records);
-                    self.check_closed(node, records, transitions, now)?;
+                    findings.checked();
+                    self.budget_refusals.batch_closed(records);
+                    self.check_closed_batch(node, records, transitions, now)?;
                 }
                 CommitEvent::BatchDurable { .. } => {
                     self.unsettled.clear();
-                    if std::mem::take(&mut self.is_flushed) && self.last_answer < now.at {
+                    if std::mem::take(&mut self.is_flushed) && self.last_disk_answer_at < now.at {
                         return Err(format!(
                             "delayed the results of a batch that was durable at {}",
-                            self.last_answer
+                            self.last_disk_answer_at
                         ));
                     }
                 }
@@ -202,8 +223,8 @@ impl NodeCost {
                     self.gathering = Gathering::default();
                     self.is_flushed = false;
                     // The failed batch did not create or remove these records after all.
-                    self.exists.extend(self.unsettled.iter().map(|record| (*record, false)));
-                    self.refusals.batch_failed(node, now)?;
+                    self.record_exists.extend(self.unsettled.iter().map(|record| (*record, false)));
+                    self.budget_refusals.batch_failed(node, now)?;
                 }
                 _ => {}
             },
@@ -211,7 +232,7 @@ impl NodeCost {
                 Observed::Answered { answer: Answer::Refused(OVERLOADED), .. }
                 | Observed::ReserveAnswered { refusal: Some(OVERLOADED), .. },
             ) => {
-                found.checked();
+                findings.checked();
                 if !self.was_full {
                     return Err(format!(
                         "refused a call as overloaded before a batch had {BATCH_LIMIT} entries"
@@ -240,17 +261,16 @@ impl Monitor for Cost {
         Commit { BatchClosed BatchDurable BatchFailed }
     );
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
-        let (Event::World(
-            World::Booted { node, .. } | World::Ready { node, .. } | World::DiskAnswered { node, .. },
-        )
-        | Event::Seen(Observed::Answered { node, .. } | Observed::ReserveAnswered { node, .. })
-        | Event::Engine { node, .. }) = *event
-        else {
-            return;
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
+        let node = match *event {
+            Event::World(World::Booted { node, .. } | World::Ready { node, .. }) => node,
+            Event::World(World::DiskAnswered { node, .. }) => node,
+            Event::Seen(Observed::Answered { node, .. } | Observed::ReserveAnswered { node, .. }) => node,
+            Event::Engine { node, .. } => node,
+            _ => return,
         };
-        if let Err(mistake) = self.at(node).check(node, event, now, found) {
-            found.violation(node, format!("{node} {mistake}"));
+        if let Err(mistake) = self.at(node).check(node, event, now, findings) {
+            findings.violation(node, format!("{node} {mistake}"));
         }
     }
 }
@@ -259,22 +279,24 @@ impl Monitor for Cost {
 mod tests {
     use super::*;
     use crate::protections::streams::invariants::fake::{
-        COPY, Ledger, admission, receiver_record, transaction,
+        Ledger, RECEIVER, RETRANSMITTED, SENDER, first_admission, first_transaction, receiver_record,
     };
     use DiskOperation::{Create, Flush, FlushDirectory, Read, Rename, Write};
 
-    /// The violations of one batch with a new record, which starts after `delay_us`.
-    fn batch(delay_us: u64, operations: &[DiskOperation]) -> Vec<String> {
-        let node = NodeId(3);
+    /// The violations of one batch with a new record, which starts after `delay_us` and performs
+    /// `operations`.
+    fn violations_of_batch(delay_us: u64, operations: &[DiskOperation]) -> Vec<String> {
+        let node = NodeId(RECEIVER);
         let life = Life(0);
         let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
         ledger.event(&Event::World(World::Ready { node, life }));
-        ledger.engine(3, admission(0, 5, 1, 1));
+        ledger.engine(RECEIVER, first_admission());
         ledger.stop_time();
         ledger.wait_us(delay_us);
-        let records = &[(receiver_record(1, 3), Some(100))];
+        let value_bytes = 100;
+        let records = &[(receiver_record(SENDER, RECEIVER), Some(value_bytes))];
         ledger.engine(
-            3,
+            RECEIVER,
             Report::Commit(CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records }),
         );
         for (number, &operation) in (0..).zip(operations) {
@@ -282,7 +304,7 @@ mod tests {
                 World::DiskAnswered { node, life, number, operation, bytes: 0, error: None, injected: false };
             ledger.event(&Event::World(answer));
             if operation == FlushDirectory {
-                ledger.durable(3, 1);
+                ledger.batch_durable(RECEIVER, BatchNumber(1));
             }
         }
         ledger.finish()
@@ -290,23 +312,25 @@ mod tests {
 
     #[test]
     fn a_batch_may_not_use_more_operations_than_it_needs() {
+        // The last create is that of the marker.
         let needed = [Create, Write, Flush, Rename, FlushDirectory, Create];
-        assert_eq!(batch(0, &needed), Vec::<String>::new());
+        assert_eq!(violations_of_batch(0, &needed), Vec::<String>::new());
         for extra in [Create, Write, Flush, Rename, FlushDirectory, Read] {
-            let violations = batch(0, &[&needed[..], &[extra]].concat());
+            let violations = violations_of_batch(0, &[&needed[..], &[extra]].concat());
             assert!(violations.len() == 1 && violations[0].contains("did one more"), "{violations:?}");
         }
     }
 
     #[test]
     fn a_batch_may_not_wait_while_the_disk_is_idle() {
-        assert!(batch(1, &[])[0].contains("left its disk idle"));
+        let delay_us = 1;
+        assert!(violations_of_batch(delay_us, &[])[0].contains("left its disk idle"));
     }
 
     #[test]
     fn only_a_full_batch_justifies_an_overloaded_refusal() {
         let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
-        ledger.answered(3, &transaction(1, 3, 0, 1), COPY, Answer::Refused(OVERLOADED));
+        ledger.answered(RECEIVER, &first_transaction(), RETRANSMITTED, Answer::Refused(OVERLOADED));
         assert_eq!(ledger.finish(), ["node 3 refused a call as overloaded before a batch had 65536 entries"]);
     }
 }

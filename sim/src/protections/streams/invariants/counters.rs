@@ -6,11 +6,15 @@
 //! have only a lower bound.
 //!
 //! The counters cannot be read if the node crashes while a transition holds its lock.
+//!
+//! A *take* is the call with which the application removes mail from custody.
+//!
+//! `now.transaction()` is a dense index for the current event's transaction.
 
 use super::available::{CAPACITY, SPENT, UNAVAILABLE};
 use super::prelude::*;
 use super::stall_ends::CUSTODY_FULL;
-use groundhog_engine::streams::Counters as Counted;
+use groundhog_engine::streams::Counters as EngineCounters;
 
 /// The engine's reason for a reservation whose sequences would wrap.
 pub(super) const EXHAUSTED: &str = "sequence-exhausted";
@@ -20,6 +24,26 @@ pub(super) const NOT_IN_CUSTODY: &str = "not-in-custody";
 
 /// The engine's reason for a call whose batch failed.
 const FAILED: &str = "persistence";
+
+/// The allowed excess of a counter that has only a lower bound.
+const UNBOUNDED: u64 = u64::MAX;
+
+/// One counter, and the range in which it must be.
+struct Comparison {
+    name: &'static str,
+    /// Only the quota's counters are kept per class.
+    class: Option<Class>,
+    counted: u64,
+    /// The number of such results that were returned.
+    returned: u64,
+    allowed_excess: u64,
+}
+
+impl Comparison {
+    const fn is_mismatch(&self) -> bool {
+        self.counted < self.returned || self.counted > self.returned.saturating_add(self.allowed_excess)
+    }
+}
 
 /// The results that one incarnation has returned.
 #[derive(Default)]
@@ -37,13 +61,13 @@ pub struct Node {
 }
 
 impl Node {
-    fn count_result(&mut self, result: &'static str, lane: Option<Class>) {
-        *self.returned.entry((result, lane)).or_default() += 1;
+    fn count_result(&mut self, result: &'static str, class: Option<Class>) {
+        *self.returned.entry((result, class)).or_default() += 1;
     }
 
     /// Counts the result of a take. `NotTaken` also occurs without a take, for example for invalid mail, and
     /// is then ignored.
-    fn mail(&mut self, mail: TransactionNumber, step: MailStep) {
+    fn count_mail_step(&mut self, mail: TransactionNumber, step: MailStep) {
         if step == MailStep::Taking {
             self.taking = Some(mail);
         }
@@ -62,48 +86,60 @@ impl Node {
     }
 
     /// Describes the first wrong counter, as the rest of a sentence that starts with the node's name.
-    fn first_mismatch(&self, counted: &Counted) -> Option<String> {
+    fn first_mismatch(&self, counted: &EngineCounters) -> Option<String> {
         let pending = self.arrived - self.answered;
-        let untaken = self.taking.is_some().into();
-        let returned = |result, lane| self.returned.get(&(result, lane)).copied().unwrap_or(0);
-        let others = |result| returned(result, None);
+        let pending_takes = u64::from(self.taking.is_some());
+        let returned = |result, class| self.returned.get(&(result, class)).copied().unwrap_or(0);
+        // The results of reservations and takes, and failed batches.
+        let other_results = |result| returned(result, None);
         let admissions =
-            |result| Class::ALL.into_iter().map(|lane| returned(result, Some(lane))).sum::<u64>();
-        let unavailable = admissions(UNAVAILABLE) + others(UNAVAILABLE);
-        let Counted { stream_capacity_exceeded: refused, custody, quota, .. } = counted;
+            |result| Class::ALL.into_iter().map(|class| returned(result, Some(class))).sum::<u64>();
+        let unavailable = admissions(UNAVAILABLE) + other_results(UNAVAILABLE);
+        let EngineCounters { stream_capacity_exceeded: refused, custody, quota, .. } = counted;
         // Each row has a counter's name, its value, the number of returned results, and the allowed excess.
         let rows = [
             ("replay", counted.replay, admissions("replay"), pending),
             ("fork", counted.fork, admissions("fork"), pending),
             ("stale", counted.stale, admissions("stale"), pending),
             ("spent", counted.spent, admissions(SPENT), pending),
-            ("unavailable-stream", counted.unavailable_stream, unavailable, u64::MAX),
+            ("unavailable-stream", counted.unavailable_stream, unavailable, UNBOUNDED),
             ("stream-capacity-exceeded", refused.of_receivers(), admissions(CAPACITY), pending),
-            ("sender-table-full", refused.sender_table, others(CAPACITY), u64::MAX),
-            ("sequence-exhausted", counted.sequence_exhausted, others(EXHAUSTED), u64::MAX),
+            ("sender-table-full", refused.sender_table, other_results(CAPACITY), UNBOUNDED),
+            ("sequence-exhausted", counted.sequence_exhausted, other_results(EXHAUSTED), UNBOUNDED),
             ("redelivered", custody.redelivered, admissions("redelivered"), pending),
             ("relay-custody-full", custody.refused_full, admissions(CUSTODY_FULL), pending),
-            ("taken", custody.taken, others("taken"), untaken),
-            ("not-in-custody", custody.not_in_custody, others(NOT_IN_CUSTODY), untaken),
-            ("persistence-failure", counted.persistence_failure, others(FAILED).min(1), u64::MAX),
+            ("taken", custody.taken, other_results("taken"), pending_takes),
+            ("not-in-custody", custody.not_in_custody, other_results(NOT_IN_CUSTODY), pending_takes),
+            // One failed batch can fail many calls, so they prove only one failure.
+            ("persistence-failure", counted.persistence_failure, other_results(FAILED).min(1), UNBOUNDED),
         ];
-        let rows = rows.map(|(name, counted, returned, excess)| ((name, None), counted, returned, excess));
-        let of_quota = [
+        let mut comparisons = rows.into_iter().map(|(name, counted, returned, allowed_excess)| Comparison {
+            name,
+            class: None,
+            counted,
+            returned,
+            allowed_excess,
+        });
+        let quota_counters = [
             ("message-rate-exhausted", quota.message_rate_exhausted),
             ("byte-rate-exhausted", quota.byte_rate_exhausted),
             ("quota-table-capacity-exhausted", quota.table_capacity_exhausted),
             ("quota-clock-regressed", quota.arithmetic_failure),
         ];
-        let of_quota = of_quota.into_iter().flat_map(|(name, lanes)| {
-            let of_lane =
-                move |(lane, count)| ((name, Some(lane)), count, returned(name, Some(lane)), pending);
-            Class::ALL.into_iter().zip(lanes).map(of_lane)
+        let mut quota_comparisons = quota_counters.into_iter().flat_map(|(name, counts_by_class)| {
+            Class::ALL.into_iter().zip(counts_by_class).map(move |(class, counted)| Comparison {
+                name,
+                class: Some(class),
+                counted,
+                returned: returned(name, Some(class)),
+                allowed_excess: pending,
+            })
         });
-        let mut rows = rows.into_iter().chain(of_quota);
-        let ((name, lane), counted, returned, _) = rows.find(|(_, counted, returned, excess)| {
-            counted < returned || *counted > returned.saturating_add(*excess)
-        })?;
-        let name = lane.map_or_else(|| name.to_owned(), |lane| format!("{name} of {lane}"));
+        let mismatch = comparisons
+            .find(Comparison::is_mismatch)
+            .or_else(|| quota_comparisons.find(Comparison::is_mismatch));
+        let Comparison { name, class, counted, returned, .. } = mismatch?;
+        let name = class.map_or_else(|| name.to_owned(), |class| format!("{name} of {class}"));
         Some(format!(
             "counts {counted} for {name}, but returned {returned} such results, and at most {pending} admissions have no result yet"
         ))
@@ -114,16 +150,17 @@ impl Node {
 pub type Counters = PerNode<Node>;
 
 impl Counters {
-    fn check_node(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
+    fn check_node(&mut self, node: NodeId, now: &Now<'_>, findings: &mut Found) {
         let state = self.at(node);
-        let counted = now.view.asked(node).and_then(|counted| counted.downcast::<Counted>().ok());
-        found.checked_if(counted.is_some() && !state.is_reported);
+        // `asked` returns the state that the node publishes, which is its counters.
+        let counted = now.view.asked(node).and_then(|published| published.downcast::<EngineCounters>().ok());
+        findings.checked_if(counted.is_some() && !state.is_reported);
         if !state.is_reported
             && let Some(counted) = counted
             && let Some(mismatch) = state.first_mismatch(&counted)
         {
             state.is_reported = true;
-            found.violation(node, format!("{node} {mismatch}"));
+            findings.violation(node, format!("{node} {mismatch}"));
         }
     }
 }
@@ -131,19 +168,19 @@ impl Counters {
 impl Monitor for Counters {
     reads!(World { Booted Died Quiesced } Seen { Arrived Answered ReserveAnswered Mail });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
             Event::World(World::Booted { node, .. }) => *self.at(*node) = Node::default(),
-            Event::World(World::Died { node, .. }) => self.check_node(*node, now, found),
-            Event::World(World::Quiesced) => self.end(now, found),
+            Event::World(World::Died { node, .. }) => self.check_node(*node, now, findings),
+            Event::World(World::Quiesced) => self.end(now, findings),
             Event::Seen(Observed::Arrived { node, .. }) => self.at(*node).arrived += 1,
             Event::Seen(Observed::Answered { node, transaction, answer, .. }) => {
                 let state = self.at(*node);
-                let lane = Some(transaction.stream.class);
+                let class = Some(transaction.stream.class);
                 state.answered += 1;
                 match answer {
-                    Answer::Verdict(verdict) => state.count_result(verdict.id(), lane),
-                    Answer::Refused(reason) => state.count_result(reason, lane),
+                    Answer::Verdict(verdict) => state.count_result(verdict.id(), class),
+                    Answer::Refused(reason) => state.count_result(reason, class),
                     Answer::FailedBatch => state.count_result(FAILED, None),
                     Answer::Unscheduled => {}
                 }
@@ -151,13 +188,17 @@ impl Monitor for Counters {
             Event::Seen(Observed::ReserveAnswered { node, refusal: Some(refusal), .. }) => {
                 self.at(*node).count_result(refusal, None);
             }
-            Event::Seen(Observed::Mail { node, step, .. }) => self.at(*node).mail(now.transaction(), *step),
+            Event::Seen(Observed::Mail { node, step, .. }) => {
+                self.at(*node).count_mail_step(now.transaction(), *step)
+            }
             _ => {}
         }
     }
 
-    fn end(&mut self, now: &Now<'_>, found: &mut Found) {
-        self.numbers().for_each(|node| self.check_node(node, now, found));
+    fn end(&mut self, now: &Now<'_>, findings: &mut Found) {
+        for node in self.numbers() {
+            self.check_node(node, now, findings);
+        }
     }
 }
 

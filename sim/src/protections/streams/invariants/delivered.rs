@@ -5,6 +5,11 @@
 //! be lost for a cause that is not a fault: a link that always loses some frames, a cancelled request, a
 //! typed refusal or, on a relayed route, a window that other transactions of its stream have advanced.
 //! `is_permitted` has the full list.
+//!
+//! The event `Quiesced` marks the end of all faults, and `Intended` the moment at which the workload asks a
+//! node to send a message.
+//!
+//! A *second runtime* is another node that runs with the same account and a copy of the disk.
 
 use super::excuses;
 use super::prelude::*;
@@ -27,8 +32,9 @@ const SETTLING_NS: u64 = 10_000_000;
 /// A message that must be dispatched.
 struct DueMessage {
     message: MessageId,
+    /// Its origin, destination and class.
     ends: StreamEndpoints,
-    intended: SimTime,
+    sent_at: SimTime,
     relay: Option<NodeId>,
 }
 
@@ -36,36 +42,38 @@ struct DueMessage {
 #[derive(Default)]
 pub struct Delivered {
     /// The time from which messages must be dispatched, shortly after all faults have ended.
-    settled: Option<SimTime>,
+    settled_at: Option<SimTime>,
     due: Vec<DueMessage>,
     /// Messages that failed while their node's store was at its byte budget.
     over_budget: BTreeSet<MessageId>,
-    /// Nodes with a disk error that has not failed a batch yet. The batch's other operations can take any time.
-    failing: BTreeSet<NodeId>,
+    /// Nodes with a disk error that has not failed a batch yet. The batch's other operations can take any
+    /// time.
+    failing_nodes: BTreeSet<NodeId>,
     /// The latest disk error of each node, or the failure that it caused.
-    undone_at: BTreeMap<NodeId, SimTime>,
-    /// For each message that failed with a batch, `undone_at` of its node at that time.
-    failed: BTreeMap<MessageId, SimTime>,
-    /// Messages that a window refused because a fault had made their sender reuse the sequence, with that deviation.
-    reused: BTreeMap<MessageId, &'static str>,
+    rolled_back_at: BTreeMap<NodeId, SimTime>,
+    /// For each message that failed with a batch, `rolled_back_at` of its node at that time.
+    failed_messages: BTreeMap<MessageId, SimTime>,
+    /// Messages that a window refused because a fault had made their sender reuse the sequence, with that
+    /// deviation.
+    reused_sequences: BTreeMap<MessageId, &'static str>,
     /// When and why each message last failed verification or reassembly.
-    rejected: BTreeMap<MessageId, (SimTime, &'static str)>,
+    rejections: BTreeMap<MessageId, (SimTime, &'static str)>,
 }
 
 impl Delivered {
-    /// Follows each disk error that is not the engine's own doing to the one batch failure that it explains.
-    fn follow_disk_errors(&mut self, event: &Event<'_>, now: &Now<'_>) {
+    /// Links each disk error that the engine did not cause itself to the one batch failure that it explains.
+    fn track_disk_errors(&mut self, event: &Event<'_>, now: &Now<'_>) {
         let at = now.at;
         let (node, message) = match *event {
             Event::World(World::DiskAnswered { node, error: Some(error), injected, .. })
                 if injected || error == DiskErrorKind::NoSpace || now.is_store_removed(node, now.view) =>
             {
-                self.failing.insert(node);
-                self.undone_at.insert(node, at);
+                self.failing_nodes.insert(node);
+                self.rolled_back_at.insert(node, at);
                 return;
             }
             Event::World(World::Booted { node, .. }) => {
-                self.failing.remove(&node);
+                self.failing_nodes.remove(&node);
                 return;
             }
             Event::World(World::NotSent { node, message, cause: LossCause::FAILED_BATCH }) => {
@@ -76,42 +84,44 @@ impl Delivered {
             }
             _ => return,
         };
-        if self.failing.remove(&node) {
-            self.undone_at.insert(node, at);
+        if self.failing_nodes.remove(&node) {
+            self.rolled_back_at.insert(node, at);
         }
-        if let (Some(message), Some(undone_at)) = (message, self.undone_at.get(&node)) {
-            self.failed.insert(message, *undone_at);
+        if let (Some(message), Some(rolled_back_at)) = (message, self.rolled_back_at.get(&node)) {
+            self.failed_messages.insert(message, *rolled_back_at);
         }
     }
 
-    /// Whether the message was already in flight when a batch that a fault had doomed was undone.
+    /// Whether the message was already in flight when a batch that a fault had made fail was rolled back.
     fn joined_failing_batch(&self, due: &DueMessage) -> bool {
-        self.failed.get(&due.message).is_some_and(|undone_at| due.intended <= *undone_at)
+        self.failed_messages.get(&due.message).is_some_and(|rolled_back_at| due.sent_at <= *rolled_back_at)
     }
 
-    /// Whether the specification requires the rejection that the message met before its admission.
-    fn is_rightly_rejected(&self, due: &DueMessage, now: &Now<'_>, found: &mut Found) -> bool {
+    /// Whether the specification requires the rejection that the message met before its admission. If only
+    /// clock skew explains it, this counts a deviation.
+    fn is_rightly_rejected(&self, due: &DueMessage, now: &Now<'_>, findings: &mut Found) -> bool {
         let plan = &now.plan;
-        let Some(&(at, reason)) = self.rejected.get(&due.message) else { return false };
+        let Some(&(rejected_at, reason)) = self.rejections.get(&due.message) else { return false };
         let (from, to, _) = due.ends;
-        // On a ring, any member may sign and verify a hop.
         // A second runtime signs with the delegation of the node that it copies.
-        let named = [Some(from), Some(plan.accounts().of(from)), Some(to), due.relay];
-        let is_on_path = |node: &NodeId| plan.ring.is_some() || named.contains(&Some(*node));
+        let route_nodes = [Some(from), Some(plan.accounts().of(from)), Some(to), due.relay];
+        // On a ring, any member may sign and verify a hop.
+        let is_on_path = |node: &NodeId| plan.ring.is_some() || route_nodes.contains(&Some(*node));
         let path: Vec<NodeId> = plan.nodes.iter().map(|node| node.id).filter(is_on_path).collect();
+        let rejected_ms = rejected_at.as_us().div_ceil(1_000);
         // How far clocks must differ for the rejection to be right.
-        let at_ms = at.as_us().div_ceil(1_000);
         let margin_ms = match reason {
             "too-many-messages" | "peer-full" | "reassembly-full" => {
                 return plan.config.links.chunks.is_some();
             }
             "expired" => {
-                (due.intended.as_us() / 1_000 + plan.config.transaction_lifetime_ms).saturating_sub(at_ms)
+                let expiry_ms = due.sent_at.as_us() / 1_000 + plan.config.transaction_lifetime_ms;
+                expiry_ms.saturating_sub(rejected_ms)
             }
             "delegation-expired" => {
                 let signers = path.iter().filter(|node| **node != to);
-                let ends_ms = signers.map(|signer| delegation_end_ms(*signer, due.intended, plan));
-                ends_ms.min().unwrap_or(u64::MAX).saturating_sub(at_ms)
+                let expiries_ms = signers.map(|signer| delegation_end_ms(*signer, due.sent_at, plan));
+                expiries_ms.min().unwrap_or(u64::MAX).saturating_sub(rejected_ms)
             }
             "from-the-future" | "delegation-not-yet" => CLOCK_TOLERANCE_MS,
             _ => return false,
@@ -120,24 +130,37 @@ impl Delivered {
             return true;
         }
         let is_of_delegation = matches!(reason, "delegation-expired" | "delegation-not-yet");
-        let mut behind_ms = 0;
-        let mut ahead_ms = 0;
-        for node in path {
-            // A delegation carries the error that its signer's clock had when it was issued.
-            let since = match last_rotation(node, due.intended, plan) {
-                Some(rotation) if is_of_delegation => rotation,
-                _ => due.intended,
-            };
-            let span = now.view.clock_span(node, since, at);
-            behind_ms = span.behind_ms.max(behind_ms);
-            ahead_ms = span.ahead_ms.max(ahead_ms);
+        let is_explained_by_skew =
+            max_skew_ms(&path, due.sent_at, rejected_at, is_of_delegation, now) >= margin_ms;
+        if is_explained_by_skew {
+            findings.tolerated(EXPIRED_BY_CLOCK);
         }
-        let skew_ms = behind_ms.saturating_add(ahead_ms);
-        if skew_ms >= margin_ms {
-            found.tolerated(EXPIRED_BY_CLOCK);
-        }
-        skew_ms >= margin_ms
+        is_explained_by_skew
     }
+}
+
+/// The most by which two clocks on `path` can have differed between the sending and the rejection of a
+/// message.
+fn max_skew_ms(
+    path: &[NodeId],
+    sent_at: SimTime,
+    rejected_at: SimTime,
+    is_of_delegation: bool,
+    now: &Now<'_>,
+) -> u64 {
+    let mut behind_ms = 0;
+    let mut ahead_ms = 0;
+    for &node in path {
+        // A delegation carries the error that its signer's clock had when it was issued.
+        let since = match last_rotation(node, sent_at, &now.plan) {
+            Some(rotation) if is_of_delegation => rotation,
+            _ => sent_at,
+        };
+        let span = now.view.clock_span(node, since, rejected_at);
+        behind_ms = span.behind_ms.max(behind_ms);
+        ahead_ms = span.ahead_ms.max(ahead_ms);
+    }
+    behind_ms.saturating_add(ahead_ms)
 }
 
 /// When `signer` last issued a delegation before `at`, if it has done so during the run.
@@ -153,6 +176,7 @@ fn delegation_end_ms(signer: NodeId, at: SimTime, plan: &Plan) -> u64 {
     let lifetime_ms = plan.config.delegation_lifetime_ms;
     match last_rotation(signer, at, plan) {
         Some(rotation) => rotation.as_us() / 1_000 + lifetime_ms,
+        // The first delegation was issued before the run began.
         None => lifetime_ms.saturating_sub(SET_UP_BEFORE_MS),
     }
 }
@@ -163,12 +187,14 @@ fn is_permitted(due: &DueMessage, cause: LossCause, plan: &Plan) -> bool {
     let is_end = |node: NodeId| [from, to].contains(&node);
     match cause {
         LossCause::CALLER_GONE | LossCause::REFUSED | LossCause::LANE_FULL => true,
+        // A handler's bounded mailbox drops messages when it is full.
         LossCause::DROP_AFTER_ADMISSION => plan.config.links.mailbox_messages > 0,
         LossCause::LINK_LOSS => {
             let mut links = plan.links.iter().filter(|link| is_end(link.a) || is_end(link.b));
             let on_ring = plan.ring.as_ref().is_some_and(|ring| ring.links.loss_per_mille > 0);
             on_ring || links.any(|link| link.loss_per_mille > 0)
         }
+        // A relayed route does not keep a stream in order, so its window may move past a message.
         LossCause::VERDICT => plan.actions.iter().any(|action| match &action.act {
             Act::Send(burst) => (action.node, burst.to, burst.class) == due.ends && burst.is_relayed(),
             _ => false,
@@ -176,8 +202,8 @@ fn is_permitted(due: &DueMessage, cause: LossCause, plan: &Plan) -> bool {
         // Greedy routing visits each member at most once, so a budget of one hop per other member is always
         // enough.
         LossCause::HOP_BUDGET => {
-            let enough = plan.nodes.len() - 1;
-            plan.ring.as_ref().is_some_and(|ring| usize::from(ring.hop_budget) < enough)
+            let enough_hops = plan.nodes.len() - 1;
+            plan.ring.as_ref().is_some_and(|ring| usize::from(ring.hop_budget) < enough_hops)
         }
         // A member whose slots are all taken cannot connect to its successors.
         LossCause::NO_ROUTE => {
@@ -190,32 +216,33 @@ fn is_permitted(due: &DueMessage, cause: LossCause, plan: &Plan) -> bool {
 impl Monitor for Delivered {
     reads!(World { Quiesced Intended Booted DiskAnswered NotSent } Seen { Unverified Answered ReserveAnswered });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
-        self.follow_disk_errors(event, now);
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
+        self.track_disk_errors(event, now);
         match event {
             Event::World(World::Quiesced) => {
                 // On a ring, also wait until every member has refreshed its view.
-                let passes_ns = now.plan.ring.as_ref().map_or(0, |ring| 2 * ring.maintenance_ms * 1_000_000);
-                self.settled = Some(now.at.plus_ns(SETTLING_NS.max(passes_ns)));
+                let view_refresh_ns =
+                    now.plan.ring.as_ref().map_or(0, |ring| 2 * ring.maintenance_ms * 1_000_000);
+                self.settled_at = Some(now.at.plus_ns(SETTLING_NS.max(view_refresh_ns)));
             }
             Event::World(World::Intended { message, node, to, lane })
-                if self.settled.is_some_and(|settled| settled <= now.at) =>
+                if self.settled_at.is_some_and(|settled_at| settled_at <= now.at) =>
             {
                 let relay = now.burst(*message).and_then(|(_, burst)| burst.via);
-                if [Some(*node), Some(*to), relay].into_iter().flatten().all(|node| now.ready.contains(&node))
-                {
+                let mut path = [Some(*node), Some(*to), relay].into_iter().flatten();
+                if path.all(|node| now.ready.contains(&node)) {
                     let message = *message;
                     let ends = (*node, *to, (*lane).into());
-                    self.due.push(DueMessage { message, ends, intended: now.at, relay });
+                    self.due.push(DueMessage { message, ends, sent_at: now.at, relay });
                 } else {
-                    found.skipped();
+                    findings.skipped();
                 }
             }
-            Event::World(World::Intended { .. }) if self.settled.is_some() => found.skipped(),
+            Event::World(World::Intended { .. }) if self.settled_at.is_some() => findings.skipped(),
             Event::Seen(Observed::Unverified { message: Some(message), reason, .. })
-                if self.settled.is_some() =>
+                if self.settled_at.is_some() =>
             {
-                self.rejected.insert(*message, (now.at, reason));
+                self.rejections.insert(*message, (now.at, reason));
             }
             Event::Seen(Observed::Answered {
                 message: Some(message),
@@ -224,7 +251,7 @@ impl Monitor for Delivered {
                 ..
             })
             | Event::Seen(Observed::ReserveAnswered { message, node, refusal: Some(_), .. })
-                if self.settled.is_some() && now.budget.may_exceed(*node, now.view) =>
+                if self.settled_at.is_some() && now.budget.may_exceed(*node, now.view) =>
             {
                 self.over_budget.insert(*message);
             }
@@ -233,31 +260,37 @@ impl Monitor for Delivered {
                 transaction,
                 answer: Answer::Verdict(verdict),
                 ..
-            }) if self.settled.is_some() && !verdict.dispatches() => {
-                if let (_, Some(deviation)) = excuses::reused_sequence(transaction, Life(0), now) {
-                    self.reused.insert(*message, deviation);
+            }) if self.settled_at.is_some() && !verdict.dispatches() => {
+                let since_first_boot = Life(0);
+                let (_, excuse) = excuses::reused_sequence(transaction, since_first_boot, now);
+                if let Some(deviation) = excuse {
+                    self.reused_sequences.insert(*message, deviation);
                 }
             }
             _ => {}
         }
     }
 
-    fn end(&mut self, now: &Now<'_>, found: &mut Found) {
+    fn end(&mut self, now: &Now<'_>, findings: &mut Found) {
         for due in std::mem::take(&mut self.due) {
-            let ending = now.fates.ending(due.message);
-            let has_met_fault = ending == DeliveryStatus::Lost(LossCause::FAILED_BATCH)
+            let status = now.fates.ending(due.message);
+            let is_lost_to_fault = status == DeliveryStatus::Lost(LossCause::FAILED_BATCH)
                 && (self.over_budget.contains(&due.message) || self.joined_failing_batch(&due));
-            if !found.checked_if(!has_met_fault) {
+            if !findings.checked_if(!is_lost_to_fault) {
                 continue;
             }
-            let lost_by = match ending {
+            let cause_id = match status {
                 DeliveryStatus::NotIntended | DeliveryStatus::Dispatched => continue,
                 DeliveryStatus::Held => STILL_HELD,
-                DeliveryStatus::Lost(LossCause::UNVERIFIED) if self.is_rightly_rejected(&due, now, found) => {
+                DeliveryStatus::Lost(LossCause::UNVERIFIED)
+                    if self.is_rightly_rejected(&due, now, findings) =>
+                {
                     continue;
                 }
-                DeliveryStatus::Lost(LossCause::VERDICT) if self.reused.contains_key(&due.message) => {
-                    found.tolerated(self.reused[&due.message]);
+                DeliveryStatus::Lost(LossCause::VERDICT)
+                    if self.reused_sequences.contains_key(&due.message) =>
+                {
+                    findings.tolerated(self.reused_sequences[&due.message]);
                     continue;
                 }
                 DeliveryStatus::Lost(cause) if is_permitted(&due, cause, &now.plan) => continue,
@@ -265,8 +298,9 @@ impl Monitor for Delivered {
                 DeliveryStatus::Unexplained => "no known cause",
             };
             let DueMessage { message, ends: (from, to, class), .. } = due;
-            let saw = "was not dispatched, though it was due after all faults had ended";
-            found.violation(to, format!("{class} message {message} from {from} to {to} {saw}: {lost_by}"));
+            let detail = "was not dispatched, though it was due after all faults had ended";
+            findings
+                .violation(to, format!("{class} message {message} from {from} to {to} {detail}: {cause_id}"));
         }
     }
 }
@@ -276,73 +310,70 @@ mod tests {
     use super::*;
     use crate::protections::streams::Config;
     use crate::protections::streams::event::Observed;
-    use crate::protections::streams::invariants::fake::{Ledger, message, plan_of_a_burst, transaction};
-    use groundhog_engine::streams::window::VerdictKind;
+    use crate::protections::streams::invariants::fake::{
+        Ledger, RECEIVER, SENDER, first_transaction, message, plan_of_a_burst,
+    };
 
-    fn after_quiescence(ending: impl FnOnce(&mut Ledger)) -> Vec<String> {
-        violations_with_plan(plan_of_a_burst(1, 3, 3), ending)
+    const MESSAGES: u32 = 3;
+
+    fn after_quiescence(decide_fate: impl FnOnce(&mut Ledger)) -> Vec<String> {
+        violations_with_plan(plan_of_a_burst(SENDER, RECEIVER, MESSAGES), decide_fate)
     }
 
-    fn violations_with_plan(plan: crate::plan::Plan, ending: impl FnOnce(&mut Ledger)) -> Vec<String> {
+    /// Sends message 0 before the faults end, message 2 just after, and message 1 after the settling time.
+    /// Only message 1 is due, and `decide_fate` records what becomes of it.
+    fn violations_with_plan(plan: crate::plan::Plan, decide_fate: impl FnOnce(&mut Ledger)) -> Vec<String> {
         let mut ledger = Ledger::checking(Delivered::ID, plan);
-        ledger.restarted(1);
-        ledger.restarted(3);
-        let node = NodeId(1);
-        let to = NodeId(3);
+        ledger.restarted(SENDER);
+        ledger.restarted(RECEIVER);
+        let node = NodeId(SENDER);
+        let to = NodeId(RECEIVER);
         let class = Class::Application;
         ledger.event(&Event::World(World::Intended { message: message(0), node, to, lane: class.into() }));
         ledger.event(&Event::World(World::Quiesced));
         ledger.event(&Event::World(World::Intended { message: message(2), node, to, lane: class.into() }));
         ledger.wait_us(SETTLING_NS / 1_000);
         ledger.event(&Event::World(World::Intended { message: message(1), node, to, lane: class.into() }));
-        ending(&mut ledger);
+        decide_fate(&mut ledger);
         ledger.finish()
     }
 
     #[test]
     fn a_message_sent_after_faults_is_dispatched_or_lost_for_a_permitted_cause() {
-        let sent = transaction(1, 3, 0, 1);
-        let dispatched = |ledger: &mut Ledger| {
-            let message = Some(message(1));
-            let node = NodeId(3);
-            let life = ledger.life(3);
-            let verdict = VerdictKind::First;
-            ledger.event(&Event::Seen(Observed::Dispatched {
-                message,
-                node,
-                life,
-                transaction: sent,
-                verdict,
-                intended_ns: 0,
-                sent_ns: 0,
-            }));
-        };
+        let dispatched = |ledger: &mut Ledger| ledger.message_dispatched(message(1), &first_transaction());
         assert_eq!(after_quiescence(dispatched), Vec::<String>::new());
         let not_sent = |cause| {
             move |ledger: &mut Ledger| {
-                ledger.event(&Event::World(World::NotSent { message: message(1), node: NodeId(1), cause }));
+                ledger.event(&Event::World(World::NotSent {
+                    message: message(1),
+                    node: NodeId(SENDER),
+                    cause,
+                }));
             }
         };
         assert_eq!(after_quiescence(not_sent(LossCause::CALLER_GONE)), Vec::<String>::new());
         assert_eq!(after_quiescence(not_sent(LossCause::FAILED_BATCH)).len(), 1);
         assert_eq!(after_quiescence(not_sent(LossCause::UNVERIFIED)).len(), 1);
-        let saw = after_quiescence(|_| ());
-        assert_eq!(saw.len(), 1, "messages sent before or just after quiescence are not checked");
-        assert!(saw[0].starts_with("application message 0#1 from node 1 to node 3 was not"), "{saw:?}");
+        let descriptions = after_quiescence(|_| ());
+        assert_eq!(descriptions.len(), 1, "messages sent before or just after quiescence are not checked");
+        assert!(
+            descriptions[0].starts_with("application message 0#1 from node 1 to node 3 was not"),
+            "{descriptions:?}"
+        );
     }
 
     #[test]
     fn a_disk_error_explains_only_the_first_failure_after_it() {
-        for (was_undone, expected_violations) in [(false, 0), (true, 1)] {
-            let mut ledger = Ledger::checking(Delivered::ID, plan_of_a_burst(1, 3, 3));
-            ledger.restarted(1);
-            ledger.restarted(3);
-            let node = NodeId(1);
-            let fails =
+        for (had_earlier_failure, expected_violations) in [(false, 0), (true, 1)] {
+            let mut ledger = Ledger::checking(Delivered::ID, plan_of_a_burst(SENDER, RECEIVER, MESSAGES));
+            ledger.restarted(SENDER);
+            ledger.restarted(RECEIVER);
+            let node = NodeId(SENDER);
+            let batch_failure =
                 |number| World::NotSent { message: message(number), node, cause: LossCause::FAILED_BATCH };
             ledger.event(&Event::World(World::DiskAnswered {
                 node,
-                life: ledger.life(1),
+                life: ledger.life(SENDER),
                 number: 9,
                 operation: crate::plan::DiskOperation::Flush,
                 bytes: 0,
@@ -350,31 +381,43 @@ mod tests {
                 injected: true,
             }));
             ledger.event(&Event::World(World::Quiesced));
-            if was_undone {
-                ledger.event(&Event::World(fails(0)));
+            // If the error has already failed the batch of message 0, it cannot explain message 1 too.
+            if had_earlier_failure {
+                ledger.event(&Event::World(batch_failure(0)));
             }
             ledger.wait_us(SETTLING_NS / 1_000);
             let lane = Class::Application.into();
-            ledger.event(&Event::World(World::Intended { message: message(1), node, to: NodeId(3), lane }));
-            ledger.event(&Event::World(fails(1)));
+            ledger.event(&Event::World(World::Intended {
+                message: message(1),
+                node,
+                to: NodeId(RECEIVER),
+                lane,
+            }));
+            ledger.event(&Event::World(batch_failure(1)));
             assert_eq!(ledger.finish().len(), expected_violations);
         }
     }
 
     #[test]
     fn a_delegation_may_expire_while_its_message_is_in_flight() {
+        // The message is rejected about 10 ms into the run. The delegation expires after 5 ms or 900 ms.
         for (lifetime_ms, reason, expected_violations) in [
             (SET_UP_BEFORE_MS + 5, "delegation-expired", 0),
             (SET_UP_BEFORE_MS + 900, "delegation-expired", 1),
             (SET_UP_BEFORE_MS + 5, "expired", 1),
             (SET_UP_BEFORE_MS + 5, "bad-signature", 1),
         ] {
-            let mut plan = plan_of_a_burst(1, 3, 3);
+            let mut plan = plan_of_a_burst(SENDER, RECEIVER, MESSAGES);
             plan.config.change(|config: &mut Config| config.delegation_lifetime_ms = lifetime_ms);
             let unverified = |ledger: &mut Ledger| {
                 let message = Some(message(1));
-                let life = ledger.life(3);
-                ledger.event(&Event::Seen(Observed::Unverified { message, node: NodeId(3), life, reason }));
+                let life = ledger.life(RECEIVER);
+                ledger.event(&Event::Seen(Observed::Unverified {
+                    message,
+                    node: NodeId(RECEIVER),
+                    life,
+                    reason,
+                }));
             };
             assert_eq!(violations_with_plan(plan, unverified).len(), expected_violations, "{lifetime_ms}");
         }

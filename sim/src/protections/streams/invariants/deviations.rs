@@ -1,12 +1,20 @@
-//! The deviations that the invariants of streams tolerate. [`super::excuses`] decides when a fault excuses a violation.
+//! The deviations that the invariants of streams tolerate. [`super::excuses`] decides when a fault excuses a
+//! violation.
+//!
+//! A tolerated deviation is an event that would violate an invariant, but is outside the guarantee. Reports
+//! count it under its id, and `explain` prints its text.
+//!
+//! A *second runtime* is another node that runs with the same account and a copy of the disk.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::deviations::*;
 
 use crate::invariants::Deviation;
 
-/// Sequences were signed twice, or transactions dispatched twice, because of a second runtime or a restored backup.
+/// Sequences were signed twice, or transactions dispatched twice, because of a second runtime or a restored
+/// backup.
 pub const TWO_ALLOCATORS: &str = "forks-by-two-allocators";
+// The table below explains these ids.
 pub(super) const ROLLED_BACK: &str = "rolled-back-by-lying-flush";
 pub(super) const DAMAGED_RECORD: &str = "damaged-record";
 pub(super) const UNREADABLE_RECORD: &str = "unreadable-record";
@@ -35,12 +43,16 @@ pub enum DeviationCause {
     StoreRemoved,
 }
 
+/// Builds `DEVIATIONS`. An entry has the form `ID, under Cause, "explanation", from "invariant" ...;`. The
+/// `under` part is optional, and `from` lists the invariants that tolerate the deviation.
 macro_rules! deviations {
-    ($($id:expr, $(under $licence:ident,)? $means:literal, from $($invariant:literal)+;)*) => {
-        /// Every tolerated deviation, with the kind of effect on a file that leads to it, if there is a single one.
+    ($($id:expr, $(under $cause:ident,)? $means:literal, from $($invariant:literal)+;)*) => {
+        /// Every tolerated deviation, with the kind of effect on a file that leads to it, if there is a
+        /// single one.
         pub const DEVIATIONS: &[(Option<DeviationCause>, Deviation)] = &[$(
             (
-                [$(Some(DeviationCause::$licence),)? None][0],
+                // The cause if the entry has one, and otherwise `None`.
+                [$(Some(DeviationCause::$cause),)? None][0],
                 Deviation { id: $id, means: $means, invariants: &[$($invariant),+] },
             ),
         )*];

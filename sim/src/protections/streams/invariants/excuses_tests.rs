@@ -1,20 +1,18 @@
 //! Tests of which faults excuse which violations.
 //!
-//! Each test feeds a scripted history to one invariant. An excused violation is counted as a tolerated deviation instead,
-//! such as `TWO_ALLOCATORS` for a restored backup or a second running copy of the sender. A transaction is *exposed* once it
-//! has been signed and has left its sender.
+//! Each test feeds a scripted history to one invariant. An excused violation is counted as a tolerated
+//! deviation instead, such as `TWO_ALLOCATORS` for a restored backup or a second running copy of the sender.
+//! A transaction is *exposed* once it has been signed and has left its sender.
 
 use super::*;
 use crate::plan::Death;
 use crate::protections::streams::invariants::available::{Available, CAPACITY, UNAVAILABLE};
 use crate::protections::streams::invariants::fake::{
-    COPY as RETRANSMITTED, Image, Ledger, receiver_record, reservation, sender_record, transaction,
+    Image, Ledger, OTHER_SENDER, RECEIVER, RETRANSMITTED, Reservation, SENDER, receiver_record,
+    sender_record, transaction,
 };
 use EffectCause::{Backup, FlippedBit, LyingFlush, Operator, PowerFailure};
 
-const SENDER: u16 = 1;
-const OTHER_SENDER: u16 = 2;
-const RECEIVER: u16 = 3;
 const OTHER_RECEIVER: u16 = 4;
 
 /// Tags for two different transactions with the same sequence.
@@ -22,7 +20,7 @@ const DIGEST: u8 = 1;
 const OTHER_DIGEST: u8 = 2;
 
 /// The number of violations, and the ids of the deviations.
-fn result(ledger: Ledger) -> (usize, Vec<&'static str>) {
+fn violations_and_deviations(ledger: Ledger) -> (usize, Vec<&'static str>) {
     let (violations, deviations) = ledger.finish_with_deviations();
     (violations.len(), deviations.into_keys().collect())
 }
@@ -31,12 +29,12 @@ fn result(ledger: Ledger) -> (usize, Vec<&'static str>) {
 fn window(origin: u16, sequences: &[u8]) -> Image {
     let generation = 1;
     let entries = sequences.iter().map(|&sequence| (u64::from(sequence), sequence)).collect();
-    Image::Window(generation, (origin, RECEIVER), entries)
+    Image::Window { generation, ends: (origin, RECEIVER), sequences_and_tags: entries }
 }
 
 /// The sender's record of a lease that covers the sequences up to `end`.
 fn lease(generation: u64, end: u64) -> Image {
-    Image::Lease(generation, (SENDER, RECEIVER), end)
+    Image::Lease { generation, ends: (SENDER, RECEIVER), lease_end: end }
 }
 
 /// A transaction to the receiver whose digest tag is its sequence.
@@ -72,6 +70,7 @@ fn a_second_dispatch_is_excused_only_if_the_first_was_in_a_lost_version() {
         (Backup, older(), (0, vec![TWO_ALLOCATORS])),
         (Operator, Image::Absent, (0, vec![CLEARED_RECEIVER])),
         (PowerFailure, older(), (1, vec![])),
+        // The remaining version still refuses sequence 2, or is damaged and must block the stream.
         (LyingFlush, window(SENDER, &[2]), (1, vec![])),
         (LyingFlush, Image::Torn, (1, vec![])),
         (FlippedBit, Image::Torn, (1, vec![])),
@@ -79,7 +78,7 @@ fn a_second_dispatch_is_excused_only_if_the_first_was_in_a_lost_version() {
         let mut ledger = after_first_dispatch();
         ledger.apply_fault(RECEIVER, receiver_record(SENDER, RECEIVER), cause, after_fault.clone());
         dispatch_after_restart(&mut ledger);
-        assert_eq!(result(ledger), expected, "{cause:?} {after_fault:?}");
+        assert_eq!(violations_and_deviations(ledger), expected, "{cause:?} {after_fault:?}");
     }
 }
 
@@ -89,7 +88,7 @@ fn the_loss_of_another_record_excuses_nothing() {
     ledger.apply_fault(RECEIVER, receiver_record(SENDER, RECEIVER), PowerFailure, Image::Absent);
     ledger.apply_fault(RECEIVER, receiver_record(OTHER_SENDER, RECEIVER), LyingFlush, Image::Absent);
     dispatch_after_restart(&mut ledger);
-    assert_eq!(result(ledger), (1, vec![]));
+    assert_eq!(violations_and_deviations(ledger), (1, vec![]));
 }
 
 #[test]
@@ -97,13 +96,13 @@ fn a_loss_excuses_one_more_dispatch_and_only_after_a_restart() {
     let mut ledger = after_first_dispatch();
     ledger.apply_fault(RECEIVER, receiver_record(SENDER, RECEIVER), Operator, Image::Absent);
     ledger.dispatched(RECEIVER, &original(SENDER, 2));
-    assert_eq!(result(ledger), (1, vec![]));
+    assert_eq!(violations_and_deviations(ledger), (1, vec![]));
 
     let mut ledger = after_first_dispatch();
     ledger.apply_fault(RECEIVER, receiver_record(SENDER, RECEIVER), Operator, Image::Absent);
     dispatch_after_restart(&mut ledger);
     dispatch_after_restart(&mut ledger);
-    assert_eq!(result(ledger), (1, vec![CLEARED_RECEIVER]));
+    assert_eq!(violations_and_deviations(ledger), (1, vec![CLEARED_RECEIVER]));
 }
 
 #[test]
@@ -113,7 +112,7 @@ fn clearing_a_damaged_record_excuses_what_it_held_before_the_damage() {
     ledger.restarted(RECEIVER);
     ledger.apply_fault(RECEIVER, receiver_record(SENDER, RECEIVER), Operator, Image::Absent);
     dispatch_after_restart(&mut ledger);
-    assert_eq!(result(ledger), (0, vec![CLEARED_RECEIVER]));
+    assert_eq!(violations_and_deviations(ledger), (0, vec![CLEARED_RECEIVER]));
 }
 
 #[test]
@@ -146,30 +145,38 @@ fn a_stream_may_be_unavailable_only_if_its_record_was_damaged_before_the_restart
         let sent = original(origin, 2);
         ledger.arrived(RECEIVER, &sent, RETRANSMITTED);
         ledger.answered(RECEIVER, &sent, RETRANSMITTED, Answer::Refused(reason));
-        assert_eq!(result(ledger), expected, "{cause:?} {restarts} {origin} {reason}");
+        assert_eq!(violations_and_deviations(ledger), expected, "{cause:?} {restarts} {origin} {reason}");
     }
 }
 
 #[test]
 fn a_lost_lease_excuses_only_the_sequences_that_it_covered() {
-    for (sequence, violations) in [(63, 0), (64, 1)] {
+    // The lost lease covered the sequences up to 63.
+    for (sequence, expected_violations) in [(63, 0), (64, 1)] {
         let mut ledger = Ledger::checking("streams/lease", Ledger::plan());
         ledger.view.set_durable(SENDER, sender_record(SENDER, RECEIVER), lease(1, 63));
         for reserved in 0..=sequence {
-            let transition = reserved;
-            let lease_end = reserved.max(63);
-            let staged_in_batch = None;
-            ledger.engine(SENDER, reservation(transition, reserved, lease_end, staged_in_batch));
+            ledger.engine(
+                SENDER,
+                Reservation {
+                    transition: reserved,
+                    sequence: reserved,
+                    lease_end: reserved.max(63),
+                    written_in_batch: None,
+                }
+                .report(),
+            );
         }
         ledger.apply_fault(SENDER, sender_record(SENDER, RECEIVER), Operator, Image::Absent);
         ledger.exposed(SENDER, &with_digest(sequence, 4));
-        assert_eq!(ledger.finish().len(), violations, "{sequence}");
+        assert_eq!(ledger.finish().len(), expected_violations, "{sequence}");
     }
 }
 
 #[test]
 fn a_removed_record_excuses_the_refusals_that_it_justified_until_the_restart() {
-    for (sequence, restarts, violations) in [(7, false, 0), (7, true, 1), (8, false, 1)] {
+    // The removed record held only sequence 7.
+    for (sequence, restarts, expected_violations) in [(7, false, 0), (7, true, 1), (8, false, 1)] {
         let mut ledger = Ledger::checking("streams/refusal-true", Ledger::plan());
         ledger.view.set_durable(RECEIVER, receiver_record(SENDER, RECEIVER), window(SENDER, &[7]));
         ledger.apply_fault(RECEIVER, receiver_record(SENDER, RECEIVER), Operator, Image::Absent);
@@ -177,12 +184,13 @@ fn a_removed_record_excuses_the_refusals_that_it_justified_until_the_restart() {
             ledger.restarted(RECEIVER);
         }
         ledger.admitted(RECEIVER, &with_digest(sequence, 7), RETRANSMITTED, VerdictKind::Replay);
-        assert_eq!(ledger.finish().len(), violations, "{sequence} {restarts}");
+        assert_eq!(ledger.finish().len(), expected_violations, "{sequence} {restarts}");
     }
 }
 
 #[test]
 fn a_sequence_may_be_signed_again_only_after_its_lease_was_lost_and_the_sender_restarted() {
+    // Sequence 64 is signed twice. A lease that still covers it leaves no excuse.
     for (cause, after_fault, restarts, expected) in [
         (Operator, Image::Absent, true, (0, vec![CLEARED_SENDER])),
         (LyingFlush, lease(1, 63), true, (0, vec![ROLLED_BACK])),
@@ -198,7 +206,7 @@ fn a_sequence_may_be_signed_again_only_after_its_lease_was_lost_and_the_sender_r
             ledger.restarted(SENDER);
         }
         ledger.exposed(SENDER, &with_digest(64, OTHER_DIGEST));
-        assert_eq!(result(ledger), expected, "{cause:?} {after_fault:?} {restarts}");
+        assert_eq!(violations_and_deviations(ledger), expected, "{cause:?} {after_fault:?} {restarts}");
     }
 }
 
@@ -214,19 +222,19 @@ fn a_second_runtime_excuses_only_the_streams_in_which_it_has_signed() {
         ledger.exposed(signer, &transaction(SENDER, destination, 9, 9));
         ledger.exposed(SENDER, &with_digest(5, DIGEST));
         ledger.exposed(SENDER, &with_digest(5, OTHER_DIGEST));
-        assert_eq!(result(ledger), expected, "{signer} {destination}");
+        assert_eq!(violations_and_deviations(ledger), expected, "{signer} {destination}");
     }
 }
 
 #[test]
 fn a_record_may_lack_what_an_unavoidable_fault_destroyed() {
-    for (cause, violations) in [(LyingFlush, 0), (PowerFailure, 1)] {
+    for (cause, expected_violations) in [(LyingFlush, 0), (PowerFailure, 1)] {
         let mut ledger = Ledger::checking("streams/old-or-new", Ledger::plan());
         ledger.view.set_durable(RECEIVER, receiver_record(SENDER, RECEIVER), window(SENDER, &[1, 2]));
         ledger.admitted(RECEIVER, &original(SENDER, 1), RETRANSMITTED, VerdictKind::First);
         ledger.admitted(RECEIVER, &original(SENDER, 2), RETRANSMITTED, VerdictKind::Advance);
         ledger.apply_fault(RECEIVER, receiver_record(SENDER, RECEIVER), cause, window(SENDER, &[1]));
         ledger.crashed(RECEIVER, Death::Power);
-        assert_eq!(ledger.finish().len(), violations, "{cause:?}");
+        assert_eq!(ledger.finish().len(), expected_violations, "{cause:?}");
     }
 }

@@ -7,6 +7,10 @@
 //! Two cases are skipped. A stream that the plan sends over several routes has no single lane to keep it in
 //! order. A transaction may also be stale because another party delivered a much later one first, since the
 //! window must follow every authentic transaction, whoever delivers it.
+//!
+//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
+//!
+//! `now.record()` and `now.transaction()` are dense indices for the current event's record and transaction.
 
 use super::excuses;
 use super::prelude::*;
@@ -20,7 +24,7 @@ pub struct Honest {
     /// The highest sequence of a stream whose first arrival at its destination was not the honest one.
     highest_out_of_lane: DenseMap<RecordNumber, Option<u64>>,
     /// The streams that the plan sends over more than one route.
-    multi_route: BTreeSet<StreamEndpoints>,
+    multi_route_streams: BTreeSet<StreamEndpoints>,
 }
 
 impl Monitor for Honest {
@@ -32,48 +36,50 @@ impl Monitor for Honest {
         for action in &plan.actions {
             let Act::Send(burst) = &action.act else { continue };
             let stream = (accounts.of(action.node), accounts.of(burst.to), burst.class);
-            if *routes.entry(stream).or_insert(burst.via) != burst.via {
-                self.multi_route.insert(stream);
+            let first_relay = *routes.entry(stream).or_insert(burst.via);
+            if first_relay != burst.via {
+                self.multi_route_streams.insert(stream);
             }
         }
         true
     }
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
             Event::Seen(Observed::Arrived { transaction, passage, .. }) => {
-                let first = self.first_was_honest.at(now.transaction());
-                if first.is_none() && !passage.honest {
-                    let ahead = self.highest_out_of_lane.at(now.record());
-                    *ahead = (*ahead).max(Some(transaction.sequence.0));
+                let first_was_honest = self.first_was_honest.at(now.transaction());
+                if first_was_honest.is_none() && !passage.honest {
+                    let highest = self.highest_out_of_lane.at(now.record());
+                    *highest = (*highest).max(Some(transaction.sequence.0));
                 }
-                first.get_or_insert(passage.honest);
+                first_was_honest.get_or_insert(passage.honest);
             }
             Event::Seen(Observed::Answered { node, transaction, passage, answer, .. }) if passage.honest => {
                 let Answer::Verdict(verdict) = answer else { return };
                 if verdict.dispatches() {
-                    return found.checked();
+                    return findings.checked();
                 }
                 // At most one arrival of a transaction is honest, so this answer belongs to the first arrival
                 // if and only if that one was honest.
                 let is_first = *self.first_was_honest.at(now.transaction()) == Some(true);
                 let ends = now.names.ends(&transaction.stream);
-                let is_multi_route = ends.is_some_and(|ends| self.multi_route.contains(&ends));
+                let is_multi_route = ends.is_some_and(|ends| self.multi_route_streams.contains(&ends));
                 // Another party may have moved the window past this transaction.
-                let ahead = self.highest_out_of_lane.at(now.record());
-                let behind = ahead.and_then(|ahead| ahead.checked_sub(transaction.sequence.0));
-                let is_overtaken =
-                    *verdict == VerdictKind::Stale && behind.is_some_and(|behind| behind >= WINDOW_SLOTS);
-                if is_first && found.checked_if(!is_multi_route && !is_overtaken) {
+                let highest = *self.highest_out_of_lane.at(now.record());
+                let distance = highest.and_then(|highest| highest.checked_sub(transaction.sequence.0));
+                let is_below_window = distance.is_some_and(|distance| distance >= WINDOW_SLOTS);
+                let is_overtaken = *verdict == VerdictKind::Stale && is_below_window;
+                if is_first && findings.checked_if(!is_multi_route && !is_overtaken) {
                     let name = now.names.transaction(transaction);
                     let verdict = verdict.id();
-                    let saw = "at its first arrival, though its sender is honest";
-                    let (subject, excuse) = excuses::reused_sequence(transaction, Life(0), now);
-                    found.broken_unless(
+                    let detail = "at its first arrival, though its sender is honest";
+                    let since_first_boot = Life(0);
+                    let (subject, excuse) = excuses::reused_sequence(transaction, since_first_boot, now);
+                    findings.broken_unless(
                         excuse,
                         *node,
                         subject,
-                        format!("{node} refused {name} as {verdict} {saw}"),
+                        format!("{node} refused {name} as {verdict} {detail}"),
                     );
                 }
             }
@@ -85,14 +91,22 @@ impl Monitor for Honest {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::invariants::fake::{COPY, HONEST, Ledger, plan_of_a_burst, transaction};
+    use crate::protections::streams::invariants::fake::{
+        HONEST, Ledger, RECEIVER, RETRANSMITTED, SENDER, plan_of_a_burst, sample_transaction, transaction,
+    };
+
+    /// A different transaction of the same stream, `distance` sequences after the sample transaction.
+    fn ahead_of_sample(distance: u64) -> Transaction {
+        let other_digest_tag = 8;
+        transaction(SENDER, RECEIVER, sample_transaction().sequence.0 + distance, other_digest_tag)
+    }
 
     #[test]
     fn an_honest_first_arrival_may_not_be_refused_by_verdict() {
         for verdict in [VerdictKind::Stale, VerdictKind::Fork, VerdictKind::Replay] {
             let mut ledger = Ledger::checking(Honest::ID, Ledger::plan());
-            ledger.arrived(3, &transaction(1, 3, 41, 7), HONEST);
-            ledger.answered(3, &transaction(1, 3, 41, 7), HONEST, Answer::Verdict(verdict));
+            ledger.arrived(RECEIVER, &sample_transaction(), HONEST);
+            ledger.answered(RECEIVER, &sample_transaction(), HONEST, Answer::Verdict(verdict));
             assert_eq!(ledger.finish().len(), 1, "{verdict:?}");
         }
     }
@@ -100,13 +114,15 @@ mod tests {
     #[test]
     fn copies_and_originals_overtaken_by_a_copy_are_not_judged() {
         let mut ledger = Ledger::checking(Honest::ID, Ledger::plan());
-        ledger.arrived(3, &transaction(1, 3, 41, 7), HONEST);
-        ledger.answered(3, &transaction(1, 3, 41, 7), HONEST, Answer::Verdict(VerdictKind::Advance));
-        ledger.arrived(3, &transaction(1, 3, 41, 7), COPY);
-        ledger.answered(3, &transaction(1, 3, 41, 7), COPY, Answer::Verdict(VerdictKind::Replay));
-        ledger.arrived(3, &transaction(1, 3, 42, 8), COPY);
-        ledger.arrived(3, &transaction(1, 3, 42, 8), HONEST);
-        ledger.answered(3, &transaction(1, 3, 42, 8), HONEST, Answer::Verdict(VerdictKind::Replay));
+        ledger.arrived(RECEIVER, &sample_transaction(), HONEST);
+        ledger.answered(RECEIVER, &sample_transaction(), HONEST, Answer::Verdict(VerdictKind::Advance));
+        // A copy that follows its original is a replay.
+        ledger.arrived(RECEIVER, &sample_transaction(), RETRANSMITTED);
+        ledger.answered(RECEIVER, &sample_transaction(), RETRANSMITTED, Answer::Verdict(VerdictKind::Replay));
+        // So is an original that follows its copy.
+        ledger.arrived(RECEIVER, &ahead_of_sample(1), RETRANSMITTED);
+        ledger.arrived(RECEIVER, &ahead_of_sample(1), HONEST);
+        ledger.answered(RECEIVER, &ahead_of_sample(1), HONEST, Answer::Verdict(VerdictKind::Replay));
         assert_eq!(ledger.finish(), Vec::<String>::new());
     }
 
@@ -118,20 +134,21 @@ mod tests {
             (WINDOW_SLOTS, VerdictKind::Fork, 1),
         ] {
             let mut ledger = Ledger::checking(Honest::ID, Ledger::plan());
-            ledger.admitted(3, &transaction(1, 3, 41 + ahead, 8), COPY, VerdictKind::Advance);
-            ledger.admitted(3, &transaction(1, 3, 41, 7), HONEST, verdict);
+            ledger.admitted(RECEIVER, &ahead_of_sample(ahead), RETRANSMITTED, VerdictKind::Advance);
+            ledger.admitted(RECEIVER, &sample_transaction(), HONEST, verdict);
             assert_eq!(ledger.finish().len(), expected_violations, "{ahead} ahead, {verdict:?}");
         }
         let mut ledger = Ledger::checking(Honest::ID, Ledger::plan());
-        ledger.admitted(3, &transaction(1, 3, 141, 8), HONEST, VerdictKind::Advance);
-        ledger.admitted(3, &transaction(1, 3, 41, 7), HONEST, VerdictKind::Stale);
+        ledger.admitted(RECEIVER, &ahead_of_sample(100), HONEST, VerdictKind::Advance);
+        ledger.admitted(RECEIVER, &sample_transaction(), HONEST, VerdictKind::Stale);
         assert_eq!(ledger.finish().len(), 1, "an honest arrival does not excuse a stale verdict");
     }
 
     #[test]
     fn a_stream_with_two_routes_is_skipped() {
         for (via, is_violation) in [(None, true), (Some(NodeId(2)), false)] {
-            let mut plan = plan_of_a_burst(1, 3, 1);
+            let mut plan = plan_of_a_burst(SENDER, RECEIVER, 1);
+            // Add a second burst in the same stream, directly or through a relay.
             let mut other = plan.actions[0].clone();
             other.act.change(|act: &mut Act| {
                 let Act::Send(burst) = act else { unreachable!("the plan is one burst") };
@@ -139,7 +156,7 @@ mod tests {
             });
             plan.actions.push(other);
             let mut ledger = Ledger::checking(Honest::ID, plan);
-            ledger.admitted(3, &transaction(1, 3, 41, 7), HONEST, VerdictKind::Stale);
+            ledger.admitted(RECEIVER, &sample_transaction(), HONEST, VerdictKind::Stale);
             assert_eq!(ledger.finish().len(), usize::from(is_violation), "{via:?}");
         }
     }

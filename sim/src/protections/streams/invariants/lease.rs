@@ -2,6 +2,12 @@
 //! covers 64 sequences by default, and a crash skips at most one lease.
 //!
 //! A second runtime continues from the state of the first, as if after a crash.
+//!
+//! A transaction is *exposed* once it is signed and leaves its sender. The *surviving images* of a record are
+//! the versions of its file that a power failure could leave. A *second runtime* is another node that runs
+//! with the same account and a copy of the disk.
+//!
+//! `now.numbers.stream()` and `now.record()` are dense indices for the current event's stream and record.
 
 use super::excuses;
 use super::prelude::*;
@@ -10,16 +16,23 @@ use groundhog_engine::streams::events::Decision;
 /// The default of `config.lease_length`.
 pub const LEASE: u64 = 64;
 
+/// A stretch of a node's run without a restart or a failed batch.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Period {
+    life: Life,
+    failed_batches: u64,
+}
+
 /// A node's reservations in one stream.
 #[derive(Clone, Default)]
 struct Reservations {
+    /// The number of sequences that were handed out.
     sequences: u64,
+    /// The number of leases that were written.
     writes: u64,
-    /// The number of distinct values that `period` has had. Each restart or failed batch may cost one more
-    /// write.
+    /// The number of periods with a reservation. Each may cost one more write.
     periods: u64,
-    /// The incarnation and the node's count of failed batches at the latest reservation.
-    period: Option<(Life, u64)>,
+    latest_period: Option<Period>,
 }
 
 #[derive(Default)]
@@ -27,8 +40,8 @@ struct NodeHistory {
     restarts: u64,
     /// For a second runtime, the restarts of the original, plus one for the copy's start. `restarts` includes
     /// them.
-    inherited: u64,
-    failures: u64,
+    inherited_restarts: u64,
+    failed_batches: u64,
 }
 
 /// Checks exposed sequences against the disk, and reservations against the lease length.
@@ -37,59 +50,71 @@ pub struct Lease {
     nodes: PerNode<NodeHistory>,
     /// Caches the last sequence that each stream's durable lease was found to cover, and in which
     /// incarnation.
-    durable: FxHashMap<(NodeId, StreamNumber), (Life, Option<u64>)>,
+    durable_end: FxHashMap<(NodeId, StreamNumber), (Life, Option<u64>)>,
     reservations: FxHashMap<(NodeId, StreamNumber), Reservations>,
 }
 
 impl Lease {
+    /// Checks that every surviving version of the sender's record covers the exposed sequence.
     fn check_covered(
         &mut self,
         node: NodeId,
         life: Life,
         sent: &Transaction,
         now: &Now<'_>,
-        found: &mut Found,
+        findings: &mut Found,
     ) {
         let sequence = Some(sent.sequence.0);
-        let (durable_in, durable) = self.durable.entry((node, now.numbers.stream())).or_default();
-        if *durable_in == life && *durable >= sequence {
+        let (cached_in, durable_end) = self.durable_end.entry((node, now.numbers.stream())).or_default();
+        if *cached_in == life && *durable_end >= sequence {
             return;
         }
         let record = now.numbers.name(now.record());
-        *durable_in = life;
-        *durable = now.view.surviving_images(node, record).iter().map(lease_in).min().flatten();
-        if *durable >= sequence {
+        *cached_in = life;
+        // `None` is the minimum, so one version without a lease means that nothing is covered.
+        *durable_end = now.view.surviving_images(node, record).iter().map(lease_in).min().flatten();
+        if *durable_end >= sequence {
             return;
         }
         let subject = Subject { node, record, since: now.signers.reserved_in };
         let excuse = excuses::lost_evidence(subject, now, |image| lease_in(image) >= sequence);
-        let reserved = durable.map_or_else(String::new, |last| format!(": only numbers up to {last} were"));
+        let reserved =
+            durable_end.map_or_else(String::new, |last| format!(": only numbers up to {last} were"));
         let name = now.names.transaction(sent);
-        let saw = format!("{node} sent {name} before its sequence number was reserved on disk{reserved}");
-        found.broken_unless(excuse, node, subject, saw);
+        let description =
+            format!("{node} sent {name} before its sequence number was reserved on disk{reserved}");
+        findings.broken_unless(excuse, node, subject, description);
     }
 
+    /// Describes the violation if more sequences were skipped than the node's restarts allow.
     fn skipped_too_many(&mut self, node: NodeId, sent: &Transaction, now: &Now<'_>) -> Option<String> {
         let sequence = sent.sequence.0;
-        let name = || now.names.transaction(sent);
-        let of_stream = (node, now.numbers.stream());
+        let key = (node, now.numbers.stream());
         // A stream starts at 0, so every lower sequence was either reserved or skipped by a restart.
-        let reserved = self.reservations.get(&of_stream).map_or(0, |reservations| reservations.sequences);
+        let reserved = self.reservations.get(&key).map_or(0, |reservations| reservations.sequences);
         let skipped = sequence.saturating_add(1).saturating_sub(reserved);
         let restarts = self.nodes.at(node).restarts;
-        let length = now.plan.tuning.lease_length.get();
-        (skipped > length * restarts).then(|| {
-            format!("sent {} after skipping at least {skipped} sequence numbers in {restarts} restarts; each may skip at most {length}", name())
-        })
+        let lease_length = now.plan.tuning.lease_length.get();
+        if skipped <= lease_length * restarts {
+            return None;
+        }
+        let name = now.names.transaction(sent);
+        Some(format!(
+            "sent {name} after skipping at least {skipped} sequence numbers in {restarts} restarts; each may skip at most {lease_length}"
+        ))
     }
 
-    fn second_runtime(&mut self, node: NodeId, of: NodeId) {
-        self.nodes.at(node).inherited = self.nodes.at(of).restarts + 1;
-        let first = self.reservations.iter().filter(|((first, _), _)| *first == of);
-        let first: Vec<_> = first.map(|((_, stream), state)| ((node, *stream), state.clone())).collect();
-        self.reservations.extend(first);
+    /// Gives the second runtime on `node` the history of the `original` node.
+    fn copy_history(&mut self, node: NodeId, original: NodeId) {
+        self.nodes.at(node).inherited_restarts = self.nodes.at(original).restarts + 1;
+        let of_original = self.reservations.iter().filter(|((owner, _), _)| *owner == original);
+        let copies: Vec<_> =
+            of_original.map(|((_, stream), state)| ((node, *stream), state.clone())).collect();
+        self.reservations.extend(copies);
     }
 
+    /// Describes the violation if a reservation writes a lease of the wrong length, exceeds its lease, or
+    /// writes more often than needed.
     fn check_reservation(
         &mut self,
         node: NodeId,
@@ -101,58 +126,69 @@ impl Lease {
         let Decision::Reserved { first, last, lease } = *decision else { return None };
         let [first, last, lease] = [first.0, last.0, lease.0];
         let wrote = staged.is_some();
-        let period = Some((life, self.nodes.at(node).failures));
+        let period = Some(Period { life, failed_batches: self.nodes.at(node).failed_batches });
         let state = self.reservations.entry((node, now.numbers.stream())).or_default();
-        state.periods += u64::from(std::mem::replace(&mut state.period, period) != period);
+        if state.latest_period != period {
+            state.latest_period = period;
+            state.periods += 1;
+        }
         state.sequences += last - first + 1;
         state.writes += u64::from(wrote);
-        let length = now.plan.tuning.lease_length.get();
-        let whole_lease = last.max(first.saturating_add(length - 1));
-        let allowed = state.sequences.div_ceil(length) + state.periods;
+        let lease_length = now.plan.tuning.lease_length.get();
+        let full_lease_end = last.max(first.saturating_add(lease_length - 1));
+        let allowed_writes = state.sequences.div_ceil(lease_length) + state.periods;
         let Reservations { writes, sequences, .. } = *state;
-        let (did, saw) = if wrote && lease != whole_lease {
-            let saw = format!(" for {first} to {last}; a full reservation ends at {whole_lease}");
-            (format!("reserved numbers up to {lease}"), saw)
+        let name = || now.names.stream(stream);
+        if wrote && lease != full_lease_end {
+            Some(format!(
+                "reserved numbers up to {lease} of {} for {first} to {last}; a full reservation ends at {full_lease_end}",
+                name()
+            ))
         } else if lease < last {
-            let saw = format!(", but reserved them only up to {lease}");
-            (format!("handed out sequence numbers {first} to {last}"), saw)
-        } else if writes > allowed {
-            let saw = format!(" for {sequences} sequence numbers; at most {allowed} writes are needed");
-            (format!("wrote {writes} reservations"), saw)
+            Some(format!(
+                "handed out sequence numbers {first} to {last} of {}, but reserved them only up to {lease}",
+                name()
+            ))
+        } else if writes > allowed_writes {
+            Some(format!(
+                "wrote {writes} reservations of {} for {sequences} sequence numbers; at most {allowed_writes} writes are needed",
+                name()
+            ))
         } else {
-            return None;
-        };
-        Some(format!("{did} of {}{saw}", now.names.stream(stream)))
+            None
+        }
     }
 }
 
 impl Monitor for Lease {
     reads!(World { Booted } Seen { SecondRuntime Exposed } Engine { Transition } Commit { BatchFailed });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
-        let (node, wrong) = match event {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
+        let (node, mistake) = match event {
             Event::World(World::Booted { node, life, .. }) => {
                 let state = self.nodes.at(*node);
-                return state.restarts = state.inherited + u64::from(life.0);
+                state.restarts = state.inherited_restarts + u64::from(life.0);
+                return;
             }
-            Event::Seen(Observed::SecondRuntime { node, of }) => return self.second_runtime(*node, *of),
+            Event::Seen(Observed::SecondRuntime { node, of }) => return self.copy_history(*node, *of),
             Event::Seen(Observed::Exposed { node, life, transaction, .. }) => {
-                found.checked();
-                self.check_covered(*node, *life, transaction, now, found);
+                findings.checked();
+                self.check_covered(*node, *life, transaction, now, findings);
                 (*node, self.skipped_too_many(*node, transaction, now))
             }
             Event::Engine { node, event: Report::Commit(CommitEvent::BatchFailed { .. }), .. } => {
-                return self.nodes.at(*node).failures += 1;
+                self.nodes.at(*node).failed_batches += 1;
+                return;
             }
             Event::Engine { node, life, event: Report::Own(event) } => {
                 if let EngineEvent::Transition { decision: Decision::Reserved { .. }, .. } = event {
-                    found.checked();
+                    findings.checked();
                 }
                 (*node, self.check_reservation(*node, *life, event, now))
             }
             _ => return,
         };
-        found.violation(node, wrong.map(|wrong| format!("{node} {wrong}")));
+        findings.violation(node, mistake.map(|mistake| format!("{node} {mistake}")));
     }
 }
 
@@ -160,8 +196,17 @@ impl Monitor for Lease {
 mod tests {
     use super::*;
     use crate::protections::streams::invariants::fake::{
-        Image, Ledger, reservation, sender_record, transaction,
+        Image, Ledger, RECEIVER, Reservation, SENDER, first_transaction, sender_record, transaction,
+        with_sequence,
     };
+
+    /// Reserves `sequence` under the first lease, which ends at 63, without a write.
+    fn reserve_from_first_lease(ledger: &mut Ledger, sequence: u64) {
+        ledger.engine(
+            SENDER,
+            Reservation { transition: sequence, sequence, lease_end: 63, written_in_batch: None }.report(),
+        );
+    }
 
     fn ledger() -> Ledger {
         Ledger::checking(Lease::ID, Ledger::plan())
@@ -169,7 +214,7 @@ mod tests {
 
     #[test]
     fn every_surviving_lease_must_cover_an_exposed_sequence() {
-        let lease = |lease| Image::Lease(1, (1, 3), lease);
+        let lease = |lease_end| Image::Lease { generation: 1, ends: (SENDER, RECEIVER), lease_end };
         for (images, is_violation) in [
             (vec![lease(63)], false),
             (vec![lease(63), lease(127)], false),
@@ -178,9 +223,9 @@ mod tests {
             (vec![], true),
         ] {
             let mut ledger = ledger();
-            ledger.view.surviving(1, sender_record(1, 3), &images);
-            (0..5).for_each(|first| ledger.engine(1, reservation(first, first, 63, None)));
-            ledger.exposed(1, &transaction(1, 3, 4, 4));
+            ledger.view.set_surviving(SENDER, sender_record(SENDER, RECEIVER), &images);
+            (0..5).for_each(|sequence| reserve_from_first_lease(&mut ledger, sequence));
+            ledger.exposed(SENDER, &with_sequence(4));
             assert_eq!(ledger.finish().len(), usize::from(is_violation), "{images:?}");
         }
     }
@@ -190,34 +235,65 @@ mod tests {
         // `reserved` sequences are reserved before the restart, and `next` is exposed after it.
         for (reserved, next, is_violation) in [(1, 64, false), (1, 65, true), (2, 65, false), (2, 66, true)] {
             let mut ledger = ledger();
-            ledger.view.surviving(1, sender_record(1, 3), &[Image::Lease(1, (1, 3), 127)]);
-            (0..reserved).for_each(|first| ledger.engine(1, reservation(first, first, 63, None)));
-            ledger.exposed(1, &transaction(1, 3, 0, 1));
-            ledger.restarted(1);
-            ledger.exposed(1, &transaction(1, 3, next, 2));
+            ledger.view.set_surviving(
+                SENDER,
+                sender_record(SENDER, RECEIVER),
+                &[Image::Lease { generation: 1, ends: (SENDER, RECEIVER), lease_end: 127 }],
+            );
+            (0..reserved).for_each(|sequence| reserve_from_first_lease(&mut ledger, sequence));
+            ledger.exposed(SENDER, &first_transaction());
+            ledger.restarted(SENDER);
+            let other_digest_tag = 2;
+            ledger.exposed(SENDER, &transaction(SENDER, RECEIVER, next, other_digest_tag));
             assert_eq!(ledger.finish().len(), usize::from(is_violation), "{reserved} {next}");
         }
     }
 
     #[test]
     fn one_write_reserves_64_sequences() {
-        let mut good = ledger();
-        good.engine(1, reservation(0, 0, 63, Some(1)));
-        (1..64).for_each(|first| good.engine(1, reservation(first, first, 63, None)));
-        good.engine(1, reservation(64, 64, 127, Some(2)));
-        assert_eq!(good.finish(), Vec::<String>::new());
+        let mut correct = ledger();
+        correct.engine(
+            SENDER,
+            Reservation { transition: 0, sequence: 0, lease_end: 63, written_in_batch: Some(1) }.report(),
+        );
+        (1..64).for_each(|sequence| reserve_from_first_lease(&mut correct, sequence));
+        correct.engine(
+            SENDER,
+            Reservation { transition: 64, sequence: 64, lease_end: 127, written_in_batch: Some(2) }.report(),
+        );
+        assert_eq!(correct.finish(), Vec::<String>::new());
 
-        let mut short = ledger();
-        short.engine(1, reservation(0, 0, 0, Some(1)));
-        assert!(short.finish()[0].contains("a full reservation ends at 63"));
+        let mut short_lease = ledger();
+        short_lease.engine(
+            SENDER,
+            Reservation { transition: 0, sequence: 0, lease_end: 0, written_in_batch: Some(1) }.report(),
+        );
+        assert!(short_lease.finish()[0].contains("a full reservation ends at 63"));
 
         let mut uncovered = ledger();
-        uncovered.engine(1, reservation(0, 64, 63, None));
+        uncovered.engine(
+            SENDER,
+            Reservation { transition: 0, sequence: 64, lease_end: 63, written_in_batch: None }.report(),
+        );
         assert!(uncovered.finish()[0].contains("reserved them only up to"));
 
-        let mut often = ledger();
-        (0..3).for_each(|first| often.engine(1, reservation(first, first, first + 63, Some(first))));
-        let saw = often.finish();
-        assert!(saw.len() == 1 && saw[0].contains("wrote 3 reservations"), "{saw:?}");
+        let mut too_many_writes = ledger();
+        for sequence in 0..3 {
+            too_many_writes.engine(
+                SENDER,
+                Reservation {
+                    transition: sequence,
+                    sequence,
+                    lease_end: sequence + 63,
+                    written_in_batch: Some(sequence),
+                }
+                .report(),
+            );
+        }
+        let descriptions = too_many_writes.finish();
+        assert!(
+            descriptions.len() == 1 && descriptions[0].contains("wrote 3 reservations"),
+            "{descriptions:?}"
+        );
     }
 }

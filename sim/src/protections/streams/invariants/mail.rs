@@ -4,6 +4,15 @@
 //! Mail that was admitted but not taken must be redelivered when it arrives from the inbox again, whatever
 //! the window's verdict would be, since a refusal would lose it. A holder's record must show that it admitted
 //! the mail. If a take was started but never answered, the mail may be gone.
+//!
+//! The *holder* admits the mail and asks *carriers* to store it. The destination later admits it from its
+//! inbox, and its application then *takes* it from custody.
+//!
+//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
+//! An *image* is one version of a record's file; the *visible* one is what a read would return. A *digest
+//! word* is the first 64 bits of a digest.
+//!
+//! `now.transaction()` is a dense index for the current event's transaction.
 
 use super::excuses;
 use super::prelude::*;
@@ -15,49 +24,59 @@ use crate::protections::streams::model::reference_custody::{Delivery, RecordStat
 const MIN_CARRIERS: usize = 2;
 
 /// One mail for one node.
-struct Held {
-    node: NodeId,
+struct HeldMail {
+    destination: NodeId,
     transaction: Transaction,
     /// The number of carriers that were asked to hold it.
-    asked: u8,
+    asked_carriers: u8,
     /// The fewest carriers that its holder could have asked.
-    available: usize,
+    available_carriers: usize,
+    /// Why no carrier keeps it any more, if that is so.
     gone: Option<MailGone>,
-    stored: bool,
+    /// Whether a carrier still holds it at the end of the run.
+    is_still_stored: bool,
     /// Whether its destination has refused it or has reported that it was not taken.
-    refused: bool,
+    was_refused: bool,
 }
 
 /// Follows each mail from its holder to its destination.
 #[derive(Default)]
 pub struct Mail {
-    held: IndexMap<TransactionNumber, Held, FxBuildHasher>,
+    held: IndexMap<TransactionNumber, HeldMail, FxBuildHasher>,
 }
 
 impl Mail {
+    /// Applies one step in the handling of mail for `node`, and describes the violation if there is one.
     fn check_step(
         &mut self,
         node: NodeId,
         transaction: &Transaction,
         step: MailStep,
         now: &Now<'_>,
-        found: &mut Found,
+        findings: &mut Found,
     ) -> Option<&'static str> {
         let number = now.transaction();
         match step {
             MailStep::Held { owner, asked, .. } => {
                 let transaction = *transaction;
-                check_admitted(node, owner, &transaction, now, found);
+                check_admitted(node, owner, &transaction, now, findings);
                 let available = available_carriers(node, now);
-                let new =
-                    Held { node, transaction, asked, available, gone: None, stored: false, refused: false };
+                let new = HeldMail {
+                    destination: node,
+                    transaction,
+                    asked_carriers: asked,
+                    available_carriers: available,
+                    gone: None,
+                    is_still_stored: false,
+                    was_refused: false,
+                };
                 let held = self.held.entry(number).or_insert(new);
                 held.gone = None;
-                held.asked = held.asked.max(asked);
+                held.asked_carriers = held.asked_carriers.max(asked);
             }
             MailStep::Gone { why } => self.held.get_mut(&number)?.gone = Some(why),
-            MailStep::Stored => self.held.get_mut(&number)?.stored = true,
-            MailStep::NotTaken { .. } => self.held.get_mut(&number)?.refused = true,
+            MailStep::Stored => self.held.get_mut(&number)?.is_still_stored = true,
+            MailStep::NotTaken { .. } => self.held.get_mut(&number)?.was_refused = true,
             MailStep::Taken if now.custody.get(node, number).is_none_or(|delivery| delivery.taken) => {
                 return Some("was taken twice, or without being delivered");
             }
@@ -76,19 +95,25 @@ fn available_carriers(destination: NodeId, now: &Now<'_>) -> usize {
 }
 
 /// Checks that the holder's record shows the mail for `node` as admitted.
-fn check_admitted(node: NodeId, holder: NodeId, transaction: &Transaction, now: &Now<'_>, found: &mut Found) {
-    found.checked();
+fn check_admitted(
+    node: NodeId,
+    holder: NodeId,
+    transaction: &Transaction,
+    now: &Now<'_>,
+    findings: &mut Found,
+) {
+    findings.checked();
     let record = record_name_of(Table::Receiver, &transaction.stream);
-    let word = DigestKey::word(&transaction.digest);
+    let digest_word = DigestKey::word(&transaction.digest);
     let is_admitted = |image: &RecordImage| {
-        let verdict = window_in(image).map(|window| window.classify(transaction.sequence.0, word));
+        let verdict = window_in(image).map(|window| window.classify(transaction.sequence.0, digest_word));
         matches!(verdict, Some(VerdictKind::Replay | VerdictKind::Stale))
     };
     if !is_admitted(&now.view.visible_image(holder, record)) {
         let subject = Subject { node: holder, record, since: Life(0) };
         let name = now.names.transaction(transaction);
-        let saw = format!("mail {name} for {node} is held, but its holder has not admitted it");
-        found.broken_unless(excuses::lost_evidence(subject, now, is_admitted), node, subject, saw);
+        let description = format!("mail {name} for {node} is held, but its holder has not admitted it");
+        findings.broken_unless(excuses::lost_evidence(subject, now, is_admitted), node, subject, description);
     }
 }
 
@@ -97,35 +122,40 @@ fn check_verdict(node: NodeId, verdict: VerdictKind, now: &Now<'_>) -> Option<&'
     let delivery = now.custody.get(node, now.transaction())?;
     match verdict {
         VerdictKind::Replay => {
-            let other_way = now.custody.other_way.get(now.transaction()) == Some(&true);
-            let explained = delivery.taking
-                || delivery.memory != RecordState::Kept
-                || other_way
-                || delivery.wall > delivery.spent;
-            (!explained).then_some("as a replay, though nobody had taken it")
+            let arrived_outside_inbox = now.custody.other_way.get(now.transaction()) == Some(&true);
+            let is_record_changed_by_fault = delivery.memory != RecordState::Kept;
+            let is_spent = delivery.wall > delivery.spent;
+            let may_be_out_of_custody =
+                delivery.taking || is_record_changed_by_fault || arrived_outside_inbox || is_spent;
+            (!may_be_out_of_custody).then_some("as a replay, though nobody had taken it")
         }
         VerdictKind::Stale => delivery.is_held(delivery.wall).then_some("as stale, though it was in custody"),
-        _ if verdict.admits() => (delivery.taken && delivery.memory == RecordState::Kept)
-            .then_some("as new, though it had been taken"),
+        _ if verdict.admits() => {
+            let is_record_intact = delivery.memory == RecordState::Kept;
+            (delivery.taken && is_record_intact).then_some("as new, though it had been taken")
+        }
         _ => None,
     }
 }
 
-impl Held {
+impl HeldMail {
     /// Describes the violation if the mail is unaccounted for at the end of the run.
     fn unexplained_loss(&self, number: TransactionNumber, now: &Now<'_>) -> Option<&'static str> {
-        let delivery = now.custody.get(self.node, number);
+        let delivery = now.custody.get(self.destination, number);
         let was_delivered = |delivery: &Delivery| delivery.taken || delivery.dispatched || delivery.taking;
-        if self.stored || delivery.is_some_and(was_delivered) {
+        if self.is_still_stored || delivery.is_some_and(was_delivered) {
             return None;
         }
         match self.gone {
             None => Some("it was not taken, no carrier holds it, and no cause is known"),
             Some(MailGone::Fetched) => {
-                (!self.refused).then_some("its destination had it removed without taking or refusing it")
+                (!self.was_refused).then_some("its destination had it removed without taking or refusing it")
             }
-            Some(MailGone::CarrierLost) => (usize::from(self.asked) < MIN_CARRIERS.min(self.available))
-                .then_some("one carrier lost it, and no other had been asked to hold it"),
+            Some(MailGone::CarrierLost) => {
+                let asked_too_few =
+                    usize::from(self.asked_carriers) < MIN_CARRIERS.min(self.available_carriers);
+                asked_too_few.then_some("one carrier lost it, and no other had been asked to hold it")
+            }
             Some(MailGone::PushedOut | MailGone::Expired | MailGone::LostEverywhere) => None,
         }
     }
@@ -134,42 +164,50 @@ impl Held {
 impl Monitor for Mail {
     reads!(Seen { Answered Mail });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
-        let (node, transaction, saw) = match event {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
+        let (node, transaction, description) = match event {
             Event::Seen(Observed::Answered { node, transaction, passage, answer, .. })
                 if passage.is_from_inbox() =>
             {
                 let Answer::Verdict(verdict) = answer else { return };
                 if let Some(held) = self.held.get_mut(&now.transaction()) {
-                    held.refused |= !verdict.dispatches();
+                    held.was_refused |= !verdict.dispatches();
                 }
-                let wrong = check_verdict(*node, *verdict, now);
-                let saw = wrong.map(|wrong| format!("came out of the relay inbox and was judged {wrong}"));
-                (*node, transaction, saw)
+                let mistake = check_verdict(*node, *verdict, now);
+                let description =
+                    mistake.map(|mistake| format!("came out of the relay inbox and was judged {mistake}"));
+                (*node, transaction, description)
             }
             Event::Seen(Observed::Mail { node, transaction, step, .. }) => (
                 *node,
                 transaction,
-                self.check_step(*node, transaction, *step, now, found).map(str::to_owned),
+                self.check_step(*node, transaction, *step, now, findings).map(str::to_owned),
             ),
             _ => return,
         };
+        // `check_admitted` has already counted the step `Held`.
         if !matches!(event, Event::Seen(Observed::Mail { step: MailStep::Held { .. }, .. })) {
-            found.checked();
+            findings.checked();
         }
-        let named = |saw| format!("mail {} for {node} {saw}", now.names.transaction(transaction));
-        found.violation(node, saw.map(named));
+        if let Some(description) = description {
+            findings.violation(
+                node,
+                format!("mail {} for {node} {description}", now.names.transaction(transaction)),
+            );
+        }
     }
 
-    fn end(&mut self, now: &Now<'_>, found: &mut Found) {
+    fn end(&mut self, now: &Now<'_>, findings: &mut Found) {
         for (number, held) in &self.held {
             let name = now.names.transaction(&held.transaction);
-            let node = held.node;
+            let node = held.destination;
             let is_single_copy_lost =
-                held.gone == Some(MailGone::CarrierLost) && usize::from(held.asked) < MIN_CARRIERS;
-            found.checked_if(!is_single_copy_lost || now.plan.ring.is_none());
-            let why = held.unexplained_loss(*number, now);
-            found.violation(node, why.map(|why| format!("mail {name} for {node}: {why}")));
+                held.gone == Some(MailGone::CarrierLost) && usize::from(held.asked_carriers) < MIN_CARRIERS;
+            // On a ring, the holder may have known no second carrier, so this loss cannot be judged.
+            findings.checked_if(!is_single_copy_lost || now.plan.ring.is_none());
+            if let Some(why) = held.unexplained_loss(*number, now) {
+                findings.violation(node, format!("mail {name} for {node}: {why}"));
+            }
         }
     }
 }

@@ -1,32 +1,42 @@
 //! Tests of `streams/mail`.
+//!
+//! Each test plays the history of one mail from `SENDER`, which is also its holder, to `RECEIVER`.
 
 use super::*;
 use crate::plan::{ClockPlan, Death, NodePlan};
-use crate::protections::streams::event::Observed;
-use crate::protections::streams::invariants::fake::{COPY, Image, Ledger, receiver_record, transaction};
+use crate::protections::streams::event::transaction::Passage;
+use crate::protections::streams::invariants::fake::{
+    Image, Ledger, RECEIVER, RETRANSMITTED, SENDER, receiver_record, sample_transaction,
+};
 use groundhog_engine::units::WallMs;
 
-const INBOX: crate::protections::streams::event::transaction::Passage =
-    crate::protections::streams::event::transaction::Passage::FROM_INBOX;
+const INBOX: Passage = Passage::FROM_INBOX;
 const FIRST: Answer = Answer::Verdict(VerdictKind::First);
 const REPLAY: Answer = Answer::Verdict(VerdictKind::Replay);
 const STALE: Answer = Answer::Verdict(VerdictKind::Stale);
 const REDELIVERED: Answer = Answer::Verdict(VerdictKind::Redelivered);
 
-/// One step in the history of a mail for node 3.
+/// One step in the history of a mail for the receiver.
 enum Action {
     Mail(MailStep),
+    /// It arrives from the inbox and gets this answer.
     Delivered(Answer),
     /// It arrives, and the process crashes before answering.
     Unanswered,
-    Direct,
-    Later(u64),
+    /// A copy arrives without passing through the inbox.
+    ArrivesDirectly,
+    /// The receiver's clock moves to this time, in milliseconds.
+    ClockAt(u64),
 }
 
-use Action::{Delivered, Direct, Later, Unanswered};
+use Action::{ArrivesDirectly, ClockAt, Delivered, Unanswered};
 
+const ONE_CARRIER: u8 = 1;
+const THREE_CARRIERS: u8 = 3;
+
+/// The holder has asked `asked` carriers to store the mail, and one has done so.
 fn held(asked: u8) -> Action {
-    Action::Mail(MailStep::Held { owner: NodeId(1), copies: 1, asked })
+    Action::Mail(MailStep::Held { owner: NodeId(SENDER), copies: 1, asked })
 }
 
 fn gone(why: MailGone) -> Action {
@@ -38,11 +48,12 @@ const TAKEN: Action = Action::Mail(MailStep::Taken);
 const STORED: Action = Action::Mail(MailStep::Stored);
 
 fn sent() -> Transaction {
-    Transaction { expires: WallMs(1_000), ..transaction(1, 3, 41, 7) }
+    Transaction { expires: WallMs(1_000), ..sample_transaction() }
 }
 
 fn violations(history: &[Action]) -> Vec<String> {
-    violations_with_holder(true, history)
+    let has_admitted = true;
+    violations_with_holder(has_admitted, history)
 }
 
 /// Replays a history and returns the violations. `has_admitted` is whether the holder's record shows the
@@ -54,34 +65,27 @@ fn violations_with_holder(has_admitted: bool, history: &[Action]) -> Vec<String>
     let mut ledger = Ledger::checking(Mail::ID, plan);
     (0..=2).for_each(|carrier| ledger.restarted(carrier));
     if has_admitted {
-        ledger.view.set_durable(1, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(41, 7)]));
+        ledger.view.set_durable(
+            SENDER,
+            receiver_record(SENDER, RECEIVER),
+            Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(41, 7)] },
+        );
     }
     let sent = sent();
     let mut wall = WallMs(0);
     for action in history {
-        let message = None;
-        let node = NodeId(3);
-        let life = ledger.life(3);
         match action {
-            Action::Mail(step) => {
-                ledger.event(&Event::Seen(Observed::Mail {
-                    message,
-                    node,
-                    life,
-                    transaction: sent,
-                    step: *step,
-                }));
-            }
+            Action::Mail(step) => ledger.mail_step(&sent, *step),
             Delivered(answer) => {
-                ledger.arrived_at(3, wall, &sent, INBOX);
-                ledger.answered(3, &sent, INBOX, *answer);
+                ledger.arrived_at(RECEIVER, wall, &sent, INBOX);
+                ledger.answered(RECEIVER, &sent, INBOX, *answer);
             }
             Unanswered => {
-                ledger.arrived_at(3, wall, &sent, INBOX);
-                ledger.crashed(3, Death::Process);
+                ledger.arrived_at(RECEIVER, wall, &sent, INBOX);
+                ledger.crashed(RECEIVER, Death::Process);
             }
-            Direct => ledger.arrived_at(3, wall, &sent, COPY),
-            Later(until) => wall = WallMs(*until),
+            ArrivesDirectly => ledger.arrived_at(RECEIVER, wall, &sent, RETRANSMITTED),
+            ClockAt(clock_ms) => wall = WallMs(*clock_ms),
         }
     }
     ledger.finish()
@@ -90,18 +94,25 @@ fn violations_with_holder(has_admitted: bool, history: &[Action]) -> Vec<String>
 #[test]
 fn stored_taken_or_explicably_lost_mail_is_no_violation() {
     let good: [&[Action]; 12] = [
-        &[held(3), STORED],
-        &[held(3), Delivered(FIRST), TAKING, TAKEN, gone(MailGone::Fetched)],
-        &[held(3), Delivered(FIRST), STORED],
-        &[held(3), Delivered(FIRST), Delivered(REDELIVERED), TAKING, TAKEN, gone(MailGone::Fetched)],
-        &[held(3), gone(MailGone::LostEverywhere)],
-        &[held(3), gone(MailGone::PushedOut)],
-        &[held(1), gone(MailGone::Expired)],
-        &[held(3), gone(MailGone::CarrierLost)],
-        &[held(3), Delivered(STALE), gone(MailGone::Fetched)],
-        &[held(3), Direct, Delivered(REPLAY), gone(MailGone::Fetched)],
-        &[held(3), Delivered(FIRST), TAKING, Delivered(REPLAY), gone(MailGone::Fetched)],
-        &[held(3), Unanswered, Delivered(REDELIVERED), STORED],
+        &[held(THREE_CARRIERS), STORED],
+        &[held(THREE_CARRIERS), Delivered(FIRST), TAKING, TAKEN, gone(MailGone::Fetched)],
+        &[held(THREE_CARRIERS), Delivered(FIRST), STORED],
+        &[
+            held(THREE_CARRIERS),
+            Delivered(FIRST),
+            Delivered(REDELIVERED),
+            TAKING,
+            TAKEN,
+            gone(MailGone::Fetched),
+        ],
+        &[held(THREE_CARRIERS), gone(MailGone::LostEverywhere)],
+        &[held(THREE_CARRIERS), gone(MailGone::PushedOut)],
+        &[held(ONE_CARRIER), gone(MailGone::Expired)],
+        &[held(THREE_CARRIERS), gone(MailGone::CarrierLost)],
+        &[held(THREE_CARRIERS), Delivered(STALE), gone(MailGone::Fetched)],
+        &[held(THREE_CARRIERS), ArrivesDirectly, Delivered(REPLAY), gone(MailGone::Fetched)],
+        &[held(THREE_CARRIERS), Delivered(FIRST), TAKING, Delivered(REPLAY), gone(MailGone::Fetched)],
+        &[held(THREE_CARRIERS), Unanswered, Delivered(REDELIVERED), STORED],
     ];
     for (case, history) in good.iter().enumerate() {
         assert_eq!(violations(history), Vec::<String>::new(), "case {case}");
@@ -111,33 +122,46 @@ fn stored_taken_or_explicably_lost_mail_is_no_violation() {
 #[test]
 fn mail_taken_twice_or_unaccounted_for_is_a_violation() {
     let bad: [(&[Action], &str); 8] = [
-        (&[held(3), Delivered(FIRST), TAKING, TAKEN, TAKEN, STORED], "taken twice"),
-        (&[held(3), TAKEN, STORED], "without being delivered"),
-        (&[held(3)], "no cause is known"),
-        (&[held(3), gone(MailGone::Fetched)], "without taking or refusing it"),
-        (&[held(1), gone(MailGone::CarrierLost)], "no other had been asked"),
-        (&[held(3), Delivered(FIRST), Delivered(REPLAY), STORED], "as a replay, though nobody had taken it"),
-        (&[held(3), Unanswered, Delivered(REPLAY), STORED], "as a replay, though nobody had taken it"),
-        (&[held(3), Delivered(FIRST), Delivered(STALE), STORED], "as stale, though it was in custody"),
+        (&[held(THREE_CARRIERS), Delivered(FIRST), TAKING, TAKEN, TAKEN, STORED], "taken twice"),
+        (&[held(THREE_CARRIERS), TAKEN, STORED], "without being delivered"),
+        (&[held(THREE_CARRIERS)], "no cause is known"),
+        (&[held(THREE_CARRIERS), gone(MailGone::Fetched)], "without taking or refusing it"),
+        (&[held(ONE_CARRIER), gone(MailGone::CarrierLost)], "no other had been asked"),
+        (
+            &[held(THREE_CARRIERS), Delivered(FIRST), Delivered(REPLAY), STORED],
+            "as a replay, though nobody had taken it",
+        ),
+        (
+            &[held(THREE_CARRIERS), Unanswered, Delivered(REPLAY), STORED],
+            "as a replay, though nobody had taken it",
+        ),
+        (
+            &[held(THREE_CARRIERS), Delivered(FIRST), Delivered(STALE), STORED],
+            "as stale, though it was in custody",
+        ),
     ];
-    for (history, why) in bad {
-        let saw = violations(history);
-        assert_eq!(saw.len(), 1, "{why}: {saw:?}");
-        assert!(saw[0].contains(why), "{why}: {saw:?}");
+    for (history, expected_text) in bad {
+        let descriptions = violations(history);
+        assert_eq!(descriptions.len(), 1, "{expected_text}: {descriptions:?}");
+        assert!(descriptions[0].contains(expected_text), "{expected_text}: {descriptions:?}");
     }
 }
 
 #[test]
 fn spent_mail_may_be_forgotten() {
-    let last = spent(&sent()).0;
-    for (wall, expected_violations) in [(last, 1), (last + 1, 0)] {
-        let history = [held(3), Delivered(FIRST), Later(wall), Delivered(STALE), STORED];
+    let spent_ms = spent(&sent()).0;
+    for (wall, expected_violations) in [(spent_ms, 1), (spent_ms + 1, 0)] {
+        let history = [held(THREE_CARRIERS), Delivered(FIRST), ClockAt(wall), Delivered(STALE), STORED];
         assert_eq!(violations(&history).len(), expected_violations, "{wall}");
     }
 }
 
 #[test]
 fn holding_unadmitted_mail_is_a_violation() {
-    let saw = violations_with_holder(false, &[held(3), STORED]);
-    assert!(saw.len() == 1 && saw[0].contains("its holder has not admitted it"), "{saw:?}");
+    let has_admitted = false;
+    let descriptions = violations_with_holder(has_admitted, &[held(THREE_CARRIERS), STORED]);
+    assert!(
+        descriptions.len() == 1 && descriptions[0].contains("its holder has not admitted it"),
+        "{descriptions:?}"
+    );
 }

@@ -6,6 +6,12 @@
 //! flush covered the marker. Each such step advances the node's *epoch*.
 //!
 //! A record that may have been retired may lack its marker, because the marker is removed first.
+//!
+//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
+//! An *open* is the reading of the store at boot.
+//!
+//! `now.record()` and `now.transaction()` are dense indices for the current event's record and transaction.
+//! `now.numbers.of_name` finds a record's index, if an event has named its stream.
 
 use super::excuses;
 use super::prelude::*;
@@ -27,9 +33,9 @@ pub struct Node {
     /// For each record, the first epoch at whose start it was durable.
     durable_by: FxHashMap<RecordName, u64>,
     /// The epoch of the latest disk error.
-    error_at: Option<u64>,
+    last_error_epoch: Option<u64>,
     /// Whether a disk operation has failed since the node booted.
-    has_boot_failed_operation: bool,
+    had_error_since_boot: bool,
     /// Records that were reported, so that each is reported once.
     reported: FxHashSet<RecordName>,
 }
@@ -38,67 +44,76 @@ pub struct Node {
 pub type Markers = PerNode<Node>;
 
 impl Node {
-    /// Effects before incarnation `after` do not excuse the violation.
-    fn report(&mut self, subject: Subject, after: Life, saw: String, now: &Now<'_>, found: &mut Found) {
-        let excuse = excuses::marker_or_record_changed(subject, now, after);
+    /// Reports a violation once per record. Only faults in boot `excusable_from` or later can excuse it.
+    fn report(
+        &mut self,
+        subject: Subject,
+        excusable_from: Life,
+        description: String,
+        now: &Now<'_>,
+        findings: &mut Found,
+    ) {
+        let excuse = excuses::marker_or_record_changed(subject, now, excusable_from);
         if excuse.is_some() || self.reported.insert(subject.record) {
-            found.broken_unless(excuse, subject.node, subject, saw);
+            findings.broken_unless(excuse, subject.node, subject, description);
         }
     }
 
     /// Checks a finished open, which must have marked every record and flushed the directory.
-    fn check_after_open(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
-        let had_errors = self.has_boot_failed_operation;
-        *self =
-            Self { reported: std::mem::take(&mut self.reported), epoch: EPOCHS_TO_MARK, ..Self::default() };
-        for (record, marked) in now.view.visible_records(node) {
-            found.checked_if(marked || !had_errors);
-            if marked {
+    fn check_after_open(&mut self, node: NodeId, now: &Now<'_>, findings: &mut Found) {
+        let had_errors = self.had_error_since_boot;
+        // The open counts as a batch, so the markers of the records that it found are due at once.
+        let reported = std::mem::take(&mut self.reported);
+        *self = Self { reported, epoch: EPOCHS_TO_MARK, ..Self::default() };
+        for (record, has_marker) in now.view.visible_records(node) {
+            findings.checked_if(has_marker || !had_errors);
+            if has_marker {
                 self.durable_by.insert(record, 0);
-            } else if !had_errors && is_whole(now, node, record) {
-                let saw = format!(
+            } else if !had_errors && is_file_complete(now, node, record) {
+                let description = format!(
                     "{node} opened its store but left {} without a marker",
                     now.record_title(node, record)
                 );
-                self.report(Subject::of(node, record, now), now.life(node), saw, now, found);
+                self.report(Subject::of(node, record, now), now.life(node), description, now, findings);
             }
         }
     }
 
-    fn check_after_power_failure(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
-        let after = format!("after a power failure {node} has");
+    fn check_after_power_failure(&mut self, node: NodeId, now: &Now<'_>, findings: &mut Found) {
+        let since_first_boot = Life(0);
+        let prefix = format!("after a power failure {node} has");
         for record in now.view.visible_orphan_markers(node) {
-            found.checked();
-            let saw = format!("{after} the marker of {} but not the record", now.record_title(node, record));
-            self.report(Subject::of(node, record, now), Life(0), saw, now, found);
+            findings.checked();
+            let description =
+                format!("{prefix} the marker of {} but not the record", now.record_title(node, record));
+            self.report(Subject::of(node, record, now), since_first_boot, description, now, findings);
         }
-        let is_repaired = self.error_at.is_none_or(|error| self.epoch >= error + EPOCHS_TO_REPAIR);
+        let is_repaired =
+            self.last_error_epoch.is_none_or(|error_epoch| self.epoch >= error_epoch + EPOCHS_TO_REPAIR);
         let may_be_retired = |record| now.lifespans.may_be_retired(node, now.numbers.of_name(node, record));
-        for (record, marked) in now.view.visible_records(node) {
+        for (record, has_marker) in now.view.visible_records(node) {
             let durable_by = self.durable_by.get(&record);
-            found.checked_if(marked || is_repaired);
-            if !marked
-                && is_repaired
-                && durable_by.is_some_and(|durable_by| self.epoch >= durable_by + EPOCHS_TO_MARK)
-                && is_whole(now, node, record)
-                && !may_be_retired(record)
-            {
+            let had_later_batch = durable_by.is_some_and(|epoch| self.epoch >= epoch + EPOCHS_TO_MARK);
+            let is_marker_overdue = !has_marker && is_repaired && had_later_batch;
+            findings.checked_if(has_marker || is_repaired);
+            if is_marker_overdue && is_file_complete(now, node, record) && !may_be_retired(record) {
                 let title = now.record_title(node, record);
-                let saw = format!("{after} {title} without its marker, though later batches were durable");
-                self.report(Subject::of(node, record, now), Life(0), saw, now, found);
+                let description =
+                    format!("{prefix} {title} without its marker, though later batches were durable");
+                self.report(Subject::of(node, record, now), since_first_boot, description, now, findings);
             }
         }
     }
 }
 
-fn is_whole(now: &Now<'_>, node: NodeId, record: RecordName) -> bool {
+fn is_file_complete(now: &Now<'_>, node: NodeId, record: RecordName) -> bool {
     matches!(now.view.visible_image(node, record), RecordImage::Whole { .. })
 }
 
 impl Monitor for Markers {
     reads!(World { Booted Ready PowerLost DiskAnswered } Seen { Arrived Answered });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
             Event::Seen(Observed::Arrived { node, .. }) => {
                 let state = self.at(*node);
@@ -106,26 +121,29 @@ impl Monitor for Markers {
             }
             Event::Seen(Observed::Answered { node, record, answer, .. }) => {
                 let state = self.at(*node);
-                let arrived = state.pending.remove(&now.transaction());
-                // Mail that is already in custody is dispatched again without a batch.
+                let arrival_epoch = state.pending.remove(&now.transaction());
+                // `admits` excludes mail that is already in custody, which is dispatched again without a
+                // batch.
                 if answer.admits() {
                     let durable_by = state.durable_by.entry(*record).or_insert(state.epoch + 1);
                     // A record that was retired starts again and needs a new marker.
                     if now.lifespans.may_be_retired(*node, Some(now.record())) {
                         *durable_by = state.epoch + 1;
                     }
-                    state.epoch += u64::from(arrived == Some(state.epoch));
+                    if arrival_epoch == Some(state.epoch) {
+                        state.epoch += 1;
+                    }
                 }
             }
             Event::World(World::DiskAnswered { node, error: Some(_), .. }) => {
                 let state = self.at(*node);
-                state.error_at = Some(state.epoch);
-                state.has_boot_failed_operation = true;
+                state.last_error_epoch = Some(state.epoch);
+                state.had_error_since_boot = true;
             }
-            Event::World(World::Booted { node, .. }) => self.at(*node).has_boot_failed_operation = false,
-            Event::World(World::Ready { node, .. }) => self.at(*node).check_after_open(*node, now, found),
+            Event::World(World::Booted { node, .. }) => self.at(*node).had_error_since_boot = false,
+            Event::World(World::Ready { node, .. }) => self.at(*node).check_after_open(*node, now, findings),
             Event::World(World::PowerLost { node, .. }) => {
-                self.at(*node).check_after_power_failure(*node, now, found)
+                self.at(*node).check_after_power_failure(*node, now, findings)
             }
             _ => {}
         }
@@ -138,7 +156,8 @@ mod tests {
     use crate::plan::{Death, DiskOperation};
     use crate::protections::streams::event::transaction::Transaction;
     use crate::protections::streams::invariants::fake::{
-        HONEST, Image, Ledger, receiver_record, record_of, short_lived, transaction,
+        HONEST, Image, Ledger, Marker, OTHER_SENDER, RECEIVER, SENDER, SHORT_LIVED_SPENT_MS,
+        first_transaction, receiver_record, record_of, short_lived, transaction,
     };
     use groundhog_engine::host::disk::DiskErrorKind;
     use groundhog_engine::streams::window::VerdictKind;
@@ -148,99 +167,147 @@ mod tests {
         Ledger::checking(Markers::ID, Ledger::plan())
     }
 
-    fn admitted(ledger: &mut Ledger, origin: u16, sequence: u64) {
+    /// The receiver admits a transaction, in a batch of its own.
+    fn admit(ledger: &mut Ledger, origin: u16, sequence: u64) {
+        // A different digest for each origin and sequence.
         let tag = u8::try_from(u64::from(origin) * 16 + sequence).unwrap();
-        ledger.admitted(3, &transaction(origin, 3, sequence, tag), HONEST, VerdictKind::Advance);
+        ledger.admitted(
+            RECEIVER,
+            &transaction(origin, RECEIVER, sequence, tag),
+            HONEST,
+            VerdictKind::Advance,
+        );
     }
 
     fn disk_error(ledger: &mut Ledger) {
-        let node = NodeId(3);
-        let life = ledger.life(3);
-        let number = 9;
-        let operation = DiskOperation::FlushDirectory;
-        let bytes = 0;
-        let error = Some(DiskErrorKind::Io);
+        let life = ledger.life(RECEIVER);
         ledger.event(&Event::World(World::DiskAnswered {
-            node,
+            node: NodeId(RECEIVER),
             life,
-            number,
-            operation,
-            bytes,
-            error,
+            number: 9,
+            operation: DiskOperation::FlushDirectory,
+            bytes: 0,
+            error: Some(DiskErrorKind::Io),
             injected: true,
         }));
     }
 
-    /// Node 3 has admitted a new stream and then `later` messages of another; its disk may fail in between.
-    fn unmarked_after(later: u64, error: bool) -> usize {
+    /// The receiver admits a new stream and then `later_batches` messages of another; its disk may fail in
+    /// between. A power failure leaves the first record without its marker. Returns the number of violations.
+    fn violations_without_marker(later_batches: u64, has_disk_error: bool) -> usize {
         let mut ledger = ledger();
-        admitted(&mut ledger, 1, 0);
-        if error {
+        admit(&mut ledger, SENDER, 0);
+        if has_disk_error {
             disk_error(&mut ledger);
         }
-        (0..later).for_each(|sequence| admitted(&mut ledger, 2, sequence));
-        ledger.view.visible(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(0, 16)]), false);
-        ledger.crashed_without_restart(3, Death::Power);
+        (0..later_batches).for_each(|sequence| admit(&mut ledger, OTHER_SENDER, sequence));
+        ledger.view.set_visible(
+            RECEIVER,
+            receiver_record(SENDER, RECEIVER),
+            Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(0, 16)] },
+            Marker::Missing,
+        );
+        ledger.crashed_without_restart(RECEIVER, Death::Power);
         ledger.finish().len()
     }
 
     #[test]
     fn a_record_has_its_marker_once_a_later_batch_was_durable() {
-        assert_eq!((unmarked_after(0, false), unmarked_after(1, false)), (0, 1));
-        assert_eq!((unmarked_after(1, true), unmarked_after(4, true)), (0, 1));
+        for (later_batches, has_disk_error, expected_violations) in
+            [(0, false, 0), (1, false, 1), (1, true, 0), (4, true, 1)]
+        {
+            assert_eq!(
+                violations_without_marker(later_batches, has_disk_error),
+                expected_violations,
+                "{later_batches} {has_disk_error}"
+            );
+        }
     }
 
-    /// Node 3 admits a stream that is spent after 4,000 ms, reads `clock`, admits to that stream once more if
-    /// `again` is set, and then admits `later` messages of another. A power failure leaves the first record
-    /// without its marker. Returns the number of violations.
-    fn unmarked_at(clock: u64, again: bool, later: u64) -> usize {
+    /// The receiver admits a short-lived stream, reads `clock_ms`, admits to that stream once more if
+    /// `admits_again` is set, and then admits `later_batches` messages of another. A power failure leaves the
+    /// first record without its marker. Returns the number of violations.
+    fn violations_of_short_lived_stream(clock_ms: u64, admits_again: bool, later_batches: u64) -> usize {
         let mut ledger = ledger();
-        ledger.admitted(3, &short_lived(1, 3, 1), HONEST, VerdictKind::First);
-        admitted(&mut ledger, 2, 0);
-        ledger.clock_shows(clock);
-        if again {
-            let again = Transaction { expires: WallMs(50_000), ..short_lived(1, 3, 2) };
-            ledger.admitted(3, &again, HONEST, VerdictKind::First);
+        ledger.admitted(RECEIVER, &short_lived(SENDER, RECEIVER, 1), HONEST, VerdictKind::First);
+        admit(&mut ledger, OTHER_SENDER, 0);
+        ledger.receiver_reads_clock_ms(clock_ms);
+        if admits_again {
+            let long_lived = Transaction { expires: WallMs(50_000), ..short_lived(SENDER, RECEIVER, 2) };
+            ledger.admitted(RECEIVER, &long_lived, HONEST, VerdictKind::First);
         }
-        (1..=later).for_each(|sequence| admitted(&mut ledger, 2, sequence));
-        let image = Image::ShortLived(1, (1, 3), vec![(1, 1)]);
-        ledger.view.visible(3, record_of(&short_lived(1, 3, 1)), image, false);
-        ledger.crashed_without_restart(3, Death::Power);
+        (1..=later_batches).for_each(|sequence| admit(&mut ledger, OTHER_SENDER, sequence));
+        let image =
+            Image::ShortLived { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(1, 1)] };
+        ledger.view.set_visible(
+            RECEIVER,
+            record_of(&short_lived(SENDER, RECEIVER, 1)),
+            image,
+            Marker::Missing,
+        );
+        ledger.crashed_without_restart(RECEIVER, Death::Power);
         ledger.finish().len()
     }
 
     #[test]
     fn a_spent_record_needs_no_marker_until_its_stream_starts_again() {
-        assert_eq!((unmarked_at(4_000, false, 1), unmarked_at(4_001, false, 1)), (1, 0));
-        assert_eq!((unmarked_at(4_000, true, 0), unmarked_at(4_001, true, 0)), (1, 0));
-        assert_eq!(unmarked_at(4_001, true, 1), 1, "a later batch was durable");
+        for (clock_ms, admits_again, later_batches, expected_violations) in [
+            (SHORT_LIVED_SPENT_MS, false, 1, 1),
+            (SHORT_LIVED_SPENT_MS + 1, false, 1, 0),
+            (SHORT_LIVED_SPENT_MS, true, 0, 1),
+            // The stream has started again, so its new marker is due only after a later batch.
+            (SHORT_LIVED_SPENT_MS + 1, true, 0, 0),
+            (SHORT_LIVED_SPENT_MS + 1, true, 1, 1),
+        ] {
+            assert_eq!(
+                violations_of_short_lived_stream(clock_ms, admits_again, later_batches),
+                expected_violations,
+                "{clock_ms} {admits_again} {later_batches}"
+            );
+        }
     }
 
     #[test]
     fn concurrent_admissions_do_not_prove_a_later_batch() {
         let mut ledger = ledger();
-        let first = transaction(1, 3, 0, 1);
-        let second = transaction(2, 3, 0, 2);
-        ledger.arrived(3, &first, HONEST);
-        ledger.arrived(3, &second, HONEST);
-        ledger.answered(3, &first, HONEST, Answer::Verdict(VerdictKind::First));
-        ledger.answered(3, &second, HONEST, Answer::Verdict(VerdictKind::First));
-        ledger.view.visible(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(0, 1)]), false);
-        ledger.view.visible(3, receiver_record(2, 3), Image::Window(1, (2, 3), vec![(0, 2)]), false);
-        ledger.crashed_without_restart(3, Death::Power);
+        let first = first_transaction();
+        let other_digest_tag = 2;
+        let second = transaction(OTHER_SENDER, RECEIVER, 0, other_digest_tag);
+        ledger.arrived(RECEIVER, &first, HONEST);
+        ledger.arrived(RECEIVER, &second, HONEST);
+        ledger.answered(RECEIVER, &first, HONEST, Answer::Verdict(VerdictKind::First));
+        ledger.answered(RECEIVER, &second, HONEST, Answer::Verdict(VerdictKind::First));
+        ledger.view.set_visible(
+            RECEIVER,
+            receiver_record(SENDER, RECEIVER),
+            Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(0, 1)] },
+            Marker::Missing,
+        );
+        ledger.view.set_visible(
+            RECEIVER,
+            receiver_record(OTHER_SENDER, RECEIVER),
+            Image::Window { generation: 1, ends: (OTHER_SENDER, RECEIVER), sequences_and_tags: vec![(0, 2)] },
+            Marker::Missing,
+        );
+        ledger.crashed_without_restart(RECEIVER, Death::Power);
         assert_eq!(ledger.finish(), Vec::<String>::new());
     }
 
     #[test]
     fn an_orphan_marker_or_an_unmarked_record_after_an_open_is_a_violation() {
         let mut orphan = ledger();
-        orphan.view.orphans.push((NodeId(3), receiver_record(1, 3)));
-        orphan.crashed_without_restart(3, Death::Power);
+        orphan.view.orphans.push((NodeId(RECEIVER), receiver_record(SENDER, RECEIVER)));
+        orphan.crashed_without_restart(RECEIVER, Death::Power);
         assert!(orphan.finish()[0].contains("but not the record"));
 
         let mut unmarked = ledger();
-        unmarked.view.visible(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(0, 16)]), false);
-        unmarked.restarted(3);
+        unmarked.view.set_visible(
+            RECEIVER,
+            receiver_record(SENDER, RECEIVER),
+            Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(0, 16)] },
+            Marker::Missing,
+        );
+        unmarked.restarted(RECEIVER);
         assert!(unmarked.finish()[0].contains("opened its store but left receiver record"));
     }
 }

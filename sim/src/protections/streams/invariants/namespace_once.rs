@@ -1,5 +1,8 @@
 //! `streams/namespace-once`: a namespace with its own replay protection acts on each payload at most once,
 //! across connections, reconnects, envelopes and restarts.
+//!
+//! The reference namespace derives an *epoch* from a boot counter on disk, and refuses payloads for other
+//! epochs. A second act is therefore excused only if a fault has rolled that counter back.
 
 use super::deviations::{ROLLED_BACK, TWO_ALLOCATORS};
 use super::prelude::*;
@@ -11,14 +14,16 @@ const EPOCH_FILE: &str = "epoch";
 /// Remembers the latest act on each payload.
 #[derive(Default)]
 pub struct NamespaceOnce {
+    /// The time and boot of the act, by node and payload id.
     acted: FxHashMap<(NodeId, [u8; 32]), (SimTime, Life)>,
 }
 
-/// An epoch can repeat if a boot after the first act has read an earlier counter. A damaged one must be detected.
-fn repeated_epoch(node: NodeId, first_act: Life, now: &Now<'_>) -> Option<&'static str> {
+/// The deviation that excuses a second act, if a boot after the first act has read an earlier version of the
+/// counter. Damage is no excuse, since the namespace must detect it.
+fn excuse_for_repeated_epoch(node: NodeId, first_act: Life, now: &Now<'_>) -> Option<&'static str> {
     let damage = now.view.damage_read(node, Life(first_act.0 + 1));
-    let mut of_counter = damage.iter().filter(|effect| effect.path.name() == EPOCH_FILE);
-    match of_counter.rfind(|effect| effect.kind != EffectKind::Unreadable)?.cause {
+    let mut counter_damage = damage.iter().filter(|effect| effect.path.name() == EPOCH_FILE);
+    match counter_damage.rfind(|effect| effect.kind != EffectKind::Unreadable)?.cause {
         EffectCause::LyingFlush => Some(ROLLED_BACK),
         EffectCause::Backup => Some(TWO_ALLOCATORS),
         _ => None,
@@ -28,22 +33,28 @@ fn repeated_epoch(node: NodeId, first_act: Life, now: &Now<'_>) -> Option<&'stat
 impl Monitor for NamespaceOnce {
     reads!(Seen { Link });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let Event::Seen(Observed::Link { node, event, .. }) = event else { return };
-        if let LinkEvent::Acted { .. } = event {
-            found.checked();
+        let LinkEvent::Acted { payload, refused, .. } = event else { return };
+        findings.checked();
+        // The event also reports the payloads that the namespace refused to act on.
+        if refused.is_some() {
+            return;
         }
-        if let LinkEvent::Acted { payload, refused: None, .. } = event
-            && let Some((before, life)) = self.acted.insert((*node, *payload), (now.at, now.life(*node)))
-        {
+        let previous_act = self.acted.insert((*node, *payload), (now.at, now.life(*node)));
+        if let Some((previous_time, previous_life)) = previous_act {
+            // The first four bytes are enough to identify the payload in a report.
             let [a, b, c, d, ..] = payload;
-            let saw =
-                format!("acted twice on payload {a:02x}{b:02x}{c:02x}{d:02x} (t={before}, t={})", now.at);
-            found.broken_unless(
-                repeated_epoch(*node, life, now),
+            let detail = format!(
+                "acted twice on payload {a:02x}{b:02x}{c:02x}{d:02x} (t={previous_time}, t={})",
+                now.at
+            );
+            let excuse = excuse_for_repeated_epoch(*node, previous_life, now);
+            findings.broken_unless(
+                excuse,
                 *node,
-                None,
-                format!("the namespace at {node} {saw}"),
+                None::<Subject>,
+                format!("the namespace at {node} {detail}"),
             );
         }
     }
@@ -52,22 +63,34 @@ impl Monitor for NamespaceOnce {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::invariants::fake::Ledger;
+    use crate::protections::streams::invariants::fake::{Ledger, RECEIVER};
     use crate::units::Life;
 
-    fn violations(acts: &[(u16, u32, u8, Option<&'static str>)]) -> usize {
+    /// A namespace receives the payload that all these tests use.
+    #[derive(Clone, Copy)]
+    struct Decision {
+        node: u16,
+        boot: u32,
+        refused: Option<&'static str>,
+    }
+
+    fn violations(decisions: &[Decision]) -> usize {
         let mut ledger = Ledger::checking(NamespaceOnce::ID, Ledger::plan());
-        for (node, life, payload, refused) in acts {
-            let event = LinkEvent::Acted { message: None, payload: [*payload; 32], refused: *refused };
-            ledger.event(&Event::Seen(Observed::Link { node: NodeId(*node), life: Life(*life), event }));
+        for &Decision { node, boot, refused } in decisions {
+            let event = LinkEvent::Acted { message: None, payload: [1; 32], refused };
+            ledger.event(&Event::Seen(Observed::Link { node: NodeId(node), life: Life(boot), event }));
         }
         ledger.finish().len()
     }
 
     #[test]
     fn acting_twice_is_a_violation_even_across_restarts() {
-        assert_eq!(violations(&[(3, 0, 1, None), (3, 1, 1, Some("other-epoch")), (2, 0, 1, None)]), 0);
-        assert_eq!(violations(&[(3, 0, 1, None), (3, 0, 1, None)]), 1);
-        assert_eq!(violations(&[(3, 0, 1, None), (3, 1, 1, None)]), 1);
+        let acts = Decision { node: RECEIVER, boot: 0, refused: None };
+        let acts_after_restart = Decision { boot: 1, ..acts };
+        let refuses_after_restart = Decision { refused: Some("other-epoch"), ..acts_after_restart };
+        let other_node_acts = Decision { node: 2, ..acts };
+        assert_eq!(violations(&[acts, refuses_after_restart, other_node_acts]), 0);
+        assert_eq!(violations(&[acts, acts]), 1);
+        assert_eq!(violations(&[acts, acts_after_restart]), 1);
     }
 }

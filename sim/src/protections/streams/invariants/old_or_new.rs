@@ -8,6 +8,12 @@
 //! A window may also hold transactions that arrived but were never acknowledged, and nothing else. If their
 //! batch was reported as failed, that counts as the tolerated deviation `failed-batch-landed`. Once the clock
 //! at an admission has passed a stream's spent time, its record may be gone or may have started again.
+//!
+//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
+//! A transaction is *exposed* once it is signed and leaves its sender. An *image* is one version of a
+//! record's file. A *digest word* is the first 64 bits of a digest.
+//!
+//! `now.numbers.stream()` and `now.record()` are dense indices for the current event's stream and record.
 
 use super::excuses;
 use super::prelude::*;
@@ -20,42 +26,47 @@ pub const FAILED_BATCH_LANDED: &str = "failed-batch-landed";
 /// What a node has acknowledged in one stream, and its record must therefore cover.
 enum Acknowledged {
     /// The highest sequence exposed, and the incarnation that reserved it.
-    Sender(u64, Life),
-    /// What was dispatched or refused as a replay, and the last instant at which any of it could be delivered.
+    Sender { highest: u64, reserved_in: Life },
+    /// What was dispatched or refused as a replay, and the last instant at which any of it could be
+    /// delivered.
     Receiver { window: Box<ReferenceWindow>, spent: WallMs },
 }
 
 impl Acknowledged {
-    /// Describes how a record fails to cover this. `gone` is whether its file is absent, `read` its decoded
-    /// value, and `latest` the node's highest clock reading at an admission.
+    /// Describes how a record fails to cover this. `is_absent` is whether its file is absent, `decoded` its
+    /// decoded value, and `highest_clock` the node's highest clock reading at an admission.
     fn find_defect(
         &self,
-        gone: bool,
-        read: Option<&Stored>,
-        latest: WallMs,
+        is_absent: bool,
+        decoded: Option<&Stored>,
+        highest_clock: WallMs,
         now: &Now<'_>,
     ) -> Option<String> {
-        let defect = match (read, self) {
-            (None, Self::Receiver { spent, .. }) if gone && latest > *spent => return None,
-            (None, _) if gone => "is missing",
+        let defect = match (decoded, self) {
+            // The record may have been retired.
+            (None, Self::Receiver { spent, .. }) if is_absent && highest_clock > *spent => return None,
+            (None, _) if is_absent => "is missing",
             (None, _) => "is incomplete",
-            (Some(Stored::Sender { leased, .. }), Self::Sender(highest, _)) => {
-                let saw =
+            (Some(Stored::Sender { leased, .. }), Self::Sender { highest, .. }) => {
+                let description =
                     || format!("reserves sequence numbers up to {leased}, but {highest} was already sent");
-                return (leased.0 < *highest).then(saw);
+                return (leased.0 < *highest).then(description);
             }
             (Some(Stored::Receiver { window, .. }), Self::Receiver { window: acknowledged, spent }) => {
                 let window = ReferenceWindow::read(window);
-                let admits = |(sequence, word): &(u64, u64)| window.classify(*sequence, *word).dispatches();
-                if let Some((sequence, _)) = acknowledged.taken().find(admits)
-                    && latest <= *spent
+                // `taken` lists the sequence and digest word of each transaction that a window has accepted.
+                let would_dispatch = |(sequence, digest_word): &(u64, u64)| {
+                    window.classify(*sequence, *digest_word).dispatches()
+                };
+                if let Some((sequence, _)) = acknowledged.taken().find(would_dispatch)
+                    && highest_clock <= *spent
                 {
                     let high = window.high().unwrap_or(0);
                     return Some(format!(
                         "is too old: it ends at sequence {high} and would let {sequence} be dispatched again"
                     ));
                 }
-                let never_arrived = window.taken().find(|(_, word)| now.arrivals(*word) == 0);
+                let never_arrived = window.taken().find(|(_, digest_word)| now.arrivals(*digest_word) == 0);
                 return never_arrived.map(|(sequence, _)| {
                     format!("holds a transaction at sequence {sequence} that never arrived")
                 });
@@ -68,16 +79,17 @@ impl Acknowledged {
     /// Whether a fault has destroyed a version of the record that held what `image` lacks.
     fn excuse(&self, subject: Subject, image: &RecordImage, now: &Now<'_>) -> excuses::Excuse {
         match self {
-            Self::Sender(highest, since) => {
-                let subject = Subject { since: subject.since.min(*since), ..subject };
+            Self::Sender { highest, reserved_in } => {
+                let subject = Subject { since: subject.since.min(*reserved_in), ..subject };
                 excuses::lost_evidence(subject, now, |version| lease_in(version) >= Some(*highest))
             }
             Self::Receiver { window, .. } => {
+                // Find the first acknowledged transaction that the record no longer refuses.
                 let is_usable = is_in_place(subject.record, image);
-                let (sequence, word) = window
+                let (sequence, digest_word) = window
                     .taken()
-                    .find(|(sequence, word)| !is_usable || !refuses(image, *sequence, *word))?;
-                excuses::lost_evidence(subject, now, |version| refuses(version, sequence, word))
+                    .find(|(sequence, digest_word)| !is_usable || !refuses(image, *sequence, *digest_word))?;
+                excuses::lost_evidence(subject, now, |version| refuses(version, sequence, digest_word))
             }
         }
     }
@@ -93,59 +105,72 @@ const fn is_rollback(effect: &Effect) -> bool {
 pub struct OldOrNew {
     acknowledged: PerNode<IndexMap<RecordNumber, (StreamNumber, Acknowledged), FxBuildHasher>>,
     /// The digest words of the transactions whose batches failed.
-    failed: FxHashSet<u64>,
+    failed_digests: FxHashSet<u64>,
 }
 
 impl OldOrNew {
-    fn received(&mut self, node: NodeId, transaction: &Transaction, now: &Now<'_>) {
+    /// Notes that the receiver has acknowledged the transaction.
+    fn note_received(&mut self, node: NodeId, transaction: &Transaction, now: &Now<'_>) {
         let empty = || Acknowledged::Receiver { window: Box::default(), spent: WallMs::default() };
         let acknowledged = self.acknowledged.at(node).entry(now.record());
         let (_, acknowledged) = acknowledged.or_insert_with(|| (now.numbers.stream(), empty()));
-        if let Acknowledged::Receiver { window, spent: until } = acknowledged {
-            if now.lifespans.latest(node) > *until {
+        if let Acknowledged::Receiver { window, spent: acknowledged_until } = acknowledged {
+            if now.lifespans.latest(node) > *acknowledged_until {
+                // Everything acknowledged so far is spent, so the stream may have started again.
                 **window = ReferenceWindow::default();
             }
             window.observe(transaction.sequence.0, DigestKey::word(&transaction.digest));
-            *until = spent(transaction).max(*until);
+            *acknowledged_until = spent(transaction).max(*acknowledged_until);
         }
     }
 
-    fn exposed(&mut self, node: NodeId, sequence: u64, now: &Now<'_>) {
-        let new = || Acknowledged::Sender(sequence, now.signers.reserved_in);
-        let (_, acknowledged) =
-            self.acknowledged.at(node).entry(now.record()).or_insert_with(|| (now.numbers.stream(), new()));
-        if matches!(acknowledged, Acknowledged::Sender(highest, _) if *highest < sequence) {
-            *acknowledged = new();
+    /// Notes that the sender has exposed the sequence.
+    fn note_exposed(&mut self, node: NodeId, sequence: u64, now: &Now<'_>) {
+        let sender_state =
+            || Acknowledged::Sender { highest: sequence, reserved_in: now.signers.reserved_in };
+        let (_, acknowledged) = self
+            .acknowledged
+            .at(node)
+            .entry(now.record())
+            .or_insert_with(|| (now.numbers.stream(), sender_state()));
+        if matches!(acknowledged, Acknowledged::Sender { highest, .. } if *highest < sequence) {
+            *acknowledged = sender_state();
         }
     }
 
     /// Checks the node's records after a crash. A record that has lost data is no longer tracked, so the loss
     /// is reported once.
-    fn check_after_crash(&mut self, node: NodeId, now: &Now<'_>, found: &mut Found) {
-        let latest = now.lifespans.latest(node);
+    fn check_after_crash(&mut self, node: NodeId, now: &Now<'_>, findings: &mut Found) {
+        let highest_clock = now.lifespans.latest(node);
         let previous_life = Life(now.life(node).0 - 1);
         self.acknowledged.at(node).retain(|record, (stream, acknowledged)| {
             let name = now.numbers.name(*record);
             let image = now.view.visible_image(node, name);
-            let read = read_record(&image);
-            found.checked();
-            let defect = acknowledged.find_defect(image == RecordImage::Absent, read.as_ref(), latest, now);
+            let decoded = read_record(&image);
+            findings.checked();
+            let defect =
+                acknowledged.find_defect(image == RecordImage::Absent, decoded.as_ref(), highest_clock, now);
             if let Some(defect) = &defect {
                 let role =
-                    if matches!(acknowledged, Acknowledged::Sender(..)) { "sender" } else { "receiver" };
+                    if matches!(acknowledged, Acknowledged::Sender { .. }) { "sender" } else { "receiver" };
                 let stream = now.names.stream(now.numbers.key(*stream));
-                let saw = format!("after a crash of {node} its {role} record of {stream} {defect}");
+                let description = format!("after a crash of {node} its {role} record of {stream} {defect}");
                 let subject = Subject::of(node, name, now).since_previous_boot();
-                found.broken_unless(acknowledged.excuse(subject, &image, now), node, subject, saw);
-            } else if let Some(Stored::Receiver { window, .. }) = read {
+                findings.broken_unless(acknowledged.excuse(subject, &image, now), node, subject, description);
+            } else if let Some(Stored::Receiver { window, .. }) = decoded {
                 let window = ReferenceWindow::read(&window);
-                let landed = window.taken().filter(|(_, word)| self.failed.remove(word));
-                landed.for_each(|_| found.tolerated(FAILED_BATCH_LANDED));
+                for (_, digest_word) in window.taken() {
+                    if self.failed_digests.remove(&digest_word) {
+                        findings.tolerated(FAILED_BATCH_LANDED);
+                    }
+                }
             }
-            // An older version can pass for the lost one, for example by refusing its transactions as forks.
+            // Also stop tracking a record that was rolled back. An older version can pass for the lost one,
+            // for example by refusing its transactions as forks.
             let effects = now.view.effects_on(node, FileId::Record(name), previous_life);
-            defect.is_none()
-                && !effects.iter().any(|effect| effect.life >= previous_life && is_rollback(effect))
+            let was_rolled_back =
+                effects.iter().any(|effect| effect.life >= previous_life && is_rollback(effect));
+            defect.is_none() && !was_rolled_back
         });
     }
 }
@@ -153,23 +178,23 @@ impl OldOrNew {
 impl Monitor for OldOrNew {
     reads!(World { Booted } Seen { Exposed Answered });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
             Event::Seen(Observed::Exposed { node, transaction, .. }) => {
-                self.exposed(*node, transaction.sequence.0, now);
+                self.note_exposed(*node, transaction.sequence.0, now);
             }
             Event::Seen(Observed::Answered { node, transaction, answer, .. }) => match answer {
                 Answer::Verdict(verdict) if verdict.dispatches() || *verdict == VerdictKind::Replay => {
-                    self.received(*node, transaction, now);
-                    if !self.failed.is_empty() {
-                        self.failed.remove(&DigestKey::word(&transaction.digest));
+                    self.note_received(*node, transaction, now);
+                    if !self.failed_digests.is_empty() {
+                        self.failed_digests.remove(&DigestKey::word(&transaction.digest));
                     }
                 }
-                Answer::FailedBatch => _ = self.failed.insert(DigestKey::word(&transaction.digest)),
+                Answer::FailedBatch => _ = self.failed_digests.insert(DigestKey::word(&transaction.digest)),
                 _ => {}
             },
             Event::World(World::Booted { node, life, .. }) if life.0 > 0 => {
-                self.check_after_crash(*node, now, found)
+                self.check_after_crash(*node, now, findings)
             }
             _ => {}
         }
@@ -181,103 +206,145 @@ mod tests {
     use super::*;
     use crate::plan::Death;
     use crate::protections::streams::invariants::fake::{
-        HONEST, Image, Ledger, receiver_record, record_of, sender_record, short_lived, transaction,
+        HONEST, Image, Ledger, RECEIVER, SENDER, SHORT_LIVED_SPENT_MS, receiver_record, record_of,
+        sender_record, short_lived, with_sequence,
     };
 
-    /// Node 3 dispatched sequences 1 and 2; then it lost power and held `image`.
-    fn receiver(image: Image) -> (Vec<String>, u64) {
+    /// The receiver dispatches sequences 1 and 2, and the batch of sequence 3 fails. It then loses power and
+    /// is left with `image`. Returns the violations and the number of `failed-batch-landed` deviations.
+    fn after_power_failure(image: Image) -> (Vec<String>, u64) {
         let mut ledger = Ledger::checking(OldOrNew::ID, Ledger::plan());
-        ledger.admitted(3, &transaction(1, 3, 1, 1), HONEST, VerdictKind::First);
-        ledger.admitted(3, &transaction(1, 3, 2, 2), HONEST, VerdictKind::Advance);
-        ledger.arrived(3, &transaction(1, 3, 3, 3), HONEST);
-        ledger.answered(3, &transaction(1, 3, 3, 3), HONEST, Answer::FailedBatch);
-        ledger.view.set_durable(3, receiver_record(1, 3), image);
-        ledger.crashed(3, Death::Power);
-        let (saw, deviations) = ledger.finish_with_deviations();
-        (saw, deviations.get(FAILED_BATCH_LANDED).copied().unwrap_or(0))
+        ledger.admitted(RECEIVER, &with_sequence(1), HONEST, VerdictKind::First);
+        ledger.admitted(RECEIVER, &with_sequence(2), HONEST, VerdictKind::Advance);
+        ledger.arrived(RECEIVER, &with_sequence(3), HONEST);
+        ledger.answered(RECEIVER, &with_sequence(3), HONEST, Answer::FailedBatch);
+        ledger.view.set_durable(RECEIVER, receiver_record(SENDER, RECEIVER), image);
+        ledger.crashed(RECEIVER, Death::Power);
+        let (descriptions, deviations) = ledger.finish_with_deviations();
+        (descriptions, deviations.get(FAILED_BATCH_LANDED).copied().unwrap_or(0))
     }
 
     #[test]
     fn a_window_must_hold_what_was_acknowledged_and_only_what_arrived() {
         let acknowledged = vec![(1, 1), (2, 2)];
-        assert_eq!(receiver(Image::Window(4, (1, 3), acknowledged.clone())), (vec![], 0));
+        assert_eq!(
+            after_power_failure(Image::Window {
+                generation: 4,
+                ends: (SENDER, RECEIVER),
+                sequences_and_tags: acknowledged.clone()
+            }),
+            (vec![], 0)
+        );
         let landed = vec![(1, 1), (2, 2), (3, 3)];
         assert_eq!(
-            receiver(Image::Window(5, (1, 3), landed)),
+            after_power_failure(Image::Window {
+                generation: 5,
+                ends: (SENDER, RECEIVER),
+                sequences_and_tags: landed
+            }),
             (vec![], 1),
             "a failed batch reached the disk"
         );
-        for (image, word) in [
+        for (image, expected_text) in [
             (Image::Absent, "is missing"),
             (Image::Torn, "is incomplete"),
-            (Image::Window(3, (1, 3), vec![(1, 1)]), "would let 2 be dispatched again"),
-            (Image::Window(6, (1, 3), vec![(1, 1), (2, 2), (9, 9)]), "never arrived"),
-            (Image::Lease(4, (1, 3), 9), "the wrong kind"),
+            (
+                Image::Window { generation: 3, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(1, 1)] },
+                "would let 2 be dispatched again",
+            ),
+            (
+                Image::Window {
+                    generation: 6,
+                    ends: (SENDER, RECEIVER),
+                    sequences_and_tags: vec![(1, 1), (2, 2), (9, 9)],
+                },
+                "never arrived",
+            ),
+            (Image::Lease { generation: 4, ends: (SENDER, RECEIVER), lease_end: 9 }, "the wrong kind"),
         ] {
-            let (saw, _) = receiver(image);
-            assert!(saw.len() == 1 && saw[0].contains(word), "{word}: {saw:?}");
+            let (descriptions, _) = after_power_failure(image);
+            assert!(
+                descriptions.len() == 1 && descriptions[0].contains(expected_text),
+                "{expected_text}: {descriptions:?}"
+            );
         }
     }
 
-    /// Node 3 dispatches sequence 1 of a stream that is spent after 4,000 ms, reads `clock` at another
-    /// admission, and admits the sequences in `then`. It loses power and is left with `image`. Returns the
+    /// The receiver dispatches sequence 1 of a short-lived stream, reads `clock_ms` at another admission, and
+    /// admits the sequences in `later_sequences`. It loses power and is left with `image`. Returns the
     /// violations.
-    fn short_lived_receiver(clock: u64, then: &[u8], image: Image) -> Vec<String> {
+    fn violations_of_short_lived_stream(clock_ms: u64, later_sequences: &[u8], image: Image) -> Vec<String> {
         let mut ledger = Ledger::checking(OldOrNew::ID, Ledger::plan());
-        ledger.admitted(3, &short_lived(1, 3, 1), HONEST, VerdictKind::First);
-        ledger.clock_shows(clock);
-        for sequence in then {
-            ledger.admitted(3, &long_lived(*sequence), HONEST, VerdictKind::First);
+        ledger.admitted(RECEIVER, &short_lived(SENDER, RECEIVER, 1), HONEST, VerdictKind::First);
+        ledger.receiver_reads_clock_ms(clock_ms);
+        for sequence in later_sequences {
+            ledger.admitted(RECEIVER, &long_lived(*sequence), HONEST, VerdictKind::First);
         }
-        ledger.view.set_durable(3, record_of(&short_lived(1, 3, 1)), image);
-        ledger.crashed(3, Death::Power);
+        ledger.view.set_durable(RECEIVER, record_of(&short_lived(SENDER, RECEIVER, 1)), image);
+        ledger.crashed(RECEIVER, Death::Power);
         ledger.finish()
     }
 
     /// A transaction of the short-lived stream that is spent much later.
     fn long_lived(sequence: u8) -> Transaction {
-        Transaction { expires: WallMs(50_000), ..short_lived(1, 3, sequence) }
+        Transaction { expires: WallMs(50_000), ..short_lived(SENDER, RECEIVER, sequence) }
     }
 
     #[test]
     fn a_record_may_disappear_only_after_it_is_spent() {
-        let old = || Image::Window(4, (1, 3), vec![(1, 1)]);
-        let restarted = || Image::Window(5, (1, 3), vec![(9, 9)]);
-        assert_eq!(short_lived_receiver(4_001, &[], Image::Absent), Vec::<String>::new());
+        let old_window =
+            || Image::Window { generation: 4, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(1, 1)] };
+        let restarted_window =
+            || Image::Window { generation: 5, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(9, 9)] };
         assert_eq!(
-            short_lived_receiver(4_001, &[], old()),
+            violations_of_short_lived_stream(SHORT_LIVED_SPENT_MS + 1, &[], Image::Absent),
+            Vec::<String>::new()
+        );
+        assert_eq!(
+            violations_of_short_lived_stream(SHORT_LIVED_SPENT_MS + 1, &[], old_window()),
             Vec::<String>::new(),
             "a retired record may reappear"
         );
         assert!(
-            short_lived_receiver(4_000, &[], Image::Absent)[0].contains("is missing"),
+            violations_of_short_lived_stream(SHORT_LIVED_SPENT_MS, &[], Image::Absent)[0]
+                .contains("is missing"),
             "not yet spent at exactly 4,000 ms"
         );
         assert_eq!(
-            short_lived_receiver(4_001, &[9], restarted()),
+            violations_of_short_lived_stream(SHORT_LIVED_SPENT_MS + 1, &[9], restarted_window()),
             Vec::<String>::new(),
             "the stream started again"
         );
         assert!(
-            short_lived_receiver(4_000, &[9], restarted())[0].contains("would let 1 be dispatched again")
+            violations_of_short_lived_stream(SHORT_LIVED_SPENT_MS, &[9], restarted_window())[0]
+                .contains("would let 1 be dispatched again")
         );
         assert!(
-            short_lived_receiver(4_001, &[9], Image::Absent)[0].contains("is missing"),
+            violations_of_short_lived_stream(SHORT_LIVED_SPENT_MS + 1, &[9], Image::Absent)[0]
+                .contains("is missing"),
             "the restarted stream must survive"
         );
-        assert!(short_lived_receiver(4_001, &[], Image::Torn)[0].contains("is incomplete"));
+        assert!(
+            violations_of_short_lived_stream(SHORT_LIVED_SPENT_MS + 1, &[], Image::Torn)[0]
+                .contains("is incomplete")
+        );
     }
 
     #[test]
     fn a_lease_covers_every_sequence_exposed() {
-        for (lease, is_violation) in [(63, false), (5, false), (4, true)] {
+        for (lease_end, is_violation) in [(63, false), (5, false), (4, true)] {
             let mut ledger = Ledger::checking(OldOrNew::ID, Ledger::plan());
-            ledger.exposed(1, &transaction(1, 3, 4, 4));
-            ledger.exposed(1, &transaction(1, 3, 5, 5));
-            ledger.view.set_durable(1, sender_record(1, 3), Image::Lease(1, (1, 3), lease));
-            ledger.crashed(1, Death::Process);
-            ledger.crashed(1, Death::Process);
-            assert_eq!(ledger.finish().len(), usize::from(is_violation), "lease {lease}");
+            ledger.exposed(SENDER, &with_sequence(4));
+            ledger.exposed(SENDER, &with_sequence(5));
+            // A loss is reported once, although the node crashes twice.
+            ledger.view.set_durable(
+                SENDER,
+                sender_record(SENDER, RECEIVER),
+                Image::Lease { generation: 1, ends: (SENDER, RECEIVER), lease_end },
+            );
+            ledger.crashed(SENDER, Death::Process);
+            ledger.crashed(SENDER, Death::Process);
+            assert_eq!(ledger.finish().len(), usize::from(is_violation), "lease {lease_end}");
         }
     }
 }

@@ -1,14 +1,20 @@
 //! `streams/one-digest`: a sender never signs two different transactions with the same stream and sequence,
 //! even across restarts.
+//!
+//! A transaction is *exposed* once it is signed and leaves its sender.
+//!
+//! `now.numbers.stream()` is a dense index for the current event's stream.
 
 use super::excuses;
 use super::prelude::*;
 
+/// One transaction that has left its sender.
 #[derive(Clone, Copy)]
 struct Exposure {
     sequence: u64,
     digest: DigestKey,
     at: SimTime,
+    /// The boot that reserved its sequence.
     reserved_in: Life,
 }
 
@@ -22,13 +28,13 @@ pub struct OneDigest {
 impl Monitor for OneDigest {
     reads!(Seen { Exposed });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let Event::Seen(Observed::Exposed { node, transaction, .. }) = event else { return };
         let sequence = transaction.sequence.0;
         let digest = DigestKey::of(&transaction.digest);
         let new = Exposure { sequence, digest, at: now.at, reserved_in: now.signers.reserved_in };
         let exposed = self.exposed.at(now.numbers.stream());
-        found.checked();
+        findings.checked();
         if exposed.last().is_none_or(|highest| highest.sequence < sequence) {
             return exposed.push(new);
         }
@@ -37,39 +43,47 @@ impl Monitor for OneDigest {
             Ok(index) => std::mem::replace(&mut exposed[index], new),
             Err(index) => return exposed.insert(index, new),
         };
-        let (subject, excuse) =
-            excuses::reused_sequence(transaction, old.reserved_in.min(new.reserved_in), now);
-        // One incarnation of one node keeps its counter in memory, whatever happens to its disk.
-        let is_one_counter = old.reserved_in == new.reserved_in && !now.signers.has_two(now.numbers.stream());
+        // The sequence now has two digests.
+        let first_life = old.reserved_in.min(new.reserved_in);
+        let (subject, excuse) = excuses::reused_sequence(transaction, first_life, now);
+        // One incarnation of one node keeps its counter in memory, so no fault of its disk is an excuse.
+        let has_two_signers = now.signers.has_two(now.numbers.stream());
+        let is_one_counter = old.reserved_in == new.reserved_in && !has_two_signers;
         let excuse = if is_one_counter { None } else { excuse };
         let name = now.names.transaction(transaction);
-        let saw = format!("{node} signed two different transactions as {name} (t={}, t={})", old.at, new.at);
-        found.broken_unless(excuse, *node, subject, saw);
+        let description =
+            format!("{node} signed two different transactions as {name} (t={}, t={})", old.at, new.at);
+        findings.broken_unless(excuse, *node, subject, description);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::invariants::fake::{Ledger, transaction};
+    use crate::protections::streams::invariants::fake::{Ledger, RECEIVER, SENDER, transaction};
 
     #[test]
     fn two_digests_for_one_sequence_are_a_violation() {
+        let sequence = 41;
+        let [first_tag, second_tag, third_tag] = [7, 8, 9];
+        let other_receiver = 2;
+
+        // Neither a repeat of one transaction nor the same sequence in another stream is a violation.
         let mut ledger = Ledger::checking(OneDigest::ID, Ledger::plan());
-        ledger.exposed(1, &transaction(1, 3, 41, 7));
-        ledger.exposed(1, &transaction(1, 3, 41, 7));
-        ledger.exposed(1, &transaction(1, 2, 41, 8));
+        ledger.exposed(SENDER, &transaction(SENDER, RECEIVER, sequence, first_tag));
+        ledger.exposed(SENDER, &transaction(SENDER, RECEIVER, sequence, first_tag));
+        ledger.exposed(SENDER, &transaction(SENDER, other_receiver, sequence, second_tag));
         assert_eq!(ledger.finish(), Vec::<String>::new());
 
         let mut ledger = Ledger::checking(OneDigest::ID, Ledger::plan());
-        ledger.exposed(1, &transaction(1, 3, 41, 7));
-        ledger.restarted(1);
-        ledger.exposed(1, &transaction(1, 3, 41, 9));
-        let saw = ledger.finish();
-        assert_eq!(saw.len(), 1);
+        ledger.exposed(SENDER, &transaction(SENDER, RECEIVER, sequence, first_tag));
+        ledger.restarted(SENDER);
+        ledger.exposed(SENDER, &transaction(SENDER, RECEIVER, sequence, third_tag));
+        let descriptions = ledger.finish();
+        assert_eq!(descriptions.len(), 1);
         assert!(
-            saw[0].starts_with("node 1 signed two different transactions as n1->n3/application#41"),
-            "{saw:?}"
+            descriptions[0].starts_with("node 1 signed two different transactions as n1->n3/application#41"),
+            "{descriptions:?}"
         );
     }
 }

@@ -1,13 +1,17 @@
-//! `streams/origin-rate`: no origin gets more messages through than its quota, and none is refused for a quota that it has
-//! not used.
+//! `streams/origin-rate`: no origin gets more messages through than its quota, and none is refused for a
+//! quota that it has not used.
 //!
 //! The check uses only observed events. From an origin's first arrival in an incarnation of the receiver, its
 //! dispatches in each class may not exceed the burst plus what the rate has added by the node's monotonic
 //! clock.
+//!
+//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
 
 use super::prelude::*;
 use crate::protections::streams::Quota;
 use groundhog_engine::identity::Did;
+
+const NS_PER_S: u128 = 1_000_000_000;
 
 /// The traffic of one origin in one class.
 #[derive(Clone, Copy)]
@@ -22,35 +26,38 @@ struct OriginUsage {
 #[derive(Default)]
 pub struct Node {
     /// An origin has one allowance per class at a node, whichever destination it signs for.
-    streams: FxHashMap<(Did, Class), OriginUsage>,
+    usage_by_payer: FxHashMap<(Did, Class), OriginUsage>,
     /// The number of origins that have sent traffic, by class.
-    of_class: [u64; 4],
+    origins_by_class: [u64; 4],
 }
 
 /// Checks dispatches and quota refusals against each origin's observed traffic.
 pub type OriginRate = PerNode<Node>;
 
+/// The origin and class whose quota pays for the stream's traffic.
 const fn payer(stream: &StreamKey) -> (Did, Class) {
     (stream.origin, stream.class)
 }
 
 impl OriginRate {
+    /// Counts a dispatch, and describes the violation if it exceeds the origin's allowance.
     fn check_dispatch(&mut self, node: NodeId, stream: &StreamKey, now: &Now<'_>) -> Option<String> {
         let Quota { messages_per_s, message_burst, .. } = now.plan.config.quota?;
-        let seen = self.at(node).streams.get_mut(&payer(stream))?;
-        seen.dispatched += 1;
-        if seen.dispatched <= message_burst {
+        let usage = self.at(node).usage_by_payer.get_mut(&payer(stream))?;
+        usage.dispatched += 1;
+        if usage.dispatched <= message_burst {
             return None;
         }
-        let elapsed_ns = u128::from(monotonic_ns(node, now) - seen.first_arrival_ns);
-        let gained = u128::from(messages_per_s) * elapsed_ns / 1_000_000_000;
-        (u128::from(seen.dispatched) > u128::from(message_burst) + gained).then(|| {
+        let elapsed_ns = u128::from(monotonic_ns(node, now) - usage.first_arrival_ns);
+        let refilled = u128::from(messages_per_s) * elapsed_ns / NS_PER_S;
+        (u128::from(usage.dispatched) > u128::from(message_burst) + refilled).then(|| {
             let stream = now.names.stream(stream);
-            let dispatched = seen.dispatched;
-            format!("{node} dispatched {dispatched} messages of {stream}, but its quota allows {message_burst} at once and {gained} more by now")
+            let dispatched = usage.dispatched;
+            format!("{node} dispatched {dispatched} messages of {stream}, but its quota allows {message_burst} at once and {refilled} more by now")
         })
     }
 
+    /// Describes the violation if the observed traffic cannot have exhausted the limit that `reason` names.
     fn check_refusal(
         &mut self,
         node: NodeId,
@@ -59,8 +66,8 @@ impl OriginRate {
         now: &Now<'_>,
     ) -> Option<String> {
         let state = self.at(node);
-        let arrivals = state.streams.get(&payer(stream)).map_or(0, |stream| stream.arrivals);
-        let streams = state.of_class[stream.class.index()];
+        let arrivals = state.usage_by_payer.get(&payer(stream)).map_or(0, |usage| usage.arrivals);
+        let origins = state.origins_by_class[stream.class.index()];
         let why = match (now.plan.config.quota, reason) {
             (_, "quota-clock-regressed") => "the monotonic clock never goes back".to_owned(),
             (None, "message-rate-exhausted" | "byte-rate-exhausted" | "quota-table-capacity-exhausted") => {
@@ -72,12 +79,12 @@ impl OriginRate {
                 )
             }
             (Some(Quota { records, .. }), "quota-table-capacity-exhausted")
-                if streams <= u64::from(records) && sees_every_origin(stream.class, &now.plan) =>
+                if origins <= u64::from(records) && sees_every_origin(stream.class, &now.plan) =>
             {
-                format!("only {streams} streams of its class have arrived, and there is room for {records}")
+                format!("only {origins} streams of its class have arrived, and there is room for {records}")
             }
             (Some(Quota { byte_burst, .. }), "byte-rate-exhausted") => {
-                let charged = arrivals.saturating_mul(largest_charge(&now.plan)?);
+                let charged = arrivals.saturating_mul(largest_charge_bytes(&now.plan)?);
                 if charged > byte_burst {
                     return None;
                 }
@@ -91,7 +98,8 @@ impl OriginRate {
     }
 }
 
-/// Traffic with a delegated message limit is not shown to this invariant, but it takes quota records too.
+/// Whether this invariant sees all traffic of the class. It does not see a namespace that applies the message
+/// limit itself, although that traffic takes quota records too.
 fn sees_every_origin(class: Class, plan: &Plan) -> bool {
     class != Class::Application
         || plan.config.links.namespace.is_none_or(|namespace| !namespace.delegates_message_limit)
@@ -101,9 +109,9 @@ fn monotonic_ns(node: NodeId, now: &Now<'_>) -> u64 {
     now.view.monotonic_clock(node, now.at).map_or(now.at.0, |clock| clock.0)
 }
 
-/// An upper bound on the bytes that one arrival is charged. `None` if the plan has traffic that is charged by other
-/// rules or on behalf of another destination.
-fn largest_charge(plan: &Plan) -> Option<u64> {
+/// An upper bound on the bytes that one arrival is charged. `None` if the plan has traffic that is charged by
+/// other rules or on behalf of another destination.
+fn largest_charge_bytes(plan: &Plan) -> Option<u64> {
     if plan.config.links.namespace.is_some() || plan.config.mail.is_some() || plan.ring.is_some() {
         return None;
     }
@@ -124,43 +132,43 @@ fn largest_charge(plan: &Plan) -> Option<u64> {
 impl Monitor for OriginRate {
     reads!(World { Booted } Seen { Arrived Answered Dispatched });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
             Event::World(World::Booted { node, .. }) => *self.at(*node) = Node::default(),
             Event::Seen(Observed::Arrived { node, transaction, .. }) if now.plan.config.quota.is_some() => {
-                let Node { streams, of_class } = self.at(*node);
-                let seen = streams.entry(payer(&transaction.stream)).or_insert_with(|| {
-                    of_class[transaction.stream.class.index()] += 1;
+                let Node { usage_by_payer, origins_by_class } = self.at(*node);
+                let usage = usage_by_payer.entry(payer(&transaction.stream)).or_insert_with(|| {
+                    origins_by_class[transaction.stream.class.index()] += 1;
                     OriginUsage { first_arrival_ns: monotonic_ns(*node, now), arrivals: 0, dispatched: 0 }
                 });
-                seen.arrivals += 1;
+                usage.arrivals += 1;
             }
             // Mail in custody was charged when it was first admitted.
             Event::Seen(Observed::Dispatched { verdict: VerdictKind::Redelivered, .. }) => {}
             Event::Seen(Observed::Dispatched { node, transaction, .. }) => {
                 if now.plan.config.quota.is_some() {
-                    found.checked();
+                    findings.checked();
                 }
-                found.violation(*node, self.check_dispatch(*node, &transaction.stream, now));
+                findings.violation(*node, self.check_dispatch(*node, &transaction.stream, now));
             }
             Event::Seen(Observed::Answered { node, transaction, answer, .. }) if !answer.dispatches() => {
                 if let Answer::Refused(reason) = answer {
                     match *reason {
-                        "message-rate-exhausted" => found.checked(),
+                        "message-rate-exhausted" => findings.checked(),
                         "quota-table-capacity-exhausted" => {
-                            found.checked_if(sees_every_origin(transaction.stream.class, &now.plan));
+                            findings.checked_if(sees_every_origin(transaction.stream.class, &now.plan));
                         }
-                        // Sizes are not observed here; `streams/quota` judges the byte bucket.
-                        // The plan's largest message only gives an upper bound, so this case counts as skipped.
-                        "byte-rate-exhausted" => found.skipped(),
+                        // Sizes are not observed here; `streams/quota` judges the byte bucket. The plan's
+                        // largest message only gives an upper bound, so this case counts as skipped.
+                        "byte-rate-exhausted" => findings.skipped(),
                         _ => {}
                     }
-                    found.violation(*node, self.check_refusal(*node, &transaction.stream, reason, now));
+                    findings.violation(*node, self.check_refusal(*node, &transaction.stream, reason, now));
                 }
                 // Replays, forks, stale transactions and refusals are not charged, and a failed batch refunds
                 // its charges.
-                if let Some(seen) = self.at(*node).streams.get_mut(&payer(&transaction.stream)) {
-                    seen.arrivals = seen.arrivals.saturating_sub(1);
+                if let Some(usage) = self.at(*node).usage_by_payer.get_mut(&payer(&transaction.stream)) {
+                    usage.arrivals = usage.arrivals.saturating_sub(1);
                 }
             }
             _ => {}
@@ -172,7 +180,10 @@ impl Monitor for OriginRate {
 mod tests {
     use super::*;
     use crate::protections::streams::Config;
-    use crate::protections::streams::invariants::fake::{COPY, Ledger, transaction};
+    use crate::protections::streams::invariants::fake::{
+        DIGEST_TAG, Ledger, OTHER_SENDER, RECEIVER, RETRANSMITTED, SENDER, plan_of_a_burst, transaction,
+        with_sequence,
+    };
     use groundhog_engine::streams::window::VerdictKind;
 
     const LIMITS: Quota =
@@ -185,13 +196,14 @@ mod tests {
     }
 
     fn dispatch(ledger: &mut Ledger, sequence: u64) {
-        let transaction = transaction(1, 3, sequence, 1);
-        ledger.admitted(3, &transaction, COPY, VerdictKind::Advance);
-        ledger.dispatched(3, &transaction);
+        let transaction = transaction(SENDER, RECEIVER, sequence, DIGEST_TAG);
+        ledger.admitted(RECEIVER, &transaction, RETRANSMITTED, VerdictKind::Advance);
+        ledger.dispatched(RECEIVER, &transaction);
     }
 
     #[test]
     fn dispatches_may_not_exceed_the_burst_plus_the_refill() {
+        // Two messages use up the burst, and the third is allowed one second later.
         for (wait_us, expected_violations) in [(990_000, 1), (1_000_000, 0)] {
             let mut ledger = ledger(Some(LIMITS));
             dispatch(&mut ledger, 1);
@@ -205,52 +217,60 @@ mod tests {
     #[test]
     fn a_restart_resets_the_allowance_and_no_quota_means_no_limit() {
         let mut restarted = ledger(Some(LIMITS));
-        let mut without = ledger(None);
+        let mut without_quota = ledger(None);
         for life in 0..2 {
             (1..3).for_each(|sequence| dispatch(&mut restarted, 2 * life + sequence));
-            restarted.restarted(3);
+            restarted.restarted(RECEIVER);
         }
-        (0..9).for_each(|sequence| dispatch(&mut without, sequence));
-        assert_eq!((restarted.finish().len(), without.finish().len()), (0, 0));
+        (0..9).for_each(|sequence| dispatch(&mut without_quota, sequence));
+        assert_eq!((restarted.finish().len(), without_quota.finish().len()), (0, 0));
     }
 
     #[test]
     fn a_refusal_for_an_unused_quota_is_a_violation() {
-        let refused = |quota, origins: &[u16], arrivals: u64, reason| {
+        // Each of `origins` sends `arrivals` messages, and the last message is refused for `reason`.
+        let violations_after_refusal = |quota, origins: &[u16], arrivals: u64, reason| {
             let mut ledger = ledger(quota);
-            let mut last = transaction(1, 3, 1, 1);
+            let mut last = with_sequence(1);
             for origin in origins {
                 for sequence in 0..arrivals {
-                    last = transaction(*origin, 3, sequence, 1);
-                    ledger.arrived(3, &last, COPY);
+                    last = transaction(*origin, RECEIVER, sequence, DIGEST_TAG);
+                    ledger.arrived(RECEIVER, &last, RETRANSMITTED);
                 }
             }
-            ledger.answered(3, &last, COPY, Answer::Refused(reason));
+            ledger.answered(RECEIVER, &last, RETRANSMITTED, Answer::Refused(reason));
             ledger.finish().len()
         };
         let limits = Some(LIMITS);
-        assert_eq!(refused(limits, &[1], 2, "message-rate-exhausted"), 1);
-        assert_eq!(refused(limits, &[1], 3, "message-rate-exhausted"), 0);
-        assert_eq!(refused(limits, &[1], 3, "quota-table-capacity-exhausted"), 1);
-        assert_eq!(refused(limits, &[1, 2], 1, "quota-table-capacity-exhausted"), 0);
-        assert_eq!(refused(limits, &[1], 9, "quota-clock-regressed"), 1);
-        assert_eq!(refused(limits, &[1], 1, "byte-rate-exhausted"), 0);
-        assert_eq!(refused(None, &[1], 9, "byte-rate-exhausted"), 1);
-        assert_eq!(refused(None, &[1], 9, "stream-capacity-exceeded"), 0);
+        assert_eq!(violations_after_refusal(limits, &[SENDER], 2, "message-rate-exhausted"), 1);
+        assert_eq!(violations_after_refusal(limits, &[SENDER], 3, "message-rate-exhausted"), 0);
+        assert_eq!(violations_after_refusal(limits, &[SENDER], 3, "quota-table-capacity-exhausted"), 1);
+        assert_eq!(
+            violations_after_refusal(limits, &[SENDER, OTHER_SENDER], 1, "quota-table-capacity-exhausted"),
+            0
+        );
+        assert_eq!(violations_after_refusal(limits, &[SENDER], 9, "quota-clock-regressed"), 1);
+        assert_eq!(violations_after_refusal(limits, &[SENDER], 1, "byte-rate-exhausted"), 0);
+        assert_eq!(violations_after_refusal(None, &[SENDER], 9, "byte-rate-exhausted"), 1);
+        assert_eq!(violations_after_refusal(None, &[SENDER], 9, "stream-capacity-exceeded"), 0);
     }
 
     #[test]
     fn a_byte_refusal_within_the_burst_is_a_violation() {
-        for (arrivals, violations) in [(LIMITS.byte_burst, 1), (LIMITS.byte_burst + 1, 0)] {
-            let mut one_byte_messages =
-                crate::protections::streams::invariants::fake::plan_of_a_burst(1, 3, 1);
+        for (arrivals, expected_violations) in [(LIMITS.byte_burst, 1), (LIMITS.byte_burst + 1, 0)] {
+            let mut one_byte_messages = plan_of_a_burst(SENDER, RECEIVER, 1);
             one_byte_messages.config.change(|config: &mut Config| config.quota = Some(LIMITS));
             let mut ledger = Ledger::checking(OriginRate::ID, one_byte_messages);
             for sequence in 1..=arrivals {
-                ledger.arrived(3, &transaction(1, 3, sequence, 1), COPY);
+                ledger.arrived(RECEIVER, &transaction(SENDER, RECEIVER, sequence, DIGEST_TAG), RETRANSMITTED);
             }
-            ledger.answered(3, &transaction(1, 3, arrivals, 1), COPY, Answer::Refused("byte-rate-exhausted"));
-            assert_eq!(ledger.finish().len(), violations, "{arrivals} arrivals");
+            ledger.answered(
+                RECEIVER,
+                &transaction(SENDER, RECEIVER, arrivals, DIGEST_TAG),
+                RETRANSMITTED,
+                Answer::Refused("byte-rate-exhausted"),
+            );
+            assert_eq!(ledger.finish().len(), expected_violations, "{arrivals} arrivals");
         }
     }
 }

@@ -3,6 +3,9 @@
 //!
 //! The engine reads the quota's clock under the lock that serialises admissions, so it never goes back within
 //! an incarnation.
+//!
+//! The shared model runs the reference buckets, and provides their result for the current charge as
+//! `quota_answer`. A result is `None` for a successful charge, or else the reason for the refusal.
 
 use super::prelude::*;
 
@@ -13,25 +16,27 @@ pub struct Quota;
 impl Monitor for Quota {
     reads!(Engine { Quota });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let Event::Engine { node, event: Report::Own(event), .. } = event else { return };
         let EngineEvent::Quota { stream, charge, .. } = event else { return };
         let actual = charge.refused;
-        found.checked_if(now.quota_answer.is_some());
+        findings.checked_if(now.quota_answer.is_some());
         if now.plan.config.quota.is_none() {
-            found.violation(*node, format!("{node} used a quota, but the plan sets none"));
+            findings.violation(*node, format!("{node} used a quota, but the plan sets none"));
         } else if actual == Some("quota-clock-regressed") {
             let stream = now.names.stream(stream);
-            found.violation(
+            findings.violation(
                 *node,
                 format!("{node} refused {stream} because the clock of its quota went back"),
             );
-        } else if let Some(expected) = now.quota_answer.filter(|expected| *expected != actual) {
+        } else if let Some(expected) = now.quota_answer
+            && expected != actual
+        {
             let stream = now.names.stream(stream);
             let [actual, expected] = [actual, expected].map(|refused| refused.unwrap_or("charged"));
-            let saw =
+            let detail =
                 format!("answered {actual} for the quota of {stream}; exact token buckets give {expected}");
-            found.violation(*node, format!("{node} {saw}"));
+            findings.violation(*node, format!("{node} {detail}"));
         }
     }
 }
@@ -39,7 +44,9 @@ impl Monitor for Quota {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::invariants::fake::{Ledger, admission, stream};
+    use crate::protections::streams::invariants::fake::{
+        Admission, Ledger, OTHER_SENDER, RECEIVER, SENDER, stream,
+    };
     use crate::protections::streams::{self, Config};
     use groundhog_engine::host::observe::{BatchNumber, CommitEvent, TransitionNumber};
     use groundhog_engine::streams::events::Decision;
@@ -55,49 +62,55 @@ mod tests {
         plan.config.change(|config: &mut Config| config.quota = quota);
         let mut ledger = Ledger::checking(Quota::ID, plan);
         ledger.engine(
-            3,
+            RECEIVER,
             Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(1) }),
         );
         ledger
     }
 
+    /// Reports that call `number` charges one message of 10 bytes at `at_ms`, or that the quota refuses it.
     fn report_charge(
         ledger: &mut Ledger,
         number: u64,
         stream: &StreamKey,
-        ms: u64,
+        at_ms: u64,
         refused: Option<&'static str>,
     ) {
         let transition = TransitionNumber(number);
-        let at = MonotonicNs(ms * 1_000_000);
+        let at = MonotonicNs(at_ms * 1_000_000);
         let charge = QuotaCharge { at, data_bytes: 10, limit: MessageLimit::Enforced, refused };
-        ledger.engine(3, Report::Own(EngineEvent::Quota { transition, stream: *stream, charge }));
+        ledger.engine(RECEIVER, Report::Own(EngineEvent::Quota { transition, stream: *stream, charge }));
     }
 
-    fn report_link_local(ledger: &mut Ledger, number: u64, stream: &StreamKey) {
+    /// Reports the decision that ends call `number`. A link-local one is the simplest, as it needs no record.
+    fn end_call(ledger: &mut Ledger, number: u64, stream: &StreamKey) {
         let transition = TransitionNumber(number);
         let decision = Decision::Refused { reason: "any" };
-        ledger.engine(3, Report::Own(EngineEvent::LinkLocal { transition, stream: *stream, decision }));
+        ledger
+            .engine(RECEIVER, Report::Own(EngineEvent::LinkLocal { transition, stream: *stream, decision }));
     }
 
-    const RATE: Option<&str> = Some("message-rate-exhausted");
+    const RATE_EXHAUSTED: Option<&str> = Some("message-rate-exhausted");
+    const CHARGED: Option<&str> = None;
 
     #[test]
     fn charges_and_refusals_are_those_of_exact_buckets() {
+        // The time in milliseconds and the reported result of each charge. The burst is two messages, and one
+        // more is allowed each second.
         type Charges<'a> = &'a [(u64, Option<&'static str>)];
         let cases: [(Charges<'_>, usize); 6] = [
-            (&[(0, None), (0, None), (0, RATE), (999, RATE), (1_000, None)], 0),
-            (&[(0, None), (0, None), (0, None)], 1),
-            (&[(0, None), (0, RATE)], 1),
-            (&[(0, None), (0, None), (999, None)], 1),
-            (&[(0, None), (0, None), (0, Some("byte-rate-exhausted"))], 1),
-            (&[(5, None), (4, Some("quota-clock-regressed"))], 1),
+            (&[(0, CHARGED), (0, CHARGED), (0, RATE_EXHAUSTED), (999, RATE_EXHAUSTED), (1_000, CHARGED)], 0),
+            (&[(0, CHARGED), (0, CHARGED), (0, CHARGED)], 1),
+            (&[(0, CHARGED), (0, RATE_EXHAUSTED)], 1),
+            (&[(0, CHARGED), (0, CHARGED), (999, CHARGED)], 1),
+            (&[(0, CHARGED), (0, CHARGED), (0, Some("byte-rate-exhausted"))], 1),
+            (&[(5, CHARGED), (4, Some("quota-clock-regressed"))], 1),
         ];
         for (charges, expected_violations) in cases {
             let mut ledger = ledger(Some(LIMITS));
-            for (number, (ms, refused)) in (0..).zip(charges) {
-                report_charge(&mut ledger, number, &stream(1, 3), *ms, *refused);
-                report_link_local(&mut ledger, number, &stream(1, 3));
+            for (number, (at_ms, refused)) in (0..).zip(charges) {
+                report_charge(&mut ledger, number, &stream(SENDER, RECEIVER), *at_ms, *refused);
+                end_call(&mut ledger, number, &stream(SENDER, RECEIVER));
             }
             assert_eq!(ledger.finish().len(), expected_violations, "{charges:?}");
         }
@@ -105,61 +118,66 @@ mod tests {
 
     #[test]
     fn a_full_table_evicts_only_a_record_whose_buckets_are_full() {
-        for (ms, refused, expected_violations) in [
+        // The table has room for one origin, whose buckets are full again one second after its message.
+        for (at_ms, refused, expected_violations) in [
             (999, Some("quota-table-capacity-exhausted"), 0),
-            (999, None, 1),
-            (1_000, None, 0),
+            (999, CHARGED, 1),
+            (1_000, CHARGED, 0),
             (1_000, Some("quota-table-capacity-exhausted"), 1),
         ] {
             let mut ledger = ledger(Some(LIMITS));
-            report_charge(&mut ledger, 0, &stream(1, 3), 0, None);
-            report_link_local(&mut ledger, 0, &stream(1, 3));
-            report_charge(&mut ledger, 1, &stream(2, 3), ms, refused);
-            assert_eq!(ledger.finish().len(), expected_violations, "after {ms} ms");
+            report_charge(&mut ledger, 0, &stream(SENDER, RECEIVER), 0, CHARGED);
+            end_call(&mut ledger, 0, &stream(SENDER, RECEIVER));
+            report_charge(&mut ledger, 1, &stream(OTHER_SENDER, RECEIVER), at_ms, refused);
+            assert_eq!(ledger.finish().len(), expected_violations, "after {at_ms} ms");
         }
     }
 
     #[test]
     fn a_failed_batch_refunds_every_transition_that_waited_for_it() {
-        for (fails, refused, expected_violations) in
-            [(true, None, 0), (true, RATE, 1), (false, RATE, 0), (false, None, 1)]
+        // Two charges use up the burst, so a third succeeds only if their batch has failed.
+        for (batch_fails, refused, expected_violations) in
+            [(true, CHARGED, 0), (true, RATE_EXHAUSTED, 1), (false, RATE_EXHAUSTED, 0), (false, CHARGED, 1)]
         {
             let mut ledger = ledger(Some(LIMITS));
             let batch = BatchNumber(1);
-            report_charge(&mut ledger, 0, &stream(1, 3), 0, None);
-            ledger.engine(3, admission(0, 5, 5, 1));
+            report_charge(&mut ledger, 0, &stream(SENDER, RECEIVER), 0, CHARGED);
             ledger
-                .engine(3, Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 1 }));
-            report_charge(&mut ledger, 1, &stream(1, 3), 0, None);
-            report_link_local(&mut ledger, 1, &stream(1, 3));
+                .engine(RECEIVER, Admission { transition: 0, sequence: 5, digest_tag: 5, batch: 1 }.report());
             ledger.engine(
-                3,
-                match fails {
-                    true => {
-                        Report::Commit(CommitEvent::BatchFailed { batch, undone: 2, state_digest: [0; 32] })
-                    }
-                    false => Report::Commit(CommitEvent::BatchDurable { batch }),
-                },
+                RECEIVER,
+                Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 1 }),
             );
-            report_charge(&mut ledger, 2, &stream(1, 3), 0, refused);
-            assert_eq!(ledger.finish().len(), expected_violations, "fails: {fails}");
+            report_charge(&mut ledger, 1, &stream(SENDER, RECEIVER), 0, CHARGED);
+            end_call(&mut ledger, 1, &stream(SENDER, RECEIVER));
+            let batch_end = if batch_fails {
+                CommitEvent::BatchFailed { batch, undone: 2, state_digest: [0; 32] }
+            } else {
+                CommitEvent::BatchDurable { batch }
+            };
+            ledger.engine(RECEIVER, Report::Commit(batch_end));
+            report_charge(&mut ledger, 2, &stream(SENDER, RECEIVER), 0, refused);
+            assert_eq!(ledger.finish().len(), expected_violations, "fails: {batch_fails}");
         }
     }
 
     #[test]
     fn an_unconfigured_quota_is_never_charged_and_a_restart_refills_buckets() {
-        let mut none = ledger(None);
-        report_charge(&mut none, 0, &stream(1, 3), 0, None);
-        assert_eq!(none.finish().len(), 1);
-        let mut again = ledger(Some(LIMITS));
+        let mut without_quota = ledger(None);
+        report_charge(&mut without_quota, 0, &stream(SENDER, RECEIVER), 0, CHARGED);
+        assert_eq!(without_quota.finish().len(), 1);
+        let mut restarted = ledger(Some(LIMITS));
         for life in 0..2 {
             for number in 0..2 {
-                report_charge(&mut again, number, &stream(1, 3), 0, None);
-                report_link_local(&mut again, number, &stream(1, 3));
+                report_charge(&mut restarted, number, &stream(SENDER, RECEIVER), 0, CHARGED);
+                end_call(&mut restarted, number, &stream(SENDER, RECEIVER));
             }
             let next_batch = BatchNumber(2 + life);
-            again.engine(3, Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch }));
+            restarted.engine(
+                RECEIVER,
+                Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch }),
+            );
         }
-        assert_eq!(again.finish(), Vec::<String>::new());
+        assert_eq!(restarted.finish(), Vec::<String>::new());
     }
 }

@@ -1,4 +1,9 @@
-//! `streams/quota-charges`: the inputs of the quota are those of the transaction. `streams/quota` checks its arithmetic.
+//! `streams/quota-charges`: the inputs of the quota are those of the transaction. `streams/quota` checks its
+//! arithmetic.
+//!
+//! The simulated world derives from each frame what its admission must be charged (a `DueCharge`). This
+//! monitor compares that with the charge that the engine reports, and checks that exactly the admitted
+//! transactions are charged. The message limit is *delegated* for a namespace that applies the limit itself.
 
 use super::prelude::*;
 use crate::protections::streams::model::reference_quota::DueCharge;
@@ -8,16 +13,18 @@ use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
 /// Whether each node's current admission has asked its quota.
 pub type QuotaCharges = PerNode<bool>;
 
+/// Describes how the reported charge differs from the one that is due, if it does.
 fn check_charge(node: NodeId, payer: &StreamKey, charge: &QuotaCharge, now: &Now<'_>) -> Option<String> {
-    let DueCharge { payer: due_payer, data_bytes, is_delegated } = (*now.due_charges.get(node)?)?;
+    let due = now.due_charges.get(node).copied().flatten();
+    let DueCharge { payer: due_payer, data_bytes, is_delegated } = due?;
     let name = || now.names.stream(&due_payer);
     if *payer != due_payer {
         Some(format!("charged {} instead of {}", now.names.stream(payer), name()))
     } else if charge.data_bytes != data_bytes {
         Some(format!("charged {} for {} bytes, but the message has {data_bytes}", name(), charge.data_bytes))
     } else if (charge.limit == MessageLimit::Delegated) != is_delegated {
-        let verb = if is_delegated { "applied" } else { "skipped" };
-        Some(format!("wrongly {verb} the message limit of {}", name()))
+        let action = if is_delegated { "applied" } else { "skipped" };
+        Some(format!("wrongly {action} the message limit of {}", name()))
     } else if now.view.monotonic_clock(node, now.at).is_some_and(|clock| clock != charge.at) {
         Some(format!("charged {} at a time that its monotonic clock did not show", name()))
     } else {
@@ -32,9 +39,13 @@ impl Monitor for QuotaCharges {
         plan.config.quota.is_some()
     }
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let (node, report) = match *event {
-            Event::Seen(Observed::Arrived { node, .. }) => return *self.at(node) = false,
+            Event::Seen(Observed::Arrived { node, .. }) => {
+                // A new admission starts.
+                *self.at(node) = false;
+                return;
+            }
             Event::Engine { node, event: Report::Own(report), .. } => (node, report),
             _ => return,
         };
@@ -47,9 +58,9 @@ impl Monitor for QuotaCharges {
             | EngineEvent::LinkLocal { stream, decision: Decision::Verdict { verdict, .. }, .. } => {
                 let is_charged = *self.at(node);
                 (is_charged != verdict.admits()).then(|| {
-                    let verb = if is_charged { "charged" } else { "did not charge" };
+                    let action = if is_charged { "charged" } else { "did not charge" };
                     format!(
-                        "{verb} {} for a transaction judged as {}",
+                        "{action} {} for a transaction judged as {}",
                         now.names.stream(&stream),
                         verdict.id()
                     )
@@ -57,8 +68,8 @@ impl Monitor for QuotaCharges {
             }
             _ => return,
         };
-        found.checked();
-        found.violation(node, mistake.map(|mistake| format!("{node} {mistake}")));
+        findings.checked();
+        findings.violation(node, mistake.map(|mistake| format!("{node} {mistake}")));
     }
 }
 
@@ -66,34 +77,37 @@ impl Monitor for QuotaCharges {
 mod tests {
     use super::*;
     use crate::protections::streams::Config;
-    use crate::protections::streams::invariants::fake::{Ledger, admission, stream};
+    use crate::protections::streams::invariants::fake::{Ledger, RECEIVER, SENDER, first_admission, stream};
     use crate::protections::streams::model::specified;
     use groundhog_engine::host::observe::TransitionNumber;
     use groundhog_engine::units::MonotonicNs;
 
-    /// The violations of admitting 10 bytes of data.
-    fn admit(charged: Option<(u64, MessageLimit)>) -> Vec<String> {
+    /// The violations of admitting 10 bytes of data, if the engine charges these bytes with this limit, or
+    /// nothing.
+    fn violations_of_charge(charged: Option<(u64, MessageLimit)>) -> Vec<String> {
         let mut plan = Ledger::plan();
         plan.config.change(|config: &mut Config| config.quota = Some(specified::QUOTA));
         let mut ledger = Ledger::checking(QuotaCharges::ID, plan);
-        let stream = stream(1, 3);
-        ledger.observe(3, &DueCharge { payer: stream, data_bytes: 10, is_delegated: false });
+        let stream = stream(SENDER, RECEIVER);
+        ledger.observe(RECEIVER, &DueCharge { payer: stream, data_bytes: 10, is_delegated: false });
         if let Some((data_bytes, limit)) = charged {
             let charge = QuotaCharge { at: MonotonicNs(0), data_bytes, limit, refused: None };
             ledger.engine(
-                3,
+                RECEIVER,
                 Report::Own(EngineEvent::Quota { transition: TransitionNumber(0), stream, charge }),
             );
         }
-        ledger.engine(3, admission(0, 5, 1, 1));
+        ledger.engine(RECEIVER, first_admission());
         ledger.finish()
     }
 
     #[test]
     fn an_admission_pays_for_its_data_and_one_message() {
-        assert_eq!(admit(Some((10, MessageLimit::Enforced))), Vec::<String>::new());
-        assert!(admit(Some((300, MessageLimit::Enforced)))[0].ends_with("but the message has 10"));
-        assert!(admit(Some((10, MessageLimit::Delegated)))[0].contains("wrongly skipped"));
-        assert!(admit(None)[0].contains("did not charge"));
+        assert_eq!(violations_of_charge(Some((10, MessageLimit::Enforced))), Vec::<String>::new());
+        assert!(
+            violations_of_charge(Some((300, MessageLimit::Enforced)))[0].ends_with("but the message has 10")
+        );
+        assert!(violations_of_charge(Some((10, MessageLimit::Delegated)))[0].contains("wrongly skipped"));
+        assert!(violations_of_charge(None)[0].contains("did not charge"));
     }
 }

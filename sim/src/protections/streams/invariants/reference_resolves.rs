@@ -4,6 +4,9 @@
 //! A frame is in flight from its hand-over to the channel until the receiver's transport has it. Time spent
 //! waiting in its lane does not count. Two timeouts are the receiver's retention minus the sender's lease,
 //! each by its own clock.
+//!
+//! To save bytes, a frame may refer to a delegation that was sent earlier. A reference *misses* if the
+//! receiver has evicted that delegation, and the frame is then dropped.
 
 use super::prelude::*;
 use crate::world::network::REPLAYED;
@@ -14,11 +17,14 @@ const LEASE_NS: u64 = 25_000_000_000;
 /// How long a receiver must keep it: two delivery timeouts longer.
 const RETENTION_NS: u64 = 3 * LEASE_NS;
 
+/// The scale of clock drift, which is given in parts per million.
+const MILLION: u128 = 1_000_000;
+
 struct Frame {
     from: NodeId,
     to: NodeId,
-    sent: SimTime,
-    delivered: Option<SimTime>,
+    sent_at: SimTime,
+    delivered_at: Option<SimTime>,
 }
 
 /// Checks the transit time of each frame that is dropped for an unknown reference.
@@ -27,16 +33,18 @@ pub struct ReferenceResolves {
     frames: FxHashMap<FrameNumber, Frame>,
 }
 
-/// The shortest time in flight after which a reference may be unknown, given how the clocks at both ends have run.
-fn least_miss_ns(frame: &Frame, now: &Now<'_>) -> u64 {
-    let since = SimTime(frame.sent.0.saturating_sub(RETENTION_NS));
+/// The shortest time in flight after which a reference may be unknown, given how the clocks at both ends have
+/// run.
+fn min_transit_for_miss_ns(frame: &Frame, now: &Now<'_>) -> u64 {
+    let since = SimTime(frame.sent_at.0.saturating_sub(RETENTION_NS));
     let sender = now.view.clock_span(frame.from, since, now.at);
     let receiver = now.view.clock_span(frame.to, since, now.at);
+    // A fast receiver shortens the retention in true time. A slow or paused sender lengthens the lease.
     let worst_ppm = 2 * u128::from(sender.slow_ppm.max(receiver.fast_ppm));
-    let shortest = |ns: u64| u128::from(ns) * 1_000_000 / (1_000_000 + worst_ppm);
-    let longest = |ns: u64| u128::from(ns) * (1_000_000 + worst_ppm) / 1_000_000;
-    let least = shortest(RETENTION_NS).saturating_sub(longest(LEASE_NS) + u128::from(sender.paused_ns));
-    u64::try_from(least).unwrap_or(u64::MAX)
+    let shortest_retention_ns = u128::from(RETENTION_NS) * MILLION / (MILLION + worst_ppm);
+    let longest_lease_ns =
+        u128::from(LEASE_NS) * (MILLION + worst_ppm) / MILLION + u128::from(sender.paused_ns);
+    u64::try_from(shortest_retention_ns.saturating_sub(longest_lease_ns)).unwrap_or(u64::MAX)
 }
 
 impl Monitor for ReferenceResolves {
@@ -46,16 +54,16 @@ impl Monitor for ReferenceResolves {
         plan.config.links.references.is_some()
     }
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match *event {
             // An adversary's frame may refer to anything.
             Event::World(World::FrameSent { frame, from, to, copy, .. }) if copy != REPLAYED => {
-                self.frames.insert(frame, Frame { from, to, sent: now.at, delivered: None });
+                self.frames.insert(frame, Frame { from, to, sent_at: now.at, delivered_at: None });
             }
             Event::World(World::FrameDelivered { frame, duplicate: false, .. }) => {
                 if let Some(frame) = self.frames.get_mut(&frame) {
-                    frame.delivered = Some(now.at);
-                    found.checked();
+                    frame.delivered_at = Some(now.at);
+                    findings.checked();
                 }
             }
             Event::World(World::FrameLost { frame: number, cause, .. }) => {
@@ -64,16 +72,16 @@ impl Monitor for ReferenceResolves {
                     return;
                 }
                 let to = frame.to;
-                let transit_ns = frame.delivered.unwrap_or(now.at).0 - frame.sent.0;
-                let least_ns = least_miss_ns(&frame, now);
-                if transit_ns < least_ns {
+                let transit_ns = frame.delivered_at.unwrap_or(now.at).0 - frame.sent_at.0;
+                let min_transit_ns = min_transit_for_miss_ns(&frame, now);
+                if transit_ns < min_transit_ns {
                     let transit_ms = transit_ns / 1_000_000;
-                    let least_ms = least_ns / 1_000_000;
-                    let saw = format!(
-                        "{to} dropped frame {} because it no longer knew the delegation that it refers to, though the frame was in transit for {transit_ms} ms, less than {least_ms} ms",
+                    let min_transit_ms = min_transit_ns / 1_000_000;
+                    let description = format!(
+                        "{to} dropped frame {} because it no longer knew the delegation that it refers to, though the frame was in transit for {transit_ms} ms, less than {min_transit_ms} ms",
                         number.0
                     );
-                    found.violation(to, saw);
+                    findings.violation(to, description);
                 }
             }
             _ => {}
@@ -84,13 +92,13 @@ impl Monitor for ReferenceResolves {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::invariants::fake::{Ledger, message};
+    use crate::protections::streams::invariants::fake::{Ledger, RECEIVER, message};
     use crate::protections::streams::{Config, ReferencesPlan};
     use groundhog_engine::streams::key::Class;
 
     /// Counts the violations if a frame arrives after `transit_ms` and is dropped for an unknown reference
     /// `waited_ms` later.
-    fn missed(copy: u32, transit_ms: u64, waited_ms: u64) -> usize {
+    fn violations_after_miss(copy: u32, transit_ms: u64, waited_ms: u64) -> usize {
         let mut plan = Ledger::plan();
         plan.config.change(|config: &mut Config| {
             config.links.references = Some(ReferencesPlan { sent: 1, received: 1 })
@@ -98,21 +106,8 @@ mod tests {
         let mut ledger = Ledger::checking(ReferenceResolves::ID, plan);
         let frame = FrameNumber(7);
         let message = Some(message(0));
-        let from = NodeId(1);
-        let to = NodeId(3);
-        let class = Class::E2e;
-        let channel = 0;
-        let bytes = 64;
-        ledger.event(&Event::World(World::FrameSent {
-            frame,
-            message,
-            copy,
-            from,
-            to,
-            lane: class.into(),
-            channel,
-            bytes,
-        }));
+        let to = NodeId(RECEIVER);
+        ledger.frame_sent(frame, message, copy, Class::E2e);
         ledger.wait_us(transit_ms * 1_000);
         ledger.event(&Event::World(World::FrameDelivered { frame, message, to, duplicate: false }));
         ledger.wait_us(waited_ms * 1_000);
@@ -122,8 +117,11 @@ mod tests {
 
     #[test]
     fn a_reference_may_miss_only_after_two_delivery_timeouts_in_flight() {
-        assert_eq!((missed(0, 49_000, 0), missed(0, 50_000, 0)), (1, 0));
-        assert_eq!(missed(0, 1_000, 60_000), 1, "waiting in its lane does not count");
-        assert_eq!(missed(REPLAYED, 1, 0), 0, "an adversary's frame may refer to anything");
+        let original = 0;
+        // Two delivery timeouts are 50 seconds.
+        assert_eq!(violations_after_miss(original, 49_000, 0), 1);
+        assert_eq!(violations_after_miss(original, 50_000, 0), 0);
+        assert_eq!(violations_after_miss(original, 1_000, 60_000), 1, "waiting in its lane does not count");
+        assert_eq!(violations_after_miss(REPLAYED, 1, 0), 0, "an adversary's frame may refer to anything");
     }
 }

@@ -3,6 +3,11 @@
 //!
 //! That record may have been retired before the verdict is returned, if a later admission's clock was past
 //! its spent time.
+//!
+//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
+//! The *surviving images* of a record are the versions of its file that a power failure could leave.
+//!
+//! `now.record()` and `now.transaction()` are dense indices for the current event's record and transaction.
 
 use super::excuses;
 use super::prelude::*;
@@ -13,7 +18,7 @@ pub struct RefusalTrue;
 
 /// Whether `image` gives the transaction the `returned` verdict, or has advanced so far that the transaction
 /// is stale.
-fn refuses(image: &RecordImage, transaction: &Transaction, returned: VerdictKind) -> bool {
+fn justifies(image: &RecordImage, transaction: &Transaction, returned: VerdictKind) -> bool {
     let Some(window) = window_in(image) else { return false };
     let verdict = window.classify(transaction.sequence.0, DigestKey::word(&transaction.digest));
     verdict == returned || verdict == VerdictKind::Stale
@@ -22,30 +27,39 @@ fn refuses(image: &RecordImage, transaction: &Transaction, returned: VerdictKind
 impl Monitor for RefusalTrue {
     reads!(Seen { Answered });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let Event::Seen(Observed::Answered { node, transaction, record, answer, .. }) = event else { return };
         let Answer::Verdict(verdict) = answer else { return };
         if verdict.dispatches() {
             return;
         }
         let images = now.view.surviving_images(*node, *record);
-        if !images.is_empty() && images.iter().all(|image| refuses(image, transaction, *verdict)) {
-            return found.checked();
+        if !images.is_empty() && images.iter().all(|image| justifies(image, transaction, *verdict)) {
+            return findings.checked();
         }
-        // The record may have been retired since. It had accepted a replayed transaction, so it lasts at
-        // least as long.
-        let replayed = (*verdict == VerdictKind::Replay).then(|| spent(transaction));
-        // A slow handler can delay this answer until the stream has also begun again, with a later spent instant.
-        let at_arrival = now.lifespans.at_arrival(now.transaction());
-        let accepted = at_arrival.max(replayed).or_else(|| now.lifespans.of(now.record()));
-        if found.checked_if(!accepted.is_some_and(|spent| now.lifespans.is_past(*node, spent))) {
+        // The record may have been retired since, so find the time until which it was certainly needed. For a
+        // replay, that is at least the spent time of the transaction, which the record had accepted.
+        let replay_spent = (*verdict == VerdictKind::Replay).then(|| spent(transaction));
+        // Prefer the record's spent time at the arrival. A slow handler can delay this answer until the
+        // stream has started again, with a later spent time.
+        let spent_at_arrival = now.lifespans.at_arrival(now.transaction());
+        let current_spent = || now.lifespans.of(now.record());
+        let needed_until = spent_at_arrival.max(replay_spent).or_else(current_spent);
+        let may_be_retired = needed_until.is_some_and(|spent| now.lifespans.is_past(*node, spent));
+        if findings.checked_if(!may_be_retired) {
             let subject = Subject::of(*node, *record, now);
-            let excuse = excuses::lost_evidence(subject, now, |image| refuses(image, transaction, *verdict));
+            let excuse =
+                excuses::lost_evidence(subject, now, |image| justifies(image, transaction, *verdict));
             let name = now.names.transaction(transaction);
             let verdict = verdict.id();
-            let saw =
+            let detail =
                 "before the record that justifies the refusal was durable: a power failure now could undo it";
-            found.broken_unless(excuse, *node, subject, format!("{node} refused {name} as {verdict} {saw}"));
+            findings.broken_unless(
+                excuse,
+                *node,
+                subject,
+                format!("{node} refused {name} as {verdict} {detail}"),
+            );
         }
     }
 }
@@ -54,55 +68,74 @@ impl Monitor for RefusalTrue {
 mod tests {
     use super::*;
     use crate::protections::streams::invariants::fake::{
-        COPY, Image, Ledger, receiver_record, record_of, short_lived, transaction,
+        Image, Ledger, RECEIVER, RETRANSMITTED, SENDER, SHORT_LIVED_SPENT_MS, receiver_record, record_of,
+        short_lived, with_sequence,
     };
     use groundhog_engine::units::WallMs;
 
-    fn refused<const N: usize>(verdict: VerdictKind, images: [&Image; N]) -> usize {
+    /// The number of violations if sequence 7 gets `verdict` while a power failure could leave any of
+    /// `images`.
+    fn violations<const N: usize>(verdict: VerdictKind, images: [&Image; N]) -> usize {
         let mut ledger = Ledger::checking(RefusalTrue::ID, Ledger::plan());
-        ledger.view.surviving(3, receiver_record(1, 3), &images.map(Image::clone));
-        ledger.admitted(3, &transaction(1, 3, 7, 7), COPY, verdict);
+        ledger.view.set_surviving(RECEIVER, receiver_record(SENDER, RECEIVER), &images.map(Image::clone));
+        ledger.admitted(RECEIVER, &with_sequence(7), RETRANSMITTED, verdict);
         ledger.finish().len()
     }
 
     #[test]
     fn a_retired_record_need_not_justify_a_refusal() {
-        let sent = short_lived(1, 3, 7);
+        let sent = short_lived(SENDER, RECEIVER, 7);
         let fork = Transaction { digest: [8; 32], expires: WallMs(90_000), ..sent };
-        for (clock, was_admitted, is_violation) in
-            [(4_000, true, true), (4_001, true, false), (4_001, false, true)]
-        {
+        for (clock_ms, was_admitted, is_violation) in [
+            (SHORT_LIVED_SPENT_MS, true, true),
+            (SHORT_LIVED_SPENT_MS + 1, true, false),
+            (SHORT_LIVED_SPENT_MS + 1, false, true),
+        ] {
             for (refused, verdict) in [(sent, VerdictKind::Replay), (fork, VerdictKind::Fork)] {
                 let mut ledger = Ledger::checking(RefusalTrue::ID, Ledger::plan());
-                ledger.view.surviving(3, record_of(&sent), &[Image::Absent]);
+                ledger.view.set_surviving(RECEIVER, record_of(&sent), &[Image::Absent]);
                 if was_admitted {
-                    ledger.admitted(3, &sent, COPY, VerdictKind::First);
+                    ledger.admitted(RECEIVER, &sent, RETRANSMITTED, VerdictKind::First);
                 }
-                ledger.clock_shows(clock);
-                ledger.answered(3, &refused, COPY, Answer::Verdict(verdict));
+                ledger.receiver_reads_clock_ms(clock_ms);
+                ledger.answered(RECEIVER, &refused, RETRANSMITTED, Answer::Verdict(verdict));
+                // Even without an earlier admission, a replay shows the spent time of its record.
                 let is_violation = is_violation && (was_admitted || verdict == VerdictKind::Fork);
-                assert_eq!(ledger.finish().len(), usize::from(is_violation), "{verdict:?} at {clock}");
+                assert_eq!(ledger.finish().len(), usize::from(is_violation), "{verdict:?} at {clock_ms}");
             }
         }
     }
 
     #[test]
     fn every_surviving_version_must_justify_a_refusal() {
-        let before = Image::Window(1, (1, 3), vec![(6, 6)]);
-        let holds = Image::Window(2, (1, 3), vec![(6, 6), (7, 7)]);
-        let other = Image::Window(2, (1, 3), vec![(6, 6), (7, 9)]);
-        let beyond = Image::Window(3, (1, 3), vec![(7, 7), (99, 99)]);
-        assert_eq!(refused(VerdictKind::Replay, [&holds]), 0);
-        assert_eq!(refused(VerdictKind::Replay, [&holds, &beyond]), 0);
-        assert_eq!(refused(VerdictKind::Fork, [&other]), 0);
-        assert_eq!(refused(VerdictKind::Stale, [&beyond]), 0);
-        assert_eq!(refused(VerdictKind::Advance, [&before]), 0, "not a refusal");
+        let before_admission =
+            Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(6, 6)] };
+        let with_same_digest = Image::Window {
+            generation: 2,
+            ends: (SENDER, RECEIVER),
+            sequences_and_tags: vec![(6, 6), (7, 7)],
+        };
+        let with_other_digest = Image::Window {
+            generation: 2,
+            ends: (SENDER, RECEIVER),
+            sequences_and_tags: vec![(6, 6), (7, 9)],
+        };
+        let far_ahead = Image::Window {
+            generation: 3,
+            ends: (SENDER, RECEIVER),
+            sequences_and_tags: vec![(7, 7), (99, 99)],
+        };
+        assert_eq!(violations(VerdictKind::Replay, [&with_same_digest]), 0);
+        assert_eq!(violations(VerdictKind::Replay, [&with_same_digest, &far_ahead]), 0);
+        assert_eq!(violations(VerdictKind::Fork, [&with_other_digest]), 0);
+        assert_eq!(violations(VerdictKind::Stale, [&far_ahead]), 0);
+        assert_eq!(violations(VerdictKind::Advance, [&before_admission]), 0, "not a refusal");
 
-        assert_eq!(refused(VerdictKind::Replay, [&before, &holds]), 1);
-        assert_eq!(refused(VerdictKind::Replay, [&other]), 1);
-        assert_eq!(refused(VerdictKind::Stale, [&holds]), 1);
-        assert_eq!(refused(VerdictKind::Replay, [&Image::Absent]), 1);
-        assert_eq!(refused(VerdictKind::Replay, [&Image::Torn]), 1);
-        assert_eq!(refused(VerdictKind::Replay, []), 1);
+        assert_eq!(violations(VerdictKind::Replay, [&before_admission, &with_same_digest]), 1);
+        assert_eq!(violations(VerdictKind::Replay, [&with_other_digest]), 1);
+        assert_eq!(violations(VerdictKind::Stale, [&with_same_digest]), 1);
+        assert_eq!(violations(VerdictKind::Replay, [&Image::Absent]), 1);
+        assert_eq!(violations(VerdictKind::Replay, [&Image::Torn]), 1);
+        assert_eq!(violations(VerdictKind::Replay, []), 1);
     }
 }

@@ -2,6 +2,12 @@
 //!
 //! The record is checked only if nothing else could explain a trace: the transaction has arrived just once,
 //! or every arrival of its stream was refused.
+//!
+//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
+//! An *image* is one version of a record's file; the *visible* one is what a read would return. A *digest
+//! word* is the first 64 bits of a digest.
+//!
+//! `now.numbers.stream()` and `now.record()` are dense indices for the current event's stream and record.
 
 use super::prelude::*;
 
@@ -9,7 +15,7 @@ use super::prelude::*;
 #[derive(Default)]
 pub struct RefusalsChangeNothing {
     /// The number of arrivals in each stream that were not refused.
-    unrefused: DenseMap<StreamNumber, u64>,
+    unrefused_arrivals: DenseMap<StreamNumber, u64>,
 }
 
 impl RefusalsChangeNothing {
@@ -19,45 +25,50 @@ impl RefusalsChangeNothing {
         node: NodeId,
         transaction: &Transaction,
         now: &Now<'_>,
-        found: &mut Found,
+        findings: &mut Found,
     ) -> Option<&'static str> {
         let name = now.numbers.name(now.record());
         let image = now.view.visible_image(node, name);
         // A damaged or misfiled file shows nothing about this stream.
         if image == RecordImage::Absent || !is_in_place(name, &image) {
-            found.checked_if(image == RecordImage::Absent);
+            findings.checked_if(image == RecordImage::Absent);
             return None;
         }
-        let word = DigestKey::word(&transaction.digest);
-        let only_refused = *self.unrefused.at(now.numbers.stream()) == 0;
-        found.checked_if(only_refused || now.arrivals(word) == 1);
+        let digest_word = DigestKey::word(&transaction.digest);
+        let were_all_refused = *self.unrefused_arrivals.at(now.numbers.stream()) == 0;
+        let is_only_arrival = now.arrivals(digest_word) == 1;
+        findings.checked_if(were_all_refused || is_only_arrival);
         if let Some(window) = window_in(&image)
-            && now.arrivals(word) == 1
-            && window.at(transaction.sequence.0) == Some(word)
+            && is_only_arrival
+            && window.at(transaction.sequence.0) == Some(digest_word)
         {
             return Some("the window of its stream contains it");
         }
 
-        only_refused.then_some("its stream has a record, though nothing of it was accepted")
+        were_all_refused.then_some("its stream has a record, though nothing of it was accepted")
     }
 }
 
 impl Monitor for RefusalsChangeNothing {
     reads!(Seen { Arrived Answered });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
-            Event::Seen(Observed::Arrived { .. }) => *self.unrefused.at(now.numbers.stream()) += 1,
+            Event::Seen(Observed::Arrived { .. }) => *self.unrefused_arrivals.at(now.numbers.stream()) += 1,
             Event::Seen(Observed::Answered { node, transaction, answer, .. }) => {
-                if let Answer::Refused(_) = answer {
-                    let unrefused = self.unrefused.at(now.numbers.stream());
-                    *unrefused = unrefused.saturating_sub(1);
-                } else if !matches!(answer, Answer::Verdict(VerdictKind::Fork | VerdictKind::Stale)) {
-                    return;
+                match answer {
+                    Answer::Refused(_) => {
+                        let unrefused_arrivals = self.unrefused_arrivals.at(now.numbers.stream());
+                        *unrefused_arrivals = unrefused_arrivals.saturating_sub(1);
+                    }
+                    // These verdicts refuse the transaction too, but its stream must already have a record.
+                    Answer::Verdict(VerdictKind::Fork | VerdictKind::Stale) => {}
+                    _ => return,
                 }
-                if let Some(trace) = self.find_trace(*node, transaction, now, found) {
-                    let saw = format!("{node} refused {}, but {trace}", now.names.transaction(transaction));
-                    found.violation(*node, saw);
+                if let Some(trace) = self.find_trace(*node, transaction, now, findings) {
+                    let description =
+                        format!("{node} refused {}, but {trace}", now.names.transaction(transaction));
+                    findings.violation(*node, description);
                 }
             }
             _ => {}
@@ -69,30 +80,44 @@ impl Monitor for RefusalsChangeNothing {
 mod tests {
     use super::*;
     use crate::protections::streams::invariants::fake::{
-        COPY, HONEST, Image, Ledger, receiver_record, transaction,
+        HONEST, Image, Ledger, RECEIVER, RETRANSMITTED, SENDER, receiver_record, with_sequence,
     };
 
-    fn refused(earlier: bool, answer: Answer, image: Image) -> usize {
+    /// What the stream admits before the refusal.
+    const NEW_STREAM: Option<u8> = None;
+    const AFTER_SEQUENCE_5: Option<u8> = Some(5);
+
+    /// The number of violations if sequence 6 gets `answer` while its record is `image`.
+    fn violations(admitted_before: Option<u8>, answer: Answer, image: Image) -> usize {
         let mut ledger = Ledger::checking(RefusalsChangeNothing::ID, Ledger::plan());
-        if earlier {
-            ledger.admitted(3, &transaction(1, 3, 5, 5), HONEST, VerdictKind::First);
+        if let Some(sequence) = admitted_before {
+            ledger.admitted(RECEIVER, &with_sequence(sequence), HONEST, VerdictKind::First);
         }
-        ledger.view.set_durable(3, receiver_record(1, 3), image);
-        ledger.arrived(3, &transaction(1, 3, 6, 6), COPY);
-        ledger.answered(3, &transaction(1, 3, 6, 6), COPY, answer);
+        ledger.view.set_durable(RECEIVER, receiver_record(SENDER, RECEIVER), image);
+        ledger.arrived(RECEIVER, &with_sequence(6), RETRANSMITTED);
+        ledger.answered(RECEIVER, &with_sequence(6), RETRANSMITTED, answer);
         ledger.finish().len()
     }
 
     #[test]
     fn a_refused_transaction_leaves_no_trace() {
         let refusal = Answer::Refused("stream-capacity-exceeded");
-        let without = Image::Window(1, (1, 3), vec![(5, 5)]);
-        let with = Image::Window(2, (1, 3), vec![(5, 5), (6, 6)]);
-        assert_eq!(refused(true, refusal, without.clone()), 0);
-        assert_eq!(refused(true, refusal, with.clone()), 1);
-        assert_eq!(refused(true, Answer::Verdict(VerdictKind::Fork), with.clone()), 1);
-        assert_eq!(refused(true, Answer::FailedBatch, with), 0, "a failed batch may have reached the disk");
-        assert_eq!(refused(false, refusal, Image::Absent), 0);
-        assert_eq!(refused(false, refusal, without), 1);
+        let without_trace =
+            Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(5, 5)] };
+        let with_trace = Image::Window {
+            generation: 2,
+            ends: (SENDER, RECEIVER),
+            sequences_and_tags: vec![(5, 5), (6, 6)],
+        };
+        assert_eq!(violations(AFTER_SEQUENCE_5, refusal, without_trace.clone()), 0);
+        assert_eq!(violations(AFTER_SEQUENCE_5, refusal, with_trace.clone()), 1);
+        assert_eq!(violations(AFTER_SEQUENCE_5, Answer::Verdict(VerdictKind::Fork), with_trace.clone()), 1);
+        assert_eq!(
+            violations(AFTER_SEQUENCE_5, Answer::FailedBatch, with_trace),
+            0,
+            "a failed batch may have reached the disk"
+        );
+        assert_eq!(violations(NEW_STREAM, refusal, Image::Absent), 0);
+        assert_eq!(violations(NEW_STREAM, refusal, without_trace), 1);
     }
 }

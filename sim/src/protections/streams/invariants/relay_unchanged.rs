@@ -1,7 +1,12 @@
-//! `streams/relay-unchanged`: a node that relays keeps no record of the streams that it relays, and runs none of their messages.
+//! `streams/relay-unchanged`: a node that relays keeps no record of the streams that it relays, and runs none
+//! of their messages.
 //!
 //! Two kinds of message are admitted by a node that they were not signed for: mail that it is to hold, and
 //! search requests whose route ends there.
+//!
+//! A *search request* is a lookup that is routed around the ring to the node responsible for a key.
+//!
+//! `now.numbers.of_name` finds a record's index, if an event has named its stream.
 
 use super::prelude::*;
 use crate::protections::streams::{Accounts, Route};
@@ -10,20 +15,35 @@ use crate::protections::streams::{Accounts, Route};
 #[derive(Default)]
 pub struct RelayUnchanged {
     relays: BTreeSet<NodeId>,
+    /// Maps a second running copy of a node to the node whose account it uses.
     accounts: Accounts,
     /// The node at which each search request must end.
-    requests: FxHashMap<DigestKey, NodeId>,
+    search_ends: FxHashMap<DigestKey, NodeId>,
 }
 
 impl RelayUnchanged {
-    fn check_store(&self, node: NodeId, now: &Now<'_>, found: &mut Found) {
+    /// Checks that the node is the transaction's destination, or the end of its search.
+    fn check_dispatch(&self, node: NodeId, transaction: &Transaction, now: &Now<'_>, findings: &mut Found) {
+        let search_end = self.search_ends.get(&DigestKey::of(&transaction.digest)).copied();
+        let destination = search_end.or_else(|| now.names.node(&transaction.stream.destination));
+        // An account that belongs to no node cannot be compared.
+        let Some(destination) = destination else { return findings.skipped() };
+        findings.checked();
+        if destination != self.accounts.of(node) {
+            let name = now.names.transaction(transaction);
+            findings.violation(node, format!("{node} ran {name}, which was signed for another node"));
+        }
+    }
+
+    /// Checks that the relay has no record of another node's stream.
+    fn check_store(&self, node: NodeId, now: &Now<'_>, findings: &mut Found) {
         for (record, _) in now.view.visible_records(node) {
-            let Some(read) = read_record(&now.view.visible_image(node, record)) else {
-                found.skipped();
+            let Some(stored) = read_record(&now.view.visible_image(node, record)) else {
+                findings.skipped();
                 continue;
             };
-            found.checked();
-            let owner = match &read {
+            findings.checked();
+            let owner = match &stored {
                 Stored::Sender { key, .. } => &key.origin,
                 Stored::Receiver { key, .. } => &key.destination,
             };
@@ -31,8 +51,8 @@ impl RelayUnchanged {
                 now.names.node(owner).is_some_and(|owner| owner != self.accounts.of(node));
             // If an event has named the record at this node, the stream's route ended here.
             if belongs_to_another && now.numbers.of_name(node, record).is_none() {
-                let stream = now.names.stream(read.key());
-                found.violation(node, format!("{node} has a record of {stream}, which it only relayed"));
+                let stream = now.names.stream(stored.key());
+                findings.violation(node, format!("{node} has a record of {stream}, which it only relayed"));
             }
         }
     }
@@ -47,38 +67,37 @@ impl Monitor for RelayUnchanged {
             Act::Flood(flood) => flood.via,
             _ => None,
         });
+        self.relays = relays.collect();
         // On a ring, any member may act as a relay.
-        let members = plan.nodes.iter().filter(|_| plan.ring.is_some()).map(|node| node.id);
-        self.relays = relays.chain(members).collect();
+        if plan.ring.is_some() {
+            self.relays.extend(plan.nodes.iter().map(|node| node.id));
+        }
         self.accounts = plan.accounts();
         true
     }
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
-        if let Event::Seen(Observed::Exposed { message, transaction, .. }) = event
-            && let Some((_, burst)) = now.burst(*message).filter(|(_, burst)| burst.route == Route::Search)
-        {
-            self.requests.insert(DigestKey::of(&transaction.digest), burst.to);
-        }
-        if let Event::Seen(Observed::Dispatched { node, transaction, .. }) = event
-            && let request = self.requests.get(&DigestKey::of(&transaction.digest)).copied()
-            && let end = request.or_else(|| now.names.node(&transaction.stream.destination))
-            && found.checked_if(end.is_some())
-            && end.is_some_and(|end| end != self.accounts.of(*node))
-        {
-            let sent = now.names.transaction(transaction);
-            found.violation(*node, format!("{node} ran {sent}, which was signed for another node"));
-        }
-        if let Event::World(World::Booted { node, life, .. }) = event
-            && life.0 > 0
-            && self.relays.contains(node)
-        {
-            self.check_store(*node, now, found);
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
+        match event {
+            // The transaction has been signed, and leaves its sender.
+            Event::Seen(Observed::Exposed { message, transaction, .. }) => {
+                if let Some((_, burst)) = now.burst(*message)
+                    && burst.route == Route::Search
+                {
+                    self.search_ends.insert(DigestKey::of(&transaction.digest), burst.to);
+                }
+            }
+            Event::Seen(Observed::Dispatched { node, transaction, .. }) => {
+                self.check_dispatch(*node, transaction, now, findings);
+            }
+            Event::World(World::Booted { node, life, .. }) if life.0 > 0 && self.relays.contains(node) => {
+                self.check_store(*node, now, findings);
+            }
+            _ => {}
         }
     }
 
-    fn end(&mut self, now: &Now<'_>, found: &mut Found) {
-        self.relays.iter().for_each(|node| self.check_store(*node, now, found));
+    fn end(&mut self, now: &Now<'_>, findings: &mut Found) {
+        self.relays.iter().for_each(|node| self.check_store(*node, now, findings));
     }
 }
 
@@ -86,33 +105,49 @@ impl Monitor for RelayUnchanged {
 mod tests {
     use super::*;
     use crate::protections::streams::invariants::fake::{
-        Image, Ledger, plan_of_a_burst, receiver_record, sender_record, transaction,
+        Image, Ledger, RECEIVER, SENDER, plan_of_a_burst, receiver_record, sample_transaction, sender_record,
     };
+
+    const RELAY: u16 = 2;
 
     #[test]
     fn a_relay_holds_records_of_its_own_streams_only() {
-        let mut plan = plan_of_a_burst(1, 3, 1);
+        let mut plan = plan_of_a_burst(SENDER, RECEIVER, 1);
         plan.actions[0].act.change(|act: &mut Act| {
             let Act::Send(burst) = act else { unreachable!("the plan is one burst") };
-            burst.via = Some(NodeId(2));
+            burst.via = Some(NodeId(RELAY));
         });
 
+        // The relay may have records of the streams that it sends or receives itself.
         let mut ledger = Ledger::checking(RelayUnchanged::ID, plan.clone());
-        ledger.view.set_durable(2, sender_record(2, 3), Image::Lease(1, (2, 3), 63));
-        ledger.view.set_durable(2, receiver_record(1, 2), Image::Window(1, (1, 2), vec![(0, 1)]));
+        ledger.view.set_durable(
+            RELAY,
+            sender_record(RELAY, RECEIVER),
+            Image::Lease { generation: 1, ends: (RELAY, RECEIVER), lease_end: 63 },
+        );
+        ledger.view.set_durable(
+            RELAY,
+            receiver_record(SENDER, RELAY),
+            Image::Window { generation: 1, ends: (SENDER, RELAY), sequences_and_tags: vec![(0, 1)] },
+        );
+        assert_eq!(ledger.finish(), Vec::<String>::new());
+
+        // The destination may dispatch the transaction, but the relay may not.
+        let mut ledger = Ledger::checking(RelayUnchanged::ID, plan.clone());
+        ledger.dispatched(RECEIVER, &sample_transaction());
         assert_eq!(ledger.finish(), Vec::<String>::new());
 
         let mut ledger = Ledger::checking(RelayUnchanged::ID, plan.clone());
-        ledger.dispatched(3, &transaction(1, 3, 41, 7));
-        assert_eq!(ledger.finish(), Vec::<String>::new());
-
-        let mut ledger = Ledger::checking(RelayUnchanged::ID, plan.clone());
-        ledger.dispatched(2, &transaction(1, 3, 41, 7));
-        let saw = "node 2 ran n1->n3/application#41, which was signed for another node";
-        assert_eq!(ledger.finish(), [saw]);
+        ledger.dispatched(RELAY, &sample_transaction());
+        let expected = "node 2 ran n1->n3/application#41, which was signed for another node";
+        assert_eq!(ledger.finish(), [expected]);
 
         let mut ledger = Ledger::checking(RelayUnchanged::ID, plan);
-        ledger.view.set_durable(2, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(0, 1)]));
+        ledger.view.set_durable(
+            RELAY,
+            receiver_record(SENDER, RECEIVER),
+            Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(0, 1)] },
+        );
         assert_eq!(ledger.finish(), ["node 2 has a record of n1->n3/application, which it only relayed"]);
     }
 }

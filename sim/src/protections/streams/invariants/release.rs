@@ -1,6 +1,12 @@
 //! `commit/release`: a result is returned only after every record version that it depends on is durable.
 //!
 //! A record need not exist if the engine has reported that a later batch removes it.
+//!
+//! With each result, the engine reports the records that it depends on and the batch that wrote each. A
+//! file's *generation* is the number of the batch that wrote it, so every version that a power failure could
+//! leave must have at least that generation.
+//!
+//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail.
 
 use super::excuses;
 use super::prelude::*;
@@ -9,7 +15,7 @@ use super::prelude::*;
 #[derive(Default)]
 pub struct Release {
     /// A buffer that is reused between checks.
-    surviving: Vec<Option<u64>>,
+    surviving_generations: Vec<Option<u64>>,
     /// For each record retired in the node's current incarnation, the batch that removes it.
     retired: PerNode<FxHashMap<RecordName, BatchNumber>>,
 }
@@ -29,11 +35,15 @@ impl Release {
         batch: u64,
         now: &Now<'_>,
     ) -> Option<String> {
-        self.surviving.clear();
-        now.view.surviving_generations(node, record, &mut self.surviving);
-        let removed = self.is_removed(node, record, batch);
-        let lacks = |found: &&Option<u64>| found.map_or(!removed, |found| found < batch);
-        match (self.surviving.iter().find(lacks), self.surviving.is_empty()) {
+        self.surviving_generations.clear();
+        now.view.surviving_generations(node, record, &mut self.surviving_generations);
+        let is_removed_later = self.is_removed(node, record, batch);
+        let is_too_old = |generation: &&Option<u64>| match **generation {
+            Some(generation) => generation < batch,
+            // The file could be absent or incomplete.
+            None => !is_removed_later,
+        };
+        match (self.surviving_generations.iter().find(is_too_old), self.surviving_generations.is_empty()) {
             (None, false) => None,
             (Some(Some(generation)), _) => Some(format!("roll it back to batch {generation}")),
             // An empty list would be a bug in the view, since even an absent record is a state. It is
@@ -46,7 +56,7 @@ impl Release {
 impl Monitor for Release {
     reads!(World { Booted } Engine { Retired } Commit { BatchFailed Released });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let (node, event) = match event {
             Event::World(World::Booted { node, .. }) => return self.retired.at(*node).clear(),
             Event::Engine { node, event, .. } => (*node, event),
@@ -55,10 +65,10 @@ impl Monitor for Release {
         match event {
             Report::Commit(CommitEvent::Released { transition, depends }) => {
                 for (record, batch) in *depends {
-                    found.checked();
-                    let Some(could) = self.possible_loss(node, *record, batch.0, now) else { continue };
-                    let saw = format!(
-                        "transition {} before batch {} of {} was durable: a power failure now could {could}",
+                    findings.checked();
+                    let Some(consequence) = self.possible_loss(node, *record, batch.0, now) else { continue };
+                    let detail = format!(
+                        "transition {} before batch {} of {} was durable: a power failure now could {consequence}",
                         transition.0,
                         batch.0,
                         now.record_title(node, *record)
@@ -70,11 +80,11 @@ impl Monitor for Release {
                         RecordImage::Absent => is_removed,
                         RecordImage::Torn => false,
                     });
-                    found.broken_unless(
+                    findings.broken_unless(
                         excuse,
                         node,
                         subject,
-                        format!("{node} returned the result of {saw}"),
+                        format!("{node} returned the result of {detail}"),
                     );
                 }
             }
@@ -82,6 +92,7 @@ impl Monitor for Release {
                 self.retired.at(node).insert(*record, *staged);
             }
             Report::Commit(CommitEvent::BatchFailed { batch, .. }) => {
+                // The failure rolls back the retirements of this batch and of the next.
                 self.retired.at(node).retain(|_, removed_by| *removed_by < *batch);
             }
             _ => {}
@@ -92,43 +103,55 @@ impl Monitor for Release {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::invariants::fake::{Image, Ledger, record, record_of, short_lived};
+    use crate::protections::streams::invariants::fake::{
+        Image, Ledger, RECEIVER, SENDER, record, record_of, short_lived,
+    };
 
-    fn released_over(images: &[Image]) -> Vec<String> {
+    /// The violations if a result that depends on batch 5 is returned while a power failure could leave any
+    /// of `images`.
+    fn violations_of_release(images: &[Image]) -> Vec<String> {
         let mut ledger = Ledger::checking(Release::ID, Ledger::plan());
-        ledger.view.surviving(3, record(1), images);
-        ledger.released(3, 0, &[(record(1), 5)]);
+        ledger.view.set_surviving(RECEIVER, record(1), images);
+        let transition = 0;
+        ledger.result_released(RECEIVER, transition, &[(record(1), 5)]);
         ledger.finish()
     }
 
     #[test]
     fn only_retirement_in_a_later_batch_may_remove_a_dependency() {
-        for (removed_by, failed, expected_violations) in
+        // The result depends on batch 5. A failure of the removing batch or an earlier one undoes the
+        // removal.
+        for (removed_by, failed_batch, expected_violations) in
             [(6, None, 0), (5, None, 1), (6, Some(6), 1), (6, Some(5), 1), (6, Some(7), 0)]
         {
             let mut ledger = Ledger::checking(Release::ID, Ledger::plan());
-            ledger.retired(3, &short_lived(1, 3, 1), removed_by);
-            if let Some(batch) = failed {
-                ledger.failed(3, batch, 1);
+            ledger.stream_retired(RECEIVER, &short_lived(SENDER, RECEIVER, 1), BatchNumber(removed_by));
+            if let Some(batch) = failed_batch {
+                let undone_transitions = 1;
+                ledger.batch_failed(RECEIVER, BatchNumber(batch), undone_transitions);
             }
-            let record = record_of(&short_lived(1, 3, 1));
-            ledger.view.surviving(3, record, &[Image::Absent, Image::Generation(5)]);
-            ledger.released(3, 0, &[(record, 5)]);
+            let record = record_of(&short_lived(SENDER, RECEIVER, 1));
+            ledger.view.set_surviving(RECEIVER, record, &[Image::Absent, Image::Generation(5)]);
+            let transition = 0;
+            ledger.result_released(RECEIVER, transition, &[(record, 5)]);
             assert_eq!(
                 ledger.finish().len(),
                 expected_violations,
-                "removed by {removed_by}, failed {failed:?}"
+                "removed by {removed_by}, failed {failed_batch:?}"
             );
         }
     }
 
     #[test]
     fn a_result_waits_until_every_surviving_state_holds_it() {
-        assert_eq!(released_over(&[Image::Generation(5)]), Vec::<String>::new());
-        assert_eq!(released_over(&[Image::Generation(5), Image::Generation(6)]), Vec::<String>::new());
-        assert_eq!(released_over(&[Image::Generation(4), Image::Generation(5)]).len(), 1);
-        assert_eq!(released_over(&[Image::Absent, Image::Generation(5)]).len(), 1);
-        assert_eq!(released_over(&[Image::Torn]).len(), 1);
-        assert_eq!(released_over(&[]).len(), 1);
+        assert_eq!(violations_of_release(&[Image::Generation(5)]), Vec::<String>::new());
+        assert_eq!(
+            violations_of_release(&[Image::Generation(5), Image::Generation(6)]),
+            Vec::<String>::new()
+        );
+        assert_eq!(violations_of_release(&[Image::Generation(4), Image::Generation(5)]).len(), 1);
+        assert_eq!(violations_of_release(&[Image::Absent, Image::Generation(5)]).len(), 1);
+        assert_eq!(violations_of_release(&[Image::Torn]).len(), 1);
+        assert_eq!(violations_of_release(&[]).len(), 1);
     }
 }

@@ -1,4 +1,7 @@
 //! `streams/restore`: an open reports each bad record once, in order of name, with the true reason.
+//!
+//! An *open* is the reading of the store at boot, and a record is *bad* if the engine cannot restore it. The
+//! monitor decodes each such record itself, and compares the defect that it finds with the reported reason.
 
 use super::prelude::*;
 use crate::protections::streams::model::record_format::{Defect, SNAPSHOT_KEY, parse};
@@ -17,6 +20,7 @@ pub struct Restore {
 fn value_defect(record: RecordName, image: &RecordImage) -> Option<&'static str> {
     let RecordImage::Whole { value, .. } = image else { return None };
     if record == record_name(SNAPSHOT_KEY) {
+        // An earlier store format kept all streams in this one record.
         return Some("shared-snapshot");
     }
     parse(value).err().map(Defect::id)
@@ -25,18 +29,21 @@ fn value_defect(record: RecordName, image: &RecordImage) -> Option<&'static str>
 impl Monitor for Restore {
     reads!(Engine { Unrestorable });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let Event::Engine { node, life, event } = *event else { return };
         let Report::Own(EngineEvent::Unrestorable { record, reason, .. }) = event else { return };
-        found.checked();
-        if self.last_reported.at(node).replace((life, record)) >= Some((life, record)) {
-            found.violation(node, format!("{node} reported bad record {record} twice or out of order"));
+        findings.checked();
+        // Pairs compare by boot first, so the order of names starts again at each boot.
+        let previous = self.last_reported.at(node).replace((life, record));
+        if previous >= Some((life, record)) {
+            findings.violation(node, format!("{node} reported bad record {record} twice or out of order"));
         }
         if !FILE_REASONS.contains(&reason)
             && let Some(defect) = value_defect(record, &now.view.loaded_record(node, record).image)
             && defect != reason
         {
-            found.violation(node, format!("{node} reported record {record} as {reason} instead of {defect}"));
+            findings
+                .violation(node, format!("{node} reported record {record} as {reason} instead of {defect}"));
         }
     }
 }
@@ -44,14 +51,15 @@ impl Monitor for Restore {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::invariants::fake::{Image, Ledger, record};
+    use crate::protections::streams::invariants::fake::{Image, Ledger, RECEIVER, record};
 
-    /// Reports complete files with empty values.
+    /// The number of violations if the engine reports these records and reasons. Each file is complete, but
+    /// has an empty value, which is undecodable.
     fn violations(reports: &[(RecordName, &'static str)]) -> usize {
         let mut ledger = Ledger::checking(Restore::ID, Ledger::plan());
         for &(record, reason) in reports {
-            ledger.view.set_durable(3, record, Image::Generation(1));
-            ledger.engine(3, Report::Own(EngineEvent::Unrestorable { record, reason, spells: None }));
+            ledger.view.set_durable(RECEIVER, record, Image::Generation(1));
+            ledger.engine(RECEIVER, Report::Own(EngineEvent::Unrestorable { record, reason, spells: None }));
         }
         ledger.finish().len()
     }

@@ -7,11 +7,15 @@
 //! - A stream is admitted although its slot has used up its fair share.
 //! - A share, the pool or the table exceeds its limit.
 //! - A connection is given a slot although a free one has fewer streams.
+//!
+//! The shared slot model bounds the number of streams that are charged to each introducer, and reports what
+//! each event reveals as a `SlotFinding`. A transaction *arrives* when it is submitted for admission, and is
+//! *answered* when the result is returned.
 
 use super::available::CAPACITY;
 use super::prelude::*;
 use crate::protections::streams::model::fair_claim::{floor_of, sum_of_shares};
-use crate::protections::streams::model::reference_slots::ReferenceSlots;
+use crate::protections::streams::model::reference_slots::{ReferenceSlots, RefusedNew};
 use crate::words::counted;
 
 /// The tolerated deviation for a refusal caused by the streams that earlier connections left in a slot.
@@ -24,82 +28,99 @@ pub struct Slots;
 /// Describes the first limit that the certainly charged streams exceed, if any.
 fn exceeded_limit(slots: &ReferenceSlots, limits: &SlotLimits, capacity: u64) -> Option<String> {
     let SlotLimits { pool, inbox, self_share, .. } = *limits;
-    let certain = slots.surely();
-    let of = |introducer| certain.get(&introducer).copied().unwrap_or(0);
-    let above = |(by, charged): (&Introducer, &u64)| Some(charged.saturating_sub(floor_of(*by, limits)?));
-    let pooled: u64 = certain.iter().filter_map(above).sum();
-    let limits = [
-        ("the table", certain.values().sum(), sum_of_shares(limits).min(capacity)),
+    let certain_charges = slots.surely();
+    let charged_to = |introducer| certain_charges.get(&introducer).copied().unwrap_or(0);
+    let above_floor = |(introducer, charged): (&Introducer, &u64)| {
+        Some(charged.saturating_sub(floor_of(*introducer, limits)?))
+    };
+    let pooled: u64 = certain_charges.iter().filter_map(above_floor).sum();
+    // Each row has a name, a number of streams and their limit.
+    let rows = [
+        ("the table", certain_charges.values().sum(), sum_of_shares(limits).min(capacity)),
         ("the pool", pooled, pool.into()),
-        ("the inbox", of(Introducer::Inbox), inbox.into()),
-        ("the node itself", of(Introducer::Own), self_share.into()),
+        ("the inbox", charged_to(Introducer::Inbox), inbox.into()),
+        ("the node itself", charged_to(Introducer::Own), self_share.into()),
     ];
-    let (what, charged, limit) = limits.into_iter().find(|(_, charged, limit)| charged > limit)?;
+    let (what, charged, limit) = rows.into_iter().find(|(_, charged, limit)| charged > limit)?;
     let streams = counted(charged, "unexpired stream");
     Some(format!("admitted a new stream, but {what} now has {streams}; the limit is {limit}"))
+}
+
+/// Describes the violation if a new stream was refused although its introducer had room. `is_honest` is
+/// whether the transaction belongs to the workload rather than to an adversary.
+fn check_refusal(
+    node: NodeId,
+    refused: &RefusedNew,
+    is_honest: bool,
+    slots: &ReferenceSlots,
+    now: &Now<'_>,
+    findings: &mut Found,
+) -> Option<String> {
+    let RefusedNew { introducer, most: max_streams, own: started_by_connection, moved, .. } = *refused;
+    let limits = &now.limits;
+    let capacity = u64::from(now.plan.config.stream_capacity);
+    let floor = u64::from(limits.floor);
+    if is_honest && started_by_connection < floor && max_streams >= floor {
+        findings.tolerated(NEWCOMER);
+    }
+    let shares_fit = capacity >= sum_of_shares(limits);
+    let is_slot = matches!(introducer, Introducer::Slot(_));
+    let mistake = if is_slot && max_streams < floor && shares_fit {
+        Some(format!(
+            "refused a new stream through {introducer}, which had at most {max_streams} streams; its floor guarantees {floor}"
+        ))
+    } else {
+        let usage = slots.refused_within_claim(refused, limits, capacity);
+        usage.map(|usage| format!("refused a new stream through {usage}"))
+    };
+    // Damaged records take room in the table without being charged to any slot.
+    let is_crowded_out = mistake.is_some() && now.is_crowded(node);
+    // A smaller table may refuse first, and a stream that moved to another introducer makes the charges
+    // uncertain.
+    findings.checked_if(shares_fit && moved == 0 && !is_crowded_out);
+    if is_crowded_out { None } else { mistake }
 }
 
 impl Monitor for Slots {
     reads!(Seen { Arrived Answered });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let Event::Seen(Observed::Answered { node, .. } | Observed::Arrived { node, .. }) = event else {
             return;
         };
-        let limits = &now.limits;
-        let capacity = u64::from(now.plan.config.stream_capacity);
         let Some(slots) = now.slots.get(*node) else { return };
-        match (now.told, event) {
-            // Counted below.
-            (Some(SlotFinding::Refused(_)), _) => {}
-            (Some(_), _)
-            | (_, Event::Seen(Observed::Answered { answer: Answer::Verdict(VerdictKind::First), .. })) => {
-                found.checked()
-            }
-            (None, Event::Seen(Observed::Answered { answer: Answer::Refused(CAPACITY), .. })) => {
-                found.skipped()
-            }
-            _ => {}
-        }
-        let wrong = match (now.told, event) {
-            (Some(SlotFinding::OnDirtySlot { slot, charged, cleaner }), _) => {
-                let other = match cleaner {
+        let slot_finding = now.told;
+        let mistake = match (slot_finding, event) {
+            (Some(SlotFinding::OnDirtySlot { slot, charged, cleaner: emptier_slot }), _) => {
+                findings.checked();
+                let other = match emptier_slot {
                     (None, _) => "a free slot has none".to_owned(),
-                    (Some(other), most) => format!("{other} is free and has at most {most}"),
+                    (Some(other), max_streams) => format!("{other} is free and has at most {max_streams}"),
                 };
                 Some(format!("put a connection on {slot}, which uses {charged} of its floor, though {other}"))
             }
-            (Some(SlotFinding::BegunBeyond(over)), _) => {
-                Some(format!("admitted a new stream through {over}"))
+            (Some(SlotFinding::BegunBeyond(exhausted_share)), _) => {
+                findings.checked();
+                Some(format!("admitted a new stream through {exhausted_share}"))
             }
             (Some(SlotFinding::Refused(refused)), _) => {
-                let most = refused.most;
-                let introducer = refused.introducer;
-                let floor = u64::from(limits.floor);
                 let is_honest = matches!(event, Event::Seen(Observed::Answered { message: Some(_), .. }));
-                if is_honest && refused.own < floor && most >= floor {
-                    found.tolerated(NEWCOMER);
-                }
-                let is_slot = matches!(introducer, Introducer::Slot(_));
-                let wrong = if is_slot && most < floor && capacity >= sum_of_shares(limits) {
-                    Some(format!(
-                        "refused a new stream through {introducer}, which had at most {most} streams; its floor guarantees {floor}"
-                    ))
-                } else {
-                    let within = slots.refused_within_claim(&refused, limits, capacity);
-                    within.map(|within| format!("refused a new stream through {within}"))
-                };
-                let is_crowded_out = wrong.is_some() && now.is_crowded(*node);
-                // A smaller table may refuse first, and a stream that moved makes the charges uncertain.
-                found.checked_if(capacity >= sum_of_shares(limits) && refused.moved == 0 && !is_crowded_out);
-                if is_crowded_out { None } else { wrong }
+                check_refusal(*node, &refused, is_honest, slots, now, findings)
             }
             (None, Event::Seen(Observed::Answered { answer: Answer::Verdict(VerdictKind::First), .. })) => {
-                exceeded_limit(slots, limits, capacity)
+                findings.checked();
+                exceeded_limit(slots, &now.limits, u64::from(now.plan.config.stream_capacity))
             }
-            _ => None,
+            // The model has no bounds for this refusal.
+            (None, Event::Seen(Observed::Answered { answer: Answer::Refused(CAPACITY), .. })) => {
+                findings.skipped();
+                None
+            }
+            (None, _) => None,
         };
-        found.violation(*node, wrong.map(|wrong| format!("{node} {wrong}")));
+        if let Some(mistake) = mistake {
+            findings.violation(*node, format!("{node} {mistake}"));
+        }
     }
 }
 

@@ -1,10 +1,15 @@
 //! Tests of `streams/slots`.
+//!
+//! The receiver has three slots. Each origin starts one stream, so a new origin is a new stream.
+//!
+//! Each test feeds scripted events to the invariant through a fake `Ledger`, whose `finish` returns the
+//! violations.
 
 use super::*;
 use crate::protections::streams::Config;
 use crate::protections::streams::event::Observed;
 use crate::protections::streams::invariants::available::CAPACITY;
-use crate::protections::streams::invariants::fake::{COPY, Ledger, short_lived};
+use crate::protections::streams::invariants::fake::{Ledger, RECEIVER, RETRANSMITTED, SENDER, short_lived};
 use crate::units::NodeId;
 use groundhog_engine::streams::slots::{SlotIndex, SlotLimits};
 use groundhog_engine::units::WallMs;
@@ -19,7 +24,8 @@ fn ledger() -> Ledger {
 }
 
 fn ledger_with_pool(pool: u32) -> Ledger {
-    ledger_with(2, pool)
+    let floor = 2;
+    ledger_with(floor, pool)
 }
 
 fn ledger_with(floor: u32, pool: u32) -> Ledger {
@@ -30,10 +36,11 @@ fn ledger_with(floor: u32, pool: u32) -> Ledger {
     Ledger::checking(Slots::ID, plan)
 }
 
+/// The first transaction from `origin` arrives through `introducer` and gets `answer`.
 fn request(ledger: &mut Ledger, origin: u16, introducer: Introducer, answer: Answer) {
-    let first = short_lived(origin, 3, 1);
-    ledger.introduced(3, WallMs(1), &first, (COPY, introducer));
-    ledger.answered(3, &first, COPY, answer);
+    let first = short_lived(origin, RECEIVER, 1);
+    ledger.arrived_through(RECEIVER, WallMs(1), &first, RETRANSMITTED, introducer);
+    ledger.answered(RECEIVER, &first, RETRANSMITTED, answer);
 }
 
 fn admitted(ledger: &mut Ledger, origin: u16, introducer: Introducer) {
@@ -47,12 +54,12 @@ fn refused(ledger: &mut Ledger, origin: u16, introducer: Introducer) {
 #[test]
 fn a_slot_is_not_refused_while_its_floor_or_the_pool_has_room() {
     // With four streams, the slot has used the whole pool.
-    for (own, expected_violations) in [(0, 1), (1, 1), (2, 1), (3, 1), (4, 0)] {
+    for (own_streams, expected_violations) in [(0, 1), (1, 1), (2, 1), (3, 1), (4, 0)] {
         let mut ledger = ledger();
-        (0..own).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(0))));
+        (0..own_streams).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(0))));
         (5..7).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(1))));
         refused(&mut ledger, 7, Introducer::Slot(slot(0)));
-        assert_eq!(ledger.finish().len(), expected_violations, "{own} streams of its own");
+        assert_eq!(ledger.finish().len(), expected_violations, "{own_streams} streams of its own");
     }
 }
 
@@ -63,9 +70,31 @@ fn unspent_streams_may_not_exceed_a_share_or_the_pool() {
         (0..).zip(introducers).for_each(|(origin, introducer)| admitted(&mut ledger, origin, *introducer));
         ledger.finish().len()
     };
-    let on = |index| Introducer::Slot(slot(index));
-    assert_eq!(violations(&[on(0), on(0), on(0), on(0), on(1), on(1)]), 0);
-    assert_eq!(violations(&[on(0), on(0), on(0), on(0), on(1), on(1), on(1)]), 1, "the pool has two");
+    let through_slot = |index| Introducer::Slot(slot(index));
+    assert_eq!(
+        violations(&[
+            through_slot(0),
+            through_slot(0),
+            through_slot(0),
+            through_slot(0),
+            through_slot(1),
+            through_slot(1)
+        ]),
+        0
+    );
+    assert_eq!(
+        violations(&[
+            through_slot(0),
+            through_slot(0),
+            through_slot(0),
+            through_slot(0),
+            through_slot(1),
+            through_slot(1),
+            through_slot(1)
+        ]),
+        1,
+        "the pool has two"
+    );
     assert_eq!(violations(&[Introducer::Own, Introducer::Inbox]), 0);
     assert_eq!(violations(&[Introducer::Own, Introducer::Own]), 1);
     assert_eq!(violations(&[Introducer::Inbox, Introducer::Inbox]), 1);
@@ -75,26 +104,29 @@ fn unspent_streams_may_not_exceed_a_share_or_the_pool() {
 fn charges_survive_a_restart() {
     let mut ledger = ledger();
     (0..4).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(0))));
-    ledger.restarted(3);
+    ledger.restarted(RECEIVER);
     (4..7).for_each(|origin| admitted(&mut ledger, origin, Introducer::Slot(slot(1))));
     assert_eq!(ledger.finish().len(), 1, "three streams exceed the pool of two");
 }
 
 #[test]
 fn a_connection_gets_the_least_used_free_slot() {
-    let less = &[0, 0, 0, 1][..];
-    let full = &[0, 0, 0, 1, 1][..];
+    // The slot of each existing stream. Only the streams within a floor count when slots are compared.
+    let slot_1_below_floor = &[0, 0, 0, 1][..];
+    let slot_1_at_floor = &[0, 0, 0, 1, 1][..];
+    // `slots` lists the slots that successive connections are given.
     for (floor, streams, slots, expected_violations) in [
-        (2, less, &[2, 1, 0][..], 0),
-        (2, less, &[2, 0], 1),
-        (2, less, &[1], 1),
-        (2, less, &[0, 1], 2),
-        (2, full, &[2, 0], 0),
-        (0, &less[..1], &[0], 0),
+        (2, slot_1_below_floor, &[2, 1, 0][..], 0),
+        (2, slot_1_below_floor, &[2, 0], 1),
+        (2, slot_1_below_floor, &[1], 1),
+        (2, slot_1_below_floor, &[0, 1], 2),
+        (2, slot_1_at_floor, &[2, 0], 0),
+        (0, &slot_1_below_floor[..1], &[0], 0),
     ] {
-        let mut ledger = ledger_with(floor, 2);
-        let node = NodeId(3);
-        let life = ledger.life(3);
+        let pool = 2;
+        let mut ledger = ledger_with(floor, pool);
+        let node = NodeId(RECEIVER);
+        let life = ledger.life(RECEIVER);
         for (origin, index) in (0..).zip(streams) {
             admitted(&mut ledger, origin, Introducer::Slot(slot(*index)));
         }
@@ -102,20 +134,27 @@ fn a_connection_gets_the_least_used_free_slot() {
             ledger.event(&Event::Seen(Observed::ConnectionAdmitted {
                 node,
                 life,
-                peer: NodeId(1),
+                peer: NodeId(SENDER),
                 slot: slot(*index),
             }));
-            ledger.introduced(3, WallMs(1), &short_lived(9, 3, 1), (COPY, Introducer::Own));
+            // The model judges a new connection at the next arrival.
+            ledger.arrived_through(
+                RECEIVER,
+                WallMs(1),
+                &short_lived(9, RECEIVER, 1),
+                RETRANSMITTED,
+                Introducer::Own,
+            );
         }
-        let broken = ledger.finish();
-        assert_eq!(broken.len(), expected_violations, "{streams:?}, {slots:?}: {broken:?}");
+        let descriptions = ledger.finish();
+        assert_eq!(descriptions.len(), expected_violations, "{streams:?}, {slots:?}: {descriptions:?}");
     }
 }
 
 /// Gives two slots `streams` streams, with floors of two and a pool of four, and leaves `pending` arrivals
 /// unanswered at the second. A new stream through the first then gets `answer`. Returns the number of
 /// violations.
-fn one_more(streams: [u16; 2], pending: u16, answer: Answer) -> usize {
+fn violations_of_next_stream(streams: [u16; 2], pending: u16, answer: Answer) -> usize {
     let mut ledger = ledger_with_pool(4);
     let mut origins = (10..).step_by(1);
     for (index, streams) in (0..).zip(streams) {
@@ -124,8 +163,8 @@ fn one_more(streams: [u16; 2], pending: u16, answer: Answer) -> usize {
         }
     }
     for _ in 0..pending {
-        let first = short_lived(origins.next().unwrap(), 3, 1);
-        ledger.introduced(3, WallMs(1), &first, (COPY, Introducer::Slot(slot(1))));
+        let first = short_lived(origins.next().unwrap(), RECEIVER, 1);
+        ledger.arrived_through(RECEIVER, WallMs(1), &first, RETRANSMITTED, Introducer::Slot(slot(1)));
     }
     request(&mut ledger, origins.next().unwrap(), Introducer::Slot(slot(0)), answer);
     ledger.finish().len()
@@ -133,24 +172,37 @@ fn one_more(streams: [u16; 2], pending: u16, answer: Answer) -> usize {
 
 #[test]
 fn above_its_floor_a_slot_has_its_fair_claim_and_no_more() {
-    let first = Answer::Verdict(VerdictKind::First);
-    for (streams, claim_left) in
+    let admission = Answer::Verdict(VerdictKind::First);
+    // A slot may use the whole pool of four alone, or half of it if the other is above its floor too.
+    for (streams, has_share_left) in
         [([2, 2], true), ([5, 2], true), ([3, 3], true), ([4, 3], false), ([5, 3], false), ([2, 5], true)]
     {
-        let admits = one_more(streams, 0, first);
-        let refuses = one_more(streams, 0, Answer::Refused(CAPACITY));
-        assert_eq!((admits, refuses), (usize::from(!claim_left), usize::from(claim_left)), "{streams:?}");
+        let if_admitted = violations_of_next_stream(streams, 0, admission);
+        let if_refused = violations_of_next_stream(streams, 0, Answer::Refused(CAPACITY));
+        assert_eq!(
+            (if_admitted, if_refused),
+            (usize::from(!has_share_left), usize::from(has_share_left)),
+            "{streams:?}"
+        );
     }
-    let full = [4, 4];
-    assert_eq!(one_more(full, 0, Answer::Refused(CAPACITY)), 0, "the pool is full, and the claim taken");
+    let pool_full = [4, 4];
+    assert_eq!(
+        violations_of_next_stream(pool_full, 0, Answer::Refused(CAPACITY)),
+        0,
+        "the pool is full, and the claim taken"
+    );
 }
 
 #[test]
 fn a_pending_arrival_can_justify_a_refusal() {
-    assert_eq!(one_more([4, 2], 0, Answer::Refused(CAPACITY)), 1);
-    assert_eq!(one_more([4, 2], 1, Answer::Refused(CAPACITY)), 0, "the other may be above its floor by now");
+    assert_eq!(violations_of_next_stream([4, 2], 0, Answer::Refused(CAPACITY)), 1);
     assert_eq!(
-        one_more([4, 2], 1, Answer::Verdict(VerdictKind::First)),
+        violations_of_next_stream([4, 2], 1, Answer::Refused(CAPACITY)),
+        0,
+        "the other may be above its floor by now"
+    );
+    assert_eq!(
+        violations_of_next_stream([4, 2], 1, Answer::Verdict(VerdictKind::First)),
         0,
         "the other slot may also still be at its floor"
     );

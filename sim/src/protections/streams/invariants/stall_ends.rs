@@ -3,6 +3,12 @@
 //!
 //! Observed events give only bounds. A refusal requires 64 mails that are possibly in custody by the clock at
 //! its arrival, and an admission requires fewer than 64 that are certainly in custody.
+//!
+//! A *stall* is a period in which new mail is refused because custody is full. The shared custody model keeps
+//! a *delivery* for each mail that has come from the inbox; its `wall` is the node's clock at the latest
+//! attempt to admit it.
+//!
+//! `now.transaction()` is a dense index for the current event's transaction.
 
 use super::prelude::*;
 use crate::protections::streams::model::lifespan::{CLOCK_TOLERANCE_MS, RELAY_INBOX_MAX_MS};
@@ -19,50 +25,54 @@ pub struct StallEnds;
 fn check_refusal(node: NodeId, life: Life, now: &Now<'_>) -> Option<String> {
     let current = now.custody.get(node, now.transaction())?;
     let lifetime_ms = now.plan.config.transaction_lifetime_ms;
-    let longest_ms = lifetime_ms + RELAY_INBOX_MAX_MS + 4 * CLOCK_TOLERANCE_MS;
+    // Mail is spent two tolerances after its lifetime and the inbox's limit. Clock skew can add two more.
+    let longest_stay_ms = lifetime_ms + RELAY_INBOX_MAX_MS + 4 * CLOCK_TOLERANCE_MS;
     let mut possibly_held = 0;
-    let mut is_too_long = false;
-    let mut in_stream = 0;
-    for delivery in now.custody.of_node(node).filter(|delivery| delivery.may_have_entered(life, current.wall))
-    {
+    let mut has_overstayed = false;
+    let mut possibly_held_in_stream = 0;
+    let deliveries = now.custody.of_node(node);
+    for delivery in deliveries.filter(|delivery| delivery.may_have_entered(life, current.wall)) {
         possibly_held += 1;
-        in_stream += usize::from(delivery.stream == current.stream);
-        is_too_long |= current.wall > delivery.first_wall.plus_ms(longest_ms);
+        possibly_held_in_stream += usize::from(delivery.stream == current.stream);
+        has_overstayed |= current.wall > delivery.first_wall.plus_ms(longest_stay_ms);
     }
     // The refused mail itself does not count.
     if current.may_have_entered(life, current.wall) {
         possibly_held -= 1;
-        in_stream -= 1;
+        possibly_held_in_stream -= 1;
     }
-    if possibly_held < now.plan.tuning.custody_entries.get() && in_stream < CUSTODY_MAX {
+    // Custody has one limit for the node, and one for each stream's record.
+    if possibly_held < now.plan.tuning.custody_entries.get() && possibly_held_in_stream < CUSTODY_MAX {
         return Some(format!("it held at most {possibly_held} mails"));
     }
-    is_too_long.then(|| "some mail in it had stayed longer than allowed".to_owned())
+    has_overstayed.then(|| "some mail in it had stayed longer than allowed".to_owned())
 }
 
 impl Monitor for StallEnds {
     reads!(Seen { Answered });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let Event::Seen(Observed::Answered { node, life, transaction, passage, answer, .. }) = event else {
             return;
         };
         if !passage.is_from_inbox() {
             return;
         }
-        let named = || now.names.transaction(transaction);
+        let name = || now.names.transaction(transaction);
         if *answer == Answer::Refused(CUSTODY_FULL) {
-            found.checked();
-            let wrong = check_refusal(*node, *life, now);
-            let saw = |wrong| format!("{node} refused {} because custody was full, but {wrong}", named());
-            found.violation(*node, wrong.map(saw));
+            findings.checked();
+            if let Some(mistake) = check_refusal(*node, *life, now) {
+                let description =
+                    format!("{node} refused {} because custody was full, but {mistake}", name());
+                findings.violation(*node, description);
+            }
         } else if answer.admits() {
             let Some(current) = now.custody.get(*node, now.transaction()) else { return };
-            found.checked();
+            findings.checked();
             let held = now.custody.of_node(*node).filter(|delivery| delivery.is_held(current.wall)).count();
             if !current.is_held(current.wall) && held >= now.plan.tuning.custody_entries.get() {
-                let saw = format!("from its relay inbox, but custody was full with {held} mails");
-                found.violation(*node, format!("{node} admitted {} {saw}", named()));
+                let detail = format!("from its relay inbox, but custody was full with {held} mails");
+                findings.violation(*node, format!("{node} admitted {} {detail}", name()));
             }
         }
     }

@@ -1,104 +1,127 @@
 //! Tests of `streams/stall-ends`.
+//!
+//! Each test fills the receiver's custody, whose limit is 64 mails, and then admits or refuses one more mail.
 
 use super::*;
 use crate::invariants::EffectCause;
-use crate::protections::streams::event::Observed;
 use crate::protections::streams::event::transaction::{MailStep, Passage, Transaction};
-use crate::protections::streams::invariants::fake::{Image, Ledger, receiver_record, transaction};
+use crate::protections::streams::invariants::fake::{
+    Image, Ledger, OTHER_SENDER, RECEIVER, SENDER, receiver_record, with_sequence,
+};
 use crate::protections::streams::model::lifespan::spent;
-use crate::units::NodeId;
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::units::WallMs;
 
 const INBOX: Passage = Passage::FROM_INBOX;
 
-fn mail(sequence: u8, expires: u64) -> Transaction {
-    let mut mail = transaction(1, 3, sequence.into(), sequence);
-    mail.expires = WallMs(expires);
+/// The sequence of the mail that arrives last, which is above all those in custody.
+const EXTRA_SEQUENCE: u8 = 200;
+
+fn mail(sequence: u8, expires_ms: u64) -> Transaction {
+    let mut mail = with_sequence(sequence);
+    mail.expires = WallMs(expires_ms);
     mail
 }
 
-fn deliver(ledger: &mut Ledger, wall: u64, mail: &Transaction, answer: Answer) {
-    ledger.arrived_at(3, WallMs(wall), mail, INBOX);
-    ledger.answered(3, mail, INBOX, answer);
+fn deliver(ledger: &mut Ledger, clock_ms: u64, mail: &Transaction, answer: Answer) {
+    ledger.arrived_at(RECEIVER, WallMs(clock_ms), mail, INBOX);
+    ledger.answered(RECEIVER, mail, INBOX, answer);
 }
 
-/// Puts `held` mails in custody, of which the first expires earliest, and takes one if `taken` is set. One
-/// more mail then gets `answer` at `wall`. Returns the number of violations.
-fn after(held: u8, taken: bool, wall: u64, answer: Answer) -> usize {
+/// The state of custody when one more mail arrives.
+#[derive(Clone, Copy)]
+struct Custody {
+    /// The number of mails that entered at time 0. The first expires earliest.
+    admitted: u8,
+    /// Whether the application has taken one of them.
+    is_one_taken: bool,
+    /// The receiver's clock.
+    clock_ms: u64,
+}
+
+const FULL: Custody = Custody { admitted: 64, is_one_taken: false, clock_ms: 0 };
+const ONE_FREE: Custody = Custody { admitted: 63, ..FULL };
+const ONE_TAKEN: Custody = Custody { is_one_taken: true, ..FULL };
+
+/// The number of violations if one more mail gets `answer`.
+fn violations(custody: Custody, answer: Answer) -> usize {
     let mut ledger = Ledger::checking(StallEnds::ID, Ledger::plan());
-    for sequence in 1..=held {
-        let expires = if sequence == 1 { 1_000 } else { 2_000 };
-        deliver(&mut ledger, 0, &mail(sequence, expires), Answer::Verdict(VerdictKind::Advance));
+    for sequence in 1..=custody.admitted {
+        let expires_ms = if sequence == 1 { 1_000 } else { 2_000 };
+        deliver(&mut ledger, 0, &mail(sequence, expires_ms), Answer::Verdict(VerdictKind::Advance));
     }
-    if taken {
-        let message = None;
-        let node = NodeId(3);
-        let life = ledger.life(3);
+    if custody.is_one_taken {
         for step in [MailStep::Taking, MailStep::Taken] {
-            ledger.event(&Event::Seen(Observed::Mail {
-                message,
-                node,
-                life,
-                transaction: mail(2, 2_000),
-                step,
-            }));
+            ledger.mail_step(&mail(2, 2_000), step);
         }
     }
-    deliver(&mut ledger, wall, &mail(200, 9_000_000_000), answer);
+    deliver(&mut ledger, custody.clock_ms, &mail(EXTRA_SEQUENCE, 9_000_000_000), answer);
     ledger.finish().len()
 }
 
 #[test]
 fn a_refusal_needs_64_deliveries_that_may_be_in_custody() {
-    let full = Answer::Refused(CUSTODY_FULL);
-    assert_eq!(after(64, false, 0, full), 0);
-    assert_eq!(after(63, false, 0, full), 1);
-    assert_eq!(after(64, true, 0, full), 1, "one of them was taken");
-    assert_eq!(after(64, false, 0, Answer::Refused("message-rate-exhausted")), 0);
+    let refusal = Answer::Refused(CUSTODY_FULL);
+    assert_eq!(violations(FULL, refusal), 0);
+    assert_eq!(violations(ONE_FREE, refusal), 1);
+    assert_eq!(violations(ONE_TAKEN, refusal), 1, "one of them was taken");
+    assert_eq!(violations(FULL, Answer::Refused("message-rate-exhausted")), 0);
 }
 
 #[test]
 fn a_65th_mail_may_not_enter_custody() {
-    let first = Answer::Verdict(VerdictKind::First);
-    assert_eq!(after(63, false, 0, first), 0);
-    assert_eq!(after(64, false, 0, first), 1);
-    assert_eq!(after(64, true, 0, first), 0);
+    let admission = Answer::Verdict(VerdictKind::First);
+    assert_eq!(violations(ONE_FREE, admission), 0);
+    assert_eq!(violations(FULL, admission), 1);
+    assert_eq!(violations(ONE_TAKEN, admission), 0);
 }
 
 #[test]
 fn a_stall_ends_when_the_earliest_mail_is_spent() {
-    let last = spent(&mail(1, 1_000)).0;
-    let full = Answer::Refused(CUSTODY_FULL);
-    let first = Answer::Verdict(VerdictKind::First);
-    assert_eq!((after(64, false, last, full), after(64, false, last, first)), (0, 1));
-    assert_eq!((after(64, false, last + 1, full), after(64, false, last + 1, first)), (1, 0));
+    let spent_ms = spent(&mail(1, 1_000)).0;
+    let before_spent = Custody { clock_ms: spent_ms, ..FULL };
+    let after_spent = Custody { clock_ms: spent_ms + 1, ..FULL };
+    let refusal = Answer::Refused(CUSTODY_FULL);
+    let admission = Answer::Verdict(VerdictKind::First);
+    assert_eq!((violations(before_spent, refusal), violations(before_spent, admission)), (0, 1));
+    assert_eq!((violations(after_spent, refusal), violations(after_spent, admission)), (1, 0));
 }
 
 #[test]
 fn a_lost_record_ends_a_stall_at_the_next_boot() {
-    let full = Answer::Refused(CUSTODY_FULL);
-    let first = Answer::Verdict(VerdictKind::First);
-    for (origin, left, restarts, expected) in [
-        (1, Image::Absent, true, (1, 0)),
-        (1, Image::Torn, true, (1, 0)),
-        (2, Image::Absent, true, (0, 1)),
-        (1, Image::Absent, false, (0, 1)),
+    let refusal = Answer::Refused(CUSTODY_FULL);
+    let admission = Answer::Verdict(VerdictKind::First);
+    // A fault replaces the record of `origin`. `expected` has the violations if the next mail is refused, and
+    // if it is admitted.
+    for (origin, replacement, restarts, expected) in [
+        (SENDER, Image::Absent, true, (1, 0)),
+        (SENDER, Image::Torn, true, (1, 0)),
+        (OTHER_SENDER, Image::Absent, true, (0, 1)),
+        (SENDER, Image::Absent, false, (0, 1)),
     ] {
-        let violations = |answer| {
+        let violations_with = |answer| {
             let mut ledger = Ledger::checking(StallEnds::ID, Ledger::plan());
-            ledger.restarted(3);
+            ledger.restarted(RECEIVER);
             for sequence in 1..=64 {
                 let advance = Answer::Verdict(VerdictKind::Advance);
                 deliver(&mut ledger, 0, &mail(sequence, 2_000), advance);
             }
-            ledger.apply_fault(3, receiver_record(origin, 3), EffectCause::Operator, left.clone());
+            ledger.apply_fault(
+                RECEIVER,
+                receiver_record(origin, RECEIVER),
+                EffectCause::Operator,
+                replacement.clone(),
+            );
             if restarts {
-                ledger.restarted(3);
+                ledger.restarted(RECEIVER);
             }
-            deliver(&mut ledger, 0, &mail(200, 2_000), answer);
+            deliver(&mut ledger, 0, &mail(EXTRA_SEQUENCE, 2_000), answer);
             ledger.finish().len()
         };
-        assert_eq!((violations(full), violations(first)), expected, "{origin} {left:?} {restarts}");
+        assert_eq!(
+            (violations_with(refusal), violations_with(admission)),
+            expected,
+            "{origin} {replacement:?} {restarts}"
+        );
     }
 }

@@ -1,7 +1,11 @@
 //! `streams/store-required`: a node refuses every call for lack of a store if and only if it has none.
+//!
+//! The calls are admissions (`Answered`) and reservations of sequences (`ReserveAnswered`). The plan lists
+//! the nodes that run without a store.
 
 use super::prelude::*;
 
+/// The engine's reason for refusing a call because it has no store.
 const STORAGE_UNAVAILABLE: &str = "storage-unavailable";
 
 #[derive(Default)]
@@ -10,7 +14,7 @@ pub struct StoreRequired;
 impl Monitor for StoreRequired {
     reads!(Seen { Answered ReserveAnswered });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let (node, is_refused) = match *event {
             Event::Seen(Observed::Answered { node, answer, .. }) => {
                 (node, answer == Answer::Refused(STORAGE_UNAVAILABLE))
@@ -22,12 +26,13 @@ impl Monitor for StoreRequired {
         };
         let has_store = !now.plan.nodes_without_store.contains(&node);
         if is_refused || !has_store {
-            found.checked();
+            findings.checked();
         }
         if is_refused && has_store {
-            found.violation(node, format!("{node} refused a call for lack of a store, but it has one"));
+            findings.violation(node, format!("{node} refused a call for lack of a store, but it has one"));
         } else if !is_refused && !has_store {
-            found.violation(node, format!("{node} has no store, but did not refuse a call for that reason"));
+            findings
+                .violation(node, format!("{node} has no store, but did not refuse a call for that reason"));
         }
     }
 }
@@ -35,20 +40,23 @@ impl Monitor for StoreRequired {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::invariants::fake::{HONEST, Ledger, transaction};
+    use crate::protections::streams::invariants::fake::{DIGEST_TAG, HONEST, Ledger, SENDER, transaction};
 
     #[test]
     fn only_a_node_without_a_store_refuses_for_that_reason() {
+        let with_store = 2;
+        let without_store = 3;
         let violations = |node, answer| {
             let mut plan = Ledger::plan();
-            plan.config = plan.config.with_options(&serde_json::json!({ "nodes_without_store": [3] }));
+            plan.config =
+                plan.config.with_options(&serde_json::json!({ "nodes_without_store": [without_store] }));
             let mut ledger = Ledger::checking(StoreRequired::ID, plan);
-            ledger.answered(node, &transaction(1, node, 0, 1), HONEST, answer);
+            ledger.answered(node, &transaction(SENDER, node, 0, DIGEST_TAG), HONEST, answer);
             ledger.finish().len()
         };
         let refused = Answer::Refused(STORAGE_UNAVAILABLE);
         let admitted = Answer::Verdict(VerdictKind::First);
-        assert_eq!([violations(3, refused), violations(2, admitted)], [0, 0]);
-        assert_eq!([violations(3, admitted), violations(2, refused)], [1, 1]);
+        assert_eq!([violations(without_store, refused), violations(with_store, admitted)], [0, 0]);
+        assert_eq!([violations(without_store, admitted), violations(with_store, refused)], [1, 1]);
     }
 }

@@ -3,6 +3,9 @@
 //!
 //! A batch may close only after the previous one has ended. Every staged change must join the one gathering
 //! batch, and that batch must be the next to close unless it was rolled back.
+//!
+//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail. A
+//! batch *gathers* changes until it *closes*, and is then *in flight* until it is durable or fails.
 
 use super::prelude::*;
 
@@ -21,8 +24,10 @@ impl Node {
     fn check(&mut self, event: &Report<'_>) -> Option<String> {
         match event {
             Report::Own(EngineEvent::Transition { staged: Some(batch), transition, .. }) => {
-                let joined = self.gathering.replace(*batch).filter(|before| before != batch);
-                let other = joined.or(self.in_flight.filter(|in_flight| in_flight >= batch))?;
+                // The change is out of turn if another batch is gathering, or if its own has already closed.
+                let other_gathering = self.gathering.replace(*batch).filter(|gathering| gathering != batch);
+                let already_closed = self.in_flight.filter(|in_flight| in_flight >= batch);
+                let other = other_gathering.or(already_closed)?;
                 let transition = transition.0;
                 let batch = batch.0;
                 let other = other.0;
@@ -33,17 +38,26 @@ impl Node {
             Report::Commit(CommitEvent::BatchClosed { batch, .. }) => {
                 let in_flight = self.in_flight.replace(*batch);
                 let gathering = self.gathering.take();
-                let passed_over = gathering.filter(|gathering| gathering != batch);
-                let began = |why| format!("began to write batch {} {why}", batch.0);
-                let during = |other: BatchNumber| format!("while batch {} was still being written", other.0);
-                let before = |other: BatchNumber| format!("before batch {}, which was waiting", other.0);
-                in_flight.map(during).or(passed_over.map(before)).map(began)
+                let why = match (in_flight, gathering) {
+                    (Some(other), _) => format!("while batch {} was still being written", other.0),
+                    (None, Some(other)) if other != *batch => {
+                        format!("before batch {}, which was waiting", other.0)
+                    }
+                    (None, _) => return None,
+                };
+                Some(format!("began to write batch {} {why}", batch.0))
             }
-            Report::Commit(CommitEvent::BatchDurable { batch }) => (self.in_flight.take() != Some(*batch))
-                .then(|| format!("reported batch {} as durable, but was not writing it", batch.0)),
-            Report::Commit(CommitEvent::BatchFailed { batch, .. }) => (std::mem::take(self).in_flight
-                != Some(*batch))
-            .then(|| format!("reported batch {} as failed, but was not writing it", batch.0)),
+            Report::Commit(CommitEvent::BatchDurable { batch }) => {
+                let is_unexpected = self.in_flight.take() != Some(*batch);
+                is_unexpected
+                    .then(|| format!("reported batch {} as durable, but was not writing it", batch.0))
+            }
+            Report::Commit(CommitEvent::BatchFailed { batch, .. }) => {
+                let is_unexpected = self.in_flight != Some(*batch);
+                // A failure rolls back the gathering batch too.
+                *self = Self::default();
+                is_unexpected.then(|| format!("reported batch {} as failed, but was not writing it", batch.0))
+            }
             _ => None,
         }
     }
@@ -52,15 +66,16 @@ impl Node {
 impl Monitor for TwoBatches {
     reads!(World { Booted } Engine { Transition } Commit { BatchClosed BatchDurable BatchFailed });
 
-    fn event(&mut self, event: &Event<'_>, _: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, _: &Now<'_>, findings: &mut Found) {
         match event {
             Event::World(World::Booted { node, .. }) => *self.at(*node) = Node::default(),
             Event::Engine { node, event, .. } => {
+                // A transition that stages no change joins no batch, so there is nothing to check.
                 if !matches!(event, Report::Own(EngineEvent::Transition { staged: None, .. })) {
-                    found.checked();
+                    findings.checked();
                 }
-                let wrong = self.at(*node).check(event);
-                found.violation(*node, wrong.map(|wrong| format!("{node} {wrong}")));
+                let mistake = self.at(*node).check(event);
+                findings.violation(*node, mistake.map(|mistake| format!("{node} {mistake}")));
             }
             _ => {}
         }
@@ -70,7 +85,7 @@ impl Monitor for TwoBatches {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protections::streams::invariants::fake::{Ledger, admission};
+    use crate::protections::streams::invariants::fake::{Admission, Ledger, RECEIVER, first_admission};
 
     fn ledger() -> Ledger {
         Ledger::checking(TwoBatches::ID, Ledger::plan())
@@ -79,47 +94,52 @@ mod tests {
     #[test]
     fn one_batch_may_gather_while_another_is_in_flight() {
         let mut ledger = ledger();
-        ledger.engine(3, admission(0, 5, 1, 1));
-        ledger.closed(3, 1);
-        ledger.engine(3, admission(1, 6, 1, 2));
-        ledger.durable(3, 1);
-        ledger.engine(3, admission(2, 7, 1, 2));
-        ledger.closed(3, 2);
-        ledger.engine(3, admission(3, 8, 1, 3));
-        ledger.failed(3, 2, 3);
-        ledger.engine(3, admission(4, 6, 1, 4));
-        ledger.closed(3, 4);
-        ledger.restarted(3);
-        ledger.engine(3, admission(0, 6, 1, 4));
-        ledger.closed(3, 4);
+        ledger.engine(RECEIVER, first_admission());
+        ledger.batch_closed(RECEIVER, BatchNumber(1));
+        // Batch 2 gathers while batch 1 is in flight.
+        ledger.engine(RECEIVER, Admission { transition: 1, sequence: 6, digest_tag: 1, batch: 2 }.report());
+        ledger.batch_durable(RECEIVER, BatchNumber(1));
+        ledger.engine(RECEIVER, Admission { transition: 2, sequence: 7, digest_tag: 1, batch: 2 }.report());
+        ledger.batch_closed(RECEIVER, BatchNumber(2));
+        ledger.engine(RECEIVER, Admission { transition: 3, sequence: 8, digest_tag: 1, batch: 3 }.report());
+        // The failure of batch 2 also rolls back batch 3, so batch 4 is next.
+        let undone_transitions = 3;
+        ledger.batch_failed(RECEIVER, BatchNumber(2), undone_transitions);
+        ledger.engine(RECEIVER, Admission { transition: 4, sequence: 6, digest_tag: 1, batch: 4 }.report());
+        ledger.batch_closed(RECEIVER, BatchNumber(4));
+        // After a restart, no batch is in flight.
+        ledger.restarted(RECEIVER);
+        ledger.engine(RECEIVER, Admission { transition: 0, sequence: 6, digest_tag: 1, batch: 4 }.report());
+        ledger.batch_closed(RECEIVER, BatchNumber(4));
         assert_eq!(ledger.finish(), Vec::<String>::new());
     }
 
     #[test]
     fn overlapping_or_skipped_batches_are_violations() {
         let mut two_in_flight = ledger();
-        two_in_flight.closed(3, 1);
-        two_in_flight.closed(3, 2);
+        two_in_flight.batch_closed(RECEIVER, BatchNumber(1));
+        two_in_flight.batch_closed(RECEIVER, BatchNumber(2));
         assert_eq!(
             two_in_flight.finish(),
             ["node 3 began to write batch 2 while batch 1 was still being written"]
         );
 
         let mut two_gather = ledger();
-        two_gather.engine(3, admission(0, 5, 1, 1));
-        two_gather.engine(3, admission(1, 6, 1, 2));
+        two_gather.engine(RECEIVER, first_admission());
+        two_gather
+            .engine(RECEIVER, Admission { transition: 1, sequence: 6, digest_tag: 1, batch: 2 }.report());
         assert_eq!(
             two_gather.finish(),
             ["node 3 put transition 1 into batch 2 out of turn: batch 1 was not finished"]
         );
 
         let mut passed_over = ledger();
-        passed_over.engine(3, admission(0, 5, 1, 1));
-        passed_over.closed(3, 2);
+        passed_over.engine(RECEIVER, first_admission());
+        passed_over.batch_closed(RECEIVER, BatchNumber(2));
         assert_eq!(passed_over.finish(), ["node 3 began to write batch 2 before batch 1, which was waiting"]);
 
         let mut unwritten = ledger();
-        unwritten.durable(3, 1);
+        unwritten.batch_durable(RECEIVER, BatchNumber(1));
         assert_eq!(unwritten.finish(), ["node 3 reported batch 1 as durable, but was not writing it"]);
     }
 }

@@ -6,6 +6,9 @@
 //!
 //! A failure is skipped if the failed batch has overwritten a durable value on disk, if a fault has changed a
 //! record, or if custody has expired only in memory.
+//!
+//! A file's *generation* is the number of the batch that wrote it, which identifies the durable value among
+//! the versions on disk.
 
 use super::prelude::*;
 use crate::protections::streams::model::reference_quota::ReferenceQuota;
@@ -17,7 +20,7 @@ use groundhog_engine::streams::events::CustodyChange;
 #[derive(Default)]
 pub struct Node {
     /// The batch that wrote each record's last durable value.
-    durable: IndexMap<RecordName, u64, FxBuildHasher>,
+    durable_generations: IndexMap<RecordName, u64, FxBuildHasher>,
     /// Whether mail has expired from custody in memory. It stays in its record until that is next written.
     custody_expired: bool,
 }
@@ -25,29 +28,34 @@ pub struct Node {
 /// Compares the digest reported with each failed batch with one computed from the disk.
 pub type UndoDigest = PerNode<Node>;
 
+/// Adds the hash of `value` to the digest, word by word. The order of the values therefore does not matter.
+fn add_hash(words: &mut [u64; 4], value: &[u8]) {
+    for (word, part) in words.iter_mut().zip(sha256(&[value]).chunks_exact(8)) {
+        *word = word.wrapping_add(u64::from_le_bytes(part.try_into().expect("eight bytes")));
+    }
+}
+
 /// The expected digest for these records and this quota, or `None` if one of the values is no longer known.
-fn digest(
+fn expected_digest(
     node: NodeId,
     records: &IndexMap<RecordName, u64, FxBuildHasher>,
     quota: Option<&ReferenceQuota>,
     view: &dyn View,
 ) -> Option<[u8; 32]> {
     let mut words = [0u64; 4];
-    let mut add = |value: &[u8]| {
-        for (word, part) in words.iter_mut().zip(sha256(&[value]).chunks_exact(8)) {
-            *word = word.wrapping_add(u64::from_le_bytes(part.try_into().expect("eight bytes")));
-        }
-    };
     if let Some(quota) = quota {
-        quota.encoded()?.for_each(|record| add(&record));
+        quota.encoded()?.for_each(|record| add_hash(&mut words, &record));
     }
     for (record, batch) in records {
-        let value_of = |image: RecordImage| match image {
+        let durable_value = |image: RecordImage| match image {
             RecordImage::Whole { generation, value } if generation == *batch => Some(value),
             _ => None,
         };
-        let surviving = || view.surviving_images(node, *record).into_iter().find_map(value_of);
-        add(&value_of(view.visible_image(node, *record)).or_else(surviving)?);
+        // If the failed batch has replaced the file, a power failure could still bring the durable value
+        // back.
+        let surviving = || view.surviving_images(node, *record).into_iter().find_map(durable_value);
+        let value = durable_value(view.visible_image(node, *record)).or_else(surviving)?;
+        add_hash(&mut words, &value);
     }
     Some(words.map(u64::to_le_bytes).concat().try_into().expect("four words of eight bytes"))
 }
@@ -55,41 +63,42 @@ fn digest(
 impl Monitor for UndoDigest {
     reads!(Commit { Opened BatchDurable BatchFailed } Engine { Custody });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let Event::Engine { node, event, .. } = event else { return };
         let state = self.at(*node);
         match event {
             Report::Commit(CommitEvent::Opened { .. }) => {
                 let restored = now.store(*node).into_iter().flat_map(|store| &store.open.restored);
-                let durable = restored.map(|(name, record)| (*name, record.generation)).collect();
-                *state = Node { durable, ..Node::default() };
+                let durable_generations = restored.map(|(name, record)| (*name, record.generation)).collect();
+                *state = Node { durable_generations, ..Node::default() };
             }
             Report::Commit(CommitEvent::BatchDurable { batch }) => {
                 for (record, is_written) in now.batches.records(*node) {
                     if *is_written {
-                        state.durable.insert(*record, batch.0);
+                        state.durable_generations.insert(*record, batch.0);
                     } else {
-                        state.durable.swap_remove(record);
+                        state.durable_generations.swap_remove(record);
                     }
                 }
             }
             Report::Own(EngineEvent::Custody { change: CustodyChange::Expired { .. }, .. }) => {
                 state.custody_expired = true;
             }
-            Report::Commit(CommitEvent::BatchFailed { .. }) if state.custody_expired => found.skipped(),
+            Report::Commit(CommitEvent::BatchFailed { .. }) if state.custody_expired => findings.skipped(),
             Report::Commit(CommitEvent::BatchFailed { batch, state_digest, .. }) => {
-                let rebuilt = digest(*node, &state.durable, now.quotas.get(*node), now.view);
-                if rebuilt == Some(*state_digest) {
-                    return found.checked();
+                let expected =
+                    expected_digest(*node, &state.durable_generations, now.quotas.get(*node), now.view);
+                if expected == Some(*state_digest) {
+                    return findings.checked();
                 }
                 let effects = now.view.effects(*node, now.life(*node));
-                let is_changed = effects
+                let is_changed_by_fault = effects
                     .iter()
                     .filter_map(changed_record)
-                    .any(|record| state.durable.contains_key(&record));
-                if found.checked_if(rebuilt.is_some() && !is_changed) {
-                    let saw = "but its tables do not match what was durable before it";
-                    found.violation(*node, format!("{node} undid batch {}, {saw}", batch.0));
+                    .any(|record| state.durable_generations.contains_key(&record));
+                if findings.checked_if(expected.is_some() && !is_changed_by_fault) {
+                    let detail = "but its tables do not match what was durable before it";
+                    findings.violation(*node, format!("{node} undid batch {}, {detail}", batch.0));
                 }
             }
             _ => {}
@@ -101,7 +110,7 @@ impl Monitor for UndoDigest {
 mod tests {
     use super::*;
     use crate::protections::streams::invariants::fake::{
-        Image, Ledger, receiver_record, sender_record, stream,
+        Image, Ledger, RECEIVER, SENDER, receiver_record, sender_record, stream,
     };
     use crate::protections::streams::{Config, Quota};
     use groundhog_engine::host::observe::{BatchNumber, TransitionNumber};
@@ -109,9 +118,12 @@ mod tests {
     use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
     use groundhog_engine::units::MonotonicNs;
 
+    const VALUE_BYTES: u32 = 9;
+
+    /// The digest of tables that hold generation 1 of these records, without a quota.
     fn digest_of(ledger: &Ledger, records: &[RecordName]) -> [u8; 32] {
         let records = records.iter().map(|record| (*record, 1)).collect();
-        digest(NodeId(3), &records, None, &ledger.view).unwrap()
+        expected_digest(NodeId(RECEIVER), &records, None, &ledger.view).unwrap()
     }
 
     fn opened() -> Report<'static> {
@@ -120,25 +132,38 @@ mod tests {
 
     #[test]
     fn tables_must_match_the_durable_records_after_a_rollback() {
-        let records = [receiver_record(1, 3), sender_record(3, 1)];
-        for (tables, is_read, is_violation) in
+        let records = [receiver_record(SENDER, RECEIVER), sender_record(RECEIVER, SENDER)];
+        // `tables` is what the engine's digest covers. It may omit the second record only if that was damaged
+        // at boot.
+        for (tables, is_second_intact, is_violation) in
             [(&records[..], true, false), (&records[..1], true, true), (&records[..1], false, false)]
         {
             let mut ledger = Ledger::checking(UndoDigest::ID, Ledger::plan());
-            ledger.view.set_durable(3, records[0], Image::Window(1, (1, 3), vec![(5, 5)]));
-            ledger.view.set_durable(3, records[1], Image::Lease(1, (3, 1), 63));
+            ledger.view.set_durable(
+                RECEIVER,
+                records[0],
+                Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(5, 5)] },
+            );
+            ledger.view.set_durable(
+                RECEIVER,
+                records[1],
+                Image::Lease { generation: 1, ends: (RECEIVER, SENDER), lease_end: 63 },
+            );
             let state_digest = digest_of(&ledger, tables);
-            if !is_read {
-                ledger.view.set_durable(3, records[1], Image::Torn);
+            if !is_second_intact {
+                ledger.view.set_durable(RECEIVER, records[1], Image::Torn);
             }
-            ledger.engine(3, opened());
+            ledger.engine(RECEIVER, opened());
             let batch = BatchNumber(2);
-            let written = [(records[0], Some(9))];
+            let written = [(records[0], Some(VALUE_BYTES))];
             ledger.engine(
-                3,
+                RECEIVER,
                 Report::Commit(CommitEvent::BatchClosed { batch, records: &written, transitions: 1 }),
             );
-            ledger.engine(3, Report::Commit(CommitEvent::BatchFailed { batch, undone: 1, state_digest }));
+            ledger.engine(
+                RECEIVER,
+                Report::Commit(CommitEvent::BatchFailed { batch, undone: 1, state_digest }),
+            );
             assert_eq!(ledger.finish().len(), usize::from(is_violation));
         }
     }
@@ -152,11 +177,12 @@ mod tests {
             plan.config.change(|config: &mut Config| config.quota = Some(limits));
             let mut ledger = Ledger::checking(UndoDigest::ID, plan);
             let transition = TransitionNumber(0);
-            let stream = stream(1, 3);
+            let stream = stream(SENDER, RECEIVER);
             let at = MonotonicNs(5);
             let limit = MessageLimit::Enforced;
             let charge = QuotaCharge { at, data_bytes: 10, limit, refused: None };
             let decision = Decision::Refused { reason: "any" };
+            // One charge is made before the batch, so the digest after the rollback must still include it.
             let mut quota = ReferenceQuota::default();
             for event in [
                 opened(),
@@ -164,45 +190,53 @@ mod tests {
                 Report::Own(EngineEvent::LinkLocal { transition, stream, decision }),
             ] {
                 quota.event(&event, &limits);
-                ledger.engine(3, event);
+                ledger.engine(RECEIVER, event);
             }
             let quota = is_kept.then_some(&quota);
-            let state_digest = digest(NodeId(3), &IndexMap::default(), quota, &ledger.view).unwrap();
+            let state_digest =
+                expected_digest(NodeId(RECEIVER), &IndexMap::default(), quota, &ledger.view).unwrap();
             let batch = BatchNumber(2);
-            ledger
-                .engine(3, Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 1 }));
-            ledger.engine(3, Report::Commit(CommitEvent::BatchFailed { batch, undone: 1, state_digest }));
+            ledger.engine(
+                RECEIVER,
+                Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 1 }),
+            );
+            ledger.engine(
+                RECEIVER,
+                Report::Commit(CommitEvent::BatchFailed { batch, undone: 1, state_digest }),
+            );
             assert_eq!(ledger.finish().len(), expected_violations, "kept: {is_kept}");
         }
     }
 
     #[test]
     fn a_rollback_is_checked_only_if_the_latest_durable_value_is_on_disk() {
-        let record = receiver_record(1, 3);
-        for (visible, is_violation) in [(1, false), (2, true), (3, false)] {
+        let record = receiver_record(SENDER, RECEIVER);
+        // Batch 2 becomes durable, and batch 3 fails with a wrong digest. That shows only if the disk still
+        // has generation 2.
+        for (generation, is_violation) in [(1, false), (2, true), (3, false)] {
             let mut ledger = Ledger::checking(UndoDigest::ID, Ledger::plan());
-            ledger.engine(3, opened());
+            ledger.engine(RECEIVER, opened());
             for batch in [2, 3] {
                 let batch = BatchNumber(batch);
-                let written = [(record, Some(9))];
+                let written = [(record, Some(VALUE_BYTES))];
                 ledger.engine(
-                    3,
+                    RECEIVER,
                     Report::Commit(CommitEvent::BatchClosed { batch, records: &written, transitions: 1 }),
                 );
                 if batch.0 == 2 {
-                    ledger.engine(3, Report::Commit(CommitEvent::BatchDurable { batch }));
+                    ledger.engine(RECEIVER, Report::Commit(CommitEvent::BatchDurable { batch }));
                 }
             }
-            ledger.view.set_durable(3, record, Image::Generation(visible));
+            ledger.view.set_durable(RECEIVER, record, Image::Generation(generation));
             ledger.engine(
-                3,
+                RECEIVER,
                 Report::Commit(CommitEvent::BatchFailed {
                     batch: BatchNumber(3),
                     undone: 1,
                     state_digest: [0; 32],
                 }),
             );
-            assert_eq!(ledger.finish().len(), usize::from(is_violation), "batch {visible} is visible");
+            assert_eq!(ledger.finish().len(), usize::from(is_violation), "batch {generation} is visible");
         }
     }
 }

@@ -1,4 +1,7 @@
 //! Adapts `engine/no-panic` and `engine/no-thread` to streams.
+//!
+//! Every protection has these two invariants, and they implement the general `Invariant` trait. The wrapper
+//! passes them the world's events and forwards their violations.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::universal::*;
@@ -13,15 +16,16 @@ pub struct UniversalMonitor<I>(pub I);
 impl<I: Invariant> Monitor for UniversalMonitor<I> {
     reads!(World { Booted Panicked ThreadStarted });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
+        // Each boot counts as one checked case.
         if let Event::World(World::Booted { .. }) = event {
-            found.checked();
+            findings.checked();
         }
-        let mut broken = Vec::new();
+        let mut violations = Vec::new();
         if let Event::World(event) = event {
-            self.0.event(now.at, event, now.view, &mut broken);
+            self.0.event(now.at, event, now.view, &mut violations);
         }
-        broken.into_iter().for_each(|violation| found.violation(violation.node, violation.saw));
+        violations.into_iter().for_each(|violation| findings.violation(violation.node, violation.saw));
     }
 }
 
@@ -34,7 +38,7 @@ mod tests {
     #[test]
     fn panics_and_threads_violate_their_invariants_but_a_crash_does_not() {
         let task = Task::Program { does: "sender", of: "control", peer: None };
-        for (id, saw) in [
+        for (id, expected) in [
             ("engine/no-panic", "a task of node 2 panicked in boot 1: a window with no top"),
             (
                 "engine/no-thread",
@@ -42,13 +46,13 @@ mod tests {
             ),
         ] {
             let mut ledger = Ledger::checking(id, Ledger::plan());
-            ledger.restarted(2);
             let node = NodeId(2);
-            let life = ledger.life(2);
+            ledger.restarted(node.0);
+            let life = ledger.life(node.0);
             let message = "a window with no top";
             ledger.event(&Event::World(World::Panicked { node, life, message }));
             ledger.event(&Event::World(World::ThreadStarted { node, life, task }));
-            assert_eq!(ledger.finish(), [saw]);
+            assert_eq!(ledger.finish(), [expected]);
         }
     }
 }

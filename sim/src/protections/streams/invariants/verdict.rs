@@ -10,6 +10,15 @@
 //!
 //! - An abandoned admission is in the window, unless a disk error may have failed its batch.
 //! - A stream may have been retired if it was spent by the clock at another admission, but not at its own.
+//!
+//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
+//! An *open* is the reading of the store at boot. A *digest word* is the first 64 bits of a digest.
+//!
+//! An admission is *abandoned* if its caller stops waiting. It still takes effect, but its result is never
+//! observed. Answers can come in another order than arrivals, so each stream queues its arrivals and checks
+//! them from the front as their answers become known.
+//!
+//! `now.record()` is a dense index for the current event's record.
 
 use super::prelude::*;
 use crate::plan::DiskOperation;
@@ -22,16 +31,17 @@ const MAX_CANDIDATES: usize = 8;
 /// An arrival that the reference window has not processed yet.
 struct Arrival {
     sequence: u64,
-    word: u64,
+    digest_word: u64,
     /// When it is spent.
     spent: WallMs,
     /// The clock at its admission.
     wall: WallMs,
     /// The highest clock reading at any admission of this incarnation so far.
-    latest: WallMs,
+    highest_wall: WallMs,
+    /// Which copy it is, and how it was delivered.
     passage: Passage,
     /// The node's error count at the arrival.
-    errors: u32,
+    error_count: u32,
     /// Its answer, once known. `Unscheduled` means that the caller never got a result.
     answer: Option<Answer>,
 }
@@ -44,12 +54,14 @@ struct Candidate {
 }
 
 impl Candidate {
-    fn is_retained(&self) -> bool {
+    /// False if the stream has never started, or was retired.
+    fn has_window(&self) -> bool {
         self.window.high().is_some()
     }
 
+    /// Returns the verdict for the arrival, and applies it if it is admitted.
     fn observe(&mut self, arrival: &Arrival) -> VerdictKind {
-        let verdict = self.window.observe(arrival.sequence, arrival.word);
+        let verdict = self.window.observe(arrival.sequence, arrival.digest_word);
         if verdict.admits() {
             self.spent = self.spent.max(arrival.spent);
         }
@@ -64,6 +76,7 @@ pub(super) struct WindowModel {
     candidates: SmallVec<[Candidate; 1]>,
     /// Whether the record was damaged or misfiled at the open, so that any verdict is a violation.
     is_damaged: bool,
+    /// The arrivals that are not checked yet, in admission order.
     queue: VecDeque<Arrival>,
 }
 
@@ -71,13 +84,15 @@ pub(super) struct WindowModel {
 pub(super) struct Mismatch {
     pub(super) sequence: u64,
     pub(super) actual: VerdictKind,
+    /// The verdict of the first candidate, or `None` if the record is damaged.
     pub(super) expected: Option<VerdictKind>,
 }
 
 impl WindowModel {
-    fn begin(life: Life, image: &RecordImage, of: &StreamKey) -> Self {
+    /// Starts from the version of the stream's record that the open has read.
+    fn from_record(life: Life, image: &RecordImage, stream: &StreamKey) -> Self {
         // A misfiled record of another stream is not this stream's window.
-        let candidate = match read_record(image).filter(|read| read.key() == of) {
+        let candidate = match read_record(image).filter(|stored| stored.key() == stream) {
             Some(Stored::Receiver { window, spent, .. }) => {
                 Some(Candidate { window: Box::new(ReferenceWindow::read(&window)), spent })
             }
@@ -95,13 +110,18 @@ impl WindowModel {
     }
 
     /// Queues an arrival at a link-local window.
-    pub(super) fn push_in_memory(&mut self, sequence: u64, word: u64, passage: Passage) {
-        let spent = WallMs(u64::MAX);
-        let wall = WallMs(0);
-        let latest = WallMs(0);
-        let errors = 0;
-        let answer = None;
-        self.queue.push_back(Arrival { sequence, word, spent, wall, latest, passage, errors, answer });
+    pub(super) fn push_in_memory(&mut self, sequence: u64, digest_word: u64, passage: Passage) {
+        // It is never spent, so the clock readings do not matter.
+        self.queue.push_back(Arrival {
+            sequence,
+            digest_word,
+            spent: WallMs(u64::MAX),
+            wall: WallMs(0),
+            highest_wall: WallMs(0),
+            passage,
+            error_count: 0,
+            answer: None,
+        });
     }
 
     /// Attaches an answer to the first unanswered arrival of the transaction, preferring one with the same
@@ -109,53 +129,56 @@ impl WindowModel {
     pub(super) fn record_answer(
         &mut self,
         sequence: u64,
-        word: u64,
+        digest_word: u64,
         passage: Option<Passage>,
         answer: Answer,
     ) {
-        let is_open = |arrival: &Arrival| {
-            arrival.answer.is_none() && (arrival.sequence, arrival.word) == (sequence, word)
+        let awaits_answer = |arrival: &Arrival| {
+            arrival.answer.is_none() && (arrival.sequence, arrival.digest_word) == (sequence, digest_word)
         };
-        let exact = self.queue.iter().position(|arrival| {
+        let with_same_passage = self.queue.iter().position(|arrival| {
             // An abandoned admission has no passage. The workload only ever abandons the original copy.
-            let passes = passage.map_or(arrival.passage.copy == 0, |passage| arrival.passage == passage);
-            is_open(arrival) && passes
+            let is_same_passage =
+                passage.map_or(arrival.passage.copy == 0, |passage| arrival.passage == passage);
+            awaits_answer(arrival) && is_same_passage
         });
-        if let Some(index) = exact.or_else(|| self.queue.iter().position(is_open)) {
+        if let Some(index) = with_same_passage.or_else(|| self.queue.iter().position(awaits_answer)) {
             self.queue[index].answer = Some(answer);
         }
     }
 
     /// Counts the verdicts that still wait for the result of an earlier arrival, which will never come.
-    pub(super) fn skip_waiting(&self, found: &mut Found) {
+    pub(super) fn skip_waiting_verdicts(&self, findings: &mut Found) {
         let waiting = self.queue.iter().filter(|arrival| matches!(arrival.answer, Some(Answer::Verdict(_))));
-        waiting.for_each(|_| found.skipped());
+        waiting.for_each(|_| findings.skipped());
     }
 
     /// Processes the queue up to the first arrival without an answer, and stops at the first mismatch.
-    /// `errors` is the node's current error count.
-    pub(super) fn judge(&mut self, errors: u32, found: &mut Found) -> Option<Mismatch> {
+    /// `error_count` is the node's current error count.
+    pub(super) fn check_answers(&mut self, error_count: u32, findings: &mut Found) -> Option<Mismatch> {
         while let Some(front) = self.queue.front() {
             let sequence = front.sequence;
-            let word = front.word;
+            let digest_word = front.digest_word;
             match front.answer? {
                 Answer::FailedBatch | Answer::Refused(_) => {}
                 Answer::Unscheduled => {
-                    // Whether its batch failed is settled once a later transition of the stream has its result.
+                    // Whether its batch failed is settled once a later transition of the stream has its
+                    // result.
                     let settles = |answer| matches!(answer, Some(Answer::Verdict(_) | Answer::FailedBatch));
                     if !self.queue.iter().skip(1).any(|later| settles(later.answer)) {
                         return None;
                     }
-                    self.apply_unanswered(errors);
+                    self.apply_unanswered(error_count);
                 }
                 Answer::Verdict(actual) => {
                     self.retire_spent();
-                    if !self.explains(sequence, word, actual)
-                        && self.swap_with_identical_copy(sequence, word)?
+                    // The `?` waits for the answer to an identical copy, which may turn out to fit.
+                    if !self.explains(sequence, digest_word, actual)
+                        && self.swap_with_identical_copy(sequence, digest_word)?
                     {
                         continue;
                     }
-                    found.checked_if(!self.candidates.is_empty() || self.is_damaged);
+                    findings.checked_if(!self.candidates.is_empty() || self.is_damaged);
                     if let Some(mismatch) = self.apply_verdict(actual) {
                         self.queue.pop_front();
                         return Some(mismatch);
@@ -167,21 +190,22 @@ impl WindowModel {
         None
     }
 
-    fn explains(&self, sequence: u64, word: u64, actual: VerdictKind) -> bool {
-        self.candidates.iter().any(|candidate| candidate.window.classify(sequence, word) == actual)
+    /// Whether any candidate gives the `actual` verdict.
+    fn explains(&self, sequence: u64, digest_word: u64, actual: VerdictKind) -> bool {
+        self.candidates.iter().any(|candidate| candidate.window.classify(sequence, digest_word) == actual)
     }
 
     /// Indistinguishable copies may have been answered in another order. If a later copy of the front arrival
     /// has a verdict that fits, swaps their answers and returns true. Returns `None` while such a copy has no
     /// answer.
-    fn swap_with_identical_copy(&mut self, sequence: u64, word: u64) -> Option<bool> {
-        let identity = |arrival: &Arrival| (arrival.sequence, arrival.word, arrival.passage);
+    fn swap_with_identical_copy(&mut self, sequence: u64, digest_word: u64) -> Option<bool> {
+        let identity = |arrival: &Arrival| (arrival.sequence, arrival.digest_word, arrival.passage);
         for later in 1..self.queue.len() {
             if identity(&self.queue[later]) != identity(&self.queue[0]) {
                 continue;
             }
             match self.queue[later].answer? {
-                Answer::Verdict(actual) if self.explains(sequence, word, actual) => {
+                Answer::Verdict(actual) if self.explains(sequence, digest_word, actual) => {
                     let front_answer = self.queue[0].answer.replace(Answer::Verdict(actual));
                     self.queue[later].answer = front_answer;
                     return Some(true);
@@ -195,23 +219,27 @@ impl WindowModel {
     /// Applies retirement before the front arrival. A candidate that is spent at this admission becomes
     /// empty. If only an earlier admission's clock was past it, an empty candidate is added beside it.
     fn retire_spent(&mut self) {
-        let Some(Arrival { wall, latest, .. }) = self.queue.front() else { return };
-        let mut may_be_forgotten = false;
-        for candidate in self.candidates.iter_mut().filter(|candidate| candidate.is_retained()) {
+        let Some(Arrival { wall, highest_wall, .. }) = self.queue.front() else { return };
+        let mut may_be_retired = false;
+        for candidate in self.candidates.iter_mut().filter(|candidate| candidate.has_window()) {
             if *wall > candidate.spent {
                 *candidate = Candidate::default();
             } else {
-                may_be_forgotten |= *latest > candidate.spent;
+                may_be_retired |= *highest_wall > candidate.spent;
             }
         }
-        if may_be_forgotten {
+        if may_be_retired {
             self.candidates.push(Candidate::default());
         }
         // Keep at most one empty candidate.
-        let mut forgotten = 0;
+        let mut has_empty = false;
         self.candidates.retain(|candidate| {
-            forgotten += u32::from(!candidate.is_retained());
-            candidate.is_retained() || forgotten == 1
+            if candidate.has_window() {
+                return true;
+            }
+            let is_first_empty = !has_empty;
+            has_empty = true;
+            is_first_empty
         });
     }
 
@@ -222,7 +250,8 @@ impl WindowModel {
         }
         let arrival = self.queue.front()?;
         let sequence = arrival.sequence;
-        let expected = self.candidates.first().map(|first| first.window.classify(sequence, arrival.word));
+        let expected =
+            self.candidates.first().map(|first| first.window.classify(sequence, arrival.digest_word));
         self.candidates.retain(|candidate| candidate.observe(arrival) == actual);
         // With no candidates left, the stream is not checked until the next restart, so one mistake is
         // reported once.
@@ -233,15 +262,15 @@ impl WindowModel {
 
     /// Applies the front arrival, whose result is unknown. If its batch may have failed, the previous
     /// candidates remain too.
-    fn apply_unanswered(&mut self, errors: u32) {
-        let may_have_failed = self.queue.front().is_some_and(|arrival| errors != arrival.errors);
-        let without = may_have_failed.then(|| self.candidates.clone());
+    fn apply_unanswered(&mut self, error_count: u32) {
+        let may_have_failed = self.queue.front().is_some_and(|arrival| error_count != arrival.error_count);
+        let candidates_if_failed = may_have_failed.then(|| self.candidates.clone());
         self.retire_spent();
         let Some(arrival) = self.queue.front() else { return };
         for candidate in &mut self.candidates {
             candidate.observe(arrival);
         }
-        for candidate in without.into_iter().flatten() {
+        for candidate in candidates_if_failed.into_iter().flatten() {
             if !self.candidates.contains(&candidate) {
                 self.candidates.push(candidate);
             }
@@ -257,42 +286,72 @@ impl WindowModel {
 pub struct Verdict {
     streams: DenseMap<RecordNumber, Option<WindowModel>>,
     /// Counts the events at each node that may have failed a batch.
-    errors: PerNode<u32>,
+    error_count: PerNode<u32>,
     /// Whether a disk error has occurred since the last directory flush.
     is_failing: PerNode<bool>,
+}
+
+impl Verdict {
+    /// Counts the disk operations that may have failed a batch.
+    fn note_disk_operation(&mut self, node: NodeId, operation: DiskOperation, has_failed: bool) {
+        let is_failing = self.is_failing.at(node);
+        if has_failed {
+            *is_failing = true;
+            *self.error_count.at(node) += 1;
+        } else if operation == DiskOperation::Remove && *is_failing {
+            // A batch fails only after removing its files, so it also undoes what arrived after the error.
+            *self.error_count.at(node) += 1;
+        } else if operation == DiskOperation::FlushDirectory {
+            *is_failing = false;
+        }
+    }
+
+    /// Queues an arrival. A stream's first arrival in each boot starts a new model of its window.
+    fn queue_arrival(
+        &mut self,
+        node: NodeId,
+        life: Life,
+        stream: &StreamKey,
+        arrival: Arrival,
+        now: &Now<'_>,
+        findings: &mut Found,
+    ) {
+        let entry = self.streams.at(now.record());
+        let model = match entry {
+            Some(model) if model.life == life => model,
+            _ => {
+                if let Some(earlier) = entry {
+                    earlier.skip_waiting_verdicts(findings);
+                }
+                let image = now.view.loaded_record(node, now.numbers.name(now.record())).image;
+                entry.insert(WindowModel::from_record(life, &image, stream))
+            }
+        };
+        model.queue.push_back(arrival);
+    }
 }
 
 impl Monitor for Verdict {
     reads!(World { DiskAnswered } Seen { Arrived Answered AdmissionAbandoned });
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         let (node, life, transaction, passage, answer) = match event {
             Event::Seen(Observed::Arrived { node, life, wall, transaction, passage, .. }) => {
-                let state = self.streams.at(now.record());
-                let state = match state {
-                    Some(state) if state.life == *life => state,
-                    _ => {
-                        if let Some(earlier) = state {
-                            earlier.skip_waiting(found);
-                        }
-                        let image = now.view.loaded_record(*node, now.numbers.name(now.record())).image;
-                        state.insert(WindowModel::begin(*life, &image, &transaction.stream))
-                    }
-                };
-                return state.queue.push_back(Arrival {
+                let arrival = Arrival {
                     sequence: transaction.sequence.0,
-                    word: DigestKey::word(&transaction.digest),
+                    digest_word: DigestKey::word(&transaction.digest),
                     spent: spent(transaction),
                     wall: *wall,
-                    latest: now.lifespans.latest_since_boot(*node).max(*wall),
+                    highest_wall: now.lifespans.latest_since_boot(*node).max(*wall),
                     passage: *passage,
-                    errors: *self.errors.at(*node),
+                    error_count: *self.error_count.at(*node),
                     answer: None,
-                });
+                };
+                return self.queue_arrival(*node, *life, &transaction.stream, arrival, now, findings);
             }
             Event::Seen(Observed::Answered { node, life, transaction, passage, answer, .. }) => {
                 let answer = match answer {
-                    // A redelivery from custody bypasses the window.
+                    // A redelivery from custody bypasses the window, so it is treated like a refusal.
                     Answer::Verdict(kind @ VerdictKind::Redelivered) => Answer::Refused(kind.id()),
                     _ => *answer,
                 };
@@ -300,38 +359,31 @@ impl Monitor for Verdict {
             }
             Event::Seen(Observed::AdmissionAbandoned { node, life, transaction, .. }) => {
                 // A batch can also fail for lack of budget, which no disk error shows.
-                *self.errors.at(*node) += u32::from(now.budget.may_exceed(*node, now.view));
+                if now.budget.may_exceed(*node, now.view) {
+                    *self.error_count.at(*node) += 1;
+                }
                 (*node, *life, transaction, None, Answer::Unscheduled)
             }
-            Event::World(World::DiskAnswered { node, error: Some(_), .. }) => {
-                *self.is_failing.at(*node) = true;
-                return *self.errors.at(*node) += 1;
-            }
-            // A batch fails only after removing its files, so it also undoes what arrived after the error.
-            Event::World(World::DiskAnswered { node, operation: DiskOperation::Remove, .. }) => {
-                return *self.errors.at(*node) += u32::from(*self.is_failing.at(*node));
-            }
-            Event::World(World::DiskAnswered { node, operation: DiskOperation::FlushDirectory, .. }) => {
-                return *self.is_failing.at(*node) = false;
+            Event::World(World::DiskAnswered { node, operation, error, .. }) => {
+                return self.note_disk_operation(*node, *operation, error.is_some());
             }
             _ => return,
         };
-        let state = self.streams.at(now.record()).as_mut().filter(|state| state.life == life);
-        let Some(state) = state else { return };
-        state.record_answer(transaction.sequence.0, DigestKey::word(&transaction.digest), passage, answer);
-        let Some(Mismatch { sequence, actual, expected }) = state.judge(*self.errors.at(node), found) else {
-            return;
-        };
+        let model = self.streams.at(now.record()).as_mut().filter(|model| model.life == life);
+        let Some(model) = model else { return };
+        model.record_answer(transaction.sequence.0, DigestKey::word(&transaction.digest), passage, answer);
+        let mismatch = model.check_answers(*self.error_count.at(node), findings);
+        let Some(Mismatch { sequence, actual, expected }) = mismatch else { return };
         let stream = now.names.stream(&transaction.stream);
         let actual = actual.id();
         let expected = expected.map_or("unavailable, because its record is damaged", |kind| kind.id());
-        let saw = format!("as {actual}, but earlier arrivals make it {expected}");
-        found.violation(node, format!("{node} judged {stream}#{sequence} {saw}"));
+        let detail = format!("as {actual}, but earlier arrivals make it {expected}");
+        findings.violation(node, format!("{node} judged {stream}#{sequence} {detail}"));
     }
 
-    fn end(&mut self, _: &Now<'_>, found: &mut Found) {
+    fn end(&mut self, _: &Now<'_>, findings: &mut Found) {
         let streams = self.streams.numbers().filter_map(|record| self.streams.get(record)?.as_ref());
-        streams.for_each(|stream| stream.skip_waiting(found));
+        streams.for_each(|stream| stream.skip_waiting_verdicts(findings));
     }
 }
 

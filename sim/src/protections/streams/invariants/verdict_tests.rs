@@ -1,11 +1,18 @@
 //! Tests of `streams/verdict`.
+//!
+//! Each test feeds scripted events to the invariant through a fake `Ledger`, whose `finish` returns the
+//! violations. A transaction *arrives* when it is submitted for admission, and is *answered* when the result
+//! is returned.
+//!
+//! An admission is *abandoned* if its caller stops waiting for the result.
 
 use super::*;
 use crate::invariants::EffectCause;
 use crate::plan::DiskOperation;
 use crate::protections::streams::event::{Observed, World};
 use crate::protections::streams::invariants::fake::{
-    COPY, HONEST, Image, Ledger, receiver_record, record_of, short_lived, transaction,
+    HONEST, Image, Ledger, RECEIVER, RETRANSMITTED, SENDER, SHORT_LIVED_SPENT_MS, receiver_record, record_of,
+    short_lived, transaction,
 };
 use groundhog_engine::host::disk::DiskErrorKind;
 
@@ -13,17 +20,25 @@ fn ledger() -> Ledger {
     Ledger::checking(Verdict::ID, Ledger::plan())
 }
 
+/// A transaction whose digest tag is one more than its sequence.
 fn sent(sequence: u64) -> Transaction {
-    transaction(1, 3, sequence, u8::try_from(sequence + 1).unwrap())
+    let digest_tag = u8::try_from(sequence + 1).unwrap();
+    transaction(SENDER, RECEIVER, sequence, digest_tag)
 }
 
+/// The sequence arrives at the receiver and gets `verdict`.
 fn judged(ledger: &mut Ledger, sequence: u64, verdict: VerdictKind) {
-    ledger.admitted(3, &sent(sequence), COPY, verdict);
+    ledger.admitted(RECEIVER, &sent(sequence), RETRANSMITTED, verdict);
+}
+
+/// The receiver's record after it has admitted `sent(5)`.
+fn record_with_sequence_5() -> Image {
+    Image::Window { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(5, 6)] }
 }
 
 fn disk_error(ledger: &mut Ledger) {
-    let node = NodeId(3);
-    let life = ledger.life(3);
+    let node = NodeId(RECEIVER);
+    let life = ledger.life(RECEIVER);
     let error = Some(DiskErrorKind::Io);
     let operation = DiskOperation::Flush;
     ledger.event(&Event::World(World::DiskAnswered {
@@ -38,8 +53,8 @@ fn disk_error(ledger: &mut Ledger) {
 }
 
 fn abandoned(ledger: &mut Ledger, sequence: u64) {
-    let node = NodeId(3);
-    let life = ledger.life(3);
+    let node = NodeId(RECEIVER);
+    let life = ledger.life(RECEIVER);
     ledger.event(&Event::Seen(Observed::AdmissionAbandoned {
         message: None,
         node,
@@ -55,11 +70,18 @@ fn verdicts_follow_from_what_arrived() {
     judged(&mut good, 7, VerdictKind::Advance);
     judged(&mut good, 6, VerdictKind::Late);
     judged(&mut good, 6, VerdictKind::Replay);
-    good.admitted(3, &transaction(1, 3, 6, 99), COPY, VerdictKind::Fork);
+    let other_digest_tag = 99;
+    good.admitted(
+        RECEIVER,
+        &transaction(SENDER, RECEIVER, 6, other_digest_tag),
+        RETRANSMITTED,
+        VerdictKind::Fork,
+    );
     judged(&mut good, 90, VerdictKind::Advance);
     judged(&mut good, 7, VerdictKind::Stale);
     assert_eq!(good.finish(), Vec::<String>::new());
 
+    // Only the first wrong verdict of a stream is reported.
     let mut bad = ledger();
     judged(&mut bad, 5, VerdictKind::First);
     judged(&mut bad, 5, VerdictKind::Advance);
@@ -72,14 +94,12 @@ fn verdicts_follow_from_what_arrived() {
 
 #[test]
 fn failed_and_refused_admissions_leave_the_window_unchanged() {
-    for (answer, is_violation) in
-        [(Answer::FailedBatch, false), (Answer::Refused("stream-unavailable"), false)]
-    {
-        for (verdict, is_violation) in [(VerdictKind::Advance, is_violation), (VerdictKind::Replay, true)] {
+    for answer in [Answer::FailedBatch, Answer::Refused("stream-unavailable")] {
+        for (verdict, is_violation) in [(VerdictKind::Advance, false), (VerdictKind::Replay, true)] {
             let mut ledger = ledger();
             judged(&mut ledger, 5, VerdictKind::First);
-            ledger.arrived(3, &sent(6), HONEST);
-            ledger.answered(3, &sent(6), HONEST, answer);
+            ledger.arrived(RECEIVER, &sent(6), HONEST);
+            ledger.answered(RECEIVER, &sent(6), HONEST, answer);
             judged(&mut ledger, 6, verdict);
             assert_eq!(ledger.finish().len(), usize::from(is_violation), "{answer:?} {verdict:?}");
         }
@@ -90,21 +110,24 @@ fn failed_and_refused_admissions_leave_the_window_unchanged() {
 fn answers_may_come_in_another_order_than_arrivals() {
     let mut ledger = ledger();
     for sequence in [5, 6, 7] {
-        ledger.arrived(3, &sent(sequence), HONEST);
+        ledger.arrived(RECEIVER, &sent(sequence), HONEST);
     }
-    ledger.answered(3, &sent(7), HONEST, Answer::Verdict(VerdictKind::Advance));
-    ledger.answered(3, &sent(5), HONEST, Answer::Verdict(VerdictKind::First));
-    ledger.answered(3, &sent(6), HONEST, Answer::Verdict(VerdictKind::Advance));
-    ledger.arrived(3, &sent(8), COPY);
-    ledger.arrived(3, &sent(8), COPY);
-    ledger.answered(3, &sent(8), COPY, Answer::Verdict(VerdictKind::Replay));
-    ledger.answered(3, &sent(8), COPY, Answer::Verdict(VerdictKind::Advance));
+    ledger.answered(RECEIVER, &sent(7), HONEST, Answer::Verdict(VerdictKind::Advance));
+    ledger.answered(RECEIVER, &sent(5), HONEST, Answer::Verdict(VerdictKind::First));
+    ledger.answered(RECEIVER, &sent(6), HONEST, Answer::Verdict(VerdictKind::Advance));
+    // The answers to identical copies cannot be told apart, so either order is valid.
+    ledger.arrived(RECEIVER, &sent(8), RETRANSMITTED);
+    ledger.arrived(RECEIVER, &sent(8), RETRANSMITTED);
+    ledger.answered(RECEIVER, &sent(8), RETRANSMITTED, Answer::Verdict(VerdictKind::Replay));
+    ledger.answered(RECEIVER, &sent(8), RETRANSMITTED, Answer::Verdict(VerdictKind::Advance));
     assert_eq!(ledger.finish(), Vec::<String>::new());
 }
 
 #[test]
 fn an_abandoned_admission_counts_unless_the_disk_had_an_error() {
-    for (error, again, is_violation) in [
+    // Sequence 6 is abandoned and arrives again. It is a replay if it stayed in the window, and late if its
+    // batch failed.
+    for (has_disk_error, second_verdict, is_violation) in [
         (false, VerdictKind::Replay, false),
         (false, VerdictKind::Late, true),
         (true, VerdictKind::Replay, false),
@@ -113,98 +136,107 @@ fn an_abandoned_admission_counts_unless_the_disk_had_an_error() {
     ] {
         let mut ledger = ledger();
         judged(&mut ledger, 5, VerdictKind::First);
-        ledger.arrived(3, &sent(6), HONEST);
+        ledger.arrived(RECEIVER, &sent(6), HONEST);
         abandoned(&mut ledger, 6);
-        if error {
+        if has_disk_error {
             disk_error(&mut ledger);
         }
         judged(&mut ledger, 7, VerdictKind::Advance);
-        judged(&mut ledger, 6, again);
-        assert_eq!(ledger.finish().len(), usize::from(is_violation), "{error} {again:?}");
+        judged(&mut ledger, 6, second_verdict);
+        assert_eq!(ledger.finish().len(), usize::from(is_violation), "{has_disk_error} {second_verdict:?}");
     }
 }
 
 #[test]
 fn after_a_restart_the_window_is_the_one_on_disk() {
     for (image, verdict, is_violation) in [
-        (Image::Window(1, (1, 3), vec![(5, 6)]), VerdictKind::Replay, false),
-        (Image::Window(1, (1, 3), vec![(5, 6)]), VerdictKind::First, true),
+        (record_with_sequence_5(), VerdictKind::Replay, false),
+        (record_with_sequence_5(), VerdictKind::First, true),
         (Image::Absent, VerdictKind::First, false),
         (Image::Torn, VerdictKind::First, true),
     ] {
         let mut ledger = ledger();
         judged(&mut ledger, 5, VerdictKind::First);
-        ledger.arrived(3, &sent(6), HONEST);
-        ledger.view.set_durable(3, receiver_record(1, 3), image.clone());
-        ledger.restarted(3);
+        ledger.arrived(RECEIVER, &sent(6), HONEST);
+        ledger.view.set_durable(RECEIVER, receiver_record(SENDER, RECEIVER), image.clone());
+        ledger.restarted(RECEIVER);
         judged(&mut ledger, 5, verdict);
         assert_eq!(ledger.finish().len(), usize::from(is_violation), "{image:?} {verdict:?}");
     }
 }
 
-/// A stream that is spent after 4,000 ms admits sequence 5. The node reads `clocks` at later admissions, and
+/// A short-lived stream admits sequence 5. The node reads `clocks_ms` at later admissions, and
 /// at the last one gives `verdict` to the long-lived sequence 6. Returns the number of violations.
-fn next_of_a_spent_stream(clocks: &[u64], verdict: VerdictKind) -> usize {
+fn violations_after_clock_readings(clocks_ms: &[u64], verdict: VerdictKind) -> usize {
     let mut ledger = ledger();
-    ledger.admitted(3, &short_lived(1, 3, 5), COPY, VerdictKind::First);
-    let (last, before) = clocks.split_last().unwrap();
-    before.iter().for_each(|clock| ledger.clock_shows(*clock));
-    let next = Transaction { expires: WallMs(50_000), ..short_lived(1, 3, 6) };
-    ledger.arrived_at(3, WallMs(*last), &next, COPY);
-    ledger.answered(3, &next, COPY, Answer::Verdict(verdict));
+    ledger.admitted(RECEIVER, &short_lived(SENDER, RECEIVER, 5), RETRANSMITTED, VerdictKind::First);
+    let (last, before) = clocks_ms.split_last().unwrap();
+    before.iter().for_each(|clock_ms| ledger.receiver_reads_clock_ms(*clock_ms));
+    let next = Transaction { expires: WallMs(50_000), ..short_lived(SENDER, RECEIVER, 6) };
+    ledger.arrived_at(RECEIVER, WallMs(*last), &next, RETRANSMITTED);
+    ledger.answered(RECEIVER, &next, RETRANSMITTED, Answer::Verdict(verdict));
     // Whether or not the stream started again, sequence 6 is now in its window.
-    ledger.arrived_at(3, WallMs(*last), &next, COPY);
-    ledger.answered(3, &next, COPY, Answer::Verdict(VerdictKind::Replay));
+    ledger.arrived_at(RECEIVER, WallMs(*last), &next, RETRANSMITTED);
+    ledger.answered(RECEIVER, &next, RETRANSMITTED, Answer::Verdict(VerdictKind::Replay));
     ledger.finish().len()
 }
 
 #[test]
 fn a_stream_starts_again_once_it_is_spent() {
-    for (clocks, verdict, expected_violations) in [
-        (&[4_000][..], VerdictKind::Advance, 0),
-        (&[4_000], VerdictKind::First, 1),
-        (&[4_001], VerdictKind::First, 0),
-        (&[4_001], VerdictKind::Advance, 1),
-        (&[4_001, 4_000], VerdictKind::First, 0),
-        (&[4_001, 4_000], VerdictKind::Advance, 0),
-        (&[4_001, 4_000], VerdictKind::Late, 1),
+    for (clocks_ms, verdict, expected_violations) in [
+        (&[SHORT_LIVED_SPENT_MS][..], VerdictKind::Advance, 0),
+        (&[SHORT_LIVED_SPENT_MS], VerdictKind::First, 1),
+        (&[SHORT_LIVED_SPENT_MS + 1], VerdictKind::First, 0),
+        (&[SHORT_LIVED_SPENT_MS + 1], VerdictKind::Advance, 1),
+        // The clock was past the spent time and was set back, so the stream may or may not be retired.
+        (&[SHORT_LIVED_SPENT_MS + 1, SHORT_LIVED_SPENT_MS], VerdictKind::First, 0),
+        (&[SHORT_LIVED_SPENT_MS + 1, SHORT_LIVED_SPENT_MS], VerdictKind::Advance, 0),
+        (&[SHORT_LIVED_SPENT_MS + 1, SHORT_LIVED_SPENT_MS], VerdictKind::Late, 1),
     ] {
-        assert_eq!(next_of_a_spent_stream(clocks, verdict), expected_violations, "{clocks:?} {verdict:?}");
+        assert_eq!(
+            violations_after_clock_readings(clocks_ms, verdict),
+            expected_violations,
+            "{clocks_ms:?} {verdict:?}"
+        );
     }
 }
 
 #[test]
 fn a_restored_stream_keeps_its_spent_time() {
-    for (clock, verdict, expected_violations) in [
-        (4_000, VerdictKind::Replay, 0),
-        (4_000, VerdictKind::First, 1),
-        (4_001, VerdictKind::First, 0),
-        (4_001, VerdictKind::Replay, 1),
+    for (clock_ms, verdict, expected_violations) in [
+        (SHORT_LIVED_SPENT_MS, VerdictKind::Replay, 0),
+        (SHORT_LIVED_SPENT_MS, VerdictKind::First, 1),
+        (SHORT_LIVED_SPENT_MS + 1, VerdictKind::First, 0),
+        (SHORT_LIVED_SPENT_MS + 1, VerdictKind::Replay, 1),
     ] {
         let mut ledger = ledger();
-        let sent = short_lived(1, 3, 5);
-        ledger.view.set_durable(3, record_of(&sent), Image::ShortLived(1, (1, 3), vec![(5, 5)]));
-        ledger.arrived_at(3, WallMs(clock), &sent, COPY);
-        ledger.answered(3, &sent, COPY, Answer::Verdict(verdict));
-        assert_eq!(ledger.finish().len(), expected_violations, "{clock} {verdict:?}");
+        let sent = short_lived(SENDER, RECEIVER, 5);
+        ledger.view.set_durable(
+            RECEIVER,
+            record_of(&sent),
+            Image::ShortLived { generation: 1, ends: (SENDER, RECEIVER), sequences_and_tags: vec![(5, 5)] },
+        );
+        ledger.arrived_at(RECEIVER, WallMs(clock_ms), &sent, RETRANSMITTED);
+        ledger.answered(RECEIVER, &sent, RETRANSMITTED, Answer::Verdict(verdict));
+        assert_eq!(ledger.finish().len(), expected_violations, "{clock_ms} {verdict:?}");
     }
 }
 
 #[test]
 fn a_failed_retirement_is_rolled_back() {
     let mut ledger = ledger();
-    ledger.admitted(3, &short_lived(1, 3, 5), COPY, VerdictKind::First);
-    let next = Transaction { expires: WallMs(50_000), ..short_lived(1, 3, 6) };
-    ledger.arrived_at(3, WallMs(4_001), &next, COPY);
-    ledger.answered(3, &next, COPY, Answer::FailedBatch);
+    ledger.admitted(RECEIVER, &short_lived(SENDER, RECEIVER, 5), RETRANSMITTED, VerdictKind::First);
+    let next = Transaction { expires: WallMs(50_000), ..short_lived(SENDER, RECEIVER, 6) };
+    ledger.arrived_at(RECEIVER, WallMs(SHORT_LIVED_SPENT_MS + 1), &next, RETRANSMITTED);
+    ledger.answered(RECEIVER, &next, RETRANSMITTED, Answer::FailedBatch);
     // The clock was set back meanwhile.
-    ledger.admitted(3, &next, COPY, VerdictKind::Advance);
+    ledger.admitted(RECEIVER, &next, RETRANSMITTED, VerdictKind::Advance);
     assert_eq!(ledger.finish(), Vec::<String>::new());
 }
 
 #[test]
 fn a_boot_is_judged_by_what_it_read_whatever_happens_to_the_record_later() {
-    for (left, restarts, verdict, violations) in [
+    for (replacement, restarts, verdict, expected_violations) in [
         (Image::Absent, false, VerdictKind::Replay, 0),
         (Image::Absent, false, VerdictKind::First, 1),
         (Image::Absent, true, VerdictKind::First, 0),
@@ -213,13 +245,18 @@ fn a_boot_is_judged_by_what_it_read_whatever_happens_to_the_record_later() {
         (Image::Torn, true, VerdictKind::Replay, 1),
     ] {
         let mut ledger = ledger();
-        ledger.view.set_durable(3, receiver_record(1, 3), Image::Window(1, (1, 3), vec![(5, 6)]));
-        ledger.restarted(3);
-        ledger.apply_fault(3, receiver_record(1, 3), EffectCause::Operator, left.clone());
+        ledger.view.set_durable(RECEIVER, receiver_record(SENDER, RECEIVER), record_with_sequence_5());
+        ledger.restarted(RECEIVER);
+        ledger.apply_fault(
+            RECEIVER,
+            receiver_record(SENDER, RECEIVER),
+            EffectCause::Operator,
+            replacement.clone(),
+        );
         if restarts {
-            ledger.restarted(3);
+            ledger.restarted(RECEIVER);
         }
         judged(&mut ledger, 5, verdict);
-        assert_eq!(ledger.finish().len(), violations, "{left:?} {restarts} {verdict:?}");
+        assert_eq!(ledger.finish().len(), expected_violations, "{replacement:?} {restarts} {verdict:?}");
     }
 }

@@ -1,9 +1,15 @@
 //! What a node's tables should contain, with a journal for rolling back failed batches.
+//!
+//! Every change is a [`Write`]. Applying one yields its inverse, which the journal keeps until the batch is
+//! durable.
+//!
+//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail.
 
 use crate::protections::streams::invariants::prelude::*;
 use groundhog_engine::streams::record::CustodyEntry;
 use std::collections::VecDeque;
 
+/// One stream in the receiver table.
 #[derive(Clone, Copy)]
 pub struct Receiver {
     pub introducer: Introducer,
@@ -18,17 +24,21 @@ pub struct HeldMail {
     pub digest: [u8; 32],
 }
 
-/// An assignment to one entry. `None` and `false` remove it.
+/// An assignment to one entry. `None` removes it.
 pub enum Write {
     /// The last sequence that was used or skipped.
     Sender(RecordName, Option<u64>),
     Receiver(RecordName, Option<Receiver>),
-    Custody(HeldMail, bool),
+    Custody {
+        mail: HeldMail,
+        is_held: bool,
+    },
 }
 
 /// The expected contents of one node's tables. Change the fields only through [`Contents::write`].
 #[derive(Default)]
 pub struct Contents {
+    /// The last sequence that each stream has used or skipped.
     pub senders: FxHashMap<RecordName, u64>,
     pub receivers: FxHashMap<RecordName, Receiver>,
     pub custody: BTreeSet<HeldMail>,
@@ -36,12 +46,14 @@ pub struct Contents {
     pub charged: BTreeMap<Introducer, u32>,
     /// Counts the changes to `custody` and `charged`.
     pub usage_version: u64,
+    /// The keys of `receivers`, ordered by spent time.
     by_expiry: BTreeSet<(WallMs, RecordName)>,
     /// The inverse of each write that may still fail, with the number of its transition.
     journal: VecDeque<(u64, Write)>,
 }
 
 impl Contents {
+    /// Adds a record that was read at boot. This cannot be rolled back.
     pub fn restore(&mut self, record: RecordName, stored: Stored) {
         match stored {
             Stored::Sender { leased, .. } => {
@@ -50,22 +62,25 @@ impl Contents {
             Stored::Receiver { custody, introducer, spent, .. } => {
                 self.apply(Write::Receiver(record, Some(Receiver { introducer, spent })));
                 for CustodyEntry { digest, spent, .. } in custody {
-                    self.apply(Write::Custody(HeldMail { spent, record, digest }, true));
+                    self.apply(Write::Custody { mail: HeldMail { spent, record, digest }, is_held: true });
                 }
             }
         }
     }
 
+    /// Applies a write of the transition, and journals its inverse.
     pub fn write(&mut self, transition: u64, write: Write) {
         let inverse = self.apply(write);
         self.journal.push_back((transition, inverse));
     }
 
+    /// Makes the writes of all earlier transitions permanent.
     pub fn commit_before(&mut self, transition: u64) {
         let committed = self.journal.partition_point(|(number, _)| *number < transition);
         self.journal.drain(..committed);
     }
 
+    /// Undoes the writes of this transition and of all later ones.
     pub fn roll_back_from(&mut self, transition: u64) {
         self.commit_before(transition);
         while let Some((_, inverse)) = self.journal.pop_back() {
@@ -93,18 +108,21 @@ impl Contents {
                     self.by_expiry.insert((new.spent, record));
                     *self.charged.entry(new.introducer).or_default() += 1;
                 }
-                self.usage_version += u64::from(old.is_some() != new.is_some());
+                if old.is_some() != new.is_some() {
+                    self.usage_version += 1;
+                }
                 Write::Receiver(record, old)
             }
-            Write::Custody(mail, is_held) => {
+            Write::Custody { mail, is_held } => {
                 let was_held = if is_held { !self.custody.insert(mail) } else { self.custody.remove(&mail) };
                 self.usage_version += 1;
-                Write::Custody(mail, was_held)
+                Write::Custody { mail, is_held: was_held }
             }
         }
     }
 }
 
+/// Inserts or removes an entry, and returns its previous value.
 fn assign<T>(table: &mut FxHashMap<RecordName, T>, record: RecordName, value: Option<T>) -> Option<T> {
     match value {
         Some(value) => table.insert(record, value),

@@ -1,16 +1,25 @@
-//! The records that each result must name when it is released. `commit/release` checks only the records that are named.
+//! Checks that each result lists all the records that it was computed from.
+//!
+//! When the engine *releases* a result to its caller, it reports the records that the result depends on.
+//! `commit/release` checks that those are durable, but cannot notice one that is omitted. The model of the
+//! tables therefore notes each record that a decision reads, and this file compares the two lists.
+//!
+//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail.
 
 use crate::protections::streams::invariants::prelude::*;
 use smallvec::SmallVec;
 
+/// The records that each pending result must list.
 #[derive(Default)]
 pub struct Dependencies {
     /// By transition, until its result is released, abandoned or rolled back.
     required: FxHashMap<u64, SmallVec<[RecordName; 1]>>,
+    /// The latest transition that retired a stream.
     last_retirement: u64,
 }
 
 impl Dependencies {
+    /// Notes that the transition's result depends on the record.
     pub fn require(&mut self, transition: u64, record: RecordName) {
         self.required.entry(transition).or_default().push(record);
     }
@@ -19,21 +28,23 @@ impl Dependencies {
         self.last_retirement = transition;
     }
 
+    /// Drops a transition whose result will never be released.
     pub fn forget(&mut self, transition: u64) {
         self.required.remove(&transition);
     }
 
+    /// An error describes the first required record that `reported` lacks.
     pub fn check_release(
         &mut self,
         transition: u64,
-        named: &[(RecordName, BatchNumber)],
+        reported: &[(RecordName, BatchNumber)],
     ) -> Result<(), String> {
         let required = self.required.remove(&transition).unwrap_or_default();
-        // A record is not named if a later transition of the same batch has removed it.
+        // The engine omits a record if a later transition of the same batch has removed it.
         if self.last_retirement > transition {
             return Ok(());
         }
-        match required.iter().find(|record| named.iter().all(|(name, _)| name != *record)) {
+        match required.iter().find(|record| reported.iter().all(|(name, _)| name != *record)) {
             Some(record) => {
                 Err(format!("released transition {transition} without its dependency on record {record}"))
             }

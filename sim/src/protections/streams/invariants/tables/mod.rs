@@ -1,8 +1,12 @@
-//! `streams/tables`: every decision matches an exact model of the sender table, the receiver table and custody.
+//! `streams/tables`: every decision matches an exact model of the sender table, the receiver table and
+//! custody.
 //!
-//! The outcome invariants see only calls and results, so they can only bound the contents of a table. This model also
-//! reads the order of transitions and the fate of batches. It starts from what each open has read, and therefore
-//! holds under any fault of disks or clocks.
+//! The outcome invariants see only calls and results, so they can only bound the contents of a table. This
+//! model also reads the order of transitions and the fate of batches. It starts from what each open has read,
+//! and therefore holds under any fault of disks or clocks.
+//!
+//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail. An
+//! *open* is the reading of the store at boot. A record is *bad* if the node could not restore it at boot.
 
 mod contents;
 mod dependencies;
@@ -24,15 +28,17 @@ struct NodeState {
     model: Option<Box<Model>>,
 }
 
+/// Passes each node's calls and engine reports to its model.
 #[derive(Default)]
 pub struct Tables {
     nodes: PerNode<NodeState>,
 }
 
-/// Builds the model from what the open has read. An error describes how the engine's report differs from that.
-fn open(
+/// Builds the model from what the open has read. An error describes how the engine's report differs from
+/// that.
+fn build_model(
     node: NodeId,
-    restored: u32,
+    reported_restored: u32,
     reported_bad: &BTreeSet<RecordName>,
     now: &Now<'_>,
 ) -> Result<Model, String> {
@@ -48,10 +54,10 @@ fn open(
         return Err(format!("reported {} as bad, but it was read intact", now.record_title(node, *record)));
     }
     let intact = store.open.restored.len();
-    if restored as usize != intact {
+    if reported_restored as usize != intact {
         return Err(format!(
             "restored {}, but its store has {intact} that it read intact",
-            counted(restored.into(), "record")
+            counted(reported_restored.into(), "record")
         ));
     }
     let mut contents = Contents::default();
@@ -62,40 +68,41 @@ fn open(
 }
 
 impl Tables {
+    /// Sets the admission or take that the engine decides next.
     fn note_call(&mut self, node: NodeId, call: Option<Call>) {
         if let Some(model) = &mut self.nodes.at(node).model {
             model.call = call;
         }
     }
 
-    fn check_report(&mut self, node: NodeId, report: &Report<'_>, now: &Now<'_>, found: &mut Found) {
+    fn check_report(&mut self, node: NodeId, report: &Report<'_>, now: &Now<'_>, findings: &mut Found) {
         let state = self.nodes.at(node);
         match report {
             Report::Own(EngineEvent::Unrestorable { record, .. }) => {
                 state.bad_records.insert(*record);
             }
             Report::Commit(CommitEvent::Opened { restored, .. }) => {
-                found.checked();
-                match open(node, *restored, &state.bad_records, now) {
+                findings.checked();
+                match build_model(node, *restored, &state.bad_records, now) {
                     Ok(model) => state.model = Some(Box::new(model)),
-                    Err(mistake) => found.violation(node, format!("{node} {mistake}")),
+                    Err(mistake) => findings.violation(node, format!("{node} {mistake}")),
                 }
             }
             Report::Own(EngineEvent::Transition { .. } | EngineEvent::LinkLocal { .. }) => {
-                found.checked_if(state.model.is_some());
+                findings.checked_if(state.model.is_some());
             }
             _ => {}
         }
         let Some(model) = &mut state.model else { return };
         let Err(mistake) = model.check(report, now) else { return };
         state.model = None;
-        let saw = match report {
+        let description = match report {
             Report::Own(EngineEvent::Transition { stream, .. } | EngineEvent::Retired { stream, .. }) => {
                 format!("while processing {}, {node} {mistake}", now.names.stream(stream))
             }
             _ => format!("{node} {mistake}"),
         };
-        found.violation(node, saw);
+        findings.violation(node, description);
     }
 }
 
@@ -107,17 +114,19 @@ impl Monitor for Tables {
         Commit { Opened BatchClosed BatchDurable BatchFailed Released CallerGone }
     );
 
-    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, found: &mut Found) {
+    fn event(&mut self, event: &Event<'_>, now: &Now<'_>, findings: &mut Found) {
         match event {
             Event::World(World::Booted { node, .. }) => *self.nodes.at(*node) = NodeState::default(),
             Event::Seen(Observed::Arrived { node, wall, transaction, introducer, .. }) => {
                 self.note_call(*node, Some(Call::new(transaction, *wall, Some(*introducer))));
             }
             Event::Seen(Observed::Mail { node, transaction, step: MailStep::Taking, .. }) => {
+                // A take of mail from custody has no introducer.
+                let introducer = None;
                 let wall = now.view.wall_clock(*node, now.at);
-                self.note_call(*node, wall.map(|wall| Call::new(transaction, wall, None)));
+                self.note_call(*node, wall.map(|wall| Call::new(transaction, wall, introducer)));
             }
-            Event::Engine { node, event, .. } => self.check_report(*node, event, now, found),
+            Event::Engine { node, event, .. } => self.check_report(*node, event, now, findings),
             _ => {}
         }
     }

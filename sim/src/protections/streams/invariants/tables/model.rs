@@ -1,4 +1,13 @@
-//! Predicts each decision of one incarnation. Windows and quotas have their own models, so their answers are taken as given.
+//! The model behind `streams/tables`, which predicts each decision of one incarnation. Windows and quotas
+//! have their own models, so their answers are taken as given.
+//!
+//! The monitor announces each admission or take as a [`Call`]. The engine then reports its side effects, such
+//! as retirements, and finally its decision. The model applies the call to its own tables, and compares the
+//! two outcomes as a [`Ruling`].
+//!
+//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail. A
+//! batch *gathers* changes until it *closes*, and is then *in flight* until it is durable or fails. A record
+//! is *bad* if the node could not restore it at boot.
 
 use super::contents::{Contents, HeldMail, Receiver, Write};
 use super::dependencies::Dependencies;
@@ -16,11 +25,14 @@ use std::fmt;
 /// The most streams that one admission retires.
 const MAX_RETIREMENTS: u32 = 64;
 
+/// The violation if the engine reports on a call that was never made.
 const UNREQUESTED: &str = "used its receiver table although no message had arrived for admission";
 
 /// An admission or a take, with what the engine has reported about it so far.
 pub struct Call {
+    /// The node's clock at the call.
     wall: WallMs,
+    /// When the call's transaction is spent.
     spent: WallMs,
     digest: [u8; 32],
     /// `None` for a take.
@@ -55,6 +67,7 @@ impl Call {
 enum Ruling {
     Refused(&'static str),
     OverLimit(CapacityLimit),
+    /// The first sequence that was reserved.
     Reserved(u64),
     NewStream,
     KnownStream,
@@ -63,7 +76,8 @@ enum Ruling {
 }
 
 impl Ruling {
-    const fn of(decision: Decision, limit_met: Option<CapacityLimit>) -> Self {
+    /// The ruling that the engine has made.
+    const fn from_decision(decision: Decision, limit_met: Option<CapacityLimit>) -> Self {
         match (decision, limit_met) {
             (Decision::Refused { .. }, Some(limit)) => Self::OverLimit(limit),
             (Decision::Refused { reason }, None) => Self::Refused(reason),
@@ -75,7 +89,7 @@ impl Ruling {
         }
     }
 
-    fn must_be(self, expected: Self) -> Result<(), String> {
+    fn check_equals(self, expected: Self) -> Result<(), String> {
         if self == expected { Ok(()) } else { Err(format!("{self}, but should have {expected}")) }
     }
 }
@@ -94,6 +108,7 @@ impl fmt::Display for Ruling {
     }
 }
 
+/// The expected state of one incarnation's tables.
 #[derive(Default)]
 pub struct Model {
     /// The call that the next transition of the receiver table answers.
@@ -104,10 +119,11 @@ pub struct Model {
     /// The number of the current transition, or of the next if none is running.
     transition: u64,
     /// The first transition after the batch in flight was closed.
-    batch_end: u64,
+    first_unbatched_transition: u64,
     /// The latest stream of each table. A refusal for lack of room holds only if that stream is durable.
-    newest: [Option<RecordName>; 2],
+    newest_records: [Option<RecordName>; 2],
     expected_usage: TableUse,
+    /// The version of `contents` from which `expected_usage` was computed.
     usage_version: u64,
     reported_usage: TableUse,
 }
@@ -152,14 +168,14 @@ impl Model {
 
     fn check_commit(&mut self, event: &CommitEvent<'_>) -> Result<(), String> {
         match *event {
-            CommitEvent::BatchClosed { .. } => self.batch_end = self.transition,
-            CommitEvent::BatchDurable { .. } => self.contents.commit_before(self.batch_end),
+            CommitEvent::BatchClosed { .. } => self.first_unbatched_transition = self.transition,
+            CommitEvent::BatchDurable { .. } => self.contents.commit_before(self.first_unbatched_transition),
             CommitEvent::BatchFailed { undone, .. } => {
                 // Every pending transition fails, and those are the latest ones.
                 let first = self.transition.saturating_sub(undone.into());
                 self.contents.roll_back_from(first);
                 (first..self.transition).for_each(|transition| self.dependencies.forget(transition));
-                self.newest = [None; 2];
+                self.newest_records = [None; 2];
             }
             CommitEvent::CallerGone { transition } => self.dependencies.forget(transition.0),
             CommitEvent::Released { transition, depends } => {
@@ -179,16 +195,16 @@ impl Model {
     }
 
     /// Notes that the current decision was computed from a record, if the record exists.
-    fn read(&mut self, record: RecordName) {
+    fn depend_on(&mut self, record: RecordName) {
         if self.contents.senders.contains_key(&record) || self.contents.receivers.contains_key(&record) {
             self.dependencies.require(self.transition, record);
         }
     }
 
     /// Notes that the current decision depends on the table's size, and therefore on its newest record.
-    fn read_size(&mut self, table: Table) {
-        if let Some(newest) = self.newest[table as usize] {
-            self.read(newest);
+    fn depend_on_size(&mut self, table: Table) {
+        if let Some(newest) = self.newest_records[table as usize] {
+            self.depend_on(newest);
         }
     }
 
@@ -207,19 +223,21 @@ impl Model {
             Some(last) => last.checked_add(1).map_or(Ruling::Refused(EXHAUSTED), Ruling::Reserved),
             None if self.bad_records.contains(&record) => Ruling::Refused(UNAVAILABLE),
             None if self.is_full(self.contents.senders.len(), now) => {
-                self.read_size(Table::Sender);
+                self.depend_on_size(Table::Sender);
                 Ruling::Refused(CAPACITY)
             }
             None => {
-                self.newest[Table::Sender as usize] = Some(record);
+                self.newest_records[Table::Sender as usize] = Some(record);
                 Ruling::Reserved(0)
             }
         };
         if let Decision::Reserved { last, .. } = decision {
             self.write(Write::Sender(record, Some(last.0)));
         }
-        self.read(record);
-        Ruling::of(decision, None).must_be(expected)
+        self.depend_on(record);
+        // The sender table has no shares, so the engine reports no limit for it.
+        let limit_met = None;
+        Ruling::from_decision(decision, limit_met).check_equals(expected)
     }
 
     fn check_retirement(&mut self, record: RecordName) -> Result<(), String> {
@@ -253,7 +271,9 @@ impl Model {
         if call.expired_mails != expired {
             return Err(format!("expired {} mails in custody instead of {expired}", call.expired_mails));
         }
-        if call.introducer.is_some()
+        // An admission must retire every spent stream, up to its limit.
+        let is_admission = call.introducer.is_some();
+        if is_admission
             && call.retirements < MAX_RETIREMENTS
             && let Some(stream) = self.contents.spent_streams(call.wall).next()
         {
@@ -264,7 +284,7 @@ impl Model {
                 Some(introducer) => self.admit(&call, record, introducer, decision, now),
                 None => self.take(call.mail(record)),
             };
-            Ruling::of(decision, call.limit_met).must_be(expected)?;
+            Ruling::from_decision(decision, call.limit_met).check_equals(expected)?;
         }
         if self.usage_version != self.contents.usage_version {
             self.usage_version = self.contents.usage_version;
@@ -280,18 +300,19 @@ impl Model {
         while let Some(&mail) = self.contents.custody.first()
             && mail.spent < wall
         {
-            self.write(Write::Custody(mail, false));
+            self.write(Write::Custody { mail, is_held: false });
             expired += 1;
         }
         expired
     }
 
+    /// Applies a take of mail from custody, and returns the expected ruling.
     fn take(&mut self, mail: HeldMail) -> Ruling {
-        self.read(mail.record);
+        self.depend_on(mail.record);
         if !self.contents.custody.contains(&mail) {
             return Ruling::Refused(NOT_IN_CUSTODY);
         }
-        self.write(Write::Custody(mail, false));
+        self.write(Write::Custody { mail, is_held: false });
         Ruling::Taken
     }
 
@@ -312,11 +333,12 @@ impl Model {
             return Ruling::Refused(UNAVAILABLE);
         }
         // The transaction's own stream is retired first, however many others are spent.
-        let known = self.contents.receivers.get(&record).copied().filter(|stream| call.wall <= stream.spent);
-        if known.is_some() {
+        let existing =
+            self.contents.receivers.get(&record).copied().filter(|stream| call.wall <= stream.spent);
+        if existing.is_some() {
             self.dependencies.require(self.transition, record);
         } else if let Some(limit) = self.exceeded_limit(introducer, call.wall, now) {
-            self.read_size(Table::Receiver);
+            self.depend_on_size(Table::Receiver);
             return Ruling::OverLimit(limit);
         }
         let is_mail = introducer == Introducer::Inbox;
@@ -327,18 +349,19 @@ impl Model {
             return Ruling::Refused(reason);
         }
         if matches!(decision, Decision::Verdict { verdict, .. } if verdict.admits()) {
-            if known.is_none_or(|stream| stream.spent < call.spent) {
-                let introducer = known.map_or(introducer, |stream| stream.introducer);
+            // Start the stream, or extend its spent time. An existing stream keeps its introducer.
+            if existing.is_none_or(|stream| stream.spent < call.spent) {
+                let introducer = existing.map_or(introducer, |stream| stream.introducer);
                 self.write(Write::Receiver(record, Some(Receiver { introducer, spent: call.spent })));
             }
             if is_mail {
-                self.write(Write::Custody(call.mail(record), true));
+                self.write(Write::Custody { mail: call.mail(record), is_held: true });
             }
         }
-        if known.is_some() {
+        if existing.is_some() {
             return Ruling::KnownStream;
         }
-        self.newest[Table::Receiver as usize] = Some(record);
+        self.newest_records[Table::Receiver as usize] = Some(record);
         Ruling::NewStream
     }
 
@@ -359,6 +382,7 @@ impl Model {
         if custody.len() < now.plan.tuning.custody_entries.get() && in_record < MAX_CUSTODY_ENTRIES {
             return None;
         }
+        // The refusal holds only if all the mail that fills custody is durable.
         for other in custody {
             self.dependencies.require(self.transition, other.record);
         }

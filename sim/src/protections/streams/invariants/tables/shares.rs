@@ -1,4 +1,8 @@
 //! The specified shares of the receiver table, recomputed from the number of streams per introducer.
+//!
+//! This is the model's own version of the slot rules, for `streams/tables`. An introducer is *slotless* if it
+//! has no slot of its own, so it has no floor and can use only the pool. A *claim* is a slot's fair share of
+//! the pool.
 
 use super::contents::Contents;
 use crate::protections::streams::invariants::prelude::*;
@@ -7,6 +11,7 @@ use groundhog_engine::streams::TableUse;
 use groundhog_engine::streams::slots::CapacityLimit;
 use std::borrow::Cow;
 
+/// The number of streams of each introducer.
 type Charged = BTreeMap<Introducer, u32>;
 
 /// The introducers that are above their floors, each with the number of streams that it has in the pool.
@@ -17,7 +22,7 @@ fn pool_users(charged: &Charged, limits: &SlotLimits) -> impl Iterator<Item = (I
     })
 }
 
-fn pool_use(charged: &Charged, limits: &SlotLimits) -> u32 {
+fn streams_in_pool(charged: &Charged, limits: &SlotLimits) -> u32 {
     pool_users(charged, limits).map(|(_, streams)| streams).sum()
 }
 
@@ -32,35 +37,38 @@ pub fn exceeded(
     for stream in contents.spent_streams(wall) {
         *charged.to_mut().entry(stream.introducer).or_default() -= 1;
     }
-    let wanted = charged.get(&introducer).unwrap_or(&0) + 1;
+    let streams_with_new = charged.get(&introducer).unwrap_or(&0) + 1;
     let SlotLimits { inbox, self_share, pool, .. } = *limits;
     let floor = match introducer {
-        Introducer::Inbox => return (wanted > inbox).then_some(CapacityLimit::Inbox { share: inbox }),
+        Introducer::Inbox => {
+            return (streams_with_new > inbox).then_some(CapacityLimit::Inbox { share: inbox });
+        }
         Introducer::Own => {
-            return (wanted > self_share).then_some(CapacityLimit::SelfShare { share: self_share });
+            return (streams_with_new > self_share).then_some(CapacityLimit::SelfShare { share: self_share });
         }
         Introducer::Slot(_) => limits.floor,
         Introducer::Slotless => 0,
     };
-    if wanted <= floor {
+    if streams_with_new <= floor {
         return None;
     }
     if pool == 0 {
         return Some(CapacityLimit::Floor { floor });
     }
-    if pool_use(&charged, limits) >= pool {
+    if streams_in_pool(&charged, limits) >= pool {
         return Some(CapacityLimit::Pool { pool });
     }
-    let rivals = pool_users(&charged, limits).filter(|(other, _)| *other != introducer).count();
-    let over_floor = rivals as u32 + 1;
+    // The pool is divided among all introducers above their floors, including this one.
+    let other_pool_users = pool_users(&charged, limits).filter(|(other, _)| *other != introducer).count();
+    let over_floor = other_pool_users as u32 + 1;
     let claim = fair_share(limits, over_floor);
-    (wanted > floor + claim).then_some(CapacityLimit::Claim { claim, over_floor })
+    (streams_with_new > floor + claim).then_some(CapacityLimit::Claim { claim, over_floor })
 }
 
 /// The usage that the engine should report.
 pub fn usage(contents: &Contents, limits: &SlotLimits) -> TableUse {
     let mut usage = TableUse {
-        pool: pool_use(&contents.charged, limits),
+        pool: streams_in_pool(&contents.charged, limits),
         custody: contents.custody.len() as u32,
         ..TableUse::default()
     };

@@ -1,43 +1,52 @@
 //! Tests of `streams/tables`.
+//!
+//! Each test scripts the reports of the receiver's engine, and counts how many the model rejects. New streams
+//! are charged to the node's own share, `self_share`.
+//!
+//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail. An
+//! *open* is the reading of the store at boot.
 
 use super::*;
 use crate::protections::streams::Config;
 use crate::protections::streams::invariants::available::CAPACITY;
 use crate::protections::streams::invariants::fake::{
-    HONEST, Image, Ledger, SHORT_LIVED_SPENT_MS, record_of, reservation, sender_record, short_lived,
-    transaction,
+    HONEST, Image, Ledger, OTHER_SENDER, RECEIVER, Reservation, SENDER, SHORT_LIVED_SPENT_MS, record_of,
+    sender_record, short_lived, transaction,
 };
 use groundhog_engine::host::observe::TransitionNumber;
 use groundhog_engine::streams::TableUse;
 use groundhog_engine::streams::events::Decision;
 use groundhog_engine::streams::slots::CapacityLimit;
 
-/// Node 3 has opened an empty store.
+/// The receiver has opened an empty store.
 fn opened(self_share: u32) -> Ledger {
     let mut plan = Ledger::plan();
     plan.config
         .change(|config: &mut Config| config.slots = Some(SlotLimits { self_share, ..config.slot_limits() }));
     let mut ledger = Ledger::checking(Tables::ID, plan);
     ledger.engine(
-        3,
+        RECEIVER,
         Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(1) }),
     );
     ledger
 }
 
 fn arrive(ledger: &mut Ledger, sent: &Transaction, wall_ms: u64) {
-    ledger.introduced(3, WallMs(wall_ms), sent, (HONEST, Introducer::Own));
+    ledger.arrived_through(RECEIVER, WallMs(wall_ms), sent, HONEST, Introducer::Own);
 }
 
-/// Starts the transaction's stream, or refuses it at the given share.
+/// Reports that the engine starts the transaction's stream, or that it refuses the stream because a share of
+/// size `full_share` is full.
 fn decide(ledger: &mut Ledger, sent: &Transaction, full_share: Option<u32>) {
     let Transaction { stream, sequence, digest, .. } = *sent;
     let transition = TransitionNumber(0);
     let mut decision = Decision::Verdict { verdict: VerdictKind::First, sequence, digest };
     if let Some(share) = full_share {
         let limit = CapacityLimit::SelfShare { share };
-        ledger
-            .engine(3, Report::Own(EngineEvent::LimitMet { transition, introducer: Introducer::Own, limit }));
+        ledger.engine(
+            RECEIVER,
+            Report::Own(EngineEvent::LimitMet { transition, introducer: Introducer::Own, limit }),
+        );
         decision = Decision::Refused { reason: CAPACITY };
     }
     let record = record_of(sent);
@@ -49,90 +58,120 @@ fn decide(ledger: &mut Ledger, sent: &Transaction, full_share: Option<u32>) {
         staged: None,
         decision,
     };
-    ledger.engine(3, Report::Own(event));
+    ledger.engine(RECEIVER, Report::Own(event));
 }
 
-/// Node 3 has admitted one short-lived stream, and reported that it has `reported` streams.
-fn with_one_stream(self_share: u32, reported: Option<u32>) -> Ledger {
+/// The receiver has admitted one short-lived stream, and reported that it has `reported_streams` streams.
+fn with_one_stream(self_share: u32, reported_streams: Option<u32>) -> Ledger {
     let mut ledger = opened(self_share);
-    arrive(&mut ledger, &short_lived(1, 3, 1), 0);
-    decide(&mut ledger, &short_lived(1, 3, 1), None);
-    if let Some(streams) = reported {
+    arrive(&mut ledger, &short_lived(SENDER, RECEIVER, 1), 0);
+    decide(&mut ledger, &short_lived(SENDER, RECEIVER, 1), None);
+    if let Some(streams) = reported_streams {
         let used = TableUse { streams, own: streams, ..TableUse::default() };
-        ledger.engine(3, Report::Own(EngineEvent::TableUse { used }));
+        ledger.engine(RECEIVER, Report::Own(EngineEvent::TableUse { used }));
     }
     ledger
 }
 
 fn violations_after_second_stream(mut ledger: Ledger, full_share: Option<u32>) -> usize {
-    arrive(&mut ledger, &short_lived(2, 3, 1), 0);
-    decide(&mut ledger, &short_lived(2, 3, 1), full_share);
+    arrive(&mut ledger, &short_lived(OTHER_SENDER, RECEIVER, 1), 0);
+    decide(&mut ledger, &short_lived(OTHER_SENDER, RECEIVER, 1), full_share);
     ledger.finish().len()
 }
 
 #[test]
 fn a_share_is_neither_exceeded_nor_enforced_early() {
-    for (share, refusal, violations) in [(1, Some(1), 0), (1, None, 1), (2, Some(2), 1), (2, None, 0)] {
-        assert_eq!(violations_after_second_stream(with_one_stream(share, Some(1)), refusal), violations);
+    // A second stream must be refused with a share of 1, and admitted with a share of 2.
+    for (share, refused_at_share, expected_violations) in
+        [(1, Some(1), 0), (1, None, 1), (2, Some(2), 1), (2, None, 0)]
+    {
+        assert_eq!(
+            violations_after_second_stream(with_one_stream(share, Some(1)), refused_at_share),
+            expected_violations
+        );
     }
 }
 
 #[test]
 fn a_failed_batch_frees_its_share() {
-    for (refusal, violations) in [(None, 0), (Some(1), 1)] {
+    for (refused_at_share, expected_violations) in [(None, 0), (Some(1), 1)] {
         let mut ledger = with_one_stream(1, Some(1));
-        ledger.failed(3, 1, 1);
-        assert_eq!(violations_after_second_stream(ledger, refusal), violations);
+        let undone_transitions = 1;
+        ledger.batch_failed(RECEIVER, BatchNumber(1), undone_transitions);
+        assert_eq!(violations_after_second_stream(ledger, refused_at_share), expected_violations);
     }
 }
 
 #[test]
 fn wrong_or_unreported_usage_is_a_violation() {
-    for reported in [Some(2), None] {
-        assert_eq!(violations_after_second_stream(with_one_stream(2, reported), None), 1);
+    // The node has one stream, but reports two or nothing.
+    for reported_streams in [Some(2), None] {
+        assert_eq!(violations_after_second_stream(with_one_stream(2, reported_streams), None), 1);
     }
 }
 
 #[test]
 fn a_stream_is_retired_in_the_first_millisecond_after_it_is_spent() {
-    for (late_ms, retires, violations) in [(0, false, 0), (0, true, 1), (1, false, 1), (1, true, 0)] {
+    for (late_ms, retires, expected_violations) in [(0, false, 0), (0, true, 1), (1, false, 1), (1, true, 0)]
+    {
         let mut ledger = with_one_stream(2, Some(1));
-        let other = transaction(2, 3, 0, 2);
+        let other_digest_tag = 2;
+        let other = transaction(OTHER_SENDER, RECEIVER, 0, other_digest_tag);
         arrive(&mut ledger, &other, SHORT_LIVED_SPENT_MS + late_ms);
         if retires {
-            ledger.retired(3, &short_lived(1, 3, 1), 2);
+            ledger.stream_retired(RECEIVER, &short_lived(SENDER, RECEIVER, 1), BatchNumber(2));
         }
         decide(&mut ledger, &other, None);
-        assert_eq!(ledger.finish().len(), violations, "{late_ms} {retires}");
+        assert_eq!(ledger.finish().len(), expected_violations, "{late_ms} {retires}");
     }
 }
 
 #[test]
 fn only_the_sequences_of_failed_reservations_are_reused() {
-    for (next, violations) in [(0, 1), (1, 0), (2, 1)] {
+    for (next_sequence, expected_violations) in [(0, 1), (1, 0), (2, 1)] {
         let mut ledger = opened(1);
-        ledger.engine(3, reservation(0, 0, 63, Some(1)));
-        ledger.engine(3, reservation(1, 1, 63, None));
-        ledger.failed(3, 2, 1);
-        ledger.engine(3, reservation(2, next, 63, None));
-        assert_eq!(ledger.finish().len(), violations, "{next}");
+        ledger.engine(
+            RECEIVER,
+            Reservation { transition: 0, sequence: 0, lease_end: 63, written_in_batch: Some(1) }.report(),
+        );
+        ledger.engine(
+            RECEIVER,
+            Reservation { transition: 1, sequence: 1, lease_end: 63, written_in_batch: None }.report(),
+        );
+        // Only the second reservation is rolled back, so the next sequence must be 1.
+        let undone_transitions = 1;
+        ledger.batch_failed(RECEIVER, BatchNumber(2), undone_transitions);
+        ledger.engine(
+            RECEIVER,
+            Reservation { transition: 2, sequence: next_sequence, lease_end: 63, written_in_batch: None }
+                .report(),
+        );
+        assert_eq!(ledger.finish().len(), expected_violations, "{next_sequence}");
     }
 }
 
 #[test]
 fn a_result_names_the_record_that_it_was_computed_from() {
-    for (named, violations) in [(sender_record(1, 3), 0), (sender_record(1, 2), 1)] {
+    let other_receiver = 2;
+    for (named_record, expected_violations) in
+        [(sender_record(SENDER, RECEIVER), 0), (sender_record(SENDER, other_receiver), 1)]
+    {
         let mut ledger = opened(1);
-        ledger.engine(3, reservation(0, 0, 63, Some(1)));
-        ledger.released(3, 0, &[(named, 1)]);
-        assert_eq!(ledger.finish().len(), violations);
+        ledger.engine(
+            RECEIVER,
+            Reservation { transition: 0, sequence: 0, lease_end: 63, written_in_batch: Some(1) }.report(),
+        );
+        let transition = 0;
+        let batch = 1;
+        ledger.result_released(RECEIVER, transition, &[(named_record, batch)]);
+        assert_eq!(ledger.finish().len(), expected_violations);
     }
 }
 
 #[test]
 fn an_open_must_restore_exactly_what_it_has_read() {
-    let record = sender_record(3, 1);
-    let intact = || Image::Lease(1, (3, 1), 63);
+    let record = sender_record(RECEIVER, SENDER);
+    let intact = || Image::Lease { generation: 1, ends: (RECEIVER, SENDER), lease_end: 63 };
     for (image, restored, is_reported_bad, mistake) in [
         (intact(), 1, false, None),
         (Image::Torn, 0, true, None),
@@ -141,20 +180,20 @@ fn an_open_must_restore_exactly_what_it_has_read() {
         (Image::Torn, 0, false, Some("as bad, but it is incomplete")),
     ] {
         let mut ledger = Ledger::checking(Tables::ID, Ledger::plan());
-        ledger.view.set_durable(3, record, image);
+        ledger.view.set_durable(RECEIVER, record, image);
         if is_reported_bad {
             ledger.engine(
-                3,
+                RECEIVER,
                 Report::Own(EngineEvent::Unrestorable { record, reason: "unreadable", spells: None }),
             );
         }
         let unrestorable = u32::from(is_reported_bad);
         ledger.engine(
-            3,
+            RECEIVER,
             Report::Commit(CommitEvent::Opened { restored, unrestorable, next_batch: BatchNumber(2) }),
         );
-        let saw = ledger.finish();
-        assert_eq!(saw.len(), usize::from(mistake.is_some()), "{saw:?}");
-        assert!(mistake.is_none_or(|mistake| saw[0].contains(mistake)), "{saw:?}");
+        let descriptions = ledger.finish();
+        assert_eq!(descriptions.len(), usize::from(mistake.is_some()), "{descriptions:?}");
+        assert!(mistake.is_none_or(|mistake| descriptions[0].contains(mistake)), "{descriptions:?}");
     }
 }

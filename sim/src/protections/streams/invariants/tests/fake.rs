@@ -1,6 +1,12 @@
 //! A fake ledger that feeds scripted events to one invariant, and builders for those events.
+//!
+//! Tests refer to nodes by number, and most use the stream from [`SENDER`] to [`RECEIVER`]. A digest is given
+//! as a one-byte *tag*: transactions with different tags have different digests.
+//!
+//! A transaction *arrives* when it is submitted for admission, and is *answered* when the result is returned.
+//! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail.
 
-pub use super::fake_view::{FakeView, Image, SHORT_LIVED_SPENT_MS};
+pub use super::fake_view::{FakeView, Image, Marker, SHORT_LIVED_SPENT_MS};
 
 use super::catalogue;
 use crate::invariants::{EffectCause, FileId, InvariantSelection};
@@ -8,14 +14,14 @@ use crate::ledger::Monitor;
 use crate::outcome::{Outcome, Violation};
 use crate::plan::{Action, ClockPlan, Costs, Death, DiskLatency, Entry, NodePlan, Plan, Profile};
 use crate::protections::streams::checkers::StreamsMonitor;
-use crate::protections::streams::event::transaction::{Answer, Passage, Transaction};
+use crate::protections::streams::event::transaction::{Answer, MailStep, Passage, Transaction};
 use crate::protections::streams::event::{Event, Observed, Report, World};
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
 use crate::protections::streams::model::names::Names;
 use crate::protections::streams::model::stored_records::record_name_of;
 use crate::protections::streams::samples::recorded;
 use crate::protections::streams::{self, Act, Burst, Config};
-use crate::units::{ActionId, Life, MessageId, NodeId, SimTime};
+use crate::units::{ActionId, FrameNumber, Life, MessageId, NodeId, SimTime};
 use groundhog_engine::host::observe::{BatchNumber, CommitEvent, RecordName, TransitionNumber};
 use groundhog_engine::identity::Did;
 use groundhog_engine::streams::events::{Decision, EngineEvent};
@@ -26,10 +32,20 @@ use groundhog_engine::units::{Sequence, WallMs};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// The node that sends in most tests.
+pub const SENDER: u16 = 1;
+/// The origin of a second stream.
+pub const OTHER_SENDER: u16 = 2;
+/// The node that receives in most tests.
+pub const RECEIVER: u16 = 3;
+
+/// The tag for transactions whose digest does not matter.
+pub const DIGEST_TAG: u8 = 1;
+
 /// The original copy, delivered directly and in order.
 pub const HONEST: Passage = Passage { honest: true, copy: 0, link: None };
 /// A retransmission.
-pub const COPY: Passage = Passage { honest: false, copy: 1, link: None };
+pub const RETRANSMITTED: Passage = Passage { honest: false, copy: 1, link: None };
 
 /// The account of a node.
 pub fn did(node: u16) -> Did {
@@ -56,6 +72,23 @@ pub fn transaction(origin: u16, destination: u16, sequence: u64, tag: u8) -> Tra
     digest[8..10].copy_from_slice(&origin.to_le_bytes());
     digest[10..12].copy_from_slice(&destination.to_le_bytes());
     Transaction { stream, sequence, digest, expires: WallMs(u64::MAX) }
+}
+
+/// Sequence 41 from [`SENDER`] to [`RECEIVER`], with the digest tag 7.
+pub fn sample_transaction() -> Transaction {
+    let sequence = 41;
+    let tag = 7;
+    transaction(SENDER, RECEIVER, sequence, tag)
+}
+
+/// Sequence 0 from [`SENDER`] to [`RECEIVER`], with [`DIGEST_TAG`].
+pub fn first_transaction() -> Transaction {
+    transaction(SENDER, RECEIVER, 0, DIGEST_TAG)
+}
+
+/// A transaction from [`SENDER`] to [`RECEIVER`] whose sequence is also its digest tag.
+pub fn with_sequence(sequence: u8) -> Transaction {
+    transaction(SENDER, RECEIVER, u64::from(sequence), sequence)
 }
 
 /// A message of action 0.
@@ -97,47 +130,82 @@ pub fn short_lived(origin: u16, destination: u16, sequence: u8) -> Transaction {
     let mut short_lived = transaction(origin, destination, u64::from(sequence), sequence);
     short_lived.stream.class = Class::Control;
     short_lived.expires = WallMs(SHORT_LIVED_SPENT_MS - CLOCK_TOLERANCE_MS);
+    // Make the digest differ from that of the application transaction with the same tag.
     short_lived.digest[12] = 0;
     short_lived
 }
 
-/// The report of an admission from node 1 at node 3 that advances the window and stages its record in
-/// `batch`. Every byte of its digest is `tag`.
-pub fn admission(transition: u64, sequence: u64, tag: u8, batch: u64) -> Report<'static> {
-    let (verdict, digest) = (VerdictKind::Advance, [tag; 32]);
-    Report::Own(EngineEvent::Transition {
-        transition: TransitionNumber(transition),
-        stream: *STREAM,
-        table: Table::Receiver,
-        record: receiver_record(1, 3),
-        decision: Decision::Verdict { verdict, sequence: Sequence(sequence), digest },
-        staged: Some(BatchNumber(batch)),
-    })
+/// An admission from [`SENDER`] at [`RECEIVER`] that advances the window.
+pub struct Admission {
+    /// The number of its transition.
+    pub transition: u64,
+    /// The admitted sequence.
+    pub sequence: u64,
+    /// Every byte of its digest.
+    pub digest_tag: u8,
+    /// The batch that is to write its record.
+    pub batch: u64,
 }
 
-/// A reservation of one sequence from node 1 to node 3.
-pub fn reservation(transition: u64, first: u64, lease: u64, staged: Option<u64>) -> Report<'static> {
-    let first = Sequence(first);
-    let lease = Sequence(lease);
-    Report::Own(EngineEvent::Transition {
-        transition: TransitionNumber(transition),
-        stream: *STREAM,
-        table: Table::Sender,
-        record: sender_record(1, 3),
-        decision: Decision::Reserved { first, last: first, lease },
-        staged: staged.map(BatchNumber),
-    })
+impl Admission {
+    /// The engine's report of this admission.
+    pub fn report(self) -> Report<'static> {
+        Report::Own(EngineEvent::Transition {
+            transition: TransitionNumber(self.transition),
+            stream: *STREAM,
+            table: Table::Receiver,
+            record: receiver_record(SENDER, RECEIVER),
+            decision: Decision::Verdict {
+                verdict: VerdictKind::Advance,
+                sequence: Sequence(self.sequence),
+                digest: [self.digest_tag; 32],
+            },
+            staged: Some(BatchNumber(self.batch)),
+        })
+    }
 }
 
-static STREAM: std::sync::LazyLock<StreamKey> = std::sync::LazyLock::new(|| stream(1, 3));
+/// The report of an [`Admission`] that is transition 0 and joins batch 1.
+pub fn first_admission() -> Report<'static> {
+    Admission { transition: 0, sequence: 5, digest_tag: DIGEST_TAG, batch: 1 }.report()
+}
+
+/// A reservation of one sequence from [`SENDER`] to [`RECEIVER`].
+pub struct Reservation {
+    /// The number of its transition.
+    pub transition: u64,
+    /// The reserved sequence.
+    pub sequence: u64,
+    /// The last sequence that the sender's lease covers.
+    pub lease_end: u64,
+    /// The batch that is to write a new lease, or `None` if the reservation writes nothing.
+    pub written_in_batch: Option<u64>,
+}
+
+impl Reservation {
+    /// The engine's report of this reservation.
+    pub fn report(self) -> Report<'static> {
+        let sequence = Sequence(self.sequence);
+        Report::Own(EngineEvent::Transition {
+            transition: TransitionNumber(self.transition),
+            stream: *STREAM,
+            table: Table::Sender,
+            record: sender_record(SENDER, RECEIVER),
+            decision: Decision::Reserved { first: sequence, last: sequence, lease: Sequence(self.lease_end) },
+            staged: self.written_in_batch.map(BatchNumber),
+        })
+    }
+}
+
+static STREAM: std::sync::LazyLock<StreamKey> = std::sync::LazyLock::new(|| stream(SENDER, RECEIVER));
 
 /// Feeds scripted events to one invariant and collects its violations.
 pub struct Ledger {
-    book: StreamsMonitor,
-    at: SimTime,
+    monitor: StreamsMonitor,
+    now: SimTime,
     ns_per_event: u64,
     incarnations: BTreeMap<u16, u32>,
-    broken: Vec<Violation>,
+    violations: Vec<Violation>,
     /// The disks.
     pub view: FakeView,
 }
@@ -204,13 +272,13 @@ impl Ledger {
         let plan = Arc::new(streams::Plan::of(&Arc::new(plan)).expect("a valid streams plan"));
         let names = Names::new((0..8).map(|node| (NodeId(node), did(node))));
         let invariants = catalogue::build_all();
-        let only = InvariantSelection::Ids([id.to_owned()].into());
+        let selection = InvariantSelection::Ids([id.to_owned()].into());
         Self {
-            book: StreamsMonitor::new(&plan, &names, invariants, &only),
-            at: SimTime(0),
+            monitor: StreamsMonitor::new(&plan, &names, invariants, &selection),
+            now: SimTime(0),
             ns_per_event: 1_000,
             incarnations: BTreeMap::new(),
-            broken: Vec::new(),
+            violations: Vec::new(),
             view: FakeView::default(),
         }
     }
@@ -222,7 +290,7 @@ impl Ledger {
 
     /// Advances the simulated time.
     pub fn wait_us(&mut self, us: u64) {
-        self.at = self.at.plus_ns(us * 1_000);
+        self.now = self.now.plus_ns(us * 1_000);
     }
 
     /// From now on, events take no time.
@@ -232,16 +300,16 @@ impl Ledger {
 
     /// Feeds one event to the invariant.
     pub fn event(&mut self, event: &Event<'_>) {
-        self.at = self.at.plus_ns(self.ns_per_event);
-        recorded(event, |event| self.book.event(self.at, event, &self.view, &mut self.broken));
+        self.now = self.now.plus_ns(self.ns_per_event);
+        recorded(event, |event| self.monitor.event(self.now, event, &self.view, &mut self.violations));
     }
 
     /// Crashes the node and leaves it down.
     pub fn crashed_without_restart(&mut self, node: u16, death: Death) {
         let life = self.life(node);
-        let at = NodeId(node);
+        let node_id = NodeId(node);
         self.event(&Event::World(World::Died {
-            node: at,
+            node: node_id,
             life,
             death,
             during: None,
@@ -249,32 +317,31 @@ impl Ledger {
             fault: None,
         }));
         if death == Death::Power {
-            self.event(&Event::World(World::PowerLost { node: at, kept: 0, lost: 0 }));
+            self.event(&Event::World(World::PowerLost { node: node_id, kept: 0, lost: 0 }));
         }
     }
 
     /// Crashes the node and restarts it until it is ready.
     pub fn crashed(&mut self, node: u16, death: Death) {
         self.crashed_without_restart(node, death);
-        let life = self.life(node);
-        let at = NodeId(node);
-        let life = Life(life.0 + 1);
+        let node_id = NodeId(node);
+        let life = Life(self.life(node).0 + 1);
         self.incarnations.insert(node, life.0);
-        self.event(&Event::World(World::Booted { node: at, life, wall: WallMs(0) }));
-        self.view.open(at);
-        self.event(&Event::World(World::Ready { node: at, life }));
+        self.event(&Event::World(World::Booted { node: node_id, life, wall: WallMs(0) }));
+        self.view.open(node_id);
+        self.event(&Event::World(World::Ready { node: node_id, life }));
     }
 
-    /// A fault replaces a record with `left`.
-    pub fn apply_fault(&mut self, node: u16, record: RecordName, cause: EffectCause, left: Image) {
-        self.view.apply_fault(node, (self.at, self.life(node)), FileId::Record(record), cause, left);
+    /// A fault replaces a record with `replacement`.
+    pub fn apply_fault(&mut self, node: u16, record: RecordName, cause: EffectCause, replacement: Image) {
+        self.view.apply_fault(node, (self.now, self.life(node)), FileId::Record(record), cause, replacement);
     }
 
     /// An operator removes the directory of the node's store.
     pub fn remove_store(&mut self, node: u16) {
         self.view.apply_fault(
             node,
-            (self.at, self.life(node)),
+            (self.now, self.life(node)),
             FileId::Store,
             EffectCause::Operator,
             Image::Absent,
@@ -302,6 +369,58 @@ impl Ledger {
         }));
     }
 
+    /// Records that [`RECEIVER`] dispatches a message of the workload, with the verdict `First`.
+    pub fn message_dispatched(&mut self, message: MessageId, transaction: &Transaction) {
+        let life = self.life(RECEIVER);
+        self.event(&Event::Seen(Observed::Dispatched {
+            message: Some(message),
+            node: NodeId(RECEIVER),
+            life,
+            transaction: *transaction,
+            verdict: VerdictKind::First,
+            intended_ns: 0,
+            sent_ns: 0,
+        }));
+    }
+
+    /// Records that [`SENDER`] sends a small frame to [`RECEIVER`]. `copy` is 0 for the original.
+    pub fn frame_sent(&mut self, frame: FrameNumber, message: Option<MessageId>, copy: u32, class: Class) {
+        self.event(&Event::World(World::FrameSent {
+            frame,
+            message,
+            copy,
+            from: NodeId(SENDER),
+            to: NodeId(RECEIVER),
+            lane: class.into(),
+            channel: 0,
+            bytes: 64,
+        }));
+    }
+
+    /// Records a step in the handling of mail for [`RECEIVER`].
+    pub fn mail_step(&mut self, mail: &Transaction, step: MailStep) {
+        let life = self.life(RECEIVER);
+        self.event(&Event::Seen(Observed::Mail {
+            message: None,
+            node: NodeId(RECEIVER),
+            life,
+            transaction: *mail,
+            step,
+        }));
+    }
+
+    /// Records that the node refuses to reserve a sequence for message 0.
+    pub fn reservation_refused(&mut self, node: u16, reason: &'static str) {
+        let life = self.life(node);
+        self.event(&Event::Seen(Observed::ReserveAnswered {
+            message: message(0),
+            node: NodeId(node),
+            life,
+            answer: None,
+            refusal: Some(reason),
+        }));
+    }
+
     /// Records that a signed transaction has left its sender.
     pub fn exposed(&mut self, node: u16, transaction: &Transaction) {
         let life = self.life(node);
@@ -321,16 +440,17 @@ impl Ledger {
 
     /// Records an arrival at the given wall time, charged to the inbox's share.
     pub fn arrived_at(&mut self, node: u16, wall: WallMs, transaction: &Transaction, passage: Passage) {
-        self.introduced(node, wall, transaction, (passage, Introducer::Inbox));
+        self.arrived_through(node, wall, transaction, passage, Introducer::Inbox);
     }
 
     /// Records an arrival that is charged to the given introducer.
-    pub fn introduced(
+    pub fn arrived_through(
         &mut self,
         node: u16,
         wall: WallMs,
         transaction: &Transaction,
-        (passage, introducer): (Passage, Introducer),
+        passage: Passage,
+        introducer: Introducer,
     ) {
         let life = self.life(node);
         let node = NodeId(node);
@@ -345,9 +465,12 @@ impl Ledger {
         }));
     }
 
-    /// Makes node 3 read `wall` from its clock, by an arrival in an unrelated stream.
-    pub fn clock_shows(&mut self, wall: u64) {
-        self.arrived_at(3, WallMs(wall), &transaction(7, 3, 0, 77), COPY);
+    /// Makes [`RECEIVER`] read `wall_ms` from its clock, by an arrival in an unrelated stream.
+    pub fn receiver_reads_clock_ms(&mut self, wall_ms: u64) {
+        let unrelated_origin = 7;
+        let unrelated_tag = 77;
+        let unrelated = transaction(unrelated_origin, RECEIVER, 0, unrelated_tag);
+        self.arrived_at(RECEIVER, WallMs(wall_ms), &unrelated, RETRANSMITTED);
     }
 
     /// Records the answer to an admission.
@@ -374,7 +497,7 @@ impl Ledger {
 
     /// Shows a value to the checkers without an event.
     pub fn observe(&mut self, node: u16, value: &dyn std::any::Any) {
-        crate::ledger::Monitor::observation(&mut self.book, self.at, NodeId(node), value, &self.view);
+        crate::ledger::Monitor::observation(&mut self.monitor, self.now, NodeId(node), value, &self.view);
     }
 
     /// Records a report of the node's engine.
@@ -383,10 +506,9 @@ impl Ledger {
         self.event(&Event::Engine { node: NodeId(node), life, event });
     }
 
-    /// An engine retires the stream of a transaction.
-    pub fn retired(&mut self, node: u16, transaction: &Transaction, batch: u64) {
+    /// An engine retires the stream of a transaction. `removed_by` is the batch that removes its record.
+    pub fn stream_retired(&mut self, node: u16, transaction: &Transaction, removed_by: BatchNumber) {
         let record = record_of(transaction);
-        let staged = BatchNumber(batch);
         self.engine(
             node,
             Report::Own(EngineEvent::Retired {
@@ -395,13 +517,14 @@ impl Ledger {
                 record,
                 introducer: Introducer::Inbox,
                 spent: WallMs(0),
-                staged,
+                staged: removed_by,
             }),
         );
     }
 
-    /// An engine returns a result.
-    pub fn released(&mut self, node: u16, transition: u64, depends: &[(RecordName, u64)]) {
+    /// An engine returns the result of a transition. `depends` has each record that the result depends on,
+    /// with the batch that wrote it.
+    pub fn result_released(&mut self, node: u16, transition: u64, depends: &[(RecordName, u64)]) {
         let depends: Vec<_> = depends.iter().map(|(record, batch)| (*record, BatchNumber(*batch))).collect();
         self.engine(
             node,
@@ -413,25 +536,17 @@ impl Ledger {
     }
 
     /// A batch begins to be written.
-    pub fn closed(&mut self, node: u16, batch: u64) {
-        self.engine(
-            node,
-            Report::Commit(CommitEvent::BatchClosed {
-                batch: BatchNumber(batch),
-                records: &[],
-                transitions: 0,
-            }),
-        );
+    pub fn batch_closed(&mut self, node: u16, batch: BatchNumber) {
+        self.engine(node, Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 0 }));
     }
 
     /// A batch is durable.
-    pub fn durable(&mut self, node: u16, batch: u64) {
-        self.engine(node, Report::Commit(CommitEvent::BatchDurable { batch: BatchNumber(batch) }));
+    pub fn batch_durable(&mut self, node: u16, batch: BatchNumber) {
+        self.engine(node, Report::Commit(CommitEvent::BatchDurable { batch }));
     }
 
-    /// A batch failed.
-    pub fn failed(&mut self, node: u16, batch: u64, undone: u32) {
-        let batch = BatchNumber(batch);
+    /// A batch fails, and the latest `undone` transitions are rolled back.
+    pub fn batch_failed(&mut self, node: u16, batch: BatchNumber, undone: u32) {
         self.engine(node, Report::Commit(CommitEvent::BatchFailed { batch, undone, state_digest: [0; 32] }));
     }
 
@@ -448,7 +563,8 @@ impl Ledger {
 
     /// Ends the run and returns its outcome.
     pub fn outcome(mut self) -> Outcome {
-        let outcome = self.book.finish(self.at, &self.view, true, &mut self.broken);
-        Outcome { violations: self.broken, ..outcome }
+        let is_complete = true;
+        let outcome = self.monitor.finish(self.now, &self.view, is_complete, &mut self.violations);
+        Outcome { violations: self.violations, ..outcome }
     }
 }

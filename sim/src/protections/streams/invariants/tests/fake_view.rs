@@ -1,4 +1,8 @@
 //! A fake `View` whose disk contents are set by the tests of the invariants.
+//!
+//! A test sets what a read of each record returns (its *visible* version) and what a power failure could
+//! leave (its *surviving* versions). A record's *generation* is the number of the batch that wrote it. An
+//! *effect* is the note of what a fault did to a file.
 
 use super::fake::stream;
 use crate::invariants::{
@@ -22,45 +26,56 @@ use std::collections::BTreeMap;
 /// The spent time of the transactions from `fake::short_lived`.
 pub const SHORT_LIVED_SPENT_MS: u64 = 4_000;
 
-/// The contents of a record file. The first number is its generation, and the pair is its origin and
-/// destination.
+/// The origin and the destination of a stream, as node numbers.
+type Ends = (u16, u16);
+
+/// Whether a record has its marker file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Marker {
+    /// The marker exists.
+    Present,
+    /// The marker does not exist.
+    Missing,
+}
+
+/// The contents of a record file.
 #[derive(Clone, Debug)]
 pub enum Image {
     /// No file.
     Absent,
     /// An incomplete file.
     Torn,
-    /// A complete file with an undecodable value.
+    /// A complete file of this generation, with an undecodable value.
     Generation(u64),
     /// A sender's lease for the application stream between two nodes.
-    Lease(u64, (u16, u16), u64),
+    Lease { generation: u64, ends: Ends, lease_end: u64 },
     /// A receiver's window: sequences with the tags of their digests. Never spent.
-    Window(u64, (u16, u16), Vec<(u64, u8)>),
+    Window { generation: u64, ends: Ends, sequences_and_tags: Vec<(u64, u8)> },
     /// Like `Window`, but for the control stream, and spent after [`SHORT_LIVED_SPENT_MS`].
-    ShortLived(u64, (u16, u16), Vec<(u64, u8)>),
+    ShortLived { generation: u64, ends: Ends, sequences_and_tags: Vec<(u64, u8)> },
 }
 
 impl Image {
-    fn image(&self) -> RecordImage {
+    fn encode(&self) -> RecordImage {
         let (generation, value) = match self {
             Image::Absent => return RecordImage::Absent,
             Image::Torn => return RecordImage::Torn,
             Image::Generation(generation) => (*generation, Bytes::new()),
-            Image::Lease(generation, (origin, destination), lease) => {
-                (*generation, encode_sender(&stream(*origin, *destination), Sequence(*lease)))
+            Image::Lease { generation, ends: (origin, destination), lease_end } => {
+                (*generation, encode_sender(&stream(*origin, *destination), Sequence(*lease_end)))
             }
-            Image::Window(generation, ends, slots) => {
-                (*generation, window(*ends, Class::Application, u64::MAX, slots))
+            Image::Window { generation, ends, sequences_and_tags } => {
+                (*generation, encode_window(*ends, Class::Application, u64::MAX, sequences_and_tags))
             }
-            Image::ShortLived(generation, ends, slots) => {
-                (*generation, window(*ends, Class::Control, SHORT_LIVED_SPENT_MS, slots))
+            Image::ShortLived { generation, ends, sequences_and_tags } => {
+                (*generation, encode_window(*ends, Class::Control, SHORT_LIVED_SPENT_MS, sequences_and_tags))
             }
         };
         RecordImage::Whole { generation, value }
     }
 }
 
-fn version(image: RecordImage) -> FileVersion {
+fn file_version(image: RecordImage) -> FileVersion {
     match image {
         RecordImage::Absent => FileVersion::Absent,
         RecordImage::Torn => FileVersion::Content(Bytes::new()),
@@ -79,25 +94,32 @@ fn path_of(file: FileId<'_>) -> Option<DiskPath> {
     }
 }
 
-fn window((origin, destination): (u16, u16), class: Class, spent: u64, slots: &[(u64, u8)]) -> Bytes {
+/// The value of a receiver's record that has accepted these sequences, each with the tag of its digest.
+fn encode_window(
+    (origin, destination): Ends,
+    class: Class,
+    spent_ms: u64,
+    sequences_and_tags: &[(u64, u8)],
+) -> Bytes {
     let stream = StreamKey { class, ..stream(origin, destination) };
     let mut window = None;
-    for (sequence, tag) in slots {
+    for (sequence, tag) in sequences_and_tags {
         observe(&mut window, Sequence(*sequence), &[*tag; 32]);
     }
+    let custody = &[];
     encode_receiver(
         &stream,
         &window.expect("a window has at least one entry"),
-        &[],
+        custody,
         Introducer::Inbox,
-        WallMs(spent),
+        WallMs(spent_ms),
     )
 }
 
 /// The disks and counters of all nodes, as set by a test.
 #[derive(Default)]
 pub struct FakeView {
-    visible: BTreeMap<(NodeId, RecordName), (Image, bool)>,
+    visible: BTreeMap<(NodeId, RecordName), (Image, Marker)>,
     surviving: BTreeMap<(NodeId, RecordName), Vec<Image>>,
     /// Markers without records, by node.
     pub orphans: Vec<(NodeId, RecordName)>,
@@ -108,24 +130,25 @@ pub struct FakeView {
     /// The result of `delayed_until` for all nodes.
     pub delayed_until: Option<SimTime>,
     effects: Vec<(NodeId, Effect)>,
+    /// What each node read at its latest boot.
     loaded: BTreeMap<NodeId, Vec<LoadedRecord>>,
 }
 
 impl FakeView {
     /// Sets the version of a record that a read returns, and whether it has a marker.
-    pub fn visible(&mut self, node: u16, record: RecordName, image: Image, marked: bool) {
-        self.visible.insert((NodeId(node), record), (image, marked));
+    pub fn set_visible(&mut self, node: u16, record: RecordName, image: Image, marker: Marker) {
+        self.visible.insert((NodeId(node), record), (image, marker));
     }
 
     /// Sets the versions of a record that a power failure could leave.
-    pub fn surviving(&mut self, node: u16, record: RecordName, images: &[Image]) {
+    pub fn set_surviving(&mut self, node: u16, record: RecordName, images: &[Image]) {
         self.surviving.insert((NodeId(node), record), images.to_vec());
     }
 
     /// Makes `image` the visible and only surviving version of a record, with a marker.
     pub fn set_durable(&mut self, node: u16, record: RecordName, image: Image) {
-        self.surviving(node, record, std::slice::from_ref(&image));
-        self.visible(node, record, image, true);
+        self.set_surviving(node, record, std::slice::from_ref(&image));
+        self.set_visible(node, record, image, Marker::Present);
     }
 
     /// A fault leaves `left` in a file, or removes the store's directory.
@@ -137,12 +160,13 @@ impl FakeView {
         cause: EffectCause,
         left: Image,
     ) {
+        // An effect has the version that the fault destroyed (`lost`) and the one that replaced it (`left`).
         let mut lost = FileVersion::Directory;
         if let FileId::Record(record) = file {
-            lost = version(self.visible_image(NodeId(node), record));
+            lost = file_version(self.visible_image(NodeId(node), record));
             self.set_durable(node, record, left.clone());
         }
-        let left = version(left.image());
+        let left = file_version(left.encode());
         let kind = if left == FileVersion::Absent { EffectKind::Removed } else { EffectKind::Replaced };
         let number = self.effects.len() as u64 + 1;
         let path = path_of(file).expect("a record or the store");
@@ -175,23 +199,23 @@ impl View for FakeView {
     fn surviving_images(&self, node: NodeId, record: RecordName) -> Vec<RecordImage> {
         self.surviving
             .get(&(node, record))
-            .map_or_else(Vec::new, |images| images.iter().map(Image::image).collect())
+            .map_or_else(Vec::new, |images| images.iter().map(Image::encode).collect())
     }
 
     fn visible_image(&self, node: NodeId, record: RecordName) -> RecordImage {
-        self.visible.get(&(node, record)).map_or(RecordImage::Absent, |(image, _)| image.image())
+        self.visible.get(&(node, record)).map_or(RecordImage::Absent, |(image, _)| image.encode())
     }
 
     fn visible_records(&self, node: NodeId) -> Vec<(RecordName, bool)> {
-        let here = self
+        let existing = self
             .visible
             .iter()
-            .filter(|((at, _), (image, _))| *at == node && !matches!(image, Image::Absent));
-        here.map(|((_, record), (_, marked))| (*record, *marked)).collect()
+            .filter(|((owner, _), (image, _))| *owner == node && !matches!(image, Image::Absent));
+        existing.map(|((_, record), (_, marker))| (*record, *marker == Marker::Present)).collect()
     }
 
     fn visible_orphan_markers(&self, node: NodeId) -> Vec<RecordName> {
-        self.orphans.iter().filter(|(at, _)| *at == node).map(|(_, record)| *record).collect()
+        self.orphans.iter().filter(|(owner, _)| *owner == node).map(|(_, record)| *record).collect()
     }
 
     fn store_use(&self, _node: NodeId) -> StoreUse {
@@ -199,7 +223,7 @@ impl View for FakeView {
     }
 
     fn effects(&self, node: NodeId, since: Life) -> Vec<Effect> {
-        let recent = self.effects.iter().filter(|(of, effect)| *of == node && effect.life >= since);
+        let recent = self.effects.iter().filter(|(owner, effect)| *owner == node && effect.life >= since);
         recent.map(|(_, effect)| effect.clone()).collect()
     }
 
@@ -211,8 +235,9 @@ impl View for FakeView {
 
     fn loaded_record(&self, node: NodeId, name: RecordName) -> LoadedRecord {
         let Some(loaded) = self.loaded.get(&node) else { return load_visible_record(self, node, name) };
-        let found = loaded.iter().find(|record| record.name == name).cloned();
-        found.unwrap_or_else(|| LoadedRecord::new(name, RecordImage::Absent, false))
+        let record = loaded.iter().find(|record| record.name == name).cloned();
+        let has_marker = false;
+        record.unwrap_or_else(|| LoadedRecord::new(name, RecordImage::Absent, has_marker))
     }
 
     fn loaded_records(&self, node: NodeId) -> Vec<LoadedRecord> {
@@ -223,6 +248,7 @@ impl View for FakeView {
         self.delayed_until
     }
 
+    /// The state that the node publishes, which for streams is its counters.
     fn asked(&self, node: NodeId) -> Option<Box<dyn Any>> {
         self.counters.get(&node).map(|counters| Box::new(*counters) as _)
     }
