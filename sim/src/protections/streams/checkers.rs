@@ -1,4 +1,9 @@
-//! Runs the monitors of streams as checkers, and keeps the model that they share up to date.
+//! Connects the monitors of streams to the ledger, which records the events of a run.
+//!
+//! A [`Monitor`] is an invariant, a metric or a counter of coverage points. For each event,
+//! [`StreamsMonitor`] updates the model that the monitors share, and then passes the event to them through
+//! the generic `Checkers` runner. It also forwards the findings of the *audit*, which compares link
+//! components with reference models.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::streams::checkers::*;
@@ -47,35 +52,43 @@ const DURABLE_WINDOW_INVARIANTS: &[&str] = &[
     RefusalEnds::ID,
 ];
 
+/// The invariant id of a monitor that only counts metrics or coverage points.
+const NO_INVARIANT: &str = "";
+
 /// Adapts a [`Monitor`] to [`Checker`].
 struct MonitorChecker {
     monitor: Box<dyn Monitor>,
+    /// The kinds of events that the monitor receives.
     reads: EventMask,
+    /// Whether events of link-local transactions are withheld from the monitor.
     skips_link_local: bool,
-    found: Found,
+    findings: Found,
 }
 
 impl MonitorChecker {
     fn new(plan: &Plan, invariant: &'static str, mut monitor: Box<dyn Monitor>) -> Self {
-        let delegates =
+        // A namespace that limits its own message rate is exempt from the quota for link-local traffic.
+        let namespace_limits_rate =
             plan.config.links.namespace.is_some_and(|namespace| namespace.delegates_message_limit);
-        let skips_link_local =
-            DURABLE_WINDOW_INVARIANTS.contains(&invariant) || delegates && invariant == OriginRate::ID;
+        let skips_link_local = DURABLE_WINDOW_INVARIANTS.contains(&invariant)
+            || (namespace_limits_rate && invariant == OriginRate::ID);
         let reads = if monitor.begin(plan) { monitor.reads() } else { EventMask::NONE };
-        Self { monitor, reads, skips_link_local, found: Found::new(invariant) }
+        Self { monitor, reads, skips_link_local, findings: Found::new(invariant) }
     }
 
     /// Reports and explains the pending violations, and moves the excused cases from checked to skipped.
     /// `checked_before` is the count before the event.
     #[cold]
     fn report(&mut self, checked_before: u64, now: &Now<'_>, violations: &mut Vec<Violation>) {
-        let cases = &mut self.found.cases;
-        let excused = std::mem::take(&mut self.found.excused).min(cases.checked - checked_before);
+        let cases = &mut self.findings.cases;
+        let excused = std::mem::take(&mut self.findings.excused).min(cases.checked - checked_before);
         cases.checked -= excused;
         cases.skipped += excused;
-        for (violation, subject) in std::mem::take(&mut self.found.pending) {
-            if let Some(subject) = subject.or_else(|| subject_of_event(violation.node?, now)) {
-                now.view.explain(&violation, subject.explain(now, now.view, now.at));
+        for (violation, subject) in std::mem::take(&mut self.findings.pending) {
+            let subject = subject.or_else(|| subject_of_event(violation.node?, now));
+            if let Some(subject) = subject {
+                let explanation = subject.explain(now, now.view, now.at);
+                now.view.explain(&violation, explanation);
             }
             violations.push(violation);
         }
@@ -84,7 +97,8 @@ impl MonitorChecker {
 
 /// The default subject of a violation: the record that the current event refers to.
 fn subject_of_event(node: NodeId, now: &Now<'_>) -> Option<Subject> {
-    Some(Subject::of(node, now.numbers.named_record()?, now).since_previous_boot())
+    let record = now.numbers.named_record()?;
+    Some(Subject::of(node, record, now).since_previous_boot())
 }
 
 impl Checker for MonitorChecker {
@@ -103,21 +117,23 @@ impl Checker for MonitorChecker {
 
     #[inline]
     fn check(&mut self, event: &Event<'_>, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
-        if self.skips_link_local && now.link.is_some() {
+        let is_link_local = now.link.is_some();
+        if self.skips_link_local && is_link_local {
             return;
         }
-        self.found.at = now.at;
-        let checked_before = self.found.cases.checked;
-        self.monitor.event(event, now, &mut self.found);
-        if !self.found.pending.is_empty() || self.found.excused > 0 {
+        self.findings.at = now.at;
+        let checked_before = self.findings.cases.checked;
+        self.monitor.event(event, now, &mut self.findings);
+        if !self.findings.pending.is_empty() || self.findings.excused > 0 {
             self.report(checked_before, now, violations);
         }
     }
 
+    /// Takes over the results of the audit that belong to this invariant.
     fn observe(&mut self, result: &AuditResult, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
         match *result {
             AuditResult::Mismatch { invariant, node, ref description }
-                if invariant == self.found.invariant =>
+                if invariant == self.findings.invariant =>
             {
                 violations.push(Violation {
                     invariant,
@@ -126,28 +142,28 @@ impl Checker for MonitorChecker {
                     saw: description.clone(),
                 });
             }
-            AuditResult::Compared { invariant, count } if invariant == self.found.invariant => {
-                self.found.cases.checked += count;
+            AuditResult::Compared { invariant, count } if invariant == self.findings.invariant => {
+                self.findings.cases.checked += count;
             }
             _ => {}
         }
     }
 
     fn check_end(&mut self, now: &Self::Context<'_>, violations: &mut Vec<Violation>) {
-        self.found.at = now.at;
-        let checked_before = self.found.cases.checked;
-        self.monitor.end(now, &mut self.found);
+        self.findings.at = now.at;
+        let checked_before = self.findings.cases.checked;
+        self.monitor.end(now, &mut self.findings);
         self.report(checked_before, now, violations);
     }
 
     fn counts(&mut self, now: &Self::Context<'_>) -> CheckerCounts {
-        let Found { invariant, cases, .. } = self.found;
+        let Found { invariant, cases, .. } = self.findings;
         // Built-in invariants all count their cases, so a count of zero is meaningful for them.
         let is_built_in = INVARIANTS.iter().any(|entry| entry.about.id == invariant);
         CheckerCounts {
             invariant,
-            deviations: self.found.deviations.clone(),
-            coverage: self.found.coverage().chain(self.monitor.coverage()).collect(),
+            deviations: self.findings.deviations.clone(),
+            coverage: self.findings.coverage().chain(self.monitor.coverage()).collect(),
             cases: (is_built_in || cases != CaseCounts::default()).then_some(cases),
             figures: self.monitor.figures(now),
         }
@@ -156,7 +172,8 @@ impl Checker for MonitorChecker {
 
 /// Receives the events of a streams run from the ledger, and produces its outcome.
 pub struct StreamsMonitor {
-    known: SharedModel,
+    model: SharedModel,
+    /// Collects the totals and metrics that start the outcome.
     collector: Collector,
     checkers: Checkers<MonitorChecker>,
     audit: Arc<Audit>,
@@ -173,9 +190,9 @@ impl StreamsMonitor {
         let invariants = invariants.into_iter().filter(|(about, _)| selection.takes(about.id, about.kind));
         let invariants = invariants.map(|(about, monitor)| MonitorChecker::new(plan, about.id, monitor));
         let counters = metrics::monitors().into_iter().chain(coverage::monitors());
-        let counters = counters.map(|monitor| MonitorChecker::new(plan, "", monitor));
+        let counters = counters.map(|monitor| MonitorChecker::new(plan, NO_INVARIANT, monitor));
         Self {
-            known: SharedModel::new(Arc::clone(plan), names.clone()),
+            model: SharedModel::new(Arc::clone(plan), names.clone()),
             collector: Collector::default(),
             checkers: Checkers::new(invariants.chain(counters)),
             audit: Audit::new(&InvariantSelection::None),
@@ -190,7 +207,9 @@ impl StreamsMonitor {
 
 impl ledger::Monitor for StreamsMonitor {
     fn backlog(&self) -> u64 {
-        self.known.fates.endings().filter(|(_, ending)| *ending == DeliveryStatus::Unexplained).count() as u64
+        // A message is still pending if it was neither dispatched nor lost for a known cause.
+        let statuses = self.model.fates.endings().map(|(_, status)| status);
+        statuses.filter(|status| *status == DeliveryStatus::Unexplained).count() as u64
     }
 
     #[inline]
@@ -202,8 +221,10 @@ impl ledger::Monitor for StreamsMonitor {
         violations: &mut Vec<Violation>,
     ) {
         let event = &Event::of(event);
-        self.known.before(event, view);
-        let now = Now { at, view, known: &self.known };
+        // Some updates of the model must be visible to the monitors, and the others must wait until after
+        // them.
+        self.model.before(event, view);
+        let now = Now { at, view, model: &self.model };
         self.collector.event(event, &now);
         self.checkers.event(event, &now, violations);
         if self.audit.has_mismatches() {
@@ -211,14 +232,15 @@ impl ledger::Monitor for StreamsMonitor {
                 self.checkers.observe(&mismatch, &now, violations);
             }
         }
-        self.known.after(at, event);
+        self.model.after(at, event);
     }
 
+    /// Stores a value that the world passes to the model without recording an event.
     fn observation(&mut self, _: SimTime, node: NodeId, value: &dyn Any, _: &dyn View) {
         if let Some(budget) = value.downcast_ref::<OpenedWithBudget>() {
-            self.known.budget.opened(node, budget);
+            self.model.budget.opened(node, budget);
         } else if let Some(charge) = value.downcast_ref::<DueCharge>() {
-            *self.known.due_charges.at(node) = Some(*charge);
+            *self.model.due_charges.at(node) = Some(*charge);
         }
     }
 
@@ -229,16 +251,20 @@ impl ledger::Monitor for StreamsMonitor {
         is_complete: bool,
         violations: &mut Vec<Violation>,
     ) -> Outcome {
-        self.known.numbers.forget_event();
-        let now = Now { at, view, known: &self.known };
+        // The final checks must not attribute a violation to the record of the last event.
+        self.model.numbers.forget_event();
+        let now = Now { at, view, model: &self.model };
         let mut outcome = self.collector.finish(&now);
         for result in self.audit.take_mismatches().into_iter().chain(self.audit.totals()) {
             self.checkers.observe(&result, &now, violations);
         }
         self.checkers.finish(&now.plan, &now, is_complete, violations, &mut outcome);
-        // Reports show metrics in order, and the crashes belong after those of the monitors.
-        if let [Some(crashes), Some(cases)] = [CRASHES, CHECKED].map(|id| outcome.figures.get_index_of(id)) {
-            outcome.figures.move_index(crashes, cases - 1);
+        // Reports show metrics in order. The crashes belong after the monitors' metrics, just before the
+        // counts of checked cases.
+        if let Some(crashes_index) = outcome.figures.get_index_of(CRASHES)
+            && let Some(checked_index) = outcome.figures.get_index_of(CHECKED)
+        {
+            outcome.figures.move_index(crashes_index, checked_index - 1);
         }
         outcome
     }
@@ -251,6 +277,11 @@ mod tests {
     use crate::protections::streams::{Config, NamespacePlan};
     use groundhog_engine::streams::window::VerdictKind;
 
+    const ORIGIN: u16 = 1;
+    const DESTINATION: u16 = 3;
+    const SEQUENCE: u64 = 41;
+    const DIGEST_TAG: u8 = 7;
+
     /// Counts the violations of `streams/at-most-once` if one transaction is dispatched twice. Each element
     /// is the connection whose in-memory window admits it, or `None` for the durable window.
     fn violations(links: [Option<u32>; 2]) -> usize {
@@ -260,18 +291,19 @@ mod tests {
         });
         let mut ledger = Ledger::checking("streams/at-most-once", plan);
         for link in links {
-            let sent = transaction(1, 3, 41, 7);
-            ledger.admitted(3, &sent, Passage { link, ..HONEST }, VerdictKind::First);
-            ledger.dispatched(3, &sent);
+            let sent = transaction(ORIGIN, DESTINATION, SEQUENCE, DIGEST_TAG);
+            ledger.admitted(DESTINATION, &sent, Passage { link, ..HONEST }, VerdictKind::First);
+            ledger.dispatched(DESTINATION, &sent);
         }
         ledger.finish().len()
     }
 
     #[test]
     fn durable_window_invariants_skip_link_local_traffic() {
-        assert_eq!(
-            (violations([None, None]), violations([Some(1), None]), violations([Some(1), Some(1)])),
-            (1, 0, 0)
-        );
+        let durable = None;
+        let link_local = Some(1);
+        assert_eq!(violations([durable, durable]), 1);
+        assert_eq!(violations([link_local, durable]), 0);
+        assert_eq!(violations([link_local, link_local]), 0);
     }
 }

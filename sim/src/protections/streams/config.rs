@@ -1,5 +1,10 @@
-//! The limits of the engines in a plan.
+//! The limits of the streams engines in a run: the `[config]` scenario keys, and the plan's `config` that is
+//! sampled from them.
+//!
+//! The released [`Config`] cannot gain fields, so later settings are stored beside it in `config.options`.
+//! `draft.roll` samples a scenario key from `dice`, a seeded random stream.
 
+// `specified` holds the production values, as the manual specifies them.
 use super::model::specified;
 use super::workload::acts::is_zero;
 use super::workload::draft::prelude::*;
@@ -155,7 +160,7 @@ section! {
 }
 
 /// Samples the limits of one seed.
-pub(super) fn draw(draft: &plan::Draft) -> Config {
+pub(super) fn sample(draft: &plan::Draft) -> Config {
     let mut dice = draft.dice("engines", 0);
     Config {
         network_id: draft.roll(&CONFIG.network_id, &mut dice),
@@ -164,10 +169,10 @@ pub(super) fn draw(draft: &plan::Draft) -> Config {
         delegation_lifetime_ms: draft.roll(&CONFIG.delegation_lifetime_ms, &mut dice),
         transaction_lifetime_ms: draft.roll(&CONFIG.transaction_lifetime_ms, &mut dice),
         clock_tolerance_ms: draft.roll(&CONFIG.clock_tolerance_ms, &mut dice),
-        quota: quota(draft),
-        slots: slots(draft),
-        links: link_features::plan(draft),
-        mail: mail::plan(draft),
+        quota: sample_quota(draft),
+        slots: sample_slot_limits(draft),
+        links: link_features::sample_settings(draft),
+        mail: mail::sample_settings(draft),
     }
 }
 
@@ -177,13 +182,13 @@ pub(super) fn draw(draft: &plan::Draft) -> Config {
 struct Options {
     lease_length: NonZero<u64>,
     custody_entries: NonZero<usize>,
-    #[serde(skip_serializing_if = "is_specified_window")]
+    #[serde(skip_serializing_if = "is_default_lane_window")]
     lane_window: NonZero<u64>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     nodes_without_store: BTreeSet<NodeId>,
 }
 
-fn is_specified_window(window: &NonZero<u64>) -> bool {
+fn is_default_lane_window(window: &NonZero<u64>) -> bool {
     *window == specified::tuning().lane_window
 }
 
@@ -195,14 +200,14 @@ impl Default for Options {
 }
 
 impl Options {
-    fn of(plan: &plan::Plan) -> Result<Self, PlanError> {
+    fn read(plan: &plan::Plan) -> Result<Self, PlanError> {
         let options = plan.config.options().map_err(|error| PlanError::wrong("config.options", error))?;
         Ok(options.unwrap_or_default())
     }
 }
 
-/// The `config` of a plan. The options are written only if they are not the defaults.
-pub(super) fn entry(draft: &plan::Draft, config: &Config) -> Entry {
+/// Samples the options, and serializes them with `config`. They are omitted if they are the defaults.
+pub(super) fn to_plan_entry(draft: &plan::Draft, config: &Config) -> Entry {
     let mut dice = draft.dice("tuning", 0);
     let options = Options {
         lease_length: NonZero::new(draft.roll(&CONFIG.lease_length, &mut dice))
@@ -216,6 +221,7 @@ pub(super) fn entry(draft: &plan::Draft, config: &Config) -> Entry {
     if options == Options::default() { entry } else { entry.with_options(&options) }
 }
 
+/// Picks the requested number of nodes at random.
 fn pick_nodes_without_store(draft: &plan::Draft) -> BTreeSet<NodeId> {
     let key = &CONFIG.nodes_without_store;
     let mut dice = draft.dice(key.path, 0);
@@ -229,13 +235,13 @@ fn pick_nodes_without_store(draft: &plan::Draft) -> BTreeSet<NodeId> {
     nodes.into_iter().take(count as usize).collect()
 }
 
-/// Reads and validates the tuning of a plan.
+/// Reads and validates a plan's lease length, custody size and lane window.
 pub(super) fn tuning_of(plan: &plan::Plan) -> Result<Tuning, PlanError> {
-    let Options { lease_length, custody_entries, lane_window, .. } = Options::of(plan)?;
-    let check = |key: &Key, value| within(key.path, value, 1, key.range.end().unsigned_abs());
-    check(&CONFIG.lease_length, lease_length.get())?;
-    check(&CONFIG.custody_entries, custody_entries.get() as u64)?;
-    check(&LANES.lane_window, lane_window.get())?;
+    let Options { lease_length, custody_entries, lane_window, .. } = Options::read(plan)?;
+    let check_range = |key: &Key, value| within(key.path, value, 1, key.range.end().unsigned_abs());
+    check_range(&CONFIG.lease_length, lease_length.get())?;
+    check_range(&CONFIG.custody_entries, custody_entries.get() as u64)?;
+    check_range(&LANES.lane_window, lane_window.get())?;
     let mut tuning = Tuning::default();
     tuning.lane_window = lane_window;
     tuning.lease_length = lease_length;
@@ -244,28 +250,30 @@ pub(super) fn tuning_of(plan: &plan::Plan) -> Result<Tuning, PlanError> {
 }
 
 pub(super) fn nodes_without_store(plan: &plan::Plan) -> Result<BTreeSet<NodeId>, PlanError> {
-    Ok(Options::of(plan)?.nodes_without_store)
+    Ok(Options::read(plan)?.nodes_without_store)
 }
 
-/// `None` if every limit has its production value.
-fn slots(draft: &plan::Draft) -> Option<SlotLimits> {
+/// Samples the limits of slots. Returns `None` if every limit has its production value.
+fn sample_slot_limits(draft: &plan::Draft) -> Option<SlotLimits> {
     let mut dice = draft.dice("slots", 0);
-    let of_successors = specified::slots(draft.roll(&CONFIG.successors, &mut dice));
+    let derived_limits = specified::slots(draft.roll(&CONFIG.successors, &mut dice));
     let slots = draft.roll(&CONFIG.slots, &mut dice);
+    // An explicit number of slots overrides the derived one, so report `successors` as ignored.
     if slots > 0 {
         draft.unused(&[CONFIG.successors.path], "set config.slots to 0");
     }
-    let drawn = SlotLimits {
-        slots: if slots == 0 { of_successors.slots } else { slots },
+    let limits = SlotLimits {
+        slots: if slots == 0 { derived_limits.slots } else { slots },
         floor: draft.roll(&CONFIG.slot_floor, &mut dice),
         pool: draft.roll(&CONFIG.slot_pool, &mut dice),
         inbox: draft.roll(&CONFIG.inbox_share, &mut dice),
         self_share: draft.roll(&CONFIG.self_share, &mut dice),
     };
-    (drawn != specified::SLOTS).then_some(drawn)
+    (limits != specified::SLOTS).then_some(limits)
 }
 
-fn quota(draft: &plan::Draft) -> Option<Quota> {
+/// Samples the quota. Returns `None` if the message rate is 0, which disables it.
+fn sample_quota(draft: &plan::Draft) -> Option<Quota> {
     let mut dice = draft.dice("quota", 0);
     let quota = Quota {
         messages_per_s: draft.roll(&CONFIG.quota_messages_per_s, &mut dice),

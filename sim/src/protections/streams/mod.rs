@@ -1,4 +1,9 @@
-//! Simulates the streams protection. This file lists its scenario keys, bugs and invariants, and parses its plans.
+//! Simulates the streams protection.
+//!
+//! `workload` generates and validates plans, and `world` runs the engine on simulated nodes. `checkers`
+//! passes the resulting events to the `invariants`, `metrics` and `coverage` points, which share one `model`.
+//!
+//! This file lists the protection's scenario keys, bugs and invariants, and parses its plans.
 
 pub mod checkers;
 mod config;
@@ -50,6 +55,7 @@ use std::sync::{Arc, LazyLock};
 #[derive(Clone, Copy, Debug)]
 pub struct Streams;
 
+/// Everything that the shared code must know about streams, by name.
 static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
     sections: merged(with_series_keys(&[
         generator::Time::SECTION,
@@ -76,10 +82,13 @@ static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
         crate::plan::traffic::SECTION,
         workload::steady::RelayKeys::SECTION,
     ])),
+    // For the shrinker: the JSON fields that hold a node, and those that hold a point in time.
     nodes: &["node", "to", "via", "origin", "destination", "peer", "of", "outside"],
     instants: &["taken_us"],
+    // The fields that the shrinker reduces towards 1 instead of 0.
     usual: &[("count", 1), ("copies", 1), ("mails", 1), ("stopped_us", 1)],
     config: Entry::of(&Config::default()),
+    // The fields of `config` that the shrinker may reset to their defaults, but must not reduce.
     settings: vec!["lease_length", "custody_entries", "nodes_without_store", "lane_window"],
     bugs: [groundhog_engine::store::bugs::ALL, groundhog_engine::streams::bugs::ALL].concat(),
     detected_by: Some(invariants::catalogue::detected_by),
@@ -110,13 +119,17 @@ pub struct Plan {
     plan: Arc<crate::plan::Plan>,
     /// The limits of the engines.
     pub config: Config,
-    /// See [`Own::ring`].
+    /// The ring of nodes, or `None` if only the plan's listed links connect them.
     pub ring: Option<RingPlan>,
     /// Workload and adversary actions, in order of id.
     pub actions: Vec<Action>,
+    /// The parsed content of each streams-specific fault.
     own_faults: BTreeMap<FaultId, OwnFault>,
+    /// The kind of invalid input of each flood that a hostile peer sends.
     hostilities: BTreeMap<ActionId, workload::hostile::Hostility>,
+    /// The lease length, custody size and lane window of the engines.
     tuning: Tuning,
+    /// The nodes that run without a store.
     nodes_without_store: BTreeSet<NodeId>,
 }
 
@@ -134,24 +147,27 @@ impl Plan {
     /// # Errors
     /// [`PlanError`] for the first entry that is not valid for streams.
     pub fn of(plan: &Arc<crate::plan::Plan>) -> Result<Self, PlanError> {
+        // Both iterators are lazy, so errors in the ring and the configuration are reported first.
         let actions = plan.actions.iter().map(|action| {
-            let wrong = |error| PlanError::wrong(format_args!("action {}", action.id.0), error);
-            let act = action.act.read_cached().map_err(wrong)?;
+            let to_plan_error = |error| PlanError::wrong(format_args!("action {}", action.id.0), error);
+            let act = action.act.read_cached().map_err(to_plan_error)?;
             Ok::<_, PlanError>(Action { id: action.id, at_us: action.at_us, node: action.node, act })
         });
         let own_faults = plan.faults.iter().filter_map(|fault| {
-            let FaultKind::Own(own) = &fault.kind else { return None };
-            let wrong = |error| match check_fault_kind(fault.id, own, &OwnFault::KINDS) {
+            let FaultKind::Own(entry) = &fault.kind else { return None };
+            // If parsing fails because the kind is unknown, report that instead, with the list of valid
+            // kinds.
+            let to_plan_error = |error| match check_fault_kind(fault.id, entry, &OwnFault::KINDS) {
                 Ok(()) => PlanError::wrong(format_args!("fault {}", fault.id.0), error),
                 Err(unknown_kind) => unknown_kind,
             };
-            Some(own.read().map(|own| (fault.id, own)).map_err(wrong))
+            Some(entry.read().map(|parsed| (fault.id, parsed)).map_err(to_plan_error))
         });
         let Own { ring } = plan.own.read().map_err(|error| PlanError::wrong("plan", error))?;
         let config = plan.config.read_cached().map_err(|error| PlanError::wrong("config", error))?;
         let actions: Vec<_> = actions.collect::<Result<_, _>>()?;
         Ok(Self {
-            hostilities: workload::hostile::read(plan, &actions, &config)?,
+            hostilities: workload::hostile::read_hostilities(plan, &actions, &config)?,
             config,
             ring,
             actions,

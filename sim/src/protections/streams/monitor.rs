@@ -1,4 +1,8 @@
 //! The trait for writing the invariants, coverage points and metrics of streams.
+//!
+//! A [`Monitor`] receives each event together with [`Now`], the state of the run at that moment, and records
+//! its results in [`Found`]. A *case* is one occasion on which an invariant applies. Cases are counted, so
+//! that a report can show how much evidence a pass rests on.
 
 use super::coverage::{COVERAGE_POINTS, CoveragePoint};
 use super::event::Event;
@@ -36,7 +40,8 @@ pub trait Monitor: Send {
     }
 }
 
-/// Implements [`Monitor::reads`] from a list of event variants.
+/// Implements [`Monitor::reads`] from a list of event variants, grouped by their enum:
+/// `reads!(World { Booted Ready } Seen { Answered })`.
 macro_rules! reads {
     ($($set:ident { $($event:ident)+ })*) => {
         fn reads(&self) -> $crate::ledger::mask::EventMask {
@@ -53,29 +58,32 @@ pub struct Now<'a> {
     pub at: SimTime,
     /// The nodes' stores, clocks and published state.
     pub view: &'a dyn View,
-    pub(super) known: &'a SharedModel,
+    pub(super) model: &'a SharedModel,
 }
 
 impl Deref for Now<'_> {
     type Target = SharedModel;
 
     fn deref(&self) -> &SharedModel {
-        self.known
+        self.model
     }
 }
 
 /// Collects the findings of one monitor.
 pub struct Found {
-    /// Empty if the monitor checks no invariant.
+    /// The invariant's id, or empty if the monitor checks none.
     pub(super) invariant: &'static str,
+    /// The time of the current event.
     pub(super) at: SimTime,
-    /// The violations from the current event, each with its subject if it names one.
+    /// The violations from the current event, each with the record that it is about, if it names one.
     pub(super) pending: Vec<(Violation, Option<Subject>)>,
     /// The number of deviations that were tolerated during the current event.
     pub(super) excused: u64,
+    /// The total of each tolerated deviation, by id.
     pub(super) deviations: BTreeMap<&'static str, u64>,
     pub(super) cases: CaseCounts,
-    /// Boxed, so that the fields that every event touches share cache lines with those of the other monitors.
+    /// How often each coverage point was reached. It is boxed, so that the fields that every event touches
+    /// share cache lines with those of the other monitors.
     reached: Box<[u64; COVERAGE_POINTS.len()]>,
 }
 
@@ -107,30 +115,34 @@ impl Found {
         self.cases.count(can_judge)
     }
 
-    /// Reports a violation with the description `saw`, optionally at a node. Does nothing if `saw` is `None`.
-    pub fn violation(&mut self, node: impl Into<Option<NodeId>>, saw: impl Into<Option<String>>) {
-        if let Some(saw) = saw.into() {
-            self.pending
-                .push((Violation { invariant: self.invariant, at: self.at, node: node.into(), saw }, None));
+    /// Reports a violation that is optionally at a node. Does nothing if `description` is `None`.
+    pub fn violation(&mut self, node: impl Into<Option<NodeId>>, description: impl Into<Option<String>>) {
+        if let Some(description) = description.into() {
+            let violation =
+                Violation { invariant: self.invariant, at: self.at, node: node.into(), saw: description };
+            self.pending.push((violation, None));
         }
     }
 
-    /// Reports a violation at `node` that is about `subject`, or counts it as the deviation that excuses it.
+    /// Reports a violation at `node` that is about the record `subject`. If `excuse` names a tolerated
+    /// deviation, counts that instead.
     pub(crate) fn broken_unless(
         &mut self,
         excuse: Option<&'static str>,
         node: NodeId,
         subject: impl Into<Option<Subject>>,
-        saw: String,
+        description: String,
     ) {
         if let Some(deviation) = excuse {
             return self.tolerated(deviation);
         }
-        let violation = Violation { invariant: self.invariant, at: self.at, node: Some(node), saw };
+        let violation =
+            Violation { invariant: self.invariant, at: self.at, node: Some(node), saw: description };
         self.pending.push((violation, subject.into()));
     }
 
-    /// Counts a tolerated deviation instead of a violation. If the case was counted as checked, it becomes a skipped one.
+    /// Counts a tolerated deviation instead of a violation. If the case was counted as checked, it becomes a
+    /// skipped one.
     pub fn tolerated(&mut self, deviation: &'static str) {
         *self.deviations.entry(deviation).or_default() += 1;
         self.excused += 1;
@@ -139,7 +151,7 @@ impl Found {
     /// Counts a coverage point.
     #[inline]
     pub fn reached(&mut self, point: CoveragePoint) {
-        self.reached_if(true, point);
+        self.reached[point as usize] += 1;
     }
 
     /// Counts a coverage point if the condition holds.

@@ -1,4 +1,7 @@
-//! Names the record that a violation is about, and describes what faults did to it.
+//! The *subject* of a violation: the stored record that it is about.
+//!
+//! A report explains a violation by what faults did to its subject, such as a rename that a power failure
+//! lost.
 
 use super::model::SharedModel;
 use crate::invariants::{EffectKind, Explanation, FileId, View};
@@ -18,29 +21,30 @@ pub(crate) struct Subject {
 
 impl Subject {
     /// The record during the node's current incarnation.
-    pub fn of(node: NodeId, record: RecordName, known: &SharedModel) -> Self {
-        Self { node, record, since: known.life(node) }
+    pub fn of(node: NodeId, record: RecordName, model: &SharedModel) -> Self {
+        Self { node, record, since: model.life(node) }
     }
 
-    /// Also covers the previous incarnation, whose end decided what the current one found.
+    /// Also covers the previous incarnation, whose crash decided what the current one read from disk.
     pub const fn since_previous_boot(self) -> Self {
         Self { since: Life(self.since.0.saturating_sub(1)), ..self }
     }
 
     /// Describes what faults did to the record, its marker, its temporary file and the store's directory.
-    pub fn explain(self, known: &SharedModel, view: &dyn View, now: SimTime) -> Explanation {
+    pub fn explain(self, model: &SharedModel, view: &dyn View, now: SimTime) -> Explanation {
         let Self { node, record, since } = self;
-        let title = known.record_title(node, record);
+        let record_title = model.record_title(node, record);
         let effects_on = |file| view.effects_on(node, file, since);
+        // The temporary file matters only if an operation on it failed.
         let mut failed_writes = view.effects(node, since);
         failed_writes.retain(|effect| {
             matches!(effect.kind, EffectKind::Failed(_))
                 && FileName::parse(effect.path.name()) == FileName::Temporary(record)
         });
-        ViolationSubject::new(node, format!("the {title} at {node}"))
-            .with_file(&title, &effects_on(FileId::Record(record)))
-            .with_file(&format!("the marker of {title}"), &effects_on(FileId::Marker(record)))
-            .with_file(&format!("the temporary file of {title}"), &failed_writes)
+        ViolationSubject::new(node, format!("the {record_title} at {node}"))
+            .with_file(&record_title, &effects_on(FileId::Record(record)))
+            .with_file(&format!("the marker of {record_title}"), &effects_on(FileId::Marker(record)))
+            .with_file(&format!("the temporary file of {record_title}"), &failed_writes)
             .with_file("the store's directory", &effects_on(FileId::Store))
             .explain(view, now)
     }

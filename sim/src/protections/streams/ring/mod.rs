@@ -1,4 +1,8 @@
-//! Positions, ownership and routing on a 160-bit ring.
+//! Positions, ownership and routing on a 160-bit ring, as in Chord.
+//!
+//! A node's position is its account's id (DID). It is responsible for the positions after its predecessor, up
+//! to its own. Its [`View`] holds the members that it knows: its predecessor, its successors, and its
+//! *fingers*, which are members at distances that are powers of two.
 //!
 //! Each [`next_hop`] is strictly closer to the destination, so outdated views cannot cause a routing loop.
 
@@ -14,7 +18,9 @@ const BITS: u32 = 160;
 /// A position: a DID read as a number, most significant byte first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position {
+    /// The upper 32 bits.
     high: u32,
+    /// The lower 128 bits.
     low: u128,
 }
 
@@ -42,10 +48,10 @@ impl Position {
         Self { high, low: u128::from_be_bytes(low.try_into().expect("sixteen bytes")) }
     }
 
-    /// The clockwise distance from this position to `there`.
-    pub const fn to(self, there: Self) -> Distance {
-        let (low, borrow) = there.low.overflowing_sub(self.low);
-        Distance(Self { high: there.high.wrapping_sub(self.high).wrapping_sub(borrow as u32), low })
+    /// The clockwise distance from this position to `target`.
+    pub const fn to(self, target: Self) -> Distance {
+        let (low, borrow) = target.low.overflowing_sub(self.low);
+        Distance(Self { high: target.high.wrapping_sub(self.high).wrapping_sub(borrow as u32), low })
     }
 
     /// The position that is `distance` clockwise from this one.
@@ -57,7 +63,8 @@ impl Position {
     /// Whether it is in (`predecessor`, `own`], the range that the member at `own` is responsible for. A
     /// member that is its own predecessor is alone, and is responsible for the whole ring.
     pub fn is_answered_by(self, predecessor: Self, own: Self) -> bool {
-        predecessor == own || (self != predecessor && predecessor.to(self) <= predecessor.to(own))
+        let is_alone = predecessor == own;
+        is_alone || (self != predecessor && predecessor.to(self) <= predecessor.to(own))
     }
 }
 
@@ -90,33 +97,33 @@ impl Order {
 
     /// All other nodes, clockwise from `node`. Reverse the iterator to go counterclockwise.
     pub fn after(&self, node: NodeId) -> impl DoubleEndedIterator<Item = NodeId> + '_ {
-        let (until, from) = self.clockwise.split_at(self.indices[node.index()]);
-        from[1..].iter().chain(until).map(|(_, node)| *node)
+        let (before, rest) = self.clockwise.split_at(self.indices[node.index()]);
+        rest[1..].iter().chain(before).map(|(_, node)| *node)
     }
 
     /// All nodes clockwise, starting with the first one at or after `position`.
     pub fn from(&self, position: Position) -> impl Iterator<Item = NodeId> + '_ {
-        let index = self.clockwise.partition_point(|(at, _)| *at < position);
-        let (until, from) = self.clockwise.split_at(index);
-        from.iter().chain(until).map(|(_, node)| *node)
+        let index = self.clockwise.partition_point(|(other, _)| *other < position);
+        let (before, rest) = self.clockwise.split_at(index);
+        rest.iter().chain(before).map(|(_, node)| *node)
     }
 }
 
-/// The greedy next hop from `own` to a position: the candidate at or most closely before it. Returns `None`
-/// unless a candidate is strictly closer than `own`.
+/// The greedy next hop from `own` to `destination`: the candidate at or most closely before it. Returns
+/// `None` unless a candidate is strictly closer than `own`.
 pub fn next_hop(
     order: &Order,
     own: NodeId,
-    to: Position,
+    destination: Position,
     candidates: impl Iterator<Item = NodeId>,
 ) -> Option<NodeId> {
-    let here = order.position(own).to(to);
-    let distances = candidates.map(|node| (order.position(node).to(to), node));
-    distances.filter(|(distance, _)| *distance < here).min().map(|(_, node)| node)
+    let own_distance = order.position(own).to(destination);
+    let distances = candidates.map(|node| (order.position(node).to(destination), node));
+    distances.filter(|(distance, _)| *distance < own_distance).min().map(|(_, node)| node)
 }
 
-/// What one member believes about the ring: its predecessor, its successors and its fingers. Refreshing allocates nothing
-/// once its buffers have grown.
+/// What one member believes about the ring: its predecessor, its successors and its fingers. Refreshing
+/// allocates nothing once its buffers have grown.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct View {
     predecessor: Option<NodeId>,
@@ -143,25 +150,34 @@ impl View {
         self.peers.binary_search(&node).is_ok()
     }
 
-    /// Rebuilds the view from the members that `own` can reach.
+    /// Rebuilds the view of the member `own` from the members that it can reach.
     pub fn refresh(
         &mut self,
         order: &Order,
         own: NodeId,
-        successors: usize,
+        successor_count: usize,
         reachable: impl Fn(NodeId) -> bool,
     ) {
         self.predecessor = order.after(own).rfind(|node| reachable(*node));
         self.successors.clear();
-        self.successors.extend(order.after(own).filter(|node| reachable(*node)).take(successors));
+        self.successors.extend(order.after(own).filter(|node| reachable(*node)).take(successor_count));
         self.fingers.clear();
-        if let Some(first) = self.successors.first().copied() {
-            let nearest = order.position(own).to(order.position(first));
-            // Every lower finger is the first successor.
-            for exponent in (0..BITS).rev().take_while(|exponent| Distance::power(*exponent) > nearest) {
-                let target = order.position(own).plus(Distance::power(exponent));
-                let found = order.from(target).take_while(|node| *node != own).find(|node| reachable(*node));
-                self.fingers.extend(found.filter(|found| self.fingers.last() != Some(found)));
+        if let Some(first_successor) = self.successors.first().copied() {
+            let own_position = order.position(own);
+            let successor_distance = own_position.to(order.position(first_successor));
+            for exponent in (0..BITS).rev() {
+                let distance = Distance::power(exponent);
+                if distance <= successor_distance {
+                    // This finger and every nearer one would be the first successor.
+                    break;
+                }
+                let target = own_position.plus(distance);
+                let finger = order.from(target).take_while(|node| *node != own).find(|node| reachable(*node));
+                if let Some(finger) = finger
+                    && self.fingers.last() != Some(&finger)
+                {
+                    self.fingers.push(finger);
+                }
             }
         }
         self.rebuild_peers();
@@ -194,15 +210,15 @@ impl View {
     /// The member that is responsible for the position according to this view: the first at or after it,
     /// including `own`.
     pub fn owner_of(&self, order: &Order, own: NodeId, position: Position) -> NodeId {
-        let known = self.peers.iter().copied().chain([own]);
-        known.min_by_key(|node| position.to(order.position(*node))).unwrap_or(own)
+        let known_members = self.peers.iter().copied().chain([own]);
+        known_members.min_by_key(|node| position.to(order.position(*node))).unwrap_or(own)
     }
 
     /// The members that should hold data for the position according to this view: the owner, then its
     /// successors in order.
     pub fn holders_of(&self, order: &Order, own: NodeId, position: Position) -> impl Iterator<Item = NodeId> {
         let owner = self.owner_of(order, own, position);
-        let known = move |member: &NodeId| *member == own || self.holds(*member);
-        std::iter::once(owner).chain(order.after(owner).filter(known))
+        let is_known = move |member: &NodeId| *member == own || self.holds(*member);
+        std::iter::once(owner).chain(order.after(owner).filter(is_known))
     }
 }

@@ -1,9 +1,17 @@
-//! Generates replay attacks, closed connections, restored backups and second runtimes on one account.
+//! Declares the `[adversaries]` keys, and generates replays, reconnections, restored backups and second
+//! runtimes. The floods of this section are generated in `flooders`.
+//!
+//! A *second runtime* is an extra node that runs with another node's account and a copy of its disk.
+//!
+//! Each occurrence of an attack samples from its own random stream, `dice`. If the scenario has steady
+//! traffic, `dice.aim` holds the time at which the occurrence must strike; otherwise the time is random. The
+//! *fault period* is the start of the run, up to `draft.chaos_us`.
 
 use super::draft::prelude::*;
 use crate::plan::MAX_NODES;
 use crate::plan::generator::crashes::CRASHES;
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 section! {
     /// Attackers, who record every frame.
@@ -59,163 +67,203 @@ section! {
 }
 
 /// Generates replays of recorded frames.
-pub(crate) fn replays(draft: &mut Draft<'_>) {
-    let recorded = recorded(draft);
-    for mut dice in
-        draft.occurrences(&ADVERSARIES.replays, draft.faults_of(&ADVERSARIES.replays, "replays"), "replay")
-    {
-        let Some((Sent { at_us, from, burst }, first)) = dice.pick(&recorded) else {
+pub(crate) fn generate_replays(draft: &mut Draft<'_>) {
+    let recorded_bursts = recorded_bursts(draft);
+    let count = draft.faults_of(&ADVERSARIES.replays, "replays");
+    for mut dice in draft.occurrences(&ADVERSARIES.replays, count, "replay") {
+        let Some(recorded) = dice.pick(&recorded_bursts) else {
             return draft.unused(&[ADVERSARIES.replays.path], "set load.bursts");
         };
-        let other_lane = draft.chance(&ADVERSARIES.other_lane_per_mille, &mut dice);
-        let lane = other_lane.then(|| any_class(&mut dice));
-        // With steady traffic the time is given, so pick among the older half of the frames that were sent by then.
-        let sent_by = |until_us: u64| until_us.saturating_sub(*at_us) / burst.every_us.max(1) / 2 + 1;
-        let candidates = dice.aim.map_or(u64::MAX, |aim| sent_by(aim.at_us)).min(burst.count.into());
-        let frame = FrameName {
+        let uses_other_lane = draft.chance(&ADVERSARIES.other_lane_per_mille, &mut dice);
+        let lane = uses_other_lane.then(|| any_class(&mut dice));
+        let frame = recorded.pick_frame(&mut dice);
+        let neighbour = dice.pick(&draft.neighbours(frame.destination)).copied();
+        let attacker = neighbour.unwrap_or_else(|| draft.other_than(frame.destination, &mut dice));
+        let at_us = match dice.aim {
+            Some(aim) => aim.at_us,
+            None => dice.between(recorded.planned.at_us, draft.chaos_us - 1),
+        };
+        // Each other neighbour of the attacker has a chance to get the frame instead. The first winner does.
+        let mut new_targets = draft.neighbours(attacker);
+        new_targets.retain(|node| {
+            *node != frame.destination && draft.chance(&ADVERSARIES.readdressed_per_mille, &mut dice)
+        });
+        let to = new_targets.first().copied().unwrap_or(frame.destination);
+        let readdressed = !new_targets.is_empty();
+        draft.add_action(at_us, attacker, Act::Replay(Replay { frame, to, lane, readdressed }));
+    }
+}
+
+/// A burst whose frames an attacker can replay.
+struct RecordedBurst {
+    planned: PlannedBurst,
+    /// The sequence number of its first message, assuming that its sender has not crashed before.
+    first_sequence: u64,
+}
+
+impl RecordedBurst {
+    fn pick_frame(&self, dice: &mut Dice) -> FrameName {
+        let PlannedBurst { at_us, from, burst } = &self.planned;
+        let mut candidates = u64::from(burst.count);
+        if let Some(aim) = dice.aim {
+            // The time of the replay is given, so pick among the older half of the messages sent by then.
+            let sent_by_then = aim.at_us.saturating_sub(*at_us) / burst.every_us.max(1);
+            candidates = candidates.min(sent_by_then / 2 + 1);
+        }
+        FrameName {
             origin: *from,
             destination: burst.to,
             class: burst.class,
-            sequence: first + dice.below(candidates),
+            sequence: self.first_sequence + dice.below(candidates),
             copy: dice.below(u64::from(burst.copies)) as u32,
-        };
-        let neighbour = dice.pick(&draft.neighbours(burst.to)).copied();
-        let node = neighbour.unwrap_or_else(|| draft.other_than(burst.to, &mut dice));
-        let at_us = dice.aim.map_or_else(|| dice.between(*at_us, draft.chaos_us - 1), |aim| aim.at_us);
-        let mut others = draft.neighbours(node);
-        others.retain(|other| {
-            *other != burst.to && draft.chance(&ADVERSARIES.readdressed_per_mille, &mut dice)
-        });
-        let to = others.first().copied().unwrap_or(burst.to);
-        let readdressed = !others.is_empty();
-        draft.act(at_us, node, Act::Replay(Replay { frame, to, lane, readdressed }));
+        }
     }
 }
 
-/// The bursts of the fault period, each with the sequence number of its first message if its sender has not
-/// crashed before.
-fn recorded(draft: &Draft<'_>) -> Vec<(Sent, u64)> {
-    let mut sent: Vec<Sent> = draft.sent().filter(|sent| sent.at_us < draft.chaos_us).collect();
-    sent.sort_by_key(|sent| (sent.at_us, sent.from));
-    let mut next: BTreeMap<(NodeId, NodeId, Class), u64> = BTreeMap::new();
-    let first = |sent: Sent| {
-        let next = next.entry(sent.route()).or_default();
-        let first = *next;
-        *next += u64::from(sent.burst.count);
-        (sent, first)
+/// The bursts of the fault period, in order of time.
+fn recorded_bursts(draft: &Draft<'_>) -> Vec<RecordedBurst> {
+    let mut bursts: Vec<PlannedBurst> =
+        draft.bursts().filter(|planned| planned.at_us < draft.chaos_us).collect();
+    bursts.sort_by_key(|planned| (planned.at_us, planned.from));
+    let mut next_sequences: BTreeMap<PlannedStream, u64> = BTreeMap::new();
+    let assign_sequences = |planned: PlannedBurst| {
+        let next_sequence = next_sequences.entry(planned.stream()).or_default();
+        let first_sequence = *next_sequence;
+        *next_sequence += u64::from(planned.burst.count);
+        RecordedBurst { planned, first_sequence }
     };
-    sent.into_iter().map(first).collect()
+    bursts.into_iter().map(assign_sequences).collect()
 }
 
 /// Generates reconnections of honest nodes, mostly on the links of hubs.
-pub(crate) fn reconnects(draft: &mut Draft<'_>) {
-    for mut dice in draft.occurrences(
-        &ADVERSARIES.reconnects,
-        draft.faults_of(&ADVERSARIES.reconnects, "reconnects"),
-        "reconnect",
-    ) {
+pub(crate) fn generate_reconnects(draft: &mut Draft<'_>) {
+    let count = draft.faults_of(&ADVERSARIES.reconnects, "reconnects");
+    for mut dice in draft.occurrences(&ADVERSARIES.reconnects, count, "reconnect") {
         let (node, peer) = draft.busy_link(&mut dice);
-        let after_us = draft.roll(&ADVERSARIES.away_us, &mut dice);
-        let at_us = draft.start_us(&mut dice, draft.chaos_us, after_us);
-        add_reconnect(draft, (at_us, after_us), node, peer);
+        let closed_us = draft.roll(&ADVERSARIES.away_us, &mut dice);
+        let at_us = draft.start_us(&mut dice, draft.chaos_us, closed_us);
+        add_reconnect(draft, at_us, closed_us, node, peer);
     }
 }
 
-/// Closes a connection, and reopens it before the fault period ends.
-pub(crate) fn add_reconnect(
-    draft: &mut Draft<'_>,
-    (at_us, after_us): (u64, u64),
-    node: NodeId,
-    peer: NodeId,
-) {
+/// Closes a connection at `at_us`, and reopens it `closed_us` later or before the fault period ends.
+pub(crate) fn add_reconnect(draft: &mut Draft<'_>, at_us: u64, closed_us: u64, node: NodeId, peer: NodeId) {
     let at_us = at_us.min(draft.chaos_us - 1);
-    let after_us = draft.at_most(&ADVERSARIES.away_us, after_us, draft.chaos_us - 1 - at_us, LONGER_CHAOS);
-    draft.act(at_us, node, Act::Reconnect { peer, after_us });
+    let after_us = draft.at_most(&ADVERSARIES.away_us, closed_us, draft.chaos_us - 1 - at_us, LONGER_CHAOS);
+    draft.add_action(at_us, node, Act::Reconnect { peer, after_us });
 }
 
-pub(crate) fn put_backs(draft: &mut Draft<'_>) {
-    for mut dice in draft.occurrences(
-        &ADVERSARIES.put_backs,
-        draft.faults_of(&ADVERSARIES.put_backs, "put-backs"),
-        "put-back",
-    ) {
+/// Generates actions that restore a node's disk from an earlier backup.
+pub(crate) fn generate_backup_restores(draft: &mut Draft<'_>) {
+    let count = draft.faults_of(&ADVERSARIES.put_backs, "put-backs");
+    for mut dice in draft.occurrences(&ADVERSARIES.put_backs, count, "put-back") {
         let node = draft.busy_node(&mut dice);
-        let horizon_us = draft.fault_horizon_us();
-        let at_us = dice.aim.map_or_else(|| dice.between(horizon_us / 4, horizon_us - 1), |aim| aim.at_us);
-        let taken_us = dice.between(at_us / 8, at_us);
+        let latest_us = draft.fault_horizon_us();
+        let restore_us = match dice.aim {
+            Some(aim) => aim.at_us,
+            None => dice.between(latest_us / 4, latest_us - 1),
+        };
+        let backup_us = dice.between(restore_us / 8, restore_us);
         let down_us = draft.roll(&CRASHES.down_us, &mut dice);
         draft.uses_down_time = true;
-        // The end of the faults boots the node.
-        draft.at_most(&CRASHES.down_us, down_us, draft.chaos_us - at_us, LONGER_CHAOS);
-        draft.act(at_us, node, Act::PutBack { taken_us, down_us });
+        // The node boots when the fault period ends, so a longer downtime only needs to be reported as cut.
+        draft.at_most(&CRASHES.down_us, down_us, draft.chaos_us - restore_us, LONGER_CHAOS);
+        draft.add_action(restore_us, node, Act::PutBack { taken_us: backup_us, down_us });
     }
 }
 
 /// Share of the first runtime's outgoing bursts that the second also sends, per 1,000.
-const SHARED_PER_MILLE: u64 = 600;
+const ALSO_SENT_PER_MILLE: u64 = 600;
 
 /// Share of the first runtime's incoming bursts that the second also receives, per 1,000.
-const RECEIVED_PER_MILLE: u64 = 200;
+const ALSO_RECEIVED_PER_MILLE: u64 = 200;
 
-/// Bounds on a number of messages that exceeds one lease, so that the sender must write a new lease.
-const MORE_THAN_A_LEASE: (u64, u64) = (66, 90);
+/// The length of the bursts that both runtimes send on one stream. It exceeds one lease of 64 sequence
+/// numbers, so that each runtime must write a new lease.
+const COMPETING_MESSAGES: RangeInclusive<u64> = 66..=90;
+
+/// The bound on the random delay of each of those bursts.
+const COMPETING_JITTER_US: u64 = 20_000;
+
+/// The bound on the random delay between a burst of the first runtime and its repetition.
+const REPEAT_JITTER_US: u64 = 5_000;
 
 /// Generates second runtimes. Each runs on an additional node and repeats some of the first runtime's
 /// traffic. While both are running, they share at least one stream, on which each sends more than one lease.
-pub(crate) fn second_runtimes(draft: &mut Draft<'_>) {
+pub(crate) fn generate_second_runtimes(draft: &mut Draft<'_>) {
     let count = draft.faults_of(&ADVERSARIES.second_runtimes, "second-runtimes");
     for mut dice in draft.each(count, "second-runtime") {
-        second_runtime(draft, &mut dice);
+        add_second_runtime(draft, &mut dice);
     }
 }
 
-fn second_runtime(draft: &mut Draft<'_>, dice: &mut Dice) {
-    let nodes = draft.scenario.nodes as usize;
-    let is_plain = |burst: &Burst| burst.via.is_none() && burst.route == Route::Links && burst.envelopes == 0;
-    let sends: Vec<Sent> =
-        draft.sent().filter(|sent| is_plain(&sent.burst) && sent.from.index() < nodes).collect();
-    let Some(Sent { from: of, burst: shared, .. }) = dice.pick(&sends).cloned() else {
+fn add_second_runtime(draft: &mut Draft<'_>, dice: &mut Dice) {
+    // The first runtime is the sender of a random direct burst.
+    let scenario_nodes = draft.scenario.nodes as usize;
+    let is_candidate = |PlannedBurst { from, burst, .. }: &PlannedBurst| {
+        let is_direct = burst.via.is_none() && burst.route == Route::Links;
+        let uses_namespace = burst.envelopes > 0;
+        is_direct && !uses_namespace && from.index() < scenario_nodes
+    };
+    let direct_bursts: Vec<PlannedBurst> = draft.bursts().filter(is_candidate).collect();
+    let Some(PlannedBurst { from: first, burst: shared_burst, .. }) = dice.pick(&direct_bursts).cloned()
+    else {
         let remedy = "it copies a direct sender; set load.bursts, without a ring";
         return draft.unused(&[ADVERSARIES.second_runtimes.path], remedy);
     };
-    let index = nodes + draft.more.len();
-    if index >= MAX_NODES {
+
+    // Add the second runtime's node. `draft.more` lists, for each extra node, the node that it copies.
+    let second_index = scenario_nodes + draft.more.len();
+    if second_index >= MAX_NODES {
         return draft.unused(&[ADVERSARIES.second_runtimes.path], "lower nodes");
     }
-    let node = NodeId(index as u16);
-    draft.more.push(of);
+    let second = NodeId(second_index as u16);
+    draft.more.push(first);
+
+    // Half of the second runtimes stop within the fault period, and the others run to the end.
     let chaos_us = draft.chaos_us;
     let begin_us = dice.between(chaos_us / 8, chaos_us / 2);
-    let most_us = chaos_us - begin_us;
-    let lasts_us = dice.per_mille(500).then(|| dice.between(most_us / 4, most_us - 1));
+    let remaining_us = chaos_us - begin_us;
+    let lasts_us = dice.per_mille(500).then(|| dice.between(remaining_us / 4, remaining_us - 1));
     let lifetime_us = begin_us..lasts_us.map_or(draft.end_us, |lasts_us| begin_us + lasts_us);
-    draft.act(begin_us, node, Act::SecondRuntime { of, lasts_us });
-    let rotates = |at: &&Action| at.node == of && matches!(at.act, Act::RotateDelegatee {});
-    let rotations: Vec<u64> = draft.acts.iter().filter(rotates).map(|action| action.at_us).collect();
-    rotations
-        .into_iter()
-        .filter(|at_us| lifetime_us.contains(at_us))
-        .for_each(|at_us| draft.rotate(at_us, node));
+    draft.add_action(begin_us, second, Act::SecondRuntime { of: first, lasts_us });
+
+    // It rotates its key whenever the first runtime does.
+    let is_rotation =
+        |action: &&Action| action.node == first && matches!(action.act, Act::RotateDelegatee {});
+    let rotations_us: Vec<u64> =
+        draft.typed_actions.iter().filter(is_rotation).map(|action| action.at_us).collect();
+    for at_us in rotations_us {
+        if lifetime_us.contains(&at_us) {
+            draft.add_key_rotation(at_us, second);
+        }
+    }
+
     // Both send on one stream at about the same time, each beyond its current lease. The second engine is
     // open by then.
-    draft.link(node, shared.to);
-    let both_us = lifetime_us.end.min(chaos_us) - begin_us;
-    let at_us = dice.between(begin_us + both_us / 8, begin_us + both_us / 4);
-    for runtime in [of, node] {
-        let count = dice.between(MORE_THAN_A_LEASE.0, MORE_THAN_A_LEASE.1) as u32;
+    draft.link(second, shared_burst.to);
+    let overlap_us = lifetime_us.end.min(chaos_us) - begin_us;
+    let compete_us = dice.between(begin_us + overlap_us / 8, begin_us + overlap_us / 4);
+    for runtime in [first, second] {
+        let count = dice.between(*COMPETING_MESSAGES.start(), *COMPETING_MESSAGES.end()) as u32;
         let every_us = dice.between(50, 1_000);
-        let burst = Burst { count, every_us, cancel_reserve_every: 0, ..shared.clone() };
-        draft.act(at_us + dice.below(20_000), runtime, Act::Send(burst));
+        let burst = Burst { count, every_us, cancel_reserve_every: 0, ..shared_burst.clone() };
+        draft.add_action(compete_us + dice.below(COMPETING_JITTER_US), runtime, Act::Send(burst));
     }
-    for Sent { at_us, from, burst } in sends {
-        let at_us = at_us + dice.below(5_000);
-        if burst.to == of && lifetime_us.contains(&at_us) && dice.per_mille(RECEIVED_PER_MILLE) {
-            draft.link(from, node);
-            draft.act(at_us, from, Act::Send(Burst { to: node, ..burst.clone() }));
+
+    // The second runtime also receives and sends some of the first runtime's bursts.
+    for PlannedBurst { at_us, from, burst } in direct_bursts {
+        let at_us = at_us + dice.below(REPEAT_JITTER_US);
+        if !lifetime_us.contains(&at_us) {
+            continue;
         }
-        if from == of && lifetime_us.contains(&at_us) && dice.per_mille(SHARED_PER_MILLE) {
-            draft.link(node, burst.to);
-            draft.act(at_us, node, Act::Send(burst));
+        if burst.to == first && dice.per_mille(ALSO_RECEIVED_PER_MILLE) {
+            draft.link(from, second);
+            draft.add_action(at_us, from, Act::Send(Burst { to: second, ..burst.clone() }));
+        }
+        if from == first && dice.per_mille(ALSO_SENT_PER_MILLE) {
+            draft.link(second, burst.to);
+            draft.add_action(at_us, second, Act::Send(burst));
         }
     }
 }

@@ -11,10 +11,10 @@ use groundhog_engine::streams::key::Class;
 use std::collections::BTreeMap;
 
 /// The number of neighbours that a node is linked to on each side.
-const REACH: u16 = 4;
+const NEIGHBOURS_PER_SIDE: u16 = 4;
 
 /// The fewest nodes whose neighbours on both sides are all different.
-pub const FEWEST_NODES: u16 = 2 * REACH + 1;
+pub const FEWEST_NODES: u16 = 2 * NEIGHBOURS_PER_SIDE + 1;
 
 /// The interval between the messages of one stream. It is about what a lane needs per message, so batches
 /// fill but no backlog grows, whose memory would distort the measurement.
@@ -31,15 +31,18 @@ const DRAIN_US_PER_MESSAGE: u64 = 5_000;
 /// # Panics
 /// With fewer than nine nodes.
 pub fn admissions(nodes: u16, messages_per_stream: u32, crypto: Crypto) -> Plan {
-    let mut plan = empty(nodes, crypto);
+    let mut plan = plan_without_actions(nodes, crypto);
     for node in 0..nodes {
-        for by in 1..=REACH {
+        for distance in 1..=NEIGHBOURS_PER_SIDE {
             for class in Class::ALL {
-                send(&mut plan, 0, (node, by), class, (messages_per_stream, DENSE_EVERY_US));
+                let to = neighbour(node, distance, nodes);
+                let burst =
+                    Burst { count: messages_per_stream, every_us: DENSE_EVERY_US, ..Burst::one(to, class) };
+                add_burst(&mut plan, OPEN_US, NodeId(node), burst);
             }
         }
     }
-    end_after(&mut plan, u64::from(messages_per_stream) * (DENSE_EVERY_US + DRAIN_US_PER_MESSAGE));
+    set_duration(&mut plan, u64::from(messages_per_stream) * (DENSE_EVERY_US + DRAIN_US_PER_MESSAGE));
     plan
 }
 
@@ -50,35 +53,48 @@ pub fn admissions(nodes: u16, messages_per_stream: u32, crypto: Crypto) -> Plan 
 /// With fewer than nine nodes, or when `every_us` is 0.
 pub fn messages(nodes: u16, messages_per_node: u32, every_us: u64) -> Plan {
     assert!(every_us > 0, "messages of one node follow each other in time");
-    let mut plan = empty(nodes, Crypto::KeyedHash);
+    let mut plan = plan_without_actions(nodes, Crypto::KeyedHash);
     for node in 0..nodes {
-        for by in 1..=REACH {
-            let class = Class::ALL[usize::from(by - 1)];
-            let each = (messages_per_node.div_ceil(u32::from(REACH)), every_us * u64::from(REACH));
-            send(&mut plan, every_us * u64::from(by - 1), (node, by), class, each);
+        for distance in 1..=NEIGHBOURS_PER_SIDE {
+            let class = Class::ALL[usize::from(distance - 1)];
+            // The node's four bursts interleave: each is four times slower, and starts one interval later.
+            let burst = Burst {
+                count: messages_per_node.div_ceil(u32::from(NEIGHBOURS_PER_SIDE)),
+                every_us: every_us * u64::from(NEIGHBOURS_PER_SIDE),
+                ..Burst::one(neighbour(node, distance, nodes), class)
+            };
+            let start_us = OPEN_US + every_us * u64::from(distance - 1);
+            add_burst(&mut plan, start_us, NodeId(node), burst);
         }
     }
-    end_after(&mut plan, u64::from(messages_per_node) * every_us);
+    set_duration(&mut plan, u64::from(messages_per_node) * every_us);
     plan
 }
 
-/// Adds a burst to the `by`-th next neighbour, starting `after_us` after the stores have opened.
-fn send(plan: &mut Plan, after_us: u64, (node, by): (u16, u16), class: Class, (count, every_us): (u32, u64)) {
-    let id = ActionId(u32::try_from(plan.actions.len()).expect("16 actions a node"));
-    let to = NodeId((node + by) % plan.nodes.len() as u16);
-    let act = Act::Send(Burst { count, every_us, ..Burst::one(to, class) }).into();
-    plan.actions.push(Action { id, at_us: OPEN_US + after_us, node: NodeId(node), act });
+/// The node that is `distance` places after `node` in a circle of `nodes` nodes.
+fn neighbour(node: u16, distance: u16, nodes: u16) -> NodeId {
+    NodeId((node + distance) % nodes)
+}
+
+fn add_burst(plan: &mut Plan, at_us: u64, sender: NodeId, burst: Burst) {
+    let id = ActionId(u32::try_from(plan.actions.len()).expect("a node has at most 16 actions"));
+    plan.actions.push(Action { id, at_us, node: sender, act: Act::Send(burst).into() });
 }
 
 /// The time by which every store is open.
 const OPEN_US: u64 = 100_000;
 
-fn end_after(plan: &mut Plan, us: u64) {
-    plan.quiesce_us = OPEN_US + us;
-    plan.end_us = plan.quiesce_us + 1_000_000;
+/// How long a run continues after its traffic.
+const SETTLE_US: u64 = 1_000_000;
+
+/// Makes the run long enough for traffic that lasts `traffic_us`.
+fn set_duration(plan: &mut Plan, traffic_us: u64) {
+    plan.quiesce_us = OPEN_US + traffic_us;
+    plan.end_us = plan.quiesce_us + SETTLE_US;
 }
 
-fn empty(nodes: u16, crypto: Crypto) -> Plan {
+/// A plan whose nodes form a circle, each linked to its nearest neighbours.
+fn plan_without_actions(nodes: u16, crypto: Crypto) -> Plan {
     assert!(nodes >= FEWEST_NODES, "{nodes} nodes on a ring, and {FEWEST_NODES} have neighbours that differ");
     let link = |a: u16, b: u16| LinkPlan {
         a: NodeId(a.min(b)),
@@ -127,7 +143,9 @@ fn empty(nodes: u16, crypto: Crypto) -> Plan {
         nodes: (0..nodes)
             .map(|id| NodePlan { id: NodeId(id), cores: 8, clock: ClockPlan::default() })
             .collect(),
-        links: (0..nodes).flat_map(|a| (1..=REACH).map(move |by| link(a, (a + by) % nodes))).collect(),
+        links: (0..nodes)
+            .flat_map(|a| (1..=NEIGHBOURS_PER_SIDE).map(move |distance| link(a, (a + distance) % nodes)))
+            .collect(),
         actions: Vec::new(),
         faults: Vec::new(),
         quiesce_us: 0,
@@ -154,23 +172,31 @@ mod tests {
 
     #[test]
     fn the_network_alone_delivers_every_message() {
-        let plan = messages(10, 400, 1_000);
+        const NODES: u16 = 10;
+        const MESSAGES_PER_NODE: u32 = 400;
+        const EVERY_US: u64 = 1_000;
+        let plan = messages(NODES, MESSAGES_PER_NODE, EVERY_US);
         let outcome = run_transport_alone(&plan, RunOptions::default()).unwrap();
         assert!(outcome.held(), "{:?}", outcome.violations);
         // Two events per node (boot, ready), two per frame (sent, delivered), and one for the end of all
         // faults.
-        assert_eq!(outcome.events, 2 * 10 + 2 * 10 * 400 + 1);
+        let frames = u64::from(NODES) * u64::from(MESSAGES_PER_NODE);
+        assert_eq!(outcome.events, 2 * u64::from(NODES) + 2 * frames + 1);
         assert_eq!((outcome.intended, outcome.dispatched), (0, 0));
     }
 
     #[test]
     fn every_message_is_admitted_in_large_batches_without_violations() {
-        let plan = admissions(10, 40, Crypto::KeyedHash);
+        const NODES: u16 = 10;
+        const STREAMS_PER_NODE: u64 = 16;
+        const MESSAGES_PER_STREAM: u32 = 40;
+        let plan = admissions(NODES, MESSAGES_PER_STREAM, Crypto::KeyedHash);
         let outcome = run(&plan, RunOptions::default()).unwrap();
         assert!(outcome.held(), "{:?}", outcome.violations);
-        assert_eq!(outcome.intended, 10 * 16 * 40);
+        assert_eq!(outcome.intended, u64::from(NODES) * STREAMS_PER_NODE * u64::from(MESSAGES_PER_STREAM));
         assert_eq!(outcome.dispatched, outcome.intended);
         let batches = outcome.counted("durable", "batches");
+        // On average, a batch commits more than 8 messages.
         assert!(outcome.dispatched > 8 * batches, "{batches} batches for {} messages", outcome.dispatched);
     }
 }

@@ -1,4 +1,5 @@
-//! Validates the streams-specific parts of a plan.
+//! Validates the streams-specific parts of a plan: its limits, ring, links, actions and faults. Plans can be
+//! written by hand, so each error names the entry that is wrong and the reason.
 
 use super::acts::ActionContext;
 use super::rewrites::Rewrite;
@@ -8,6 +9,15 @@ use crate::plan::message_limits::MessageTotal;
 use crate::protections::streams::{ChunksPlan, OwnFault, Plan, ReferencesPlan, RingPlan};
 use groundhog_engine::streams::chunks::{CHUNK_DATA_MAX_BYTES, CHUNK_DATA_MIN_BYTES};
 use groundhog_engine::streams::transaction::LIFETIME_MAX_MS;
+
+/// The maximum number of streams in a table.
+const MAX_STREAM_CAPACITY: u64 = 1 << 20;
+
+/// The smallest budget of a store: 1 KiB.
+const MIN_BUDGET_BYTES: u64 = 1 << 10;
+
+/// The largest budget of a store: 1 TiB.
+const MAX_BUDGET_BYTES: u64 = 1 << 40;
 
 /// The maximum size of a delegation reference table.
 const MAX_REFERENCES: u32 = 65_536;
@@ -25,35 +35,42 @@ impl Plan {
     /// Validates the constraints that the types do not enforce.
     pub(crate) fn check(&self) -> Result<(), PlanError> {
         self.check_config()?;
-        self.ring.as_ref().map_or(Ok(()), |ring| self.check_ring(ring))?;
+        if let Some(ring) = &self.ring {
+            self.check_ring(ring)?;
+        }
         self.check_slots()?;
-        self.check_acts()?;
+        self.check_actions()?;
         self.check_faults()
     }
 
     fn check_config(&self) -> Result<(), PlanError> {
         let config = &self.config;
-        within("config.stream_capacity", config.stream_capacity.into(), 1, 1 << 20)?;
-        within("config.store_budget_bytes", config.store_budget_bytes, 1 << 10, 1 << 40)?;
+        within("config.stream_capacity", config.stream_capacity.into(), 1, MAX_STREAM_CAPACITY)?;
+        within("config.store_budget_bytes", config.store_budget_bytes, MIN_BUDGET_BYTES, MAX_BUDGET_BYTES)?;
         within("config.delegation_lifetime_ms", config.delegation_lifetime_ms, 1, MAX_RUN_US)?;
         within("config.transaction_lifetime_ms", config.transaction_lifetime_ms, 1, LIFETIME_MAX_MS)?;
-        let quota = config.quota.map(|quota| quota.config()).transpose();
-        quota.map_err(|zero| PlanError::wrong("config", zero))?;
-        config.mail.map_or(Ok(()), |mail| mail.check())?;
+        if let Some(quota) = config.quota {
+            quota.config().map_err(|zero_limit| PlanError::wrong("config", zero_limit))?;
+        }
+        if let Some(mail) = config.mail {
+            mail.check()?;
+        }
         for node in &self.nodes_without_store {
             self.node_exists(*node, format_args!("config.options.nodes_without_store"))?;
         }
-        let references = config.links.references.map(|ReferencesPlan { sent, received }| [sent, received]);
-        for entries in references.into_iter().flatten() {
-            let what = format_args!("{entries} delegations, but 1 to {MAX_REFERENCES} are allowed");
-            ensure((1..=MAX_REFERENCES).contains(&entries), "config.links.references", what)?;
+        if let Some(ReferencesPlan { sent, received }) = config.links.references {
+            for entries in [sent, received] {
+                let problem = format_args!("{entries} delegations, but 1 to {MAX_REFERENCES} are allowed");
+                ensure((1..=MAX_REFERENCES).contains(&entries), "config.links.references", problem)?;
+            }
         }
-        let possible = CHUNK_DATA_MIN_BYTES..=CHUNK_DATA_MAX_BYTES - CHUNK_OVERHEAD_BYTES;
-        config.links.chunks.map_or(Ok(()), |ChunksPlan { chunk_bytes, .. }| {
-            let (least, most) = (possible.start(), possible.end());
-            let what = format_args!("{chunk_bytes} bytes per chunk, but {least} to {most} are allowed");
-            ensure(possible.contains(&(chunk_bytes as usize)), "config.links.chunks", what)
-        })
+        if let Some(ChunksPlan { chunk_bytes, .. }) = config.links.chunks {
+            let least = CHUNK_DATA_MIN_BYTES;
+            let most = CHUNK_DATA_MAX_BYTES - CHUNK_OVERHEAD_BYTES;
+            let problem = format_args!("{chunk_bytes} bytes per chunk, but {least} to {most} are allowed");
+            ensure((least..=most).contains(&(chunk_bytes as usize)), "config.links.chunks", problem)?;
+        }
+        Ok(())
     }
 
     fn check_ring(&self, ring: &RingPlan) -> Result<(), PlanError> {
@@ -62,43 +79,46 @@ impl Plan {
         within("ring.hand_off_ms", ring.hand_off_ms, 0, MAX_MAINTENANCE_MS)?;
         within("ring.hop_budget", ring.hop_budget.into(), 1, crate::protections::streams::HOP_BUDGET.into())?;
         let links = &ring.links;
-        for (name, (least, most), range) in [
+        // Each property is sampled between two bounds, which must be ordered and within the allowed range.
+        for (name, (least, most), (min_allowed, max_allowed)) in [
             ("latency_us", links.latency_us, (0, MAX_WAIT_US)),
             ("jitter_us", links.jitter_us, (0, MAX_WAIT_US)),
             ("bandwidth_bytes_per_s", links.bandwidth_bytes_per_s, (0, u64::MAX)),
             ("channels", links.channels, (1, 4)),
         ] {
-            let what = format_args!("the lowest {name}, {least}, is above the highest, {most}");
-            ensure(least <= most, "ring", what)?;
-            within(format_args!("ring.links.{name}"), least, range.0, range.1)?;
-            within(format_args!("ring.links.{name}"), most, range.0, range.1)?;
+            let problem = format_args!("the lowest {name}, {least}, is above the highest, {most}");
+            ensure(least <= most, "ring", problem)?;
+            within(format_args!("ring.links.{name}"), least, min_allowed, max_allowed)?;
+            within(format_args!("ring.links.{name}"), most, min_allowed, max_allowed)?;
         }
         let shares = [links.ordered_per_mille, links.loss_per_mille, links.duplicate_per_mille];
         ensure(shares.iter().all(|share| *share <= 1_000), "ring", SHARE_TOO_HIGH)?;
-        let exist = ring.outside.iter().all(|node| node.index() < self.nodes.len());
-        let in_order = ring.outside.is_sorted_by(|one, next| one < next);
-        let what = "a node in `outside` does not exist, is out of order, or is listed twice";
-        ensure(exist && in_order, "ring", what)
+        let all_exist = ring.outside.iter().all(|node| node.index() < self.nodes.len());
+        let is_strictly_sorted = ring.outside.is_sorted_by(|one, next| one < next);
+        let problem = "a node in `outside` does not exist, is out of order, or is listed twice";
+        ensure(all_exist && is_strictly_sorted, "ring", problem)
     }
 
     /// Checks that a node has at most one link to each peer, and a slot for each link.
     fn check_slots(&self) -> Result<(), PlanError> {
-        let several = self.links.iter().position(|link| link.a == link.b || link.number > 0);
-        let what = "streams keeps one connection with each peer, and none with itself";
-        ensure(several.is_none(), format_args!("link {}", several.unwrap_or(0)), what)?;
-        let most = self.config.slot_limits().slots;
-        let mut peers = vec![0; self.nodes.len()];
-        for (index, end) in
-            self.links.iter().zip(0_usize..).flat_map(|(link, at)| [(at, link.a), (at, link.b)])
-        {
-            peers[end.index()] += 1;
-            let what = format_args!("{end} has more links than its {most} connection slots");
-            ensure(peers[end.index()] <= most, format_args!("link {index}"), what)?;
+        // A link with a number above 0 is a further link between the same two nodes.
+        let invalid_link = self.links.iter().position(|link| link.a == link.b || link.number > 0);
+        let problem = "streams keeps one connection with each peer, and none with itself";
+        ensure(invalid_link.is_none(), format_args!("link {}", invalid_link.unwrap_or(0)), problem)?;
+        let slots = self.config.slot_limits().slots;
+        let mut links_per_node = vec![0; self.nodes.len()];
+        for (index, link) in self.links.iter().enumerate() {
+            for node in [link.a, link.b] {
+                links_per_node[node.index()] += 1;
+                let problem = format_args!("{node} has more links than its {slots} connection slots");
+                ensure(links_per_node[node.index()] <= slots, format_args!("link {index}"), problem)?;
+            }
         }
         Ok(())
     }
 
-    fn check_acts(&self) -> Result<(), PlanError> {
+    /// Checks each action, and the limit on the total number of messages.
+    fn check_actions(&self) -> Result<(), PlanError> {
         let links = self.links.iter().map(|link| (link.a, link.b)).collect();
         let mut messages = MessageTotal::default();
         for action in &self.actions {
@@ -108,10 +128,11 @@ impl Plan {
         Ok(())
     }
 
+    /// Checks the options of each fault, and that the nodes and records that it names are possible.
     fn check_faults(&self) -> Result<(), PlanError> {
         for fault in &self.faults {
             Rewrite::of(&fault.kind)
-                .map_err(|what| PlanError::wrong(format!("fault {}", fault.id.0), what))?;
+                .map_err(|problem| PlanError::wrong(format!("fault {}", fault.id.0), problem))?;
         }
         for (id, fault) in &self.own_faults {
             let place = format_args!("fault {}", id.0);
@@ -120,11 +141,11 @@ impl Plan {
                 OwnFault::Store { node, act, .. } => (*node, act.records()),
             };
             self.node_exists(node, place)?;
-            for of in records {
-                self.node_exists(of.origin, place)?;
-                self.node_exists(of.destination, place)?;
-                let what = format_args!("{node} does not hold that record, {} does", of.holder());
-                ensure(of.holder() == node, place, what)?;
+            for record in records {
+                self.node_exists(record.origin, place)?;
+                self.node_exists(record.destination, place)?;
+                let problem = format_args!("{node} does not hold that record, {} does", record.holder());
+                ensure(record.holder() == node, place, problem)?;
             }
         }
         Ok(())
@@ -139,14 +160,23 @@ mod tests {
     use crate::protections::streams::{Act, Config, LinksPlan, NamespacePlan};
     use groundhog_engine::streams::key::Class;
 
-    /// The validation error of a plan with these link features and burst settings, if any.
+    const MESSAGES_PER_STREAM: u32 = 1;
+
+    /// The validation error of a plan with these link features and burst settings, if any. A burst
+    /// uses the namespace if `envelopes` is above 0.
     fn validation_error(links: LinksPlan, class: Class, bytes: u32, envelopes: u32) -> Option<String> {
-        let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
+        let mut plan = benchmark_plans::admissions(
+            benchmark_plans::FEWEST_NODES,
+            MESSAGES_PER_STREAM,
+            Crypto::KeyedHash,
+        );
         plan.config.change(|config: &mut Config| config.links = links);
         for action in &mut plan.actions {
             action.act.change(|act: &mut Act| {
                 if let Act::Send(burst) = act {
-                    (burst.class, burst.bytes, burst.envelopes) = (class, bytes, envelopes);
+                    burst.class = class;
+                    burst.bytes = bytes;
+                    burst.envelopes = envelopes;
                 }
             });
         }
@@ -156,25 +186,32 @@ mod tests {
     #[test]
     fn bursts_and_limits_that_connections_cannot_support_are_rejected() {
         let chunks = |chunk_bytes| {
-            let (pending_messages, cost_bytes, peer_cost_bytes, tombstones) = (1, 1 << 20, 1 << 20, 1);
-            let chunks =
-                ChunksPlan { chunk_bytes, pending_messages, cost_bytes, peer_cost_bytes, tombstones };
+            let chunks = ChunksPlan {
+                chunk_bytes,
+                pending_messages: 1,
+                cost_bytes: 1 << 20,
+                peer_cost_bytes: 1 << 20,
+                tombstones: 1,
+            };
             LinksPlan { chunks: Some(chunks), ..LinksPlan::default() }
         };
         let namespace = Some(NamespacePlan { delegates_message_limit: true });
-        let declared = LinksPlan { namespace, ..LinksPlan::default() };
+        let with_namespace = LinksPlan { namespace, ..LinksPlan::default() };
         let references = Some(ReferencesPlan { sent: 0, received: 1 });
-        let (application, plain) = (Class::Application, LinksPlan::default());
-        assert_eq!(validation_error(plain, application, 64, 0), None);
-        assert_eq!(validation_error(declared, application, 64, 2), None);
+        let application = Class::Application;
+        let no_features = LinksPlan::default();
+        // Valid: a small message, two envelopes of a declared namespace, and a long message in chunks.
+        assert_eq!(validation_error(no_features, application, 64, 0), None);
+        assert_eq!(validation_error(with_namespace, application, 64, 2), None);
         assert_eq!(validation_error(chunks(1_024), application, 100_000, 0), None);
+        // Invalid: each row exceeds one limit, or uses the namespace wrongly.
         for (links, class, bytes, envelopes, expected) in [
-            (plain, application, 100_000, 0, "a frame holds at most"),
+            (no_features, application, 100_000, 0, "a frame holds at most"),
             (chunks(1_024), application, 60_000_000, 0, "a message sent in chunks holds at most"),
             (chunks(1), application, 64, 0, "1 bytes per chunk"),
-            (LinksPlan { references, ..plain }, application, 64, 0, "0 delegations"),
-            (plain, application, 64, 1, "declares none"),
-            (declared, Class::Control, 64, 1, "must be of class application"),
+            (LinksPlan { references, ..no_features }, application, 64, 0, "0 delegations"),
+            (no_features, application, 64, 1, "declares none"),
+            (with_namespace, Class::Control, 64, 1, "must be of class application"),
         ] {
             let error = validation_error(links, class, bytes, envelopes).expect("the plan is invalid");
             assert!(error.contains(expected), "{error}");
@@ -183,7 +220,11 @@ mod tests {
 
     #[test]
     fn unused_link_features_are_not_serialized() {
-        let plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
+        let plan = benchmark_plans::admissions(
+            benchmark_plans::FEWEST_NODES,
+            MESSAGES_PER_STREAM,
+            Crypto::KeyedHash,
+        );
         let text = plan.to_json();
         assert!(!text.contains("\"links\": {") && !text.contains("envelopes"), "{text}");
     }

@@ -1,10 +1,11 @@
-//! The keys of streams that have an effect only together with others.
+//! Lists the scenario keys of streams that have an effect only together with other keys, so that a run can
+//! warn about a setting that it ignores. A key that ends with `*` is a prefix.
 
 use super::draft::prelude::*;
 use crate::plan::generator::adjust::Dependency;
 use crate::plan::generator::dependencies::ADD_HUBS;
 
-const AT_HUBS: &[&str] = &[
+const KEYS_THAT_NEED_HUBS: &[&str] = &[
     "load.hub_per_mille",
     "load.relayed_per_mille",
     "load.streams",
@@ -15,7 +16,7 @@ const AT_HUBS: &[&str] = &[
     "mail.floods",
 ];
 
-const WITHOUT_RING: &[&str] = &[
+const KEYS_IGNORED_ON_RING: &[&str] = &[
     "traffic.relays",
     "links.hubs",
     "links.spokes",
@@ -29,6 +30,7 @@ const WITHOUT_RING: &[&str] = &[
     "peers.namespace_relayed_per_mille",
 ];
 
+/// Each entry's `keys` are ignored unless a key in its `any_of` is above its minimum.
 const DEPENDENCIES: &[Dependency] = &[
     Dependency { keys: &["config.quota_*"], any_of: &["config.quota_messages_per_s"] },
     Dependency {
@@ -123,12 +125,12 @@ const DEPENDENCIES: &[Dependency] = &[
 ];
 
 /// Reports the keys that this plan does not use.
-pub(crate) fn check(draft: &Draft<'_>) {
+pub(crate) fn report_unused_keys(draft: &Draft<'_>) {
     draft.check_dependencies(DEPENDENCIES);
     if draft.hubs.is_empty() {
-        draft.unused(AT_HUBS, ADD_HUBS);
+        draft.unused(KEYS_THAT_NEED_HUBS, ADD_HUBS);
     }
     if draft.ring.is_some() {
-        draft.unused(WITHOUT_RING, "set ring.successors to 0");
+        draft.unused(KEYS_IGNORED_ON_RING, "set ring.successors to 0");
     }
 }

@@ -1,5 +1,8 @@
-//! A streams plan under construction. Each part has its own random stream, so omitting one does not change
-//! the others.
+//! Generates the streams-specific parts of a plan. [`draw`] is the entry point, and a [`Draft`] is the plan
+//! under construction.
+//!
+//! Each generator samples from its own `Dice`, a random stream that is derived from the seed and a purpose
+//! string. Omitting one generator therefore does not change what the others sample.
 
 use self::prelude::*;
 use super::lost_mail::LostMail;
@@ -14,7 +17,7 @@ use std::ops::{Deref, DerefMut};
 
 /// The imports that the generators of a plan's parts share.
 pub(crate) mod prelude {
-    pub(crate) use super::{Draft, Sent, any_class};
+    pub(crate) use super::{Draft, PlannedBurst, PlannedStream, any_class};
     pub(crate) use crate::plan::generator::adjust::{LONGER_CHAOS, MORE_NODES};
     pub(crate) use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
     pub(crate) use crate::plan::{self, Death, Dice, FaultKind, Key, LinkFault, When};
@@ -27,30 +30,32 @@ pub(crate) mod prelude {
 
 /// The streams-specific parts of a plan under construction. It dereferences to the shared draft.
 pub(crate) struct Draft<'d> {
-    world: &'d mut plan::Draft,
+    /// The parts that all protections share, such as links and faults.
+    shared: &'d mut plan::Draft,
     pub config: Config,
     pub ring: Option<RingPlan>,
-    /// The streams of each hub, in the order in which they open.
-    pub streams: Vec<Vec<(NodeId, NodeId, Class)>>,
-    /// The actions generated so far.
-    pub acts: Vec<Action>,
+    /// The streams of each hub (a node that many others talk to), in the order in which they open.
+    pub hub_streams: Vec<Vec<PlannedStream>>,
+    /// The actions generated so far. [`draw`] serializes them into the shared draft at the end.
+    pub typed_actions: Vec<Action>,
 }
 
 impl Deref for Draft<'_> {
     type Target = plan::Draft;
 
     fn deref(&self) -> &Self::Target {
-        self.world
+        self.shared
     }
 }
 
 impl DerefMut for Draft<'_> {
     fn deref_mut(&mut self) -> &mut Self::Target {
-        self.world
+        self.shared
     }
 }
 
-/// The class of the steady traffic for a fault or burst that is aimed at it, and otherwise a random one.
+/// Picks the class of a fault or burst. It is random, unless `dice.aim` directs the fault or burst at a node
+/// of the steady traffic, whose class it then shares.
 pub(crate) fn any_class(dice: &mut Dice) -> Class {
     if dice.aim.is_some_and(|aim| aim.node.is_some()) {
         return steady::CLASS;
@@ -58,46 +63,56 @@ pub(crate) fn any_class(dice: &mut Dice) -> Class {
     *dice.pick(&Class::ALL).expect("there are four classes")
 }
 
+/// Identifies a stream by its nodes and class.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct PlannedStream {
+    pub origin: NodeId,
+    pub destination: NodeId,
+    pub class: Class,
+}
+
 /// A burst with its start time and sender.
 #[derive(Clone)]
-pub(crate) struct Sent {
+pub(crate) struct PlannedBurst {
     pub at_us: u64,
     pub from: NodeId,
     pub burst: Burst,
 }
 
-impl Sent {
-    /// The origin, destination and class of its stream.
-    pub fn route(&self) -> (NodeId, NodeId, Class) {
-        (self.from, self.burst.to, self.burst.class)
+impl PlannedBurst {
+    /// The stream that its messages belong to.
+    pub fn stream(&self) -> PlannedStream {
+        PlannedStream { origin: self.from, destination: self.burst.to, class: self.burst.class }
     }
 }
 
 impl Draft<'_> {
-    /// Adds an action.
-    pub fn act(&mut self, at_us: u64, node: NodeId, act: Act) {
+    /// Adds an action. Its id is a placeholder until the plan is complete.
+    pub fn add_action(&mut self, at_us: u64, node: NodeId, act: Act) {
         if let Act::Send(_) = act {
+            // Faults prefer busy nodes.
             self.busy.push(node);
         }
-        self.acts.push(Action { id: ActionId(0), at_us, node, act });
+        self.typed_actions.push(Action { id: ActionId(0), at_us, node, act });
     }
 
     /// Adds an action, moving it earlier if necessary so that it starts within the fault period.
-    pub fn act_in_chaos(&mut self, at_us: u64, node: NodeId, act: Act) {
+    pub fn add_action_in_fault_period(&mut self, at_us: u64, node: NodeId, act: Act) {
         let applied_us = at_us.min(self.chaos_us - 1);
+        // Reports the move to the user, if there is one.
         self.changed("actions.at_us", at_us, applied_us, LONGER_CHAOS);
-        self.act(applied_us, node, act);
+        self.add_action(applied_us, node, act);
     }
 
     /// Adds a rotation of a node's delegated key.
-    pub fn rotate(&mut self, at_us: u64, node: NodeId) {
-        self.act(at_us, node, Act::RotateDelegatee {});
+    pub fn add_key_rotation(&mut self, at_us: u64, node: NodeId) {
+        self.add_action(at_us, node, Act::RotateDelegatee {});
     }
 
     /// Adds an out-of-band message that opens a connection from `node` to `other`.
     pub fn add_first_contact(&mut self, at_us: u64, node: NodeId, other: NodeId) {
         let hello = Burst { route: Route::OutOfBand, ..Burst::one(other, Class::Control) };
-        self.act(at_us, node, Act::Send(hello));
+        self.add_action(at_us, node, Act::Send(hello));
     }
 
     /// A single message, routed over the ring if there is one.
@@ -106,52 +121,62 @@ impl Draft<'_> {
         Burst { route, ..Burst::one(to, class) }
     }
 
-    /// The bursts so far.
-    pub fn sent(&self) -> impl Iterator<Item = Sent> {
-        self.acts.iter().filter_map(|action| match &action.act {
-            Act::Send(burst) => Some(Sent { at_us: action.at_us, from: action.node, burst: burst.clone() }),
+    /// The bursts that have been added so far.
+    pub fn bursts(&self) -> impl Iterator<Item = PlannedBurst> {
+        self.typed_actions.iter().filter_map(|action| match &action.act {
+            Act::Send(burst) => {
+                Some(PlannedBurst { at_us: action.at_us, from: action.node, burst: burst.clone() })
+            }
             _ => None,
         })
     }
 }
 
 /// Generates a streams plan, and calls the shared generators of links and faults at the right points.
-pub(crate) fn draw(world: &mut plan::Draft) {
-    let traffic = Traffic::sample(world);
-    let lost_mail = LostMail::sample(world);
-    let ring = ring::draw(world);
+pub(crate) fn draw(shared: &mut plan::Draft) {
+    // These two come first, because they may extend the fault period.
+    let traffic = Traffic::sample(shared);
+    let lost_mail = LostMail::sample(shared);
+
+    // Topology and limits.
+    let ring = ring::sample(shared);
     match &ring {
-        None => world.draw_links(),
-        Some(ring) => world.near = ring::near(world, ring),
+        None => shared.draw_links(),
+        Some(ring) => shared.near = ring::peer_pairs(shared, ring),
     }
-    let streams = load::streams(world);
-    let config = config::draw(world);
-    world.config = config::entry(world, &config);
-    let mut draft = Draft { world, config, ring, streams, acts: Vec::new() };
+    let hub_streams = load::sample_hub_streams_and_waves(shared);
+    let config = config::sample(shared);
+    shared.config = config::to_plan_entry(shared, &config);
+    let mut draft = Draft { shared, config, ring, hub_streams, typed_actions: Vec::new() };
     let draft = &mut draft;
-    // This comes first, because bursts are aimed at its senders.
-    let senders = traffic.map(|traffic| steady::draw(draft, &traffic)).unwrap_or_default();
-    load::draw(draft);
-    ring::membership(draft);
-    overtaking::draw(draft);
-    link_features::draw(draft);
-    mail::draw(draft);
+
+    // Traffic. Steady traffic comes first, because bursts are aimed at its senders.
+    let senders = traffic.map(|traffic| steady::generate(draft, &traffic)).unwrap_or_default();
+    load::generate(draft);
+    ring::generate_membership_changes(draft);
+    overtaking::generate(draft);
+    link_features::generate_bursts(draft);
+    mail::generate(draft);
     if let Some(lost_mail) = lost_mail {
-        lost_mail.draw(draft);
+        lost_mail.generate(draft);
     }
-    adversaries::replays(draft);
-    flooders::draw(draft);
-    adversaries::second_runtimes(draft);
+
+    // Attacks and faults, which target the links and the traffic above.
+    adversaries::generate_replays(draft);
+    flooders::generate(draft);
+    adversaries::generate_second_runtimes(draft);
     draft.draw_faults();
-    fault::draw(draft);
-    store_acts::draw(draft);
-    link_features::draw_faults(draft);
-    let hostile_actions = hostile::draw(draft);
-    super::dependencies::check(draft);
+    fault::generate(draft);
+    store_acts::generate(draft);
+    link_features::generate_dropped_connections(draft);
+    let hostile_actions = hostile::generate(draft);
+    super::dependencies::report_unused_keys(draft);
+
+    // Serialize the results into the shared draft.
     let ring = draft.ring.take();
     draft.own = Entry::of(&Own { ring });
-    let written = |Action { id, at_us, node, act }| plan::Action { id, at_us, node, act: act.into() };
-    draft.actions = std::mem::take(&mut draft.acts).into_iter().map(written).collect();
+    let serialize = |Action { id, at_us, node, act }| plan::Action { id, at_us, node, act: act.into() };
+    draft.actions = std::mem::take(&mut draft.typed_actions).into_iter().map(serialize).collect();
     steady::attach_schedules(&mut draft.actions, &senders);
     draft.actions.extend(hostile_actions);
 }

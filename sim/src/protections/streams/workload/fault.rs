@@ -1,4 +1,7 @@
-//! Streams-specific faults, and the generation of handler stalls and slow processors.
+//! The faults that only streams has: stalled handlers and changes to a store. A plan stores them as JSON in
+//! [`FaultKind::Own`].
+//!
+//! This file also generates the `[handlers]` section: stalled handlers and slow processors.
 
 use super::draft::prelude::*;
 use crate::plan::{Entry, FaultDescription, Span};
@@ -32,29 +35,33 @@ impl OwnFault {
     /// The `kind` of each variant in a plan.
     pub(crate) const KINDS: [&str; 2] = ["stall-handler", "store"];
 
-    /// Describes the fault. `until` is the phrase for its end time. Of the store faults, only a lowered budget has one.
-    pub(crate) fn told(&self, until: &str) -> FaultDescription {
+    /// Describes the fault for reports. `end_phrase` is the text for its end time. Of the store faults, only
+    /// a lowered budget has one.
+    pub(crate) fn told(&self, end_phrase: &str) -> FaultDescription {
         match self {
             OwnFault::StallHandler { node, class } => {
-                let what = format!("the {class} handler of {node} is stalled");
+                let sentence_start = format!("the {class} handler of {node} is stalled");
                 FaultDescription {
                     whom: format!("{node} {class}"),
-                    ..FaultDescription::lasting("stalled-handler", *node, what)
+                    ..FaultDescription::lasting("stalled-handler", *node, sentence_start)
                 }
             }
             OwnFault::Store { node, act, stopped_us } => {
-                let (kind, what) = act.words(*node);
-                let detail = act.records().first().map_or_else(String::new, |of| format!(": {of}"));
-                let more = match stopped_us {
-                    _ if matches!(act, StoreAct::LowerBudget { .. }) => until.to_owned(),
-                    0 => ", while it runs".to_owned(),
-                    stopped_us => format!(", with {node} stopped for {}", time(*stopped_us)),
+                let (kind, sentence_start) = act.kind_and_description(*node);
+                let label_suffix =
+                    act.records().first().map_or_else(String::new, |record| format!(": {record}"));
+                let sentence_end = if matches!(act, StoreAct::LowerBudget { .. }) {
+                    end_phrase.to_owned()
+                } else if *stopped_us == 0 {
+                    ", while it runs".to_owned()
+                } else {
+                    format!(", with {node} stopped for {}", time(*stopped_us))
                 };
                 FaultDescription {
-                    detail,
-                    more,
+                    detail: label_suffix,
+                    more: sentence_end,
                     lasts: false,
-                    ..FaultDescription::lasting(kind, *node, what)
+                    ..FaultDescription::lasting(kind, *node, sentence_start)
                 }
             }
         }
@@ -81,20 +88,22 @@ section! {
     }
 }
 
-pub(crate) fn draw(draft: &mut Draft<'_>) {
+/// Generates stalled handlers and slow processors. Each fault samples from its own random stream, `dice`.
+pub(crate) fn generate(draft: &mut Draft<'_>) {
     for mut dice in draft.each_fault(&HANDLERS.stalls, "stalled-handler") {
-        let (node, span) = target(draft, &mut dice);
+        let (node, span) = pick_node_and_span(draft, &mut dice);
         let class = any_class(&mut dice);
         draft.fault_within(span, OwnFault::StallHandler { node, class }.into());
     }
     for mut dice in draft.each_fault(&HANDLERS.slow_processors, "slow-processor") {
-        let (node, span) = target(draft, &mut dice);
+        let (node, span) = pick_node_and_span(draft, &mut dice);
         let factor = draft.roll(&HANDLERS.slow_factor, &mut dice);
         draft.fault_within(span, FaultKind::SlowProcessor { node, factor });
     }
 }
 
-fn target(draft: &Draft<'_>, dice: &mut Dice) -> (NodeId, Span) {
+/// Picks a node that has traffic, and the period of its fault.
+fn pick_node_and_span(draft: &Draft<'_>, dice: &mut Dice) -> (NodeId, Span) {
     let node = draft.busy_node(dice);
     (node, draft.span_of(&HANDLERS.lasts_ms, dice))
 }

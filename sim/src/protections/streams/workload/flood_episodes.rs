@@ -1,5 +1,8 @@
-//! Generates traffic and faults at a flood's victim while the flood lasts. Faults that are placed independently in a long run
-//! almost never meet.
+//! Generates traffic and faults at a flood's victim while the flood lasts. Faults that are placed
+//! independently in a long run would almost never coincide.
+//!
+//! Each wave of a flood is divided into *episodes* of equal length. In each, honest neighbours send to the
+//! victim, one of its handlers or channels stalls, and it crashes.
 
 use super::adversaries::ADVERSARIES;
 use super::draft::prelude::*;
@@ -14,30 +17,39 @@ section! {
 }
 
 /// Honest senders in one episode.
-const SENDERS: usize = 4;
+const SENDERS_PER_EPISODE: usize = 4;
 
 /// Messages of each sender in each class. The production quota admits a burst of this size.
-const MESSAGES: u32 = 16;
+const MESSAGES_PER_BURST: u32 = 16;
 
-/// The shortest episode. Those of a shorter flood continue after it.
+/// The minimum length of an episode. If the flood is too short for its episodes, they outlast it.
 const MIN_EPISODE_US: u64 = 100_000;
 
 /// How long the victim is offline before a flood, to receive mail.
-const AWAY_US: u64 = 1_000_000;
+const OFFLINE_US: u64 = 1_000_000;
 
-/// Adds the episodes of the flood wave that starts at `start_us`. `spokes` are linked to the victim.
-pub(crate) fn draw(draft: &mut Draft<'_>, victim: NodeId, spokes: &[NodeId], start_us: u64, wave: u32) {
-    let mut dice = draft.dice("flood-episodes", u64::from(victim.0) << 32 | u64::from(wave));
+/// Adds the episodes of the flood wave that starts at `start_us`. `spokes` are the victim's honest
+/// neighbours.
+pub(crate) fn generate(draft: &mut Draft<'_>, victim: NodeId, spokes: &[NodeId], start_us: u64, wave: u32) {
+    // Each pair of victim and wave has its own random stream.
+    let dice_index = u64::from(victim.0) << 32 | u64::from(wave);
+    let mut dice = draft.dice("flood-episodes", dice_index);
     let requested: u64 = draft.roll(&EPISODES.flood_episodes, &mut dice);
     if requested == 0 || spokes.is_empty() {
         return;
     }
-    // The scenario's values give the length, so that a swarm level of the flood moves no episode.
-    let [accounts, every_us] = [&ADVERSARIES.flood_keys, &ADVERSARIES.flood_every_us]
-        .map(|key| draft.scenario.draw(key).bounds().0.unsigned_abs());
-    let length_us = (accounts.saturating_mul(every_us) / requested).max(MIN_EPISODE_US);
-    let room = (draft.chaos_us - 1 - start_us) / length_us;
-    let episodes = draft.at_most(&EPISODES.flood_episodes, requested, room, LONGER_CHAOS);
+    // The flood's length is computed from the scenario's lowest values instead of the sampled ones, so that
+    // the flood's swarm level does not move the episodes.
+    let lowest_value = |key: &Key| {
+        let (lowest, _) = draft.scenario.draw(key).bounds();
+        lowest.unsigned_abs()
+    };
+    let flood_us =
+        lowest_value(&ADVERSARIES.flood_keys).saturating_mul(lowest_value(&ADVERSARIES.flood_every_us));
+    let length_us = (flood_us / requested).max(MIN_EPISODE_US);
+    // All episodes must end within the fault period.
+    let max_episodes = (draft.chaos_us - 1 - start_us) / length_us;
+    let episodes = draft.at_most(&EPISODES.flood_episodes, requested, max_episodes, LONGER_CHAOS);
     if episodes > 0 {
         align_mail_fetch(draft, victim, spokes[0], start_us + length_us / 4);
     }
@@ -47,7 +59,7 @@ pub(crate) fn draw(draft: &mut Draft<'_>, victim: NodeId, spokes: &[NodeId], sta
         dice.shuffle(&mut spokes);
         let episode = Episode {
             victim,
-            senders: &spokes[..SENDERS.min(spokes.len())],
+            senders: &spokes[..SENDERS_PER_EPISODE.min(spokes.len())],
             span: Span { from_us, until_us: from_us + length_us },
         };
         episode.add_traffic(draft, &mut dice);
@@ -56,19 +68,22 @@ pub(crate) fn draw(draft: &mut Draft<'_>, victim: NodeId, spokes: &[NodeId], sta
     }
 }
 
-/// A node fetches its mail at fixed intervals after it boots. An earlier absence makes the victim fetch at `fetch_us`.
+/// Makes the victim fetch a mail at `fetch_us`. A node fetches at fixed intervals after it boots, so this
+/// crashes the victim, sends it a message while it is down, and restarts it one interval before `fetch_us`.
 fn align_mail_fetch(draft: &mut Draft<'_>, victim: NodeId, sender: NodeId, fetch_us: u64) {
     let Some(mail) = draft.config.mail else { return };
-    let Some(crash_us) = fetch_us.checked_sub(mail.drain_every_us + AWAY_US) else { return };
+    let Some(crash_us) = fetch_us.checked_sub(mail.drain_every_us + OFFLINE_US) else { return };
     // The absence must not cover the start of the flood.
-    if mail.drain_every_us < AWAY_US {
+    if mail.drain_every_us < OFFLINE_US {
         return;
     }
-    let crash = FaultKind::Crash { node: victim, death: Death::Process, down_us: AWAY_US, survivors: None };
+    let crash =
+        FaultKind::Crash { node: victim, death: Death::Process, down_us: OFFLINE_US, survivors: None };
     draft.fault(When::Time { us: crash_us }, None, crash);
-    draft.act(crash_us + AWAY_US / 2, sender, Act::Send(Burst::one(victim, Class::Application)));
+    draft.add_action(crash_us + OFFLINE_US / 2, sender, Act::Send(Burst::one(victim, Class::Application)));
 }
 
+/// One part of a flood's duration.
 struct Episode<'a> {
     victim: NodeId,
     senders: &'a [NodeId],
@@ -80,16 +95,18 @@ impl Episode<'_> {
         self.span.until_us - self.span.from_us
     }
 
+    /// Adds a burst from each sender in each class, spread over the episode.
     fn add_traffic(&self, draft: &mut Draft<'_>, dice: &mut Dice) {
-        let every_us = self.length_us() / u64::from(MESSAGES);
+        let every_us = self.length_us() / u64::from(MESSAGES_PER_BURST);
         for sender in self.senders {
             for class in Class::ALL {
-                let burst = Burst { count: MESSAGES, every_us, ..Burst::one(self.victim, class) };
-                draft.act(self.span.from_us + dice.below(every_us), *sender, Act::Send(burst));
+                let burst = Burst { count: MESSAGES_PER_BURST, every_us, ..Burst::one(self.victim, class) };
+                draft.add_action(self.span.from_us + dice.below(every_us), *sender, Act::Send(burst));
             }
         }
     }
 
+    /// Stalls a random class for the whole episode: either its handler, or its channel from the first sender.
     fn add_stall(&self, draft: &mut Draft<'_>, dice: &mut Dice) {
         let class = any_class(dice);
         if dice.per_mille(500) {
@@ -97,7 +114,8 @@ impl Episode<'_> {
         } else {
             let link = (self.senders[0], self.victim);
             let channel = (class.index() % usize::from(draft.channels(link))) as u8;
-            draft.link_fault(link, true, self.span, LinkFault::StallChannel { channel });
+            let one_way = true;
+            draft.link_fault(link, one_way, self.span, LinkFault::StallChannel { channel });
         }
     }
 

@@ -1,4 +1,7 @@
-//! Peers that violate the link protocol. In a plan, each is a flood with the option `hostile`.
+//! Generates, validates and describes the bursts of peers that violate the link protocol.
+//!
+//! The released [`Act`] cannot gain a variant, so a plan stores each such burst as a flood with the option
+//! `hostile`. The option names the kind of invalid input, which the world builds when it runs the action.
 
 use super::draft::prelude::*;
 use crate::plan::check::ensure;
@@ -55,6 +58,7 @@ pub(crate) enum Hostility {
     Envelopes,
 }
 
+/// The `options` of a hostile flood in a plan.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct FloodOptions {
@@ -64,11 +68,12 @@ struct FloodOptions {
 /// Large enough for three chunks of the minimum size.
 const CHUNKED_BYTES: u32 = 2_000;
 
-/// The longest of the messages whose length varies. It needs a second byte to encode.
+/// The maximum size of the messages whose length varies. It is above 127, so that some lengths need a second
+/// byte in their variable-length encoding.
 const VARIED_BYTES: u32 = 200;
 
-/// Generates the hostile bursts.
-pub(crate) fn draw(draft: &Draft<'_>) -> Vec<plan::Action> {
+/// Generates the hostile bursts, each on a busy link and starting in the first half of the fault period.
+pub(crate) fn generate(draft: &Draft<'_>) -> Vec<plan::Action> {
     let mut actions = Vec::new();
     for (key, hostile) in [
         (&HOSTILE.hostile_frames, Hostility::Frames),
@@ -85,9 +90,14 @@ pub(crate) fn draw(draft: &Draft<'_>) -> Vec<plan::Action> {
         if !hostile.applies_to(&draft.config) {
             continue;
         }
-        for mut dice in draft.occurrences(key, draft.count(key, key.path), key.path) {
+        let purpose = key.path;
+        let count = draft.count(key, purpose);
+        // Each burst samples from its own random stream.
+        for mut dice in draft.occurrences(key, count, purpose) {
             let (node, to) = draft.busy_link(&mut dice);
-            let mut flood = Flood::one(to, Class::Application, actions.len() as u32);
+            // A different party number gives each burst its own accounts.
+            let party = actions.len() as u32;
+            let mut flood = Flood::one(to, Class::Application, party);
             flood.count = draft.roll(&HOSTILE.hostile_messages, &mut dice);
             flood.every_us = draft.roll(&HOSTILE.hostile_every_us, &mut dice);
             match hostile {
@@ -99,6 +109,7 @@ pub(crate) fn draw(draft: &Draft<'_>) -> Vec<plan::Action> {
             }
             let act = Entry::from(Act::Flood(flood)).with_options(&FloodOptions { hostile });
             actions.push(plan::Action {
+                // The id is assigned when the plan is complete.
                 id: ActionId(0),
                 at_us: draft.start_us(&mut dice, draft.chaos_us / 2 + 1, 0),
                 node,
@@ -109,25 +120,27 @@ pub(crate) fn draw(draft: &Draft<'_>) -> Vec<plan::Action> {
     actions
 }
 
-/// Reads and validates the options of a plan's floods.
-pub(crate) fn read(
+/// Returns the kind of each hostile flood in a plan, and validates it. `actions` are the plan's parsed
+/// actions, which lack their options.
+pub(crate) fn read_hostilities(
     plan: &plan::Plan,
     actions: &[Action],
     config: &Config,
 ) -> Result<BTreeMap<ActionId, Hostility>, PlanError> {
     let mut hostilities = BTreeMap::new();
-    for (action, written) in actions.iter().zip(&plan.actions) {
+    for (action, serialized) in actions.iter().zip(&plan.actions) {
         let Act::Flood(flood) = &action.act else { continue };
-        if !is_hostile(&written.act) {
+        if !is_hostile(&serialized.act) {
             continue;
         }
         let place = format_args!("options of action {}", action.id.0);
-        let options = written.act.options().map_err(|error| PlanError::wrong(place, error))?;
+        let options = serialized.act.options().map_err(|error| PlanError::wrong(place, error))?;
         let Some(FloodOptions { hostile }) = options else { continue };
+        // Only these five fields apply to a hostile flood, so the others must have their defaults.
         let &Flood { to, keys, count, every_us, bytes, .. } = flood;
-        let plain = Flood { count, every_us, bytes, ..Flood::one(to, Class::Application, keys) };
+        let with_defaults = Flood { count, every_us, bytes, ..Flood::one(to, Class::Application, keys) };
         let rule = "a hostile flood must have class application and no via, first_key, sequence, stamp_ms or forgery";
-        ensure(*flood == plain, place, rule)?;
+        ensure(*flood == with_defaults, place, rule)?;
         ensure(hostile.applies_to(config), place, "hostile payloads need config.links.namespace")?;
         hostilities.insert(action.id, hostile);
     }
@@ -137,7 +150,8 @@ pub(crate) fn read(
 /// Whether an action is a flood with the option `hostile`, whatever its value.
 pub(crate) fn is_hostile(act: &Entry) -> bool {
     let options = act.options::<serde_json::Value>().ok().flatten();
-    options.is_some_and(|options| options.get("hostile").is_some()) && matches!(act.read(), Ok(Act::Flood(_)))
+    let has_option = options.is_some_and(|options| options.get("hostile").is_some());
+    has_option && matches!(act.read(), Ok(Act::Flood(_)))
 }
 
 /// Describes an action if it is hostile.
@@ -164,6 +178,7 @@ pub(crate) fn describe(node: NodeId, act: &Entry) -> Option<String> {
 }
 
 impl Hostility {
+    /// Whether the configuration allows this kind. Hostile payloads need a namespace.
     fn applies_to(self, config: &Config) -> bool {
         self != Self::Payloads || config.links.namespace.is_some()
     }

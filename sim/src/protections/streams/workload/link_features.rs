@@ -1,4 +1,8 @@
-//! Optional link features (link-local namespaces, delegation references and chunks), and reconnections.
+//! The optional features of connections: link-local namespaces, delegation references and chunks.
+//!
+//! This file defines their settings in a plan, and generates the `[peers]` section: the settings, bursts that
+//! use the features, and dropped connections. `draft.roll` samples a scenario key from `dice`, a seeded
+//! random stream, of which each burst and fault has its own.
 
 use super::acts::is_zero;
 use super::draft::prelude::*;
@@ -114,9 +118,11 @@ section! {
 }
 
 /// Samples the link features for the plan's configuration.
-pub(crate) fn plan(draft: &plan::Draft) -> LinksPlan {
+pub(crate) fn sample_settings(draft: &plan::Draft) -> LinksPlan {
     let mut dice = draft.dice("peers", 0);
-    let declares = draft.scenario.draw(&PEERS.namespace_bursts).bounds().1 > 0;
+    // The namespace exists in every seed of a scenario that may use it.
+    let (_, max_namespace_bursts) = draft.scenario.draw(&PEERS.namespace_bursts).bounds();
+    let has_namespace = max_namespace_bursts > 0;
     let delegates_message_limit = draft.chance(&PEERS.message_limit_per_mille, &mut dice);
     let sent = draft.roll(&PEERS.references_sent, &mut dice);
     let received = draft.roll(&PEERS.references_received, &mut dice);
@@ -128,7 +134,7 @@ pub(crate) fn plan(draft: &plan::Draft) -> LinksPlan {
         tombstones: draft.roll(&PEERS.tombstones, &mut dice),
     };
     LinksPlan {
-        namespace: declares.then_some(NamespacePlan { delegates_message_limit }),
+        namespace: has_namespace.then_some(NamespacePlan { delegates_message_limit }),
         references: (sent > 0).then_some(ReferencesPlan { sent, received }),
         chunks: (chunks.chunk_bytes > 0).then_some(chunks),
         mailbox_messages: draft.roll(&PEERS.mailbox_messages, &mut dice),
@@ -136,19 +142,23 @@ pub(crate) fn plan(draft: &plan::Draft) -> LinksPlan {
 }
 
 /// Generates bursts of namespace payloads, direct or relayed, and bursts of chunked messages.
-pub(crate) fn draw(draft: &mut Draft<'_>) {
+pub(crate) fn generate_bursts(draft: &mut Draft<'_>) {
+    // Bursts start in the first three quarters of the fault period.
     let latest_us = draft.chaos_us * 3 / 4;
-    for mut dice in draft.occurrences(
-        &PEERS.namespace_bursts,
-        draft.count(&PEERS.namespace_bursts, "namespace"),
-        "namespace",
-    ) {
+    add_namespace_bursts(draft, latest_us);
+    add_chunked_bursts(draft, latest_us);
+}
+
+fn add_namespace_bursts(draft: &mut Draft<'_>, latest_us: u64) {
+    let count = draft.count(&PEERS.namespace_bursts, "namespace");
+    for mut dice in draft.occurrences(&PEERS.namespace_bursts, count, "namespace") {
         let (from, to) = draft.busy_link(&mut dice);
         let relayed_per_mille = draft.roll(&PEERS.namespace_relayed_per_mille, &mut dice);
-        let neighbours = draft.neighbours(from);
-        let common: Vec<NodeId> =
-            draft.neighbours(to).into_iter().filter(|node| neighbours.contains(node)).collect();
-        let via = if dice.per_mille(relayed_per_mille) { dice.pick(&common).copied() } else { None };
+        let sender_neighbours = draft.neighbours(from);
+        let common_neighbours: Vec<NodeId> =
+            draft.neighbours(to).into_iter().filter(|node| sender_neighbours.contains(node)).collect();
+        let via =
+            if dice.per_mille(relayed_per_mille) { dice.pick(&common_neighbours).copied() } else { None };
         let burst = Burst {
             via,
             count: draft.roll(&PEERS.namespace_messages, &mut dice),
@@ -159,13 +169,13 @@ pub(crate) fn draw(draft: &mut Draft<'_>) {
             ..draft.one_message(to, Class::Application)
         };
         let at_us = draft.start_us(&mut dice, latest_us + 1, 0);
-        draft.act(at_us, from, Act::Send(burst));
+        draft.add_action(at_us, from, Act::Send(burst));
     }
-    for mut dice in draft.occurrences(
-        &PEERS.long_bursts,
-        draft.count(&PEERS.long_bursts, "long-messages"),
-        "long-messages",
-    ) {
+}
+
+fn add_chunked_bursts(draft: &mut Draft<'_>, latest_us: u64) {
+    let count = draft.count(&PEERS.long_bursts, "long-messages");
+    for mut dice in draft.occurrences(&PEERS.long_bursts, count, "long-messages") {
         let (from, to) = draft.busy_link(&mut dice);
         let burst = Burst {
             count: draft.roll(&PEERS.long_messages, &mut dice),
@@ -176,15 +186,16 @@ pub(crate) fn draw(draft: &mut Draft<'_>) {
             ..draft.one_message(to, any_class(&mut dice))
         };
         let at_us = draft.start_us(&mut dice, latest_us + 1, 0);
-        draft.act(at_us, from, Act::Send(burst));
+        draft.add_action(at_us, from, Act::Send(burst));
     }
 }
 
 /// Generates dropped connections. Call it after the links and traffic have been generated.
-pub(crate) fn draw_faults(draft: &mut Draft<'_>) {
+pub(crate) fn generate_dropped_connections(draft: &mut Draft<'_>) {
     for mut dice in draft.each_fault(&PEERS.dropped_connections, "dropped-connection") {
         let ends = draft.busy_link(&mut dice);
         let span = draft.span_of(&PEERS.dropped_ms, &mut dice);
-        draft.link_fault(ends, false, span, LinkFault::DropConnection);
+        let one_way = false;
+        draft.link_fault(ends, one_way, span, LinkFault::DropConnection);
     }
 }

@@ -1,5 +1,9 @@
 //! Generates honest traffic: bursts, key rotations, and the bursts that must arrive after all faults have
 //! ended.
+//!
+//! Most bursts run between a *hub* and one of its neighbours, its *spokes*. They start in *waves*, so that
+//! the hub commits many streams in one batch. The *fault period* is the start of the run, up to
+//! `draft.chaos_us`. `draft.roll` samples a scenario key from `dice`, a seeded random stream.
 
 use super::draft::prelude::*;
 use super::ring::RING;
@@ -45,95 +49,147 @@ section! {
     }
 }
 
+/// The maximum number of messages in a burst after the fault period.
+const FINAL_BURST_MAX_MESSAGES: u32 = 4;
+
+/// The maximum interval between the messages of such a burst.
+const FINAL_BURST_MAX_INTERVAL_US: u64 = 1_000;
+
+/// The minimum time between two key rotations of one node.
+const MIN_ROTATION_INTERVAL_US: u64 = 1_000;
+
 /// Returns the streams of each hub in the order in which they open, and sets the times of its waves. Each
 /// wave falls into its own equal part of the fault period, so that every incarnation has work.
-pub(crate) fn streams(draft: &mut plan::Draft) -> Vec<Vec<(NodeId, NodeId, Class)>> {
-    let (scenario, chaos_us) = (&draft.scenario, draft.chaos_us);
-    let mut requested = Vec::new();
-    let hubs = draft.hubs.iter_mut().map(|hub| {
-        let waves: u64 = scenario.roll(&LOAD.waves, &mut hub.dice);
-        let both_ways = hub.spokes.iter().flat_map(|spoke| [(hub.node, *spoke), (*spoke, hub.node)]);
-        let of_classes = |(from, to)| Class::ALL.map(|class| (from, to, class));
-        let mut streams: Vec<_> = both_ways.flat_map(of_classes).collect();
+pub(crate) fn sample_hub_streams_and_waves(draft: &mut plan::Draft) -> Vec<Vec<PlannedStream>> {
+    let chaos_us = draft.chaos_us;
+    let mut requested_counts = Vec::new();
+    let mut hub_streams = Vec::with_capacity(draft.hubs.len());
+    for hub in &mut draft.hubs {
+        let waves: u64 = draft.scenario.roll(&LOAD.waves, &mut hub.dice);
+
+        // Pick among all streams between the hub and its spokes, in both directions and all classes.
+        let directions = hub.spokes.iter().flat_map(|spoke| [(hub.node, *spoke), (*spoke, hub.node)]);
+        let in_each_class =
+            |(origin, destination)| Class::ALL.map(|class| PlannedStream { origin, destination, class });
+        let mut streams: Vec<_> = directions.flat_map(in_each_class).collect();
         hub.dice.shuffle(&mut streams);
-        let count = scenario.roll(&LOAD.streams, &mut hub.dice);
-        requested.push(count);
+        let count: usize = draft.scenario.roll(&LOAD.streams, &mut hub.dice);
+        requested_counts.push(count);
         streams.truncate(count);
+        hub_streams.push(streams);
+
+        // Each wave starts in the first three quarters of its part.
         let part_us = (chaos_us / waves).max(1);
-        let wave = |wave: u64| (wave * part_us + hub.dice.below(part_us * 3 / 4 + 1)).min(chaos_us - 1);
-        hub.waves_us = (0..waves).map(wave).collect();
-        streams
-    });
-    let hubs: Vec<_> = hubs.collect();
-    for (count, streams) in requested.into_iter().zip(&hubs) {
+        let wave_start_us = |wave: u64| {
+            let offset_us = hub.dice.below(part_us * 3 / 4 + 1);
+            (wave * part_us + offset_us).min(chaos_us - 1)
+        };
+        hub.waves_us = (0..waves).map(wave_start_us).collect();
+    }
+    // Report each hub that has fewer streams than requested.
+    for (count, streams) in requested_counts.into_iter().zip(&hub_streams) {
         draft.adjusted(&LOAD.streams, count, streams.len(), "raise links.spokes");
     }
-    hubs
+    hub_streams
 }
 
-pub(crate) fn draw(draft: &mut Draft<'_>) {
-    let bursts = draft.occurrences(&LOAD.bursts, draft.count(&LOAD.bursts, "bursts"), "burst");
-    for (mut dice, index) in bursts.into_iter().zip(0..) {
-        let (from, path, wave_us) = pick_path(draft, &mut dice, index);
-        let spread: u64 = draft.roll(&LOAD.wave_spread_us, &mut dice);
+/// Generates all traffic of the `[load]` section.
+pub(crate) fn generate(draft: &mut Draft<'_>) {
+    let count = draft.count(&LOAD.bursts, "bursts");
+    let dice_per_burst = draft.occurrences(&LOAD.bursts, count, "burst");
+    for (mut dice, burst_index) in dice_per_burst.into_iter().zip(0..) {
+        let BurstPath { sender, template, wave_us } = pick_path(draft, &mut dice, burst_index);
+        let spread_us: u64 = draft.roll(&LOAD.wave_spread_us, &mut dice);
+        // With steady traffic, `dice.aim` holds the burst's start time, which overrides its wave.
         let at_us = match wave_us {
-            Some(wave) if dice.aim.is_none() => wave.saturating_add(dice.below(spread + 1)),
+            Some(wave_us) if dice.aim.is_none() => wave_us.saturating_add(dice.below(spread_us + 1)),
             _ => draft.start_us(&mut dice, draft.chaos_us, 0),
         };
-        let burst = burst(draft, &mut dice, path);
-        draft.act_in_chaos(at_us, from, Act::Send(burst));
+        let burst = sample_burst(draft, &mut dice, template);
+        draft.add_action_in_fault_period(at_us, sender, Act::Send(burst));
     }
     // Both the sender and the relay sign a message.
-    let signers = draft.sent().flat_map(|sent| [Some(sent.from), sent.burst.via]).flatten().collect();
-    rotations(draft, &signers);
-    after_quiesce(draft);
+    let signers =
+        draft.bursts().flat_map(|planned| [Some(planned.from), planned.burst.via]).flatten().collect();
+    add_key_rotations(draft, &signers);
+    add_final_bursts(draft);
 }
 
-/// Picks the path of a burst. Returns its sender, a burst with only the destination, relay and class set, and
-/// the time of its wave, or `None` if it may start at any time.
-fn pick_path(draft: &Draft<'_>, dice: &mut Dice, index: u64) -> (NodeId, Burst, Option<u64>) {
-    if let Some((sender, steady)) = dice.aim.and_then(|aim| aim.node).zip(draft.steady.as_ref()) {
+/// Where a burst travels.
+struct BurstPath {
+    sender: NodeId,
+    /// A burst with only its destination, relay and class set.
+    template: Burst,
+    /// The start of its wave, or `None` if it may start at any time.
+    wave_us: Option<u64>,
+}
+
+/// Picks the path of a burst: that of the steady traffic, a stream of a hub, or any link.
+fn pick_path(draft: &Draft<'_>, dice: &mut Dice, burst_index: u64) -> BurstPath {
+    if let Some(sender) = dice.aim.and_then(|aim| aim.node)
+        && let Some(steady) = &draft.steady
+    {
         let path_keys = ["load.hub_per_mille", "load.relayed_per_mille", "load.streams", "load.wave*"];
         draft.unused(&path_keys, "bursts take the way of the steady traffic; set load.target to any");
         let via = steady.relays.get(&sender).copied();
-        return (sender, Burst { via, ..Burst::one(steady.receiver, super::steady::CLASS) }, None);
+        let template = Burst { via, ..Burst::one(steady.receiver, super::steady::CLASS) };
+        return BurstPath { sender, template, wave_us: None };
     }
     let hub_per_mille = draft.roll(&LOAD.hub_per_mille, dice);
     let relayed_per_mille = draft.roll(&LOAD.relayed_per_mille, dice);
     if !draft.hubs.is_empty() && dice.per_mille(hub_per_mille) {
-        let index = (index % draft.hubs.len() as u64) as usize;
-        let hub = &draft.hubs[index];
-        let streams = &draft.streams[index];
-        // Half of a hub's streams are open at first, all in its last wave.
-        let waves = hub.waves_us.len().max(1);
-        let wave = dice.below(waves as u64) as usize;
-        let open = (streams.len() * (waves + wave + 1)).div_ceil(2 * waves).min(streams.len());
-        if let Some((from, to, class)) = dice.pick(&streams[..open]).copied() {
-            let path = Burst::one(to, class);
-            let wave_us = hub.waves_us.get(wave).copied();
-            // A relayed stream starts at another spoke of the hub.
-            let origin = hub.spokes.iter().find(|spoke| **spoke != to && **spoke != from);
-            if let Some(origin) = origin.filter(|_| from == hub.node && dice.per_mille(relayed_per_mille)) {
-                return (*origin, Burst { via: Some(hub.node), ..path }, wave_us);
-            }
-            return (from, path, wave_us);
+        // The hubs take turns.
+        let hub_index = (burst_index % draft.hubs.len() as u64) as usize;
+        if let Some(path) = pick_hub_path(draft, dice, hub_index, relayed_per_mille) {
+            return path;
         }
     }
-    let (from, to) = match dice.pick(&draft.links) {
+    let (sender, to) = match dice.pick(&draft.links) {
         Some(link) if dice.per_mille(500) => (link.a, link.b),
         Some(link) => (link.b, link.a),
         None => draft.pair(dice),
     };
-    (from, Burst::one(to, any_class(dice)), None)
+    BurstPath { sender, template: Burst::one(to, any_class(dice)), wave_us: None }
 }
 
-/// Samples the remaining fields of a burst whose path is chosen.
-fn burst(draft: &Draft<'_>, dice: &mut Dice, path: Burst) -> Burst {
-    let every = |key: &Key, dice: &mut Dice| draft.intensity(key).every(draft.roll(key, dice));
-    let route = match path.class {
-        _ if draft.ring.is_none() => Route::Links,
-        Class::Control | Class::Storage if draft.chance(&RING.searches_per_mille, dice) => Route::Search,
-        _ => Route::Ring,
+/// Picks a wave of a hub, and one of the streams that are open by then. Returns `None` if it has no stream.
+fn pick_hub_path(
+    draft: &Draft<'_>,
+    dice: &mut Dice,
+    hub_index: usize,
+    relayed_per_mille: u64,
+) -> Option<BurstPath> {
+    let hub = &draft.hubs[hub_index];
+    let streams = &draft.hub_streams[hub_index];
+    let waves = hub.waves_us.len().max(1);
+    let wave = dice.below(waves as u64) as usize;
+    // The share of open streams grows linearly, from just over half in the first wave to all in the last.
+    let open_streams = (streams.len() * (waves + wave + 1)).div_ceil(2 * waves).min(streams.len());
+    let PlannedStream { origin, destination, class } = *dice.pick(&streams[..open_streams])?;
+    let template = Burst::one(destination, class);
+    let wave_us = hub.waves_us.get(wave).copied();
+    // A burst from the hub may instead start at another spoke, with the hub as its relay.
+    let other_spoke = hub.spokes.iter().find(|spoke| **spoke != destination && **spoke != origin);
+    if let Some(&sender) = other_spoke
+        && origin == hub.node
+        && dice.per_mille(relayed_per_mille)
+    {
+        return Some(BurstPath { sender, template: Burst { via: Some(hub.node), ..template }, wave_us });
+    }
+    Some(BurstPath { sender: origin, template, wave_us })
+}
+
+/// Samples the remaining fields of a burst whose path is chosen. `draft.intensity` scales its copies and
+/// cancellations by the seed's swarm level.
+fn sample_burst(draft: &Draft<'_>, dice: &mut Dice, template: Burst) -> Burst {
+    let sample_every_nth = |key: &Key, dice: &mut Dice| draft.intensity(key).every(draft.roll(key, dice));
+    let may_be_lookup = matches!(template.class, Class::Control | Class::Storage);
+    let route = if draft.ring.is_none() {
+        Route::Links
+    } else if may_be_lookup && draft.chance(&RING.searches_per_mille, dice) {
+        Route::Search
+    } else {
+        Route::Ring
     };
     Burst {
         route,
@@ -142,14 +198,16 @@ fn burst(draft: &Draft<'_>, dice: &mut Dice, path: Burst) -> Burst {
         bytes: draft.roll(&LOAD.bytes, dice),
         copies: draft.intensity(&LOAD.copies).copies(draft.roll(&LOAD.copies, dice)),
         copy_every_us: draft.roll(&LOAD.copy_every_us, dice),
-        cancel_reserve_every: every(&LOAD.cancel_reserve_every, dice),
-        cancel_admit_every: every(&LOAD.cancel_admit_every, dice),
+        cancel_reserve_every: sample_every_nth(&LOAD.cancel_reserve_every, dice),
+        cancel_admit_every: sample_every_nth(&LOAD.cancel_admit_every, dice),
         cancel_after_us: draft.roll(&LOAD.cancel_after_us, dice),
-        ..path
+        ..template
     }
 }
 
-fn rotations(draft: &mut Draft<'_>, signers: &BTreeSet<NodeId>) {
+/// Rotates each signer's delegated key during the fault period, every `load.rotate_every_ms` plus or minus a
+/// quarter.
+fn add_key_rotations(draft: &mut Draft<'_>, signers: &BTreeSet<NodeId>) {
     for node in signers {
         let mut dice = draft.dice("rotation", u64::from(node.0));
         let every_us = draft.roll::<u64>(&LOAD.rotate_every_ms, &mut dice) * 1_000;
@@ -157,38 +215,44 @@ fn rotations(draft: &mut Draft<'_>, signers: &BTreeSet<NodeId>) {
             continue;
         }
         let mut at_us = dice.between(every_us / 2, every_us);
+        // Report an interval that is too long for any rotation to happen.
         if every_us / 2 >= draft.chaos_us {
             draft.unused(&[LOAD.rotate_every_ms.path], LONGER_CHAOS);
         }
         while at_us < draft.chaos_us {
-            draft.rotate(at_us, *node);
-            at_us += dice.between(every_us * 3 / 4, every_us * 5 / 4).max(1_000);
+            draft.add_key_rotation(at_us, *node);
+            at_us += dice.between(every_us * 3 / 4, every_us * 5 / 4).max(MIN_ROTATION_INTERVAL_US);
         }
     }
 }
 
 /// Generates the bursts that follow the end of all faults. If a delegation may have expired by then, each
 /// signer first rotates its key.
-fn after_quiesce(draft: &mut Draft<'_>) {
+fn add_final_bursts(draft: &mut Draft<'_>) {
+    // Keys rotate a quarter of the way into the fault-free period, and bursts start after a third of it.
     let settle_us = draft.end_us - draft.chaos_us;
     let mut signers = BTreeSet::new();
-    let bursts = draft.each(draft.count(&LOAD.after_quiesce_bursts, "after-quiesce"), "after-quiesce");
-    for (mut dice, index) in bursts.into_iter().zip(0..) {
-        let (from, path, _) = pick_path(draft, &mut dice, index);
-        let full = burst(draft, &mut dice, path);
+    let count = draft.count(&LOAD.after_quiesce_bursts, "after-quiesce");
+    for (mut dice, burst_index) in draft.each(count, "after-quiesce").into_iter().zip(0..) {
+        let BurstPath { sender, template, .. } = pick_path(draft, &mut dice, burst_index);
+        let sampled = sample_burst(draft, &mut dice, template);
         let burst = Burst {
-            count: full.count.min(4),
-            every_us: full.every_us.min(1_000),
+            count: sampled.count.min(FINAL_BURST_MAX_MESSAGES),
+            every_us: sampled.every_us.min(FINAL_BURST_MAX_INTERVAL_US),
             copies: 1,
             cancel_reserve_every: 0,
             cancel_admit_every: 0,
-            ..full
+            ..sampled
         };
         let at_us = draft.chaos_us + settle_us / 3 + dice.below(settle_us / 20 + 1);
-        signers.extend([Some(from), burst.via].into_iter().flatten());
-        draft.act(at_us, from, Act::Send(burst));
+        signers.insert(sender);
+        signers.extend(burst.via);
+        draft.add_action(at_us, sender, Act::Send(burst));
     }
-    if draft.config.delegation_lifetime_ms * 1_000 <= draft.end_us * 2 {
-        signers.into_iter().for_each(|node| draft.rotate(draft.chaos_us + settle_us / 4, node));
+    let delegations_may_expire = draft.config.delegation_lifetime_ms * 1_000 <= draft.end_us * 2;
+    if delegations_may_expire {
+        for node in signers {
+            draft.add_key_rotation(draft.chaos_us + settle_us / 4, node);
+        }
     }
 }

@@ -1,5 +1,8 @@
-//! Mail that is lost at a steady rate. Each mail is admitted into the first hub's custody, never taken, and then lost by
-//! every carrier, so that it occupies its entry until it is spent.
+//! Generates mail that is lost at a steady rate, to test how long custody lasts.
+//!
+//! The receiver is the first hub (a node with many neighbours), whose application takes no mail meanwhile.
+//! For each mail it crashes, is sent a message while it is down, and fetches that mail into custody. Every
+//! carrier then loses the mail, so its custody entry stays occupied until the mail is spent.
 
 use super::draft::prelude::*;
 use super::mail::MAIL;
@@ -16,6 +19,7 @@ section! {
     }
 }
 
+/// The rate is written as a decimal, and stored in millionths.
 pub(crate) static NOTATIONS: Notations = &[(&LOST_MAIL.lost_per_day, Notation::Decimal)];
 
 const DAY_US: u64 = 86_400_000_000;
@@ -25,13 +29,15 @@ const AWAY_US: u64 = 10_000_000;
 
 /// The mail loss of one seed.
 pub(crate) struct LostMail {
+    /// The time between two mails.
     interval_us: u64,
+    /// The end of the period in which mail is lost.
     until_us: u64,
 }
 
 /// The time between two mails, or `None` at a rate of zero.
-fn interval_us(rate: i64) -> Option<u64> {
-    (DAY_US * Notation::ONE.unsigned_abs()).checked_div(rate.unsigned_abs())
+fn interval_us(millionths_per_day: i64) -> Option<u64> {
+    (DAY_US * Notation::ONE.unsigned_abs()).checked_div(millionths_per_day.unsigned_abs())
 }
 
 impl LostMail {
@@ -40,48 +46,54 @@ impl LostMail {
         let mut dice = draft.dice("lost-mail", 0);
         let interval_us = interval_us(draft.roll(&LOST_MAIL.lost_per_day, &mut dice))?;
         let until_us = draft.roll::<u64>(&LOST_MAIL.lost_for_days, &mut dice) * DAY_US;
+        // Leave time for the last absence, and for the application to resume afterwards.
         draft.extend_chaos(until_us + 3 * AWAY_US);
         Some(Self { interval_us, until_us })
     }
 
-    pub fn draw(&self, draft: &mut Draft<'_>) {
+    /// Adds the actions and crashes of every lost mail.
+    pub fn generate(&self, draft: &mut Draft<'_>) {
         let Some(mail) = draft.config.mail else { return };
         let hub = draft.hubs.first().map_or(NodeId(0), |hub| hub.node);
         let (origins, route) = match draft.ring {
             Some(_) => ((1..draft.scenario.nodes as u16).map(NodeId).collect(), Route::Ring),
             None => (draft.neighbours(hub), Route::Links),
         };
-        draft.act(0, hub, Act::Mail(MailAct::Taking { after_us: None }));
-        for (index, origin) in (0..self.until_us.div_ceil(self.interval_us)).zip(origins.iter().cycle()) {
+        let stop_taking = MailAct::Taking { after_us: None };
+        draft.add_action(0, hub, Act::Mail(stop_taking));
+        let mail_count = self.until_us.div_ceil(self.interval_us);
+        for (index, origin) in (0..mail_count).zip(origins.iter().cycle()) {
             let at_us = AWAY_US + index * self.interval_us;
-            // The crash also makes the application forget the previous mail.
-            draft.act(at_us, hub, Act::Mail(MailAct::Lose {}));
+            // The carriers lose the previous mail, and the crash makes the application forget it.
+            draft.add_action(at_us, hub, Act::Mail(MailAct::Lose {}));
             let crash =
                 FaultKind::Crash { node: hub, death: Death::Process, down_us: AWAY_US, survivors: None };
             draft.fault(When::Time { us: at_us }, None, crash);
-            draft.act(
-                at_us + AWAY_US / 2,
-                *origin,
-                Act::Send(Burst { route, ..Burst::one(hub, Class::Application) }),
-            );
+            let message = Burst { route, ..Burst::one(hub, Class::Application) };
+            draft.add_action(at_us + AWAY_US / 2, *origin, Act::Send(message));
         }
-        let resume = MailAct::Taking { after_us: Some(mail.take_after_us) };
-        draft.act(self.until_us + 2 * AWAY_US, hub, Act::Mail(resume));
+        let resume_taking = MailAct::Taking { after_us: Some(mail.take_after_us) };
+        draft.add_action(self.until_us + 2 * AWAY_US, hub, Act::Mail(resume_taking));
     }
 }
 
-/// Rejects settings with which the lost mail would never reach custody.
+/// Rejects settings with which the lost mail would never reach custody. Returns the key at fault and
+/// the reason.
 pub(crate) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
-    let interval_us = interval_us(scenario.draw(&LOST_MAIL.lost_per_day).bounds().1)?;
+    let (_, highest_rate) = scenario.draw(&LOST_MAIL.lost_per_day).bounds();
+    let interval_us = interval_us(highest_rate)?;
+    // The hub must fetch the mail between its return and its next crash, with a margin of one absence.
     let max_drain_ms = (interval_us - 2 * AWAY_US) / 1_000;
-    let what = if scenario.draw(&MAIL.lifetime_ms).bounds().0 == 0 {
+    let (shortest_lifetime_ms, _) = scenario.draw(&MAIL.lifetime_ms).bounds();
+    let (_, longest_drain_ms) = scenario.draw(&MAIL.drain_every_ms).bounds();
+    let reason = if shortest_lifetime_ms == 0 {
         "needs carriers that hold mail: set mail.lifetime_ms, which is 604800000 in production".to_owned()
-    } else if scenario.draw(&MAIL.drain_every_ms).bounds().1.unsigned_abs() > max_drain_ms {
+    } else if longest_drain_ms.unsigned_abs() > max_drain_ms {
         format!(
             "each mail must be fetched before the next one: set mail.drain_every_ms to at most {max_drain_ms}"
         )
     } else {
         return None;
     };
-    Some((LOST_MAIL.lost_per_day.path, what))
+    Some((LOST_MAIL.lost_per_day.path, reason))
 }

@@ -1,4 +1,8 @@
-//! Generates held mail: absent receivers, custody stalls, floods and faults of carriers.
+//! The mail settings and mail actions of a plan, and the generator of the `[mail]` section.
+//!
+//! The generator adds *episodes*. Each is a timeline of traffic and faults at one *hub*, a node with many
+//! neighbours: an absence, a custody stall, a store reset or a flood. A *drain pass* is one of a node's
+//! periodic fetches of its mail. The *fault period* is the start of the run, up to `draft.chaos_us`.
 
 use super::acts::ActionContext;
 use super::draft::prelude::*;
@@ -12,7 +16,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MailPlan {
-    /// How long a carrier keeps it, in milliseconds of the carrier's wall clock.
+    /// How long a carrier keeps mail, in milliseconds of the carrier's wall clock.
     pub lifetime_ms: u64,
     /// The maximum total size of the mail at one carrier, in bytes.
     pub carrier_bytes: u64,
@@ -28,10 +32,10 @@ impl MailPlan {
     pub(crate) fn check(&self) -> Result<(), PlanError> {
         let place = "config.mail";
         let lifetime_ms = self.lifetime_ms;
-        let what = format_args!(
+        let problem = format_args!(
             "carriers keep mail for {lifetime_ms} ms, but 1 to {RELAY_INBOX_MAX_MS} are allowed"
         );
-        ensure((1..=RELAY_INBOX_MAX_MS).contains(&lifetime_ms), place, what)?;
+        ensure((1..=RELAY_INBOX_MAX_MS).contains(&lifetime_ms), place, problem)?;
         ensure(self.drain_every_us > 0, place, "`drain_every_us` must be at least 1")
     }
 }
@@ -68,14 +72,15 @@ pub enum MailAct {
 const MAX_FLOOD_MAILS: u32 = 10_000;
 
 impl MailAct {
-    pub(crate) fn check(&self, at: &ActionContext<'_>) -> Result<(), PlanError> {
-        at.ensure(at.plan.config.mail.is_some(), "mail actions require config.mail")?;
+    pub(crate) fn check(&self, context: &ActionContext<'_>) -> Result<(), PlanError> {
+        context.ensure(context.plan.config.mail.is_some(), "mail actions require config.mail")?;
         let &Self::Flood { mails, .. } = self else { return Ok(()) };
-        let what = format_args!("a flood of {mails} mails, but 1 to {MAX_FLOOD_MAILS} are allowed");
-        at.ensure((1..=MAX_FLOOD_MAILS).contains(&mails), what)
+        let problem = format_args!("a flood of {mails} mails, but 1 to {MAX_FLOOD_MAILS} are allowed");
+        context.ensure((1..=MAX_FLOOD_MAILS).contains(&mails), problem)
     }
 
-    pub(crate) fn words(&self, node: NodeId) -> String {
+    /// Describes the action in a sentence.
+    pub(crate) fn describe(&self, node: NodeId) -> String {
         match *self {
             Self::Lose {} => format!("every carrier loses its mail for {node}"),
             Self::LoseOne {} => format!("the first carrier of mail for {node} loses it"),
@@ -154,8 +159,29 @@ const OPEN_US: u64 = 30_000;
 /// The number of deliveries that fill custody.
 const CUSTODY_ENTRIES: u32 = 64;
 
+/// Makes the hub's application stop taking mail.
+const STOP_TAKING: MailAct = MailAct::Taking { after_us: None };
+
+/// The gap between two steps of an episode that must happen in order.
+const STEP_GAP_US: u64 = 1_000;
+
+/// The time allowed for one drain pass.
+const DRAIN_PASS_US: u64 = 20_000;
+
+/// The delay from the start of a drain pass until the carriers become unreachable.
+const UNREACHABLE_AFTER_US: u64 = 5_000;
+
+/// The interval between the later messages that overtake a redelivery.
+const OVERTAKING_INTERVAL_US: u64 = 200;
+
+/// The interval between the messages that follow a reset, and the longest one between the mails of a flood.
+const MESSAGE_INTERVAL_US: u64 = 1_000;
+
+/// The bound on the random delay before an episode that fills custody.
+const START_JITTER_US: u64 = 1_000_000;
+
 /// Samples the mail settings. Returns `None` if the scenario holds no mail.
-pub(crate) fn plan(draft: &plan::Draft) -> Option<MailPlan> {
+pub(crate) fn sample_settings(draft: &plan::Draft) -> Option<MailPlan> {
     let mut dice = draft.dice("mail", 0);
     let lifetime_ms = draft.roll(&MAIL.lifetime_ms, &mut dice);
     (lifetime_ms > 0).then(|| MailPlan {
@@ -166,31 +192,47 @@ pub(crate) fn plan(draft: &plan::Draft) -> Option<MailPlan> {
     })
 }
 
-pub(crate) fn draw(draft: &mut Draft<'_>) {
-    let Some(mail) = draft.config.mail else { return };
-    let hubs: Vec<(NodeId, Vec<NodeId>)> =
-        draft.hubs.iter().map(|hub| (hub.node, draft.neighbours(hub.node))).collect();
-    if hubs.is_empty() {
-        return;
-    }
-    let mut add_episodes = |key, purpose, act: fn(MailEpisode<'_, '_>, u64)| {
-        let count = draft.faults_of(key, purpose);
-        let purpose = purpose.trim_end_matches('s');
-        for index in 0..count {
-            // All floods target one hub, so that together they fill its inbox share.
-            let hub = if purpose == "flood" { 0 } else { index as usize % hubs.len() };
-            let (hub, neighbours) = &hubs[hub];
-            let dice = draft.dice(purpose, index);
-            act(MailEpisode { draft, dice, index, hub: *hub, neighbours, mail }, count);
-        }
-    };
-    add_episodes(&MAIL.absences, "absences", |episode, count| episode.absence(count));
-    add_episodes(&MAIL.stalls, "stalls", |episode, _| episode.full_custody(false));
-    add_episodes(&MAIL.resets, "resets", |episode, _| episode.full_custody(true));
-    add_episodes(&MAIL.floods, "floods", |episode, count| episode.flood(count));
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum EpisodeKind {
+    Absence,
+    CustodyStall,
+    StoreReset,
+    Flood,
 }
 
-/// Samples whether a fault occurs, given the key for its probability.
+/// Generates the episodes of every kind. The hubs take turns.
+pub(crate) fn generate(draft: &mut Draft<'_>) {
+    let Some(mail) = draft.config.mail else { return };
+    let hubs_with_neighbours: Vec<(NodeId, Vec<NodeId>)> =
+        draft.hubs.iter().map(|hub| (hub.node, draft.neighbours(hub.node))).collect();
+    if hubs_with_neighbours.is_empty() {
+        return;
+    }
+    // The two purposes name the random streams of the count and of each episode.
+    for (kind, count_key, count_purpose, episode_purpose) in [
+        (EpisodeKind::Absence, &MAIL.absences, "absences", "absence"),
+        (EpisodeKind::CustodyStall, &MAIL.stalls, "stalls", "stall"),
+        (EpisodeKind::StoreReset, &MAIL.resets, "resets", "reset"),
+        (EpisodeKind::Flood, &MAIL.floods, "floods", "flood"),
+    ] {
+        let count = draft.faults_of(count_key, count_purpose);
+        for index in 0..count {
+            // All floods target one hub, so that together they fill its inbox share.
+            let hub_index =
+                if kind == EpisodeKind::Flood { 0 } else { index as usize % hubs_with_neighbours.len() };
+            let (hub, neighbours) = &hubs_with_neighbours[hub_index];
+            let dice = draft.dice(episode_purpose, index);
+            let episode = MailEpisode { draft: &mut *draft, dice, index, hub: *hub, neighbours, mail };
+            match kind {
+                EpisodeKind::Absence => episode.add_absence(count),
+                EpisodeKind::CustodyStall | EpisodeKind::StoreReset => episode.add_full_custody(kind),
+                EpisodeKind::Flood => episode.add_flood(count),
+            }
+        }
+    }
+}
+
+/// Samples whether a fault occurs. `key` holds its probability, which is scaled by the seed's swarm level.
 fn fault_occurs(draft: &Draft<'_>, dice: &mut Dice, key: &Key) -> bool {
     let per_mille = draft.intensity(key).share(draft.roll(key, dice));
     dice.per_mille(per_mille)
@@ -199,7 +241,9 @@ fn fault_occurs(draft: &Draft<'_>, dice: &mut Dice, key: &Key) -> bool {
 /// Generates one episode of mail traffic and faults at one hub.
 struct MailEpisode<'a, 'd> {
     draft: &'a mut Draft<'d>,
+    /// The episode's own random stream.
     dice: Dice,
+    /// Its index among the episodes of its kind.
     index: u64,
     hub: NodeId,
     neighbours: &'a [NodeId],
@@ -209,141 +253,156 @@ struct MailEpisode<'a, 'd> {
 impl MailEpisode<'_, '_> {
     /// The hub is offline while mail arrives, then restarts and drains its inbox. Random faults are added on
     /// the way.
-    fn absence(mut self, absences: u64) {
-        let (draft, dice) = (&self.draft, &mut self.dice);
+    fn add_absence(mut self, total_absences: u64) {
+        let draft = &self.draft;
+        let dice = &mut self.dice;
         let away_us = draft.roll::<u64>(&MAIL.away_ms, dice) * 1_000;
-        let origins: u32 = draft.roll(&MAIL.origins, dice);
+        let origin_count: u32 = draft.roll(&MAIL.origins, dice);
         let requested_mails: u32 = draft.roll(&MAIL.mails, dice);
-        let mails = requested_mails.min(CUSTODY_ENTRIES / origins.max(1)).max(1);
-        draft.adjusted(
-            &MAIL.mails,
-            requested_mails,
-            mails,
-            "an absence must fit into custody; lower mail.origins",
-        );
-        let overtaking = draft.roll(&MAIL.overtaking, dice);
-        let chances = [
-            &MAIL.dies_per_mille,
-            &MAIL.carrier_lost_per_mille,
-            &MAIL.unreachable_per_mille,
-            &MAIL.refusing_per_mille,
-            &MAIL.lost_per_mille,
-        ];
-        let [crashes, carrier_lost, unreachable, refusing, lost] =
-            chances.map(|key| fault_occurs(draft, dice, key));
-        // Each absence of a hub gets its own part of the fault period.
+        let mails_per_origin = requested_mails.min(CUSTODY_ENTRIES / origin_count.max(1)).max(1);
+        let remedy = "an absence must fit into custody; lower mail.origins";
+        draft.adjusted(&MAIL.mails, requested_mails, mails_per_origin, remedy);
+        let overtaking_messages = draft.roll(&MAIL.overtaking, dice);
+        let crashes_again = fault_occurs(draft, dice, &MAIL.dies_per_mille);
+        let one_carrier_loses_mail = fault_occurs(draft, dice, &MAIL.carrier_lost_per_mille);
+        let carriers_are_unreachable = fault_occurs(draft, dice, &MAIL.unreachable_per_mille);
+        let application_refuses = fault_occurs(draft, dice, &MAIL.refusing_per_mille);
+        let all_carriers_lose_mail = fault_occurs(draft, dice, &MAIL.lost_per_mille);
+
+        // Each absence of a hub gets its own part of the fault period, and starts in the first eighth of it.
         let hubs = draft.hubs.len() as u64;
-        let part_us = draft.chaos_us / (absences / hubs).max(1).saturating_add(1);
-        let mut at_us = self.index / hubs * part_us + dice.below(part_us / 8 + 1) + OPEN_US;
+        let absences_per_hub = (total_absences / hubs).max(1);
+        let part_us = draft.chaos_us / absences_per_hub.saturating_add(1);
+        let part_index = self.index / hubs;
+        let mut at_us = part_index * part_us + dice.below(part_us / 8 + 1) + OPEN_US;
         let MailPlan { drain_every_us, take_after_us, .. } = self.mail;
-        let origins = self.origins(origins);
+        let origins = self.pick_origins(origin_count);
         if origins.is_empty() {
             return;
         }
-        if refusing {
-            self.act(at_us, MailAct::Taking { after_us: None });
+        if application_refuses {
+            self.add_mail_act(at_us, STOP_TAKING);
         }
-        self.send_while_offline(at_us, away_us, &origins, |_| mails);
-        if carrier_lost {
-            self.act(at_us + away_us * 7 / 8, MailAct::LoseOne {});
+        self.send_while_offline(at_us, away_us, &origins, |_| mails_per_origin);
+        if one_carrier_loses_mail {
+            // After the last mail is sent, and before the hub returns.
+            self.add_mail_act(at_us + away_us * 7 / 8, MailAct::LoseOne {});
         }
+
+        // Advance to the first drain pass after the hub's return.
         at_us += away_us + OPEN_US + drain_every_us;
-        if unreachable {
-            self.act(at_us + 5_000, MailAct::Unreachable { for_us: 3 * drain_every_us });
+        if carriers_are_unreachable {
+            self.add_mail_act(
+                at_us + UNREACHABLE_AFTER_US,
+                MailAct::Unreachable { for_us: 3 * drain_every_us },
+            );
             at_us += 2 * drain_every_us;
         }
-        if crashes {
+        if crashes_again {
             // Crash during the drain pass, or after it and before the mail is taken.
-            let untaken_us = if refusing { 2 * drain_every_us } else { take_after_us };
-            at_us += self.dice.below(untaken_us + 20_000);
-            self.crash(at_us, OPEN_US);
+            let untaken_us = if application_refuses { 2 * drain_every_us } else { take_after_us };
+            at_us += self.dice.below(untaken_us + DRAIN_PASS_US);
+            self.crash_hub(at_us, OPEN_US);
+            // The hub is down for `OPEN_US`, and then needs as long again to open.
             at_us += 2 * OPEN_US;
-            if overtaking > 0 {
-                self.send(at_us, origins[0], overtaking, 200);
+            if overtaking_messages > 0 {
+                self.send(at_us, origins[0], overtaking_messages, OVERTAKING_INTERVAL_US);
             }
         }
-        if lost {
-            self.act(at_us, MailAct::Lose {});
+        if all_carriers_lose_mail {
+            self.add_mail_act(at_us, MailAct::Lose {});
         }
-        if refusing {
-            self.act(at_us + drain_every_us, MailAct::Taking { after_us: Some(take_after_us) });
+        if application_refuses {
+            self.add_mail_act(at_us + drain_every_us, MailAct::Taking { after_us: Some(take_after_us) });
         }
     }
 
     /// Fills the hub's custody with 64 mails that arrive while it is offline and that its application does
     /// not take.
     ///
-    /// Without `resets`, every carrier then loses those mails, and more mail arrives. With `resets`, further
-    /// mail is refused until an operator removes the hub's store, after which the mail that is still held
-    /// counts as new. The carriers may have lost the first 64 by then.
-    fn full_custody(mut self, resets: bool) {
-        let (draft, dice) = (&self.draft, &mut self.dice);
+    /// In a custody stall, every carrier then loses those mails, and more mail arrives. In a store reset,
+    /// further mail is refused until an operator removes the hub's store, after which the mail that is still
+    /// held counts as new. The carriers may have lost the first 64 by then.
+    fn add_full_custody(mut self, kind: EpisodeKind) {
+        let resets_store = kind == EpisodeKind::StoreReset;
+        let draft = &self.draft;
+        let dice = &mut self.dice;
         let away_us = draft.roll::<u64>(&MAIL.away_ms, dice) * 1_000;
-        let origins = draft.roll(&MAIL.origins, dice);
-        let mails = draft.roll(&MAIL.mails, dice);
-        let lost = resets && fault_occurs(draft, dice, &MAIL.lost_per_mille);
-        let begin_us = OPEN_US + dice.below(1_000_000);
-        self.act(begin_us, MailAct::Taking { after_us: None });
-        let origins = self.origins(origins);
-        let count = origins.len() as u32;
-        if count == 0 {
+        let requested_origins = draft.roll(&MAIL.origins, dice);
+        let mails_per_origin = draft.roll(&MAIL.mails, dice);
+        let is_lost_before_reset = resets_store && fault_occurs(draft, dice, &MAIL.lost_per_mille);
+        let begin_us = OPEN_US + dice.below(START_JITTER_US);
+        self.add_mail_act(begin_us, STOP_TAKING);
+        let origins = self.pick_origins(requested_origins);
+        let origin_count = origins.len() as u32;
+        if origin_count == 0 {
             return;
         }
+        // Divide the 64 mails evenly, and give the remainder to the first origins.
         self.send_while_offline(begin_us, away_us, &origins, |index| {
-            CUSTODY_ENTRIES / count + u32::from(index < CUSTODY_ENTRIES % count)
+            CUSTODY_ENTRIES / origin_count + u32::from(index < CUSTODY_ENTRIES % origin_count)
         });
-        let drain_us = self.mail.drain_every_us;
-        let takes_again = MailAct::Taking { after_us: Some(self.mail.take_after_us) };
-        if !resets {
+        let drain_every_us = self.mail.drain_every_us;
+        let resume_taking = MailAct::Taking { after_us: Some(self.mail.take_after_us) };
+        if !resets_store {
             // After two drain passes the hub crashes, and its application forgets the untaken mail.
-            let crash_us = begin_us + away_us + 3 * drain_us;
-            self.act(crash_us - 1_000, MailAct::Lose {});
-            self.crash(crash_us, OPEN_US);
-            self.act(crash_us + 1_000, takes_again);
-            return self.send_while_offline(crash_us + 2 * drain_us, away_us, &origins, |_| mails);
+            let crash_us = begin_us + away_us + 3 * drain_every_us;
+            self.add_mail_act(crash_us - STEP_GAP_US, MailAct::Lose {});
+            self.crash_hub(crash_us, OPEN_US);
+            self.add_mail_act(crash_us + STEP_GAP_US, resume_taking);
+            self.send_while_offline(crash_us + 2 * drain_every_us, away_us, &origins, |_| mails_per_origin);
+            return;
         }
-        let full_us = begin_us + away_us + OPEN_US + 2 * drain_us;
-        if lost {
-            self.act(full_us, MailAct::Lose {});
+        // The time for the hub to return from an absence and drain twice.
+        let absence_and_drains_us = away_us + OPEN_US + 2 * drain_every_us;
+        let custody_full_us = begin_us + absence_and_drains_us;
+        if is_lost_before_reset {
+            self.add_mail_act(custody_full_us, MailAct::Lose {});
         }
-        self.send_while_offline(full_us + 1_000, away_us, &origins, |_| mails);
-        let reset_us = full_us + 1_000 + away_us + OPEN_US + 2 * drain_us;
-        let at = When::Time { us: reset_us.min(self.draft.chaos_us - 1) };
-        let store = OwnFault::Store { node: self.hub, act: StoreAct::RemoveStore, stopped_us: OPEN_US };
-        self.draft.fault(at, None, store.into());
-        self.act(reset_us + 1_000, takes_again);
+        let second_absence_us = custody_full_us + STEP_GAP_US;
+        self.send_while_offline(second_absence_us, away_us, &origins, |_| mails_per_origin);
+        let reset_us = second_absence_us + absence_and_drains_us;
+        let when = When::Time { us: reset_us.min(self.draft.chaos_us - 1) };
+        let reset = OwnFault::Store { node: self.hub, act: StoreAct::RemoveStore, stopped_us: OPEN_US };
+        self.draft.fault(when, None, reset.into());
+        self.add_mail_act(reset_us + STEP_GAP_US, resume_taking);
         // The streams continue after the reset.
-        origins.iter().for_each(|origin| self.send(reset_us + 3 * drain_us, *origin, mails, 1_000));
+        for origin in origins {
+            self.send(reset_us + 3 * drain_every_us, origin, mails_per_origin, MESSAGE_INTERVAL_US);
+        }
     }
 
-    /// Takes the hub offline while each origin sends it mail. `mails` maps an origin's index to its number of
-    /// mails.
+    /// Takes the hub offline while each origin sends it mail. `mails_of_origin` maps an origin's index to its
+    /// number of mails.
     fn send_while_offline(
         &mut self,
         at_us: u64,
         away_us: u64,
         origins: &[NodeId],
-        mails: impl Fn(u32) -> u32,
+        mails_of_origin: impl Fn(u32) -> u32,
     ) {
-        let left_ms = self.draft.chaos_us.saturating_sub(at_us) / 1_000;
-        // The end of the faults boots the hub.
-        self.draft.at_most(&MAIL.away_ms, away_us / 1_000, left_ms, LONGER_CHAOS);
-        self.crash(at_us, away_us);
+        let remaining_ms = self.draft.chaos_us.saturating_sub(at_us) / 1_000;
+        // The hub boots when the fault period ends, so a longer absence only needs to be reported as cut.
+        self.draft.at_most(&MAIL.away_ms, away_us / 1_000, remaining_ms, LONGER_CHAOS);
+        self.crash_hub(at_us, away_us);
         for (origin, index) in origins.iter().zip(0..) {
-            let count = mails(index);
-            self.send(at_us + away_us / 8, *origin, count, away_us / 2 / u64::from(count.max(1)));
+            let count = mails_of_origin(index);
+            // Send from 1/8 to 5/8 of the absence, so that the hub is down for every message.
+            let every_us = away_us / 2 / u64::from(count.max(1));
+            self.send(at_us + away_us / 8, *origin, count, every_us);
         }
     }
 
     /// Adds a mail flood in its own part of the fault period. The hub stays online and drains as usual.
-    fn flood(mut self, floods: u64) {
+    fn add_flood(mut self, total_floods: u64) {
         let mails = self.draft.roll(&MAIL.flood_mails, &mut self.dice);
-        let part_us = self.draft.chaos_us / floods.saturating_add(1);
-        let every_us = (part_us / 2 / u64::from(mails)).min(1_000);
-        self.act(OPEN_US + self.index * part_us, MailAct::Flood { mails, every_us });
+        let part_us = self.draft.chaos_us / total_floods.saturating_add(1);
+        let every_us = (part_us / 2 / u64::from(mails)).min(MESSAGE_INTERVAL_US);
+        self.add_mail_act(OPEN_US + self.index * part_us, MailAct::Flood { mails, every_us });
     }
 
-    fn origins(&mut self, count: u32) -> Vec<NodeId> {
+    /// Picks up to `count` of the hub's neighbours, and reports if it has fewer.
+    fn pick_origins(&mut self, count: u32) -> Vec<NodeId> {
         let mut origins = self.neighbours.to_vec();
         self.dice.shuffle(&mut origins);
         origins.truncate(count.max(1) as usize);
@@ -351,18 +410,19 @@ impl MailEpisode<'_, '_> {
         origins
     }
 
+    /// Adds a burst of application messages to the hub.
     fn send(&mut self, at_us: u64, from: NodeId, count: u32, every_us: u64) {
         let burst = Burst { count, every_us, ..Burst::one(self.hub, Class::Application) };
-        self.draft.act_in_chaos(at_us, from, Act::Send(burst));
+        self.draft.add_action_in_fault_period(at_us, from, Act::Send(burst));
     }
 
-    fn act(&mut self, at_us: u64, act: MailAct) {
-        self.draft.act_in_chaos(at_us, self.hub, Act::Mail(act));
+    fn add_mail_act(&mut self, at_us: u64, act: MailAct) {
+        self.draft.add_action_in_fault_period(at_us, self.hub, Act::Mail(act));
     }
 
-    fn crash(&mut self, at_us: u64, down_us: u64) {
-        let at = When::Time { us: at_us.min(self.draft.chaos_us - 1) };
-        let kind = FaultKind::Crash { node: self.hub, death: Death::Process, down_us, survivors: None };
-        self.draft.fault(at, None, kind);
+    fn crash_hub(&mut self, at_us: u64, down_us: u64) {
+        let when = When::Time { us: at_us.min(self.draft.chaos_us - 1) };
+        let crash = FaultKind::Crash { node: self.hub, death: Death::Process, down_us, survivors: None };
+        self.draft.fault(when, None, crash);
     }
 }

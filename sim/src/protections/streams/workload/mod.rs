@@ -1,4 +1,7 @@
 //! The actions and faults in a streams plan, and the scenario keys that generate them.
+//!
+//! `acts`, `fault` and `store_acts` define what a plan can contain, and `check` validates it. `draft`
+//! generates a plan by calling the other modules in turn. Most of those declare one section of scenario keys.
 
 pub mod acts;
 pub(super) mod adversaries;

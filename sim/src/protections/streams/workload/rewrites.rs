@@ -1,4 +1,8 @@
-//! Replacement values for stored records. The file keeps a valid checksum, so only the record's decoder can notice.
+//! Faults that replace the value of a stored record. The file keeps a valid checksum, so only the record's
+//! decoder can notice.
+//!
+//! The released [`StoreAct`] cannot gain a variant, so a plan stores such a fault as
+//! [`StoreAct::WithoutCharge`] with the option `rewrite`.
 
 use crate::plan::{Entry, FaultDescription, FaultKind};
 use crate::protections::streams::model::record_format::{
@@ -6,30 +10,38 @@ use crate::protections::streams::model::record_format::{
 };
 use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
 use crate::protections::streams::{OwnFault, RecordOf, StoreAct};
-use groundhog_engine::host::observe::number;
+use groundhog_engine::host::observe::number as append_varint;
 use groundhog_engine::streams::key::{StreamKey, Table};
 use serde::{Deserialize, Serialize};
 
-/// The options of [`StoreAct::WithoutCharge`]. They make it write another value instead of the legacy one.
+/// The options of [`StoreAct::WithoutCharge`]. With them, the act writes the chosen value instead of a
+/// record in the legacy format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Options {
     rewrite: Rewrite,
 }
 
+/// The value that replaces a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Rewrite {
+    /// The old value with one more byte.
     TrailingByte,
+    /// The old value without its last byte.
     MissingByte,
+    /// A receiver record whose window has no digest.
     EmptyWindow,
+    /// A receiver record with a digest below sequence 0.
     NegativeSequence,
+    /// A receiver record with one custody entry more than the format allows.
     TooMuchCustody,
     /// A valid sender record whose lease ends at the last sequence number.
     ExhaustedLease,
 }
 
 impl Rewrite {
+    /// The rewrites that give an invalid record.
     pub const MALFORMED: &[Self] = &[
         Self::TrailingByte,
         Self::MissingByte,
@@ -38,7 +50,8 @@ impl Rewrite {
         Self::TooMuchCustody,
     ];
 
-    /// Reads and validates the options of a fault.
+    /// Returns a fault's rewrite and the record that it targets, or `None` if it has none. Fails if the
+    /// options are invalid or do not fit the act.
     pub fn of(fault: &FaultKind) -> Result<Option<(Self, RecordOf)>, String> {
         let FaultKind::Own(fault) = fault else { return Ok(None) };
         let options = fault.options().map_err(|error| format!("options: {error}"))?;
@@ -53,6 +66,7 @@ impl Rewrite {
         Ok(Some((rewrite, of)))
     }
 
+    /// Serializes `fault` with this rewrite as its option.
     pub fn attach_to(self, fault: &OwnFault) -> FaultKind {
         FaultKind::Own(Entry::of(fault).with_options(&Options { rewrite: self }))
     }
@@ -68,8 +82,8 @@ impl Rewrite {
             Self::ExhaustedLease => "no sequence numbers left",
         };
         let kind = if self == Self::ExhaustedLease { "lease-exhausted" } else { "record-malformed" };
-        let what = format!("the {record} at {} is rewritten with {content}", record.holder());
-        FaultDescription { kind, what, ..fault }
+        let sentence = format!("the {record} at {} is rewritten with {content}", record.holder());
+        FaultDescription { kind, what: sentence, ..fault }
     }
 
     /// Returns the new value, or `None` if the old one is already invalid.
@@ -78,38 +92,53 @@ impl Rewrite {
         Some(match self {
             Self::TrailingByte => [value, &[0]].concat(),
             Self::MissingByte => value[..value.len() - 1].to_vec(),
-            Self::EmptyWindow => receiver_value(&stream, 0, 0),
-            Self::NegativeSequence => receiver_value(&stream, 2, 0),
-            Self::TooMuchCustody => receiver_value(&stream, 1, MAX_CUSTODY_ENTRIES as u8 + 1),
+            Self::EmptyWindow => receiver_value(&stream, Contents { digests: 0, custody_entries: 0 }),
+            // The last slot is sequence 0, so a second digest would be at sequence -1.
+            Self::NegativeSequence => receiver_value(&stream, Contents { digests: 2, custody_entries: 0 }),
+            Self::TooMuchCustody => {
+                let custody_entries = MAX_CUSTODY_ENTRIES as u8 + 1;
+                receiver_value(&stream, Contents { digests: 1, custody_entries })
+            }
             Self::ExhaustedLease => {
                 let mut value = [vec![SENDER_TAG], encode_key(&stream)].concat();
-                number(u64::MAX, &mut value);
+                append_varint(u64::MAX, &mut value);
                 value
             }
         })
     }
 }
 
-/// A receiver record whose highest sequence is 0, with the last `digests` slots of its window set.
-fn receiver_value(stream: &StreamKey, digests: usize, custody_entries: u8) -> Vec<u8> {
+/// What [`receiver_value`] puts into a record.
+struct Contents {
+    /// The number of used slots, counted from the top of the window.
+    digests: usize,
+    custody_entries: u8,
+}
+
+/// Encodes a receiver record whose highest sequence is 0. Its fields are the tag, the stream, the highest
+/// sequence, the window, the custody list, the introducer and the time at which it is spent.
+fn receiver_value(stream: &StreamKey, Contents { digests, custody_entries }: Contents) -> Vec<u8> {
     const SEQUENCE: u8 = 0;
     const SPENT_MS: u8 = 0;
-    const INBOX: u8 = 1;
+    const INBOX_INTRODUCER: u8 = 1;
+    const EMPTY_SLOT: u8 = 0;
+    const USED_SLOT: u8 = 1;
+    const DIGEST_BYTES: usize = 32;
     let mut value = vec![RECEIVER_TAG];
     value.extend(encode_key(stream));
     value.push(SEQUENCE);
-    value.extend(vec![0; WINDOW_SLOTS as usize - digests]);
+    value.extend(vec![EMPTY_SLOT; WINDOW_SLOTS as usize - digests]);
     for _ in 0..digests {
-        value.push(1);
-        value.extend([0; 32]);
+        value.push(USED_SLOT);
+        value.extend([0; DIGEST_BYTES]);
     }
     value.push(custody_entries);
     for entry in 0..custody_entries {
         value.push(SEQUENCE);
-        value.extend([entry; 32]);
+        value.extend([entry; DIGEST_BYTES]);
         value.push(SPENT_MS);
     }
-    value.extend([INBOX, SPENT_MS]);
+    value.extend([INBOX_INTRODUCER, SPENT_MS]);
     value
 }
 
@@ -125,13 +154,14 @@ mod tests {
 
     #[test]
     fn each_malformed_value_has_the_intended_defect() {
-        let valid = receiver_value(&stream(1, 3), 1, 64);
+        let valid = receiver_value(&stream(1, 3), Contents { digests: 1, custody_entries: 64 });
         assert!(decode(&valid).is_ok());
         let high = Sequence(0);
         for (rewrite, error) in [
             (Rewrite::TrailingByte, RecordError::Undecodable),
             (Rewrite::MissingByte, RecordError::Undecodable),
             (Rewrite::EmptyWindow, InvalidWindow::HighestEmpty { high }.into()),
+            // Slot 31 of the 32 holds sequence 0.
             (Rewrite::NegativeSequence, InvalidWindow::BelowZero { slot: 30, high }.into()),
             (Rewrite::TooMuchCustody, RecordError::CustodyTooLong { entries: 65 }),
         ] {

@@ -1,5 +1,7 @@
-//! A plan's ring settings, links and membership changes. A link's properties depend only on the seed and its
-//! two nodes.
+//! The ring in a plan: its settings, its links, and the generation of joins and departures.
+//!
+//! Any two members of a ring can connect, so the plan does not list their links. It holds a [`LinkTemplate`],
+//! from which a link's properties are sampled using only the seed and its two nodes.
 
 use super::draft::prelude::*;
 use crate::accounts::account;
@@ -58,17 +60,19 @@ impl LinkTemplate {
     /// The link between two nodes.
     pub fn link(&self, seed: u64, one: NodeId, other: NodeId) -> LinkPlan {
         let (a, b) = (one.min(other), one.max(other));
-        let mut dice = Dice::new(seed, "ring link", u64::from(a.0) << 16 | u64::from(b.0));
-        let mut draw = |(least, most): Span| dice.between(least, most.max(least));
+        // Each pair of nodes has its own random stream.
+        let pair_index = u64::from(a.0) << 16 | u64::from(b.0);
+        let mut dice = Dice::new(seed, "ring link", pair_index);
+        let mut sample_between = |(least, most): Span| dice.between(least, most.max(least));
         LinkPlan {
             a,
             b,
             number: 0,
-            latency_us: draw(self.latency_us),
-            jitter_us: draw(self.jitter_us),
-            bandwidth_bytes_per_s: draw(self.bandwidth_bytes_per_s),
-            channels: u8::try_from(draw(self.channels)).unwrap_or(u8::MAX),
-            ordered: draw((0, 999)) < u64::from(self.ordered_per_mille),
+            latency_us: sample_between(self.latency_us),
+            jitter_us: sample_between(self.jitter_us),
+            bandwidth_bytes_per_s: sample_between(self.bandwidth_bytes_per_s),
+            channels: u8::try_from(sample_between(self.channels)).unwrap_or(u8::MAX),
+            ordered: sample_between((0, 999)) < u64::from(self.ordered_per_mille),
             loss_per_mille: self.loss_per_mille,
             duplicate_per_mille: self.duplicate_per_mille,
         }
@@ -103,8 +107,8 @@ section! {
 /// The delay from a join to the node's first contact. It is long enough for any store to open.
 const CONTACT_AFTER_US: u64 = 2_000_000;
 
-/// The ring of a seed, if the scenario has one.
-pub(crate) fn draw(draft: &plan::Draft) -> Option<RingPlan> {
+/// Samples the ring's settings. Returns `None` if the scenario has no ring.
+pub(crate) fn sample(draft: &plan::Draft) -> Option<RingPlan> {
     let mut dice = draft.dice("ring", 0);
     let successors = draft.roll(&RING.successors, &mut dice);
     (successors > 0).then(|| RingPlan {
@@ -112,78 +116,86 @@ pub(crate) fn draw(draft: &plan::Draft) -> Option<RingPlan> {
         maintenance_ms: draft.roll(&RING.maintenance_ms, &mut dice),
         hop_budget: draft.roll(&RING.hop_budget, &mut dice),
         hand_off_ms: draft.roll(&RING.hand_off_ms, &mut dice),
-        outside: outside(draft),
-        links: template(draft),
+        outside: pick_late_joiners(draft),
+        links: sample_link_template(draft),
     })
 }
 
-fn outside(draft: &plan::Draft) -> Vec<NodeId> {
+/// Picks the nodes that are not members at the start.
+fn pick_late_joiners(draft: &plan::Draft) -> Vec<NodeId> {
     let mut dice = draft.dice("outside", 0);
+    // The count scales with the number of nodes and with the swarm level.
     let count = draft.scaled(&RING.outside, draft.roll(&RING.outside, &mut dice));
     let count = draft.intensity(&RING.outside).count(count);
     let mut nodes: Vec<NodeId> = (0..draft.scenario.nodes as u16).map(NodeId).collect();
     dice.shuffle(&mut nodes);
     // Keep at least two members, because a ring of one has no traffic.
-    nodes.truncate(
-        draft.at_most(&RING.outside, count, u64::from(draft.scenario.nodes) - 2, MORE_NODES) as usize
-    );
+    let max_count = u64::from(draft.scenario.nodes) - 2;
+    let count = draft.at_most(&RING.outside, count, max_count, MORE_NODES);
+    nodes.truncate(count as usize);
     nodes.sort_unstable();
     nodes
 }
 
-fn template(draft: &plan::Draft) -> LinkTemplate {
+/// Takes the bounds of the ring's links from the `[links]` section.
+fn sample_link_template(draft: &plan::Draft) -> LinkTemplate {
     let mut dice = draft.dice("ring links", 0);
-    let span = |key: &Key| {
+    let bounds_of = |key: &Key| {
         let (least, most) = draft.scenario.draw(key).bounds();
         (least as u64, most as u64)
     };
     LinkTemplate {
-        latency_us: span(&LINKS.latency_us),
-        jitter_us: span(&LINKS.jitter_us),
-        bandwidth_bytes_per_s: span(&LINKS.bandwidth_bytes_per_s),
-        channels: span(&LINKS.channels),
+        latency_us: bounds_of(&LINKS.latency_us),
+        jitter_us: bounds_of(&LINKS.jitter_us),
+        bandwidth_bytes_per_s: bounds_of(&LINKS.bandwidth_bytes_per_s),
+        channels: bounds_of(&LINKS.channels),
         ordered_per_mille: draft.ordered_per_mille(&mut dice) as u16,
+        // `thin_share` samples a share that a heavy swarm level does not raise above one half.
         loss_per_mille: draft.thin_share(&LINKS.loss_per_mille, &mut dice),
         duplicate_per_mille: draft.thin_share(&LINKS.duplicate_per_mille, &mut dice),
     }
 }
 
 /// The pairs in which the second node is in the first one's view when all members are present.
-pub(crate) fn near(draft: &plan::Draft, ring: &RingPlan) -> Vec<(NodeId, NodeId)> {
+pub(crate) fn peer_pairs(draft: &plan::Draft, ring: &RingPlan) -> Vec<(NodeId, NodeId)> {
     let nodes = || (0..draft.scenario.nodes as u16).map(NodeId);
     let order = Order::new(nodes().map(|node| account(draft.seed, node)));
     let mut view = View::default();
-    let mut near = Vec::new();
+    let mut pairs = Vec::new();
     for node in nodes() {
         view.refresh(&order, node, ring.successors.into(), |_| true);
-        near.extend(view.peers().iter().map(|peer| (node, *peer)));
+        pairs.extend(view.peers().iter().map(|peer| (node, *peer)));
     }
-    near
+    pairs
 }
 
 /// Generates joins and departures.
-pub(crate) fn membership(draft: &mut Draft<'_>) {
+pub(crate) fn generate_membership_changes(draft: &mut Draft<'_>) {
     let Some(ring) = &draft.ring else { return };
+    // Late joiners arrive in the first three quarters of the fault period, which ends at `chaos_us`.
     for node in ring.outside.clone() {
         let mut dice = draft.dice("first join", u64::from(node.0));
         let at_us = dice.below(draft.chaos_us * 3 / 4 + 1);
-        join(draft, node, at_us, &mut dice);
+        add_join(draft, node, at_us, &mut dice);
     }
-    for mut dice in draft.each(draft.faults_of(&RING.leaves, "leaves"), "leave") {
+    // A random node leaves in the first 90% of the fault period, and returns if there is time.
+    let departures = draft.faults_of(&RING.leaves, "leaves");
+    for mut dice in draft.each(departures, "leave") {
         let (node, _) = draft.pair(&mut dice);
         let at_us = dice.below(draft.chaos_us * 9 / 10 + 1);
         let hand_off = draft.chance(&RING.hand_off_per_mille, &mut dice);
-        let back_us = at_us.saturating_add(draft.roll::<u64>(&RING.away_ms, &mut dice) * 1_000);
-        draft.act(at_us, node, Act::Leave { hand_off });
-        if back_us < draft.chaos_us {
-            join(draft, node, back_us, &mut dice);
+        let away_us = draft.roll::<u64>(&RING.away_ms, &mut dice) * 1_000;
+        let return_us = at_us.saturating_add(away_us);
+        draft.add_action(at_us, node, Act::Leave { hand_off });
+        if return_us < draft.chaos_us {
+            add_join(draft, node, return_us, &mut dice);
         }
     }
 }
 
 /// Adds a join, followed by a first contact with a random other node.
-fn join(draft: &mut Draft<'_>, node: NodeId, at_us: u64, dice: &mut Dice) {
-    draft.act(at_us, node, Act::Join {});
+fn add_join(draft: &mut Draft<'_>, node: NodeId, at_us: u64, dice: &mut Dice) {
+    draft.add_action(at_us, node, Act::Join {});
     let other = draft.other_than(node, dice);
     let at_us = at_us.saturating_add(CONTACT_AFTER_US);
     if at_us < draft.chaos_us {
@@ -206,13 +218,15 @@ mod tests {
             loss_per_mille: 0,
             duplicate_per_mille: 7,
         };
-        let link = |one, other| template.link(3, NodeId(one), NodeId(other));
+        let seed = 3;
+        let link = |one, other| template.link(seed, NodeId(one), NodeId(other));
         assert_eq!(link(4, 9), link(9, 4));
         assert_ne!(link(4, 9).latency_us, link(4, 8).latency_us);
         for other in 1..200 {
             let link = link(0, other);
             assert!((1_000..=40_000).contains(&link.latency_us) && (1..=4).contains(&link.channels));
         }
+        // About half of the links are ordered.
         let ordered = (1..200).filter(|other| link(0, *other).ordered).count();
         assert!((60..140).contains(&ordered), "{ordered} of 199");
     }

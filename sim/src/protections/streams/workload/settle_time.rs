@@ -1,6 +1,10 @@
 //! Estimates when a plan's links, disks and processors finish their work, so that slow machines get a longer
 //! run. If the estimate is too low, the world drains the backlog.
+//!
+//! Each burst adds work to the serial queues along its path. The estimate is the time at which the last queue
+//! empties, plus the time for the remaining disk writes and for one more message to travel end to end.
 
+use super::draft::PlannedStream;
 use crate::plan::LinkPlan;
 use crate::protections::streams::{Act, Action, Burst, Flood, Plan, RingPlan, Route};
 use crate::units::NodeId;
@@ -36,21 +40,26 @@ pub(crate) fn at_rest_us(plan: &Plan) -> u64 {
         last_sent_us = last_sent_us.max(action.at_us.saturating_add(sending_us(&action.act)));
         match &action.act {
             Act::Send(burst) => {
-                let chunks = plan.config.links.chunks;
-                let pieces = chunks.map_or(1, |chunks| burst.bytes.div_ceil(chunks.chunk_bytes)).max(1);
-                backlog.add_burst(action, burst, pieces.into());
+                let frames_per_message = match plan.config.links.chunks {
+                    Some(chunks) => burst.bytes.div_ceil(chunks.chunk_bytes).max(1),
+                    None => 1,
+                };
+                backlog.add_burst(action, burst, frames_per_message.into());
             }
             &Act::Flood(Flood { to, via, class, count, bytes, .. }) => {
                 let route = if via.is_some() { Route::Links } else { Route::Ring };
-                backlog.add_burst(action, &Burst { via, route, count, bytes, ..Burst::one(to, class) }, 1);
+                let burst = Burst { via, route, count, bytes, ..Burst::one(to, class) };
+                let frames_per_message = 1;
+                backlog.add_burst(action, &burst, frames_per_message);
             }
             _ => {}
         }
     }
-    let streams = backlog.streams.values().map(|streams| streams.len() as u64).max().unwrap_or(0);
-    let on_disks_ns = plan.record_ns().saturating_mul(2 * streams.min(RECORDS_IN_A_ROW));
+    // The node with the most streams may still have to write each of their records in two batches.
+    let max_streams = backlog.streams.values().map(|streams| streams.len() as u64).max().unwrap_or(0);
+    let disks_ns = plan.record_ns().saturating_mul(2 * max_streams.min(RECORDS_IN_A_ROW));
     let done_us = backlog.queues.values().copied().max().unwrap_or(0).max(last_sent_us);
-    done_us.saturating_add(on_disks_ns.div_ceil(1_000)).saturating_add(idle_latency_us(plan))
+    done_us.saturating_add(disks_ns.div_ceil(1_000)).saturating_add(idle_latency_us(plan))
 }
 
 /// The time from the first frame of an action to its last.
@@ -69,17 +78,24 @@ fn sending_us(act: &Act) -> u64 {
 
 /// An upper estimate of one message's end-to-end latency on an idle system, in microseconds.
 pub(crate) fn idle_latency_us(plan: &Plan) -> u64 {
-    let hops = plan.ring.as_ref().map_or(2, |ring| hops(plan.nodes.len()).min(ring.hop_budget.into()));
-    let on_links = max_transit_ns(plan).saturating_mul(2 * hops);
+    let hops = match &plan.ring {
+        Some(ring) => max_ring_hops(plan.nodes.len()).min(ring.hop_budget.into()),
+        // Without a ring, a message passes at most one relay.
+        None => 2,
+    };
+    // Each hop is a round trip: the frame and its acknowledgement.
+    let links_ns = max_transit_ns(plan).saturating_mul(2 * hops);
     // Four writes: its reservation, its admission, and the batch in flight before each of them.
-    let on_disks = plan.record_ns().saturating_mul(4);
-    let work_ns = plan.profile.work_ns((1, RELAYED_VERIFICATIONS), PROOF_BYTES);
-    let on_processors = work_ns.saturating_add(plan.profile.costs.handler_ns).saturating_mul(hops);
-    on_links.saturating_add(on_disks).saturating_add(on_processors).div_ceil(1_000)
+    let disks_ns = plan.record_ns().saturating_mul(4);
+    let frames = 1;
+    let work_ns = plan.profile.work_ns((frames, RELAYED_VERIFICATIONS), PROOF_BYTES);
+    let processors_ns = work_ns.saturating_add(plan.profile.costs.handler_ns).saturating_mul(hops);
+    links_ns.saturating_add(disks_ns).saturating_add(processors_ns).div_ceil(1_000)
 }
 
-/// Bounds the hops of a route. Each greedy hop over a finger halves the remaining distance.
-fn hops(nodes: usize) -> u64 {
+/// Bounds the hops of a route on a ring. Each hop halves the remaining distance, and the factor 2 is a
+/// margin.
+fn max_ring_hops(nodes: usize) -> u64 {
     2 * u64::from(nodes.ilog2() + 1)
 }
 
@@ -88,56 +104,64 @@ fn hops(nodes: usize) -> u64 {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Queue {
     Processor(NodeId),
-    Handler(NodeId, Class),
-    Lane(NodeId, Option<NodeId>, Class),
+    Handler { node: NodeId, class: Class },
+    Lane { node: NodeId, next: Option<NodeId>, class: Class },
 }
 
+/// The work of the bursts that have been added so far.
 struct Backlog<'a> {
     plan: &'a Plan,
+    /// The listed links by their ends, lower id first.
     links: BTreeMap<(NodeId, NodeId), &'a LinkPlan>,
     max_transit_ns: u64,
     /// The time at which each queue finishes the work added so far, in microseconds.
     queues: BTreeMap<Queue, u64>,
-    streams: BTreeMap<NodeId, BTreeSet<(NodeId, NodeId, Class)>>,
+    /// The streams that each node sends, relays or receives.
+    streams: BTreeMap<NodeId, BTreeSet<PlannedStream>>,
 }
 
 impl Backlog<'_> {
-    /// Adds the work of a burst whose messages have `pieces` chunks each.
-    fn add_burst(&mut self, action: &Action, burst: &Burst, pieces: u64) {
+    /// Adds the work of a burst whose messages are each split into `frames_per_message` frames.
+    fn add_burst(&mut self, action: &Action, burst: &Burst, frames_per_message: u64) {
         let &Action { at_us, node: from, .. } = action;
         let &Burst { to, via, class, .. } = burst;
-        let frames = (u64::from(burst.count) * u64::from(burst.copies)).saturating_mul(pieces);
+        let frames = (u64::from(burst.count) * u64::from(burst.copies)).saturating_mul(frames_per_message);
         let bytes = frames.saturating_mul(PROOF_BYTES + u64::from(burst.bytes));
         let verifications = if burst.is_relayed() { RELAYED_VERIFICATIONS } else { VERIFICATIONS };
         let work_ns = self.plan.profile.work_ns((frames, verifications), bytes);
-        let handled_ns = frames.saturating_mul(self.plan.profile.costs.handler_ns);
+        let handler_work_ns = frames.saturating_mul(self.plan.profile.costs.handler_ns);
         let path: Vec<NodeId> = [Some(from), via, Some(to)].into_iter().flatten().collect();
         for (index, node) in path.iter().enumerate() {
             let work_us = work_ns.div_ceil(1_000 * u64::from(self.plan.nodes[node.index()].cores));
             self.add_work(Queue::Processor(*node), at_us, work_us);
-            self.add_work(Queue::Handler(*node, class), at_us, handled_ns.div_ceil(1_000));
-            self.streams.entry(*node).or_default().insert((from, to, class));
+            self.add_work(Queue::Handler { node: *node, class }, at_us, handler_work_ns.div_ceil(1_000));
+            self.streams.entry(*node).or_default().insert(PlannedStream {
+                origin: from,
+                destination: to,
+                class,
+            });
             if let Some(next) = path.get(index + 1) {
                 // On a ring, the next node is not known in advance.
                 let next = (burst.route == Route::Links).then_some(*next);
                 // A transfer occupies its lane's window until it is acknowledged, so each window takes one
                 // slowest round trip.
                 let round_trip_ns = self.transit_ns(*node, next).saturating_mul(2);
-                let transit_us = round_trip_ns
-                    .saturating_mul(frames.div_ceil(self.plan.tuning.lane_window.get()))
-                    .div_ceil(1_000);
-                self.add_work(Queue::Lane(*node, next, class), at_us, transit_us);
+                let windows = frames.div_ceil(self.plan.tuning.lane_window.get());
+                let transit_us = round_trip_ns.saturating_mul(windows).div_ceil(1_000);
+                self.add_work(Queue::Lane { node: *node, next, class }, at_us, transit_us);
             }
         }
     }
 
+    /// Appends work that arrives at `at_us` to a queue.
     fn add_work(&mut self, queue: Queue, at_us: u64, work_us: u64) {
         // A handler may be stalled until all faults end, so assume that its work starts then.
-        let begins_us = if let Queue::Handler(..) = queue { self.plan.quiesce_us } else { 0 };
+        let begins_us = if let Queue::Handler { .. } = queue { self.plan.quiesce_us } else { 0 };
         let done_us = self.queues.entry(queue).or_insert(begins_us);
         *done_us = (*done_us).max(at_us).saturating_add(work_us);
     }
 
+    /// How long one frame takes from `node` to `next`, or on the slowest link if theirs is not known.
     fn transit_ns(&self, node: NodeId, next: Option<NodeId>) -> u64 {
         let link = next.and_then(|next| self.links.get(&(node.min(next), node.max(next))));
         link.map_or(self.max_transit_ns, |link| link_transit_ns(link))
@@ -146,23 +170,27 @@ impl Backlog<'_> {
 
 /// How long one frame takes on the slowest link.
 fn max_transit_ns(plan: &Plan) -> u64 {
-    let of_ring = plan.ring.iter().map(|RingPlan { links, .. }| {
-        let slowest = match links.bandwidth_bytes_per_s {
+    let ring_transit_ns = plan.ring.iter().map(|RingPlan { links, .. }| {
+        let min_bytes_per_s = match links.bandwidth_bytes_per_s {
+            // 0 means unlimited, so the slowest link of a range from 0 has 1 byte per second.
             (0, most) => most.min(1),
             (least, _) => least,
         };
-        transit_ns(links.latency_us.1, links.jitter_us.1, slowest)
+        let (_, max_latency_us) = links.latency_us;
+        let (_, max_jitter_us) = links.jitter_us;
+        transit_ns(max_latency_us, max_jitter_us, min_bytes_per_s)
     });
-    plan.links.iter().map(link_transit_ns).chain(of_ring).max().unwrap_or(0)
+    plan.links.iter().map(link_transit_ns).chain(ring_transit_ns).max().unwrap_or(0)
 }
 
 fn link_transit_ns(link: &LinkPlan) -> u64 {
     transit_ns(link.latency_us, link.jitter_us, link.bandwidth_bytes_per_s)
 }
 
+/// How long a frame of the maximum size takes on a link. A bandwidth of 0 is unlimited.
 fn transit_ns(latency_us: u64, jitter_us: u64, bytes_per_s: u64) -> u64 {
-    let sent_ns = (FRAME_MAX_BYTES as u64 * 1_000_000_000).checked_div(bytes_per_s).unwrap_or(0);
-    latency_us.saturating_add(jitter_us).saturating_mul(1_000).saturating_add(sent_ns)
+    let transmission_ns = (FRAME_MAX_BYTES as u64 * 1_000_000_000).checked_div(bytes_per_s).unwrap_or(0);
+    latency_us.saturating_add(jitter_us).saturating_mul(1_000).saturating_add(transmission_ns)
 }
 
 #[cfg(test)]
@@ -174,7 +202,12 @@ mod tests {
 
     /// The time at which a modified benchmark plan becomes idle, in milliseconds.
     fn at_rest_ms(edit: impl FnOnce(&mut Plan)) -> u64 {
-        let mut plan = benchmark_plans::admissions(9, 10, Crypto::KeyedHash);
+        let messages_per_stream = 10;
+        let mut plan = benchmark_plans::admissions(
+            benchmark_plans::FEWEST_NODES,
+            messages_per_stream,
+            Crypto::KeyedHash,
+        );
         plan.quiesce_us = 0;
         edit(&mut plan);
         at_rest_us(&streams::Plan::of(&plan.into()).unwrap()) / 1_000
@@ -184,7 +217,8 @@ mod tests {
     fn each_slower_component_adds_at_least_its_own_delay() {
         let baseline_ms = at_rest_ms(|_| ());
         type Edit = fn(&mut Plan);
-        let slower: [(Edit, u64); 7] = [
+        // Each edit adds a second to one component, and the estimate must grow by at least the given time.
+        let slowdowns: [(Edit, u64); 7] = [
             // A round trip: the frame and its acknowledgement.
             (|plan| plan.links.iter_mut().for_each(|link| link.latency_us += 1_000_000), 2_000),
             (|plan| plan.links.iter_mut().for_each(|link| link.jitter_us += 1_000_000), 2_000),
@@ -195,15 +229,19 @@ mod tests {
             (|plan| plan.profile.costs.verification_ns += 1_000_000_000, 2_000),
             (|plan| plan.profile.costs.handler_ns += 1_000_000_000, 1_000),
         ];
-        for (index, (edit, least_ms)) in slower.into_iter().enumerate() {
+        for (index, (edit, min_increase_ms)) in slowdowns.into_iter().enumerate() {
             let actual_ms = at_rest_ms(edit);
-            assert!(actual_ms >= baseline_ms + least_ms, "{index}: {baseline_ms} ms, then {actual_ms} ms");
+            assert!(
+                actual_ms >= baseline_ms + min_increase_ms,
+                "{index}: {baseline_ms} ms, then {actual_ms} ms"
+            );
         }
     }
 
     #[test]
     fn work_adds_up_only_within_one_lane_or_handler() {
-        let burst = |plan: &mut Plan, count| {
+        // The first burst gets `count` messages, and every other burst one.
+        let set_counts = |plan: &mut Plan, count| {
             for (index, action) in plan.actions.iter_mut().enumerate() {
                 action.act.change(|act: &mut Act| {
                     let Act::Send(burst) = act else {
@@ -213,23 +251,26 @@ mod tests {
                 });
             }
         };
-        let slow = |count| {
+        let with_slow_links_ms = |count| {
             at_rest_ms(|plan| {
                 for link in &mut plan.links {
-                    (link.latency_us, link.jitter_us, link.bandwidth_bytes_per_s) = (1_000_000, 0, 0);
+                    link.latency_us = 1_000_000;
+                    link.jitter_us = 0;
+                    link.bandwidth_bytes_per_s = 0;
                 }
-                burst(plan, count);
+                set_counts(plan, count);
             })
         };
-        // The window is 8, so 80 messages need 10 round trips instead of 1.
-        assert_eq!(slow(80) - slow(8), 9 * 2_000);
-        let handled = |count| {
+        // The window is 8, so 80 messages need 10 round trips of 2 s instead of 1.
+        assert_eq!(with_slow_links_ms(80) - with_slow_links_ms(8), 9 * 2_000);
+        let with_slow_handlers_ms = |count| {
             at_rest_ms(|plan| {
                 plan.profile.costs.handler_ns = 1_000_000_000;
-                burst(plan, count);
+                set_counts(plan, count);
             })
         };
-        assert_eq!(handled(80) - handled(8), 72_000);
+        // Each of the 72 additional messages occupies the handler for 1 s.
+        assert_eq!(with_slow_handlers_ms(80) - with_slow_handlers_ms(8), 72_000);
     }
 
     #[test]

@@ -1,4 +1,8 @@
-//! Steady traffic over streams: each sender has one application stream to the receiver, directly or through a relay.
+//! Generates the steady traffic of the `[traffic]` section for streams. Each sender has one application
+//! stream to the receiver, directly or through a relay.
+//!
+//! The shared [`Traffic`] decides who sends and when. This file adds the relays, the links and one send
+//! action per sender.
 
 use super::adversaries::add_reconnect;
 use super::draft::prelude::*;
@@ -18,60 +22,71 @@ section! {
 pub(crate) const CLASS: Class = Class::Application;
 
 /// Adds the senders and their actions. [`attach_schedules`] completes the actions.
-pub(crate) fn draw(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> {
+pub(crate) fn generate(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> {
     let senders = traffic.add_senders(draft);
     let Some(receiver) = senders.first().map(|sender| sender.to) else { return senders };
     let route = if draft.ring.is_some() { Route::Ring } else { Route::Links };
-    let relays = if route == Route::Links { relay_count(draft, receiver, senders.len()) } else { 0 };
-    let relays: Vec<NodeId> = (0..relays).map(|_| draft.add_node()).collect();
+    let relay_count =
+        if route == Route::Links { choose_relay_count(draft, receiver, senders.len()) } else { 0 };
+    let relays: Vec<NodeId> = (0..relay_count).map(|_| draft.add_node()).collect();
+    // `add_spoke` links a node to the receiver.
     relays.iter().for_each(|relay| draft.add_spoke(*relay, receiver));
+    // Record the traffic's lane and relays, so that faults can be aimed at them.
     if let Some(steady) = &mut draft.steady {
         steady.lane = CLASS.index() as u8;
         steady.relays = steady.senders.iter().copied().zip(relays.iter().copied().cycle()).collect();
     }
-    let mut turns = relays.iter().copied().cycle();
+    let mut relays_in_turn = relays.iter().copied().cycle();
     for &Sender { node, at_us, count, every_us, bytes, .. } in &senders {
-        let via = turns.next();
+        let via = relays_in_turn.next();
         match via {
             Some(relay) => draft.link(node, relay),
             None if route == Route::Links => draft.add_spoke(node, receiver),
             None => {}
         }
         let burst = Burst { via, route, count, every_us, bytes, ..Burst::one(receiver, CLASS) };
-        draft.act(at_us, node, Act::Send(burst));
+        draft.add_action(at_us, node, Act::Send(burst));
     }
     // This comes last, because the schedule belongs to the first action of each sender.
-    if draft.roll::<u8>(&RELAYS.newcomers, &mut draft.dice(RELAYS.newcomers.path, 0)) == 1 {
+    let newcomers: u8 = draft.roll(&RELAYS.newcomers, &mut draft.dice(RELAYS.newcomers.path, 0));
+    if newcomers == 1 {
         connect_late(draft, &senders, &relays);
     }
     senders
 }
 
-/// Every link connects at boot, so a newcomer gives up its slot early and reconnects when it is about to send.
+/// Makes the receiver's connections open just before the traffic starts. Every link connects at boot, so each
+/// is closed early, which frees its slot, and reopened later.
 fn connect_late(draft: &mut Draft<'_>, senders: &[Sender], relays: &[NodeId]) {
     if draft.ring.is_some() {
         return draft.unused(&[RELAYS.newcomers.path], "set ring.successors to 0");
     }
-    let Some(first) = senders.iter().min_by_key(|sender| sender.at_us) else { return };
-    let margin_us = first.at_us / 20;
-    let away_us = first.at_us - 2 * margin_us;
-    let direct: Vec<NodeId> = senders.iter().map(|sender| sender.node).collect();
-    for node in if relays.is_empty() { &direct } else { relays } {
-        add_reconnect(draft, (margin_us, away_us), *node, first.to);
+    let Some(earliest) = senders.iter().min_by_key(|sender| sender.at_us) else { return };
+    // Close after 5% of the time until the first send, and reopen after 95% of it.
+    let margin_us = earliest.at_us / 20;
+    let closed_us = earliest.at_us - 2 * margin_us;
+    let sender_nodes: Vec<NodeId> = senders.iter().map(|sender| sender.node).collect();
+    let receiver_peers = if relays.is_empty() { &sender_nodes } else { relays };
+    for node in receiver_peers {
+        add_reconnect(draft, margin_us, closed_us, *node, earliest.to);
     }
 }
 
-fn relay_count(draft: &Draft<'_>, receiver: NodeId, senders: usize) -> usize {
+/// The number of relays: as many as the scenario requests, or as few as the slots of the receiver allow.
+fn choose_relay_count(draft: &Draft<'_>, receiver: NodeId, senders: usize) -> usize {
     let requested: usize = draft.roll(&RELAYS.relays, &mut draft.dice(RELAYS.relays.path, 0));
     let limits = draft.config.slot_limits();
     let free_slots = usize::from(limits.slots).saturating_sub(draft.neighbours(receiver).len());
     if requested > 0 || senders <= free_slots {
-        return draft.at_most(&RELAYS.relays, requested as u64, senders as u64, "raise traffic.senders")
-            as usize;
+        // A relay without a sender would be useless.
+        let relays = draft.at_most(&RELAYS.relays, requested as u64, senders as u64, "raise traffic.senders");
+        return relays as usize;
     }
-    // Stay within the receiver's floor and the relay's own slots, as far as possible.
-    let per_relay = (limits.floor as usize).min(usize::from(limits.slots).saturating_sub(1));
-    let relays = senders.div_ceil(per_relay.max(1)).min(free_slots);
+    // A relay's streams should fit into the floor of its slot at the receiver, and its senders into its own
+    // slots, of which the receiver takes one.
+    let senders_per_relay = (limits.floor as usize).min(usize::from(limits.slots).saturating_sub(1));
+    let relays = senders.div_ceil(senders_per_relay.max(1)).min(free_slots);
+    // Report that relays were added although none were requested.
     draft.changed(RELAYS.relays.path, 0, relays, "raise config.slots to connect every sender directly");
     relays
 }

@@ -1,8 +1,9 @@
-//! Operator actions and external damage to a store. They identify a record by stream and table, and are
-//! durable at once.
+//! Store acts: operator actions on a node's store, and external damage to it. An act identifies a record by
+//! stream and table, and is durable at once.
 //!
-//! Each generated act targets a different node, and a stream that is used before and after it and then
-//! replayed.
+//! This file also generates the acts of the `[store]` section. Each targets a different node. Its stream has
+//! traffic before and after the act, and one of its earlier frames is then replayed, to reveal lost replay
+//! state. The *fault period* is the start of the run, up to `draft.chaos_us`.
 
 use super::draft::prelude::*;
 use super::rewrites::Rewrite;
@@ -124,36 +125,39 @@ impl fmt::Display for RecordOf {
 
 impl StoreAct {
     /// Returns the id under which the act is counted, and a description of it.
-    pub(crate) fn words(&self, node: NodeId) -> (&'static str, String) {
-        let at = self.records().first().map_or_else(String::new, |of| format!("the {of} at {node}"));
+    pub(crate) fn kind_and_description(&self, node: NodeId) -> (&'static str, String) {
+        let target =
+            self.records().first().map_or_else(String::new, |record| format!("the {record} at {node}"));
         match self {
-            Self::RemoveRecord { .. } => ("record-removed", at + " is removed, and its marker stays,"),
-            Self::RemoveMarker { .. } => ("marker-removed", format!("the marker of {at} is removed")),
-            Self::Rename { to, .. } => ("record-renamed", format!("{at} takes the file name of the {to}")),
-            Self::UpperCase { .. } => ("record-in-upper-case", at + " gets its file name in upper case"),
+            Self::RemoveRecord { .. } => ("record-removed", target + " is removed, and its marker stays,"),
+            Self::RemoveMarker { .. } => ("marker-removed", format!("the marker of {target} is removed")),
+            Self::Rename { to, .. } => {
+                ("record-renamed", format!("{target} takes the file name of the {to}"))
+            }
+            Self::UpperCase { .. } => ("record-in-upper-case", target + " gets its file name in upper case"),
             Self::Swap { with, .. } => {
-                ("records-swapped", format!("{at} swaps its file name with the {with}"))
+                ("records-swapped", format!("{target} swaps its file name with the {with}"))
             }
             Self::Truncate { to_bytes, .. } => {
-                ("record-truncated", format!("{at} is truncated to {to_bytes} bytes"))
+                ("record-truncated", format!("{target} is truncated to {to_bytes} bytes"))
             }
-            Self::FlipBit { bit, .. } => ("record-bit-flipped", format!("bit {bit} of {at} is flipped")),
+            Self::FlipBit { bit, .. } => ("record-bit-flipped", format!("bit {bit} of {target} is flipped")),
             Self::Unreadable { sector, .. } => {
-                ("record-unreadable", format!("sector {sector} of {at} goes bad"))
+                ("record-unreadable", format!("sector {sector} of {target} goes bad"))
             }
             Self::RemoveStore => ("store-removed", format!("the whole store of {node} is removed")),
             Self::LowerBudget { to_bytes } => {
-                let to = count(*to_bytes);
-                ("budget-lowered", format!("the budget of the store of {node} is lowered to {to} bytes"))
+                let budget = count(*to_bytes);
+                ("budget-lowered", format!("the budget of the store of {node} is lowered to {budget} bytes"))
             }
-            Self::Clear { .. } => ("stream-cleared", format!("an operator clears {at}")),
+            Self::Clear { .. } => ("stream-cleared", format!("an operator clears {target}")),
             Self::WithoutCharge { .. } => (
                 "record-without-charge",
-                format!("{at} is replaced by a legacy record without a slot charge"),
+                format!("{target} is replaced by a legacy record without a slot charge"),
             ),
             Self::SharedSnapshot => {
-                let from = "gets a snapshot of all streams from an older build";
-                ("shared-snapshot", format!("the store of {node} {from}"))
+                let change = "gets a snapshot of all streams from an older build";
+                ("shared-snapshot", format!("the store of {node} {change}"))
             }
         }
     }
@@ -224,98 +228,138 @@ section! {
     }
 }
 
-/// The minimum time from an act until its stream is used again, in microseconds.
+/// The time allowed for one step, such as a burst or a restart, to finish before the next begins. All delays
+/// around an act are multiples of it.
 const MARGIN_US: u64 = 60_000;
+
+/// Share of acts that target a receiver record if their kind allows either table, per 1,000.
+const RECEIVER_PER_MILLE: u64 = 700;
+
+/// A lowered budget. It is smaller than any record, so the store cannot open.
+const LOWERED_BUDGET_BYTES: u64 = 64;
 
 /// Builds an act from its target record and another record of the same store.
 type BuildAct = fn(&mut Dice, RecordOf, RecordOf) -> StoreAct;
 
-/// Each kind of act: its key, the purpose of its random stream, the table that it targets (`None` for
-/// either), and its constructor.
-const ACT_KINDS: [(&Key, &str, Option<Table>, BuildAct); 14] = [
-    (&STORE.records_removed, "record-removed", None, |_, of, _| StoreAct::RemoveRecord { of }),
-    (&STORE.markers_removed, "marker-removed", None, |_, of, _| StoreAct::RemoveMarker { of }),
-    (&STORE.records_renamed, "record-renamed", None, |_, of, to| StoreAct::Rename { of, to }),
-    (&STORE.upper_case, "upper-case", None, |_, of, _| StoreAct::UpperCase { of }),
-    (&STORE.records_swapped, "swapped", None, |_, of, with| StoreAct::Swap { of, with }),
-    (&STORE.records_truncated, "truncated", None, |dice, of, _| StoreAct::Truncate {
-        of,
-        to_bytes: dice.weighted(&[(0, 1), (20, 1), (200, 2), (u32::MAX, 2)]),
-    }),
-    (&STORE.bits_flipped, "bit-flipped", None, |dice, of, _| StoreAct::FlipBit {
-        of,
-        bit: dice.below(1 << 16) as u32,
-    }),
-    (&STORE.unreadable, "unreadable", None, |dice, of, _| StoreAct::Unreadable {
-        of,
-        sector: dice.below(4) as u32,
-    }),
-    (&STORE.without_charge, "without-charge", Some(Table::Receiver), |_, of, _| StoreAct::WithoutCharge {
-        of,
-    }),
-    (&STORE.shared_snapshots, "shared-snapshot", None, |_, _, _| StoreAct::SharedSnapshot),
-    (&STORE.cleared_receivers, "cleared-receiver", Some(Table::Receiver), |_, of, _| StoreAct::Clear { of }),
-    (&STORE.cleared_senders, "cleared-sender", Some(Table::Sender), |_, of, _| StoreAct::Clear { of }),
-    (&STORE.stores_removed, "store-removed", None, |_, _, _| StoreAct::RemoveStore),
-    (&STORE.budgets_lowered, "budget-lowered", None, |_, _, _| StoreAct::LowerBudget { to_bytes: 64 }),
+/// How the acts of one scenario key are generated.
+struct ActKind {
+    /// The key that gives their number.
+    key: &'static Key,
+    /// The name of their random streams.
+    purpose: &'static str,
+    build: BuildAct,
+    /// The table that they target, or `None` for either.
+    table: Option<Table>,
+    /// The replacement values to choose from, if they rewrite a record.
+    rewrites: &'static [Rewrite],
+}
+
+impl ActKind {
+    const fn new(key: &'static Key, purpose: &'static str, build: BuildAct) -> Self {
+        Self { key, purpose, build, table: None, rewrites: &[] }
+    }
+
+    /// A kind that rewrites a record's value. A plan stores it as [`StoreAct::WithoutCharge`] with an option.
+    const fn rewriting(key: &'static Key, purpose: &'static str, rewrites: &'static [Rewrite]) -> Self {
+        Self { key, purpose, build: without_charge, table: None, rewrites }
+    }
+
+    const fn only_in(self, table: Table) -> Self {
+        Self { table: Some(table), ..self }
+    }
+}
+
+const ACT_KINDS: [ActKind; 16] = [
+    ActKind::new(&STORE.records_removed, "record-removed", |_, of, _| StoreAct::RemoveRecord { of }),
+    ActKind::new(&STORE.markers_removed, "marker-removed", |_, of, _| StoreAct::RemoveMarker { of }),
+    ActKind::new(&STORE.records_renamed, "record-renamed", |_, of, to| StoreAct::Rename { of, to }),
+    ActKind::new(&STORE.upper_case, "upper-case", |_, of, _| StoreAct::UpperCase { of }),
+    ActKind::new(&STORE.records_swapped, "swapped", |_, of, with| StoreAct::Swap { of, with }),
+    ActKind::new(&STORE.records_truncated, "truncated", random_truncation),
+    ActKind::new(&STORE.bits_flipped, "bit-flipped", random_bit_flip),
+    ActKind::new(&STORE.unreadable, "unreadable", random_unreadable_sector),
+    ActKind::new(&STORE.without_charge, "without-charge", without_charge).only_in(Table::Receiver),
+    ActKind::new(&STORE.shared_snapshots, "shared-snapshot", |_, _, _| StoreAct::SharedSnapshot),
+    ActKind::new(&STORE.cleared_receivers, "cleared-receiver", clear).only_in(Table::Receiver),
+    ActKind::new(&STORE.cleared_senders, "cleared-sender", clear).only_in(Table::Sender),
+    ActKind::new(&STORE.stores_removed, "store-removed", |_, _, _| StoreAct::RemoveStore),
+    ActKind::new(&STORE.budgets_lowered, "budget-lowered", lower_budget),
+    ActKind::rewriting(&STORE.leases_exhausted, "lease-exhausted", &[Rewrite::ExhaustedLease])
+        .only_in(Table::Sender),
+    ActKind::rewriting(&STORE.records_malformed, "malformed", Rewrite::MALFORMED),
 ];
 
-/// Like [`ACT_KINDS`], for acts that rewrite a record's value. Each lists the rewrites that it chooses from.
-const REWRITES: [(&Key, &str, Option<Table>, &[Rewrite]); 2] = [
-    (&STORE.leases_exhausted, "lease-exhausted", Some(Table::Sender), &[Rewrite::ExhaustedLease]),
-    (&STORE.records_malformed, "malformed", None, Rewrite::MALFORMED),
-];
+fn random_truncation(dice: &mut Dice, of: RecordOf, _: RecordOf) -> StoreAct {
+    // A length beyond the end of the file removes only the last byte.
+    let lengths_with_weights = [(0, 1), (20, 1), (200, 2), (u32::MAX, 2)];
+    StoreAct::Truncate { of, to_bytes: dice.weighted(&lengths_with_weights) }
+}
 
-pub(crate) fn draw(draft: &mut Draft<'_>) {
-    let mut targeted = Vec::new();
-    for (key, purpose, table, build_act) in ACT_KINDS {
-        draw_acts(draft, (key, purpose, table, build_act), &[], &mut targeted);
+fn random_bit_flip(dice: &mut Dice, of: RecordOf, _: RecordOf) -> StoreAct {
+    StoreAct::FlipBit { of, bit: dice.below(1 << 16) as u32 }
+}
+
+fn random_unreadable_sector(dice: &mut Dice, of: RecordOf, _: RecordOf) -> StoreAct {
+    StoreAct::Unreadable { of, sector: dice.below(4) as u32 }
+}
+
+fn without_charge(_: &mut Dice, of: RecordOf, _: RecordOf) -> StoreAct {
+    StoreAct::WithoutCharge { of }
+}
+
+fn clear(_: &mut Dice, of: RecordOf, _: RecordOf) -> StoreAct {
+    StoreAct::Clear { of }
+}
+
+fn lower_budget(_: &mut Dice, _: RecordOf, _: RecordOf) -> StoreAct {
+    StoreAct::LowerBudget { to_bytes: LOWERED_BUDGET_BYTES }
+}
+
+/// Generates all faults of the `[store]` section.
+pub(crate) fn generate(draft: &mut Draft<'_>) {
+    let mut targeted_nodes = Vec::new();
+    for kind in &ACT_KINDS {
+        add_acts(draft, kind, &mut targeted_nodes);
     }
-    for (key, purpose, table, rewrites) in REWRITES {
-        draw_acts(
-            draft,
-            (key, purpose, table, |_, of, _| StoreAct::WithoutCharge { of }),
-            rewrites,
-            &mut targeted,
-        );
-    }
-    if targeted.is_empty() {
+    if targeted_nodes.is_empty() {
         draft.unused(&[STORE.stopped_us.path], "no node is stopped; set store.records_removed");
     }
-    draw_directory_faults(draft, &mut targeted);
+    add_removed_directories(draft, &mut targeted_nodes);
+    add_listing_failures(draft, &mut targeted_nodes);
 }
 
 /// Generates the acts of one kind.
-fn draw_acts(
-    draft: &mut Draft<'_>,
-    (key, purpose, table, build_act): (&Key, &'static str, Option<Table>, BuildAct),
-    rewrites: &[Rewrite],
-    targeted: &mut Vec<NodeId>,
-) {
-    let targeted_before = targeted.len();
-    for mut dice in draft.each_fault(key, purpose) {
-        let either = if dice.per_mille(700) { Table::Receiver } else { Table::Sender };
-        let table = table.unwrap_or(either);
-        let Some((used, other)) = pick_streams(draft, table, &mut dice, targeted) else { continue };
-        let of = record(used.route(), table);
-        let act = build_act(&mut dice, of, record(other.route(), table));
-        let sent_us = used.at_us.max(other.at_us) + u64::from(used.burst.count) * used.burst.every_us;
+fn add_acts(draft: &mut Draft<'_>, kind: &ActKind, targeted_nodes: &mut Vec<NodeId>) {
+    let targeted_before = targeted_nodes.len();
+    for mut dice in draft.each_fault(kind.key, kind.purpose) {
+        let random_table = if dice.per_mille(RECEIVER_PER_MILLE) { Table::Receiver } else { Table::Sender };
+        let table = kind.table.unwrap_or(random_table);
+        let Some((target, other)) = pick_two_bursts(draft, table, &mut dice, targeted_nodes) else {
+            continue;
+        };
+        let record = record_of(&target, table);
+        let act = (kind.build)(&mut dice, record, record_of(&other, table));
+
+        // Strike soon after the bursts have created their records, and leave time for the traffic afterwards.
+        let burst_length_us = u64::from(target.burst.count) * target.burst.every_us;
+        let sent_us = target.at_us.max(other.at_us) + burst_length_us;
         let at_us = dice.between(sent_us + MARGIN_US, sent_us + 4 * MARGIN_US).min(draft.chaos_us * 3 / 4);
         let stopped_us = draft.roll(&STORE.stopped_us, &mut dice);
         let stopped_us = draft.at_most(&STORE.stopped_us, stopped_us, draft.chaos_us / 20, LONGER_CHAOS);
-        let lasts = matches!(act, StoreAct::LowerBudget { .. });
-        let until_us = lasts.then(|| (at_us + 10 * stopped_us).min(draft.chaos_us));
-        let kind = OwnFault::Store { node: of.holder(), act, stopped_us };
-        let kind = match dice.pick(rewrites) {
-            Some(rewrite) => rewrite.attach_to(&kind),
-            None => kind.into(),
+        let has_duration = matches!(act, StoreAct::LowerBudget { .. });
+        let until_us = has_duration.then(|| (at_us + 10 * stopped_us).min(draft.chaos_us));
+        let fault = OwnFault::Store { node: record.holder(), act, stopped_us };
+        let fault = match dice.pick(kind.rewrites) {
+            Some(rewrite) => rewrite.attach_to(&fault),
+            None => fault.into(),
         };
-        draft.fault(When::Time { us: at_us }, until_us, kind);
-        let after_us = until_us.unwrap_or(at_us + stopped_us) + MARGIN_US;
-        resume_and_replay(draft, &used, after_us, &mut dice);
-        resume_and_replay(draft, &other, after_us, &mut dice);
+        draft.fault(When::Time { us: at_us }, until_us, fault);
+
+        let resume_us = until_us.unwrap_or(at_us + stopped_us) + MARGIN_US;
+        resume_and_replay(draft, &target, resume_us, &mut dice);
+        resume_and_replay(draft, &other, resume_us, &mut dice);
     }
-    report_shortfall(draft, key, purpose, targeted.len() - targeted_before);
+    report_shortfall(draft, kind.key, kind.purpose, targeted_nodes.len() - targeted_before);
 }
 
 /// Reports if some of the seed's faults of one kind found no suitable store.
@@ -324,36 +368,45 @@ fn report_shortfall(draft: &Draft<'_>, key: &Key, purpose: &str, placed: usize) 
     draft.adjusted(key, draft.faults_of(key, purpose), placed as u64, remedy);
 }
 
-fn record((origin, destination, class): (NodeId, NodeId, Class), table: Table) -> RecordOf {
+/// The record of a burst's stream in one table.
+fn record_of(planned: &PlannedBurst, table: Table) -> RecordOf {
+    let PlannedStream { origin, destination, class } = planned.stream();
     RecordOf { origin, destination, class, table }
 }
 
 /// Picks two direct bursts of different streams whose records are in the same table of one node. Both start
-/// in the first half of the fault period, to leave time for the act. The node must not be in `targeted` yet,
-/// and is added to it.
-fn pick_streams(
+/// in the first half of the fault period, to leave time for the act. The node must not be in `targeted_nodes`
+/// yet, and is added to it.
+fn pick_two_bursts(
     draft: &Draft<'_>,
     table: Table,
     dice: &mut Dice,
-    targeted: &mut Vec<NodeId>,
-) -> Option<(Sent, Sent)> {
+    targeted_nodes: &mut Vec<NodeId>,
+) -> Option<(PlannedBurst, PlannedBurst)> {
     let latest_us = draft.chaos_us / 2;
-    let mut used: Vec<Sent> =
-        draft.sent().filter(|sent| sent.burst.via.is_none() && sent.at_us < latest_us).collect();
-    used.sort_by_key(|used| (used.at_us, used.route()));
-    let holder = |used: &Sent| record(used.route(), table).holder();
-    let free = used.iter().filter(|used| !targeted.contains(&holder(used))).filter_map(|one| {
-        let other = |other: &&Sent| holder(other) == holder(one) && other.route() != one.route();
-        Some((one, used.iter().find(other)?))
-    });
-    let picked = dice.pick(&free.collect::<Vec<_>>()).map(|(one, other)| ((*one).clone(), (*other).clone()));
-    targeted.extend(picked.iter().map(|(one, _)| holder(one)));
-    picked
+    let mut bursts: Vec<PlannedBurst> =
+        draft.bursts().filter(|planned| planned.burst.via.is_none() && planned.at_us < latest_us).collect();
+    bursts.sort_by_key(|planned| (planned.at_us, planned.stream()));
+    let holder = |planned: &PlannedBurst| record_of(planned, table).holder();
+    let mut pairs = Vec::new();
+    for target in &bursts {
+        if targeted_nodes.contains(&holder(target)) {
+            continue;
+        }
+        let is_partner =
+            |other: &&PlannedBurst| holder(other) == holder(target) && other.stream() != target.stream();
+        if let Some(other) = bursts.iter().find(is_partner) {
+            pairs.push((target, other));
+        }
+    }
+    let &(target, other) = dice.pick(&pairs)?;
+    targeted_nodes.push(holder(target));
+    Some((target.clone(), other.clone()))
 }
 
-/// Continues a stream after `after_us`, and replays one of its earlier frames.
-fn resume_and_replay(draft: &mut Draft<'_>, used: &Sent, after_us: u64, dice: &mut Dice) {
-    let Sent { from, burst, .. } = used;
+/// Continues a burst's stream soon after `after_us`, and replays one of its earlier frames.
+fn resume_and_replay(draft: &mut Draft<'_>, earlier: &PlannedBurst, after_us: u64, dice: &mut Dice) {
+    let PlannedBurst { from, burst, .. } = earlier;
     let frame = FrameName {
         origin: *from,
         destination: burst.to,
@@ -361,40 +414,52 @@ fn resume_and_replay(draft: &mut Draft<'_>, used: &Sent, after_us: u64, dice: &m
         sequence: dice.below(u64::from(burst.count)),
         copy: 0,
     };
-    let replay = Act::Replay(Replay::of(frame, burst.to, None));
-    draft.act_in_chaos(dice.between(after_us, after_us + MARGIN_US), *from, replay);
-    let more = Burst { cancel_reserve_every: 0, cancel_admit_every: 0, copies: 1, ..burst.clone() };
-    draft.act_in_chaos(dice.between(after_us, after_us + 2 * MARGIN_US), *from, Act::Send(more));
+    let replay = Act::Replay(Replay { frame, to: burst.to, lane: None, readdressed: false });
+    draft.add_action_in_fault_period(dice.between(after_us, after_us + MARGIN_US), *from, replay);
+    let next_burst = Burst { cancel_reserve_every: 0, cancel_admit_every: 0, copies: 1, ..burst.clone() };
+    draft.add_action_in_fault_period(
+        dice.between(after_us, after_us + 2 * MARGIN_US),
+        *from,
+        Act::Send(next_burst),
+    );
 }
 
-/// Generates faults of a whole store: its directory is removed while the node runs, or cannot be listed when
-/// the node restarts.
-fn draw_directory_faults(draft: &mut Draft<'_>, targeted: &mut Vec<NodeId>) {
-    let targeted_before = targeted.len();
+/// Removes the directories of stores while their nodes run. One stream continues without the directory, and
+/// another after the node has restarted.
+fn add_removed_directories(draft: &mut Draft<'_>, targeted_nodes: &mut Vec<NodeId>) {
+    let targeted_before = targeted_nodes.len();
     for mut dice in draft.each_fault(&STORE.roots_removed, "root-removed") {
-        let Some((used, other)) = pick_streams(draft, Table::Receiver, &mut dice, targeted) else { break };
-        let node = used.burst.to;
-        let at_us = used.at_us.max(other.at_us) + MARGIN_US;
-        let kind = OwnFault::Store { node, act: StoreAct::RemoveStore, stopped_us: 0 };
-        draft.fault(When::Time { us: at_us }, None, kind.into());
-        resume_and_replay(draft, &used, at_us + MARGIN_US, &mut dice);
-        let us = (at_us + 6 * MARGIN_US).min(draft.chaos_us - 1);
-        draft.add_crash(When::Time { us }, node, Death::Process, &mut dice);
-        resume_and_replay(draft, &other, us + 4 * MARGIN_US, &mut dice);
+        let Some((target, other)) = pick_two_bursts(draft, Table::Receiver, &mut dice, targeted_nodes) else {
+            break;
+        };
+        let node = target.burst.to;
+        let removal_us = target.at_us.max(other.at_us) + MARGIN_US;
+        let removal = OwnFault::Store { node, act: StoreAct::RemoveStore, stopped_us: 0 };
+        draft.fault(When::Time { us: removal_us }, None, removal.into());
+        resume_and_replay(draft, &target, removal_us + MARGIN_US, &mut dice);
+        let crash_us = (removal_us + 6 * MARGIN_US).min(draft.chaos_us - 1);
+        draft.add_crash(When::Time { us: crash_us }, node, Death::Process, &mut dice);
+        resume_and_replay(draft, &other, crash_us + 4 * MARGIN_US, &mut dice);
     }
-    report_shortfall(draft, &STORE.roots_removed, "root-removed", targeted.len() - targeted_before);
-    let targeted_before = targeted.len();
+    report_shortfall(draft, &STORE.roots_removed, "root-removed", targeted_nodes.len() - targeted_before);
+}
+
+/// Crashes nodes, and fails their next one to three attempts to list the store's directory.
+fn add_listing_failures(draft: &mut Draft<'_>, targeted_nodes: &mut Vec<NodeId>) {
+    let targeted_before = targeted_nodes.len();
     for mut dice in draft.each_fault(&STORE.unlisted, "unlisted") {
-        let Some((used, other)) = pick_streams(draft, Table::Receiver, &mut dice, targeted) else { break };
-        let node = used.burst.to;
-        let from_us = used.at_us.max(other.at_us) + 2 * MARGIN_US;
+        let Some((target, other)) = pick_two_bursts(draft, Table::Receiver, &mut dice, targeted_nodes) else {
+            break;
+        };
+        let node = target.burst.to;
+        let from_us = target.at_us.max(other.at_us) + 2 * MARGIN_US;
         let span = Span { from_us, until_us: (from_us + 10 * MARGIN_US).min(draft.chaos_us) };
         let count = dice.below(3) as u32 + 1;
         let fault = DiskFault::Error;
         let operations = vec![DiskOperation::List];
         draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip: 0, count });
         draft.add_crash(When::Time { us: from_us + 1 }, node, Death::Process, &mut dice);
-        resume_and_replay(draft, &used, from_us + 8 * MARGIN_US, &mut dice);
+        resume_and_replay(draft, &target, from_us + 8 * MARGIN_US, &mut dice);
     }
-    report_shortfall(draft, &STORE.unlisted, "unlisted", targeted.len() - targeted_before);
+    report_shortfall(draft, &STORE.unlisted, "unlisted", targeted_nodes.len() - targeted_before);
 }

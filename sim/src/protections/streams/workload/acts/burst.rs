@@ -1,15 +1,14 @@
-//! A burst of messages from one node to another.
+//! The action that sends honest traffic: a burst of messages from one node to another.
 
-use super::{ActionContext, FRAME_LIMIT, is_zero};
+use super::{ActionContext, DataLimit, FRAME_LIMIT, is_zero};
 use crate::plan::PlanError;
 use crate::units::NodeId;
 use crate::words::{apart, counted, nth, time};
 use groundhog_engine::streams::key::Class;
 use serde::{Deserialize, Serialize};
 
-/// The name and the data limit of a chunked message. With its proofs, it stays within the maximum message
-/// size.
-const CHUNKED_LIMIT: (&str, u32) = ("a message sent in chunks", 59_000_000);
+/// The limit of a chunked message. With its proofs, it stays within the maximum message size.
+const CHUNKED_LIMIT: DataLimit = DataLimit { container: "a message sent in chunks", max_bytes: 59_000_000 };
 
 /// A series of messages from the action's node to one destination, in one class.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,36 +89,44 @@ impl Burst {
         }
     }
 
-    pub(super) fn check(&self, at: &ActionContext<'_>) -> Result<(), PlanError> {
-        at.ensure(self.copies > 0, "`copies` must be at least 1")?;
-        let most = at.plan.config.links.chunks.map_or(FRAME_LIMIT, |_| CHUNKED_LIMIT);
-        at.check_messages(self.count, self.bytes, most)?;
-        if self.envelopes > 0 {
-            let sends = "it sends payloads of a namespace";
-            let is_declared = at.plan.config.links.namespace.is_some();
-            at.ensure(is_declared, format_args!("{sends}, but config.links declares none"))?;
-            let what = format_args!("{sends} in class {}, but they must be of class application", self.class);
-            at.ensure(self.class == Class::Application, what)?;
-            let what = format_args!("{sends}, so `cancel_admit_every` must be 0");
-            at.ensure(self.cancel_admit_every == 0, what)?;
+    /// Validates the size of its messages, its use of the namespace, and its route.
+    pub(super) fn check(&self, context: &ActionContext<'_>) -> Result<(), PlanError> {
+        context.ensure(self.copies > 0, "`copies` must be at least 1")?;
+        let limit = if context.plan.config.links.chunks.is_some() { CHUNKED_LIMIT } else { FRAME_LIMIT };
+        context.check_messages(self.count, self.bytes, limit)?;
+        let uses_namespace = self.envelopes > 0;
+        if uses_namespace {
+            let prefix = "it sends payloads of a namespace";
+            let is_declared = context.plan.config.links.namespace.is_some();
+            context.ensure(is_declared, format_args!("{prefix}, but config.links declares none"))?;
+            let problem =
+                format_args!("{prefix} in class {}, but they must be of class application", self.class);
+            context.ensure(self.class == Class::Application, problem)?;
+            let problem = format_args!("{prefix}, so `cancel_admit_every` must be 0");
+            context.ensure(self.cancel_admit_every == 0, problem)?;
         }
-        let node = at.action.node;
-        at.ensure(node != self.to, format_args!("{node} sends to itself"))?;
+        let node = context.action.node;
+        context.ensure(node != self.to, format_args!("{node} sends to itself"))?;
         if self.route == Route::Links {
-            return at.check_path(self.via, self.to);
+            return context.check_path(self.via, self.to);
         }
-        at.on_ring()?;
-        let may_search = matches!(self.class, Class::Control | Class::Storage);
-        let what = "ring lookups must be of class control or storage, not";
-        at.ensure(may_search || self.route != Route::Search, format_args!("{what} {}", self.class))?;
-        at.check_no_relay(self.via)?;
-        at.exists(self.to)
+        // All other routes need a ring.
+        context.check_has_ring()?;
+        let may_be_lookup = matches!(self.class, Class::Control | Class::Storage);
+        let problem = "ring lookups must be of class control or storage, not";
+        context
+            .ensure(may_be_lookup || self.route != Route::Search, format_args!("{problem} {}", self.class))?;
+        context.check_no_relay(self.via)?;
+        context.check_node_exists(self.to)
     }
 
-    pub(super) fn words(&self, node: NodeId) -> String {
+    /// Describes the burst in a sentence. `node` is its sender.
+    pub(super) fn describe(&self, node: NodeId) -> String {
         let messages = counted(self.count.into(), &format!("{} message", self.class));
         let mut text = format!("{node} sends {messages} to {}", self.to);
-        text.extend(self.via.map(|via| format!(" through {via}")));
+        if let Some(via) = self.via {
+            text.push_str(&format!(" through {via}"));
+        }
         text.push_str(match self.route {
             Route::Links => "",
             Route::Ring => " over the ring",
@@ -138,11 +145,15 @@ impl Burst {
             };
             text.push_str(&format!(", {} copies {every}", self.copies));
         }
-        let after = time(self.cancel_after_us);
-        let cancelled = [(self.cancel_reserve_every, "reservation"), (self.cancel_admit_every, "admission")];
-        for (every, what) in cancelled.into_iter().filter(|(every, _)| *every > 0) {
-            let which = if every == 1 { String::new() } else { format!("{} ", nth(every.into())) };
-            text.push_str(&format!("; every {which}caller stops waiting for its {what} after {after}"));
+        let delay = time(self.cancel_after_us);
+        for (every_nth, call) in
+            [(self.cancel_reserve_every, "reservation"), (self.cancel_admit_every, "admission")]
+        {
+            if every_nth == 0 {
+                continue;
+            }
+            let ordinal = if every_nth == 1 { String::new() } else { format!("{} ", nth(every_nth.into())) };
+            text.push_str(&format!("; every {ordinal}caller stops waiting for its {call} after {delay}"));
         }
         text
     }

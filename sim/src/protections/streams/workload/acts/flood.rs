@@ -1,4 +1,5 @@
-//! A flood of transactions from new accounts, which cost nothing to create.
+//! The action in which an attacker floods a node with transactions from new accounts. Accounts cost nothing
+//! to create, and each one asks for a new stream in the victim's table.
 
 use super::{ActionContext, FRAME_LIMIT, is_zero};
 use crate::accounts::derive_key;
@@ -72,6 +73,7 @@ pub struct Flood {
 
 impl Flood {
     /// One small message from a party's first account, sent directly and dated by the adversary's clock.
+    /// `keys` is the party's number.
     pub const fn one(to: NodeId, class: Class, keys: u32) -> Self {
         Self {
             to,
@@ -90,28 +92,32 @@ impl Flood {
 
     /// Derives one of the party's accounts from the plan's seed.
     pub(crate) fn account(&self, seed: u64, number: u32) -> KeyPair {
-        let words = [seed, self.keys.into(), number.into()].map(u64::to_le_bytes);
-        derive_key(&[b"groundhog minted key", b"account", &words[0], &words[1], &words[2]])
+        let [seed, party, account] = [seed, self.keys.into(), number.into()].map(u64::to_le_bytes);
+        derive_key(&[b"groundhog minted key", b"account", &seed, &party, &account])
     }
 
-    pub(super) fn check(&self, at: &ActionContext<'_>) -> Result<(), PlanError> {
-        at.exists(self.to)?;
-        at.check_messages(self.count, self.bytes, FRAME_LIMIT)?;
-        let what =
+    /// Validates the size and timestamp of its transactions, and that they can reach the destination.
+    pub(super) fn check(&self, context: &ActionContext<'_>) -> Result<(), PlanError> {
+        context.check_node_exists(self.to)?;
+        context.check_messages(self.count, self.bytes, FRAME_LIMIT)?;
+        let problem =
             format_args!("`stamp_ms` is {}, but may be at most {MAX_STAMP_MS} either way", self.stamp_ms);
-        at.ensure(self.stamp_ms.unsigned_abs() <= MAX_STAMP_MS, what)?;
-        if at.plan.ring.is_none() {
-            return at.check_path(self.via, self.to);
+        context.ensure(self.stamp_ms.unsigned_abs() <= MAX_STAMP_MS, problem)?;
+        if context.plan.ring.is_none() {
+            return context.check_path(self.via, self.to);
         }
-        at.check_no_relay(self.via)?;
-        at.connected(self.to)
+        context.check_no_relay(self.via)?;
+        context.check_can_connect(self.to)
     }
 
-    pub(super) fn words(&self, node: NodeId) -> String {
+    /// Describes the flood in a sentence. `node` is the attacker's node.
+    pub(super) fn describe(&self, node: NodeId) -> String {
         let messages = counted(self.count.into(), &format!("{} message", self.class));
-        let from = format!("from new accounts of attacker {}", self.keys);
-        let mut text = format!("an attacker at {node} sends {messages} {from} to {}", self.to);
-        text.extend(self.via.map(|via| format!(" through {via}")));
+        let accounts = format!("from new accounts of attacker {}", self.keys);
+        let mut text = format!("an attacker at {node} sends {messages} {accounts} to {}", self.to);
+        if let Some(via) = self.via {
+            text.push_str(&format!(" through {via}"));
+        }
         let mut append_if = |condition: bool, clause: String| {
             if condition {
                 text.push_str(&clause);
@@ -121,7 +127,9 @@ impl Flood {
         append_if(self.sequence > 0, format!(", each at sequence {}", self.sequence));
         append_if(self.bytes > 0, format!(", {} each", counted(self.bytes.into(), "byte")));
         append_if(self.stamp_ms != 0, format!(", dated {:+} ms from its clock", self.stamp_ms));
-        text.extend(self.forgery.map(|forgery| format!(", with a forged {}", forgery.id())));
+        if let Some(forgery) = self.forgery {
+            text.push_str(&format!(", with a forged {}", forgery.id()));
+        }
         text + &apart(self.count, self.every_us)
     }
 }

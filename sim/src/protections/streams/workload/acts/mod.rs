@@ -1,7 +1,8 @@
-//! The actions of a streams plan: the workload's inputs and the adversaries' attacks.
+//! The actions of a streams plan: the workload's inputs and the adversaries' attacks. This file defines,
+//! validates and describes them.
 //!
-//! Each action specifies the resources that it uses: its keys, its connection, and the number and rate of its
-//! frames.
+//! An action is an [`Act`] with a time and a node. Each specifies the resources that it uses: its keys, its
+//! connection, and the number and rate of its frames.
 
 mod burst;
 mod flood;
@@ -10,6 +11,7 @@ pub use burst::{Burst, Route};
 pub use flood::{Flood, Forgery};
 
 use crate::plan::check::ensure;
+// Lets serde omit a field that has its default value.
 pub(crate) use crate::plan::is_default as is_zero;
 use crate::plan::{Entry, PlanError};
 use crate::protections::streams::{Action, MailAct, Plan};
@@ -20,8 +22,15 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
-/// The name and the data limit of a frame. With its proofs, such a message fits into 64 KiB.
-const FRAME_LIMIT: (&str, u32) = ("a frame", 61_440);
+/// A limit on the data in one message.
+struct DataLimit {
+    /// What holds the data, for error messages.
+    container: &'static str,
+    max_bytes: u32,
+}
+
+/// The limit of an unchunked message. With its proofs, it fits into a frame of 64 KiB.
+const FRAME_LIMIT: DataLimit = DataLimit { container: "a frame", max_bytes: 61_440 };
 
 /// The content of an action.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -122,31 +131,31 @@ pub struct FrameName {
 
 impl Act {
     /// Validates the action against its plan.
-    pub(crate) fn check(&self, at: &ActionContext<'_>) -> Result<(), PlanError> {
-        let at_us = at.action.at_us;
+    pub(crate) fn check(&self, context: &ActionContext<'_>) -> Result<(), PlanError> {
+        let at_us = context.action.at_us;
         match self {
-            Self::Send(burst) => burst.check(at),
+            Self::Send(burst) => burst.check(context),
             Self::RotateDelegatee {} => Ok(()),
             Self::Replay(Replay { frame, to, .. }) => {
-                at.exists(frame.origin)?;
-                at.exists(frame.destination)?;
-                at.connected(*to)
+                context.check_node_exists(frame.origin)?;
+                context.check_node_exists(frame.destination)?;
+                context.check_can_connect(*to)
             }
-            Self::Flood(flood) => flood.check(at),
-            Self::Reconnect { peer, .. } => at.linked(at.action.node, *peer),
-            Self::Signalling { count, .. } => at.ensure(*count > 0, "`count` must be at least 1"),
+            Self::Flood(flood) => flood.check(context),
+            Self::Reconnect { peer, .. } => context.check_linked(context.action.node, *peer),
+            Self::Signalling { count, .. } => context.ensure(*count > 0, "`count` must be at least 1"),
             Self::PutBack { taken_us, .. } => {
-                let what = format_args!(
+                let problem = format_args!(
                     "the backup is taken at {taken_us} us, but restored at {at_us} us, which is earlier"
                 );
-                at.ensure(*taken_us <= at_us, what)
+                context.ensure(*taken_us <= at_us, problem)
             }
-            Self::SecondRuntime { of, .. } => at.check_second_runtime(*of),
-            Self::Mail(act) => act.check(at),
-            Self::Join {} => at.on_ring(),
+            Self::SecondRuntime { of, .. } => context.check_second_runtime(*of),
+            Self::Mail(act) => act.check(context),
+            Self::Join {} => context.check_has_ring(),
             Self::Leave { .. } => {
-                at.on_ring()?;
-                at.ensure(at_us <= at.plan.quiesce_us, "a member leaves after quiesce_us")
+                context.check_has_ring()?;
+                context.ensure(at_us <= context.plan.quiesce_us, "a member leaves after quiesce_us")
             }
         }
     }
@@ -161,10 +170,10 @@ impl Act {
         }
     }
 
-    /// Describes the action.
+    /// Describes the action in a sentence, for reports. `node` is the node that performs it.
     pub(crate) fn words(&self, node: NodeId) -> String {
         match self {
-            Self::Send(burst) => burst.words(node),
+            Self::Send(burst) => burst.describe(node),
             Self::RotateDelegatee {} => format!("{node} changes its delegated key"),
             Self::Replay(Replay { frame, to, lane, readdressed }) => {
                 let FrameName { origin, destination, class, sequence, copy } = frame;
@@ -172,10 +181,10 @@ impl Act {
                 let frame =
                     format!("a recorded frame ({class}#{sequence} from {origin} to {destination}{copy})");
                 let lane = lane.map_or_else(String::new, |lane| format!(" on the {lane} lane"));
-                let under = if *readdressed { ", readdressed to that node" } else { "" };
-                format!("an attacker at {node} sends {frame} to {to} again{lane}{under}")
+                let readdressing = if *readdressed { ", readdressed to that node" } else { "" };
+                format!("an attacker at {node} sends {frame} to {to} again{lane}{readdressing}")
             }
-            Self::Flood(flood) => flood.words(node),
+            Self::Flood(flood) => flood.describe(node),
             Self::Reconnect { peer, after_us } => {
                 let after = time(*after_us);
                 format!("{node} and {peer} close their connection and open it again after {after}")
@@ -193,11 +202,12 @@ impl Act {
                 )
             }
             Self::SecondRuntime { of, lasts_us } => {
-                let until = lasts_us.map_or_else(String::new, |lasts_us| format!(", for {}", time(lasts_us)));
-                let with = "with the same account and what is durable on its disk";
-                format!("{node} runs as a copy of {of}, {with}{until}")
+                let duration =
+                    lasts_us.map_or_else(String::new, |lasts_us| format!(", for {}", time(lasts_us)));
+                let sharing = "with the same account and what is durable on its disk";
+                format!("{node} runs as a copy of {of}, {sharing}{duration}")
             }
-            Self::Mail(act) => act.words(node),
+            Self::Mail(act) => act.describe(node),
             Self::Join {} => format!("{node} joins the ring"),
             Self::Leave { hand_off: true } => format!("{node} leaves the ring and hands over what it holds"),
             Self::Leave { hand_off: false } => format!("{node} leaves the ring without telling the others"),
@@ -211,7 +221,7 @@ impl From<Act> for Entry {
     }
 }
 
-/// Maps each node of a plan to the node whose account it uses.
+/// Maps each node of a plan to the node whose account it uses. Only second runtimes have an entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Accounts(BTreeMap<NodeId, NodeId>);
 
@@ -246,41 +256,46 @@ pub(crate) struct ActionContext<'a> {
 }
 
 impl ActionContext<'_> {
-    /// Returns the error `what` for this action, unless `holds` is true.
-    pub fn ensure(&self, holds: bool, what: impl Display) -> Result<(), PlanError> {
-        ensure(holds, format_args!("action {}", self.action.id.0), what)
+    /// Returns an error that names this action and `problem`, unless `condition` is true.
+    pub fn ensure(&self, condition: bool, problem: impl Display) -> Result<(), PlanError> {
+        ensure(condition, format_args!("action {}", self.action.id.0), problem)
     }
 
-    /// Checks that there is at least one message, and that its data fits into `holder`.
-    fn check_messages(&self, count: u32, bytes: u32, (holder, most): (&str, u32)) -> Result<(), PlanError> {
+    /// Checks that there is at least one message, and that its data is within `limit`.
+    fn check_messages(&self, count: u32, bytes: u32, limit: DataLimit) -> Result<(), PlanError> {
+        let DataLimit { container, max_bytes } = limit;
         self.ensure(count > 0, "`count` must be at least 1")?;
-        let what = format_args!("`bytes` is {bytes}, but {holder} holds at most {most}");
-        self.ensure(bytes <= most, what)
+        let problem = format_args!("`bytes` is {bytes}, but {container} holds at most {max_bytes}");
+        self.ensure(bytes <= max_bytes, problem)
     }
 
-    fn exists(&self, node: NodeId) -> Result<(), PlanError> {
+    fn check_node_exists(&self, node: NodeId) -> Result<(), PlanError> {
         self.ensure(node.index() < self.plan.nodes.len(), format_args!("there is no {node}"))
     }
 
     /// Checks that the plan lists a link between the two nodes.
-    fn linked(&self, one: NodeId, other: NodeId) -> Result<(), PlanError> {
-        let found = self.links.contains(&(one.min(other), one.max(other)));
-        self.ensure(found, format_args!("{one} and {other} are not linked"))
+    fn check_linked(&self, one: NodeId, other: NodeId) -> Result<(), PlanError> {
+        let is_linked = self.links.contains(&(one.min(other), one.max(other)));
+        self.ensure(is_linked, format_args!("{one} and {other} are not linked"))
     }
 
     /// Checks that the plan lists the links from the action's node to `to`, directly or through `via`.
     fn check_path(&self, via: Option<NodeId>, to: NodeId) -> Result<(), PlanError> {
-        self.linked(self.action.node, via.unwrap_or(to))?;
-        via.map_or(Ok(()), |via| self.linked(via, to))
+        self.check_linked(self.action.node, via.unwrap_or(to))?;
+        via.map_or(Ok(()), |via| self.check_linked(via, to))
     }
 
     /// Checks that the action's node is linked to `other`, or can connect to it on the ring.
-    fn connected(&self, other: NodeId) -> Result<(), PlanError> {
+    fn check_can_connect(&self, other: NodeId) -> Result<(), PlanError> {
         let node = self.action.node;
-        if self.plan.ring.is_some() && node != other { self.exists(other) } else { self.linked(node, other) }
+        if self.plan.ring.is_some() && node != other {
+            self.check_node_exists(other)
+        } else {
+            self.check_linked(node, other)
+        }
     }
 
-    fn on_ring(&self) -> Result<(), PlanError> {
+    fn check_has_ring(&self) -> Result<(), PlanError> {
         self.ensure(self.plan.ring.is_some(), "the plan has no ring")
     }
 
@@ -289,17 +304,17 @@ impl ActionContext<'_> {
         self.ensure(via.is_none(), "`via` is not allowed here: the ring finds its own relays")
     }
 
-    /// Checks that the action's node can start as a second runtime of `of`.
-    fn check_second_runtime(&self, of: NodeId) -> Result<(), PlanError> {
+    /// Checks that the action's node can start as a second runtime of `original`.
+    fn check_second_runtime(&self, original: NodeId) -> Result<(), PlanError> {
         let plan = self.plan;
         let node = self.action.node;
-        self.exists(of)?;
-        self.ensure(of != node, format_args!("{node} cannot run as a copy of itself"))?;
-        let is_original = plan.accounts().of(of) == of;
-        self.ensure(is_original, format_args!("{of} is itself a copy of another node"))?;
-        let begins = plan.second_runtimes().filter(|(second, _)| *second == node).count();
-        let what = format_args!("{node} starts as a copy {begins} times, but may only once");
-        self.ensure(begins == 1, what)?;
+        self.check_node_exists(original)?;
+        self.ensure(original != node, format_args!("{node} cannot run as a copy of itself"))?;
+        let is_original = plan.accounts().of(original) == original;
+        self.ensure(is_original, format_args!("{original} is itself a copy of another node"))?;
+        let starts = plan.second_runtimes().filter(|(second, _)| *second == node).count();
+        let problem = format_args!("{node} starts as a copy {starts} times, but may only once");
+        self.ensure(starts == 1, problem)?;
         self.ensure(plan.ring.is_none(), "a copy of a node cannot run on a ring")?;
         self.ensure(plan.config.mail.is_none(), "a copy of a node cannot run where mail is held")
     }
