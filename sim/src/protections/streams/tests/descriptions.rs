@@ -1,4 +1,4 @@
-//! Tests of the descriptions of actions and faults.
+//! Tests of the sentences and labels with which reports describe the actions and faults of a plan.
 
 use crate::plan::{
     Action, ClockFault, Crypto, Death, DiskFault, DiskOperation, Fault, FaultKind, LinkFault, Phase, Plan,
@@ -10,12 +10,19 @@ use crate::units::{ActionId, FaultId, Life, NodeId};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
 
-fn plan() -> Plan {
-    let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
+/// A plan without actions or faults, whose fault period ends at 60 ms.
+fn empty_plan() -> Plan {
+    let messages_per_stream = 1;
+    let mut plan =
+        benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, messages_per_stream, Crypto::KeyedHash);
     plan.actions.clear();
     plan.quiesce_us = 60_000;
     plan
 }
+
+/// Values for the `one_way` field of a link fault.
+const ONE_WAY: bool = true;
+const BOTH_WAYS: bool = false;
 
 #[test]
 fn actions_are_described_in_sentences() {
@@ -38,7 +45,7 @@ fn actions_are_described_in_sentences() {
     };
     let frame =
         FrameName { origin: NodeId(0), destination: NodeId(1), class: Class::Control, sequence: 4, copy: 0 };
-    let mut plan = plan();
+    let mut plan = empty_plan();
     for (act, sentence) in [
         (
             Act::Send(burst),
@@ -74,66 +81,72 @@ fn actions_are_described_in_sentences() {
 fn an_action_with_an_unknown_field_is_rejected() {
     for text in [r#"{"do": "join"}"#, r#"{"do": "reconnect", "peer": 1, "after_us": 2}"#] {
         assert!(serde_json::from_str::<Act>(text).is_ok(), "{text}");
-        let more = text.replace('}', r#", "more": 1}"#);
-        assert!(serde_json::from_str::<Act>(&more).is_err(), "{more}");
+        let with_unknown_field = text.replace('}', r#", "more": 1}"#);
+        assert!(serde_json::from_str::<Act>(&with_unknown_field).is_err(), "{with_unknown_field}");
     }
 }
 
 #[test]
 fn faults_are_described_in_sentences() {
-    let (node, time) = (NodeId(1), When::Time { us: 20_000 });
-    let (life, step) = (Life(2), Step::Marked);
-    let step = When::Step { node, life, step, table: Some(Table::Receiver), count: 2 };
-    let operation = When::Operation { node, life: Life(0), operation: 31, phase: Phase::Partly };
+    let node = NodeId(1);
+    let at_20_ms = When::Time { us: 20_000 };
+    let at_step =
+        When::Step { node, life: Life(2), step: Step::Marked, table: Some(Table::Receiver), count: 2 };
+    let at_operation = When::Operation { node, life: Life(0), operation: 31, phase: Phase::Partly };
     let crash = |death| FaultKind::Crash { node, death, down_us: 20_000, survivors: None };
-    let disk = |fault, operations: &[DiskOperation], skip, count| FaultKind::Disk {
-        node,
-        fault,
-        operations: operations.to_vec(),
-        skip,
-        count,
-    };
     let link = |one_way, fault| FaultKind::Link { from: NodeId(0), to: node, number: None, one_way, fault };
-    let mut plan = plan();
+    let mut plan = empty_plan();
     for (at, until_us, kind, sentence) in [
         (
-            step,
+            at_step,
             None,
             crash(Death::Power),
             "power failure at node 1 at its 2nd step marked for receiver records after its 2nd restart, down 20 ms",
         ),
         (
-            operation,
+            at_operation,
             None,
             crash(Death::Process),
             "process crash at node 1 in the middle of disk operation 31, down 20 ms",
         ),
         (
-            time,
+            at_20_ms,
             Some(50_000),
-            disk(DiskFault::Error, &[DiskOperation::Write, DiskOperation::FlushDirectory], 0, 0),
+            FaultKind::Disk {
+                node,
+                fault: DiskFault::Error,
+                operations: vec![DiskOperation::Write, DiskOperation::FlushDirectory],
+                skip: 0,
+                count: 0,
+            },
             "each write or flush directory at the disk of node 1 fails from 20 ms, until 50 ms",
         ),
         (
-            time,
+            at_20_ms,
             None,
-            disk(DiskFault::Slow { factor: 10 }, &[], 2, 3),
+            FaultKind::Disk {
+                node,
+                fault: DiskFault::Slow { factor: 10 },
+                operations: Vec::new(),
+                skip: 2,
+                count: 3,
+            },
             "the 3rd to 5th operation at the disk of node 1 is 10 times slower from 20 ms, until 60 ms",
         ),
         (
-            time,
+            at_20_ms,
             None,
-            link(true, LinkFault::Partition),
+            link(ONE_WAY, LinkFault::Partition),
             "nothing passes from node 0 to node 1 from 20 ms, until 60 ms",
         ),
         (
-            time,
+            at_20_ms,
             None,
-            link(false, LinkFault::Duplicate { per_mille: 1_000 }),
+            link(BOTH_WAYS, LinkFault::Duplicate { per_mille: 1_000 }),
             "every frame between node 0 and node 1 is delivered twice from 20 ms, until 60 ms",
         ),
         (
-            time,
+            at_20_ms,
             None,
             FaultKind::Link {
                 from: node,
@@ -145,7 +158,7 @@ fn faults_are_described_in_sentences() {
             "at most 900 bytes a second pass on link 1 between node 1 and itself from 20 ms, until 60 ms",
         ),
         (
-            time,
+            at_20_ms,
             None,
             FaultKind::Clock { node, fault: ClockFault::Step { by_ms: -400 } },
             "the wall clock of node 1 jumps by -400 ms at 20 ms",
@@ -158,9 +171,9 @@ fn faults_are_described_in_sentences() {
 
 #[test]
 fn a_label_shows_kind_and_target() {
-    let plan = plan();
-    let (node, from, to) = (NodeId(3), NodeId(3), NodeId(5));
-    let link = |number, one_way, fault| FaultKind::Link { from, to, number, one_way, fault };
+    let plan = empty_plan();
+    let node = NodeId(3);
+    let link = |number, one_way, fault| FaultKind::Link { from: node, to: NodeId(5), number, one_way, fault };
     let cases = [
         (
             FaultKind::Crash { node, death: Death::Power, down_us: 1, survivors: None },
@@ -177,15 +190,12 @@ fn a_label_shows_kind_and_target() {
         ),
         (FaultKind::Clock { node, fault: ClockFault::Step { by_ms: -4 } }, "clock step, node 3"),
         (FaultKind::SlowProcessor { node, factor: 4 }, "slow processor x4, node 3"),
-        (link(None, true, LinkFault::Loss { per_mille: 20 }), "link loss 20/1000, node 3->5"),
-        (link(None, false, LinkFault::Partition), "partition, node 3<->5"),
-        (link(Some(1), false, LinkFault::Partition), "partition, node 3<->5, link 1"),
+        (link(None, ONE_WAY, LinkFault::Loss { per_mille: 20 }), "link loss 20/1000, node 3->5"),
+        (link(None, BOTH_WAYS, LinkFault::Partition), "partition, node 3<->5"),
+        (link(Some(1), BOTH_WAYS, LinkFault::Partition), "partition, node 3<->5, link 1"),
     ];
     for (kind, label) in cases {
-        assert_eq!(
-            plan.describe_fault(&Fault { id: FaultId(0), at: When::Time { us: 0 }, until_us: None, kind })
-                .label(),
-            label
-        );
+        let fault = Fault { id: FaultId(0), at: When::Time { us: 0 }, until_us: None, kind };
+        assert_eq!(plan.describe_fault(&fault).label(), label);
     }
 }

@@ -1,4 +1,8 @@
 //! Tests that events produce the expected metrics and coverage points.
+//!
+//! Each test feeds a hand-built list of events to a ledger without invariants, and inspects the outcome. The
+//! helpers below build one event each, at [`NODE`]. A batch of the group commit gathers changes, closes,
+//! writes temporary files, renames them, flushes the directory, and then releases its callers.
 
 use crate::figures::Shape;
 use crate::invariants::View;
@@ -11,7 +15,8 @@ use crate::protections::streams::event::transaction::{Answer, Passage, Transacti
 use crate::protections::streams::event::{Event, ObservedKind};
 use crate::protections::streams::event::{Observed, Report, World};
 use crate::protections::streams::samples::{
-    EMPTY, OTHER_RECORD, RECORD, STREAM, Store, TRANSACTION, TestLedger as Ledger, distinct, message, plan,
+    EMPTY as EMPTY_STORE, OTHER_RECORD, RECORD, STREAM, Store, TRANSACTION, TestLedger as Ledger,
+    distinct_events, message, plan,
 };
 use crate::units::{FaultId, FrameNumber, Life, NodeId, SimTime};
 use groundhog_engine::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step, TransitionNumber};
@@ -23,7 +28,15 @@ use groundhog_engine::units::{Sequence, WallMs};
 const NODE: NodeId = NodeId(1);
 const PASSAGE: Passage = Passage { honest: true, copy: 0, link: None };
 
-fn outcome_of(plan: &Plan, view: &dyn View, events: &[(u64, Event<'_>)]) -> Outcome {
+const NO_POINTS: [&str; 0] = [];
+
+/// A plan with two nodes and eight messages.
+fn two_node_plan(faults: Vec<FaultKind>) -> Plan {
+    plan(2, 8, faults)
+}
+
+/// Records each event at its time in microseconds. `view` is what the stores contain.
+fn run_timed_events(plan: &Plan, view: &dyn View, events: &[(u64, Event<'_>)]) -> Outcome {
     let mut ledger = Ledger::new(plan, vec![], LedgerOptions::default());
     for (at, event) in events {
         ledger.record(SimTime::from_us(*at), event, view);
@@ -31,46 +44,51 @@ fn outcome_of(plan: &Plan, view: &dyn View, events: &[(u64, Event<'_>)]) -> Outc
     ledger.finish(SimTime::from_us(plan.end_us), view)
 }
 
-fn outcome(events: &[Event<'_>]) -> Outcome {
+/// Records all events at the same time, in a plan without faults.
+fn run_events(events: &[Event<'_>]) -> Outcome {
     let timed: Vec<_> = events.iter().map(|event| (1, *event)).collect();
-    outcome_of(&plan(2, 8, vec![]), &EMPTY, &timed)
+    run_timed_events(&two_node_plan(vec![]), &EMPTY_STORE, &timed)
 }
 
-fn engine(event: Report<'_>) -> Event<'_> {
+fn engine_event(event: Report<'_>) -> Event<'_> {
     Event::Engine { node: NODE, life: Life(0), event }
 }
-fn staged(batch: u64, table: Table) -> Event<'static> {
+
+/// A change to a record of `table` joins the gathering batch.
+fn change_staged(batch: BatchNumber, table: Table) -> Event<'static> {
     let decision = Decision::Refused { reason: "none" };
-    let (transition, record, staged) = (TransitionNumber(0), RECORD, Some(BatchNumber(batch)));
-    engine(Report::Own(EngineEvent::Transition {
-        transition,
+    engine_event(Report::Own(EngineEvent::Transition {
+        transition: TransitionNumber(0),
         stream: STREAM,
         table,
-        record,
+        record: RECORD,
         decision,
-        staged,
+        staged: Some(batch),
     }))
 }
-fn closed(batch: u64, records: &[(RecordName, Option<u32>)]) -> Event<'_> {
-    engine(Report::Commit(CommitEvent::BatchClosed { batch: BatchNumber(batch), records, transitions: 1 }))
+
+/// A batch stops gathering. Each record comes with its size in bytes.
+fn batch_closed(batch: BatchNumber, records: &[(RecordName, Option<u32>)]) -> Event<'_> {
+    engine_event(Report::Commit(CommitEvent::BatchClosed { batch, records, transitions: 1 }))
 }
-fn step(batch: u64, step: Step) -> Event<'static> {
-    engine(Report::Commit(CommitEvent::Step { step, batch: BatchNumber(batch), roles: Roles::default() }))
+
+fn commit_step(batch: BatchNumber, step: Step) -> Event<'static> {
+    engine_event(Report::Commit(CommitEvent::Step { step, batch, roles: Roles::default() }))
 }
-fn durable(batch: u64) -> Event<'static> {
-    engine(Report::Commit(CommitEvent::BatchDurable { batch: BatchNumber(batch) }))
+
+fn batch_durable(batch: BatchNumber) -> Event<'static> {
+    engine_event(Report::Commit(CommitEvent::BatchDurable { batch }))
 }
-fn released() -> Event<'static> {
-    engine(Report::Commit(CommitEvent::Released { transition: TransitionNumber(0), depends: &[] }))
+
+fn caller_released() -> Event<'static> {
+    engine_event(Report::Commit(CommitEvent::Released { transition: TransitionNumber(0), depends: &[] }))
 }
-fn failed(batch: u64) -> Event<'static> {
-    engine(Report::Commit(CommitEvent::BatchFailed {
-        batch: BatchNumber(batch),
-        undone: 2,
-        state_digest: [0; 32],
-    }))
+
+fn batch_failed(batch: BatchNumber) -> Event<'static> {
+    engine_event(Report::Commit(CommitEvent::BatchFailed { batch, undone: 2, state_digest: [0; 32] }))
 }
-fn died(death: Death) -> Event<'static> {
+
+fn crashed(death: Death) -> Event<'static> {
     Event::World(World::Died {
         node: NODE,
         life: Life(0),
@@ -80,114 +98,131 @@ fn died(death: Death) -> Event<'static> {
         fault: None,
     })
 }
-fn booted(life: u32, wall: u64) -> Event<'static> {
-    Event::World(World::Booted { node: NODE, life: Life(life), wall: WallMs(wall) })
+
+/// The node boots with its wall clock at `wall`.
+fn booted(life: Life, wall: WallMs) -> Event<'static> {
+    Event::World(World::Booted { node: NODE, life, wall })
 }
-fn answered(life: u32, transaction: &Transaction, verdict: VerdictKind) -> Event<'_> {
+
+fn answered(life: Life, transaction: &Transaction, verdict: VerdictKind) -> Event<'_> {
     let answer = Answer::Verdict(verdict);
     let message = Some(message(0));
     Event::Seen(Observed::Answered {
         message,
         node: NODE,
-        life: Life(life),
+        life,
         transaction: *transaction,
         record: RECORD,
         passage: PASSAGE,
         answer,
     })
 }
-fn dispatched(life: u32, ordinal: u32, intended_ns: u64, sent_ns: u64) -> Event<'static> {
+
+fn ready() -> Event<'static> {
+    Event::World(World::Ready { node: NODE, life: Life(0) })
+}
+
+/// The dispatch of message 0 in the first incarnation, for tests that ignore its latency.
+fn dispatched() -> Event<'static> {
+    dispatched_with_times(0, 0)
+}
+
+fn dispatched_with_times(intended_ns: u64, sent_ns: u64) -> Event<'static> {
     Event::Seen(Observed::Dispatched {
-        message: Some(message(ordinal)),
+        message: Some(message(0)),
         node: NODE,
-        life: Life(life),
+        life: Life(0),
         transaction: TRANSACTION,
         verdict: VerdictKind::First,
         intended_ns,
         sent_ns,
     })
 }
-const TWO: &[(RecordName, Option<u32>)] = &[(RECORD, Some(92)), (OTHER_RECORD, Some(92))];
+
+const TWO_RECORDS: &[(RecordName, Option<u32>)] = &[(RECORD, Some(92)), (OTHER_RECORD, Some(92))];
 
 #[test]
 fn a_crash_is_counted_by_kind_role_and_phase_of_the_batch_in_flight() {
-    let (flushed, renamed) = (step(1, Step::TemporaryFlushed), step(1, Step::Renamed));
+    let flushed = commit_step(BatchNumber(1), Step::TemporaryFlushed);
+    let renamed = commit_step(BatchNumber(1), Step::Renamed);
     // The steps of one batch of two records, each with the phase that a crash after it is counted in.
     let steps = [
-        (staged(1, Table::Sender), "gathering"),
-        (closed(1, TWO), "temporaries"),
+        (change_staged(BatchNumber(1), Table::Sender), "gathering"),
+        (batch_closed(BatchNumber(1), TWO_RECORDS), "temporaries"),
         (flushed, "temporaries"),
         (flushed, "renames"),
         (renamed, "renames"),
         (renamed, "directory-flush"),
-        (step(1, Step::DirectoryFlushed), "directory-flush"),
-        (step(1, Step::BeforeRelease), "before-release"),
-        (durable(1), "before-release"),
+        (commit_step(BatchNumber(1), Step::DirectoryFlushed), "directory-flush"),
+        (commit_step(BatchNumber(1), Step::BeforeRelease), "before-release"),
+        (batch_durable(BatchNumber(1)), "before-release"),
     ];
     for (end, (_, phase)) in steps.iter().enumerate() {
         for (death, word) in [(Death::Process, "process"), (Death::Power, "power")] {
-            let mut events = vec![booted(0, 1), Event::World(World::Ready { node: NODE, life: Life(0) })];
+            let mut events = vec![booted(Life(0), WallMs(1)), ready()];
             events.extend(steps[..=end].iter().map(|(event, _)| *event));
-            events.push(died(death));
+            events.push(crashed(death));
             let id = format!("death/{word}/sender/{phase}");
-            assert_eq!(
-                outcome(&events).coverage,
-                [(COVERAGE_POINTS.iter().find(|point| point.id == id).expect("it exists").id, 1)].into(),
-                "{end}"
-            );
+            let point = COVERAGE_POINTS.iter().find(|point| point.id == id).expect("the point exists");
+            assert_eq!(run_events(&events).coverage, [(point.id, 1)].into(), "{end}");
         }
     }
 }
 
 #[test]
 fn a_crash_without_a_pending_batch_covers_no_phase() {
-    let ready = Event::World(World::Ready { node: NODE, life: Life(0) });
-    let idle = [booted(0, 1), ready, died(Death::Power)];
-    assert!(outcome(&idle).coverage.is_empty());
-    let done = [
-        booted(0, 1),
-        ready,
-        staged(1, Table::Sender),
-        closed(1, &[]),
-        durable(1),
-        released(),
-        died(Death::Power),
+    let idle = [booted(Life(0), WallMs(1)), ready(), crashed(Death::Power)];
+    assert!(run_events(&idle).coverage.is_empty());
+    let after_release = [
+        booted(Life(0), WallMs(1)),
+        ready(),
+        change_staged(BatchNumber(1), Table::Sender),
+        batch_closed(BatchNumber(1), &[]),
+        batch_durable(BatchNumber(1)),
+        caller_released(),
+        crashed(Death::Power),
     ];
-    assert!(outcome(&done).coverage.is_empty());
-    let again = [
-        booted(0, 1),
-        ready,
-        staged(1, Table::Sender),
-        died(Death::Power),
-        booted(1, 1),
-        ready,
-        died(Death::Power),
+    assert!(run_events(&after_release).coverage.is_empty());
+    // Only the first crash has a pending batch.
+    let two_crashes = [
+        booted(Life(0), WallMs(1)),
+        ready(),
+        change_staged(BatchNumber(1), Table::Sender),
+        crashed(Death::Power),
+        booted(Life(1), WallMs(1)),
+        ready(),
+        crashed(Death::Power),
     ];
-    assert_eq!(outcome(&again).coverage, [("death/power/sender/gathering", 1)].into());
+    assert_eq!(run_events(&two_crashes).coverage, [("death/power/sender/gathering", 1)].into());
 }
 
 #[test]
 fn a_batch_of_both_tables_counts_for_both_roles_and_two_batches_for_both_phases() {
-    let ready = Event::World(World::Ready { node: NODE, life: Life(0) });
-    let both =
-        [booted(0, 1), ready, staged(1, Table::Sender), staged(1, Table::Receiver), died(Death::Process)];
-    let coverage = outcome(&both).coverage;
+    let both_tables = [
+        booted(Life(0), WallMs(1)),
+        ready(),
+        change_staged(BatchNumber(1), Table::Sender),
+        change_staged(BatchNumber(1), Table::Receiver),
+        crashed(Death::Process),
+    ];
+    let coverage = run_events(&both_tables).coverage;
     assert_eq!(
         coverage,
         [("death/process/receiver/gathering", 1), ("death/process/sender/gathering", 1)].into()
     );
-    let two = [
-        booted(0, 1),
-        ready,
-        staged(1, Table::Sender),
-        closed(1, &[]),
-        staged(2, Table::Receiver),
-        durable(1),
-        closed(2, TWO),
-        staged(3, Table::Receiver),
-        died(Death::Process),
+    // Batch 1 is durable but not yet released, and batch 2 is being written.
+    let two_batches = [
+        booted(Life(0), WallMs(1)),
+        ready(),
+        change_staged(BatchNumber(1), Table::Sender),
+        batch_closed(BatchNumber(1), &[]),
+        change_staged(BatchNumber(2), Table::Receiver),
+        batch_durable(BatchNumber(1)),
+        batch_closed(BatchNumber(2), TWO_RECORDS),
+        change_staged(BatchNumber(3), Table::Receiver),
+        crashed(Death::Process),
     ];
-    let coverage = outcome(&two).coverage;
+    let coverage = run_events(&two_batches).coverage;
     assert_eq!(
         coverage,
         [("death/process/receiver/temporaries", 1), ("death/process/sender/before-release", 1)].into()
@@ -196,102 +231,149 @@ fn a_batch_of_both_tables_counts_for_both_roles_and_two_batches_for_both_phases(
 
 #[test]
 fn a_failed_batch_is_counted_if_another_is_gathering_or_it_reached_the_disk() {
-    let alone = [staged(4, Table::Sender), closed(4, TWO), failed(4)];
-    let above = [staged(4, Table::Sender), closed(4, TWO), staged(5, Table::Receiver), failed(4)];
-    let landed = Store { generation: 4, ..EMPTY };
-    let elsewhere = Store { generation: 3, ..EMPTY };
+    let alone = [
+        change_staged(BatchNumber(4), Table::Sender),
+        batch_closed(BatchNumber(4), TWO_RECORDS),
+        batch_failed(BatchNumber(4)),
+    ];
+    let with_next_gathering = [
+        change_staged(BatchNumber(4), Table::Sender),
+        batch_closed(BatchNumber(4), TWO_RECORDS),
+        change_staged(BatchNumber(5), Table::Receiver),
+        batch_failed(BatchNumber(4)),
+    ];
+    // A record's generation is the number of the batch that wrote it.
+    let store_with_batch = Store { generation: 4, ..EMPTY_STORE };
+    let store_without_batch = Store { generation: 3, ..EMPTY_STORE };
     for (events, view, expected) in [
-        (&alone[..], &elsewhere, vec![]),
-        (&above[..], &elsewhere, vec![("batch/failed-with-another-gathering", 1)]),
-        (&alone[..], &landed, vec![("store/failed-batch-landed", 1)]),
+        (&alone[..], &store_without_batch, vec![]),
+        (&with_next_gathering[..], &store_without_batch, vec![("batch/failed-with-another-gathering", 1)]),
+        (&alone[..], &store_with_batch, vec![("store/failed-batch-landed", 1)]),
     ] {
         let timed: Vec<_> = events.iter().map(|event| (1, *event)).collect();
-        assert_eq!(outcome_of(&plan(2, 8, vec![]), view, &timed).coverage, expected.into_iter().collect());
+        assert_eq!(
+            run_timed_events(&two_node_plan(vec![]), view, &timed).coverage,
+            expected.into_iter().collect()
+        );
     }
 }
 
-fn coverage_of(events: &[Event<'_>], faults: Vec<FaultKind>, wrong_at_boot_ms: i64) -> Vec<&'static str> {
-    let mut plan = plan(2, 8, faults);
-    plan.nodes[NODE.index()].clock.wrong_at_boot_ms = wrong_at_boot_ms;
-    let timed: Vec<_> = (0..).zip(events).map(|(at, event)| (at, *event)).collect();
-    outcome_of(&plan, &EMPTY, &timed).coverage.into_keys().collect()
+/// The ids of the coverage points that the events reach in a plan without faults.
+fn points_reached(events: &[Event<'_>]) -> Vec<&'static str> {
+    points_with_faults(events, vec![])
+}
+
+fn points_with_faults(events: &[Event<'_>], faults: Vec<FaultKind>) -> Vec<&'static str> {
+    points_in_plan(events, &two_node_plan(faults))
+}
+
+/// Records the events 1 us apart, and returns the ids of the coverage points that they reach.
+fn points_in_plan(events: &[Event<'_>], plan: &Plan) -> Vec<&'static str> {
+    let timed: Vec<_> = (0..).zip(events).map(|(at_us, event)| (at_us, *event)).collect();
+    run_timed_events(plan, &EMPTY_STORE, &timed).coverage.into_keys().collect()
+}
+
+/// A plan in which the clock of [`NODE`] is 4 ms behind when it boots.
+fn plan_with_wrong_clock(faults: Vec<FaultKind>) -> Plan {
+    let mut plan = two_node_plan(faults);
+    plan.nodes[NODE.index()].clock.wrong_at_boot_ms = -4;
+    plan
 }
 
 #[test]
 fn windows_leases_and_replays_reach_their_coverage() {
-    let at = |sequence| Transaction { sequence: Sequence(sequence), ..TRANSACTION };
-    let (low, next, far) = (at(41), at(42), at(50));
+    let with_sequence = |sequence| Transaction { sequence: Sequence(sequence), ..TRANSACTION };
+    let low = with_sequence(41);
+    let next = with_sequence(42);
+    let far = with_sequence(50);
     let exposed = |life, transaction| {
-        Event::Seen(Observed::Exposed { message: message(0), node: NodeId(0), life: Life(life), transaction })
+        Event::Seen(Observed::Exposed { message: message(0), node: NodeId(0), life, transaction })
     };
-    let first = answered(0, &low, VerdictKind::First);
-    let none: Vec<&str> = vec![];
-    assert_eq!(coverage_of(&[first, answered(0, &next, VerdictKind::Advance)], vec![], 0), none);
+    // Windows: an advance counts only if it skips sequence numbers.
+    let first = answered(Life(0), &low, VerdictKind::First);
+    assert_eq!(points_reached(&[first, answered(Life(0), &next, VerdictKind::Advance)]), NO_POINTS);
     assert_eq!(
-        coverage_of(&[first, answered(0, &far, VerdictKind::Advance)], vec![], 0),
+        points_reached(&[first, answered(Life(0), &far, VerdictKind::Advance)]),
         ["window/advance-over-gap"]
     );
-    assert_eq!(coverage_of(&[first, answered(0, &far, VerdictKind::Late)], vec![], 0), ["window/late"]);
-    assert_eq!(coverage_of(&[exposed(0, low), exposed(1, next)], vec![], 0), none);
-    assert_eq!(coverage_of(&[exposed(0, low), exposed(0, far)], vec![], 0), none);
-    assert_eq!(coverage_of(&[exposed(0, low), exposed(1, far)], vec![], 0), ["lease/gap-after-crash"]);
-    let replay = |life| [dispatched(0, 0, 0, 0), answered(life, &low, VerdictKind::Replay)];
-    assert_eq!(coverage_of(&replay(0), vec![], 0), none);
-    assert_eq!(coverage_of(&replay(1), vec![], 0), ["replay/refused-after-restart"]);
-    assert_eq!(coverage_of(&[step(1, Step::OpenMarked)], vec![], 0), ["open/marked-unmarked-record"]);
-    assert_eq!(coverage_of(&[step(1, Step::OpenTemporaryRemoved)], vec![], 0), ["open/removed-temporary"]);
-    assert_eq!(coverage_of(&[booted(0, 1), died(Death::Power)], vec![], 0), ["death/while-opening"]);
+    assert_eq!(points_reached(&[first, answered(Life(0), &far, VerdictKind::Late)]), ["window/late"]);
+    // Leases: a gap in the signed (exposed) sequence numbers counts only across a restart.
+    assert_eq!(points_reached(&[exposed(Life(0), low), exposed(Life(1), next)]), NO_POINTS);
+    assert_eq!(points_reached(&[exposed(Life(0), low), exposed(Life(0), far)]), NO_POINTS);
+    assert_eq!(points_reached(&[exposed(Life(0), low), exposed(Life(1), far)]), ["lease/gap-after-crash"]);
+    // Replays: a refusal counts only in a later incarnation than the dispatch.
+    let replay = |life| [dispatched(), answered(life, &low, VerdictKind::Replay)];
+    assert_eq!(points_reached(&replay(Life(0))), NO_POINTS);
+    assert_eq!(points_reached(&replay(Life(1))), ["replay/refused-after-restart"]);
+    // Repairs and crashes while the store opens.
+    assert_eq!(
+        points_reached(&[commit_step(BatchNumber(1), Step::OpenMarked)]),
+        ["open/marked-unmarked-record"]
+    );
+    assert_eq!(
+        points_reached(&[commit_step(BatchNumber(1), Step::OpenTemporaryRemoved)]),
+        ["open/removed-temporary"]
+    );
+    assert_eq!(points_reached(&[booted(Life(0), WallMs(1)), crashed(Death::Power)]), ["death/while-opening"]);
 }
 
 #[test]
 fn clocks_and_delegations_reach_their_coverage() {
-    let set = |from, to| Event::World(World::ClockSet { node: NODE, from: WallMs(from), to: WallMs(to) });
-    let step = vec![FaultKind::Clock { node: NODE, fault: ClockFault::Step { by_ms: 1 } }];
-    let none: Vec<&str> = vec![];
-    assert_eq!(coverage_of(&[set(1, 2)], vec![], 0), none);
-    assert_eq!(coverage_of(&[set(2, 1)], vec![], 0), ["clock/stepped-back"]);
+    let clock_set =
+        |from, to| Event::World(World::ClockSet { node: NODE, from: WallMs(from), to: WallMs(to) });
+    let planned_step = vec![FaultKind::Clock { node: NODE, fault: ClockFault::Step { by_ms: 1 } }];
+    assert_eq!(points_reached(&[clock_set(1, 2)]), NO_POINTS);
+    assert_eq!(points_reached(&[clock_set(2, 1)]), ["clock/stepped-back"]);
     assert_eq!(
-        coverage_of(&[booted(0, 5), set(5, 9), set(9, 10)], vec![], -4),
+        points_in_plan(
+            &[booted(Life(0), WallMs(5)), clock_set(5, 9), clock_set(9, 10)],
+            &plan_with_wrong_clock(vec![])
+        ),
         ["clock/wrong-at-boot-corrected"]
     );
-    assert_eq!(coverage_of(&[booted(0, 5), booted(1, 4)], vec![], 0), ["clock/boot-before-earlier-life"]);
+    assert_eq!(
+        points_reached(&[booted(Life(0), WallMs(5)), booted(Life(1), WallMs(4))]),
+        ["clock/boot-before-earlier-life"]
+    );
     // A planned clock step does not count as a correction.
-    let mut plan = plan(2, 8, step);
-    plan.nodes[NODE.index()].clock.wrong_at_boot_ms = -4;
-    let events =
-        [(0, booted(0, 5)), (3, Event::World(World::FaultBegan { fault: FaultId(0) })), (3, set(5, 6))];
-    assert!(outcome_of(&plan, &EMPTY, &events).coverage.is_empty());
+    let plan = plan_with_wrong_clock(planned_step);
+    let events = [
+        (0, booted(Life(0), WallMs(5))),
+        (3, Event::World(World::FaultBegan { fault: FaultId(0) })),
+        (3, clock_set(5, 6)),
+    ];
+    assert!(run_timed_events(&plan, &EMPTY_STORE, &events).coverage.is_empty());
     let refused =
         |reason| Event::Seen(Observed::Unverified { message: None, node: NODE, life: Life(0), reason });
-    assert_eq!(coverage_of(&[refused(DELEGATION_EXPIRED)], vec![], 0), ["delegation/expired-refused"]);
-    assert_eq!(coverage_of(&[refused("bad-signature")], vec![], 0), none);
+    assert_eq!(points_reached(&[refused(DELEGATION_EXPIRED)]), ["delegation/expired-refused"]);
+    assert_eq!(points_reached(&[refused("bad-signature")]), NO_POINTS);
 }
 
 #[test]
 fn a_stall_is_covered_only_if_other_traffic_overtakes_it() {
     let stall = || vec![OwnFault::StallHandler { node: NODE, class: Class::Application }.into()];
-    let (begin, end) = (
-        Event::World(World::FaultBegan { fault: FaultId(0) }),
-        Event::World(World::FaultEnded { fault: FaultId(0) }),
-    );
+    let begin = Event::World(World::FaultBegan { fault: FaultId(0) });
+    let end = Event::World(World::FaultEnded { fault: FaultId(0) });
     let handled = |class| Event::Seen(Observed::Handled { message: None, node: NODE, life: Life(0), class });
-    let none: Vec<&str> = vec![];
-    let passed = [begin, dispatched(0, 0, 0, 0), handled(Class::Control)];
-    assert_eq!(coverage_of(&passed, stall(), 0), ["lane/stalled-while-others-moved"]);
-    assert_eq!(coverage_of(&[begin, handled(Class::Control)], stall(), 0), none);
-    assert_eq!(coverage_of(&[begin, dispatched(0, 0, 0, 0), end, handled(Class::Control)], stall(), 0), none);
+    // A stalled handler counts if a message waits for it while another class is handled.
+    let overtaken = [begin, dispatched(), handled(Class::Control)];
+    assert_eq!(points_with_faults(&overtaken, stall()), ["lane/stalled-while-others-moved"]);
+    assert_eq!(points_with_faults(&[begin, handled(Class::Control)], stall()), NO_POINTS);
+    assert_eq!(points_with_faults(&[begin, dispatched(), end, handled(Class::Control)], stall()), NO_POINTS);
 
+    // A stalled channel counts if a frame arrives on another channel in the stalled direction.
     let fault = LinkFault::StallChannel { channel: 1 };
     let link = |one_way| vec![FaultKind::Link { from: NodeId(0), to: NODE, number: None, one_way, fault }];
+    let stall_both_ways = || link(false);
+    let stall_towards_node = || link(true);
     let sent = |frame, channel| {
-        let (frame, message, class) = (FrameNumber(frame), Some(message(0)), Class::Control);
         Event::World(World::FrameSent {
-            frame,
-            message,
+            frame: FrameNumber(frame),
+            message: Some(message(0)),
             copy: 0,
             from: NODE,
             to: NodeId(0),
-            lane: class.into(),
+            lane: Class::Control.into(),
             channel,
             bytes: 1,
         })
@@ -304,33 +386,47 @@ fn a_stall_is_covered_only_if_other_traffic_overtakes_it() {
             duplicate: false,
         })
     };
-    let beside = [begin, sent(0, 0), delivered(0)];
-    assert_eq!(coverage_of(&beside, link(false), 0), ["channel/stalled-while-others-moved"]);
-    assert_eq!(coverage_of(&beside, link(true), 0), none, "the other direction is not stalled");
-    assert_eq!(coverage_of(&[begin, sent(0, 1), delivered(0)], link(false), 0), none);
+    let on_other_channel = [begin, sent(0, 0), delivered(0)];
+    assert_eq!(
+        points_with_faults(&on_other_channel, stall_both_ways()),
+        ["channel/stalled-while-others-moved"]
+    );
+    assert_eq!(
+        points_with_faults(&on_other_channel, stall_towards_node()),
+        NO_POINTS,
+        "the other direction is not stalled"
+    );
+    assert_eq!(points_with_faults(&[begin, sent(0, 1), delivered(0)], stall_both_ways()), NO_POINTS);
     let reordered = [sent(0, 0), sent(1, 0), delivered(1), delivered(0)];
-    assert_eq!(coverage_of(&reordered, vec![], 0), ["frame/reordered-within-class"]);
+    assert_eq!(points_reached(&reordered), ["frame/reordered-within-class"]);
 }
 
 #[test]
 fn every_coverage_point_has_a_unique_id_a_description_and_a_scenario() {
-    for (at, text) in COVERAGE_POINTS.iter().enumerate() {
-        assert_eq!(COVERAGE_POINTS.iter().position(|other| other.id == text.id), Some(at), "{}", text.id);
-        assert!(
-            text.says.ends_with('.') && !text.scenarios.is_empty() && text.per_thousand_seeds > 0,
+    for (index, point) in COVERAGE_POINTS.iter().enumerate() {
+        assert_eq!(
+            COVERAGE_POINTS.iter().position(|other| other.id == point.id),
+            Some(index),
             "{}",
-            text.id
+            point.id
         );
-        assert_eq!(COVERAGE_POINTS.iter().find(|point| point.id == text.id), Some(text));
+        assert!(
+            point.says.ends_with('.') && !point.scenarios.is_empty() && point.per_thousand_seeds > 0,
+            "{}",
+            point.id
+        );
+        assert_eq!(COVERAGE_POINTS.iter().find(|other| other.id == point.id), Some(point));
     }
+    // 21 points must be reached in 5% of the seeds; most are the phases of a crash.
     assert_eq!(COVERAGE_POINTS.iter().filter(|point| point.per_thousand_seeds == 50).count(), 21);
 }
 
 #[test]
 fn latency_is_measured_to_the_first_dispatch_from_intended_and_actual_send() {
-    let at = 1_000; // microseconds
-    let events = [(at, dispatched(0, 0, 400_000, 900_000)), (at + 5_000, dispatched(0, 0, 400_000, 900_000))];
-    let outcome = outcome_of(&plan(2, 8, vec![]), &EMPTY, &events);
+    // The message is due at 0.4 ms, sent at 0.9 ms, and dispatched at 1 ms and again at 6 ms.
+    let dispatch = dispatched_with_times(400_000, 900_000);
+    let events = [(1_000, dispatch), (6_000, dispatch)];
+    let outcome = run_timed_events(&two_node_plan(vec![]), &EMPTY_STORE, &events);
     let Shape::Latency(latencies) = &outcome.figures["latency"].shape else { panic!("unexpected shape") };
     let latency = &latencies[Class::Application.id()];
     assert_eq!((latency.from_intended.len(), latency.from_sent.len()), (1, 1));
@@ -340,7 +436,7 @@ fn latency_is_measured_to_the_first_dispatch_from_intended_and_actual_send() {
 }
 
 /// Returns the peak use of a limit, and the limit.
-fn limit(outcome: &Outcome, figure: &str) -> (u64, u64) {
+fn peak_and_limit(outcome: &Outcome, figure: &str) -> (u64, u64) {
     let Shape::Limit { used, .. } = outcome.figures[figure].shape else { panic!("unexpected shape") };
     (used.most, used.limit)
 }
@@ -348,24 +444,26 @@ fn limit(outcome: &Outcome, figure: &str) -> (u64, u64) {
 #[test]
 fn batches_are_counted_when_durable_with_their_records_and_sizes_when_closed() {
     let events = [
-        staged(1, Table::Sender),
-        closed(1, TWO),
-        staged(2, Table::Sender),
-        durable(1),
-        closed(2, TWO),
-        failed(2),
+        change_staged(BatchNumber(1), Table::Sender),
+        batch_closed(BatchNumber(1), TWO_RECORDS),
+        change_staged(BatchNumber(2), Table::Sender),
+        batch_durable(BatchNumber(1)),
+        batch_closed(BatchNumber(2), TWO_RECORDS),
+        batch_failed(BatchNumber(2)),
     ];
-    let outcome = outcome(&events);
+    let outcome = run_events(&events);
     assert_eq!((outcome.counted("durable", "batches"), outcome.counted("durable", "records")), (1, 2));
+    // Two batches of two records closed, and both were pending at once.
     assert_eq!(outcome.figures["batches"].shape, Shape::Sizes([(2, 2)].into()));
-    assert_eq!(limit(&outcome, "busiest-store"), (2, 2));
+    assert_eq!(peak_and_limit(&outcome, "busiest-store"), (2, 2));
 }
 
 #[test]
 fn the_fullest_store_is_reported_against_its_limits() {
     let store = Store { bytes: 5_000, records: 50, generation: 0 };
-    let outcome = outcome_of(&plan(3, 1, vec![]), &store, &[]);
-    let uses = ["largest-store", "fullest-store"].map(|figure| limit(&outcome, figure));
+    let outcome = run_timed_events(&plan(3, 1, vec![]), &store, &[]);
+    let uses = ["largest-store", "fullest-store"].map(|figure| peak_and_limit(&outcome, figure));
+    // The fake store of node 2 has 2 more bytes and records. The plan allows 100 streams in each table.
     assert_eq!(uses, [(5_002, 1_000_000), (52, 200)]);
 }
 
@@ -384,18 +482,19 @@ fn a_fault_span_lasts_until_the_fault_ends_or_its_node_reboots() {
         },
         FaultKind::SlowProcessor { node, factor: 2 },
     ];
+    // Each fault is identified by its index above. Times are in microseconds.
     let began = |fault| Event::World(World::FaultBegan { fault: FaultId(fault) });
     let events = [
         (10, began(0)),
-        (10, died(Death::Power)),
+        (10, crashed(Death::Power)),
         (11, began(1)),
         (12, began(2)),
         (13, began(3)),
         (14, Event::World(World::FaultEnded { fault: FaultId(2) })),
-        (15, booted(1, 1)),
+        (15, booted(Life(1), WallMs(1))),
         (20, Event::World(World::Quiesced)),
     ];
-    let outcome = outcome_of(&plan(2, 1, faults), &EMPTY, &events);
+    let outcome = run_timed_events(&plan(2, 1, faults), &EMPTY_STORE, &events);
     let spans: Vec<_> = outcome
         .fault_spans
         .iter()
@@ -415,10 +514,11 @@ fn a_fault_span_lasts_until_the_fault_ends_or_its_node_reboots() {
 
 #[test]
 fn verdicts_refusals_and_messages_are_counted() {
-    let outcome = outcome(&distinct());
-    assert_eq!(outcome.events, distinct().len() as u64);
+    let outcome = run_events(&distinct_events());
+    assert_eq!(outcome.events, distinct_events().len() as u64);
     let answers =
-        distinct().iter().filter(|event| event.number() == ObservedKind::Answered as u8).count() as u64;
+        distinct_events().iter().filter(|event| event.number() == ObservedKind::Answered as u8).count()
+            as u64;
     let Shape::Counts(verdicts) = &outcome.figures["verdicts"].shape else { panic!("unexpected shape") };
     assert_eq!(verdicts.values().sum::<u64>(), answers);
     assert_eq!((verdicts["stale"], verdicts["refused"], verdicts["failed-batch"]), (1, 2, 1));

@@ -1,6 +1,10 @@
 //! Tests that a swarm level changes only the parts of a plan that belong to its kind.
+//!
+//! Swarm testing sets each kind of fault to a level: off, light (the scenario's amount) or heavy. These tests
+//! generate the same seed at different levels of one kind, and compare the plans. [`Scope`] states what each
+//! kind may change. A scenario's `draws` map each key to the distribution of its value.
 
-use super::generated_plans::everything;
+use super::generated_plans::scenario_with_common_faults;
 use crate::plan::generator::with_levels;
 use crate::plan::swarm::{Level, Levels, levels};
 use crate::plan::{Action, Draw, Fault, FaultKind, Plan, Scenario, generate, generate_swarm};
@@ -18,33 +22,37 @@ fn kinds() -> impl Iterator<Item = Kind> {
 }
 
 /// Levels that set only one kind.
-fn one(kind: Kind, level: Level) -> Levels {
+fn single_level(kind: Kind, level: Level) -> Levels {
     [(kind.to_owned(), level)].into_iter().collect()
 }
 
+/// The number of seeds in the tests that try several.
 const SEEDS: u64 = 12;
+
+/// The seed of the tests that need only one plan.
+const ANY_SEED: u64 = 3;
 
 /// The number of seeds within which every kind must change a plan. Some kinds have an effect only together
 /// with others.
 const MAX_SEEDS: u64 = 200;
 
-/// A scenario with a few of each accidental fault.
-fn scenario() -> Scenario {
-    let mut scenario = everything(10, 2_000);
+/// The base scenario: 10 nodes with a few of each accidental fault in 2 s.
+fn base_scenario() -> Scenario {
+    let mut scenario = scenario_with_common_faults(10, 2_000);
     scenario.draws.insert("links.hubs", Draw::Fixed(2));
     scenario
 }
 
 /// The base scenario with actions of adversaries and operators.
-fn with_acts() -> Scenario {
-    let mut scenario = scenario();
+fn with_adversaries() -> Scenario {
+    let mut scenario = base_scenario();
     scenario.draws.insert("adversaries.parties", Draw::Fixed(1));
     scenario.draws.insert("adversaries.party_slots", Draw::Fixed(2));
     scenario.draws.insert("adversaries.flood_relayed_per_mille", Draw::Fixed(500));
     scenario.draws.insert("adversaries.flood_again_per_mille", Draw::Fixed(500));
     scenario.draws.insert("adversaries.flood_keys", Draw::Between(1, 9));
     scenario.draws.insert("adversaries.forged_per_mille", Draw::Between(0, 500));
-    for acts in [
+    for count_key in [
         "adversaries.rotations",
         "adversaries.reconnects",
         "adversaries.signals",
@@ -69,21 +77,21 @@ fn with_acts() -> Scenario {
         "store.records_malformed",
         "store.leases_exhausted",
     ] {
-        scenario.draws.insert(acts, Draw::Between(0, 1));
+        scenario.draws.insert(count_key, Draw::Between(0, 1));
     }
     scenario
 }
 
 /// The base scenario with second runtimes, whose traffic changes nothing else.
 fn with_second_runtimes() -> Scenario {
-    let mut scenario = scenario();
+    let mut scenario = base_scenario();
     scenario.draws.insert("adversaries.second_runtimes", Draw::Between(0, 1));
     scenario
 }
 
 /// A scenario with a ring.
 fn on_ring() -> Scenario {
-    let mut scenario = everything(10, 2_000);
+    let mut scenario = scenario_with_common_faults(10, 2_000);
     scenario.draws.insert("ring.successors", Draw::Fixed(3));
     scenario.draws.insert("ring.outside", Draw::Between(0, 3));
     scenario.draws.insert("ring.leaves", Draw::Between(0, 3));
@@ -92,7 +100,7 @@ fn on_ring() -> Scenario {
 
 /// A scenario with mail.
 fn with_mail() -> Scenario {
-    let mut scenario = everything(10, 20_000);
+    let mut scenario = scenario_with_common_faults(10, 20_000);
     scenario.draws.insert("links.hubs", Draw::Fixed(2));
     scenario.draws.insert("mail.lifetime_ms", Draw::Fixed(600_000));
     scenario.draws.insert("mail.drain_every_ms", Draw::Fixed(100));
@@ -113,18 +121,18 @@ fn with_mail() -> Scenario {
 
 /// A scenario that enables this kind.
 fn scenario_of(kind: Kind) -> Scenario {
-    match scope(kind) {
+    match scope_of(kind) {
         Scope::Members => on_ring(),
         Scope::Mail => with_mail(),
-        Scope::Floods | Scope::Acts | Scope::Stores => with_acts(),
+        Scope::Floods | Scope::Acts | Scope::Stores => with_adversaries(),
         Scope::SecondRuntimes => with_second_runtimes(),
-        _ => scenario(),
+        _ => base_scenario(),
     }
 }
 
 /// The plan with one kind at `level` and all others light.
 fn plan_at_level(kind: Kind, level: Level, seed: u64) -> Plan {
-    with_levels(&scenario_of(kind), seed, |_| one(kind, level))
+    with_levels(&scenario_of(kind), seed, |_| single_level(kind, level))
 }
 
 /// What a kind's level may change in a plan.
@@ -158,7 +166,7 @@ enum Scope {
     SecondRuntimes,
 }
 
-fn scope(kind: Kind) -> Scope {
+fn scope_of(kind: Kind) -> Scope {
     match kind {
         "unordered-channels" | "steady-loss" | "steady-duplicates" => Scope::Links,
         "copies" | "cancelled-reservations" | "cancelled-admissions" => Scope::Messages,
@@ -232,17 +240,20 @@ fn scope(kind: Kind) -> Scope {
     }
 }
 
-fn unnumbered(faults: &[Fault]) -> Vec<Fault> {
+/// Clears the ids, which shift when a fault is added.
+fn without_ids(faults: &[Fault]) -> Vec<Fault> {
     faults.iter().map(|fault| Fault { id: FaultId(0), ..fault.clone() }).collect()
 }
 
-fn acts(plan: &Plan, of: impl Fn(&Act) -> bool) -> Vec<Action> {
-    let acts = plan.actions.iter().filter(|action| of(&action.act.read().expect("an act of streams")));
-    acts.map(|action| Action { id: ActionId(0), ..action.clone() }).collect()
+/// The actions that `selects` accepts, with their ids cleared.
+fn actions_where(plan: &Plan, selects: impl Fn(&Act) -> bool) -> Vec<Action> {
+    let selected =
+        plan.actions.iter().filter(|action| selects(&action.act.read().expect("an act of streams")));
+    selected.map(|action| Action { id: ActionId(0), ..action.clone() }).collect()
 }
 
 /// Whether kinds with this scope add such an action.
-const fn is_own(scope: Scope, act: &Act) -> bool {
+const fn belongs_to_scope(scope: Scope, act: &Act) -> bool {
     match scope {
         Scope::Floods => matches!(act, Act::Flood(_)),
         Scope::Acts => matches!(act, Act::Reconnect { .. } | Act::Signalling { .. } | Act::PutBack { .. }),
@@ -257,13 +268,15 @@ fn is_replay(act: &Act) -> bool {
     matches!(act, Act::Replay(_))
 }
 
-/// Bursts without what a level of copies or cancellations changes in them.
-fn plain_bursts(plan: &Plan) -> Vec<Action> {
-    let mut bursts = acts(plan, |act| !is_replay(act));
+/// All actions except replays, with the copies and cancellations of bursts removed.
+fn normalized_traffic(plan: &Plan) -> Vec<Action> {
+    let mut bursts = actions_where(plan, |act| !is_replay(act));
     for action in &mut bursts {
         action.act.change(|act: &mut Act| {
             if let Act::Send(burst) = act {
-                (burst.copies, burst.cancel_reserve_every, burst.cancel_admit_every) = (1, 0, 0);
+                burst.copies = 1;
+                burst.cancel_reserve_every = 0;
+                burst.cancel_admit_every = 0;
             }
         });
     }
@@ -272,61 +285,92 @@ fn plain_bursts(plan: &Plan) -> Vec<Action> {
 
 /// Whether `few` is a sub-multiset of `many`.
 fn is_subset<T: PartialEq + Clone>(few: &[T], many: &[T]) -> bool {
-    let mut left = many.to_vec();
+    let mut unmatched = many.to_vec();
     few.iter().all(|item| {
-        let index = left.iter().position(|other| other == item);
-        index.map(|index| left.swap_remove(index)).is_some()
+        let Some(index) = unmatched.iter().position(|other| other == item) else { return false };
+        unmatched.swap_remove(index);
+        true
     })
 }
 
-fn faults_of(plan: &Plan, of: impl Fn(&FaultKind) -> bool) -> Vec<Fault> {
-    unnumbered(&plan.faults).into_iter().filter(|fault| of(&fault.kind)).collect()
+/// The faults that `selects` accepts, with their ids cleared.
+fn faults_where(plan: &Plan, selects: impl Fn(&FaultKind) -> bool) -> Vec<Fault> {
+    without_ids(&plan.faults).into_iter().filter(|fault| selects(&fault.kind)).collect()
 }
 
-/// Asserts that `more` differs from `less` only in what the kind may change.
-fn assert_nothing_else_changed(kind: Kind, less: &Plan, more: &Plan) {
-    let (scope, seed) = (scope(kind), less.seed);
-    let same = |one: bool, what: &str| assert!(one, "{kind}, seed {seed}: {what} changed");
-    same(matches!(scope, Scope::Links | Scope::SecondRuntimes) || less.links == more.links, "links");
-    same(matches!(scope, Scope::Clocks | Scope::SecondRuntimes) || less.nodes == more.nodes, "nodes");
-    same(less.profile == more.profile && less.config == more.config, "machines");
-    same((less.quiesce_us, less.end_us) == (more.quiesce_us, more.end_us), "times");
+/// Asserts that the plan at a `higher` level of `kind` differs from the one at a `lower` level only within
+/// the scope of that kind.
+fn assert_nothing_else_changed(kind: Kind, lower: &Plan, higher: &Plan) {
+    let scope = scope_of(kind);
+    let seed = lower.seed;
+    let assert_unchanged =
+        |is_unchanged: bool, part: &str| assert!(is_unchanged, "{kind}, seed {seed}: {part} changed");
+    assert_unchanged(
+        matches!(scope, Scope::Links | Scope::SecondRuntimes) || lower.links == higher.links,
+        "links",
+    );
+    assert_unchanged(
+        matches!(scope, Scope::Clocks | Scope::SecondRuntimes) || lower.nodes == higher.nodes,
+        "nodes",
+    );
+    assert_unchanged(lower.profile == higher.profile && lower.config == higher.config, "machines");
+    assert_unchanged((lower.quiesce_us, lower.end_us) == (higher.quiesce_us, higher.end_us), "times");
+    // Actions other than replays. A kind that adds traffic moves everything that targets busy nodes, so the
+    // check ends here for those.
     match scope {
         Scope::Traffic | Scope::Members | Scope::SecondRuntimes => {
-            return same(is_subset(&plain_bursts(less), &plain_bursts(more)), "bursts");
+            return assert_unchanged(
+                is_subset(&normalized_traffic(lower), &normalized_traffic(higher)),
+                "bursts",
+            );
         }
         Scope::Floods | Scope::Acts | Scope::Mail | Scope::Stores => {
-            let others = |plan| acts(plan, |act| !is_own(scope, act));
-            same(others(less) == others(more), "other acts");
+            let others = |plan| actions_where(plan, |act| !belongs_to_scope(scope, act));
+            assert_unchanged(others(lower) == others(higher), "other acts");
         }
-        Scope::Messages => same(plain_bursts(less) == plain_bursts(more), "bursts"),
-        _ => same(acts(less, |act| !is_replay(act)) == acts(more, |act| !is_replay(act)), "bursts"),
+        Scope::Messages => {
+            assert_unchanged(normalized_traffic(lower) == normalized_traffic(higher), "bursts")
+        }
+        _ => assert_unchanged(
+            actions_where(lower, |act| !is_replay(act)) == actions_where(higher, |act| !is_replay(act)),
+            "bursts",
+        ),
     }
+    // Replays.
     match scope {
-        Scope::Replays => same(is_subset(&acts(less, is_replay), &acts(more, is_replay)), "replays"),
-        Scope::Messages => same(acts(less, is_replay).len() == acts(more, is_replay).len(), "replays"),
+        Scope::Replays => assert_unchanged(
+            is_subset(&actions_where(lower, is_replay), &actions_where(higher, is_replay)),
+            "replays",
+        ),
+        Scope::Messages => assert_unchanged(
+            actions_where(lower, is_replay).len() == actions_where(higher, is_replay).len(),
+            "replays",
+        ),
         Scope::Mail | Scope::Stores => {}
-        _ => same(acts(less, is_replay) == acts(more, is_replay), "replays"),
+        _ => assert_unchanged(actions_where(lower, is_replay) == actions_where(higher, is_replay), "replays"),
     }
-    let (faults, all) = (unnumbered(&less.faults), unnumbered(&more.faults));
+    // Faults.
+    let lower_faults = without_ids(&lower.faults);
+    let higher_faults = without_ids(&higher.faults);
     let is_crash = |kind: &FaultKind| matches!(kind, FaultKind::Crash { .. });
-    let clock = |kind: &FaultKind| matches!(kind, FaultKind::Clock { .. });
+    let is_clock = |kind: &FaultKind| matches!(kind, FaultKind::Clock { .. });
     match scope {
-        Scope::Faults => same(is_subset(&faults, &all), "faults"),
-        Scope::Crashes => {
-            same(faults_of(less, |kind| !is_crash(kind)) == faults_of(more, |kind| !is_crash(kind)), "faults")
-        }
+        Scope::Faults => assert_unchanged(is_subset(&lower_faults, &higher_faults), "faults"),
+        Scope::Crashes => assert_unchanged(
+            faults_where(lower, |kind| !is_crash(kind)) == faults_where(higher, |kind| !is_crash(kind)),
+            "faults",
+        ),
         Scope::Clocks => {
             // A snapshot comes with a crash, and is omitted if no tolerance is left for it.
-            let others = |plan| faults_of(plan, |fault| !clock(fault) && !is_crash(fault));
-            same(others(less) == others(more), "faults");
+            let others = |plan| faults_where(plan, |fault| !is_clock(fault) && !is_crash(fault));
+            assert_unchanged(others(lower) == others(higher), "faults");
         }
         // The busy nodes have changed, and so have the targets of other faults, except link faults.
         Scope::Mail | Scope::Stores => {
-            let links = |plan| faults_of(plan, |fault| matches!(fault, FaultKind::Link { .. }));
-            same(links(less) == links(more), "faults of links");
+            let links = |plan| faults_where(plan, |fault| matches!(fault, FaultKind::Link { .. }));
+            assert_unchanged(links(lower) == links(higher), "faults of links");
         }
-        _ => same(faults == all, "faults"),
+        _ => assert_unchanged(lower_faults == higher_faults, "faults"),
     }
 }
 
@@ -341,30 +385,34 @@ fn the_level_of_one_kind_does_not_affect_other_kinds_in_many_seeds() {
     assert_levels_are_independent(SEEDS);
 }
 
-fn assert_levels_are_independent(least_seeds: u64) {
+/// Checks each kind for at least `min_seeds` seeds, and until both of its steps in level have changed a plan.
+fn assert_levels_are_independent(min_seeds: u64) {
     for kind in kinds() {
-        let mut moved = [false; 2];
+        let mut light_had_effect = false;
+        let mut heavy_had_effect = false;
         for seed in 0..MAX_SEEDS {
-            if seed >= least_seeds && moved == [true; 2] {
+            if seed >= min_seeds && light_had_effect && heavy_had_effect {
                 break;
             }
             let [off, light, heavy] =
                 [Level::Off, Level::Light, Level::Heavy].map(|level| plan_at_level(kind, level, seed));
             assert_nothing_else_changed(kind, &off, &light);
             assert_nothing_else_changed(kind, &light, &heavy);
+            // The field `swarm` records the levels themselves, so it is ignored.
             let differ =
                 |one: &Plan, other: &Plan| Plan { swarm: other.swarm.clone(), ..one.clone() } != *other;
-            moved[0] |= differ(&off, &light);
-            moved[1] |= differ(&light, &heavy);
+            light_had_effect |= differ(&off, &light);
+            heavy_had_effect |= differ(&light, &heavy);
         }
-        assert_eq!(moved, [true; 2], "{kind}: two of its levels give the same plans");
+        assert!(light_had_effect && heavy_had_effect, "{kind}: two of its levels give the same plans");
     }
 }
 
 #[test]
 fn all_light_levels_give_the_same_plan_as_no_swarm() {
-    let scenarios = [scenario(), with_acts(), on_ring(), with_mail()];
-    for (seed, scenario) in (0..SEEDS).flat_map(|seed| scenarios.iter().map(move |of| (seed, of))) {
+    let scenarios = [base_scenario(), with_adversaries(), on_ring(), with_mail()];
+    for (seed, scenario) in (0..SEEDS).flat_map(|seed| scenarios.iter().map(move |scenario| (seed, scenario)))
+    {
         let plain = generate(scenario, seed);
         assert!(!plain.to_json().contains("swarm"), "a plan without swarm omits the field");
         let all_light = kinds().map(|kind| (kind.to_owned(), Level::Light)).collect();
@@ -375,24 +423,25 @@ fn all_light_levels_give_the_same_plan_as_no_swarm() {
 
 #[test]
 fn a_plan_stores_its_levels_and_round_trips() {
-    let scenario = scenario();
-    let plan = generate_swarm(&scenario, 3);
-    assert_eq!(plan.swarm, levels(&scenario, 3));
-    let scenarios = [scenario, with_acts(), on_ring(), with_mail()];
-    let all: BTreeSet<String> =
-        scenarios.iter().flat_map(|scenario| generate_swarm(scenario, 3).swarm.into_keys()).collect();
-    assert_eq!(all.len(), kinds().count(), "these scenarios cover every kind");
+    let scenario = base_scenario();
+    let plan = generate_swarm(&scenario, ANY_SEED);
+    assert_eq!(plan.swarm, levels(&scenario, ANY_SEED));
+    let scenarios = [scenario, with_adversaries(), on_ring(), with_mail()];
+    let covered_kinds: BTreeSet<String> =
+        scenarios.iter().flat_map(|scenario| generate_swarm(scenario, ANY_SEED).swarm.into_keys()).collect();
+    assert_eq!(covered_kinds.len(), kinds().count(), "these scenarios cover every kind");
+    // The levels survive a round trip through JSON, and an unknown kind is rejected.
     let text = plan.to_json();
     assert!(text.contains("\"swarm\": {") && text.contains("\"partitions\": \""), "{text}");
     assert_eq!(Plan::from_json(&text).map_err(|error| error.to_string()), Ok(plan));
     let unknown = text.replace("\"partitions\": \"", "\"partition\": \"");
-    let refused = Plan::from_json(&unknown).expect_err("there is no such kind").to_string();
-    assert!(refused.contains("unknown variant `partition`"), "{refused}");
+    let error = Plan::from_json(&unknown).expect_err("there is no such kind").to_string();
+    assert!(error.contains("unknown variant `partition`"), "{error}");
 }
 
 #[test]
 fn a_misspelt_name_in_a_plan_is_rejected_with_a_helpful_error() {
-    let text = generate_swarm(&with_acts(), 3).to_json();
+    let text = generate_swarm(&with_adversaries(), ANY_SEED).to_json();
     for (word, misspelt, expected) in [
         ("\"kind\": \"crash\"", "\"kind\": \"chrash\"", "`store`, `crash`, `disk`"),
         ("\"death\": \"p", "\"death\": \"q", "expected `process` or `power`"),
@@ -401,15 +450,16 @@ fn a_misspelt_name_in_a_plan_is_rejected_with_a_helpful_error() {
         ("\"faults\":", "\"more\": 1, \"faults\":", "unknown field `more`"),
     ] {
         assert!(text.contains(word), "{word}: {text}");
+        // The last two replacements remove the trailing comma of an insertion into an empty object.
         let misspelt = text.replacen(word, misspelt, 1).replace(", }", "}").replace(", \n", "\n");
-        let refused = Plan::from_json(&misspelt).expect_err("it is misspelt").to_string();
-        assert!(refused.contains(expected), "{refused}");
+        let error = Plan::from_json(&misspelt).expect_err("it is misspelt").to_string();
+        assert!(error.contains(expected), "{error}");
     }
 }
 
 #[test]
 fn a_quiet_seed_has_levels_only_for_its_remaining_kinds() {
-    let mut scenario = scenario();
+    let mut scenario = base_scenario();
     scenario.draws.insert("scenes.quiet_per_mille", Draw::Fixed(1_000));
     let plan = generate_swarm(&scenario, 1);
     assert!(plan.swarm.contains_key("scenes-stalled-class") && plan.swarm.contains_key("copies"));
@@ -418,16 +468,17 @@ fn a_quiet_seed_has_levels_only_for_its_remaining_kinds() {
 
 #[test]
 fn a_kind_that_is_off_adds_nothing_to_the_plan() {
-    let scenarios = [scenario(), with_acts(), on_ring(), with_mail()];
+    let scenarios = [base_scenario(), with_adversaries(), on_ring(), with_mail()];
     let all_off = kinds().map(|kind| (kind.to_owned(), Level::Off)).collect::<Levels>();
-    for (seed, scenario) in (0..SEEDS).flat_map(|seed| scenarios.iter().map(move |of| (seed, of))) {
+    for (seed, scenario) in (0..SEEDS).flat_map(|seed| scenarios.iter().map(move |scenario| (seed, scenario)))
+    {
         let plan = with_levels(scenario, seed, |_| all_off.clone());
         assert_eq!(plan.faults, []);
         assert!(plan.nodes.iter().all(|node| node.clock == crate::plan::ClockPlan::default()));
-        let quiet = |link: &crate::plan::LinkPlan| {
+        let is_fault_free = |link: &crate::plan::LinkPlan| {
             link.ordered && link.loss_per_mille + link.duplicate_per_mille == 0
         };
-        assert!(plan.links.iter().all(quiet));
+        assert!(plan.links.iter().all(is_fault_free));
         for action in &plan.actions {
             let act: Act = action.act.read().expect("an act of streams");
             let Act::Send(burst) = act else {
@@ -441,12 +492,13 @@ fn a_kind_that_is_off_adds_nothing_to_the_plan() {
 
 #[test]
 fn a_heavy_level_raises_only_nonzero_deviation_ceilings() {
-    let mut scenario = scenario();
+    let mut scenario = base_scenario();
     scenario.deviations = [("failed-batch-landed".to_owned(), 5), ("cancelled-caller".to_owned(), 0)].into();
     let ceilings = |level| {
-        let plan = with_levels(&scenario, 1, |_| one("failing-batches", level));
+        let plan = with_levels(&scenario, 1, |_| single_level("failing-batches", level));
         (plan.deviations["failed-batch-landed"], plan.deviations["cancelled-caller"])
     };
+    // A ceiling is the most that a deviation may occur. The heavy factor of `failing-batches` is 3.
     assert_eq!([Level::Off, Level::Light].map(ceilings), [(5, 0); 2]);
     assert_eq!(ceilings(Level::Heavy), (15, 0));
 }

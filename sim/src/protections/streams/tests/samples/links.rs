@@ -1,9 +1,12 @@
-//! Sample events of transports and applications.
+//! Sample events of namespaces, delegation references, chunks and mailboxes.
+//!
+//! Each group varies one field at a time, so that an encoding that omits a field makes two samples equal. The
+//! values have no other meaning. A test fixes the fingerprint of all samples, so their order matters.
 
 use super::*;
 
 pub(super) fn link_events() -> Vec<Event<'static>> {
-    let at = |node, life, event| Event::Seen(Observed::Link { node, life, event });
+    let observed_at = |node, life, event| Event::Seen(Observed::Link { node, life, event });
     let acted = |message, payload, refused| LinkEvent::Acted { message, payload: [payload; 32], refused };
     let chunk = |message, outcome, cost_bytes, pending, expired, overflowed| LinkEvent::Chunk {
         message,
@@ -13,33 +16,39 @@ pub(super) fn link_events() -> Vec<Event<'static>> {
         expired,
         overflowed,
     };
-    let (one, other) = (Some(message(0)), Some(message(1)));
+    let first_message = Some(message(0));
+    let second_message = Some(message(1));
     let events = [
-        acted(one, 1, None),
+        // A namespace acts on a payload or refuses it: message, byte of the payload's digest, refusal.
+        acted(first_message, 1, None),
         acted(None, 1, None),
-        acted(one, 2, None),
-        acted(one, 1, Some("already-acted")),
-        acted(one, 1, Some("other-epoch")),
-        LinkEvent::Referenced { message: one, to: N, references: 1 },
-        LinkEvent::Referenced { message: other, to: N, references: 1 },
-        LinkEvent::Referenced { message: one, to: N2, references: 1 },
-        LinkEvent::Referenced { message: one, to: N, references: 2 },
+        acted(first_message, 2, None),
+        acted(first_message, 1, Some("already-acted")),
+        acted(first_message, 1, Some("other-epoch")),
+        // A sender refers to delegations, and the receiver resolves them or reports whether it knows them.
+        LinkEvent::Referenced { message: first_message, to: NODE, references: 1 },
+        LinkEvent::Referenced { message: second_message, to: NODE, references: 1 },
+        LinkEvent::Referenced { message: first_message, to: OTHER_NODE, references: 1 },
+        LinkEvent::Referenced { message: first_message, to: NODE, references: 2 },
         LinkEvent::Resolved { frame: FrameNumber(0), references: 1 },
         LinkEvent::Resolved { frame: FrameNumber(1), references: 1 },
         LinkEvent::Resolved { frame: FrameNumber(0), references: 2 },
-        LinkEvent::Told { peer: N, known: true },
-        LinkEvent::Told { peer: N2, known: true },
-        LinkEvent::Told { peer: N, known: false },
-        chunk(one, "waits", 1, 1, 0, 0),
-        chunk(other, "waits", 1, 1, 0, 0),
-        chunk(one, "complete", 1, 1, 0, 0),
-        chunk(one, "waits", 2, 1, 0, 0),
-        chunk(one, "waits", 1, 2, 0, 0),
-        chunk(one, "waits", 1, 1, 1, 0),
-        chunk(one, "waits", 1, 1, 0, 1),
-        LinkEvent::Dropped { message: one },
+        LinkEvent::Told { peer: NODE, known: true },
+        LinkEvent::Told { peer: OTHER_NODE, known: true },
+        LinkEvent::Told { peer: NODE, known: false },
+        // A chunk arrives: message, outcome, bytes held, and pending, expired and overflowed messages.
+        chunk(first_message, "waits", 1, 1, 0, 0),
+        chunk(second_message, "waits", 1, 1, 0, 0),
+        chunk(first_message, "complete", 1, 1, 0, 0),
+        chunk(first_message, "waits", 2, 1, 0, 0),
+        chunk(first_message, "waits", 1, 2, 0, 0),
+        chunk(first_message, "waits", 1, 1, 1, 0),
+        chunk(first_message, "waits", 1, 1, 0, 1),
+        // A full mailbox drops a message.
+        LinkEvent::Dropped { message: first_message },
         LinkEvent::Dropped { message: None },
     ];
-    let placed = [(N2, L), (N, L2)].map(|(node, life)| at(node, life, LinkEvent::Dropped { message: one }));
-    events.into_iter().map(|event| at(N, L, event)).chain(placed).collect()
+    let at_other_node_or_boot = [(OTHER_NODE, BOOT), (NODE, OTHER_BOOT)]
+        .map(|(node, life)| observed_at(node, life, LinkEvent::Dropped { message: first_message }));
+    events.into_iter().map(|event| observed_at(NODE, BOOT, event)).chain(at_other_node_or_boot).collect()
 }

@@ -1,5 +1,8 @@
-//! Sample events and plans for tests. The events cover every kind, and for every field two of them differ
-//! only in that field.
+//! Sample events, a sample plan and a ledger for tests.
+//!
+//! The events cover every kind, and for every field two of them differ only in that field. An encoding that
+//! omits a field therefore makes two samples equal, which the ledger's tests detect. A test also fixes their
+//! fingerprint, so their values and order matter.
 
 mod engine;
 mod links;
@@ -12,7 +15,7 @@ use super::event::link::LinkEvent;
 use super::event::subjects::Subjects;
 use crate::invariants::{About, RecordImage, StoreUse, View};
 use crate::ledger::actor::{Actor, Task};
-use crate::ledger::event::Event as Recorded;
+use crate::ledger::event::Event as LedgerEvent;
 use crate::ledger::loss::LossCause;
 use crate::ledger::names::Names;
 use crate::ledger::{Ledger, LedgerOptions, Readers};
@@ -27,7 +30,7 @@ use crate::protections::streams::invariants;
 use crate::protections::streams::monitor::Monitor;
 use crate::protections::streams::{self, Act, Burst, Config};
 use crate::units::{ActionId, FaultId, FrameNumber, Life, MessageId, NodeId, SimTime};
-use engine::engine;
+use engine::engine_reports;
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::{BatchNumber, RecordName, Roles, Step, TransitionNumber};
 use groundhog_engine::identity::Did;
@@ -40,26 +43,30 @@ use groundhog_engine::streams::slots::CapacityLimit;
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::units::{MonotonicNs, Sequence, WallMs};
 use links::link_events;
-use machine::{machine, ring};
-use messages::{admission, journey};
+use machine::{node_events, ring_events};
+use messages::{admission_events, sending_events};
 use std::sync::Arc;
 
-/// Converts a typed event to a ledger event, and passes it to `then`.
-pub fn recorded<T>(event: &Event<'_>, then: impl FnOnce(&Recorded<'_>) -> T) -> T {
+/// Converts a typed event to a ledger event, and passes it to `use_event`.
+pub fn recorded<T>(event: &Event<'_>, use_event: impl FnOnce(&LedgerEvent<'_>) -> T) -> T {
     match event {
-        Event::World(event) => then(event),
-        Event::Seen(seen) => then(&Recorded::Seen { event: seen }),
+        Event::World(event) => use_event(event),
+        Event::Seen(observed) => use_event(&LedgerEvent::Seen { event: observed }),
         Event::Engine { node, life, event: Report::Commit(event) } => {
-            then(&Recorded::Commit { node: *node, life: *life, event: *event })
+            use_event(&LedgerEvent::Commit { node: *node, life: *life, event: *event })
         }
         Event::Engine { node, life, event: Report::Own(event) } => {
-            then(&Recorded::Engine { node: *node, life: *life, event })
+            use_event(&LedgerEvent::Engine { node: *node, life: *life, event })
         }
     }
 }
 
-/// A ledger with the readers of streams and a given set of invariants.
-pub struct TestLedger(Ledger, Actor);
+/// A ledger with the metrics of streams and a given set of invariants. It accepts typed events.
+pub struct TestLedger {
+    ledger: Ledger,
+    /// The task or part of the world to which the next events are attributed.
+    actor: Actor,
+}
 
 impl TestLedger {
     pub fn new(plan: &Plan, invariants: Vec<(About, Box<dyn Monitor>)>, options: LedgerOptions) -> Self {
@@ -67,22 +74,25 @@ impl TestLedger {
         let accounts = invariants::Names::default();
         let readers = Readers {
             monitor: Box::new(StreamsMonitor::new(plan, &accounts, invariants, &options.invariants)),
+            // The first byte of an account is its node's id.
             names: Names::new(Box::new(|did| Some(NodeId(u16::from(did.0[0])))), LANES, plan),
             subjects: Box::new(Subjects::new(plan)),
         };
-        Self(Ledger::new(readers, options.unhashed, options.sink), Actor::World("nothing was due yet"))
+        let ledger = Ledger::new(readers, options.unhashed, options.sink);
+        Self { ledger, actor: Actor::World("nothing was due yet") }
     }
 
-    pub fn at_work(&mut self, actor: Actor) {
-        self.1 = actor;
+    pub fn set_actor(&mut self, actor: Actor) {
+        self.actor = actor;
     }
 
     pub fn record(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View) {
-        recorded(event, |event| self.0.record(at, event, &self.1, view));
+        recorded(event, |event| self.ledger.record(at, event, &self.actor, view));
     }
 
     pub fn finish(mut self, at: SimTime, view: &dyn View) -> Outcome {
-        self.0.finish(at, view, true)
+        let is_complete = true;
+        self.ledger.finish(at, view, is_complete)
     }
 }
 
@@ -151,12 +161,12 @@ pub fn plan(nodes: u16, messages: u32, faults: Vec<FaultKind>) -> Plan {
     }
 }
 
-/// A message of [`plan`].
+/// The id of the message with this index in the only action of [`plan`].
 pub const fn message(ordinal: u32) -> MessageId {
     MessageId { action: ActionId(3), ordinal }
 }
 
-/// A fake store in which every file is intact and has the same generation.
+/// A fake store in which every file is intact and has the same generation (the batch that wrote it).
 pub struct Store {
     pub generation: u64,
     pub bytes: u64,
@@ -191,6 +201,7 @@ impl View for Store {
     }
 }
 
+/// A stream whose accounts repeat the bytes `origin` and `destination`.
 pub const fn stream(network: u32, origin: u8, destination: u8, class: Class) -> StreamKey {
     StreamKey {
         network_id: NetworkId(network),
@@ -205,33 +216,38 @@ pub const TRANSACTION: Transaction =
     Transaction { stream: STREAM, sequence: Sequence(41), digest: [9; 32], expires: WallMs(5) };
 pub const RECORD: RecordName = RecordName([5; 20]);
 pub const OTHER_RECORD: RecordName = RecordName([6; 20]);
-const N: NodeId = NodeId(3);
-const N2: NodeId = NodeId(u16::MAX);
-const L: Life = Life(1);
-const L2: Life = Life(u32::MAX);
-const M: Option<MessageId> = Some(message(4));
-const M2: Option<MessageId> = Some(MessageId { action: ActionId(u32::MAX), ordinal: u32::MAX });
-const M3: Option<MessageId> = Some(MessageId { action: ActionId(0), ordinal: 0 });
-const P: Passage = Passage { honest: true, copy: 0, link: None };
-const P2: Passage = Passage { honest: false, copy: 0, link: None };
-const P3: Passage = Passage { honest: true, copy: u32::MAX, link: None };
-const B: BatchNumber = BatchNumber(5);
-const B2: BatchNumber = BatchNumber(u64::MAX);
-const ONE: Roles = Roles { leases: 1, windows: 0 };
-const MANY: Roles = Roles { leases: u32::MAX, windows: u32::MAX };
 
-/// Two slot introducers. They are deserialized, because `SlotIndex` has no public constructor.
-static SLOTS: std::sync::LazyLock<[Introducer; 2]> = std::sync::LazyLock::new(|| [0, u16::MAX].map(slot));
+// The field values of the samples. Most alternatives are maximal, to test the longest encodings.
+const NODE: NodeId = NodeId(3);
+const OTHER_NODE: NodeId = NodeId(u16::MAX);
+const BOOT: Life = Life(1);
+const OTHER_BOOT: Life = Life(u32::MAX);
+const MESSAGE: Option<MessageId> = Some(message(4));
+const MAX_MESSAGE: Option<MessageId> = Some(MessageId { action: ActionId(u32::MAX), ordinal: u32::MAX });
+const ZERO_MESSAGE: Option<MessageId> = Some(MessageId { action: ActionId(0), ordinal: 0 });
+const HONEST: Passage = Passage { honest: true, copy: 0, link: None };
+const DISHONEST: Passage = Passage { honest: false, copy: 0, link: None };
+const LAST_COPY: Passage = Passage { honest: true, copy: u32::MAX, link: None };
+const BATCH: BatchNumber = BatchNumber(5);
+const OTHER_BATCH: BatchNumber = BatchNumber(u64::MAX);
+const ONE_LEASE: Roles = Roles { leases: 1, windows: 0 };
+const MAX_ROLES: Roles = Roles { leases: u32::MAX, windows: u32::MAX };
 
-fn slot_of(index: u16) -> groundhog_engine::streams::slots::SlotIndex {
+/// The introducers of the lowest and the highest slot.
+static SLOTS: std::sync::LazyLock<[Introducer; 2]> =
+    std::sync::LazyLock::new(|| [0, u16::MAX].map(slot_introducer));
+
+/// Deserializes the index, because `SlotIndex` has no public constructor.
+fn slot_index(index: u16) -> groundhog_engine::streams::slots::SlotIndex {
     serde_json::from_value(index.into()).unwrap()
 }
 
-fn slot(index: u16) -> Introducer {
-    Introducer::Slot(serde_json::from_value(index.into()).unwrap())
+fn slot_introducer(index: u16) -> Introducer {
+    Introducer::Slot(slot_index(index))
 }
 
-static OTHERS: [Transaction; 6] = [
+/// Each differs from [`TRANSACTION`] in one part: network, origin, destination, class, sequence or digest.
+static OTHER_TRANSACTIONS: [Transaction; 6] = [
     Transaction { stream: stream(8, 1, 2, Class::Application), ..TRANSACTION },
     Transaction { stream: stream(7, 3, 2, Class::Application), ..TRANSACTION },
     Transaction { stream: stream(7, 1, 3, Class::Application), ..TRANSACTION },
@@ -241,16 +257,21 @@ static OTHERS: [Transaction; 6] = [
 ];
 
 /// Pairwise distinct events. For every field, two of them differ only in that field.
-pub fn distinct() -> Vec<Event<'static>> {
-    let mut all = machine();
-    all.extend(journey());
-    all.extend(admission());
-    all.extend(engine().into_iter().flat_map(|event| {
-        [(N, L), (N2, L), (N, L2)].map(|(node, life)| Event::Engine { node, life, event })
+pub fn distinct_events() -> Vec<Event<'static>> {
+    let mut all = node_events();
+    all.extend(sending_events());
+    all.extend(admission_events());
+    all.extend(engine_reports().into_iter().flat_map(|event| {
+        [(NODE, BOOT), (OTHER_NODE, BOOT), (NODE, OTHER_BOOT)].map(|(node, life)| Event::Engine {
+            node,
+            life,
+            event,
+        })
     }));
-    all.extend(ring());
+    all.extend(ring_events());
     all.extend(
-        [(N, N2), (N2, N2), (N, N)].map(|(node, of)| Event::Seen(Observed::SecondRuntime { node, of })),
+        [(NODE, OTHER_NODE), (OTHER_NODE, OTHER_NODE), (NODE, NODE)]
+            .map(|(node, of)| Event::Seen(Observed::SecondRuntime { node, of })),
     );
     all
 }
