@@ -1,5 +1,8 @@
 //! Injected bugs, which are used to show that the invariants detect real mistakes.
 //!
+//! Each [`Bug`] owns one bit of the 128-bit set [`Bugs`]. Engine code calls [`Bugs::has`] at the point where
+//! the mistake would be made. Bugs are declared in lists, and each list gets a range of the bits.
+//!
 //! Without the `bugs` feature, [`Bugs`] has size zero and every bug is disabled at compile time.
 
 use std::ops::Range;
@@ -7,6 +10,7 @@ use std::ops::Range;
 /// A mistake that can be enabled in a test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bug {
+    /// The index of its bit in [`Bugs`].
     bit: u8,
     id: &'static str,
     /// The manual page that describes the correct behaviour. Empty for a third-party protection.
@@ -23,21 +27,26 @@ impl Bug {
 
     /// Declares a third-party protection's bugs as `[id, summary]` pairs. Use a single list per protection,
     /// because [`Bugs`] cannot distinguish bugs of different lists.
-    pub const fn list<const N: usize>(texts: [[&'static str; 2]; N]) -> [Self; N] {
+    pub const fn list<const N: usize>(ids_and_summaries: [[&'static str; 2]; N]) -> [Self; N] {
         let mut bugs = [Self { bit: 0, id: "", entry: "", summary: "" }; N];
         let mut index = 0;
         while index < N {
-            let [id, summary] = texts[index];
-            bugs[index] = Self::listed(THIRD_PARTY, index as u8, [id, "", summary]);
+            let [id, summary] = ids_and_summaries[index];
+            let no_manual_page = "";
+            bugs[index] = Self::listed(THIRD_PARTY, index as u8, [id, no_manual_page, summary]);
             index += 1;
         }
         bugs
     }
 
-    pub(crate) const fn listed(bits: Range<u8>, index: u8, texts: [&'static str; 3]) -> Self {
+    /// Creates the bug at `index` of a list that owns the range `bits`.
+    pub(crate) const fn listed(
+        bits: Range<u8>,
+        index: u8,
+        [id, manual_page, summary]: [&'static str; 3],
+    ) -> Self {
         assert!(index < bits.end - bits.start, "this list of injected bugs is full");
-        let [id, entry, summary] = texts;
-        Self { bit: bits.start + index, id, entry, summary }
+        Self { bit: bits.start + index, id, entry: manual_page, summary }
     }
 }
 
@@ -52,17 +61,21 @@ pub(crate) const OWN: Range<u8> = 32..96;
 const THIRD_PARTY: Range<u8> = 96..128;
 
 /// Declares a list of injected bugs: an associated constant of [`Bug`] for each, and `ALL`.
+///
+/// The input is the name of a bit range, such as `SHARED`, and a manual page. One `Name "id" "Summary.";`
+/// per bug follows.
 macro_rules! list {
     ($bits:ident $page:literal; $($name:ident $id:literal $summary:literal;)*) => {
+        // The discriminants of this enum number the bugs in declaration order.
         #[repr(u8)]
-        enum Place { $($name,)* }
+        enum IndexInList { $($name,)* }
 
         #[doc(hidden)]
         #[expect(non_upper_case_globals, reason = "they are matched on like the variants of an enum")]
         impl $crate::bugs::Bug {
             $(#[doc = $summary]
             pub const $name: Self =
-                Self::listed($crate::bugs::$bits, Place::$name as u8, [$id, $page, $summary]);)*
+                Self::listed($crate::bugs::$bits, IndexInList::$name as u8, [$id, $page, $summary]);)*
         }
 
         /// Every injected bug of this list, in declaration order.

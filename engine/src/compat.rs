@@ -1,4 +1,6 @@
-//! Names from earlier releases. Each module here is re-exported at the path that the release had.
+//! Names from earlier releases, kept so that code written for those releases still compiles.
+//!
+//! Each item forwards to its replacement. Each module here is re-exported at the path that the release had.
 
 use crate::bugs::Bug;
 use crate::receipts::{Dropped, Receipts, Received, Sender};
@@ -13,17 +15,20 @@ pub mod flaws {
     pub type Flaws = crate::bugs::Bugs;
 }
 
+/// Re-exported from `host::observe`.
 pub mod observe {
     #[doc(hidden)]
     pub use crate::streams::events::{CustodyChange, CustodyStall, Decision};
 }
 
+/// Re-exported from `streams`.
 pub mod streams {
     #[doc(hidden)]
     #[deprecated(note = "use `RefusedByLimit`")]
     pub type RefusedByBound = crate::streams::RefusedByLimit;
 }
 
+/// Re-exported from `streams::slots`.
 pub mod slots {
     #[doc(hidden)]
     pub use crate::streams::slots::CapacityLimit as CapacityBound;
@@ -44,6 +49,7 @@ impl Bug {
 
     #[deprecated(note = "use `store::bugs::ALL` and `streams::bugs::ALL`")]
     pub const ALL: &'static [Self] = &{
+        // Concatenates the two lists at compile time. The initial elements are all overwritten.
         let mut all = [STORE_BUGS[0]; STORE_BUGS.len() + STREAMS_BUGS.len()];
         let (store, streams) = all.split_at_mut(STORE_BUGS.len());
         store.copy_from_slice(STORE_BUGS);
@@ -72,6 +78,7 @@ pub mod look {
     pub use crate::store::inspect::{Cleared, StoreContents as Look, clear, read_contents as look};
 }
 
+/// Re-exported from `registry`.
 pub mod registry {
     #[doc(hidden)]
     #[deprecated(note = "use `DEFAULT_MAX_ENTRIES`")]
@@ -82,6 +89,7 @@ pub mod registry {
     pub const USUAL_LIFETIME_S: u32 = crate::registry::DEFAULT_MAX_LIFETIME_S;
 }
 
+/// Declares, for each `Type: NAME;`, the constant `Type::NAME` as a deprecated alias of `Type::DEFAULT`.
 macro_rules! former_defaults {
     ($($type:ty: $name:ident;)*) => {$(
         #[doc(hidden)]
@@ -129,7 +137,8 @@ impl crate::host::native::NativeMachine {
 
 #[doc(hidden)]
 impl Receipts {
-    /// This cannot have a limit: `Dropped` is exhaustive, and none of its variants means that the device is busy.
+    /// Receives a frame without limiting the backlog. A limit cannot be added, because the released enum
+    /// `Dropped` is exhaustive and has no variant for a busy device.
     #[deprecated(note = "a peer can grow its backlog without limit; use `receive_within`")]
     pub fn receive(&self, from: Sender, frame: &Bytes) -> Result<Received, Dropped> {
         self.take_frame(from, frame)

@@ -39,12 +39,13 @@
 //! # Ok::<(), std::io::Error>(())
 //! ```
 //!
-//! These pages are the supported API. Lower layers, such as the record store and the wire formats, are public for the
-//! simulator and for earlier releases, and are documented in the source.
+//! These pages are the supported API. Lower layers, such as the record store and the wire formats, are public
+//! for the simulator and for earlier releases, and are documented in the source.
 //!
 //! # Features
 //!
-//! `bugs` compiles in the injected [`bugs`], and `signature-memo` speeds up simulations. Leave both off in production.
+//! `bugs` compiles in the injected [`bugs`], and `signature-memo` speeds up simulations. Leave both off in
+//! production.
 
 pub mod bugs;
 #[doc(hidden)]

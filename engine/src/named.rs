@@ -1,7 +1,12 @@
 //! A macro for enums whose variants have string ids.
 
-/// Declares enums with an `id` method. `Variant = "name"` gives a variant's id, by convention in kebab case.
-/// `Variant(Inner) => function` computes the id from the inner value.
+/// Declares enums with an `id` method.
+///
+/// The input is an ordinary `pub enum`, except that each variant ends with one of these:
+/// - `= "name"` gives its id, by convention in kebab case. Example: `Locked { root: DiskPath } = "locked",`.
+/// - `=> function` computes the id from its single tuple field. Example: `Inner(Reason) => Reason::id,`.
+///
+/// Attributes and fields are copied to the enum unchanged.
 macro_rules! named {
     ($(
         $(#[$($enum_attribute:tt)*])*

@@ -52,14 +52,14 @@ impl Counter {
             Some(last) => last.checked_add(1)?,
         };
         let last = first.checked_add(count.get() - 1)?;
-        let covered = self.lease.is_some_and(|lease| last <= lease);
+        let is_covered = self.lease.is_some_and(|lease| last <= lease);
         let lease = match self.lease {
-            Some(lease) if covered => lease,
+            Some(lease) if is_covered => lease,
             _ => last.max(first.saturating_add(block.get() - 1)),
         };
-        assert!(last <= lease && self.lease.is_none_or(|before| before <= lease), "a lease only grows");
+        assert!(last <= lease && self.lease.is_none_or(|old_lease| old_lease <= lease), "a lease only grows");
         *self = Self { last_used: Some(last), lease: Some(lease) };
-        Some(Reserved { first, last, lease, writes: !covered })
+        Some(Reserved { first, last, lease, writes: !is_covered })
     }
 }
 
@@ -67,6 +67,7 @@ impl Counter {
 mod tests {
     use super::*;
     use proptest::prelude::*;
+    use std::ops::RangeInclusive;
 
     const BLOCK: NonZeroU64 = NonZeroU64::new(64).unwrap();
 
@@ -74,74 +75,83 @@ mod tests {
         counter.reserve(NonZeroU64::new(count).unwrap(), BLOCK)
     }
 
-    fn reserved(first: u64, last: u64, lease: u64, writes: bool) -> Option<Reserved> {
-        Some(Reserved { first, last, lease, writes })
+    /// The result of a reservation that must write a lease that ends at `lease`.
+    fn with_new_lease(numbers: RangeInclusive<u64>, lease: u64) -> Option<Reserved> {
+        Some(Reserved { first: *numbers.start(), last: *numbers.end(), lease, writes: true })
+    }
+
+    /// The result of a reservation that fits in the existing `lease`.
+    fn within_lease(numbers: RangeInclusive<u64>, lease: u64) -> Option<Reserved> {
+        Some(Reserved { first: *numbers.start(), last: *numbers.end(), lease, writes: false })
     }
 
     #[test]
     fn a_lease_is_written_once_for_64_single_reservations() {
         let mut counter = Counter::default();
-        assert_eq!(reserve(&mut counter, 1), reserved(0, 0, 63, true));
+        assert_eq!(reserve(&mut counter, 1), with_new_lease(0..=0, 63));
         for number in 1..64 {
-            assert_eq!(reserve(&mut counter, 1), reserved(number, number, 63, false));
+            assert_eq!(reserve(&mut counter, 1), within_lease(number..=number, 63));
         }
-        assert_eq!(reserve(&mut counter, 1), reserved(64, 64, 127, true));
+        assert_eq!(reserve(&mut counter, 1), with_new_lease(64..=64, 127));
     }
 
     #[test]
-    fn edge_cases_of_a_reservation() {
+    fn reservations_respect_the_ends_of_the_lease_and_of_the_number_range() {
         const MAX: u64 = u64::MAX;
-        type Case = (&'static str, Counter, u64, Option<Reserved>);
-        let used = |last_used, lease| Counter { last_used: Some(last_used), lease: Some(lease) };
-        let cases: [Case; 11] = [
-            ("more than a block leases itself", Counter::default(), 100, reserved(0, 99, 99, true)),
-            ("exactly a block", Counter::default(), 64, reserved(0, 63, 63, true)),
-            ("up to the lease writes nothing", used(10, 63), 53, reserved(11, 63, 63, false)),
-            (
-                "one past the lease leases a block from its first",
-                used(10, 63),
-                54,
-                reserved(11, 64, 74, true),
-            ),
-            (
-                "after a restart the next is past the lease",
-                Counter::resume(63),
-                1,
-                reserved(64, 64, 127, true),
-            ),
-            (
-                "near the top the lease saturates",
-                Counter::resume(MAX - 10),
-                1,
-                reserved(MAX - 9, MAX - 9, MAX, true),
-            ),
-            ("the last number is available", used(MAX - 1, MAX), 1, reserved(MAX, MAX, MAX, false)),
-            ("but nothing after it", used(MAX, MAX), 1, None),
-            ("nor across it", used(MAX - 2, MAX), 3, None),
-            ("nor after a restart with a saturated lease", Counter::resume(MAX), 1, None),
-            ("all remaining numbers at once", used(0, 63), MAX, reserved(1, MAX, MAX, true)),
-        ];
-        for (name, before, count, expected) in cases {
-            let mut counter = before;
-            assert_eq!(reserve(&mut counter, count), expected, "{name}");
-            if expected.is_none() {
-                assert_eq!(counter, before, "{name}: a refusal changes nothing");
-            }
+        let counter_at = |last_used, lease| Counter { last_used: Some(last_used), lease: Some(lease) };
+
+        // A reservation of a block or more gets a lease that ends at its last number.
+        assert_reserves(Counter::default(), 100, with_new_lease(0..=99, 99));
+        assert_reserves(Counter::default(), 64, with_new_lease(0..=63, 63));
+
+        // Reserving up to the lease writes nothing. One more leases a block from the first number: 11..=74.
+        assert_reserves(counter_at(10, 63), 53, within_lease(11..=63, 63));
+        assert_reserves(counter_at(10, 63), 54, with_new_lease(11..=64, 74));
+
+        // After a restart, the next number is past the lease.
+        assert_reserves(Counter::resume(63), 1, with_new_lease(64..=64, 127));
+
+        // Near the end of the range, the lease saturates and the last number is still available.
+        assert_reserves(Counter::resume(MAX - 10), 1, with_new_lease(MAX - 9..=MAX - 9, MAX));
+        assert_reserves(counter_at(MAX - 1, MAX), 1, within_lease(MAX..=MAX, MAX));
+
+        // A reservation after or across the last number is refused, also after a restart.
+        assert_reserves(counter_at(MAX, MAX), 1, None);
+        assert_reserves(counter_at(MAX - 2, MAX), 3, None);
+        assert_reserves(Counter::resume(MAX), 1, None);
+
+        // All remaining numbers can be reserved at once.
+        assert_reserves(counter_at(0, 63), MAX, with_new_lease(1..=MAX, MAX));
+    }
+
+    /// Checks the result of reserving `count` numbers, and that a refusal changes nothing.
+    #[track_caller]
+    fn assert_reserves(before: Counter, count: u64, expected: Option<Reserved>) {
+        let mut counter = before;
+        assert_eq!(reserve(&mut counter, count), expected);
+        if expected.is_none() {
+            assert_eq!(counter, before, "a refusal changes nothing");
         }
     }
+
+    /// The largest reservation in the property test, and therefore its longest lease.
+    const MAX_COUNT: u64 = 199;
 
     proptest! {
         #[test]
         fn no_number_is_handed_out_twice_over_restarts(
-            start in prop_oneof![Just(None), any::<u64>().prop_map(Some), (u64::MAX - 300..).prop_map(Some)],
-            acts in proptest::collection::vec((1u64..200, any::<bool>()), 1..60),
+            // A new counter, or one resumed from any lease or from one near the end of the range.
+            initial_lease in prop_oneof![Just(None), any::<u64>().prop_map(Some), (u64::MAX - 300..).prop_map(Some)],
+            steps in proptest::collection::vec((1..MAX_COUNT + 1, any::<bool>()), 1..60),
         ) {
-            let mut counter = start.map_or_else(Counter::default, Counter::resume);
-            let mut durable = start;
-            let mut highest = start;
-            let (mut numbers, mut writes, mut restarts) = (0u64, 0u64, 0u64);
-            for (count, restart) in acts {
-                if restart && let Some(lease) = durable {
+            let mut counter = initial_lease.map_or_else(Counter::default, Counter::resume);
+            let mut durable_lease = initial_lease;
+            let mut highest = initial_lease;
+            let mut handed_out = 0u64;
+            let mut writes = 0u64;
+            let mut restarts = 0u64;
+            for (count, restarts_first) in steps {
+                if restarts_first && let Some(lease) = durable_lease {
                     counter = Counter::resume(lease);
                     restarts += 1;
                 }
@@ -149,16 +159,17 @@ mod tests {
                 prop_assert!(highest.is_none_or(|highest| reserved.first > highest));
                 prop_assert_eq!(reserved.last - reserved.first, count - 1);
                 if reserved.writes {
-                    durable = Some(reserved.lease);
+                    durable_lease = Some(reserved.lease);
                     writes += 1;
                 }
-                prop_assert!(durable >= Some(reserved.last), "exposed beyond the durable lease");
+                prop_assert!(durable_lease >= Some(reserved.last), "exposed beyond the durable lease");
                 let skipped = reserved.first - highest.map_or(0, |highest| highest + 1);
-                prop_assert!(skipped <= 199, "a restart skips at most what one lease covers");
+                prop_assert!(skipped <= MAX_COUNT, "a restart skips at most what one lease covers");
                 highest = Some(reserved.last);
-                numbers += count;
+                handed_out += count;
             }
-            prop_assert!(writes <= numbers.div_ceil(64) * 2 + restarts + 1);
+            // Without a restart, any two consecutive leases hand out at least one block between them.
+            prop_assert!(writes <= handed_out.div_ceil(BLOCK.get()) * 2 + restarts + 1);
         }
     }
 }

@@ -25,6 +25,9 @@ const NETWORK: NetworkId = NetworkId(1);
 const CRYPTO: Crypto = Crypto::KeyedHash;
 const NOW: WallMs = WallMs(1_700_000_000_000);
 
+/// The streams that are admitted before the measurement starts, so that it excludes one-time allocations.
+const WARM_UP_STREAMS: u64 = 64;
+
 /// A machine whose disk discards all writes. Each read of its monotonic clock advances it by a second, so no
 /// origin exceeds its quota.
 #[derive(Default)]
@@ -70,6 +73,7 @@ impl Machine for NullDiskMachine {
     fn report(&self, _: &dyn Reported) {}
 }
 
+/// A signer with a different account for each `number`. The account delegates to its own key, forever.
 fn signer(number: u64) -> Signer {
     let mut seed = [0; 32];
     seed[..8].copy_from_slice(&number.to_le_bytes());
@@ -79,9 +83,9 @@ fn signer(number: u64) -> Signer {
     Signer::new(account, delegation)
 }
 
-/// The first transaction of the origin with this index.
-fn first_transaction(origin: u64, receiver: &Signer) -> Verified {
-    let origin = signer(1 + origin);
+/// The first transaction of the origin with this index. Origins start at signer 1, after the receiver.
+fn first_transaction(origin_index: u64, receiver: &Signer) -> Verified {
+    let origin = signer(1 + origin_index);
     let draft = Draft {
         destination: receiver.account(),
         id: TransactionId([0; 16]),
@@ -110,26 +114,29 @@ fn resident_bytes() -> u64 {
 async fn a_full_table_uses_at_most_two_kib_per_stream() {
     let host = Host::new(Arc::new(NullDiskMachine::default()));
     let receiver = Arc::new(signer(0));
-    // Let one slot introduce every stream.
-    let slots = SlotLimits { floor: 16_384, ..SlotLimits::for_successors(DEFAULT_SUCCESSORS) };
+    // Raise each connection slot's guaranteed share to the whole table, so that one connection can fill it.
+    let slots =
+        SlotLimits { floor: STREAM_CAPACITY as u32, ..SlotLimits::for_successors(DEFAULT_SUCCESSORS) };
     let config = StreamsConfig { crypto: CRYPTO, slots, ..StreamsConfig::new(NETWORK, receiver.account()) };
     let streams = Streams::open(&host, DiskPath::new("streams"), config).await.expect("the store opens");
     let connection = streams.connected(signer(1).account()).expect("a slot is free");
+    // Each origin adds one stream. The receiver is also the witness that would sign evidence of a fork.
     let admit = async |origin| {
         let introducer = Introducer::Slot(connection.slot());
         let arrival = Arrival { introducer, link: Some(connection.link()), witness: &receiver };
         streams.admit(&first_transaction(origin, &receiver), arrival).await.expect("a first transaction")
     };
-    for origin in 0..64 {
+    for origin in 0..WARM_UP_STREAMS {
         admit(origin).await;
     }
-    let before = resident_bytes();
-    for origin in 64..STREAM_CAPACITY as u64 {
+    let resident_before = resident_bytes();
+    for origin in WARM_UP_STREAMS..STREAM_CAPACITY as u64 {
         admit(origin).await;
     }
-    let taken = resident_bytes().saturating_sub(before);
+    let growth_bytes = resident_bytes().saturating_sub(resident_before);
     assert_eq!(streams.streams(Table::Receiver), STREAM_CAPACITY);
-    let each = taken / (STREAM_CAPACITY as u64 - 64);
-    println!("{each} bytes a retained stream");
-    assert!((1_024..=2_048).contains(&each), "{each} bytes a retained stream");
+    let bytes_per_stream = growth_bytes / (STREAM_CAPACITY as u64 - WARM_UP_STREAMS);
+    println!("{bytes_per_stream} bytes per retained stream");
+    // The lower bound shows that the measurement works.
+    assert!((1_024..=2_048).contains(&bytes_per_stream), "{bytes_per_stream} bytes per retained stream");
 }

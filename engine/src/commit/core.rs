@@ -1,10 +1,16 @@
 //! The state behind the group commit's lock: which batch a transition joins, what a batch writes and what a
 //! failure undoes.
 //!
-//! At most one batch is in flight while one gathers. A failure restores the tables, and each record's
-//! generation, to their state before the first failed transition.
+//! - A *transition* is one atomic operation on the engine's in-memory tables.
+//! - The *gathering* batch collects transitions. The writer task *closes* it, and it is then *in flight*
+//!   until it is durable or has failed. At most one batch is in flight while one gathers.
+//! - A record's *generation* is the number of the batch that wrote, or will write, its current value.
+//! - A record is *suspect* if a failed batch may have changed its file, so that its state on disk is unknown.
+//!
+//! A failure restores the tables, and each record's generation, to their state before the first failed
+//! transition.
 
-use super::ticket::{Batch, Depends, Outcome};
+use super::ticket::{Batch, Dependencies, Outcome};
 use super::{BATCH_LIMIT, State};
 use crate::host::Host;
 use crate::host::observe::{BatchNumber, RecordName, TransitionNumber};
@@ -21,37 +27,46 @@ pub(super) enum Phase {
     /// The last handle was dropped. The writer exits once nothing is pending.
     Closing,
     /// The writer has exited.
-    Dead,
+    Stopped,
+}
+
+/// Why a batch writes a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum WriteReason {
+    /// A transition changed it.
+    Changed,
+    /// An earlier, failed batch left its state on disk unknown.
+    Suspect,
 }
 
 /// A record that a batch writes.
-struct Dirty<K> {
+struct DirtyRecord<K> {
     key: K,
     /// The record's previous generation; `None` if it had none.
-    before: Option<BatchNumber>,
-    /// Whether an earlier, failed batch left its state on disk unknown.
-    suspect: bool,
+    previous_generation: Option<BatchNumber>,
+    reason: WriteReason,
 }
 
 /// A batch from its first transition until it is durable or undone.
-pub(super) struct Pending<S: State> {
+pub(super) struct PendingBatch<S: State> {
     pub(super) batch: Arc<Batch>,
-    dirty: Vec<Dirty<S::Key>>,
+    dirty: Vec<DirtyRecord<S::Key>>,
+    /// The undo log of its transitions, oldest entry first.
     pub(super) undo: Vec<(TransitionNumber, S::Undo)>,
-    transitions: u32,
+    transition_count: u32,
     /// Whether the writer delays this batch, which only an injected bug requests.
     pub(super) is_buffered: bool,
     /// Records that the batch removes; known once it is closed.
     removed: Vec<RecordName>,
 }
 
-impl<S: State> Pending<S> {
+impl<S: State> PendingBatch<S> {
     fn new(host: &Host, number: BatchNumber) -> Self {
         Self {
             batch: Batch::new(host, number),
             dirty: Vec::new(),
             undo: Vec::new(),
-            transitions: 0,
+            transition_count: 0,
             is_buffered: false,
             removed: Vec::new(),
         }
@@ -63,23 +78,25 @@ impl<S: State> Pending<S> {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.dirty.len() >= BATCH_LIMIT || self.transitions as usize >= BATCH_LIMIT
+        self.dirty.len() >= BATCH_LIMIT || self.transition_count as usize >= BATCH_LIMIT
     }
 }
 
 /// A closed batch, ready for the writer.
-pub(super) struct Closed {
+pub(super) struct ClosedBatch {
     pub(super) batch: Arc<Batch>,
     pub(super) puts: Vec<Put>,
     pub(super) removals: Vec<Removal>,
-    pub(super) transitions: u32,
+    pub(super) transition_count: u32,
     pub(super) is_buffered: bool,
 }
 
 /// What was rolled back after a failure.
-pub(super) struct Undone {
+pub(super) struct Rollback {
+    /// The failed batch, followed by the gathering batch if that was rolled back too.
     pub(super) batches: SmallVec<[Arc<Batch>; 2]>,
-    pub(super) transitions: u32,
+    pub(super) transition_count: u32,
+    /// The digest of the tables after the rollback.
     pub(super) state_digest: [u8; 32],
 }
 
@@ -88,15 +105,15 @@ pub(super) struct Core<S: State> {
     host: Host,
     pub(super) state: S,
     pub(super) phase: Phase,
-    pub(super) failures: u64,
-    pub(super) gathering: Pending<S>,
-    pub(super) in_flight: Option<Pending<S>>,
+    pub(super) failed_batches: u64,
+    pub(super) gathering: PendingBatch<S>,
+    pub(super) in_flight: Option<PendingBatch<S>>,
     /// An already durable batch, for results that no pending batch can have affected.
-    pub(super) settled: Arc<Batch>,
+    pub(super) already_durable: Arc<Batch>,
     /// For each record, the batch that wrote or will write its current in-memory state.
     generations: FxHashMap<S::Key, BatchNumber>,
     /// Records whose state on disk is unknown after a failed batch. The next batch rewrites them.
-    pub(super) suspects: Vec<S::Key>,
+    pub(super) suspect_records: Vec<S::Key>,
     pub(super) next_transition: TransitionNumber,
 }
 
@@ -105,145 +122,158 @@ impl<S: State> Core<S> {
         host: &Host,
         state: S,
         generations: FxHashMap<S::Key, BatchNumber>,
-        next: BatchNumber,
+        first_batch: BatchNumber,
     ) -> Self {
         Self {
             host: host.clone(),
             state,
             phase: Phase::Running,
-            failures: 0,
-            gathering: Pending::new(host, next),
+            failed_batches: 0,
+            gathering: PendingBatch::new(host, first_batch),
             in_flight: None,
-            settled: Batch::settled(host),
+            already_durable: Batch::settled(host),
             generations,
-            suspects: Vec::new(),
+            suspect_records: Vec::new(),
             next_transition: TransitionNumber(0),
         }
     }
 
-    /// Adds the record to the gathering batch.
-    pub(super) fn mark_dirty(&mut self, key: S::Key, suspect: bool) {
-        let number = self.gathering.batch.number;
-        let before = self.generations.insert(key, number);
-        if before != Some(number) {
-            self.gathering.dirty.push(Dirty { key, before, suspect });
+    /// Adds the record to the gathering batch, unless that batch already writes it.
+    pub(super) fn mark_dirty(&mut self, key: S::Key, reason: WriteReason) {
+        let gathering_number = self.gathering.batch.number;
+        let previous_generation = self.generations.insert(key, gathering_number);
+        if previous_generation != Some(gathering_number) {
+            self.gathering.dirty.push(DirtyRecord { key, previous_generation, reason });
         }
     }
 
     /// The name and generation of each distinct record in `keys`. Skips records that do not exist or that the
     /// batch in flight removes.
-    pub(super) fn generations_of(&self, keys: &mut SmallVec<[S::Key; 4]>) -> Depends {
+    pub(super) fn generations_of(&self, keys: &mut SmallVec<[S::Key; 4]>) -> Dependencies {
         if keys.len() > 1 {
             keys.sort_unstable();
             keys.dedup();
         }
-        let mut depends = Depends::new();
+        let mut dependencies = Dependencies::new();
         for key in keys {
             if let Some(generation) = self.generations.get(key) {
                 let name = self.state.name(*key);
-                let removed = self.in_flight.as_ref().is_some_and(|pending| {
+                let is_being_removed = self.in_flight.as_ref().is_some_and(|pending| {
                     pending.batch.number == *generation && pending.removed.contains(&name)
                 });
-                if !removed {
-                    depends.push((name, *generation));
+                if !is_being_removed {
+                    dependencies.push((name, *generation));
                 }
             }
         }
-        depends
+        dependencies
     }
 
     /// Adds a transition to the latest pending batch, since its result may depend on that batch, and returns
-    /// the batch to wait for. Its `unwritten` changes are undone if that batch fails. If nothing is pending,
-    /// they are final.
+    /// the batch to wait for. The transition's memory-only changes are undone with `memory_only_undo` if that
+    /// batch fails. If nothing is pending, they are final.
     pub(super) fn join_pending(
         &mut self,
-        unwritten: impl Iterator<Item = (TransitionNumber, S::Undo)>,
+        memory_only_undo: impl Iterator<Item = (TransitionNumber, S::Undo)>,
     ) -> Arc<Batch> {
         let pending = if !self.gathering.is_empty() {
             &mut self.gathering
         } else if let Some(in_flight) = &mut self.in_flight {
             in_flight
         } else {
-            return Arc::clone(&self.settled);
+            return Arc::clone(&self.already_durable);
         };
-        pending.transitions += 1;
-        pending.undo.extend(unwritten);
+        pending.transition_count += 1;
+        pending.undo.extend(memory_only_undo);
         Arc::clone(&pending.batch)
     }
 
+    /// Removes the gathering batch, and replaces it with an empty one that has the next number.
+    fn take_gathering(&mut self) -> PendingBatch<S> {
+        let next_number = BatchNumber(self.gathering.batch.number.0 + 1);
+        std::mem::replace(&mut self.gathering, PendingBatch::new(&self.host, next_number))
+    }
+
     /// Closes the gathering batch, if there is something to write, and begins the next one.
-    pub(super) fn close_gathering(&mut self) -> Option<Closed> {
+    pub(super) fn close_gathering(&mut self) -> Option<ClosedBatch> {
         if self.gathering.is_empty() {
             return None;
         }
         assert!(self.in_flight.is_none(), "two batches in flight");
-        let next = BatchNumber(self.gathering.batch.number.0 + 1);
-        let mut closing = std::mem::replace(&mut self.gathering, Pending::new(&self.host, next));
+        let mut closing = self.take_gathering();
         let mut puts = Vec::with_capacity(closing.dirty.len());
         let mut removals = Vec::new();
         for dirty in &closing.dirty {
-            let (name, table) = (self.state.name(dirty.key), self.state.table(dirty.key));
+            let name = self.state.name(dirty.key);
+            let table = self.state.table(dirty.key);
             match self.state.encode(dirty.key) {
                 Some(record) => puts.push(Put { name, table, record }),
                 None => removals.push(Removal { name, table }),
             }
         }
         closing.removed = removals.iter().map(|removal| removal.name).collect();
-        let (batch, transitions) = (Arc::clone(&closing.batch), closing.transitions);
+        let batch = Arc::clone(&closing.batch);
+        let transition_count = closing.transition_count;
         let is_buffered = closing.is_buffered;
         self.in_flight = Some(closing);
-        Some(Closed { batch, puts, removals, transitions, is_buffered })
+        Some(ClosedBatch { batch, puts, removals, transition_count, is_buffered })
     }
 
     /// Marks the batch in flight as durable. Returns it and the names that it removed.
     pub(super) fn settle(&mut self) -> (Arc<Batch>, Vec<RecordName>) {
-        let settled = self.in_flight.take().expect("a batch is in flight");
+        let durable = self.in_flight.take().expect("a batch is in flight");
         // A removed record has no generation, unless a later transition has recreated it.
-        for Dirty { key, .. } in &settled.dirty {
-            if self.generations.get(key) == Some(&settled.batch.number)
-                && settled.removed.contains(&self.state.name(*key))
+        for DirtyRecord { key, .. } in &durable.dirty {
+            if self.generations.get(key) == Some(&durable.batch.number)
+                && durable.removed.contains(&self.state.name(*key))
             {
                 self.generations.remove(key);
             }
         }
-        (settled.batch, settled.removed)
+        (durable.batch, durable.removed)
     }
 
     /// Rolls back the failed batch in flight and, unless `keep_gathering` is set, the gathering batch that
-    /// builds on it. If part of the batch may have `landed` on disk, all of its records become suspects. The
-    /// number of a rolled-back gathering batch is not reused, so batch numbers are unique within a boot.
-    pub(super) fn fail(&mut self, landed: bool, keep_gathering: bool) -> Undone {
-        self.failures += 1;
+    /// builds on it. Only an injected bug sets `keep_gathering`.
+    ///
+    /// If part of the batch may be on disk, all of its records become suspect. The number of a rolled-back
+    /// gathering batch is not reused, so batch numbers are unique within a boot.
+    pub(super) fn fail(&mut self, may_be_on_disk: bool, keep_gathering: bool) -> Rollback {
+        self.failed_batches += 1;
         let mut batches = SmallVec::new();
-        let mut transitions = 0;
-        if !keep_gathering && (self.gathering.transitions > 0 || !self.gathering.is_empty()) {
-            let next = BatchNumber(self.gathering.batch.number.0 + 1);
-            let gathering = std::mem::replace(&mut self.gathering, Pending::new(&self.host, next));
-            transitions += gathering.transitions;
+        let mut transition_count = 0;
+        let gathering_has_work = self.gathering.transition_count > 0 || !self.gathering.is_empty();
+        if !keep_gathering && gathering_has_work {
+            let gathering = self.take_gathering();
+            transition_count += gathering.transition_count;
             batches.push(Arc::clone(&gathering.batch));
-            self.roll_back(gathering, false);
+            // The write of the gathering batch has not begun.
+            let gathering_may_be_on_disk = false;
+            self.roll_back(gathering, gathering_may_be_on_disk);
         }
         let failed = self.in_flight.take().expect("a batch is in flight");
-        transitions += failed.transitions;
+        transition_count += failed.transition_count;
         batches.insert(0, Arc::clone(&failed.batch));
-        self.roll_back(failed, landed);
-        Undone { batches, transitions, state_digest: self.state.digest() }
+        self.roll_back(failed, may_be_on_disk);
+        Rollback { batches, transition_count, state_digest: self.state.digest() }
     }
 
-    fn roll_back(&mut self, pending: Pending<S>, landed: bool) {
+    /// Undoes a batch's transitions, newest first, and restores the generations of its records. A record that
+    /// was suspect stays suspect, because this batch did not repair it.
+    fn roll_back(&mut self, pending: PendingBatch<S>, may_be_on_disk: bool) {
         for (_, undo) in pending.undo.into_iter().rev() {
             self.state.undo(undo);
         }
         let number = pending.batch.number;
         for dirty in pending.dirty.into_iter().rev() {
             if self.generations.get(&dirty.key) == Some(&number) {
-                match dirty.before {
-                    Some(before) => self.generations.insert(dirty.key, before),
+                match dirty.previous_generation {
+                    Some(previous) => self.generations.insert(dirty.key, previous),
                     None => self.generations.remove(&dirty.key),
                 };
             }
-            if landed || dirty.suspect {
-                self.suspects.push(dirty.key);
+            if may_be_on_disk || dirty.reason == WriteReason::Suspect {
+                self.suspect_records.push(dirty.key);
             }
         }
     }
@@ -262,7 +292,7 @@ impl<S: State> Core<S> {
 
     /// Fails all waiting callers, because the writer has exited.
     pub(super) fn abandon(&mut self) {
-        self.phase = Phase::Dead;
+        self.phase = Phase::Stopped;
         if let Some(in_flight) = &self.in_flight {
             in_flight.batch.resolve(Outcome::Unscheduled);
         }

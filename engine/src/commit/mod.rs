@@ -1,18 +1,24 @@
-//! Group commit: many transitions, one write.
+//! Group commit: makes many changes to an engine's in-memory tables durable with one write.
 //!
-//! It maintains five invariants:
+//! A *transition* is one atomic operation on the tables. [`GroupCommit::transact`] runs it under a lock, adds
+//! the records that it changed to the *gathering* batch, and returns a [`Ticket`]: a future that yields the
+//! transition's result once that is durable. One writer task takes each batch in turn and writes it to the
+//! record store, outside the lock. While that batch is *in flight*, the next one gathers. A record's
+//! *generation* is the number of the batch that writes its current value.
+//!
+//! Group commit maintains five invariants:
 //! - *Release.* No result is returned before its batch is durable, including refusals and results that wrote
 //!   nothing.
 //! - *Atomicity.* After any crash, each record is intact and has its previous or its new value. The store
 //!   ensures this.
-//! - *Order.* Each record's durable values follow lock order, because one writer writes the batches in order.
+//! - *Order.* Each record's durable values follow the order in which the transitions took the lock, because
+//!   one writer writes the batches in order.
 //! - *Fail closed.* A failed batch fails and undoes every pending transition: its own, and those of the batch
 //!   gathering behind it. This counts as one failure.
 //! - *Latency.* A transition waits for at most two batch writes: the one in flight, then its own.
 //!
-//! A transition is one atomic operation on the in-memory tables. It completes before
-//! [`GroupCommit::transact`] returns, so dropping its [`Ticket`] only abandons the wait. No write runs under
-//! the lock.
+//! A transition completes before [`GroupCommit::transact`] returns, so dropping its ticket only abandons the
+//! wait.
 
 mod core;
 #[cfg(test)]
@@ -29,13 +35,13 @@ use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step, Ta
 use crate::host::{Host, Unscheduled};
 use crate::locked;
 use crate::store::{BatchError, FileStore, Record};
-use core::{Core, Phase};
+use core::{Core, Phase, WriteReason};
 use smallvec::SmallVec;
 use std::fmt::Debug;
 use std::hash::Hash;
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::time::Duration;
-use ticket::Waiting;
+use ticket::PendingResult;
 use tokio::sync::Notify;
 use writer::Writer;
 
@@ -44,7 +50,7 @@ use writer::Writer;
 pub const BATCH_LIMIT: usize = 65_536;
 
 /// How long the writer delays a buffered batch. Only an injected bug buffers.
-const WRITE_BEHIND: Duration = Duration::from_millis(500);
+const WRITE_BEHIND_DELAY: Duration = Duration::from_millis(500);
 
 /// An engine's in-memory tables, as seen by group commit.
 pub trait State: Send + 'static {
@@ -57,8 +63,8 @@ pub trait State: Send + 'static {
     /// removed.
     fn table(&self, key: Self::Key) -> Table;
 
-    /// The record's name: [`crate::store::name::record_name`] of its storage key. Must not depend on what the tables
-    /// hold now.
+    /// The record's name: [`crate::store::name::record_name`] of its storage key. Must not depend on the
+    /// tables' current contents.
     fn name(&self, key: Self::Key) -> RecordName;
 
     /// The record's current value, or `None` if it was removed. Called under the lock when a batch closes,
@@ -92,21 +98,28 @@ pub enum CommitError {
 pub struct Staging<'a, S: State> {
     transition: TransitionNumber,
     batch: BatchNumber,
+    /// The records that it changed.
     staged: SmallVec<[S::Key; 4]>,
-    depends: SmallVec<[S::Key; 4]>,
+    /// The records that it read.
+    read_keys: SmallVec<[S::Key; 4]>,
+    /// The undo log of the gathering batch.
     undo: &'a mut Vec<(TransitionNumber, S::Undo)>,
-    /// Undo entries of memory-only effects. They stay here until the transition stages a written effect.
-    unwritten: SmallVec<[S::Undo; 2]>,
+    /// Undo entries of memory-only effects. They stay here until the transition stages a record, because a
+    /// transition that stages none may join the batch in flight instead of the gathering one.
+    memory_only_undo: SmallVec<[S::Undo; 2]>,
+    /// Set by [`Self::release_early`], for injected bugs.
     releases_early: bool,
+    /// Set by [`Self::buffer`], for injected bugs.
     is_buffered: bool,
 }
 
 impl<S: State> Staging<'_, S> {
-    /// The record of `key` was changed in memory and is to be written by the gathering batch. The result depends on
-    /// it. Several effects on one record may be staged; each is undone, and the record is written once.
+    /// Adds the record of `key`, which the caller has changed in memory, to the gathering batch. The result
+    /// depends on it. Several effects on one record may be staged; each is undone if the batch fails, and the
+    /// record is written once.
     pub fn stage(&mut self, key: S::Key, undo: S::Undo) {
         let transition = self.transition;
-        self.undo.extend(self.unwritten.drain(..).map(|undo| (transition, undo)));
+        self.undo.extend(self.memory_only_undo.drain(..).map(|undo| (transition, undo)));
         self.staged.push(key);
         self.undo.push((self.transition, undo));
     }
@@ -115,7 +128,7 @@ impl<S: State> Staging<'_, S> {
     /// waits for fails.
     pub fn stage_unwritten(&mut self, undo: S::Undo) {
         if self.staged.is_empty() {
-            self.unwritten.push(undo);
+            self.memory_only_undo.push(undo);
         } else {
             self.undo.push((self.transition, undo));
         }
@@ -126,7 +139,7 @@ impl<S: State> Staging<'_, S> {
         self.releases_early = true;
     }
 
-    /// Like [`Self::release_early`], and also delays the batch's write by [`WRITE_BEHIND`].
+    /// Like [`Self::release_early`], and also delays the batch's write by [`WRITE_BEHIND_DELAY`].
     pub(crate) fn buffer(&mut self) {
         self.releases_early = true;
         self.is_buffered = true;
@@ -134,7 +147,7 @@ impl<S: State> Staging<'_, S> {
 
     /// Declares that the result depends on the record of `key`, or on its absence.
     pub fn depend_on(&mut self, key: S::Key) {
-        self.depends.push(key);
+        self.read_keys.push(key);
     }
 
     /// This transition's number.
@@ -154,7 +167,7 @@ struct Shared<S: State> {
     bugs: Bugs,
     core: Mutex<Core<S>>,
     /// Wakes the writer when it has work or the last handle is dropped.
-    work: Notify,
+    wake_writer: Notify,
 }
 
 impl<S: State> Shared<S> {
@@ -166,22 +179,24 @@ impl<S: State> Shared<S> {
 }
 
 /// Tells the writer to exit when the last [`GroupCommit`] clone is dropped.
-struct Handle<S: State>(Arc<Shared<S>>);
+struct ShutdownGuard<S: State> {
+    shared: Arc<Shared<S>>,
+}
 
-impl<S: State> Drop for Handle<S> {
+impl<S: State> Drop for ShutdownGuard<S> {
     fn drop(&mut self) {
-        let mut core = locked(&self.0.core);
+        let mut core = locked(&self.shared.core);
         if core.phase == Phase::Running {
             core.phase = Phase::Closing;
         }
         drop(core);
-        self.0.work.notify_one();
+        self.shared.wake_writer.notify_one();
     }
 }
 
 /// An engine's tables behind a lock, and the single writer that makes them durable. Cheap to clone. When the
 /// last clone is dropped, the writer writes what is pending and closes the store.
-pub struct GroupCommit<S: State>(Arc<Handle<S>>);
+pub struct GroupCommit<S: State>(Arc<ShutdownGuard<S>>);
 
 impl<S: State> Clone for GroupCommit<S> {
     fn clone(&self) -> Self {
@@ -210,25 +225,30 @@ impl<S: State> GroupCommit<S> {
     ) -> Result<Self, Unscheduled> {
         let core = Core::new(host, state, restored.into_iter().collect(), store.next_batch());
         let shared =
-            Arc::new(Shared { host: host.clone(), bugs, core: Mutex::new(core), work: Notify::new() });
+            Arc::new(Shared { host: host.clone(), bugs, core: Mutex::new(core), wake_writer: Notify::new() });
         let writer = Writer { shared: Arc::clone(&shared), store };
         host.spawn("commit-writer", writer::run(writer))?;
-        Ok(Self(Arc::new(Handle(shared))))
+        Ok(Self(Arc::new(ShutdownGuard { shared })))
+    }
+
+    fn shared(&self) -> &Arc<Shared<S>> {
+        &self.0.shared
     }
 
     /// Runs one transition. `run` changes the tables, stages its changes and declares what it read. It must
     /// not block, and must leave the tables unchanged if it stages nothing.
     ///
     /// # Errors
-    /// [`Unscheduled`] when the machine is going down, or an earlier transition panicked: nothing was applied.
+    /// [`Unscheduled`] when the machine is going down, or an earlier transition panicked: nothing was
+    /// applied.
     pub fn transact<T>(
         &self,
         run: impl FnOnce(&mut S, &mut Staging<'_, S>) -> T,
     ) -> Result<Ticket<T>, Unscheduled> {
-        let shared = &self.0.0;
+        let shared = self.shared();
         let mut guard = shared.lock()?;
         let core = &mut *guard;
-        if core.phase == Phase::Dead {
+        if core.phase == Phase::Stopped {
             return Err(Unscheduled);
         }
         if core.gathering.is_full() {
@@ -236,59 +256,72 @@ impl<S: State> GroupCommit<S> {
         }
         // No result may depend on a record whose state on disk is unknown, so the gathering batch rewrites
         // those.
-        for key in std::mem::take(&mut core.suspects) {
-            core.mark_dirty(key, true);
+        for key in std::mem::take(&mut core.suspect_records) {
+            core.mark_dirty(key, WriteReason::Suspect);
         }
+
+        // Run the transition.
         let transition = core.next_transition;
         core.next_transition.0 += 1;
         let mut staging = Staging {
             transition,
             batch: core.gathering.batch.number,
             staged: SmallVec::new(),
-            depends: SmallVec::new(),
+            read_keys: SmallVec::new(),
             undo: &mut core.gathering.undo,
-            unwritten: SmallVec::new(),
+            memory_only_undo: SmallVec::new(),
             releases_early: false,
             is_buffered: false,
         };
         let value = run(&mut core.state, &mut staging);
-        let Staging { staged, mut depends, unwritten, releases_early, is_buffered, .. } = staging;
+        let Staging { staged, mut read_keys, memory_only_undo, releases_early, is_buffered, .. } = staging;
+
+        // Add the changed records to the gathering batch, and collect what observers need.
         core.gathering.is_buffered |= is_buffered;
-        staged.iter().for_each(|key| core.mark_dirty(*key, false));
-        let roles = Roles::of(staged.iter().map(|key| core.state.table(*key)));
-        depends.extend(staged.iter().copied());
-        let depends = core.generations_of(&mut depends);
+        staged.iter().for_each(|key| core.mark_dirty(*key, WriteReason::Changed));
+        let record_counts = Roles::of(staged.iter().map(|key| core.state.table(*key)));
+        read_keys.extend(staged.iter().copied());
+        let dependencies = core.generations_of(&mut read_keys);
+
+        // Choose the batch that the result waits for. Only injected bugs skip the wait.
         let batch = if releases_early
             || shared.bugs.has(Bug::EarlyRelease)
             || (shared.bugs.has(Bug::EarlyReleaseOfRefusals) && staged.is_empty())
         {
-            Arc::clone(&core.settled)
+            Arc::clone(&core.already_durable)
         } else {
-            core.join_pending(unwritten.into_iter().map(|undo| (transition, undo)))
+            core.join_pending(memory_only_undo.into_iter().map(|undo| (transition, undo)))
         };
         if !staged.is_empty() {
-            let step = CommitEvent::Step { step: Step::Gathering, batch: core.gathering.batch.number, roles };
+            let step = CommitEvent::Step {
+                step: Step::Gathering,
+                batch: core.gathering.batch.number,
+                roles: record_counts,
+            };
             shared.host.observe(step);
         }
-        let wake = !core.gathering.is_empty() && core.in_flight.is_none();
+
+        // A writer with a batch in flight finds the gathering batch by itself afterwards.
+        let writer_needs_waking = !core.gathering.is_empty() && core.in_flight.is_none();
         drop(guard);
-        if wake {
-            shared.work.notify_one();
+        if writer_needs_waking {
+            shared.wake_writer.notify_one();
         }
-        let waiting = Waiting { batch, bugs: shared.bugs, transition, depends, waker_index: None, value };
-        Ok(Ticket(Some(Ok(waiting))))
+        let pending_result =
+            PendingResult { batch, bugs: shared.bugs, transition, dependencies, waker_index: None, value };
+        Ok(Ticket(Some(Ok(pending_result))))
     }
 
     /// Reads the in-memory tables, including effects that are not yet durable.
-    pub fn read<T>(&self, look: impl FnOnce(&S) -> T) -> T {
-        look(&locked(&self.0.0.core).state)
+    pub fn read<T>(&self, inspect: impl FnOnce(&S) -> T) -> T {
+        inspect(&locked(&self.shared().core).state)
     }
 
-    /// Returns a function that calls `look` with the in-memory tables and the number of failed batches. It
+    /// Returns a function that calls `inspect` with the in-memory tables and the number of failed batches. It
     /// neither keeps the engine alive nor blocks: it returns `None` while the lock is held and after the
     /// engine is dropped.
-    pub fn watch<T, L: Fn(&S, u64) -> T>(&self, look: L) -> impl Fn() -> Option<T> + use<S, T, L> {
-        let shared = Arc::downgrade(&self.0.0);
+    pub fn watch<T, L: Fn(&S, u64) -> T>(&self, inspect: L) -> impl Fn() -> Option<T> + use<S, T, L> {
+        let shared = Arc::downgrade(self.shared());
         move || {
             let shared = shared.upgrade()?;
             let core = match shared.core.try_lock() {
@@ -296,12 +329,12 @@ impl<S: State> GroupCommit<S> {
                 Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
                 Err(TryLockError::WouldBlock) => return None,
             };
-            Some(look(&core.state, core.failures))
+            Some(inspect(&core.state, core.failed_batches))
         }
     }
 
     /// Number of batches that failed in this boot (counter `persistence_failure`).
     pub(crate) fn persistence_failures(&self) -> u64 {
-        locked(&self.0.0.core).failures
+        locked(&self.shared().core).failed_batches
     }
 }

@@ -1,7 +1,9 @@
 //! The future that withholds a transition's result until its batch is durable.
 //!
-//! A ticket yields its value only once everything that the value depends on is durable; this is *Release* in
-//! [`super`]. Dropping a ticket discards the value and does not affect the transition.
+//! A *transition* is one atomic operation on an engine's in-memory tables. Its caller gets a [`Ticket`],
+//! which holds the result and waits on a [`Batch`]. The writer task resolves the batch, which wakes all of
+//! its tickets. A ticket therefore yields its value only once everything that the value depends on is
+//! durable. Dropping a ticket discards the value and does not affect the transition.
 
 use super::CommitError;
 use crate::bugs::{Bug, Bugs};
@@ -15,8 +17,9 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Context, Poll, Waker};
 use tokio::sync::Notify;
 
-/// The names and generations of the records that a result depends on. Most results read one record.
-pub(super) type Depends = SmallVec<[(RecordName, BatchNumber); 2]>;
+/// The records that a result depends on, each with the batch that wrote the value that was read. Most results
+/// read one record.
+pub(super) type Dependencies = SmallVec<[(RecordName, BatchNumber); 2]>;
 
 /// How a batch ended.
 #[derive(Debug)]
@@ -35,9 +38,11 @@ pub(super) struct Batch {
     pub(super) number: BatchNumber,
     host: Host,
     outcome: OnceLock<Outcome>,
-    waiting: Mutex<Vec<Waker>>,
+    /// One waker for each ticket that has been polled.
+    wakers: Mutex<Vec<Waker>>,
     /// Transitions whose callers dropped their tickets. Only an injected bug uses this.
     cancelled: Mutex<Vec<TransitionNumber>>,
+    /// Notified when `cancelled` gains an entry.
     caller_gone: Notify,
 }
 
@@ -47,7 +52,7 @@ impl Batch {
             number,
             host: host.clone(),
             outcome: OnceLock::new(),
-            waiting: Mutex::default(),
+            wakers: Mutex::default(),
             cancelled: Mutex::default(),
             caller_gone: Notify::new(),
         })
@@ -64,8 +69,8 @@ impl Batch {
     /// effect.
     pub(super) fn resolve(&self, outcome: Outcome) {
         if self.outcome.set(outcome).is_ok() {
-            let waiting = std::mem::take(&mut *locked(&self.waiting));
-            waiting.into_iter().for_each(Waker::wake);
+            let wakers = std::mem::take(&mut *locked(&self.wakers));
+            wakers.into_iter().for_each(Waker::wake);
         }
     }
 
@@ -83,15 +88,16 @@ impl Batch {
 
     /// Returns the outcome, or registers `waker` and stores its position in `waker_index`.
     fn poll(&self, waker_index: &mut Option<usize>, waker: &Waker) -> Poll<&Outcome> {
-        let mut waiting = locked(&self.waiting);
+        // Lock first, so that `resolve` cannot take the wakers between the check and the registration.
+        let mut wakers = locked(&self.wakers);
         if let Some(outcome) = self.outcome.get() {
             return Poll::Ready(outcome);
         }
         match *waker_index {
-            Some(at) => waiting[at].clone_from(waker),
+            Some(index) => wakers[index].clone_from(waker),
             None => {
-                *waker_index = Some(waiting.len());
-                waiting.push(waker.clone());
+                *waker_index = Some(wakers.len());
+                wakers.push(waker.clone());
             }
         }
         Poll::Pending
@@ -102,14 +108,18 @@ impl Batch {
 /// applied.
 #[must_use = "the transition takes effect even if its result is not awaited"]
 #[derive(Debug)]
-pub struct Ticket<T>(pub(super) Option<Result<Waiting<T>, CommitError>>);
+pub struct Ticket<T>(
+    /// `Err` if the transition was refused without running, and `None` once the result has been returned.
+    pub(super) Option<Result<PendingResult<T>, CommitError>>,
+);
 
+/// A transition's result, and the batch that must be durable before it is returned.
 #[derive(Debug)]
-pub(super) struct Waiting<T> {
+pub(super) struct PendingResult<T> {
     pub(super) batch: Arc<Batch>,
     pub(super) bugs: Bugs,
     pub(super) transition: TransitionNumber,
-    pub(super) depends: Depends,
+    pub(super) dependencies: Dependencies,
     /// The index of this ticket's waker in the batch, once it has been polled.
     pub(super) waker_index: Option<usize>,
     pub(super) value: T,
@@ -122,25 +132,31 @@ impl<T> Future for Ticket<T> {
     type Output = Result<T, CommitError>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        if let Some(Ok(waiting)) = &mut self.0
-            && waiting.batch.poll(&mut waiting.waker_index, context.waker()).is_pending()
+        if let Some(Ok(pending)) = &mut self.0
+            && pending.batch.poll(&mut pending.waker_index, context.waker()).is_pending()
         {
             return Poll::Pending;
         }
-        let ended = self.0.take().expect("a ticket is not polled after it gave its result");
-        Poll::Ready(ended.and_then(Waiting::end))
+        let resolved = self.0.take().expect("a ticket is not polled after it gave its result");
+        Poll::Ready(resolved.and_then(PendingResult::end))
     }
 }
 
-impl<T> Waiting<T> {
+impl<T> PendingResult<T> {
+    /// Converts the outcome of the resolved batch into the caller's result, and reports a successful release.
     fn end(mut self) -> Result<T, CommitError> {
         match self.batch.outcome.get().expect("polled ready") {
             Outcome::Durable { removed } => {
                 if !removed.is_empty() {
+                    // A record that this batch removed has no version on disk, so it is not reported.
                     let number = self.batch.number;
-                    self.depends.retain(|(name, batch)| *batch != number || !removed.contains(name));
+                    let is_removed = |name: &RecordName, generation: BatchNumber| {
+                        generation == number && removed.contains(name)
+                    };
+                    self.dependencies.retain(|(name, generation)| !is_removed(name, *generation));
                 }
-                let released = CommitEvent::Released { transition: self.transition, depends: &self.depends };
+                let released =
+                    CommitEvent::Released { transition: self.transition, depends: &self.dependencies };
                 self.batch.host.observe(released);
                 Ok(self.value)
             }
@@ -151,12 +167,13 @@ impl<T> Waiting<T> {
 }
 
 impl<T> Drop for Ticket<T> {
+    /// Reports a cancellation if the result has not been returned.
     fn drop(&mut self) {
-        if let Some(Ok(waiting)) = &self.0 {
-            let batch = &waiting.batch;
-            batch.host.observe(CommitEvent::CallerGone { transition: waiting.transition });
-            if waiting.bugs.has(Bug::CancelledCallerBreaksOrder) {
-                locked(&batch.cancelled).push(waiting.transition);
+        if let Some(Ok(pending)) = &self.0 {
+            let batch = &pending.batch;
+            batch.host.observe(CommitEvent::CallerGone { transition: pending.transition });
+            if pending.bugs.has(Bug::CancelledCallerBreaksOrder) {
+                locked(&batch.cancelled).push(pending.transition);
                 batch.caller_gone.notify_one();
             }
         }

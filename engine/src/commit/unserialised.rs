@@ -1,10 +1,13 @@
 //! The injected bug `cancelled-caller-breaks-order`: the writer stops waiting for a write whose caller has
 //! cancelled.
 //!
+//! A correct writer finishes each batch before it starts the next. With this bug, it races the write against
+//! the cancellation of any of the batch's *transitions* (the callers' changes to the in-memory tables).
+//!
 //! Compiled only with the `bugs` feature, and reached only if that bug is enabled.
 
 use super::State;
-use super::core::Closed;
+use super::core::ClosedBatch;
 use super::ticket::Outcome;
 use super::writer::Writer;
 use crate::store::roles;
@@ -16,33 +19,34 @@ use tokio::sync::oneshot;
 impl<S: State> Writer<S> {
     /// Writes a batch on a separate task. If one of its callers cancels, the writer undoes the cancelled
     /// transitions in memory and moves on, so the write may land after those of later batches.
-    pub(super) async fn write_unserialised(&mut self, closed: Closed) {
-        let roles = roles(&closed.puts, &closed.removals);
+    pub(super) async fn write_unserialised(&mut self, closed: ClosedBatch) {
+        let record_counts = roles(&closed.puts, &closed.removals);
         let batch = Arc::clone(&closed.batch);
-        let mut second_store = self.store.clone();
-        let (done, written) = oneshot::channel();
-        let write = async move {
-            let Closed { batch, puts, removals, .. } = closed;
-            let result = second_store.write_batch(batch.number, &puts, &removals).await;
-            if let Err((mut second_store, result)) = done.send((second_store, result)) {
+        let mut store_copy = self.store.clone();
+        let (result_sender, result_receiver) = oneshot::channel();
+        let write_task = async move {
+            let ClosedBatch { batch, puts, removals, .. } = closed;
+            let result = store_copy.write_batch(batch.number, &puts, &removals).await;
+            // The send fails if the writer has moved on. This task then completes the batch itself.
+            if let Err((mut store_copy, result)) = result_sender.send((store_copy, result)) {
                 batch.resolve(match result {
                     Ok(()) => {
                         Outcome::Durable { removed: removals.iter().map(|removal| removal.name).collect() }
                     }
                     Err(error) => Outcome::Failed(Arc::new(error)),
                 });
-                second_store.finish_batch().await;
+                store_copy.finish_batch().await;
             }
         };
-        if self.shared.host.spawn("unserialised-write", write).is_err() {
+        if self.shared.host.spawn("unserialised-write", write_task).is_err() {
             return;
         }
-        let mut written = written.fuse();
+        let mut write_finished = result_receiver.fuse();
         let mut caller_gone = pin!(batch.caller_gone().fuse());
         futures_util::select_biased! {
-            result = written => if let Ok((second_store, result)) = result {
-                self.store = second_store;
-                self.end(&batch, roles, result).await;
+            received = write_finished => if let Ok((store_copy, result)) = received {
+                self.store = store_copy;
+                self.end(&batch, record_counts, result).await;
             },
             cancelled = caller_gone => {
                 if let Ok(mut core) = self.shared.lock() {

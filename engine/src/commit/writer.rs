@@ -1,11 +1,15 @@
-//! The writer task: closes the gathering batch, writes it outside the lock, and then releases or undoes it.
+//! The writer task of group commit, which writes batches to the record store one at a time.
+//!
+//! Callers add their *transitions* (atomic changes to the in-memory tables) to the *gathering* batch. The
+//! writer closes that batch and writes it outside the lock. If the write succeeds, the writer releases the
+//! results to the waiting callers. If it fails, the writer undoes the transitions.
 //!
 //! A batch is written only after the previous one is durable or undone. However the task ends, all waiting
 //! callers are woken.
 
-use super::core::{Closed, Phase, Undone};
+use super::core::{ClosedBatch, Phase, Rollback};
 use super::ticket::{Batch, Outcome};
-use super::{Shared, State, WRITE_BEHIND};
+use super::{Shared, State, WRITE_BEHIND_DELAY};
 use crate::bugs::Bug;
 use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
 use crate::locked;
@@ -25,65 +29,78 @@ impl<S: State> Drop for Writer<S> {
     }
 }
 
-/// The writer's task.
+/// Writes batches until the group commit is closed and nothing is pending, or until a transition panics.
 pub(super) async fn run<S: State>(mut writer: Writer<S>) {
     loop {
-        let next = writer.shared.lock().map(|mut core| (core.close_gathering(), core.phase));
-        match next {
+        let batch_and_phase = writer.shared.lock().map(|mut core| (core.close_gathering(), core.phase));
+        match batch_and_phase {
             Ok((Some(closed), _)) => writer.write(closed).await,
-            Ok((None, Phase::Running)) => writer.shared.work.notified().await,
+            Ok((None, Phase::Running)) => writer.shared.wake_writer.notified().await,
             Ok((None, _)) | Err(_) => return,
         }
     }
 }
 
 impl<S: State> Writer<S> {
-    async fn write(&mut self, closed: Closed) {
+    /// Writes one batch, and then releases or undoes it.
+    async fn write(&mut self, closed: ClosedBatch) {
         if closed.is_buffered {
-            self.shared.host.sleep(WRITE_BEHIND).await;
+            self.shared.host.sleep(WRITE_BEHIND_DELAY).await;
         }
         self.report_closed(&closed);
         #[cfg(feature = "bugs")]
         if self.shared.bugs.has(Bug::CancelledCallerBreaksOrder) {
             return self.write_unserialised(closed).await;
         }
-        let written = self.store.write_batch(closed.batch.number, &closed.puts, &closed.removals).await;
-        self.end(&closed.batch, roles(&closed.puts, &closed.removals), written).await;
+        let write_result = self.store.write_batch(closed.batch.number, &closed.puts, &closed.removals).await;
+        let record_counts = roles(&closed.puts, &closed.removals);
+        self.end(&closed.batch, record_counts, write_result).await;
     }
 
-    /// Releases a durable batch, or undoes a failed one.
-    pub(super) async fn end(&mut self, batch: &Batch, roles: Roles, written: Result<(), BatchError>) {
-        match written {
+    /// Releases a durable batch, or undoes a failed one. `record_counts` is the number of its records in each
+    /// table, for observers.
+    pub(super) async fn end(
+        &mut self,
+        batch: &Batch,
+        record_counts: Roles,
+        write_result: Result<(), BatchError>,
+    ) {
+        match write_result {
             Ok(()) => {
-                self.release(batch.number, roles);
+                self.release(batch.number, record_counts);
                 self.store.finish_batch().await;
             }
             Err(error) => self.undo(error),
         }
     }
 
-    fn report_closed(&self, closed: &Closed) {
+    /// Reports the batch to observers: each record with the length of its value, or `None` if it is removed.
+    fn report_closed(&self, closed: &ClosedBatch) {
         let written = closed.puts.iter().map(|put| (put.name, u32::try_from(put.record.value.len()).ok()));
         let removed = closed.removals.iter().map(|removal| (removal.name, None));
         let records: Vec<(RecordName, Option<u32>)> = written.chain(removed).collect();
-        let (batch, transitions) = (closed.batch.number, closed.transitions);
+        let batch = closed.batch.number;
+        let transitions = closed.transition_count;
         self.shared.host.observe(CommitEvent::BatchClosed { batch, transitions, records: &records });
     }
 
-    fn release(&self, batch: BatchNumber, roles: Roles) {
+    /// Marks the batch in flight as durable, and wakes the callers that wait for it.
+    fn release(&self, batch: BatchNumber, record_counts: Roles) {
         let host = &self.shared.host;
         let Ok(mut core) = self.shared.lock() else { return };
-        let (settled, removed) = core.settle();
+        let (durable_batch, removed) = core.settle();
         drop(core);
         host.observe(CommitEvent::BatchDurable { batch });
-        host.observe(CommitEvent::Step { step: Step::BeforeRelease, batch, roles });
-        settled.resolve(Outcome::Durable { removed });
+        host.observe(CommitEvent::Step { step: Step::BeforeRelease, batch, roles: record_counts });
+        durable_batch.resolve(Outcome::Durable { removed });
     }
 
+    /// Rolls back the failed batch and the one gathering behind it, and fails the callers of both.
     fn undo(&self, error: BatchError) {
         let Ok(mut core) = self.shared.lock() else { return };
         let keep_gathering = self.shared.bugs.has(Bug::PartialUndo);
-        let Undone { batches, transitions: undone, state_digest } = core.fail(error.landed, keep_gathering);
+        let Rollback { batches, transition_count: undone, state_digest } =
+            core.fail(error.landed, keep_gathering);
         drop(core);
         self.shared.host.observe(CommitEvent::BatchFailed { batch: error.batch, undone, state_digest });
         let error = Arc::new(error);

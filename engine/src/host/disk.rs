@@ -7,7 +7,8 @@ use std::borrow::Borrow;
 use std::fmt;
 use std::sync::Arc;
 
-/// A path below a node's disk: `/`-separated names, without a leading or trailing slash; the empty path is the root.
+/// A path on a node's disk: `/`-separated names, without a leading or trailing slash. The empty path is the
+/// root.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DiskPath(Arc<str>);
 
@@ -55,12 +56,12 @@ impl DiskPath {
         if self.0.is_empty() {
             return None;
         }
-        Some(self.0.rfind('/').map_or_else(Self::root, |at| Self(Arc::from(&self.0[..at]))))
+        Some(self.0.rfind('/').map_or_else(Self::root, |slash| Self(Arc::from(&self.0[..slash]))))
     }
 
     /// The last component. Empty for the root.
     pub fn name(&self) -> &str {
-        self.0.rfind('/').map_or(&*self.0, |at| &self.0[at + 1..])
+        self.0.rfind('/').map_or(&*self.0, |slash| &self.0[slash + 1..])
     }
 
     /// The whole path as text.
@@ -114,7 +115,7 @@ pub struct DirectoryEntry {
 }
 
 crate::named! {
-    /// A disk operation. Its id is the verb used in error messages.
+    /// A disk operation. The string after each variant is its `id()`, which names it in error messages.
     #[doc(hidden)]
     #[derive(Clone, Debug)]
     pub enum DiskRequest {
@@ -135,11 +136,11 @@ crate::named! {
 }
 
 impl DiskRequest {
-    /// The path of the target. `opened` returns the path under which a handle was opened.
-    pub fn path(&self, opened: impl FnOnce(FileHandle) -> Option<DiskPath>) -> DiskPath {
+    /// The path of the target. `path_of_handle` returns the path under which a handle was opened.
+    pub fn path(&self, path_of_handle: impl FnOnce(FileHandle) -> Option<DiskPath>) -> DiskPath {
         match self {
             Self::Write { file, .. } | Self::Flush { file } | Self::Read { file } | Self::Length { file } => {
-                opened(*file).unwrap_or_else(DiskPath::root)
+                path_of_handle(*file).unwrap_or_else(DiskPath::root)
             }
             Self::Create { path }
             | Self::Open { path }
@@ -197,7 +198,8 @@ pub enum DiskErrorKind {
     /// Another process holds the directory.
     #[error("the directory is locked by another process")]
     Locked,
-    /// The handle is closed, or the system lacks the resources to open or use one. The file itself may be intact.
+    /// The handle is closed, or the system lacks the resources to open or use one. The file itself may be
+    /// intact.
     #[error("no usable file handle (too many open files, out of memory, a lost mount, or a closed file)")]
     BadHandle,
 }

@@ -15,7 +15,8 @@ pub struct OpenOptions {
     pub create_new: bool,
     /// Discard the existing content (`O_TRUNC`).
     pub truncate: bool,
-    /// Make each write durable before it returns (`O_DSYNC`). This does not cover writes through other handles.
+    /// Make each write durable before it returns (`O_DSYNC`). This does not cover writes through other
+    /// handles.
     pub dsync: bool,
 }
 
@@ -52,7 +53,8 @@ impl OpenOptions {
 }
 
 crate::named! {
-    /// A request for [`Machine::file_operation`](super::Machine::file_operation).
+    /// A request for [`Machine::file_operation`](super::Machine::file_operation). The string after each
+    /// variant is its `id()`, which names the operation in error messages.
     #[derive(Clone, Debug)]
     #[non_exhaustive]
     #[expect(missing_docs, reason = "each is documented at the method of `Host` that issues it")]
@@ -66,14 +68,14 @@ crate::named! {
 }
 
 impl FileRequest {
-    /// The path of the target. `opened` returns the path under which a handle was opened.
-    pub fn path(&self, opened: impl FnOnce(FileHandle) -> Option<DiskPath>) -> DiskPath {
+    /// The path of the target. `path_of_handle` returns the path under which a handle was opened.
+    pub fn path(&self, path_of_handle: impl FnOnce(FileHandle) -> Option<DiskPath>) -> DiskPath {
         match self {
             Self::OpenWith { path, .. } => path.clone(),
             Self::Append { file, .. }
             | Self::ReadAt { file, .. }
             | Self::SetLen { file, .. }
-            | Self::FlushData { file } => opened(*file).unwrap_or_else(DiskPath::root),
+            | Self::FlushData { file } => path_of_handle(*file).unwrap_or_else(DiskPath::root),
         }
     }
 }
@@ -90,8 +92,8 @@ impl Host {
         }
     }
 
-    /// Writes `bytes` at the end of the file and returns its new length. Concurrent appends on one machine never overlap.
-    /// Use [`Host::lock_directory`] to exclude other processes.
+    /// Writes `bytes` at the end of the file and returns its new length. Concurrent appends on one machine
+    /// never overlap. Use [`Host::lock_directory`] to exclude other processes.
     ///
     /// # Errors
     /// Any [`DiskError`]. A prefix may have been written.
@@ -113,7 +115,8 @@ impl Host {
         }
     }
 
-    /// Truncates the file, or extends it with zeros. The new length needs a flush, even with [`OpenOptions::dsync()`].
+    /// Truncates the file, or extends it with zeros. The new length needs a flush, even with
+    /// [`OpenOptions::dsync()`].
     ///
     /// # Errors
     /// Any [`DiskError`].

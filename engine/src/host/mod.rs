@@ -58,7 +58,8 @@ pub trait Machine: Send + Sync + 'static {
     fn spawn(&self, name: &'static str, task: BoxFuture<'static, ()>) -> Result<(), Unscheduled>;
     /// Performs a raw disk request. Prefer the typed methods of [`Host`].
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>>;
-    /// Performs an operation that updates or reads part of a file. The default implementation refuses every request.
+    /// Performs an operation that updates or reads part of a file. The default implementation refuses every
+    /// request.
     fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
         Box::pin(std::future::ready(Err(DiskError {
             kind: DiskErrorKind::PermissionDenied,
@@ -72,7 +73,7 @@ pub trait Machine: Send + Sync + 'static {
     }
     /// Closes a handle without flushing it.
     fn close(&self, file: FileHandle);
-    /// Spends processor time; free on a real machine.
+    /// Waits for the simulated processor time that the work takes. On a real machine it returns immediately.
     fn charge(&self, _: Work) -> BoxFuture<'static, ()> {
         Box::pin(std::future::ready(()))
     }
@@ -235,6 +236,7 @@ impl Host {
         self.file(DiskRequest::LockDirectory { path: path.clone() }).await
     }
 
+    /// Performs a request that returns a handle.
     async fn file(&self, request: DiskRequest) -> Result<FileHandle, DiskError> {
         match self.0.disk(request).await? {
             DiskAnswer::File(file) => Ok(file),
@@ -242,6 +244,7 @@ impl Host {
         }
     }
 
+    /// Performs a request that returns no value.
     async fn done(&self, request: DiskRequest) -> Result<(), DiskError> {
         match self.0.disk(request).await? {
             DiskAnswer::Done => Ok(()),

@@ -17,27 +17,52 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// An owned copy of a [`CommitEvent`].
+/// An owned copy of a [`CommitEvent`] that the machine has observed. A *transition* is one atomic operation
+/// on an engine's in-memory tables.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Seen {
+    /// A transition's result was returned. It depends on these records, each as written by the given batch.
     Released(TransitionNumber, Vec<(RecordName, BatchNumber)>),
-    Closed(BatchNumber, Vec<(RecordName, Option<u32>)>, u32),
+    /// The write of a batch began.
+    Closed(BatchNumber, Vec<(RecordName, ValueBytes)>, TransitionCount),
+    /// A step in writing a batch, or in opening the store, was reached.
     Step(Step, BatchNumber),
+    /// A batch became durable.
     Durable(BatchNumber),
-    Failed(BatchNumber, u32, [u8; 32]),
+    /// A batch failed and was rolled back.
+    Failed { batch: BatchNumber, undone: TransitionCount, state_digest: [u8; 32] },
+    /// A caller stopped waiting for its transition.
     CallerGone(TransitionNumber),
-    Opened(u32, u32),
+    /// The store was opened.
+    Opened(RestoredCount, UnrestorableCount),
+    /// The store could not be opened, for the reason with this id.
     LoadFailed(&'static str),
 }
+
+/// The length of a written record's value, or `None` for a removed record.
+type ValueBytes = Option<u32>;
+type TransitionCount = u32;
+/// The number of records that an open restored.
+type RestoredCount = u32;
+/// The number of records that an open could not restore.
+type UnrestorableCount = u32;
 
 #[derive(Default)]
 struct State {
     disk: Disk,
-    log: Vec<String>,
-    seen: Vec<Seen>,
+    /// One line for each disk operation: its name and its path.
+    operation_log: Vec<String>,
+    events: Vec<Seen>,
     tasks: Vec<tokio::task::AbortHandle>,
     /// The number of disk operations left before the disk hangs, or `None` for no limit.
-    left: Option<u32>,
+    operations_until_hang: Option<u32>,
+}
+
+/// Whether an injected failure prevents its operation or follows it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FailureTiming {
+    BeforeEffect,
+    AfterEffect,
 }
 
 /// A callback for protection-specific events.
@@ -46,8 +71,9 @@ type Listener = Box<dyn Fn(&dyn Reported) + Send + Sync>;
 /// A [`Machine`] on tokio, with manually set clocks and a scriptable in-memory disk.
 pub(crate) struct TestMachine {
     state: Mutex<State>,
-    hold: watch::Sender<Option<&'static str>>,
-    going_down: AtomicBool,
+    /// The name of the disk operation that does not complete at present, if any.
+    blocked_operation: watch::Sender<Option<&'static str>>,
+    is_shutting_down: AtomicBool,
     wall_ms: AtomicU64,
     monotonic_ns: Arc<AtomicU64>,
     listener: Listener,
@@ -60,11 +86,11 @@ impl TestMachine {
 
     /// Creates a machine that passes protection-specific events to `listener`.
     pub(crate) fn listening(listener: impl Fn(&dyn Reported) + Send + Sync + 'static) -> Arc<Self> {
-        let (hold, _) = watch::channel(None);
+        let (blocked_operation, _) = watch::channel(None);
         Arc::new(Self {
             state: Mutex::default(),
-            hold,
-            going_down: AtomicBool::new(false),
+            blocked_operation,
+            is_shutting_down: AtomicBool::new(false),
             wall_ms: AtomicU64::new(0),
             monotonic_ns: Arc::default(),
             listener: Box::new(listener),
@@ -89,49 +115,62 @@ impl TestMachine {
         self.wall_ms.store(now.0, Ordering::SeqCst);
     }
 
-    /// Blocks `verb` operations: they take effect, but do not complete until [`Self::release_held`].
-    pub(crate) fn hold(&self, verb: &'static str) {
-        self.hold.send_replace(Some(verb));
+    /// Blocks every disk `operation` with this name: it takes effect, but does not complete until
+    /// [`Self::release_held`].
+    pub(crate) fn hold(&self, operation: &'static str) {
+        self.blocked_operation.send_replace(Some(operation));
     }
 
     /// Lets the blocked operations complete.
     pub(crate) fn release_held(&self) {
-        self.hold.send_replace(None);
+        self.blocked_operation.send_replace(None);
     }
 
+    /// Makes the next `operation` on a matching path fail.
     fn fail_on(
         &self,
-        verb: &'static str,
+        operation: &'static str,
         matches_path: impl Fn(&DiskPath) -> bool + Send + 'static,
         kind: DiskErrorKind,
-        after_effect: bool,
+        timing: FailureTiming,
     ) {
         let matches_path = Box::new(matches_path);
-        self.locked().disk.failures.push(Failure { verb, matches_path, kind, after_effect });
+        let after_effect = timing == FailureTiming::AfterEffect;
+        self.locked().disk.failures.push(Failure { operation, matches_path, kind, after_effect });
     }
 
-    /// Makes the next `verb` operation on a path that contains `part` fail without effect.
-    pub(crate) fn fail(&self, verb: &'static str, part: &str, kind: DiskErrorKind) {
-        let part = part.to_owned();
-        self.fail_on(verb, move |path| path.as_str().contains(&part), kind, false);
+    /// Makes the next `operation` on a path that contains `path_part` fail without effect.
+    pub(crate) fn fail(&self, operation: &'static str, path_part: &str, kind: DiskErrorKind) {
+        let path_part = path_part.to_owned();
+        self.fail_on(
+            operation,
+            move |path| path.as_str().contains(&path_part),
+            kind,
+            FailureTiming::BeforeEffect,
+        );
     }
 
-    /// Makes the next `verb` operation on exactly this path fail without effect.
-    pub(crate) fn fail_at(&self, verb: &'static str, path: &DiskPath, kind: DiskErrorKind) {
-        let this = path.clone();
-        self.fail_on(verb, move |path| *path == this, kind, false);
+    /// Makes the next `operation` on exactly this path fail without effect.
+    pub(crate) fn fail_at(&self, operation: &'static str, path: &DiskPath, kind: DiskErrorKind) {
+        let failing_path = path.clone();
+        self.fail_on(operation, move |path| *path == failing_path, kind, FailureTiming::BeforeEffect);
     }
 
     /// Like [`Self::fail`], but the operation takes effect before it fails.
-    pub(crate) fn fail_after_effect(&self, verb: &'static str, part: &str, kind: DiskErrorKind) {
-        let part = part.to_owned();
-        self.fail_on(verb, move |path| path.as_str().contains(&part), kind, true);
+    pub(crate) fn fail_after_effect(&self, operation: &'static str, path_part: &str, kind: DiskErrorKind) {
+        let path_part = path_part.to_owned();
+        self.fail_on(
+            operation,
+            move |path| path.as_str().contains(&path_part),
+            kind,
+            FailureTiming::AfterEffect,
+        );
     }
 
     /// Hangs the disk until the next crash, after `operations` more operations. The last of them takes effect
     /// but never completes.
     pub(crate) fn hang_after(&self, operations: u32) {
-        self.locked().left = Some(operations);
+        self.locked().operations_until_hang = Some(operations);
     }
 
     /// Removes the newest injected failure that has not fired. Returns `false` if there is none.
@@ -144,23 +183,24 @@ impl TestMachine {
         let mut state = self.locked();
         let tasks = std::mem::take(&mut state.tasks);
         state.disk.crash();
-        state.left = None;
+        state.operations_until_hang = None;
         drop(state);
         tasks.iter().for_each(tokio::task::AbortHandle::abort);
     }
 
+    /// Makes every later `spawn` fail.
     pub(crate) fn shutdown(&self) {
-        self.going_down.store(true, Ordering::SeqCst);
+        self.is_shutting_down.store(true, Ordering::SeqCst);
     }
 
     /// Removes and returns the log of disk operations.
     pub(crate) fn take_log(&self) -> Vec<String> {
-        std::mem::take(&mut self.locked().log)
+        std::mem::take(&mut self.locked().operation_log)
     }
 
     /// Removes and returns the commit events reported so far.
     pub(crate) fn take_seen(&self) -> Vec<Seen> {
-        std::mem::take(&mut self.locked().seen)
+        std::mem::take(&mut self.locked().events)
     }
 
     /// The names of the files in a directory.
@@ -172,17 +212,19 @@ impl TestMachine {
         self.locked().disk.content(path)
     }
 
+    /// Durably replaces a file, without logging the operation.
     pub(crate) fn put(&self, path: &DiskPath, content: &[u8]) {
         self.locked().disk.put(path, Some(Bytes::copy_from_slice(content)));
     }
 
+    /// Durably removes an existing file, without logging the operation.
     pub(crate) fn delete(&self, path: &DiskPath) {
         self.content(path).expect("the file is there");
         self.locked().disk.put(path, None);
     }
 
     /// Removes a directory and its files.
-    pub(crate) fn take_directory_away(&self, directory: &DiskPath) {
+    pub(crate) fn delete_directory(&self, directory: &DiskPath) {
         for name in self.names(directory) {
             self.delete(&directory.join(&name));
         }
@@ -201,15 +243,16 @@ impl Machine for TestMachine {
 
     /// Also advances this machine's monotonic clock to the deadline. Intended for tokio's paused clock.
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
-        let (clock, until) = (Arc::clone(&self.monotonic_ns), self.monotonic_now().plus(duration));
+        let clock = Arc::clone(&self.monotonic_ns);
+        let deadline = self.monotonic_now().plus(duration);
         Box::pin(async move {
             tokio::time::sleep(duration).await;
-            clock.fetch_max(until.0, Ordering::SeqCst);
+            clock.fetch_max(deadline.0, Ordering::SeqCst);
         })
     }
 
     fn spawn(&self, _: &'static str, task: BoxFuture<'static, ()>) -> Result<(), Unscheduled> {
-        if self.going_down.load(Ordering::SeqCst) {
+        if self.is_shutting_down.load(Ordering::SeqCst) {
             return Err(Unscheduled);
         }
         let task = tokio::spawn(task).abort_handle();
@@ -219,21 +262,24 @@ impl Machine for TestMachine {
 
     fn disk(&self, request: DiskRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
         let mut state = self.locked();
-        let (verb, path) = state.disk.describe(&request);
-        if state.left == Some(0) {
+        let (operation, path) = state.disk.describe(&request);
+        if state.operations_until_hang == Some(0) {
             return Box::pin(std::future::pending());
         }
-        state.log.push(format!("{verb} {path}"));
+        state.operation_log.push(format!("{operation} {path}"));
         let answer = state.disk.perform(request);
-        if let Some(left) = &mut state.left {
-            *left -= 1;
-            if *left == 0 {
+        if let Some(remaining) = &mut state.operations_until_hang {
+            *remaining -= 1;
+            if *remaining == 0 {
                 return Box::pin(std::future::pending());
             }
         }
-        let mut held = self.hold.subscribe();
+        let mut blocked = self.blocked_operation.subscribe();
         Box::pin(async move {
-            held.wait_for(|held| *held != Some(verb)).await.expect("the machine outlives its operations");
+            blocked
+                .wait_for(|name| *name != Some(operation))
+                .await
+                .expect("the machine outlives its operations");
             answer
         })
     }
@@ -243,7 +289,7 @@ impl Machine for TestMachine {
     }
 
     fn observe(&self, event: CommitEvent<'_>) {
-        let seen = match event {
+        let owned_event = match event {
             CommitEvent::Released { transition, depends } => Seen::Released(transition, depends.to_vec()),
             CommitEvent::BatchClosed { batch, records, transitions } => {
                 Seen::Closed(batch, records.to_vec(), transitions)
@@ -251,13 +297,13 @@ impl Machine for TestMachine {
             CommitEvent::Step { step, batch, .. } => Seen::Step(step, batch),
             CommitEvent::BatchDurable { batch } => Seen::Durable(batch),
             CommitEvent::BatchFailed { batch, undone, state_digest } => {
-                Seen::Failed(batch, undone, state_digest)
+                Seen::Failed { batch, undone, state_digest }
             }
             CommitEvent::CallerGone { transition } => Seen::CallerGone(transition),
             CommitEvent::Opened { restored, unrestorable, .. } => Seen::Opened(restored, unrestorable),
             CommitEvent::LoadFailed { reason } => Seen::LoadFailed(reason),
         };
-        self.locked().seen.push(seen);
+        self.locked().events.push(owned_event);
     }
 
     fn report(&self, event: &dyn Reported) {

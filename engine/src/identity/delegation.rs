@@ -79,6 +79,7 @@ impl Delegation {
     }
 }
 
+/// The bytes that an account signs to issue a delegation.
 fn statement(delegatee: &PublicKey, issued: WallMs, expires: WallMs, network_id: NetworkId) -> Statement {
     Statement::new(Purpose::Delegation, network_id, &delegatee.0, [issued.0, expires.0])
 }
@@ -124,13 +125,18 @@ impl Signer {
 #[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct VerifiedDelegations {
+    /// Each verified delegation, with its delegator's DID.
     known: IndexMap<Delegation, Did, FxBuildHasher>,
+    /// The index in `known` of the next entry to evict.
     next_eviction: usize,
 }
 
 impl VerifiedDelegations {
-    /// Returns whether a signature had to be verified, and the delegator's DID if `delegation` is valid at
-    /// `now`. The validity period is always checked, and the signature only on a cache miss.
+    /// Checks a delegation at `now`. The validity period is always checked, and the signature only on a cache
+    /// miss.
+    ///
+    /// Returns `(did_verify_signature, result)`. The flag lets the caller charge processor time for the
+    /// verification, and the result is the delegator's DID.
     ///
     /// # Errors
     /// If the delegation is outside its validity period or its signature is invalid.
@@ -174,32 +180,30 @@ mod tests {
     use super::*;
 
     const NETWORK: NetworkId = NetworkId(1);
+    const ACCOUNT_SEED: [u8; 32] = [1; 32];
+    const DELEGATEE_SEED: [u8; 32] = [2; 32];
 
-    fn delegation(seed: u8, issued: u64, expires: u64) -> Delegation {
-        let (account, delegatee) = (KeyPair::from_seed(&[1; 32]), KeyPair::from_seed(&[seed; 32]));
-        Delegation::sign(
-            &account,
-            *delegatee.public(),
-            (WallMs(issued), WallMs(expires)),
-            NETWORK,
-            Crypto::KeyedHash,
-        )
+    fn delegation_valid_between(issued: WallMs, expires: WallMs) -> Delegation {
+        let account = KeyPair::from_seed(&ACCOUNT_SEED);
+        let delegatee = KeyPair::from_seed(&DELEGATEE_SEED);
+        Delegation::sign(&account, *delegatee.public(), (issued, expires), NETWORK, Crypto::KeyedHash)
     }
 
     #[test]
     fn a_delegation_is_valid_from_the_clock_tolerance_before_its_start_to_its_end() {
-        let delegation = delegation(2, 10_000, 20_000);
+        let delegation = delegation_valid_between(WallMs(10_000), WallMs(20_000));
+        // With a tolerance of 3,000 ms, it is valid from 7,000 ms.
         let cases = [(6_999, false), (7_000, true), (10_000, true), (20_000, true), (20_001, false)];
-        for (now, counts) in cases {
-            assert_eq!(delegation.covers(WallMs(now)).is_ok(), counts, "at {now}");
+        for (now, is_valid) in cases {
+            assert_eq!(delegation.covers(WallMs(now)).is_ok(), is_valid, "at {now}");
         }
     }
 
     #[test]
     fn a_delegation_of_another_network_or_with_a_changed_end_is_not_signed() {
         for crypto in [Crypto::Ed25519, Crypto::KeyedHash] {
-            let account = KeyPair::from_seed(&[1; 32]);
-            let delegatee = *KeyPair::from_seed(&[2; 32]).public();
+            let account = KeyPair::from_seed(&ACCOUNT_SEED);
+            let delegatee = *KeyPair::from_seed(&DELEGATEE_SEED).public();
             let times = (WallMs(0), WallMs(100));
             let signed = Delegation::sign(&account, delegatee, times, NETWORK, crypto);
             assert!(signed.is_signed(NETWORK, crypto));
@@ -210,37 +214,42 @@ mod tests {
 
     #[test]
     fn a_remembered_delegation_is_not_verified_again_but_still_expires() {
-        let delegation = delegation(2, 0, 100);
-        let mut known = VerifiedDelegations::default();
-        let mut check = |now| known.check(&delegation, WallMs(now), NETWORK, Crypto::KeyedHash);
+        let delegation = delegation_valid_between(WallMs(0), WallMs(100));
+        let mut cache = VerifiedDelegations::default();
+        let mut check_at_ms = |now| cache.check(&delegation, WallMs(now), NETWORK, Crypto::KeyedHash);
         let account = delegation.delegator.did();
-        assert_eq!(check(1), (true, Ok(account)));
-        assert_eq!(check(100), (false, Ok(account)));
+        assert_eq!(check_at_ms(1), (true, Ok(account)), "a cache miss verifies the signature");
+        assert_eq!(check_at_ms(100), (false, Ok(account)), "a cache hit does not");
         let expired = DelegationError::Expired { expires: WallMs(100), now: WallMs(101) };
-        assert_eq!(check(101), (false, Err(expired)));
+        assert_eq!(check_at_ms(101), (false, Err(expired)));
     }
 
     #[test]
     fn a_forged_copy_of_a_remembered_delegation_is_verified_and_refused() {
-        let genuine = delegation(2, 0, 100);
-        let mut known = VerifiedDelegations::default();
-        assert!(known.check(&genuine, WallMs(1), NETWORK, Crypto::KeyedHash).1.is_ok());
+        let genuine = delegation_valid_between(WallMs(0), WallMs(100));
+        let mut cache = VerifiedDelegations::default();
+        let (_, result) = cache.check(&genuine, WallMs(1), NETWORK, Crypto::KeyedHash);
+        assert!(result.is_ok());
         let forged = Delegation { expires: WallMs(1_000), ..genuine };
-        let verdict = known.check(&forged, WallMs(1), NETWORK, Crypto::KeyedHash);
+        let verdict = cache.check(&forged, WallMs(1), NETWORK, Crypto::KeyedHash);
         assert_eq!(verdict, (true, Err(DelegationError::BadSignature)));
-        assert_eq!(known.len(), 1);
+        assert_eq!(cache.len(), 1);
     }
 
     #[test]
     fn the_delegation_cache_is_bounded_and_evicts_the_oldest_first() {
-        let mut known = VerifiedDelegations::default();
-        let nth = |n: usize| delegation(2, 0, 100 + n as u64);
-        let mut check = |n| known.check(&nth(n), WallMs(1), NETWORK, Crypto::KeyedHash).0;
+        let mut cache = VerifiedDelegations::default();
+        // The delegations differ in their expiry.
+        let mut is_cache_miss = |n: usize| {
+            let delegation = delegation_valid_between(WallMs(0), WallMs(100 + n as u64));
+            let (did_verify_signature, _) = cache.check(&delegation, WallMs(1), NETWORK, Crypto::KeyedHash);
+            did_verify_signature
+        };
         for n in 0..=VERIFIED_DELEGATIONS_MAX {
-            assert!(check(n), "number {n} is new");
+            assert!(is_cache_miss(n), "number {n} is new");
         }
-        assert!(!check(1), "the second oldest is still remembered");
-        assert!(check(0), "the oldest was forgotten");
-        assert_eq!(known.len(), VERIFIED_DELEGATIONS_MAX);
+        assert!(!is_cache_miss(1), "the second oldest is still remembered");
+        assert!(is_cache_miss(0), "the oldest was forgotten");
+        assert_eq!(cache.len(), VERIFIED_DELEGATIONS_MAX);
     }
 }

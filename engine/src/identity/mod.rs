@@ -3,7 +3,6 @@
 pub mod delegation;
 #[cfg(feature = "signature-memo")]
 #[doc(hidden)]
-#[doc(hidden)]
 pub mod memo;
 pub mod signing;
 
@@ -31,10 +30,10 @@ impl Did {
         self.0[..4].iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// A name for display: `n` and the node's number if `whose` knows it, or else the short hex form.
+    /// A name for display: `n` and the node's number if `node_of_did` knows it, or else the short hex form.
     #[doc(hidden)]
-    pub fn named(&self, whose: Whose<'_>) -> String {
-        whose(self).map_or_else(|| self.short(), |node| format!("n{node}"))
+    pub fn named(&self, node_of_did: Whose<'_>) -> String {
+        node_of_did(self).map_or_else(|| self.short(), |node| format!("n{node}"))
     }
 
     /// Parses `0x` followed by 40 hex digits in either case.
@@ -86,17 +85,18 @@ impl Serialize for Did {
 
 impl<'de> Deserialize<'de> for Did {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Hex;
-        impl serde::de::Visitor<'_> for Hex {
+        struct HexVisitor;
+        impl serde::de::Visitor<'_> for HexVisitor {
             type Value = Did;
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("0x and 40 lower-case hex digits")
             }
             fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<Did, E> {
+                // Only the canonical, lower-case form is accepted.
                 let did = Did::parse(text).filter(|did| did.to_hex() == text.as_bytes());
                 did.ok_or_else(|| E::invalid_value(serde::de::Unexpected::Str(text), &self))
             }
         }
-        deserializer.deserialize_str(Hex)
+        deserializer.deserialize_str(HexVisitor)
     }
 }

@@ -1,4 +1,7 @@
-//! Keys and signatures. A signature is valid for only one network and one purpose.
+//! Keys and signatures.
+//!
+//! What is signed is always a `Statement`. It starts with a *domain*, made of a purpose tag and a network
+//! id, so a signature is valid for only one purpose and one network.
 
 use super::{Did, NetworkId};
 use ed25519_dalek::{Signer as _, SigningKey, VerifyingKey};
@@ -19,7 +22,8 @@ pub enum Crypto {
 }
 
 crate::named! {
-    /// What a signature is for. Its name is the tag of the signing domain.
+    /// What a signature is for. The string after each variant is its `id()`, which is the tag of the signing
+    /// domain.
     #[doc(hidden)]
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
     pub enum Purpose {
@@ -42,8 +46,11 @@ crate::named! {
 #[doc(hidden)]
 pub const STATEMENT_BYTES: usize = 48;
 
+/// The length of the longest purpose tag.
+const TAG_MAX_BYTES: usize = 23;
+
 /// The length of the longest domain: a length byte, the tag and the network id.
-const DOMAIN_MAX_BYTES: usize = 1 + 23 + 4;
+const DOMAIN_MAX_BYTES: usize = 1 + TAG_MAX_BYTES + size_of::<u32>();
 
 /// The bytes that are signed: a purpose, a network id, a 32-byte body and two numbers.
 ///
@@ -53,6 +60,7 @@ const DOMAIN_MAX_BYTES: usize = 1 + 23 + 4;
 #[derive(Clone, Copy)]
 pub struct Statement {
     bytes: [u8; DOMAIN_MAX_BYTES + STATEMENT_BYTES],
+    /// The number of `bytes` in use.
     length: usize,
 }
 
@@ -88,7 +96,7 @@ impl Statement {
 pub struct PublicKey(pub [u8; 32]);
 
 impl PublicKey {
-    /// The DID: the last 20 bytes of SHA-256 of the key. One hash; keep the result.
+    /// The DID: the last 20 bytes of SHA-256 of the key. Each call hashes again, so keep the result.
     pub fn did(&self) -> Did {
         Did(*sha256(&[&self.0]).last_chunk().expect("a hash has 32 bytes"))
     }
@@ -180,6 +188,7 @@ pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
     hash.finalize().into()
 }
 
+/// The insecure signature of [`Crypto::KeyedHash`]: a digest, padded to 64 bytes with its complement.
 fn keyed_hash(key: &PublicKey, statement: &Statement) -> Signature {
     let digest = sha256(&[&key.0, statement.as_bytes()]);
     let halves = [digest, digest.map(|byte| !byte)];
@@ -201,30 +210,36 @@ mod tests {
 
     #[test]
     fn a_signature_is_valid_only_for_its_key_network_purpose_and_statement() {
-        let (alice, bob) = (KeyPair::from_seed(&[1; 32]), KeyPair::from_seed(&[2; 32]));
+        let alice = KeyPair::from_seed(&[1; 32]);
+        let bob = KeyPair::from_seed(&[2; 32]);
+        let network = NetworkId(7);
+        let body = [9; 32];
+        let numbers = [5, 6];
         for crypto in [Crypto::Ed25519, Crypto::KeyedHash] {
             for purpose in PURPOSES {
-                let statement = Statement::new(purpose, NetworkId(7), &[9; 32], [5, 6]);
+                let statement = Statement::new(purpose, network, &body, numbers);
                 let signature = alice.sign(crypto, &statement);
                 assert!(alice.public().verifies(crypto, &statement, &signature));
                 assert!(!bob.public().verifies(crypto, &statement, &signature));
+                // Each of these differs from the signed statement in exactly one field.
                 let others = PURPOSES
                     .iter()
                     .filter(|other| **other != purpose)
-                    .map(|other| Statement::new(*other, NetworkId(7), &[9; 32], [5, 6]))
+                    .map(|other| Statement::new(*other, network, &body, numbers))
                     .chain([
-                        Statement::new(purpose, NetworkId(8), &[9; 32], [5, 6]),
-                        Statement::new(purpose, NetworkId(7), &[8; 32], [5, 6]),
-                        Statement::new(purpose, NetworkId(7), &[9; 32], [4, 6]),
-                        Statement::new(purpose, NetworkId(7), &[9; 32], [5, 7]),
+                        Statement::new(purpose, NetworkId(8), &body, numbers),
+                        Statement::new(purpose, network, &[8; 32], numbers),
+                        Statement::new(purpose, network, &body, [4, 6]),
+                        Statement::new(purpose, network, &body, [5, 7]),
                     ]);
                 for other in others {
                     assert!(!alice.public().verifies(crypto, &other, &signature));
                 }
-                for at in [0, 31, 32, 63] {
+                // Flip a bit in the first and the last byte of each half of the signature.
+                for index in [0, 31, 32, 63] {
                     let mut changed = signature;
-                    changed.0[at] ^= 1;
-                    assert!(!alice.public().verifies(crypto, &statement, &changed), "byte {at}");
+                    changed.0[index] ^= 1;
+                    assert!(!alice.public().verifies(crypto, &statement, &changed), "byte {index}");
                 }
             }
         }
@@ -245,6 +260,6 @@ mod tests {
     #[test]
     fn every_tag_fits_the_domain() {
         let longest = PURPOSES.iter().map(|purpose| purpose.id().len()).max();
-        assert_eq!(longest, Some(DOMAIN_MAX_BYTES - 5));
+        assert_eq!(longest, Some(TAG_MAX_BYTES));
     }
 }

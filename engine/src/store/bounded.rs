@@ -1,4 +1,4 @@
-//! Runs disk jobs with bounded concurrency.
+//! Runs the per-file jobs of a batch or a scan concurrently, with a limit on how many run at once.
 
 use super::CONCURRENT_FILES;
 use crate::host::Host;
@@ -18,7 +18,8 @@ pub(super) async fn each<F: Future>(
     mut on_result: impl FnMut(F::Output) -> bool,
 ) {
     let limit = host.concurrent_files().map_or(CONCURRENT_FILES, NonZero::get);
-    let (mut running, mut keep_going) = (FuturesUnordered::new(), true);
+    let mut running = FuturesUnordered::new();
+    let mut keep_going = true;
     loop {
         while keep_going
             && running.len() < limit
@@ -38,13 +39,13 @@ pub(super) async fn all<E>(
     host: &Host,
     jobs: impl Iterator<Item = impl Future<Output = Result<(), E>>>,
 ) -> Result<(), E> {
-    let mut outcome = Ok(());
+    let mut first_error = Ok(());
     let on_result = |result: Result<(), E>| {
-        if outcome.is_ok() {
-            outcome = result;
+        if first_error.is_ok() {
+            first_error = result;
         }
-        outcome.is_ok()
+        first_error.is_ok()
     };
     each(host, jobs, on_result).await;
-    outcome
+    first_error
 }

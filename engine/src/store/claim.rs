@@ -1,15 +1,17 @@
 //! Locks a store's directory, and makes sure that the path to it can be made durable.
 //!
-//! After a claim, a successful flush of the directory and its ancestors really makes the path durable. This
-//! needs care, because a failed flush in an earlier boot leaves directory entries that are visible but that
-//! no later flush writes. The path is therefore trusted only if the directory holds a record, a marker or a
-//! temporary file, since those are created only after an open has flushed the whole path. Otherwise the
-//! directory has nothing to lose, so it is removed and recreated, along with each ancestor below the host's
-//! root that is then empty.
+//! This is the first step of opening a store. The next step flushes the directory and its ancestors, but that
+//! alone is not enough: if a directory flush failed in an earlier boot, its entries stay visible although no
+//! later flush writes them. [`claim()`] therefore distinguishes two cases:
 //!
-//! Limits: a directory that holds foreign files cannot be removed, so it and its ancestors are trusted, and
-//! whoever created those files must make the path durable. Two stores with a common ancestor must not be
-//! opened for the first time concurrently. The host's root belongs to the operator and is never removed.
+//! - The directory holds a record, a marker or a temporary file. Those are created only after an open has
+//!   flushed the whole path, so the path is trusted.
+//! - It holds none of them, so it has nothing to lose. It is removed and recreated, along with each ancestor
+//!   below the host's root that is then empty. The new entries are written by the next flush.
+//!
+//! Limits: a directory that holds files of another program cannot be removed, so it and its ancestors are
+//! trusted, and that program must make the path durable. Two stores with a common ancestor must not be opened
+//! for the first time concurrently. The host's root belongs to the operator and is never removed.
 
 use super::OpenError;
 use super::name::FileName;
@@ -19,11 +21,17 @@ use crate::host::disk::{DirectoryEntry, DiskError, DiskErrorKind, DiskPath, Entr
 use crate::host::observe::RecordName;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The directory entry that has a record's name.
+pub(super) struct RecordEntry {
+    pub(super) kind: EntryKind,
+    /// Its length in bytes, or zero if that is unknown.
+    pub(super) length: u64,
+}
+
 /// The store's own files in a listing of its directory.
 #[derive(Default)]
 pub(super) struct Listing {
-    /// Kind and length of each record's file.
-    pub(super) records: BTreeMap<RecordName, (EntryKind, u64)>,
+    pub(super) records: BTreeMap<RecordName, RecordEntry>,
     /// Names that have a presence marker.
     pub(super) markers: BTreeSet<RecordName>,
     /// Temporary files left by interrupted writes.
@@ -37,7 +45,7 @@ impl Listing {
         for DirectoryEntry { name, kind, length } in host.list(root).await? {
             match FileName::parse(&name) {
                 FileName::Record(record) => {
-                    listing.records.insert(record, (kind, length.unwrap_or(0)));
+                    listing.records.insert(record, RecordEntry { kind, length: length.unwrap_or(0) });
                 }
                 FileName::Marker(record) => {
                     listing.markers.insert(record);
@@ -51,7 +59,7 @@ impl Listing {
 
     /// Total length of the record files.
     pub(super) fn bytes(&self) -> u64 {
-        self.records.values().map(|(_, length)| length).sum()
+        self.records.values().map(|entry| entry.length).sum()
     }
 
     /// Records without a marker.
@@ -77,15 +85,17 @@ pub(super) async fn claim(
 ) -> Result<(FileHandle, Listing), OpenError> {
     match lock_and_list(host, root, bugs).await {
         Err(OpenError::RootMissing { .. }) => {}
-        locked => {
-            let (lock, listing) = locked?;
+        Err(error) => return Err(error),
+        Ok((lock, listing)) => {
             if listing.has_store_files() {
                 return Ok((lock, listing));
             }
             // Remove it while holding the lock, so that a store that another process is opening is never
             // removed.
             let removed = host.remove_directory(root).await;
-            if removed.as_ref().is_err_and(|error| error.kind == DiskErrorKind::WrongKind) {
+            let is_not_empty = removed.as_ref().is_err_and(|error| error.kind == DiskErrorKind::WrongKind);
+            if is_not_empty {
+                // It holds files of another program, so it is trusted as it is.
                 return Ok((lock, listing));
             }
             host.close(lock);
@@ -124,8 +134,11 @@ pub(super) async fn lock_and_list(
 /// Removes the ancestors of `root` up to the first non-empty one. Never removes the host's root.
 async fn remove_empty_ancestors(host: &Host, root: &DiskPath) -> Result<(), DiskError> {
     let mut ancestor = root.parent();
-    while let Some(path) = ancestor.filter(|path| path.parent().is_some()) {
+    while let Some(path) = ancestor
+        && path.parent().is_some()
+    {
         match host.remove_directory(&path).await {
+            // The directory is not empty.
             Err(error) if error.kind == DiskErrorKind::WrongKind => return Ok(()),
             Err(error) if error.kind != DiskErrorKind::NotFound => return Err(error),
             Ok(()) | Err(_) => ancestor = path.parent(),
@@ -134,6 +147,7 @@ async fn remove_empty_ancestors(host: &Host, root: &DiskPath) -> Result<(), Disk
     Ok(())
 }
 
+/// Creates `root` and its missing ancestors, like `mkdir -p`.
 pub(super) async fn create_directories(host: &Host, root: &DiskPath) -> Result<(), DiskError> {
     let mut path = DiskPath::root();
     for name in root.as_str().split('/').filter(|name| !name.is_empty()) {

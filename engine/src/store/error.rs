@@ -18,7 +18,8 @@ pub enum StoreError {
     /// record.
     #[error("the store's directory {root} no longer exists")]
     StorageRootMissing { root: DiskPath },
-    /// The record is damaged or missing: it is kept as it is until an operator clears it. Nothing was changed.
+    /// The record is damaged or missing: it is kept as it is until an operator clears it. Nothing was
+    /// changed.
     #[error("record {record} is damaged and will not be overwritten")]
     RecordUnavailable { record: RecordName },
     /// A disk operation failed.

@@ -6,7 +6,8 @@
 //! ```text
 //! magic 4 | version 2 | key length 2 | value length 4 | generation 8 | durable 8 | checksum 4 | storage key | value
 //! ```
-//! Integers are little-endian. The checksum (CRC-32) covers every byte but its own four.
+//! The numbers are sizes in bytes, and [`Header`] describes the fields. Integers are little-endian. The
+//! checksum (CRC-32) covers every byte but its own four.
 
 use crate::host::observe::BatchNumber;
 use crate::store::Record;
@@ -15,9 +16,10 @@ use std::sync::Arc;
 
 const MAGIC: [u8; 4] = *b"ghR\x01";
 const VERSION: u16 = 1;
-const CHECKSUM_AT: usize = 28;
+const CHECKSUM_OFFSET: usize = 28;
 
-/// Bytes of a record's file besides its storage key and its value. With more than 404, a full store would exceed its budget.
+/// The length of the header, which is all of a record's file besides its storage key and its value. With more
+/// than 404 bytes per record, a full streams store would exceed its budget.
 pub const OVERHEAD_BYTES: usize = 32;
 
 /// The longest storage key, in bytes.
@@ -71,7 +73,7 @@ pub fn length(record: &Record) -> u64 {
     (OVERHEAD_BYTES + record.storage_key.len() + record.value.len()) as u64
 }
 
-/// Encodes a record file.
+/// Encodes a record file. See [`Header`] for `generation` and `durable`.
 ///
 /// # Panics
 /// If the storage key or the value is too long for its length field. The engines' records are far smaller.
@@ -86,11 +88,12 @@ pub fn encode(generation: BatchNumber, durable: BatchNumber, record: &Record) ->
     bytes.extend_from_slice(&value_bytes.to_le_bytes());
     bytes.extend_from_slice(&generation.0.to_le_bytes());
     bytes.extend_from_slice(&durable.0.to_le_bytes());
+    // A placeholder for the checksum.
     bytes.extend_from_slice(&[0; 4]);
     bytes.extend_from_slice(key);
     bytes.extend_from_slice(&record.value);
     let checksum = checksum(&bytes);
-    bytes[CHECKSUM_AT..OVERHEAD_BYTES].copy_from_slice(&checksum.to_le_bytes());
+    bytes[CHECKSUM_OFFSET..OVERHEAD_BYTES].copy_from_slice(&checksum.to_le_bytes());
     Bytes::from(bytes)
 }
 
@@ -105,8 +108,10 @@ pub fn peek(bytes: &[u8]) -> Result<Header, FrameError> {
     if version != VERSION {
         return Err(FrameError::Version(version));
     }
-    let (key_bytes, value_bytes) = (header.get_u16_le(), header.get_u32_le());
-    let (generation, durable) = (BatchNumber(header.get_u64_le()), BatchNumber(header.get_u64_le()));
+    let key_bytes = header.get_u16_le();
+    let value_bytes = header.get_u32_le();
+    let generation = BatchNumber(header.get_u64_le());
+    let durable = BatchNumber(header.get_u64_le());
     Ok(Header { generation, durable, key_bytes, value_bytes })
 }
 
@@ -148,7 +153,7 @@ pub fn check(bytes: &[u8]) -> Result<Header, FrameError> {
     if bytes.len() as u64 != expected {
         return Err(FrameError::Length { expected, found: bytes.len() as u64 });
     }
-    if (&bytes[CHECKSUM_AT..]).get_u32_le() != checksum(bytes) {
+    if (&bytes[CHECKSUM_OFFSET..]).get_u32_le() != checksum(bytes) {
         return Err(FrameError::Checksum);
     }
     Ok(header)
@@ -156,7 +161,7 @@ pub fn check(bytes: &[u8]) -> Result<Header, FrameError> {
 
 fn checksum(bytes: &[u8]) -> u32 {
     let mut hasher = crc32fast::Hasher::new();
-    hasher.update(&bytes[..CHECKSUM_AT]);
+    hasher.update(&bytes[..CHECKSUM_OFFSET]);
     hasher.update(&bytes[OVERHEAD_BYTES..]);
     hasher.finalize()
 }
@@ -166,7 +171,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn framed(key: &str, value: &[u8]) -> Bytes {
+    fn encode_record(key: &str, value: &[u8]) -> Bytes {
         let record = Record { storage_key: Arc::from(key), value: Bytes::copy_from_slice(value) };
         encode(BatchNumber(7), BatchNumber(6), &record)
     }
@@ -174,15 +179,20 @@ mod tests {
     #[test]
     fn a_full_store_fits_the_budget_with_its_headers() {
         const { assert!(OVERHEAD_BYTES <= 404) };
-        assert_eq!(framed("key", b"value").len(), OVERHEAD_BYTES + 3 + 5);
-        let full_store = 28_692_288 + 32_768 * OVERHEAD_BYTES as u64;
+        assert_eq!(encode_record("key", b"value").len(), OVERHEAD_BYTES + "key".len() + "value".len());
+        // A full streams store has 16,384 sender and 16,384 receiver records. The tests of the streams
+        // records derive the largest total size of their keys and values.
+        let max_records = 32_768;
+        let max_key_and_value_bytes = 28_692_288;
+        let full_store = max_key_and_value_bytes + max_records * OVERHEAD_BYTES as u64;
         assert!(full_store <= crate::store::CAPACITY_BYTES, "a full store needs {full_store} bytes");
     }
 
     #[test]
     fn another_version_or_a_missing_header_is_rejected() {
-        let mut bytes = framed("key", b"value").to_vec();
-        bytes[4] = 2;
+        let mut bytes = encode_record("key", b"value").to_vec();
+        let version_offset = MAGIC.len();
+        bytes[version_offset] = 2;
         assert_eq!(decode(&Bytes::from(bytes)), Err(FrameError::Version(2)));
         assert_eq!(decode(&Bytes::new()), Err(FrameError::NotARecord));
         assert_eq!(decode(&Bytes::from_static(&[0; 64])), Err(FrameError::NotARecord));
@@ -190,10 +200,11 @@ mod tests {
 
     #[test]
     fn the_key_is_recovered_from_a_torn_record() {
-        let mut bytes = framed("the key", b"value").to_vec();
-        bytes.truncate(OVERHEAD_BYTES + 9);
+        let mut bytes = encode_record("the key", b"value").to_vec();
+        let key_end = OVERHEAD_BYTES + "the key".len();
+        bytes.truncate(key_end + 2);
         assert_eq!(prefix_key(&bytes), Some("the key"));
-        bytes.truncate(OVERHEAD_BYTES + 6);
+        bytes.truncate(key_end - 1);
         assert_eq!(prefix_key(&bytes), None);
     }
 
@@ -212,17 +223,17 @@ mod tests {
 
         #[test]
         fn a_flipped_bit_is_detected(value in proptest::collection::vec(any::<u8>(), 0..64),
-            at in any::<prop::sample::Index>(), bit in 0u8..8) {
-            let mut bytes = framed("key", &value).to_vec();
-            let at = at.index(bytes.len());
-            bytes[at] ^= 1 << bit;
+            position in any::<prop::sample::Index>(), bit in 0u8..8) {
+            let mut bytes = encode_record("key", &value).to_vec();
+            let index = position.index(bytes.len());
+            bytes[index] ^= 1 << bit;
             prop_assert!(decode(&Bytes::from(bytes)).is_err());
         }
 
         #[test]
         fn truncation_and_trailing_bytes_are_detected(value in proptest::collection::vec(any::<u8>(), 0..64),
             cut in any::<prop::sample::Index>(), tail in proptest::collection::vec(any::<u8>(), 1..9)) {
-            let bytes = framed("key", &value);
+            let bytes = encode_record("key", &value);
             prop_assert!(decode(&bytes.slice(..cut.index(bytes.len()))).is_err());
             let longer = [&bytes[..], &tail[..]].concat();
             prop_assert!(decode(&Bytes::from(longer)).is_err());

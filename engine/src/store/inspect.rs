@@ -1,7 +1,7 @@
 //! Operator tools for a store that no node has open: inspect it, or clear one record.
 //!
-//! [`read_contents`] changes nothing. [`clear`] durably removes the marker before the record, so if it is interrupted,
-//! the record is either unchanged or gone without a trace.
+//! [`read_contents`] changes nothing. [`clear`] durably removes the marker before the record, so if it is
+//! interrupted, the record is either unchanged or gone without a trace.
 
 use super::claim::lock_and_list;
 use super::name::{marker_path, record_path};
@@ -33,7 +33,7 @@ pub struct StoreContents {
 pub async fn read_contents(host: &Host, root: &DiskPath) -> Result<StoreContents, OpenError> {
     let (lock, mut listing) = lock_and_list(host, root, Bugs::NONE).await?;
     let file_bytes: BTreeMap<RecordName, u64> =
-        listing.records.iter().map(|(name, (_, bytes))| (*name, *bytes)).collect();
+        listing.records.iter().map(|(name, entry)| (*name, entry.length)).collect();
     let unmarked = listing.unmarked().collect();
     let temporaries = listing.temporaries.len();
     let mut store = FileStore::new(host, root.clone(), StoreConfig::default(), lock);
@@ -57,14 +57,15 @@ pub struct Cleared {
 /// [`OpenError`]. Calling it again removes whatever remains.
 pub async fn clear(host: &Host, root: &DiskPath, name: RecordName) -> Result<Cleared, OpenError> {
     let (lock, listing) = lock_and_list(host, root, Bugs::NONE).await?;
-    let found =
+    let existing_files =
         Cleared { record: listing.records.contains_key(&name), marker: listing.markers.contains(&name) };
     let removed = remove_both(host, root, name).await;
     host.close(lock);
     removed?;
-    Ok(found)
+    Ok(existing_files)
 }
 
+/// Durably removes a record's marker, and then the record. Either may already be missing.
 async fn remove_both(host: &Host, root: &DiskPath, name: RecordName) -> Result<(), DiskError> {
     for path in [marker_path(root, name), record_path(root, name)] {
         match ignore_not_found(host.remove(&path).await) {

@@ -4,7 +4,9 @@
 //! that exceeds the budget fails and changes nothing. The directory is read only once, at open. A damaged
 //! record is kept and reported, but never served.
 //!
-//! Values are opaque bytes that the engine interprets.
+//! A record's file is named after a hash of its *storage key*. An empty *marker* file beside it reveals if
+//! the record is lost. Records are written in numbered batches, and a record's *generation* is the batch that
+//! wrote it. Values are opaque bytes that the engine interprets.
 
 mod bounded;
 pub mod bugs;
@@ -122,7 +124,8 @@ crate::named! {
         /// The file is torn, corrupt or in another format version.
         #[error("undecodable: {0}")]
         Undecodable(frame::FrameError) = "undecodable",
-        /// It could not be read: any error except a missing entry or a lack of resources, which fails the open.
+        /// Reading it failed. This excludes a missing entry, and a lack of resources, which fails the whole
+        /// open.
         #[error("unreadable: {0}")]
         Unreadable(DiskErrorKind) = "unreadable",
         /// The file is valid, but its storage key belongs to another name.
@@ -147,25 +150,27 @@ pub struct FileStore {
     /// Length of every record file that the owner knows of, as of the last durable batch.
     index: IndexMap<RecordName, u64, FxBuildHasher>,
     /// Names of bad records: kept, never overwritten, never removed.
-    unavailable: BTreeSet<RecordName>,
+    bad_records: BTreeSet<RecordName>,
     /// Sum of the lengths in `index` and of the bad records' files.
     used_bytes: u64,
     /// The last durable batch.
-    durable: BatchNumber,
+    last_durable_batch: BatchNumber,
     /// The number of the first batch of this boot.
     next_batch: BatchNumber,
-    /// Records that became durable without a marker: `finish_batch` marks them.
+    /// Records that became durable without a marker, each with its table for observers. `finish_batch` marks
+    /// them.
     unmarked: Vec<(RecordName, Roles)>,
     /// Names that are not in `index` but may still have a file. `finish_batch` unlinks them.
-    unremoved: BTreeSet<RecordName>,
+    pending_unlinks: BTreeSet<RecordName>,
     /// Markers created since the last directory flush that succeeded.
-    fresh_markers: Vec<RecordName>,
+    unflushed_markers: Vec<RecordName>,
     /// Markers whose state after a power failure is unknown. The next batch rewrites them.
     unknown_markers: BTreeSet<RecordName>,
 }
 
 impl FileStore {
-    /// The number of the next batch when the store was opened: one above the highest generation that the scan found.
+    /// The number of the next batch when the store was opened: one above the highest generation that the scan
+    /// found.
     pub const fn next_batch(&self) -> BatchNumber {
         self.next_batch
     }
@@ -185,7 +190,9 @@ impl FileStore {
     /// Lets the owner overwrite or remove the bad records. Their files count against the budget until the
     /// next open.
     pub fn give_up_bad_records(&mut self) {
-        self.index.extend(std::mem::take(&mut self.unavailable).into_iter().map(|name| (name, 0)));
+        // With a length of zero in the index, replacing one of them frees nothing in `used_bytes`.
+        let bad_records = std::mem::take(&mut self.bad_records);
+        self.index.extend(bad_records.into_iter().map(|name| (name, 0)));
     }
 
     /// Releases the directory's lock. The store must not be used afterwards.

@@ -1,7 +1,14 @@
 //! File names in a store's directory.
 //!
-//! A record's name is exactly 40 lower-case hex digits. No other file is treated as a record, and only the
-//! store's own leftovers are removed.
+//! | File name | Contents |
+//! |---|---|
+//! | `NAME` | A record |
+//! | `NAME.p` | Its presence marker, an empty file that reveals if the record is lost |
+//! | `NAME.BATCH.tmp`, `NAME.tmp` | A new value of the record, before it is renamed into place |
+//! | `NAME.p.tmp` | A new marker, before it is renamed into place |
+//!
+//! `NAME` is exactly 40 lower-case hex digits, and `BATCH` is a decimal number. Any other file is *foreign*:
+//! the store never treats it as a record and never removes it.
 
 use crate::host::disk::DiskPath;
 use crate::host::observe::{BatchNumber, RecordName};
@@ -9,7 +16,10 @@ use crate::identity::signing::sha256;
 use crate::identity::{from_hex, to_hex};
 
 /// Hex digits of a record's name.
-const DIGITS: usize = 40;
+const NAME_DIGITS: usize = 40;
+
+/// Room for the longest suffix, which is that of a temporary file with a 20-digit batch number.
+const SUFFIX_MAX_BYTES: usize = 32;
 
 /// The record name for a storage key: the first 20 bytes of its SHA-256.
 pub fn record_name(storage_key: &str) -> RecordName {
@@ -32,7 +42,7 @@ pub enum FileName {
 impl FileName {
     /// Parses a file name. A name with upper-case digits is foreign.
     pub fn parse(text: &str) -> Self {
-        let Some((digits, rest)) = text.split_at_checked(DIGITS) else {
+        let Some((digits, rest)) = text.split_at_checked(NAME_DIGITS) else {
             return FileName::Foreign;
         };
         let Some(name) = from_hex(digits).filter(|name| to_hex(name) == digits.as_bytes()) else {
@@ -43,6 +53,7 @@ impl FileName {
             "" => FileName::Record(name),
             ".p" => FileName::Marker(name),
             ".tmp" | ".p.tmp" => FileName::Temporary(name),
+            // A batch number between the dots also makes it a temporary file.
             _ => rest
                 .strip_prefix('.')
                 .and_then(|rest| rest.strip_suffix(".tmp"))
@@ -52,18 +63,19 @@ impl FileName {
     }
 }
 
-/// Formats `name` and `suffix` on the stack, because a path is built for every record of every batch.
+/// Calls `use_text` with `name` in hex, followed by `suffix`. The text is built on the stack, because a path
+/// is built for every record of every batch.
 fn with_digits<T>(name: RecordName, suffix: &str, use_text: impl FnOnce(&str) -> T) -> T {
-    let mut text = [0u8; DIGITS + 32];
-    text[..DIGITS].copy_from_slice(&to_hex(&name.0));
-    let length = DIGITS + suffix.len();
-    text[DIGITS..length].copy_from_slice(suffix.as_bytes());
+    let mut text = [0u8; NAME_DIGITS + SUFFIX_MAX_BYTES];
+    text[..NAME_DIGITS].copy_from_slice(&to_hex(&name.0));
+    let length = NAME_DIGITS + suffix.len();
+    text[NAME_DIGITS..length].copy_from_slice(suffix.as_bytes());
     use_text(std::str::from_utf8(&text[..length]).expect("hex digits and an ASCII suffix are UTF-8"))
 }
 
-/// Calls `look` with the record's path as text. This saves two allocations compared with [`record_path`].
-pub fn with_record_path<T>(root: &DiskPath, name: RecordName, look: impl FnOnce(&str) -> T) -> T {
-    with_digits(name, "", |digits| look(&root.text_of(digits)))
+/// Calls `use_path` with the record's path as text. This saves two allocations compared with [`record_path`].
+pub fn with_record_path<T>(root: &DiskPath, name: RecordName, use_path: impl FnOnce(&str) -> T) -> T {
+    with_digits(name, "", |digits| use_path(&root.text_of(digits)))
 }
 
 /// The record's file.

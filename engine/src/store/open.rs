@@ -1,10 +1,13 @@
 //! Opens a store: makes the existing files durable, validates them and creates missing markers.
 //!
-//! After a successful open, every record in the scan survives any crash and has a presence marker. If the
-//! open cannot see the whole store, it fails instead of returning a part.
+//! After a successful open, every record in the scan survives any crash and has a marker, which is the empty
+//! file that reveals if the record is lost. If the open cannot see the whole store, it fails instead of
+//! returning a part.
+//!
+//! A record's *generation* is the batch that wrote it.
 
 use super::bounded::{all, each};
-use super::claim::{Listing, claim};
+use super::claim::{Listing, RecordEntry, claim};
 use super::name::{marker_path, record_name, record_path, temporary_path};
 use super::{BadReason, BadRecord, FileStore, OpenError, Scan, StoreConfig, StoredRecord, frame};
 use crate::bugs::{Bug, Bugs};
@@ -23,12 +26,12 @@ enum ReadOutcome {
     Absent,
 }
 
-/// The scan, and what recovery needs besides.
+/// The result of reading all records.
 #[derive(Default)]
 pub(super) struct Restored {
     pub(super) scan: Scan,
     /// The latest batch that any record's header reports as durable.
-    durable: BatchNumber,
+    known_durable: BatchNumber,
 }
 
 impl FileStore {
@@ -70,15 +73,21 @@ impl FileStore {
             bugs: config.bugs,
             lock,
             index: IndexMap::default(),
-            unavailable: BTreeSet::new(),
+            bad_records: BTreeSet::new(),
             used_bytes: 0,
-            durable: BatchNumber(0),
+            last_durable_batch: BatchNumber(0),
             next_batch: BatchNumber(0),
             unmarked: Vec::new(),
-            unremoved: BTreeSet::new(),
-            fresh_markers: Vec::new(),
+            pending_unlinks: BTreeSet::new(),
+            unflushed_markers: Vec::new(),
             unknown_markers: BTreeSet::new(),
         }
+    }
+
+    /// Reports progress to observers, so that the simulator can inject a crash at this point.
+    fn report_open_step(&self, step: Step) {
+        let no_record_counts = Roles::default();
+        self.step(step, self.next_batch, no_record_counts);
     }
 
     /// Recovers the store. `listing` must have been read under the lock, so that the flush makes the listed
@@ -91,9 +100,10 @@ impl FileStore {
         self.flush_directories().await?;
         for path in std::mem::take(&mut listing.temporaries) {
             self.host.remove(&path).await?;
-            self.step(Step::OpenTemporaryRemoved, self.next_batch, Roles::default());
+            self.report_open_step(Step::OpenTemporaryRemoved);
         }
-        let (used, capacity) = (listing.bytes(), self.capacity_bytes);
+        let used = listing.bytes();
+        let capacity = self.capacity_bytes;
         if used > capacity {
             return Err(OpenError::BudgetLowered { root: self.root.clone(), used, capacity });
         }
@@ -102,9 +112,10 @@ impl FileStore {
         self.mark_unmarked(&listing).await?;
         self.flush_names().await?;
         if self.bugs.has(Bug::MemoryStoreAfterRestart) {
-            (restored.scan, self.unavailable) = (Scan::default(), BTreeSet::new());
+            restored.scan = Scan::default();
+            self.bad_records = BTreeSet::new();
         }
-        self.step(Step::Opened, self.next_batch, Roles::default());
+        self.report_open_step(Step::Opened);
         Ok(restored.scan)
     }
 
@@ -114,8 +125,11 @@ impl FileStore {
         let mut directory = Some(self.root.clone());
         while let Some(path) = directory {
             self.host.flush_directory(&path).await?;
-            self.step(Step::OpenDirectoryFlushed, self.next_batch, Roles::default());
-            directory = path.parent().filter(|_| !self.bugs.has(Bug::AncestorsNotFlushed));
+            self.report_open_step(Step::OpenDirectoryFlushed);
+            if self.bugs.has(Bug::AncestorsNotFlushed) {
+                break;
+            }
+            directory = path.parent();
         }
         Ok(())
     }
@@ -125,61 +139,70 @@ impl FileStore {
     pub(super) async fn scan(&mut self, listing: &mut Listing) -> Result<Restored, OpenError> {
         let unlisted: Vec<RecordName> =
             listing.markers.iter().copied().filter(|name| !listing.records.contains_key(name)).collect();
-        let listed = listing.records.iter().map(|(name, (kind, _))| (*name, Some(*kind)));
-        let names: Vec<_> = listed.chain(unlisted.into_iter().map(|name| (name, None))).collect();
-        let mut found = BTreeMap::new();
+        let listed = listing.records.iter().map(|(name, entry)| (*name, Some(entry.kind)));
+        let names_and_kinds: Vec<_> = listed.chain(unlisted.into_iter().map(|name| (name, None))).collect();
+        // Reads finish in any order. The map sorts their outcomes by name.
+        let mut outcomes = BTreeMap::new();
         let mut restored = Restored::default();
-        let jobs = names.iter().map(|(name, kind)| self.read(*name, *kind));
-        each(&self.host, jobs, |(name, file)| {
-            let keep_going = file.is_ok();
-            found.insert(name, file);
+        let jobs = names_and_kinds.iter().map(|(name, kind)| self.read(*name, *kind));
+        each(&self.host, jobs, |(name, outcome)| {
+            let keep_going = outcome.is_ok();
+            outcomes.insert(name, outcome);
             keep_going
         })
         .await;
-        for (name, file) in found {
-            self.add_to_scan(name, file?, listing, &mut restored);
+        for (name, outcome) in outcomes {
+            self.add_to_scan(name, outcome?, listing, &mut restored);
         }
+
+        // Batch numbers continue after the newest record.
         self.next_batch = BatchNumber(1);
-        if let Some(last) = restored.scan.records.iter().max_by_key(|record| record.generation) {
-            let next = last.generation.0.checked_add(1);
-            self.next_batch = BatchNumber(next.ok_or(OpenError::BatchesExhausted { record: last.name })?);
-            self.durable = last.generation;
+        if let Some(newest) = restored.scan.records.iter().max_by_key(|record| record.generation) {
+            let next = newest.generation.0.checked_add(1);
+            self.next_batch = BatchNumber(next.ok_or(OpenError::BatchesExhausted { record: newest.name })?);
+            self.last_durable_batch = newest.generation;
         }
         self.used_bytes = listing.bytes();
         Ok(restored)
     }
 
+    /// Adds a record to the valid or the bad ones, and corrects `listing` to match what was read.
     fn add_to_scan(
         &mut self,
         name: RecordName,
-        file: ReadOutcome,
+        outcome: ReadOutcome,
         listing: &mut Listing,
         restored: &mut Restored,
     ) {
-        let bad = match file {
+        let bad = match outcome {
             ReadOutcome::Valid(frame::Frame { header, record }) => {
-                let (length, generation) = (frame::length(&record), header.generation);
-                restored.durable = restored.durable.max(header.durable);
+                let length = frame::length(&record);
+                let generation = header.generation;
+                restored.known_durable = restored.known_durable.max(header.durable);
                 self.index.insert(name, length);
-                listing.records.insert(name, (EntryKind::File, length));
+                listing.records.insert(name, RecordEntry { kind: EntryKind::File, length });
                 restored.scan.records.push(StoredRecord { name, record, generation });
                 return;
             }
             ReadOutcome::Bad(bad) => {
-                listing.records.entry(name).or_insert((EntryKind::File, 0));
+                listing.records.entry(name).or_insert(RecordEntry { kind: EntryKind::File, length: 0 });
                 let is_undecodable = matches!(bad.reason, BadReason::Undecodable(_));
-                Some(bad).filter(|_| !(is_undecodable && self.bugs.has(Bug::UndecodableRecordDiscarded)))
+                if is_undecodable && self.bugs.has(Bug::UndecodableRecordDiscarded) {
+                    return;
+                }
+                bad
             }
             ReadOutcome::Absent => {
                 listing.records.remove(&name);
                 let is_missing = listing.markers.contains(&name) && !self.bugs.has(Bug::LostRecordBeginsAnew);
-                is_missing.then_some(BadRecord { name, reason: BadReason::Missing, storage_key: None })
+                if !is_missing {
+                    return;
+                }
+                BadRecord { name, reason: BadReason::Missing, storage_key: None }
             }
         };
-        if let Some(bad) = bad {
-            self.unavailable.insert(name);
-            restored.scan.bad.push(bad);
-        }
+        self.bad_records.insert(name);
+        restored.scan.bad.push(bad);
     }
 
     /// Reads one record file. `kind` is `None` if the file is not in the listing.
@@ -194,17 +217,18 @@ impl FileStore {
         if kind == Some(EntryKind::Directory) {
             return (name, Ok(unreadable(DiskErrorKind::WrongKind)));
         }
-        let found = match self.read_bytes(name).await {
+        let outcome = match self.read_bytes(name).await {
             Ok(bytes) => Ok(classify(name, &bytes, self.bugs)),
             Err(error) => match error.kind {
                 // A dangling symlink is an unreadable record, whereas a missing file is absent.
                 DiskErrorKind::NotFound if kind != Some(EntryKind::Other) => Ok(ReadOutcome::Absent),
-                // A lack of resources is no evidence of damage, and a bad record may get cleared or overwritten.
+                // A lack of resources is no evidence of damage, and a bad record may get cleared or
+                // overwritten.
                 DiskErrorKind::BadHandle => Err(error),
                 error_kind => Ok(unreadable(error_kind)),
             },
         };
-        (name, found)
+        (name, outcome)
     }
 
     async fn read_bytes(&self, name: RecordName) -> Result<Bytes, DiskError> {
@@ -219,25 +243,27 @@ impl FileStore {
     async fn rewrite_uncertain(&mut self, restored: &Restored, listing: &Listing) -> Result<(), OpenError> {
         let records = &restored.scan.records;
         let uncertain: Vec<&StoredRecord> =
-            records.iter().filter(|record| record.generation > restored.durable).collect();
+            records.iter().filter(|record| record.generation > restored.known_durable).collect();
         let temporary = |name| temporary_path(&self.root, name, self.next_batch);
-        let rewritten = uncertain.iter().map(|record| {
-            let bytes = frame::encode(record.generation, restored.durable, &record.record);
+        let write_jobs = uncertain.iter().map(|record| {
+            let bytes = frame::encode(record.generation, restored.known_durable, &record.record);
             self.write_temporary(temporary(record.name), bytes)
         });
-        all(&self.host, rewritten).await?;
+        all(&self.host, write_jobs).await?;
         for record in &uncertain {
             self.host.rename(&temporary(record.name), &record_path(&self.root, record.name)).await?;
-            self.step(Step::OpenRewritten, self.next_batch, Roles::default());
+            self.report_open_step(Step::OpenRewritten);
         }
         if !uncertain.is_empty() {
             // A marker is created only after its record's name is durable.
             self.flush_names().await?;
         }
-        for record in records.iter().filter(|record| record.generation >= restored.durable) {
+        // A marker is created after its batch is durable, so even the markers of `known_durable` are
+        // uncertain.
+        for record in records.iter().filter(|record| record.generation >= restored.known_durable) {
             if listing.markers.contains(&record.name) {
                 self.renew_marker(record.name).await?;
-                self.step(Step::OpenMarked, self.next_batch, Roles::default());
+                self.report_open_step(Step::OpenMarked);
             }
         }
         Ok(())
@@ -248,17 +274,18 @@ impl FileStore {
     async fn mark_unmarked(&self, listing: &Listing) -> Result<(), OpenError> {
         for name in listing.unmarked() {
             self.create_marker(&marker_path(&self.root, name)).await?;
-            self.step(Step::OpenMarked, self.next_batch, Roles::default());
+            self.report_open_step(Step::OpenMarked);
         }
         Ok(())
     }
 
+    /// Flushes the store's directory, which makes the names of its files durable.
     async fn flush_names(&mut self) -> Result<(), OpenError> {
         self.flush_root().await.map_err(|error| match error.kind {
             DiskErrorKind::NotFound => OpenError::RootMissing { root: self.root.clone() },
             _ => error.into(),
         })?;
-        self.step(Step::OpenDirectoryFlushed, self.next_batch, Roles::default());
+        self.report_open_step(Step::OpenDirectoryFlushed);
         Ok(())
     }
 }

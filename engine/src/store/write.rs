@@ -1,8 +1,11 @@
 //! Writes a batch in an order that is safe at every crash point.
 //!
 //! When [`FileStore::write_batch`] succeeds, every value of the batch survives any crash. When it fails, the
-//! owner rolls back to the previous values, and every file whose state on disk is now unknown is rewritten
-//! before the next batch is reported as durable.
+//! store's owner rolls back to the previous values, and every file whose state on disk is now unknown is
+//! rewritten before the next batch is reported as durable.
+//!
+//! Each record has a *marker*, an empty file that reveals if the record is lost. A crash must never leave a
+//! marker without its record, so a marker is created after its record is durable, and removed before it.
 
 use super::bounded::{all, each};
 use super::claim::create_directories;
@@ -13,6 +16,9 @@ use crate::host::disk::{DiskError, DiskErrorKind, DiskPath};
 use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
 use bytes::Bytes;
 use std::collections::BTreeSet;
+
+/// What a result callback of [`each`] returns to let the remaining jobs run.
+const KEEP_GOING: bool = true;
 
 impl FileStore {
     /// Writes a batch and returns once it is durable. It writes and flushes the temporary files, unlinks the
@@ -33,26 +39,26 @@ impl FileStore {
         let temporaries: Vec<DiskPath> =
             puts.iter().map(|put| temporary_path(&self.root, put.name, batch)).collect();
         // Number of files renamed so far; `None` until the batch starts to change records or markers.
-        let mut renamed = None;
+        let mut renamed_count = None;
         if self.bugs.has(Bug::VanishedRootRecreated) {
             // If this fails, so do the operations that follow.
             let _ = create_directories(&self.host, &self.root).await;
         }
-        let written = self.write_and_flush(batch, puts, removals, &temporaries, &mut renamed).await;
+        let written = self.write_and_flush(batch, puts, removals, &temporaries, &mut renamed_count).await;
         let Err(source) = written else {
             self.apply_durable_batch(batch, puts, removals);
             return Ok(());
         };
-        let landed = renamed.is_some();
-        if landed {
+        let may_be_on_disk = renamed_count.is_some();
+        if may_be_on_disk {
             self.track_failed_batch(puts, removals);
         }
         if !matches!(source, StoreError::StorageRootMissing { .. }) {
-            // Best effort: the next open removes any that remain.
-            let left = &temporaries[renamed.unwrap_or(0)..];
-            each(&self.host, left.iter().map(|path| self.host.remove(path)), |_| true).await;
+            // Remove the temporary files that were not renamed. The next open removes any that remain.
+            let leftovers = &temporaries[renamed_count.unwrap_or(0)..];
+            each(&self.host, leftovers.iter().map(|path| self.host.remove(path)), |_| KEEP_GOING).await;
         }
-        Err(BatchError { batch, landed, source })
+        Err(BatchError { batch, landed: may_be_on_disk, source })
     }
 
     /// Completes a durable batch: creates the markers of new records and unlinks the files of removed ones.
@@ -60,17 +66,17 @@ impl FileStore {
     /// batch retries and an open repairs them.
     pub async fn finish_batch(&mut self) {
         self.create_markers().await;
-        let to_unlink = std::mem::take(&mut self.unremoved);
-        let mut left = BTreeSet::new();
+        let to_unlink = std::mem::take(&mut self.pending_unlinks);
+        let mut failed_unlinks = BTreeSet::new();
         let unlink = async |name: RecordName| (name, self.host.remove(&self.removed_last(name)).await);
         let on_result = |(name, removed)| {
             if ignore_not_found(removed).is_err() {
-                left.insert(name);
+                failed_unlinks.insert(name);
             }
-            true
+            KEEP_GOING
         };
         each(&self.host, to_unlink.into_iter().map(unlink), on_result).await;
-        self.unremoved = left;
+        self.pending_unlinks = failed_unlinks;
     }
 
     /// The file to unlink before the flush when a record is removed. The marker goes first and the record
@@ -80,19 +86,21 @@ impl FileStore {
         if record_first { record_path(&self.root, name) } else { marker_path(&self.root, name) }
     }
 
+    /// The file to unlink after the flush when a record is removed.
     fn removed_last(&self, name: RecordName) -> DiskPath {
         let record_first = self.bugs.has(Bug::RecordRemovedBeforeMarker);
         if record_first { marker_path(&self.root, name) } else { record_path(&self.root, name) }
     }
 
-    /// Runs the steps of a batch up to and including the directory flush, and tracks progress in `renamed`.
+    /// Runs the steps of a batch up to and including the directory flush, and tracks progress in
+    /// `renamed_count`.
     async fn write_and_flush(
         &mut self,
         batch: BatchNumber,
         puts: &[Put],
         removals: &[Removal],
         temporaries: &[DiskPath],
-        renamed: &mut Option<usize>,
+        renamed_count: &mut Option<usize>,
     ) -> Result<(), StoreError> {
         self.check_budget(puts)?;
         let removed: Vec<RecordName> = removals
@@ -103,16 +111,20 @@ impl FileStore {
         if puts.is_empty() && removed.is_empty() && self.unknown_markers.is_empty() {
             return Ok(());
         }
+
+        // Write and flush the temporary files concurrently. A failure here leaves the records unchanged.
         let written = puts.iter().zip(temporaries).map(|(put, path)| self.write_put(batch, put, path));
         all(&self.host, written).await.map_err(|error| self.to_store_error(error))?;
-        *renamed = Some(0);
+
+        // Change the markers and the records, then make all of it durable with one directory flush.
+        *renamed_count = Some(0);
         let rewritten = self.rewrite_unknown_markers(&removed).await?;
         for name in &removed {
             ignore_not_found(self.host.remove(&self.removed_first(*name)).await)?;
         }
-        for (at, (put, temporary)) in puts.iter().zip(temporaries).enumerate() {
+        for (index, (put, temporary)) in puts.iter().zip(temporaries).enumerate() {
             self.host.rename(temporary, &record_path(&self.root, put.name)).await?;
-            *renamed = Some(at + 1);
+            *renamed_count = Some(index + 1);
             self.step(Step::Renamed, batch, Roles::of([put.table]));
         }
         if self.bugs.has(Bug::OneFlushForMarkerAndRecord) {
@@ -135,7 +147,7 @@ impl FileStore {
         let capacity = self.capacity_bytes;
         let mut required = self.used_bytes;
         for put in puts {
-            if self.unavailable.contains(&put.name) {
+            if self.bad_records.contains(&put.name) {
                 return Err(StoreError::RecordUnavailable { record: put.name });
             }
             let length = frame::length(&put.record);
@@ -150,8 +162,9 @@ impl FileStore {
         Ok(())
     }
 
+    /// Encodes a record, and writes and flushes it as the temporary file `path`.
     async fn write_put(&self, batch: BatchNumber, put: &Put, path: &DiskPath) -> Result<(), DiskError> {
-        let bytes = frame::encode(batch, self.durable, &put.record);
+        let bytes = frame::encode(batch, self.last_durable_batch, &put.record);
         self.write_temporary(path.clone(), bytes).await?;
         self.step(Step::TemporaryFlushed, batch, Roles::of([put.table]));
         Ok(())
@@ -193,26 +206,36 @@ impl FileStore {
         Ok(rewritten)
     }
 
+    /// Creates the markers of the unmarked records. The next batch rewrites any whose creation fails.
     async fn create_markers(&mut self) {
         let unmarked = std::mem::take(&mut self.unmarked);
-        let (mut fresh, mut unknown) = (Vec::new(), Vec::new());
+        let mut succeeded = Vec::new();
+        let mut failed = Vec::new();
         let on_result = |(name, created): (RecordName, Result<(), DiskError>)| {
-            if created.is_ok() { &mut fresh } else { &mut unknown }.push(name);
-            true
+            if created.is_ok() {
+                succeeded.push(name);
+            } else {
+                failed.push(name);
+            }
+            KEEP_GOING
         };
-        each(&self.host, unmarked.into_iter().map(|(name, roles)| self.mark(name, roles)), on_result).await;
-        self.fresh_markers.extend(fresh);
-        self.unknown_markers.extend(unknown);
+        let jobs = unmarked.into_iter().map(|(name, record_counts)| self.mark(name, record_counts));
+        each(&self.host, jobs, on_result).await;
+        self.unflushed_markers.extend(succeeded);
+        self.unknown_markers.extend(failed);
     }
 
-    async fn mark(&self, name: RecordName, roles: Roles) -> (RecordName, Result<(), DiskError>) {
+    /// Creates a record's marker and reports that step. Returns the name too, because jobs finish in any
+    /// order.
+    async fn mark(&self, name: RecordName, record_counts: Roles) -> (RecordName, Result<(), DiskError>) {
         let created = self.create_marker(&marker_path(&self.root, name)).await;
         if created.is_ok() {
-            self.step(Step::Marked, self.durable, roles);
+            self.step(Step::Marked, self.last_durable_batch, record_counts);
         }
         (name, created)
     }
 
+    /// Creates an empty file.
     pub(super) async fn create_marker(&self, path: &DiskPath) -> Result<(), DiskError> {
         let file = self.host.create(path).await?;
         self.host.close(file);
@@ -232,15 +255,15 @@ impl FileStore {
     pub(super) async fn flush_root(&mut self) -> Result<(), DiskError> {
         let flushed = self.host.flush_directory(&self.root).await;
         if flushed.is_err() && !self.bugs.has(Bug::MarkerTrustedAfterFailedFlush) {
-            self.unknown_markers.extend(self.fresh_markers.iter().copied());
+            self.unknown_markers.extend(self.unflushed_markers.iter().copied());
         }
-        self.fresh_markers.clear();
+        self.unflushed_markers.clear();
         flushed
     }
 
     /// Updates the index and the used bytes after a batch has become durable.
     fn apply_durable_batch(&mut self, batch: BatchNumber, puts: &[Put], removals: &[Removal]) {
-        self.durable = batch;
+        self.last_durable_batch = batch;
         if !self.bugs.has(Bug::OneFlushForMarkerAndRecord) {
             self.unmarked.extend(self.new_records(puts));
         }
@@ -248,30 +271,31 @@ impl FileStore {
             let length = frame::length(&put.record);
             let replaced = self.index.insert(put.name, length).unwrap_or(0);
             self.used_bytes = self.used_bytes + length - replaced;
-            self.unremoved.remove(&put.name);
+            self.pending_unlinks.remove(&put.name);
         }
         for removal in removals {
             if let Some(length) = self.index.swap_remove(&removal.name) {
                 self.used_bytes -= length;
-                self.unremoved.insert(removal.name);
+                self.pending_unlinks.insert(removal.name);
             }
         }
         crate::self_assert!(self.used_bytes <= self.capacity_bytes);
     }
 
     /// Records what a batch left uncertain by failing after it changed the directory. The owner rewrites the
-    /// records that it still has. The store must clean up new records that may have landed, and rewrite the
+    /// records that it still has. The store must clean up new records that may be on disk, and rewrite the
     /// markers of records whose removal failed.
     fn track_failed_batch(&mut self, puts: &[Put], removals: &[Removal]) {
-        let landed = puts.iter().map(|put| put.name).filter(|name| !self.index.contains_key(name));
-        self.unremoved.extend(landed);
+        let new_names = puts.iter().map(|put| put.name).filter(|name| !self.index.contains_key(name));
+        self.pending_unlinks.extend(new_names);
         if !self.bugs.has(Bug::MarkerTrustedAfterFailedFlush) {
-            let kept =
+            let not_removed =
                 removals.iter().map(|removal| removal.name).filter(|name| self.index.contains_key(name));
-            self.unknown_markers.extend(kept);
+            self.unknown_markers.extend(not_removed);
         }
     }
 
+    /// The records in `puts` that the store does not have yet, each with its table as a count for observers.
     fn new_records(&self, puts: &[Put]) -> Vec<(RecordName, Roles)> {
         puts.iter()
             .filter(|put| !self.index.contains_key(&put.name))
@@ -289,6 +313,8 @@ impl FileStore {
         }
     }
 
+    /// Reports progress to observers, so that the simulator can inject a crash at this point. `roles` counts
+    /// the sender and receiver records that the step touches.
     pub(super) fn step(&self, step: Step, batch: BatchNumber, roles: Roles) {
         self.host.observe(CommitEvent::Step { step, batch, roles });
     }
@@ -298,7 +324,7 @@ pub(super) fn ignore_not_found(removed: Result<(), DiskError>) -> Result<(), Dis
     removed.or_else(|error| if error.kind == DiskErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 
-/// The roles of the tables that a batch changes.
+/// Counts the sender and receiver records that a batch changes.
 pub(crate) fn roles(puts: &[Put], removals: &[Removal]) -> Roles {
     Roles::of(puts.iter().map(|put| put.table).chain(removals.iter().map(|removal| removal.table)))
 }

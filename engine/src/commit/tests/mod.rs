@@ -1,8 +1,12 @@
 //! Tests of the group commit's invariants, on a disk whose operations can be paused or made to fail.
+//!
+//! This file holds the fixture: a [`Node`] runs a group commit over a map from keys to numbers. Each of its
+//! operations is one *transition*, an atomic step on that map. It returns a *ticket*, a future that yields
+//! the result once it is durable.
 
-#[cfg(feature = "bugs")]
-mod buggy;
 mod failures;
+#[cfg(feature = "bugs")]
+mod injected_bugs;
 mod property;
 mod release;
 
@@ -15,18 +19,37 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use std::collections::BTreeMap;
 
+const KEY_A: u8 = 1;
+const KEY_B: u8 = 2;
+const KEY_C: u8 = 3;
+
+/// The length of every stored value, which is a `u64`.
+const VALUE_BYTES: u32 = 8;
+
+// Parts of paths, which select the operation that `TestMachine::fail` fails.
+const ANY_PATH: &str = "";
+const STORE_DIRECTORY: &str = "numbers";
+const TEMPORARY_FILE: &str = "tmp";
+
+/// Restores the previous value of a key, or removes the key if it had none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct KeyUndo {
+    key: u8,
+    previous: Option<u64>,
+}
+
 /// A test state that maps one-byte keys to numbers, and logs its undos.
 #[derive(Default, Debug)]
 struct Numbers {
     values: BTreeMap<u8, u64>,
-    undone: Vec<(u8, Option<u64>)>,
+    undo_log: Vec<KeyUndo>,
 }
 
 fn storage_key(key: u8) -> String {
     format!("number {key}")
 }
 
-fn name(key: u8) -> RecordName {
+fn name_of_key(key: u8) -> RecordName {
     record_name(&storage_key(key))
 }
 
@@ -36,14 +59,14 @@ fn root() -> DiskPath {
 
 impl State for Numbers {
     type Key = u8;
-    type Undo = (u8, Option<u64>);
+    type Undo = KeyUndo;
 
     fn table(&self, key: u8) -> Table {
         if key < 128 { Table::Receiver } else { Table::Sender }
     }
 
     fn name(&self, key: u8) -> RecordName {
-        name(key)
+        name_of_key(key)
     }
 
     fn encode(&self, key: u8) -> Option<Record> {
@@ -51,14 +74,15 @@ impl State for Numbers {
         Some(Record { storage_key: storage_key(key).into(), value })
     }
 
-    fn undo(&mut self, (key, before): Self::Undo) {
-        self.undone.push((key, before));
-        match before {
-            Some(before) => self.values.insert(key, before),
-            None => self.values.remove(&key),
+    fn undo(&mut self, undo: KeyUndo) {
+        self.undo_log.push(undo);
+        match undo.previous {
+            Some(previous) => self.values.insert(undo.key, previous),
+            None => self.values.remove(&undo.key),
         };
     }
 
+    /// A weak hash of the values, which is enough to tell the states of one test apart.
     fn digest(&self) -> [u8; 32] {
         let mut digest = [0; 32];
         for (key, value) in &self.values {
@@ -80,11 +104,14 @@ async fn open_store(machine: &Arc<TestMachine>, bugs: Bugs) -> (FileStore, Scan)
 }
 
 impl Node {
-    async fn begin() -> Self {
-        Self::of(&TestMachine::new(), Bugs::NONE).await
+    /// Starts a node on a new machine with an empty disk.
+    async fn start() -> Self {
+        Self::boot(&TestMachine::new(), Bugs::NONE).await
     }
 
-    async fn of(machine: &Arc<TestMachine>, bugs: Bugs) -> Self {
+    /// Starts a node with the values in the machine's store, and discards the events and the log of that
+    /// start.
+    async fn boot(machine: &Arc<TestMachine>, bugs: Bugs) -> Self {
         let (store, scan) = open_store(machine, bugs).await;
         assert!(scan.bad.is_empty(), "{:?}", scan.bad);
         let mut numbers = Numbers::default();
@@ -101,10 +128,11 @@ impl Node {
         Self { machine: Arc::clone(machine), commit }
     }
 
+    /// Sets a key. The result is the number of the batch that writes it.
     fn set(&self, key: u8, value: u64) -> Ticket<BatchNumber> {
         let ticket = self.commit.transact(|numbers, staging| {
-            let before = numbers.values.insert(key, value);
-            staging.stage(key, (key, before));
+            let previous = numbers.values.insert(key, value);
+            staging.stage(key, KeyUndo { key, previous });
             staging.batch()
         });
         ticket.expect("running")
@@ -112,12 +140,13 @@ impl Node {
 
     fn remove(&self, key: u8) -> Ticket<()> {
         let ticket = self.commit.transact(|numbers, staging| {
-            let before = numbers.values.remove(&key);
-            staging.stage(key, (key, before));
+            let previous = numbers.values.remove(&key);
+            staging.stage(key, KeyUndo { key, previous });
         });
         ticket.expect("running")
     }
 
+    /// Reads a key in a transition that writes nothing.
     fn read_key(&self, key: u8) -> Ticket<Option<u64>> {
         let ticket = self.commit.transact(|numbers, staging| {
             staging.depend_on(key);
@@ -126,29 +155,41 @@ impl Node {
         ticket.expect("running")
     }
 
+    /// The values in memory, including those that are not durable yet.
     fn values(&self) -> BTreeMap<u8, u64> {
         self.commit.read(|numbers| numbers.values.clone())
     }
 
+    /// Blocks the last step of writing a batch until `release_held`, which keeps that batch in flight.
+    fn block_directory_flush(&self) {
+        self.machine.hold("flush directory");
+    }
+
+    fn value_on_disk(&self, key: u8) -> Option<u64> {
+        self.on_disk(key).map(|(value, _)| value)
+    }
+
+    /// The value in the key's file and the batch that wrote it, whether or not the file is durable.
     fn on_disk(&self, key: u8) -> Option<(u64, BatchNumber)> {
-        let bytes = self.machine.content(&record_path(&root(), name(key)))?;
-        let frame = frame::decode(&bytes).expect("whole");
+        let bytes = self.machine.content(&record_path(&root(), name_of_key(key)))?;
+        let frame = frame::decode(&bytes).expect("a valid record");
         let value = u64::from_le_bytes(frame.record.value[..].try_into().expect("our value"));
         Some((value, frame.header.generation))
     }
 }
 
 /// Yields often enough for all other tasks to become idle.
-async fn settle() {
+async fn run_until_idle() {
     for _ in 0..400 {
         tokio::task::yield_now().await;
     }
 }
 
-fn pending<T>(ticket: &mut Ticket<T>) -> bool {
+fn is_pending<T>(ticket: &mut Ticket<T>) -> bool {
     ticket.now_or_never().is_none()
 }
 
-fn drop_value(result: Result<BatchNumber, CommitError>) -> Result<(), CommitError> {
+/// Gives the results of different operations one type.
+fn discard_value<T>(result: Result<T, CommitError>) -> Result<(), CommitError> {
     result.map(|_| ())
 }

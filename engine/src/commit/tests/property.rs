@@ -1,27 +1,55 @@
-//! After any sequence of transitions, cancellations and failures, the disk converges to the state in memory.
+//! After any sequence of changes, cancellations and disk failures, the disk converges to the state in memory.
+//!
+//! A [`Node`] runs a group commit over a map from keys to numbers. Each operation takes effect in memory
+//! immediately, and returns a *ticket*: a future that yields the result once it is durable.
 
 use super::*;
 use proptest::prelude::*;
 
-/// One step of a caller.
+/// The generated actions use the keys below this one.
+const KEY_COUNT: u8 = 6;
+
+/// A key that no action uses. Setting it forces a batch to be written.
+const FINAL_KEY: u8 = 7;
+
+/// The disk operations that can be made to fail.
+const OPERATIONS: [&str; 6] = ["create", "write", "flush", "rename", "remove", "flush directory"];
+
+/// One step of a generated test.
 #[derive(Clone, Debug)]
 enum Action {
-    Set(u8, u64),
-    Remove(u8),
-    Read(u8),
+    Set {
+        key: u8,
+        value: u64,
+    },
+    Remove {
+        key: u8,
+    },
+    Read {
+        key: u8,
+    },
+    /// Drops the newest ticket.
     Cancel,
-    Fail(usize, bool),
-    Run(u8),
+    /// Makes the next such disk operation fail, before or after it takes effect.
+    Fail {
+        operation: &'static str,
+        after_effect: bool,
+    },
+    /// Lets the writer task make some progress.
+    Yield {
+        times: u8,
+    },
 }
 
 fn actions() -> impl Strategy<Value = Vec<Action>> {
     let action = prop_oneof![
-        4 => (0u8..6, any::<u64>()).prop_map(|(key, value)| Action::Set(key, value)),
-        2 => (0u8..6).prop_map(Action::Remove),
-        2 => (0u8..6).prop_map(Action::Read),
+        4 => (0..KEY_COUNT, any::<u64>()).prop_map(|(key, value)| Action::Set { key, value }),
+        2 => (0..KEY_COUNT).prop_map(|key| Action::Remove { key }),
+        2 => (0..KEY_COUNT).prop_map(|key| Action::Read { key }),
         1 => Just(Action::Cancel),
-        2 => (0usize..6, any::<bool>()).prop_map(|(verb, after)| Action::Fail(verb, after)),
-        3 => (0u8..60).prop_map(Action::Run),
+        2 => (0..OPERATIONS.len(), any::<bool>())
+            .prop_map(|(index, after_effect)| Action::Fail { operation: OPERATIONS[index], after_effect }),
+        3 => (0u8..60).prop_map(|times| Action::Yield { times }),
     ];
     proptest::collection::vec(action, 1..60)
 }
@@ -29,43 +57,50 @@ fn actions() -> impl Strategy<Value = Vec<Action>> {
 /// Runs the actions, then one batch without a failure. The disk must then match memory, both before and after
 /// a restart.
 async fn disk_follows_memory(actions: Vec<Action>) {
-    const VERBS: [&str; 6] = ["create", "write", "flush", "rename", "remove", "flush directory"];
-    let node = Node::begin().await;
+    let node = Node::start().await;
     let mut tickets = Vec::new();
     for action in actions {
         match action {
-            Action::Set(key, value) => tickets.push(node.set(key, value).map(drop_value).boxed()),
-            Action::Remove(key) => tickets.push(node.remove(key).boxed()),
-            Action::Read(key) => tickets.push(node.read_key(key).map(|value| value.map(|_| ())).boxed()),
+            Action::Set { key, value } => tickets.push(node.set(key, value).map(discard_value).boxed()),
+            Action::Remove { key } => tickets.push(node.remove(key).boxed()),
+            Action::Read { key } => tickets.push(node.read_key(key).map(discard_value).boxed()),
             Action::Cancel => drop(tickets.pop()),
-            Action::Fail(verb, false) => node.machine.fail(VERBS[verb], "", DiskErrorKind::Io),
-            Action::Fail(verb, true) => {
-                if VERBS[verb] != "remove" {
-                    node.machine.fail_after_effect(VERBS[verb], "", DiskErrorKind::Io);
+            Action::Fail { operation, after_effect: false } => {
+                node.machine.fail(operation, ANY_PATH, DiskErrorKind::Io);
+            }
+            Action::Fail { operation, after_effect: true } => {
+                // The test disk needs the effect to succeed, but the store also removes files that do not
+                // exist.
+                if operation != "remove" {
+                    node.machine.fail_after_effect(operation, ANY_PATH, DiskErrorKind::Io);
                 }
             }
-            Action::Run(yields) => {
-                for _ in 0..yields {
+            Action::Yield { times } => {
+                for _ in 0..times {
                     tokio::task::yield_now().await;
                 }
             }
         }
     }
-    while node.set(7, 7).await.is_err() {}
+
+    // Write until a batch succeeds, and wait for all tickets, whether they succeed or fail.
+    while node.set(FINAL_KEY, 7).await.is_err() {}
     for ticket in tickets {
-        let _either = ticket.await;
+        let _result = ticket.await;
     }
+
+    // Discard the failures that have not fired, so that the last batch can repair the disk.
     while node.machine.take_failure() {}
-    node.set(7, 8).await.expect("nothing fails any more");
-    settle().await;
+    node.set(FINAL_KEY, 8).await.expect("nothing fails any more");
+    run_until_idle().await;
     let values = node.values();
-    for key in 0..8 {
-        assert_eq!(node.on_disk(key).map(|(value, _)| value), values.get(&key).copied(), "key {key}");
+    for key in 0..=FINAL_KEY {
+        assert_eq!(node.value_on_disk(key), values.get(&key).copied(), "key {key}");
     }
     node.machine.crash();
-    settle().await;
-    let next = Node::of(&node.machine, Bugs::NONE).await;
-    assert_eq!(next.values(), values);
+    run_until_idle().await;
+    let restarted = Node::boot(&node.machine, Bugs::NONE).await;
+    assert_eq!(restarted.values(), values);
 }
 
 proptest! {

@@ -1,83 +1,106 @@
 //! Successful batches: the release of results, their order, the limit of two pending batches, and
 //! cancellation.
+//!
+//! A [`Node`] runs a group commit over a map from keys to numbers. `set`, `remove` and `read_key` each run
+//! one *transition* (an atomic step on the map) immediately, and return a *ticket*: a future that yields the
+//! result once it is durable. While one batch is *in flight* to the disk, the next one is *gathering*.
+//! Batches are numbered from 1 and transitions from 0. `take_seen` drains the commit events so far.
 
 use super::*;
 
+/// The position of `wanted` among the reported events.
+fn index_of(events: &[Seen], wanted: &Seen) -> usize {
+    events.iter().position(|event| event == wanted).expect("the event was reported")
+}
+
 #[tokio::test]
 async fn no_result_is_returned_before_its_batch_is_durable() {
-    let node = Node::begin().await;
-    node.machine.hold("flush directory");
-    let mut ticket = node.set(1, 10);
-    settle().await;
-    assert_eq!(node.on_disk(1), Some((10, BatchNumber(1))), "renamed, and not yet durable");
-    assert!(pending(&mut ticket));
+    let node = Node::start().await;
+    node.block_directory_flush();
+    let mut ticket = node.set(KEY_A, 10);
+    run_until_idle().await;
+    assert_eq!(node.on_disk(KEY_A), Some((10, BatchNumber(1))), "renamed, and not yet durable");
+    assert!(is_pending(&mut ticket));
     node.machine.release_held();
     assert_eq!(ticket.await, Ok(BatchNumber(1)));
-    let seen = node.machine.take_seen();
-    let at = |seen_event: &Seen| seen.iter().position(|one| one == seen_event).expect("reported");
-    let released = at(&Seen::Released(TransitionNumber(0), vec![(name(1), BatchNumber(1))]));
-    assert!(
-        at(&Seen::Closed(BatchNumber(1), vec![(name(1), Some(8))], 1)) < at(&Seen::Durable(BatchNumber(1)))
-    );
-    assert!(at(&Seen::Step(Step::DirectoryFlushed, BatchNumber(1))) < at(&Seen::Durable(BatchNumber(1))));
-    assert!(at(&Seen::Durable(BatchNumber(1))) < at(&Seen::Step(Step::BeforeRelease, BatchNumber(1))));
-    assert!(at(&Seen::Step(Step::BeforeRelease, BatchNumber(1))) < released);
+    let events = node.machine.take_seen();
+    let batch = BatchNumber(1);
+    let transition_count = 1;
+    let records = vec![(name_of_key(KEY_A), Some(VALUE_BYTES))];
+    let dependencies = vec![(name_of_key(KEY_A), batch)];
+    let closed = index_of(&events, &Seen::Closed(batch, records, transition_count));
+    let directory_flushed = index_of(&events, &Seen::Step(Step::DirectoryFlushed, batch));
+    let durable = index_of(&events, &Seen::Durable(batch));
+    let before_release = index_of(&events, &Seen::Step(Step::BeforeRelease, batch));
+    let released = index_of(&events, &Seen::Released(TransitionNumber(0), dependencies));
+    assert!(closed < durable);
+    assert!(directory_flushed < durable);
+    assert!(durable < before_release);
+    assert!(before_release < released);
 }
 
 #[tokio::test]
 async fn a_read_only_result_waits_for_the_latest_pending_batch() {
-    let node = Node::begin().await;
-    assert_eq!(node.read_key(1).now_or_never(), Some(Ok(None)), "nothing is pending");
-    node.machine.hold("flush directory");
-    let _first = node.set(1, 10);
-    settle().await;
-    let mut on_flight = node.read_key(1);
-    let _second = node.set(2, 20);
-    let mut on_gathering = node.read_key(1);
-    settle().await;
-    assert!(pending(&mut on_flight) && pending(&mut on_gathering));
+    let node = Node::start().await;
+    assert_eq!(node.read_key(KEY_A).now_or_never(), Some(Ok(None)), "nothing is pending");
+    node.block_directory_flush();
+    let _first = node.set(KEY_A, 10);
+    run_until_idle().await;
+
+    // Transition 2 reads while only batch 1 is pending, and transition 4 once batch 2 is gathering too.
+    let mut read_behind_first = node.read_key(KEY_A);
+    let _second = node.set(KEY_B, 20);
+    let mut read_behind_second = node.read_key(KEY_A);
+    run_until_idle().await;
+    assert!(is_pending(&mut read_behind_first) && is_pending(&mut read_behind_second));
     node.machine.take_seen();
     node.machine.release_held();
-    assert_eq!(on_flight.await, Ok(Some(10)));
-    assert_eq!(on_gathering.await, Ok(Some(10)));
-    let seen = node.machine.take_seen();
-    let at = |wanted: &Seen| seen.iter().position(|one| one == wanted).expect("reported");
-    let depends = vec![(name(1), BatchNumber(1))];
-    assert!(at(&Seen::Durable(BatchNumber(1))) < at(&Seen::Released(TransitionNumber(2), depends.clone())));
-    assert!(at(&Seen::Durable(BatchNumber(2))) < at(&Seen::Released(TransitionNumber(4), depends)));
-    assert_eq!(node.read_key(1).now_or_never(), Some(Ok(Some(10))), "nothing is pending any more");
+    assert_eq!(read_behind_first.await, Ok(Some(10)));
+    assert_eq!(read_behind_second.await, Ok(Some(10)));
+    let events = node.machine.take_seen();
+    let durable_at = |batch| index_of(&events, &Seen::Durable(batch));
+    let read_released_at = |transition| {
+        let dependencies = vec![(name_of_key(KEY_A), BatchNumber(1))];
+        index_of(&events, &Seen::Released(transition, dependencies))
+    };
+    assert!(durable_at(BatchNumber(1)) < read_released_at(TransitionNumber(2)));
+    assert!(durable_at(BatchNumber(2)) < read_released_at(TransitionNumber(4)));
+    assert_eq!(node.read_key(KEY_A).now_or_never(), Some(Ok(Some(10))), "nothing is pending any more");
 }
 
 #[tokio::test]
 async fn a_batch_writes_each_record_once_with_its_last_value() {
-    let node = Node::begin().await;
-    let tickets = [node.set(1, 10), node.set(1, 11), node.set(1, 12)];
+    let node = Node::start().await;
+    let tickets = [node.set(KEY_A, 10), node.set(KEY_A, 11), node.set(KEY_A, 12)];
     for ticket in tickets {
         assert_eq!(ticket.await, Ok(BatchNumber(1)));
     }
-    assert_eq!(node.on_disk(1), Some((12, BatchNumber(1))));
-    let seen = node.machine.take_seen();
-    assert!(seen.contains(&Seen::Closed(BatchNumber(1), vec![(name(1), Some(8))], 3)), "{seen:?}");
-    assert_eq!(seen.iter().filter(|one| matches!(one, Seen::Step(Step::Gathering, _))).count(), 3);
+    assert_eq!(node.on_disk(KEY_A), Some((12, BatchNumber(1))));
+    let events = node.machine.take_seen();
+    let records = vec![(name_of_key(KEY_A), Some(VALUE_BYTES))];
+    let transition_count = 3;
+    assert!(events.contains(&Seen::Closed(BatchNumber(1), records, transition_count)), "{events:?}");
+    assert_eq!(events.iter().filter(|event| matches!(event, Seen::Step(Step::Gathering, _))).count(), 3);
 }
 
 #[tokio::test]
 async fn at_most_one_batch_is_written_and_one_gathers() {
-    let node = Node::begin().await;
-    node.machine.hold("flush directory");
-    let first = node.set(1, 10);
-    settle().await;
+    let node = Node::start().await;
+    node.block_directory_flush();
+    let first = node.set(KEY_A, 10);
+    run_until_idle().await;
+    // All 99 transitions that arrive while batch 1 is in flight join batch 2.
     let others: Vec<_> = (2..=100).map(|key| node.set(key, 20)).collect();
-    settle().await;
-    assert_eq!(node.on_disk(2), None, "the second batch is not begun");
+    run_until_idle().await;
+    assert_eq!(node.on_disk(KEY_B), None, "the second batch is not begun");
     node.machine.release_held();
     assert_eq!(first.await, Ok(BatchNumber(1)));
     for other in others {
         assert_eq!(other.await, Ok(BatchNumber(2)));
     }
-    let seen = node.machine.take_seen();
+    let events = node.machine.take_seen();
     let batches: Vec<_> =
-        seen.iter().filter(|one| matches!(one, Seen::Closed(..) | Seen::Durable(_))).collect();
+        events.iter().filter(|event| matches!(event, Seen::Closed(..) | Seen::Durable(_))).collect();
     assert!(
         matches!(
             batches[..],
@@ -93,73 +116,82 @@ async fn at_most_one_batch_is_written_and_one_gathers() {
 }
 
 #[tokio::test]
-async fn results_of_a_batch_are_returned_in_lock_order() {
-    let node = Node::begin().await;
+async fn results_of_a_batch_are_returned_in_the_order_of_their_transitions() {
+    let node = Node::start().await;
     let order = Arc::new(Mutex::new(Vec::new()));
-    for key in 0..20u64 {
-        let (ticket, order) = (node.set(1, key), Arc::clone(&order));
+    for value in 0..20u64 {
+        let ticket = node.set(KEY_A, value);
+        let order = Arc::clone(&order);
         tokio::spawn(async move {
             ticket.await.expect("durable");
-            order.lock().expect("not poisoned").push(key);
+            order.lock().expect("not poisoned").push(value);
         });
     }
-    settle().await;
+    run_until_idle().await;
     assert_eq!(*order.lock().expect("not poisoned"), (0..20).collect::<Vec<_>>());
 }
 
 #[tokio::test]
 async fn a_cancelled_caller_abandons_only_the_wait() {
-    let node = Node::begin().await;
-    node.machine.hold("flush directory");
-    let gone = node.set(1, 10);
-    settle().await;
-    let (also_gone, stays) = (node.set(1, 11), node.set(2, 20));
-    drop(gone);
-    drop(also_gone);
+    let node = Node::start().await;
+    node.block_directory_flush();
+    let cancelled_in_flight = node.set(KEY_A, 10);
+    run_until_idle().await;
+    let cancelled_gathering = node.set(KEY_A, 11);
+    let awaited = node.set(KEY_B, 20);
+    drop(cancelled_in_flight);
+    drop(cancelled_gathering);
     node.machine.release_held();
-    stays.await.expect("durable");
-    assert_eq!(node.on_disk(1), Some((11, BatchNumber(2))));
-    let seen = node.machine.take_seen();
-    let gone: Vec<_> = seen.iter().filter(|one| matches!(one, Seen::CallerGone(_))).collect();
-    assert_eq!(gone, [&Seen::CallerGone(TransitionNumber(0)), &Seen::CallerGone(TransitionNumber(1))]);
+    awaited.await.expect("durable");
+    assert_eq!(node.on_disk(KEY_A), Some((11, BatchNumber(2))));
+    let events = node.machine.take_seen();
+    let cancellations: Vec<_> = events.iter().filter(|event| matches!(event, Seen::CallerGone(_))).collect();
+    assert_eq!(
+        cancellations,
+        [&Seen::CallerGone(TransitionNumber(0)), &Seen::CallerGone(TransitionNumber(1))]
+    );
 }
 
 #[tokio::test]
 async fn a_completed_ticket_is_not_reported_as_cancelled() {
-    let node = Node::begin().await;
-    node.set(1, 10).await.expect("durable");
-    let seen = node.machine.take_seen();
-    assert!(!seen.iter().any(|one| matches!(one, Seen::CallerGone(_))), "{seen:?}");
+    let node = Node::start().await;
+    node.set(KEY_A, 10).await.expect("durable");
+    let events = node.machine.take_seen();
+    assert!(!events.iter().any(|event| matches!(event, Seen::CallerGone(_))), "{events:?}");
 }
 
 #[tokio::test]
 async fn batch_numbers_increase_across_restarts() {
     let machine = TestMachine::new();
     for number in 1..=5 {
-        let node = Node::of(&machine, Bugs::NONE).await;
-        assert_eq!(node.set(number as u8 % 2, number).await, Ok(BatchNumber(number)));
-        settle().await;
+        let node = Node::boot(&machine, Bugs::NONE).await;
+        let alternating_key = number as u8 % 2;
+        assert_eq!(node.set(alternating_key, number).await, Ok(BatchNumber(number)));
+        run_until_idle().await;
         machine.crash();
-        settle().await;
+        run_until_idle().await;
     }
 }
 
 #[tokio::test]
 async fn a_removed_record_is_deleted_and_can_be_recreated() {
-    let node = Node::begin().await;
-    node.set(1, 10).await.expect("durable");
+    let node = Node::start().await;
+    node.set(KEY_A, 10).await.expect("durable");
     node.machine.take_seen();
-    node.remove(1).await.expect("durable");
-    let seen = node.machine.take_seen();
-    assert_eq!(seen.last(), Some(&Seen::Released(TransitionNumber(1), vec![])), "no record to depend on");
-    settle().await;
+    node.remove(KEY_A).await.expect("durable");
+    let events = node.machine.take_seen();
+    assert_eq!(events.last(), Some(&Seen::Released(TransitionNumber(1), vec![])), "no record to depend on");
+    run_until_idle().await;
     assert_eq!(node.machine.names(&root()), Vec::<String>::new());
-    node.set(1, 11).await.expect("durable");
-    settle().await;
+    node.set(KEY_A, 11).await.expect("durable");
+    run_until_idle().await;
     assert_eq!(node.machine.names(&root()).len(), 2, "the record and its marker");
-    let (set, removed) = (node.set(2, 20), node.remove(2));
+
+    // A record that is set and removed in one batch never reaches the disk.
+    let set = node.set(KEY_B, 20);
+    let removed = node.remove(KEY_B);
     set.await.expect("durable");
     removed.await.expect("durable");
-    settle().await;
-    assert_eq!(node.on_disk(2), None, "never written");
+    run_until_idle().await;
+    assert_eq!(node.on_disk(KEY_B), None, "never written");
 }

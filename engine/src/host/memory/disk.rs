@@ -1,4 +1,8 @@
 //! An in-memory file system that models the loss of unflushed changes in a power failure.
+//!
+//! It maps whole paths to inodes. A change to that map is visible immediately, and the path's previous target
+//! is kept until its directory is flushed, so that a power failure can restore it. [`Content`] does the same
+//! for the bytes of each file. Tests can also make chosen operations fail.
 
 use super::content::Content;
 use crate::host::disk::{
@@ -10,14 +14,18 @@ use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+/// The `dsync` flag of a handle that was opened without [`OpenOptions`].
+const NO_DSYNC: bool = false;
+
 /// An open file or a directory lock. Access modes are not enforced.
-struct Handle {
+struct OpenHandle {
     path: DiskPath,
     target: Inode,
+    /// Whether each write is durable immediately (`O_DSYNC`).
     dsync: bool,
 }
 
-type Outcome = Result<DiskAnswer, DiskErrorKind>;
+type OperationResult = Result<DiskAnswer, DiskErrorKind>;
 
 /// The file or directory that a path refers to. A file keeps its identity when it is renamed.
 #[derive(Clone, Debug)]
@@ -34,8 +42,8 @@ impl Inode {
 
 /// An injected failure of one disk operation.
 pub(in crate::host) struct Failure {
-    /// The operation's verb, as returned by [`DiskRequest::id`].
-    pub verb: &'static str,
+    /// The operation's name, as returned by [`DiskRequest::id`].
+    pub operation: &'static str,
     /// Selects the paths on which the operation fails.
     pub matches_path: Box<dyn Fn(&DiskPath) -> bool + Send>,
     /// The error to return.
@@ -47,12 +55,15 @@ pub(in crate::host) struct Failure {
 /// The disk of one node.
 #[derive(Default)]
 pub(in crate::host) struct Disk {
-    names: BTreeMap<DiskPath, Inode>,
-    /// The paths that changed since their directory was last flushed, each with its durable target.
+    /// Every file and directory except the root, as the running process sees them.
+    entries: BTreeMap<DiskPath, Inode>,
+    /// The paths that changed since their directory was last flushed, each with its durable target, or
+    /// `None` if the path does not exist durably.
     unflushed: BTreeMap<DiskPath, Option<Inode>>,
     /// The handle that holds the lock of each locked directory.
-    locked: BTreeMap<DiskPath, u64>,
-    handles: BTreeMap<u64, Handle>,
+    lock_holders: BTreeMap<DiskPath, u64>,
+    /// The open handles, by the number in their [`FileHandle`].
+    handles: BTreeMap<u64, OpenHandle>,
     last_handle: u64,
     /// Operations to fail, each once.
     pub failures: Vec<Failure>,
@@ -61,8 +72,8 @@ pub(in crate::host) struct Disk {
 impl Disk {
     /// Performs an operation, unless an injected failure matches it.
     pub fn perform(&mut self, request: DiskRequest) -> Result<DiskAnswer, DiskError> {
-        let (verb, path) = self.describe(&request);
-        self.attempt(verb, path, |disk| disk.effect(request))
+        let (operation, path) = self.describe(&request);
+        self.attempt(operation, path, |disk| disk.effect(request))
     }
 
     /// Like [`Self::perform`], for a [`FileRequest`].
@@ -78,15 +89,15 @@ impl Disk {
     /// Applies `effect` unless an injected failure prevents it.
     fn attempt(
         &mut self,
-        verb: &'static str,
+        operation: &'static str,
         path: DiskPath,
-        effect: impl FnOnce(&mut Self) -> Outcome,
+        effect: impl FnOnce(&mut Self) -> OperationResult,
     ) -> Result<DiskAnswer, DiskError> {
-        let applies = |failure: &Failure| failure.verb == verb && (failure.matches_path)(&path);
-        let failure = self.failures.iter().position(applies);
-        let error = |kind| Err(DiskError { kind, operation: verb, path: path.clone() });
-        if let Some(at) = failure {
-            let Failure { kind, after_effect, .. } = self.failures.remove(at);
+        let applies = |failure: &Failure| failure.operation == operation && (failure.matches_path)(&path);
+        let failure_index = self.failures.iter().position(applies);
+        let error = |kind| Err(DiskError { kind, operation, path: path.clone() });
+        if let Some(index) = failure_index {
+            let Failure { kind, after_effect, .. } = self.failures.remove(index);
             if after_effect {
                 effect(self).expect("the effect itself succeeds");
             }
@@ -95,7 +106,7 @@ impl Disk {
         effect(self).or_else(error)
     }
 
-    /// Returns an operation's verb and path. For a rename, the path is the destination.
+    /// Returns an operation's name and path. For a rename, the path is the destination.
     pub fn describe(&self, request: &DiskRequest) -> (&'static str, DiskPath) {
         let path = match request {
             DiskRequest::Rename { to, .. } => to.clone(),
@@ -107,22 +118,22 @@ impl Disk {
     /// Closes a handle and releases its lock, if it holds one.
     pub fn close(&mut self, file: FileHandle) {
         self.handles.remove(&file.0);
-        self.locked.retain(|_, holder| *holder != file.0);
+        self.lock_holders.retain(|_, holder| *holder != file.0);
     }
 
     /// Simulates a process crash: closes all handles and releases all locks.
     pub fn crash(&mut self) {
         self.handles.clear();
-        self.locked.clear();
+        self.lock_holders.clear();
     }
 
     /// Simulates the worst power failure: every unflushed change is lost.
     pub fn lose_power(&mut self) {
         self.crash();
-        for (path, was) in std::mem::take(&mut self.unflushed) {
-            self.set_entry(path, was);
+        for (path, durable_target) in std::mem::take(&mut self.unflushed) {
+            self.set_entry(path, durable_target);
         }
-        for (path, inode) in std::mem::take(&mut self.names) {
+        for (path, inode) in std::mem::take(&mut self.entries) {
             // A directory sorts before its entries, so this drops the whole subtree of a lost directory.
             if !self.is_directory(&path.parent().expect("the root has no name")) {
                 continue;
@@ -130,7 +141,7 @@ impl Disk {
             if let Inode::File(file) = &inode {
                 locked(file).lose_power();
             }
-            self.names.insert(path, inode);
+            self.entries.insert(path, inode);
         }
     }
 
@@ -143,8 +154,8 @@ impl Disk {
 
     /// The current content of a file.
     pub fn content(&self, path: &DiskPath) -> Option<Bytes> {
-        match self.names.get(path)? {
-            Inode::File(file) => Some(locked(file).bytes.clone()),
+        match self.entries.get(path)? {
+            Inode::File(file) => Some(locked(file).cached.clone()),
             Inode::Directory => None,
         }
     }
@@ -155,52 +166,56 @@ impl Disk {
         self.set_entry(path.clone(), content.map(Inode::file));
     }
 
+    /// Points `path` at `inode`, or removes it with `None`, without recording its previous target.
     fn set_entry(&mut self, path: DiskPath, inode: Option<Inode>) {
         match inode {
-            Some(inode) => self.names.insert(path, inode),
-            None => self.names.remove(&path),
+            Some(inode) => self.entries.insert(path, inode),
+            None => self.entries.remove(&path),
         };
     }
 
     /// Changes the target of a path. The change is volatile until its directory is flushed.
     fn change_entry(&mut self, path: DiskPath, inode: Option<Inode>) {
-        let was = self.names.get(&path).cloned();
-        self.unflushed.entry(path.clone()).or_insert(was);
+        let durable_target = self.entries.get(&path).cloned();
+        self.unflushed.entry(path.clone()).or_insert(durable_target);
         self.set_entry(path, inode);
     }
 
     fn children(&self, directory: &DiskPath) -> impl Iterator<Item = (&DiskPath, &Inode)> {
-        self.names.iter().filter(move |(path, _)| path.parent().as_ref() == Some(directory))
+        self.entries.iter().filter(move |(path, _)| path.parent().as_ref() == Some(directory))
     }
 
     fn is_directory(&self, path: &DiskPath) -> bool {
-        *path == DiskPath::root() || matches!(self.names.get(path), Some(Inode::Directory))
+        *path == DiskPath::root() || matches!(self.entries.get(path), Some(Inode::Directory))
     }
 
+    /// Fails with `NotFound` unless `path` is a directory.
     fn directory(&self, path: &DiskPath) -> Result<(), DiskErrorKind> {
-        self.is_directory(path).then_some(()).ok_or(DiskErrorKind::NotFound)
+        if self.is_directory(path) { Ok(()) } else { Err(DiskErrorKind::NotFound) }
     }
 
+    /// Opens a new handle to `target`, and returns it as the answer to a request.
     fn handle(&mut self, path: DiskPath, target: Inode, dsync: bool) -> DiskAnswer {
         self.last_handle += 1;
-        self.handles.insert(self.last_handle, Handle { path, target, dsync });
+        self.handles.insert(self.last_handle, OpenHandle { path, target, dsync });
         DiskAnswer::File(FileHandle(self.last_handle))
     }
 
+    /// Calls `action` with the content of an open file.
     fn with_content<T>(
         &self,
         file: FileHandle,
-        act: impl FnOnce(&mut Content) -> T,
+        action: impl FnOnce(&mut Content) -> T,
     ) -> Result<T, DiskErrorKind> {
         match self.handles.get(&file.0) {
-            Some(Handle { target: Inode::File(file), .. }) => Ok(act(&mut locked(file))),
+            Some(OpenHandle { target: Inode::File(file), .. }) => Ok(action(&mut locked(file))),
             _ => Err(DiskErrorKind::BadHandle),
         }
     }
 
-    fn open_with(&mut self, path: DiskPath, options: OpenOptions) -> Outcome {
-        let file = match self.names.get(&path) {
-            found if options.create_new && (found.is_some() || self.is_directory(&path)) => {
+    fn open_with(&mut self, path: DiskPath, options: OpenOptions) -> OperationResult {
+        let file = match self.entries.get(&path) {
+            existing if options.create_new && (existing.is_some() || self.is_directory(&path)) => {
                 return Err(DiskErrorKind::AlreadyExists);
             }
             Some(file @ Inode::File(content)) => {
@@ -226,11 +241,13 @@ impl Disk {
         self.with_content(file, |content| content.write(offset, bytes, dsync))?
     }
 
-    fn file_effect(&mut self, request: FileRequest) -> Outcome {
+    /// Executes a [`FileRequest`], ignoring injected failures.
+    fn file_effect(&mut self, request: FileRequest) -> OperationResult {
         match request {
             FileRequest::OpenWith { path, options } => self.open_with(path, options),
             FileRequest::Append { file, bytes } => {
-                self.write(file, self.with_content(file, |content| content.len())?, bytes)?;
+                let end = self.with_content(file, |content| content.len())?;
+                self.write(file, end, bytes)?;
                 self.effect(DiskRequest::Length { file })
             }
             FileRequest::ReadAt { file, offset, length } => {
@@ -243,30 +260,31 @@ impl Disk {
         }
     }
 
-    fn effect(&mut self, request: DiskRequest) -> Outcome {
+    /// Executes a [`DiskRequest`], ignoring injected failures.
+    fn effect(&mut self, request: DiskRequest) -> OperationResult {
         match request {
             DiskRequest::Create { path } => {
                 return self.open_with(path, OpenOptions::new().create(true).truncate(true));
             }
-            DiskRequest::Open { path } => match self.names.get(&path).cloned() {
-                Some(file @ Inode::File(_)) => return Ok(self.handle(path, file, false)),
+            DiskRequest::Open { path } => match self.entries.get(&path).cloned() {
+                Some(file @ Inode::File(_)) => return Ok(self.handle(path, file, NO_DSYNC)),
                 _ => return Err(DiskErrorKind::NotFound),
             },
             DiskRequest::Write { file, offset, bytes } => self.write(file, offset, bytes)?,
             DiskRequest::Flush { file } => self.with_content(file, Content::flush)?,
             DiskRequest::Read { file } => {
-                return self.with_content(file, |content| DiskAnswer::Bytes(content.bytes.clone()));
+                return self.with_content(file, |content| DiskAnswer::Bytes(content.cached.clone()));
             }
             DiskRequest::Length { file } => {
                 return self.with_content(file, |content| DiskAnswer::Length(content.len()));
             }
             DiskRequest::Rename { from, to } => {
-                let inode = self.names.get(&from).cloned().ok_or(DiskErrorKind::NotFound)?;
+                let inode = self.entries.get(&from).cloned().ok_or(DiskErrorKind::NotFound)?;
                 self.change_entry(from, None);
                 self.change_entry(to, Some(inode));
             }
             DiskRequest::Remove { path } => {
-                self.names.get(&path).ok_or(DiskErrorKind::NotFound)?;
+                self.entries.get(&path).ok_or(DiskErrorKind::NotFound)?;
                 self.change_entry(path, None);
             }
             DiskRequest::CreateDirectory { path } if self.is_directory(&path) => {
@@ -283,11 +301,11 @@ impl Disk {
             }
             DiskRequest::LockDirectory { path } => {
                 self.directory(&path)?;
-                if self.locked.contains_key(&path) {
+                if self.lock_holders.contains_key(&path) {
                     return Err(DiskErrorKind::Locked);
                 }
-                let answer = self.handle(path.clone(), Inode::Directory, false);
-                self.locked.insert(path, self.last_handle);
+                let answer = self.handle(path.clone(), Inode::Directory, NO_DSYNC);
+                self.lock_holders.insert(path, self.last_handle);
                 return Ok(answer);
             }
             DiskRequest::RemoveDirectory { path } => {
@@ -295,7 +313,7 @@ impl Disk {
                 if path == DiskPath::root() || self.children(&path).next().is_some() {
                     return Err(DiskErrorKind::WrongKind);
                 }
-                self.locked.remove(&path);
+                self.lock_holders.remove(&path);
                 self.change_entry(path, None);
             }
         }
@@ -303,12 +321,10 @@ impl Disk {
     }
 }
 
+/// Describes a file or directory for a listing.
 fn entry((path, inode): (&DiskPath, &Inode)) -> DirectoryEntry {
     let (kind, length) = match inode {
-        Inode::File(file) => {
-            let file = locked(file);
-            (EntryKind::File, Some(file.bytes.len() as u64))
-        }
+        Inode::File(content) => (EntryKind::File, Some(locked(content).len())),
         Inode::Directory => (EntryKind::Directory, None),
     };
     DirectoryEntry { name: path.name().to_owned(), kind, length }

@@ -24,6 +24,8 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
+const NS_PER_MS: u64 = 1_000_000;
+
 type Task = BoxFuture<'static, ()>;
 
 /// A deterministic [`Machine`] with an in-memory disk and manually advanced clocks.
@@ -38,11 +40,14 @@ pub struct MemoryMachine {
 struct State {
     disk: Disk,
     now: MonotonicNs,
-    /// The readings of the wall clock and the monotonic clock when the wall clock was last set.
-    wall_set: (WallMs, MonotonicNs),
+    /// The value that the wall clock was last set to.
+    wall_when_set: WallMs,
+    /// The monotonic time at which that happened.
+    monotonic_when_set: MonotonicNs,
+    /// Tasks that have not been polled yet.
     spawned: Vec<Task>,
-    /// Pending timers, ordered by deadline and then by creation.
-    sleepers: BTreeMap<(MonotonicNs, u64), oneshot::Sender<()>>,
+    /// Pending timers, keyed by their due time and then by their number in order of creation.
+    timers: BTreeMap<(MonotonicNs, u64), oneshot::Sender<()>>,
     timers_created: u64,
 }
 
@@ -60,21 +65,22 @@ impl MemoryMachine {
     /// Steps the wall clock forward or back.
     pub fn set_wall(&self, now: WallMs) {
         let mut state = locked(&self.state);
-        state.wall_set = (now, state.now);
+        state.wall_when_set = now;
+        state.monotonic_when_set = state.now;
     }
 
     /// Advances both clocks, firing the timers that become due.
     pub fn pass(&self, duration: Duration) {
-        let until = locked(&self.state).now.plus(duration);
-        while self.wake_next(until) {}
-        locked(&self.state).now = until;
+        let deadline = locked(&self.state).now.plus(duration);
+        while self.wake_next(deadline) {}
+        locked(&self.state).now = deadline;
     }
 
     /// Advances time to the next timer and fires it. Returns `false` if there is none.
     pub fn pass_to_next(&self) -> bool {
-        let woke = self.wake_next(MonotonicNs(u64::MAX));
+        let fired = self.wake_next(MonotonicNs(u64::MAX));
         self.settle();
-        woke
+        fired
     }
 
     /// Runs all tasks until they block, without advancing time.
@@ -85,14 +91,14 @@ impl MemoryMachine {
     /// Polls tasks until none is runnable.
     fn run(&self) {
         let mut tasks = locked(&self.tasks);
-        let woken = Arc::new(Woken(AtomicBool::new(false)));
-        let waker = Waker::from(Arc::clone(&woken));
+        let wake_flag = Arc::new(WakeFlag(AtomicBool::new(false)));
+        let waker = Waker::from(Arc::clone(&wake_flag));
         loop {
             tasks.extend(std::mem::take(&mut locked(&self.state).spawned));
             let polled = tasks.poll_next_unpin(&mut Context::from_waker(&waker));
-            let is_woken = woken.0.swap(false, Ordering::Relaxed);
-            if !matches!(polled, Poll::Ready(Some(()))) && !is_woken && locked(&self.state).spawned.is_empty()
-            {
+            let task_finished = matches!(polled, Poll::Ready(Some(())));
+            let task_woken = wake_flag.0.swap(false, Ordering::Relaxed);
+            if !task_finished && !task_woken && locked(&self.state).spawned.is_empty() {
                 return;
             }
         }
@@ -113,19 +119,24 @@ impl MemoryMachine {
     fn end_tasks(&self) {
         // Drop the tasks outside the locks, because their destructors may lock the state.
         let tasks = std::mem::take(&mut *locked(&self.tasks));
-        let (spawned, sleepers) = {
+        let (spawned, timers) = {
             let mut state = locked(&self.state);
-            (std::mem::take(&mut state.spawned), std::mem::take(&mut state.sleepers))
+            (std::mem::take(&mut state.spawned), std::mem::take(&mut state.timers))
         };
-        drop((tasks, spawned, sleepers));
+        drop((tasks, spawned, timers));
     }
 
-    /// Makes the next `verb` operation (`write`, `flush`, `rename`, `flush directory`, ...) on a path that
-    /// contains `part` fail without effect.
-    pub fn fail(&self, verb: &'static str, part: &str, kind: DiskErrorKind) {
-        let part = part.to_owned();
-        let matches_path = Box::new(move |path: &DiskPath| path.as_str().contains(&part));
-        locked(&self.state).disk.failures.push(Failure { verb, matches_path, kind, after_effect: false });
+    /// Makes the next `operation` (`write`, `flush`, `rename`, `flush directory`, ...) on a path that
+    /// contains `path_part` fail without effect.
+    pub fn fail(&self, operation: &'static str, path_part: &str, kind: DiskErrorKind) {
+        let path_part = path_part.to_owned();
+        let matches_path = Box::new(move |path: &DiskPath| path.as_str().contains(&path_part));
+        locked(&self.state).disk.failures.push(Failure {
+            operation,
+            matches_path,
+            kind,
+            after_effect: false,
+        });
     }
 
     /// The names of the files in a directory.
@@ -145,14 +156,18 @@ impl MemoryMachine {
     }
 
     /// Runs all tasks, then advances to the next timer and fires it. Returns `false` if none is due by
-    /// `until`.
-    fn wake_next(&self, until: MonotonicNs) -> bool {
+    /// `deadline`.
+    fn wake_next(&self, deadline: MonotonicNs) -> bool {
         self.run();
         let mut state = locked(&self.state);
-        let Some(next) = state.sleepers.first_entry().filter(|next| next.key().0 <= until) else {
+        let Some(next_timer) = state.timers.first_entry() else {
             return false;
         };
-        let ((due, _), sleeper) = next.remove_entry();
+        let (due, _timer_number) = *next_timer.key();
+        if due > deadline {
+            return false;
+        }
+        let sleeper = next_timer.remove();
         state.now = due;
         // The sleep may have been cancelled.
         let _ = sleeper.send(());
@@ -160,9 +175,10 @@ impl MemoryMachine {
     }
 }
 
-struct Woken(AtomicBool);
+/// A waker that only records that it was called.
+struct WakeFlag(AtomicBool);
 
-impl Wake for Woken {
+impl Wake for WakeFlag {
     fn wake(self: Arc<Self>) {
         self.0.store(true, Ordering::Relaxed);
     }
@@ -171,8 +187,8 @@ impl Wake for Woken {
 impl Machine for MemoryMachine {
     fn wall_now(&self) -> WallMs {
         let state = locked(&self.state);
-        let (wall, then) = state.wall_set;
-        wall.plus_ms((state.now.0 - then.0) / 1_000_000)
+        let elapsed_ns = state.now.0 - state.monotonic_when_set.0;
+        state.wall_when_set.plus_ms(elapsed_ns / NS_PER_MS)
     }
 
     fn monotonic_now(&self) -> MonotonicNs {
@@ -181,9 +197,10 @@ impl Machine for MemoryMachine {
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
         let mut state = locked(&self.state);
-        let (due, timer_number) = (state.now.plus(duration), state.timers_created);
+        let due = state.now.plus(duration);
+        let timer_number = state.timers_created;
         let (sender, woken) = oneshot::channel();
-        state.sleepers.insert((due, timer_number), sender);
+        state.timers.insert((due, timer_number), sender);
         state.timers_created += 1;
         // The sender is dropped only with the task that waits here.
         Box::pin(async move { woken.await.unwrap_or(()) })

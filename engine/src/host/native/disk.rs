@@ -1,4 +1,7 @@
-//! Performs disk requests on the real file system. Every function here blocks.
+//! Performs disk requests on the real file system, for [`NativeMachine`](super::NativeMachine).
+//!
+//! [`Files`] resolves each [`DiskPath`] below a base directory and keeps the table of open handles. A
+//! directory lock is a handle to the directory's lock file. Every function here blocks.
 
 use super::super::disk::{
     DirectoryEntry, DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle,
@@ -15,15 +18,16 @@ use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-/// These errors have no [`ErrorKind`].
+/// The error codes for too many open files, which have no [`ErrorKind`].
 const TOO_MANY_OPEN_FILES: [i32; 2] = [libc::ENFILE, libc::EMFILE];
 
 /// The real disk below one directory, and its open files.
 #[derive(Debug)]
 pub(super) struct Files {
     base: PathBuf,
-    open: Mutex<Handles>,
-    /// Serializes appends, striped by inode. `O_APPEND` would also redirect the handle's positional writes on Linux.
+    handles: Mutex<Handles>,
+    /// Serializes appends, striped by inode. `O_APPEND` cannot be used instead, because on Linux it also
+    /// redirects the handle's positional writes to the end.
     append_locks: [Mutex<()>; 32],
     /// Whether the machine only inspects the disk, and so must not create even a lock file.
     read_only: bool,
@@ -31,7 +35,8 @@ pub(super) struct Files {
 
 #[derive(Debug, Default)]
 struct Handles {
-    last: u64,
+    /// The number of the newest handle. Numbers are never reused.
+    last_number: u64,
     files: IndexMap<u64, OpenFile, FxBuildHasher>,
 }
 
@@ -41,16 +46,16 @@ struct OpenFile {
     path: DiskPath,
 }
 
-/// Creates `base`, and flushes it and its ancestors, deepest first, up to the mount point or the first that this process
-/// may not open.
+/// Creates `base`, and flushes it and its ancestors, deepest first, up to the mount point or the first that
+/// this process may not open. An error comes with the path that caused it.
 ///
 /// An existing `base` belongs to the operator and is never recreated. That holds even if an earlier call
 /// created it and failed to flush it, in which case its name is trusted although it may not be durable.
 pub(super) fn prepare_base(base: &Path) -> Result<(), (PathBuf, io::Error)> {
     fs::create_dir_all(base).map_err(|error| (base.to_owned(), error))?;
     let base = base.canonicalize().map_err(|error| (base.to_owned(), error))?;
-    let device = |path: &Path| fs::metadata(path).map(|metadata| metadata.dev());
-    for directory in up_to_mount_point(&base, device).map_err(|error| (base.clone(), error))? {
+    let device_of = |path: &Path| fs::metadata(path).map(|metadata| metadata.dev());
+    for directory in up_to_mount_point(&base, device_of).map_err(|error| (base.clone(), error))? {
         match File::open(directory).and_then(|directory| directory.sync_all()) {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::PermissionDenied => return Ok(()),
@@ -60,12 +65,13 @@ pub(super) fn prepare_base(base: &Path) -> Result<(), (PathBuf, io::Error)> {
     Ok(())
 }
 
-/// `base` and its ancestors on the same file system. Those above hold none of its names, and may not support fsync.
-fn up_to_mount_point(base: &Path, device: impl Fn(&Path) -> io::Result<u64>) -> io::Result<Vec<&Path>> {
-    let base_device = device(base)?;
+/// `base` and its ancestors on the same file system. Directories above the mount point need no flush,
+/// because they store no entry of this file system, and they may not support fsync.
+fn up_to_mount_point(base: &Path, device_of: impl Fn(&Path) -> io::Result<u64>) -> io::Result<Vec<&Path>> {
+    let base_device = device_of(base)?;
     let mut directories = Vec::new();
     for directory in base.ancestors() {
-        if device(directory)? != base_device {
+        if device_of(directory)? != base_device {
             break;
         }
         directories.push(directory);
@@ -76,11 +82,12 @@ fn up_to_mount_point(base: &Path, device: impl Fn(&Path) -> io::Result<u64>) -> 
 impl Files {
     /// If `read_only` is set, directory locks are shared and no lock file is created.
     pub(super) fn new(base: &Path, read_only: bool) -> Self {
-        Self { base: base.to_owned(), open: Mutex::default(), append_locks: Default::default(), read_only }
+        Self { base: base.to_owned(), handles: Mutex::default(), append_locks: Default::default(), read_only }
     }
 
     pub(super) fn close(&self, handle: FileHandle) {
-        let closed = locked(&self.open).files.swap_remove(&handle.0);
+        let closed = locked(&self.handles).files.swap_remove(&handle.0);
+        // Closing a file can block, so it happens after the table is unlocked.
         drop(closed);
     }
 
@@ -96,9 +103,10 @@ impl Files {
     }
 
     fn path_of(&self, file: FileHandle) -> Option<DiskPath> {
-        locked(&self.open).files.get(&file.0).map(|open| open.path.clone())
+        locked(&self.handles).files.get(&file.0).map(|open| open.path.clone())
     }
 
+    /// Executes a [`FileRequest`].
     fn answer_file(&self, request: &FileRequest) -> Result<DiskAnswer, DiskErrorKind> {
         let answer = match request {
             FileRequest::OpenWith { .. } if self.read_only => return Err(DiskErrorKind::ReadOnly),
@@ -119,6 +127,7 @@ impl Files {
         Ok(answer?)
     }
 
+    /// Writes `bytes` at the end of the file, and returns its new length.
     fn append(&self, file: &File, bytes: &[u8]) -> io::Result<u64> {
         let stripe = file.metadata()?.ino() as usize % self.append_locks.len();
         let _guard = locked(&self.append_locks[stripe]);
@@ -127,6 +136,7 @@ impl Files {
         Ok(end + bytes.len() as u64)
     }
 
+    /// Executes a [`DiskRequest`].
     fn answer(&self, request: DiskRequest) -> Result<DiskAnswer, DiskErrorKind> {
         match request {
             DiskRequest::Create { path } => {
@@ -157,21 +167,22 @@ impl Files {
         if path.as_str().is_empty() || !is_directory || !list(&real_path)?.is_empty() {
             return Err(DiskErrorKind::WrongKind);
         }
-        let own_handle = self.lock_handle(path);
-        let borrowed_lock = match own_handle {
+        let held_lock = self.lock_handle(path);
+        // If this machine does not hold the lock, it takes it now. That fails if another process holds it.
+        let temporary_lock = match held_lock {
             None if real_path.join(LOCK_FILE).try_exists()? => Some(lock::exclusive(&real_path)?),
             _ => None,
         };
-        if own_handle.is_some() || borrowed_lock.is_some() {
+        if held_lock.is_some() || temporary_lock.is_some() {
             fs::remove_file(real_path.join(LOCK_FILE))?;
         }
         // NFS keeps an unlinked file in its directory, under another name, until it is closed.
-        drop(borrowed_lock);
-        if let Some(handle) = own_handle {
+        drop(temporary_lock);
+        if let Some(handle) = held_lock {
             self.close(handle);
         }
         let Err(error) = fs::remove_dir(&real_path) else { return Ok(()) };
-        if let Some(handle) = own_handle {
+        if let Some(handle) = held_lock {
             self.lock_again(handle, path)?;
         }
         let is_mount_point = error.kind() == ErrorKind::ResourceBusy;
@@ -182,7 +193,9 @@ impl Files {
     fn lock_handle(&self, path: &DiskPath) -> Option<FileHandle> {
         let directory = self.real_path(path);
         let is_lock = |open: &OpenFile| open.path == *path && lock::is_current(&open.file, &directory);
-        locked(&self.open).files.iter().find(|(_, open)| is_lock(open)).map(|(handle, _)| FileHandle(*handle))
+        let handles = locked(&self.handles);
+        let (number, _) = handles.files.iter().find(|(_, open)| is_lock(open))?;
+        Some(FileHandle(*number))
     }
 
     /// Restores the lock of an empty directory that could not be removed, because its owner goes on using it.
@@ -193,7 +206,7 @@ impl Files {
             // Another process used the directory in the meantime, so the owner's listing is out of date.
             return Err(DiskErrorKind::Locked);
         }
-        locked(&self.open).files.insert(handle.0, OpenFile { file, path: path.clone() });
+        locked(&self.handles).files.insert(handle.0, OpenFile { file, path: path.clone() });
         Ok(())
     }
 
@@ -207,16 +220,18 @@ impl Files {
         if path.as_str().is_empty() { self.base.clone() } else { self.base.join(path.as_str()) }
     }
 
+    /// Registers an open file, and returns its new handle as the answer to a request.
     fn opened(&self, file: File, path: DiskPath) -> DiskAnswer {
-        let mut handles = locked(&self.open);
-        handles.last += 1;
-        let handle = handles.last;
+        let mut handles = locked(&self.handles);
+        handles.last_number += 1;
+        let handle = handles.last_number;
         handles.files.insert(handle, OpenFile { file: Arc::new(file), path });
         DiskAnswer::File(FileHandle(handle))
     }
 
+    /// Looks up the open file of a handle.
     fn file(&self, handle: FileHandle) -> Result<Arc<File>, DiskErrorKind> {
-        let handles = locked(&self.open);
+        let handles = locked(&self.handles);
         handles.files.get(&handle.0).map(|open| Arc::clone(&open.file)).ok_or(DiskErrorKind::BadHandle)
     }
 }
@@ -228,6 +243,7 @@ fn open_file(path: &Path) -> io::Result<File> {
     if kind.is_file() || kind.is_dir() { File::open(path) } else { Err(ErrorKind::IsADirectory.into()) }
 }
 
+/// Opens a regular file for reading and writing. Anything else at `path` is refused.
 fn open_with(path: &Path, options: OpenOptions) -> io::Result<File> {
     if !options.create_new && fs::metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
         return Err(ErrorKind::IsADirectory.into());
@@ -242,10 +258,12 @@ fn open_with(path: &Path, options: OpenOptions) -> io::Result<File> {
         .open(path)
 }
 
+/// Reads `length` bytes at `offset`, or fewer if the file ends first.
 fn read_at(file: &File, offset: u64, length: usize) -> io::Result<Bytes> {
     let end = file.metadata()?.len();
     let offset = offset.min(end);
-    let mut bytes = vec![0; (end - offset).min(length as u64) as usize];
+    let readable_length = (end - offset).min(length as u64) as usize;
+    let mut bytes = vec![0; readable_length];
     let mut filled = 0;
     // Even an empty read goes to the kernel, which checks that the handle is readable.
     loop {
@@ -268,6 +286,7 @@ fn read(mut file: &File) -> io::Result<Bytes> {
     Ok(bytes.into())
 }
 
+/// Lists a directory, sorted by name and without its lock file.
 fn list(directory: &Path) -> io::Result<Vec<DirectoryEntry>> {
     let mut entries = Vec::new();
     for entry in fs::read_dir(directory)? {
@@ -281,10 +300,10 @@ fn list(directory: &Path) -> io::Result<Vec<DirectoryEntry>> {
             kind if kind.is_dir() => EntryKind::Directory,
             _ => EntryKind::Other,
         };
-        let length = (kind == EntryKind::File).then(|| entry.metadata().ok()).flatten();
-        entries.push(DirectoryEntry { name, kind, length: length.map(|metadata| metadata.len()) });
+        let metadata = if kind == EntryKind::File { entry.metadata().ok() } else { None };
+        entries.push(DirectoryEntry { name, kind, length: metadata.map(|metadata| metadata.len()) });
     }
-    entries.sort_unstable_by(|one, other| one.name.cmp(&other.name));
+    entries.sort_unstable_by(|left, right| left.name.cmp(&right.name));
     Ok(entries)
 }
 
@@ -299,6 +318,7 @@ impl From<io::Error> for DiskErrorKind {
             ErrorKind::IsADirectory | ErrorKind::NotADirectory | ErrorKind::DirectoryNotEmpty => {
                 Self::WrongKind
             }
+            // These mean a lack of resources or a lost mount, so the file itself may be intact.
             ErrorKind::OutOfMemory
             | ErrorKind::WouldBlock
             | ErrorKind::TimedOut
@@ -318,8 +338,9 @@ mod tests {
 
     #[test]
     fn flushing_stops_at_the_mount_point() {
-        let device = |path: &Path| Ok(u64::from(path.starts_with("/var/data")));
-        let directories = up_to_mount_point(Path::new("/var/data/node"), device).expect("no error");
+        // `/var/data` is the mount point of device 1, and everything above it is on device 0.
+        let device_of = |path: &Path| Ok(u64::from(path.starts_with("/var/data")));
+        let directories = up_to_mount_point(Path::new("/var/data/node"), device_of).expect("no error");
         assert_eq!(directories, ["/var/data/node", "/var/data"].map(Path::new));
     }
 

@@ -1,7 +1,7 @@
 //! Directory locks, held as `flock` on a file in the directory.
 //!
-//! NFS implements `flock` with byte-range locks. An exclusive lock therefore needs a file that is open for writing, and
-//! a reader must ask for a shared lock.
+//! NFS implements `flock` with byte-range locks. An exclusive lock therefore needs a file that is open for
+//! writing, and a reader must ask for a shared lock.
 
 use crate::host::disk::DiskErrorKind;
 use std::fs::{self, File, TryLockError};
@@ -27,6 +27,7 @@ pub(super) fn shared(directory: &Path) -> Result<File, DiskErrorKind> {
     }
 }
 
+/// Locks the opened lock file with `try_lock`, without waiting.
 fn acquire(
     file: File,
     directory: &Path,
@@ -43,9 +44,10 @@ fn acquire(
 
 /// Whether `file` is still the directory's lock file.
 pub(super) fn is_current(file: &File, directory: &Path) -> bool {
-    let identity = |metadata: io::Result<fs::Metadata>| metadata.ok().map(|it| (it.dev(), it.ino()));
-    let opened = identity(file.metadata());
-    opened.is_some() && opened == identity(fs::metadata(directory.join(LOCK_FILE)))
+    let device_and_inode =
+        |metadata: io::Result<fs::Metadata>| metadata.ok().map(|metadata| (metadata.dev(), metadata.ino()));
+    let file_id = device_and_inode(file.metadata());
+    file_id.is_some() && file_id == device_and_inode(fs::metadata(directory.join(LOCK_FILE)))
 }
 
 #[cfg(test)]

@@ -38,21 +38,23 @@ pub struct NativeMachine {
     runtime: Handle,
     files: Arc<Files>,
     log: Arc<Log>,
-    booted: Instant,
-    going_down: AtomicBool,
+    boot_time: Instant,
+    is_shutting_down: AtomicBool,
     /// An optional observer of commit events. It is called inline, so it must be fast.
     #[doc(hidden)]
     pub watch: OnceLock<fn(CommitEvent<'_>)>,
 }
 
 impl NativeMachine {
-    /// A machine on the current tokio runtime (with its timer enabled), whose disk's root is `base`. Creates `base`,
-    /// and flushes it and its ancestors on the same file system, so that the root itself survives a crash.
+    /// A machine on the current tokio runtime (with its timer enabled), whose disk's root is `base`. Creates
+    /// `base`, and flushes it and its ancestors on the same file system, so that the root itself survives a
+    /// crash.
     ///
     /// # Errors
     /// [`NativeError`].
     pub fn new(base: &Path) -> Result<Arc<Self>, NativeError> {
-        Self::over(base, false)
+        let read_only = false;
+        Self::over(base, read_only)
     }
 
     /// Creates a machine for inspecting a store. It creates nothing below `base`, not even a lock file, so it
@@ -61,9 +63,11 @@ impl NativeMachine {
     /// # Errors
     /// [`NativeError::NoRuntime`] outside a tokio runtime.
     pub fn read_only(base: &Path) -> Result<Arc<Self>, NativeError> {
-        Self::over(base, true)
+        let read_only = true;
+        Self::over(base, read_only)
     }
 
+    /// Creates a machine whose disk is the tree below `base`.
     fn over(base: &Path, read_only: bool) -> Result<Arc<Self>, NativeError> {
         let runtime = Handle::try_current().map_err(|_| NativeError::NoRuntime)?;
         if !read_only {
@@ -73,8 +77,8 @@ impl NativeMachine {
             runtime,
             files: Arc::new(Files::new(base, read_only)),
             log: Arc::default(),
-            booted: Instant::now(),
-            going_down: AtomicBool::new(false),
+            boot_time: Instant::now(),
+            is_shutting_down: AtomicBool::new(false),
             watch: OnceLock::new(),
         }))
     }
@@ -86,7 +90,7 @@ impl NativeMachine {
 
     /// Refuses new work. Work that has started continues.
     pub fn shutdown(&self) {
-        self.going_down.store(true, Ordering::SeqCst);
+        self.is_shutting_down.store(true, Ordering::SeqCst);
     }
 
     /// Runs a disk operation on the blocking pool, starting at the first poll.
@@ -114,16 +118,17 @@ impl Machine for NativeMachine {
     }
 
     fn monotonic_now(&self) -> MonotonicNs {
-        MonotonicNs(u64::try_from(self.booted.elapsed().as_nanos()).unwrap_or(u64::MAX))
+        MonotonicNs(u64::try_from(self.boot_time.elapsed().as_nanos()).unwrap_or(u64::MAX))
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
-        let _inside = self.runtime.enter();
+        // A tokio timer must be created in the context of its runtime.
+        let _runtime_context = self.runtime.enter();
         Box::pin(tokio::time::sleep(duration))
     }
 
     fn spawn(&self, _name: &'static str, task: BoxFuture<'static, ()>) -> Result<(), Unscheduled> {
-        if self.going_down.load(Ordering::SeqCst) {
+        if self.is_shutting_down.load(Ordering::SeqCst) {
             return Err(Unscheduled);
         }
         // The task is detached. A runtime that has shut down drops it, which closes any channel that waits
@@ -146,7 +151,9 @@ impl Machine for NativeMachine {
     }
 
     fn observe(&self, event: CommitEvent<'_>) {
-        self.watch.get().into_iter().for_each(|watch| watch(event));
+        if let Some(observer) = self.watch.get() {
+            observer(event);
+        }
         self.log.observe(event);
     }
 
@@ -161,7 +168,8 @@ mod tests {
     use crate::host::disk::{DiskErrorKind, DiskPath, EntryKind};
     use bytes::Bytes;
 
-    fn on_a_machine<T>(test: impl AsyncFnOnce(Host, &Path, &NativeMachine) -> T) -> T {
+    /// Runs `test` with the host, the base directory and the machine of a new temporary directory.
+    fn with_temporary_machine<T>(test: impl AsyncFnOnce(Host, &Path, &NativeMachine) -> T) -> T {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         runtime.block_on(async {
@@ -172,9 +180,10 @@ mod tests {
 
     #[test]
     fn a_file_is_written_flushed_renamed_and_read() {
-        on_a_machine(async |host, base, _| {
+        with_temporary_machine(async |host, base, _| {
             let store = DiskPath::new("store");
-            let (temporary, name) = (store.join("a.tmp"), store.join("a"));
+            let temporary = store.join("a.tmp");
+            let name = store.join("a");
             host.create_directory(&store).await.expect("created");
             let again = host.create_directory(&store).await.expect_err("it is there");
             assert_eq!(again.kind, DiskErrorKind::AlreadyExists);
@@ -199,16 +208,16 @@ mod tests {
 
     #[test]
     fn a_listing_is_sorted_and_reports_entry_kinds() {
-        on_a_machine(async |host, base, _| {
+        with_temporary_machine(async |host, base, _| {
             std::fs::write(base.join("b"), b"12").expect("a file");
             std::fs::create_dir(base.join("a")).expect("a directory");
             std::os::unix::fs::symlink("nowhere", base.join("c")).expect("a link");
             let lock = host.lock_directory(&DiskPath::root()).await.expect("locked");
             let entries = host.list(&DiskPath::root()).await.expect("listed");
-            let found: Vec<_> =
+            let listing: Vec<_> =
                 entries.iter().map(|entry| (entry.name.as_str(), entry.kind, entry.length)).collect();
             assert_eq!(
-                found,
+                listing,
                 [
                     ("a", EntryKind::Directory, None),
                     ("b", EntryKind::File, Some(2)),
@@ -223,7 +232,7 @@ mod tests {
 
     #[test]
     fn a_directory_has_one_owner() {
-        on_a_machine(async |host, base, _| {
+        with_temporary_machine(async |host, base, _| {
             let other = NativeMachine::new(base).expect("a machine").host();
             let lock = host.lock_directory(&DiskPath::root()).await.expect("locked");
             let refused = other.lock_directory(&DiskPath::root()).await.expect_err("owned");
@@ -235,43 +244,45 @@ mod tests {
 
     #[test]
     fn an_inspecting_machine_creates_no_lock_file_but_detects_an_owner() {
-        on_a_machine(async |host, base, _| {
-            let looking = NativeMachine::read_only(base).expect("a machine").host();
-            let seen = looking.lock_directory(&DiskPath::root()).await.expect("nobody holds it");
-            looking.close(seen);
+        with_temporary_machine(async |host, base, _| {
+            let inspector = NativeMachine::read_only(base).expect("a machine").host();
+            let shared_lock = inspector.lock_directory(&DiskPath::root()).await.expect("nobody holds it");
+            inspector.close(shared_lock);
             assert_eq!(std::fs::read_dir(base).expect("it is there").count(), 0);
             let lock = host.lock_directory(&DiskPath::root()).await.expect("locked");
-            let refused = looking.lock_directory(&DiskPath::root()).await.expect_err("owned");
+            let refused = inspector.lock_directory(&DiskPath::root()).await.expect_err("owned");
             assert_eq!(refused.kind, DiskErrorKind::Locked);
             host.close(lock);
-            looking.lock_directory(&DiskPath::root()).await.expect("free again");
+            inspector.lock_directory(&DiskPath::root()).await.expect("free again");
         });
     }
 
     #[test]
     fn an_empty_directory_is_removed_with_its_lock() {
-        on_a_machine(async |host, base, _| {
+        with_temporary_machine(async |host, base, _| {
             let store = DiskPath::new("store");
-            let kind = async |path: &DiskPath| host.remove_directory(path).await.map_err(|error| error.kind);
-            assert_eq!(kind(&store).await, Err(DiskErrorKind::NotFound));
+            let try_remove =
+                async |path: &DiskPath| host.remove_directory(path).await.map_err(|error| error.kind);
+            assert_eq!(try_remove(&store).await, Err(DiskErrorKind::NotFound));
             host.create_directory(&store).await.expect("created");
-            let old = host.lock_directory(&store).await.expect("locked");
+            let old_lock = host.lock_directory(&store).await.expect("locked");
             host.create(&store.join("a")).await.expect("created");
-            assert_eq!(kind(&store).await, Err(DiskErrorKind::WrongKind));
-            assert_eq!(kind(&store.join("a")).await, Err(DiskErrorKind::WrongKind));
-            assert_eq!(kind(&DiskPath::root()).await, Err(DiskErrorKind::WrongKind));
+            // A non-empty directory, a file and the root are refused.
+            assert_eq!(try_remove(&store).await, Err(DiskErrorKind::WrongKind));
+            assert_eq!(try_remove(&store.join("a")).await, Err(DiskErrorKind::WrongKind));
+            assert_eq!(try_remove(&DiskPath::root()).await, Err(DiskErrorKind::WrongKind));
             host.remove(&store.join("a")).await.expect("removed");
-            kind(&store).await.expect("it is empty");
+            try_remove(&store).await.expect("it is empty");
             assert!(!base.join("store").exists());
             host.create_directory(&store).await.expect("recreated");
             host.lock_directory(&store).await.expect("nobody holds the new one");
-            host.close(old);
+            host.close(old_lock);
         });
     }
 
     #[test]
     fn a_directory_that_another_process_holds_is_not_removed() {
-        on_a_machine(async |host, base, _| {
+        with_temporary_machine(async |host, base, _| {
             let other = NativeMachine::new(base).expect("a machine").host();
             let store = DiskPath::new("store");
             host.create_directory(&store).await.expect("created");
@@ -287,16 +298,16 @@ mod tests {
 
     #[test]
     fn a_started_operation_completes_after_its_future_is_dropped() {
-        on_a_machine(async |host, base, _| {
+        with_temporary_machine(async |host, base, _| {
             let path = DiskPath::new("begun");
             {
                 let mut create = std::pin::pin!(host.create(&path));
                 assert!(futures_util::poll!(&mut create).is_pending());
             }
-            let begun = Instant::now();
+            let start = Instant::now();
             while !base.join("begun").exists() {
                 // Only guards against a hang.
-                assert!(begun.elapsed() < Duration::from_mins(10), "the operation was lost");
+                assert!(start.elapsed() < Duration::from_mins(10), "the operation was lost");
                 host.sleep(Duration::from_millis(1)).await;
             }
         });
@@ -304,7 +315,7 @@ mod tests {
 
     #[test]
     fn spawn_fails_after_shutdown() {
-        on_a_machine(async |host, _, machine| {
+        with_temporary_machine(async |host, _, machine| {
             let (sender, receiver) = tokio::sync::oneshot::channel();
             host.spawn("before", async { sender.send(()).expect("the test waits") }).expect("started");
             receiver.await.expect("it ran");
@@ -316,11 +327,13 @@ mod tests {
 
     #[test]
     fn clocks_run_forward() {
-        on_a_machine(async |host, _, _| {
-            let (wall, monotonic) = (host.wall_now(), host.monotonic_now());
+        with_temporary_machine(async |host, _, _| {
+            let wall = host.wall_now();
+            let monotonic = host.monotonic_now();
             host.sleep(Duration::from_millis(5)).await;
             assert!(host.monotonic_now().since(monotonic) >= Duration::from_millis(5));
-            assert!(wall.0 > 1_700_000_000_000, "the wall clock counts from 1970");
+            let november_2023 = WallMs(1_700_000_000_000);
+            assert!(wall > november_2023, "the wall clock counts from 1970");
         });
     }
 }

@@ -7,13 +7,14 @@ use crate::identity::Did;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Alert {
-    /// What happened, in kebab case. The volume of the log is limited for each topic.
+    /// What happened, in kebab case. The log is rate-limited per topic.
     pub topic: &'static str,
     /// The record to inspect or clear.
     pub record: Option<RecordName>,
     /// The peer that is concerned.
     pub peer: Option<Did>,
-    /// Whether it is reported only once per open. Such an alert is an error, and is never suppressed.
+    /// Whether it is reported only once each time the record store is opened. Such an alert is logged as an
+    /// error, and is never suppressed.
     pub is_once_per_open: bool,
 }
 
@@ -28,7 +29,7 @@ impl Alert {
         Self { peer: Some(peer), ..Self::new(topic) }
     }
 
-    /// An alert about a record that an open could not use.
+    /// An alert about a record that was found to be unusable when the store was opened.
     pub const fn of_unusable_record(topic: &'static str, record: RecordName, peer: Option<Did>) -> Self {
         Self { topic, record: Some(record), peer, is_once_per_open: true }
     }

@@ -1,4 +1,10 @@
 //! The events of the record store and group commit, shared by all durable engines.
+//!
+//! A *transition* is one atomic operation on an engine's in-memory tables. Transitions join the *gathering*
+//! batch, which is then closed and written. Their results are *released* to the callers once it is durable.
+//!
+//! Each event is declared as `Name = number "word" { fields }`. The number identifies it in fingerprints, and
+//! the word starts its line in a timeline.
 
 use super::{BatchNumber, RecordName, Roles, Step, TransitionNumber};
 use std::fmt;
@@ -29,14 +35,14 @@ crate::events! {
         records: &'a [(RecordName, Option<u32>)],
     };
     /// A step of writing a batch was reached. During open, `batch` is the next batch, or 0 until the scan has
-    /// determined it. `roles` describes what the step touches: one record or the whole batch.
+    /// determined it. `roles` counts the sender and receiver records that the step touches.
     Step = 36 "step" { step: Step, batch: BatchNumber, roles: Roles, };
     /// A batch is durable.
     BatchDurable = 37 "batch-durable" { batch: BatchNumber, };
     /// A batch failed. It and the batch gathering after it were undone, `undone` transitions in total.
     /// `state_digest` is the [`State::digest`](crate::commit::State::digest) after the undo.
     BatchFailed = 38 "batch-failed" { batch: BatchNumber, undone: u32, state_digest: [u8; 32], };
-    /// A transition's caller was gone before its result was returned.
+    /// A transition's caller stopped waiting before its result was returned.
     CallerGone = 39 "caller-gone" { transition: TransitionNumber, };
     /// The whole scan failed: nothing was restored, and the next open scans again. Counts as a persistence
     /// failure. `reason` is the error's id.
@@ -71,8 +77,8 @@ impl CommitEvent<'_> {
             }
             Self::Step { step, batch, roles } => write!(out, "{} of batch {}{roles}", step.id(), batch.0),
             Self::BatchDurable { batch } => write!(out, "batch {}", batch.0),
-            Self::BatchFailed { batch, undone, state_digest: [a, b, c, ..] } => {
-                write!(out, "batch {}, {undone} undone, state {a:02x}{b:02x}{c:02x}", batch.0)
+            Self::BatchFailed { batch, undone, state_digest: [byte0, byte1, byte2, ..] } => {
+                write!(out, "batch {}, {undone} undone, state {byte0:02x}{byte1:02x}{byte2:02x}", batch.0)
             }
             Self::CallerGone { transition } => write!(out, "{}", transition.0),
             Self::LoadFailed { reason } => write!(out, "the store cannot be opened: {reason}"),
@@ -83,23 +89,24 @@ impl CommitEvent<'_> {
 impl RecordName {
     /// The first three bytes in hex, for display.
     pub fn short(&self) -> String {
-        let [a, b, c, ..] = self.0;
-        format!("{a:02x}{b:02x}{c:02x}")
+        let [byte0, byte1, byte2, ..] = self.0;
+        format!("{byte0:02x}{byte1:02x}{byte2:02x}")
     }
 }
 
 /// Formats as the continuation of a line: `, 2 sender records, 1 receiver record`.
 impl fmt::Display for Roles {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (number, what) in [(self.leases, "sender record"), (self.windows, "receiver record")] {
+        for (number, noun) in [(self.leases, "sender record"), (self.windows, "receiver record")] {
             if number > 0 {
-                write!(f, ", {}", counted(number, what))?;
+                write!(f, ", {}", counted(number, noun))?;
             }
         }
         Ok(())
     }
 }
 
-fn counted(number: u32, what: &str) -> String {
-    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
+/// Formats a number with a singular or plural noun: `1 record`, `2 records`.
+fn counted(number: u32, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }

@@ -17,7 +17,8 @@ const NAME_BYTES: usize = 8;
 
 /// An event declared with [`events!`](crate::events).
 pub trait Event: Encode {
-    /// The number of its kind: below 64, and unique among the kinds of event in a run.
+    /// The number of its kind. It is unique among the kinds of event in a run, and below 64 so that a set of
+    /// kinds fits in a `u64`.
     fn kind(&self) -> u8;
     /// The first word of its line in a timeline.
     fn word(&self) -> &'static str;
@@ -28,13 +29,13 @@ pub trait Encode {
     /// Appends the encoding to `out`.
     fn encode(&self, out: &mut Vec<u8>);
 
-    /// Appends the encoding of an optional value to `out`.
-    fn encode_option(this: &Option<Self>, out: &mut Vec<u8>)
+    /// Appends the encoding of an optional value to `out`: by default, a presence byte and then the value.
+    fn encode_option(option: &Option<Self>, out: &mut Vec<u8>)
     where
         Self: Sized,
     {
-        out.push(u8::from(this.is_some()));
-        if let Some(value) = this {
+        out.push(u8::from(option.is_some()));
+        if let Some(value) = option {
             value.encode(out);
         }
     }
@@ -43,8 +44,9 @@ pub trait Encode {
 /// Appends a number as LEB128: seven bits per byte, lowest first, with the top bit clear in the last byte.
 #[inline]
 pub fn number(mut number: u64, out: &mut Vec<u8>) {
-    while number >= 0x80 {
-        out.push(number as u8 | 0x80);
+    const CONTINUATION_BIT: u8 = 0x80;
+    while number >= u64::from(CONTINUATION_BIT) {
+        out.push(number as u8 | CONTINUATION_BIT);
         number >>= 7;
     }
     out.push(number as u8);
@@ -92,17 +94,21 @@ impl Encode for Roles {
     }
 }
 
+/// The kinds are numbered from 1, so that an optional kind fits in one byte, with 0 for `None`.
 impl Encode for DiskErrorKind {
     fn encode(&self, out: &mut Vec<u8>) {
         out.push(1 + *self as u8);
     }
 
-    fn encode_option(this: &Option<Self>, out: &mut Vec<u8>) {
-        out.push(this.map_or(0, |kind| 1 + kind as u8));
+    fn encode_option(option: &Option<Self>, out: &mut Vec<u8>) {
+        out.push(option.map_or(0, |kind| 1 + kind as u8));
     }
 }
 
 /// Implements `Encode` for types that convert to a byte, a number or a fixed number of bytes.
+///
+/// Each line is `FORM Type: conversion;`. The form `byte` appends one byte, `number` a LEB128 number, and
+/// `bytes` a slice as it is. The lines must be grouped in that order.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! encoded {
@@ -154,6 +160,9 @@ encoded! {
 
 /// Declares an enum of events and an enum of their kinds. Each event has a unique number that never changes
 /// meaning, the first word of its timeline line, and fields in encoding order.
+///
+/// The input is `EventEnum, KindEnum;`, followed by `Variant = number "word" { field: Type, };` for each
+/// event. The macro also implements `Event` and `Encode` for the event enum.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! events {
@@ -213,6 +222,7 @@ macro_rules! events {
                 match self {
                     $( Self::$variant $({ $($field,)* })? => { $($( $crate::host::observe::Encode::encode($field, out); )*)? } )*
                 }
+                // `out` is otherwise unused if no variant has fields.
                 let _ = out;
             }
         }

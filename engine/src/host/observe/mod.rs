@@ -1,5 +1,7 @@
-//! The events that an engine reports about itself. Invariants on mechanisms may read them; invariants on
-//! outcomes may not.
+//! The events that an engine reports about itself, and the ids and counts that appear in them.
+//!
+//! An invariant that checks how an engine works internally may read these events. One that checks outcomes,
+//! such as at-most-once delivery, may not, so that it still catches an engine that misreports.
 //!
 //! An engine's behaviour never depends on whether it is observed. All durable engines report
 //! [`CommitEvent`]s, and each protection's own events implement [`Reported`].
@@ -22,23 +24,26 @@ use std::fmt;
 /// A type-erased event of a protection, which can be compared, hashed and displayed. Code that knows the
 /// protection can downcast it.
 pub trait Reported: Event + Any + fmt::Debug {
-    /// Writes the rest of the event's timeline line, after its first word.
+    /// Writes the rest of the event's timeline line, after its first word. `node_of_did` maps a DID to the
+    /// number of its node, if that is known.
     ///
     /// # Errors
     /// If writing to `out` fails.
-    fn say(&self, out: &mut dyn fmt::Write, whose: Whose<'_>) -> fmt::Result;
+    fn say(&self, out: &mut dyn fmt::Write, node_of_did: Whose<'_>) -> fmt::Result;
 
     /// How a real node logs the event. By default it does not.
     fn alert(&self) -> Option<Alert> {
         None
     }
 
-    /// Writes the message of the event's [`alert`](Self::alert), for an operator. By default it is the timeline line.
+    /// Writes the message of the event's [`alert`](Self::alert), for an operator. By default it is the
+    /// timeline line.
     ///
     /// # Errors
     /// If writing to `out` fails.
     fn describe_alert(&self, out: &mut dyn fmt::Write) -> fmt::Result {
         write!(out, "{} ", self.word())?;
+        // A real machine has no node numbers, so DIDs are shown in hex.
         self.say(out, &|_| None)
     }
 }
@@ -80,23 +85,24 @@ impl fmt::Debug for RecordName {
     }
 }
 
-/// A batch's number, which increases by one per batch across all boots of a store. It is stored in the frame
+/// A batch's number, which increases by one per batch across all boots of a store. It is stored in the header
 /// of each record that the batch writes, as the record's generation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BatchNumber(pub u64);
 
-/// The number of a transition within one boot of an engine, counted from 0 in lock order.
+/// The number of a transition, which is one atomic operation on an engine's in-memory tables. Transitions are
+/// counted from 0 in each boot, in the order in which they take the tables' lock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TransitionNumber(pub u64);
 
 crate::named! {
     /// A point in writing a batch or opening a store at which a crash can be injected ("after the third
-    /// rename of batch 5").
+    /// rename of batch 5"). The string after each variant is its `id()`.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     #[serde(rename_all = "kebab-case")]
     #[repr(u8)]
     pub enum Step {
-        /// A transition has joined the gathering batch, whose write has not begun. Once per transition.
+        /// A transition has joined the next batch, whose write has not begun. Once per transition.
         Gathering = "gathering",
         /// A record's temporary file is written and flushed. Once per record.
         TemporaryFlushed = "temporary-flushed",

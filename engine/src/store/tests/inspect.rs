@@ -1,4 +1,7 @@
-//! `look` changes nothing, and `clear` removes exactly one record.
+//! The operator tools: `read_contents` changes nothing, and `clear` removes exactly one record with its
+//! marker.
+//!
+//! The marker is the empty file beside a record that reveals if the record is lost.
 
 use super::*;
 use crate::host::native::NativeMachine;
@@ -9,8 +12,10 @@ use std::fs;
 const RECORDS: &[(&str, &[u8])] = &[("a", b"one"), ("b", b"two"), ("c", b"three")];
 
 /// Every file of the store with its content, except the lock file.
-fn files(disk: &RealDisk) -> BTreeMap<String, Vec<u8>> {
-    let entries = fs::read_dir(disk.real(&root())).expect("there").map(|entry| entry.expect("listed").path());
+fn snapshot_files(disk: &RealDisk) -> BTreeMap<String, Vec<u8>> {
+    let entries = fs::read_dir(disk.real_path(&root()))
+        .expect("the directory exists")
+        .map(|entry| entry.expect("listed").path());
     let name = |path: &PathBuf| path.file_name().expect("named").to_string_lossy().into_owned();
     entries
         .map(|path| (name(&path), fs::read(path).expect("read")))
@@ -19,47 +24,51 @@ fn files(disk: &RealDisk) -> BTreeMap<String, Vec<u8>> {
 }
 
 #[tokio::test]
-async fn look_reports_what_an_open_would_find_and_changes_nothing() {
-    let disk = RealDisk::filled(RECORDS).await;
-    fs::remove_file(disk.record("a")).expect("lost");
-    fs::remove_file(disk.marker("b")).expect("unmarked");
-    let temporary = disk.real(&root()).join(format!("{}.9.tmp", record_name("c")));
+async fn read_contents_reports_what_an_open_would_find_and_changes_nothing() {
+    let disk = RealDisk::with_records(RECORDS).await;
+    // Lose the record "a" and the marker of "b", and leave a temporary file of "c" from batch 9.
+    fs::remove_file(disk.record_file("a")).expect("lost");
+    fs::remove_file(disk.marker_file("b")).expect("unmarked");
+    let temporary = disk.real_path(&root()).join(format!("{}.9.tmp", record_name("c")));
     fs::write(&temporary, b"cut short").expect("written");
-    let before = files(&disk);
-    let seen = read_contents(&disk.host, &root()).await.expect("looked");
-    assert_eq!(files(&disk), before);
-    assert_eq!(contents(&seen.scan), expected(&[("b", b"two"), ("c", b"three")]));
-    assert_eq!(bad(&seen.scan), BTreeMap::from([(record_name("a"), BadReason::Missing)]));
-    assert_eq!((seen.unmarked.len(), seen.temporaries, seen.file_bytes.len()), (1, 1, 2));
-    assert!(seen.unmarked.contains(&record_name("b")));
+    let before = snapshot_files(&disk);
+    let contents = read_contents(&disk.host, &root()).await.expect("inspected");
+    assert_eq!(snapshot_files(&disk), before);
+    assert_eq!(restored_values(&contents.scan), value_map(&[("b", b"two"), ("c", b"three")]));
+    assert_eq!(bad_reasons(&contents.scan), BTreeMap::from([(record_name("a"), BadReason::Missing)]));
+    assert_eq!(contents.temporaries, 1);
+    assert_eq!(contents.file_bytes.len(), 2);
+    assert_eq!(contents.unmarked.len(), 1);
+    assert!(contents.unmarked.contains(&record_name("b")));
 }
 
 #[tokio::test]
 async fn a_clear_removes_the_record_and_its_marker_and_leaves_the_others() {
-    let disk = RealDisk::filled(RECORDS).await;
+    let disk = RealDisk::with_records(RECORDS).await;
     let cleared = clear(&disk.host, &root(), record_name("b")).await.expect("cleared");
     assert_eq!(cleared, Cleared { record: true, marker: true });
-    fs::remove_file(disk.record("a")).expect("lost");
+    fs::remove_file(disk.record_file("a")).expect("lost");
     let cleared = clear(&disk.host, &root(), record_name("a")).await.expect("cleared");
     assert_eq!(cleared, Cleared { record: false, marker: true });
     let cleared = clear(&disk.host, &root(), record_name("a")).await.expect("nothing to do");
     assert_eq!(cleared, Cleared { record: false, marker: false });
     let (_, scan) = disk.open().await;
-    assert_eq!((contents(&scan), scan.bad.len()), (expected(&[("c", b"three")]), 0));
+    assert_eq!(restored_values(&scan), value_map(&[("c", b"three")]));
+    assert!(scan.bad.is_empty());
 }
 
 #[tokio::test]
 async fn clear_removes_an_empty_directory_in_place_of_a_record() {
-    let disk = RealDisk::filled(RECORDS).await;
-    fs::remove_file(disk.record("b")).expect("removed");
-    fs::create_dir(disk.record("b")).expect("a directory in its place");
+    let disk = RealDisk::with_records(RECORDS).await;
+    fs::remove_file(disk.record_file("b")).expect("removed");
+    fs::create_dir(disk.record_file("b")).expect("a directory in its place");
     clear(&disk.host, &root(), record_name("b")).await.expect("cleared");
-    assert!(disk.open().await.1.bad.is_empty());
+    assert!(disk.scan().await.bad.is_empty());
 }
 
 #[tokio::test]
-async fn look_and_clear_refuse_a_locked_or_missing_store() {
-    let disk = RealDisk::filled(RECORDS).await;
+async fn read_contents_and_clear_refuse_a_locked_or_missing_store() {
+    let disk = RealDisk::with_records(RECORDS).await;
     let other = NativeMachine::new(disk.directory.path()).expect("a machine").host();
     let (store, _) = disk.open().await;
     let locked = OpenError::Locked { root: root() };
@@ -69,5 +78,5 @@ async fn look_and_clear_refuse_a_locked_or_missing_store() {
     let nowhere = DiskPath::new("nowhere");
     let missing = OpenError::RootMissing { root: nowhere.clone() };
     assert_eq!(read_contents(&other, &nowhere).await.expect_err("not there"), missing);
-    assert!(!disk.real(&nowhere).exists());
+    assert!(!disk.real_path(&nowhere).exists());
 }

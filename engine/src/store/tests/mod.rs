@@ -1,18 +1,21 @@
-//! Tests of the store on real files, and of the order of its operations on a disk that logs them and injects
-//! errors.
+//! Tests of the store on real files, and the helpers that the submodules share.
+//!
+//! A store keeps each record in a file, with an empty *marker* file beside it. `write_batch` takes a batch
+//! number, the records to write and the records to remove. `finish_batch` then creates the new markers and
+//! unlinks the removed records. An open returns a [`Scan`] of the valid and the bad records.
 
 mod bad_records;
-mod birth;
 mod budget;
+mod directory_creation;
 mod inspect;
 mod order;
 
 use super::name::{marker_path, record_name, record_path};
 use super::{FileStore, OpenError, Put, Record, Removal, Scan, StoreConfig};
+use crate::host::Host;
 use crate::host::disk::DiskPath;
 use crate::host::native::NativeMachine;
 use crate::host::observe::{BatchNumber, RecordName, Table};
-use crate::host::{Host, disk};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -55,8 +58,14 @@ impl RealDisk {
         self.try_open(super::CAPACITY_BYTES).await.expect("the store opens")
     }
 
-    /// Creates a store with these records, and closes it.
-    async fn filled(records: &[(&str, &[u8])]) -> Self {
+    /// Opens the store and returns only its scan. The directory stays locked.
+    async fn scan(&self) -> Scan {
+        let (_, scan) = self.open().await;
+        scan
+    }
+
+    /// Creates a store with these keys and values in batch 1, and closes it.
+    async fn with_records(records: &[(&str, &[u8])]) -> Self {
         let disk = Self::new();
         let (mut store, scan) = disk.open().await;
         assert!(scan.records.is_empty() && scan.bad.is_empty());
@@ -67,61 +76,68 @@ impl RealDisk {
         disk
     }
 
-    fn real(&self, path: &disk::DiskPath) -> PathBuf {
+    /// The location of `path` in the real file system.
+    fn real_path(&self, path: &DiskPath) -> PathBuf {
         self.directory.path().join(path.as_str())
     }
 
-    fn record(&self, key: &str) -> PathBuf {
-        self.real(&record_path(&root(), record_name(key)))
+    fn record_file(&self, key: &str) -> PathBuf {
+        self.real_path(&record_path(&root(), record_name(key)))
     }
 
-    fn marker(&self, key: &str) -> PathBuf {
-        self.real(&marker_path(&root(), record_name(key)))
+    fn marker_file(&self, key: &str) -> PathBuf {
+        self.real_path(&marker_path(&root(), record_name(key)))
     }
 }
 
-fn contents(scan: &Scan) -> BTreeMap<String, Vec<u8>> {
+/// The value of each valid record, by its storage key.
+fn restored_values(scan: &Scan) -> BTreeMap<String, Vec<u8>> {
     let records = scan.records.iter();
     records.map(|stored| (stored.record.storage_key.to_string(), stored.record.value.to_vec())).collect()
 }
 
-fn expected(records: &[(&str, &[u8])]) -> BTreeMap<String, Vec<u8>> {
+/// Converts keys and values for comparison with [`restored_values`].
+fn value_map(records: &[(&str, &[u8])]) -> BTreeMap<String, Vec<u8>> {
     records.iter().map(|(key, value)| ((*key).to_owned(), value.to_vec())).collect()
 }
 
 #[tokio::test]
 async fn written_records_are_restored() {
-    let disk = RealDisk::filled(&[("a", b"one"), ("b", b"two"), ("c", b"three")]).await;
+    let disk = RealDisk::with_records(&[("a", b"one"), ("b", b"two"), ("c", b"three")]).await;
     let (mut store, scan) = disk.open().await;
-    assert_eq!(contents(&scan), expected(&[("a", b"one"), ("b", b"two"), ("c", b"three")]));
+    assert_eq!(restored_values(&scan), value_map(&[("a", b"one"), ("b", b"two"), ("c", b"three")]));
     assert!(scan.records.iter().all(|stored| stored.generation == BatchNumber(1)));
     assert!(scan.records.is_sorted_by_key(|stored| stored.name));
-    assert_eq!((store.next_batch(), store.records()), (BatchNumber(2), 3));
+    assert_eq!(store.next_batch(), BatchNumber(2));
+    assert_eq!(store.records(), 3);
 
+    // Overwrite one record and remove another, then reopen.
     store.write_batch(BatchNumber(2), &[put("a", b"four")], &[removal("b")]).await.expect("durable");
     store.finish_batch().await;
-    assert!(!disk.record("b").exists() && !disk.marker("b").exists());
+    assert!(!disk.record_file("b").exists() && !disk.marker_file("b").exists());
     store.close();
     let (store, scan) = disk.open().await;
-    assert_eq!(contents(&scan), expected(&[("a", b"four"), ("c", b"three")]));
+    assert_eq!(restored_values(&scan), value_map(&[("a", b"four"), ("c", b"three")]));
     assert_eq!(store.next_batch(), BatchNumber(3));
-    let files: u64 =
-        ["a", "c"].iter().map(|key| std::fs::metadata(disk.record(key)).expect("there").len()).sum();
-    assert_eq!(store.used_bytes(), files);
+    let file_bytes: u64 = ["a", "c"]
+        .iter()
+        .map(|key| std::fs::metadata(disk.record_file(key)).expect("the file exists").len())
+        .sum();
+    assert_eq!(store.used_bytes(), file_bytes);
 }
 
 #[tokio::test]
 async fn a_batch_may_have_more_records_than_the_concurrency_limit() {
     let keys: Vec<String> = (0..5 * super::CONCURRENT_FILES).map(|number| format!("key {number}")).collect();
     let records: Vec<(&str, &[u8])> = keys.iter().map(|key| (key.as_str(), key.as_bytes())).collect();
-    let disk = RealDisk::filled(&records).await;
+    let disk = RealDisk::with_records(&records).await;
     let (_, scan) = disk.open().await;
-    assert_eq!(contents(&scan), expected(&records));
+    assert_eq!(restored_values(&scan), value_map(&records));
 }
 
 #[tokio::test]
 async fn a_directory_has_one_owner() {
-    let disk = RealDisk::filled(&[("a", b"one")]).await;
+    let disk = RealDisk::with_records(&[("a", b"one")]).await;
     let (store, _) = disk.open().await;
     let refused = disk.try_open(super::CAPACITY_BYTES).await.expect_err("owned");
     assert_eq!(refused, OpenError::Locked { root: root() });
@@ -131,17 +147,17 @@ async fn a_directory_has_one_owner() {
 
 #[tokio::test]
 async fn an_unmarked_record_is_marked_at_open() {
-    let disk = RealDisk::filled(&[("a", b"one"), ("b", b"two")]).await;
-    std::fs::remove_file(disk.marker("a")).expect("it was marked");
+    let disk = RealDisk::with_records(&[("a", b"one"), ("b", b"two")]).await;
+    std::fs::remove_file(disk.marker_file("a")).expect("it was marked");
     let (_, scan) = disk.open().await;
-    assert_eq!(contents(&scan), expected(&[("a", b"one"), ("b", b"two")]));
-    assert!(disk.marker("a").exists());
+    assert_eq!(restored_values(&scan), value_map(&[("a", b"one"), ("b", b"two")]));
+    assert!(disk.marker_file("a").exists());
 }
 
 #[tokio::test]
 async fn stale_temporaries_are_removed_and_foreign_files_stay() {
-    let disk = RealDisk::filled(&[("a", b"one")]).await;
-    let directory = disk.real(&root());
+    let disk = RealDisk::with_records(&[("a", b"one")]).await;
+    let directory = disk.real_path(&root());
     let name = record_name("a");
     let stale = [format!("{name}.tmp"), format!("{name}.17.tmp")].map(|file| directory.join(file));
     let foreign = ["notes.tmp", "readme", &format!("{name}.old")].map(|file| directory.join(file));
@@ -149,7 +165,7 @@ async fn stale_temporaries_are_removed_and_foreign_files_stay() {
         std::fs::write(file, b"left over").expect("written");
     }
     let (_, scan) = disk.open().await;
-    assert_eq!(contents(&scan), expected(&[("a", b"one")]));
+    assert_eq!(restored_values(&scan), value_map(&[("a", b"one")]));
     assert!(scan.bad.is_empty());
     assert!(stale.iter().all(|file| !file.exists()));
     assert!(foreign.iter().all(|file| file.exists()));
@@ -157,17 +173,17 @@ async fn stale_temporaries_are_removed_and_foreign_files_stay() {
 
 #[tokio::test]
 async fn a_vanished_directory_is_not_created_again() {
-    let disk = RealDisk::filled(&[("a", b"one")]).await;
+    let disk = RealDisk::with_records(&[("a", b"one")]).await;
     let (mut store, _) = disk.open().await;
-    std::fs::remove_dir_all(disk.real(&root())).expect("removed");
+    std::fs::remove_dir_all(disk.real_path(&root())).expect("removed");
     for (puts, removals) in [(vec![put("a", b"two")], vec![]), (vec![], vec![removal("a")])] {
         let failed = store.write_batch(BatchNumber(2), &puts, &removals).await.expect_err("gone");
         assert_eq!(failed.source, super::StoreError::StorageRootMissing { root: root() });
     }
-    assert!(!disk.real(&root()).exists());
+    assert!(!disk.real_path(&root()).exists());
 }
 
 /// Names of bad records with their reasons.
-fn bad(scan: &Scan) -> BTreeMap<RecordName, super::BadReason> {
+fn bad_reasons(scan: &Scan) -> BTreeMap<RecordName, super::BadReason> {
     scan.bad.iter().map(|bad| (bad.name, bad.reason)).collect()
 }

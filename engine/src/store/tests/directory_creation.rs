@@ -1,4 +1,8 @@
-//! Directories that no open has made durable yet are recreated before they are used.
+//! An open recreates the store's directory, and its empty ancestors, unless the directory holds store files.
+//!
+//! After a failed directory flush, an entry can be visible although no later flush makes it durable. Only
+//! store files prove that an earlier open flushed the whole path. The tests compare the log of disk
+//! operations, in which `root` is the store's directory, `data` its parent and `.` the root of the disk.
 
 use super::*;
 use crate::host::disk::{DiskError, DiskErrorKind};
@@ -10,11 +14,17 @@ async fn try_open(machine: &Arc<TestMachine>) -> Result<(FileStore, Scan), OpenE
 }
 
 /// Runs an open that is made to fail at the given operation.
-async fn fail_open(machine: &Arc<TestMachine>, verb: &'static str, path: &DiskPath, kind: DiskErrorKind) {
-    machine.fail_at(verb, path, kind);
+async fn fail_open(
+    machine: &Arc<TestMachine>,
+    operation: &'static str,
+    path: &DiskPath,
+    kind: DiskErrorKind,
+) {
+    machine.fail_at(operation, path, kind);
     let failed = try_open(machine).await.expect_err("it fails");
     assert!(
-        matches!(&failed, OpenError::Disk(DiskError { kind: of, path: at, .. }) if *of == kind && at == path),
+        matches!(&failed, OpenError::Disk(DiskError { kind: actual_kind, path: actual_path, .. })
+            if *actual_kind == kind && actual_path == path),
         "{failed:?}"
     );
     machine.take_log();
@@ -28,29 +38,33 @@ async fn open_empty(machine: &Arc<TestMachine>) -> Vec<String> {
     machine.take_log().into_iter().map(|line| line.replace(root().as_str(), "root")).collect()
 }
 
-fn data() -> DiskPath {
+fn parent_directory() -> DiskPath {
     root().parent().expect("the store is below the host's root")
 }
 
-const FIND: &[&str] = &["lock directory root", "list root"];
-const REMOVE: &[&str] = &["remove directory root", "remove directory data"];
-const CREATE: &[&str] = &["create directory data", "create directory root"];
-const FLUSH: &[&str] =
+// The phases of an open, as they appear in the log.
+const LOCK_AND_LIST: &[&str] = &["lock directory root", "list root"];
+/// The lock fails because the directory is missing, so the open tries to remove its parent.
+const FIND_MISSING: &[&str] = &["lock directory root", "remove directory data"];
+const REMOVE_BOTH: &[&str] = &["remove directory root", "remove directory data"];
+const CREATE_BOTH: &[&str] = &["create directory data", "create directory root"];
+/// Every directory on the path is flushed, and the store's own directory again at the end of the open.
+const FLUSH_PATH: &[&str] =
     &["flush directory root", "flush directory data", "flush directory .", "flush directory root"];
 
 #[tokio::test]
 async fn a_first_open_creates_the_directories() {
     let machine = TestMachine::new();
-    let expected = [&["lock directory root", "remove directory data"], CREATE, FIND, FLUSH].concat();
+    let expected = [FIND_MISSING, CREATE_BOTH, LOCK_AND_LIST, FLUSH_PATH].concat();
     assert_eq!(open_empty(&machine).await, expected);
 }
 
 #[tokio::test]
 async fn after_a_failed_directory_flush_the_whole_path_is_recreated() {
-    for flushed in [root(), data(), DiskPath::root()] {
+    for flushed in [root(), parent_directory(), DiskPath::root()] {
         let machine = TestMachine::new();
         fail_open(&machine, "flush directory", &flushed, DiskErrorKind::Io).await;
-        let expected = [FIND, REMOVE, CREATE, FIND, FLUSH].concat();
+        let expected = [LOCK_AND_LIST, REMOVE_BOTH, CREATE_BOTH, LOCK_AND_LIST, FLUSH_PATH].concat();
         assert_eq!(open_empty(&machine).await, expected, "after a failed flush of {flushed}");
     }
 }
@@ -59,22 +73,25 @@ async fn after_a_failed_directory_flush_the_whole_path_is_recreated() {
 async fn an_ancestor_left_empty_by_a_failed_open_is_recreated() {
     let machine = TestMachine::new();
     fail_open(&machine, "create directory", &root(), DiskErrorKind::NoSpace).await;
-    let expected = [&["lock directory root", "remove directory data"], CREATE, FIND, FLUSH].concat();
+    let expected = [FIND_MISSING, CREATE_BOTH, LOCK_AND_LIST, FLUSH_PATH].concat();
     assert_eq!(open_empty(&machine).await, expected);
 }
 
 #[tokio::test]
 async fn a_failed_recreation_is_repeated_by_the_next_open() {
-    for (verb, path) in
-        [("remove directory", root()), ("remove directory", data()), ("create directory", data())]
-    {
+    for (operation, path) in [
+        ("remove directory", root()),
+        ("remove directory", parent_directory()),
+        ("create directory", parent_directory()),
+    ] {
         let machine = TestMachine::new();
         fail_open(&machine, "flush directory", &DiskPath::root(), DiskErrorKind::Io).await;
-        fail_open(&machine, verb, &path, DiskErrorKind::PermissionDenied).await;
+        fail_open(&machine, operation, &path, DiskErrorKind::PermissionDenied).await;
         let log = open_empty(&machine).await;
+        let lines: Vec<&str> = log.iter().map(String::as_str).collect();
         assert!(
-            log.iter().map(String::as_str).collect::<Vec<_>>().ends_with(&[CREATE, FIND, FLUSH].concat()),
-            "{verb} {path}: {log:?}"
+            lines.ends_with(&[CREATE_BOTH, LOCK_AND_LIST, FLUSH_PATH].concat()),
+            "{operation} {path}: {log:?}"
         );
     }
 }
@@ -82,16 +99,18 @@ async fn a_failed_recreation_is_repeated_by_the_next_open() {
 #[tokio::test]
 async fn a_directory_with_any_store_file_is_not_recreated() {
     let name = record_name("a");
-    for left in
+    for store_file in
         [record_path(&root(), name), marker_path(&root(), name), root().join(&format!("{name}.3.tmp"))]
     {
         let machine = TestMachine::new();
         open_empty(&machine).await;
-        machine.put(&left, b"left");
+        machine.put(&store_file, b"left");
         let (_, scan) = try_open(&machine).await.expect("the store opens");
         let log = machine.take_log();
-        assert!(!log.iter().any(|line| line.contains("remove directory")), "{left}: {log:?}");
-        assert_eq!(scan.bad.len(), usize::from(!left.name().ends_with("tmp")), "{left}");
+        assert!(!log.iter().any(|line| line.contains("remove directory")), "{store_file}: {log:?}");
+        // A temporary file is removed. The garbage record and the lone marker are each a bad record.
+        let expected_bad = if store_file.name().ends_with("tmp") { 0 } else { 1 };
+        assert_eq!(scan.bad.len(), expected_bad, "{store_file}");
     }
 }
 
@@ -100,23 +119,25 @@ async fn a_foreign_file_is_never_removed() {
     let machine = TestMachine::new();
     open_empty(&machine).await;
     machine.put(&root().join("readme"), b"mine");
-    let expected = [FIND, &REMOVE[..1], FLUSH].concat();
-    assert_eq!(open_empty(&machine).await, expected, "the directory that holds it stays");
+    let expected = [LOCK_AND_LIST, &["remove directory root"], FLUSH_PATH].concat();
+    assert_eq!(open_empty(&machine).await, expected, "the removal is refused, so the directory stays");
 
     let machine = TestMachine::new();
     open_empty(&machine).await;
-    machine.put(&data().join("readme"), b"mine");
-    let expected = [FIND, REMOVE, CREATE, FIND, FLUSH].concat();
+    machine.put(&parent_directory().join("readme"), b"mine");
+    let expected = [LOCK_AND_LIST, REMOVE_BOTH, CREATE_BOTH, LOCK_AND_LIST, FLUSH_PATH].concat();
     assert_eq!(open_empty(&machine).await, expected, "the store's own directory holds nothing");
-    assert_eq!(machine.names(&data()), ["readme"]);
+    assert_eq!(machine.names(&parent_directory()), ["readme"]);
 }
 
 #[tokio::test]
 async fn a_failed_open_releases_the_lock() {
     let machine = TestMachine::new();
     open_empty(&machine).await;
-    for (verb, path) in [("list", root()), ("remove directory", root()), ("flush directory", data())] {
-        fail_open(&machine, verb, &path, DiskErrorKind::Io).await;
+    for (operation, path) in
+        [("list", root()), ("remove directory", root()), ("flush directory", parent_directory())]
+    {
+        fail_open(&machine, operation, &path, DiskErrorKind::Io).await;
         open_empty(&machine).await;
     }
 }

@@ -1,0 +1,65 @@
+//! Each injected bug of group commit has its described effect.
+//!
+//! A [`Node`] runs a group commit over a map from keys to numbers. `set`, `remove` and `read_key` each run
+//! one *transition* (an atomic step on the map) immediately, and return a *ticket*: a future that yields the
+//! result once it is durable. While one batch is *in flight* to the disk, the next one is *gathering*.
+
+use super::*;
+
+async fn node_with_bug(bug: Bug) -> Node {
+    Node::boot(&TestMachine::new(), Bugs::NONE.with(bug)).await
+}
+
+#[tokio::test]
+async fn early_release_returns_a_result_before_it_is_durable() {
+    let node = node_with_bug(Bug::EarlyRelease).await;
+    node.block_directory_flush();
+    assert_eq!(node.set(KEY_A, 10).now_or_never(), Some(Ok(BatchNumber(1))));
+}
+
+#[tokio::test]
+async fn early_release_of_refusals_keeps_writes_waiting() {
+    let node = node_with_bug(Bug::EarlyReleaseOfRefusals).await;
+    node.block_directory_flush();
+    // The write waits for its batch, but a result that writes nothing is returned although it depends on it.
+    let mut written = node.set(KEY_A, 10);
+    assert!(is_pending(&mut written));
+    assert_eq!(node.read_key(KEY_A).now_or_never(), Some(Ok(Some(10))));
+}
+
+#[tokio::test]
+async fn partial_undo_keeps_the_gathering_batch() {
+    let node = node_with_bug(Bug::PartialUndo).await;
+    node.block_directory_flush();
+    node.machine.fail("flush directory", STORE_DIRECTORY, DiskErrorKind::Io);
+    let failing = node.set(KEY_A, 10);
+    run_until_idle().await;
+    let gathering = node.set(KEY_B, 20);
+    node.machine.release_held();
+    failing.await.expect_err("undone");
+    gathering.await.expect("kept");
+    assert_eq!(node.values(), BTreeMap::from([(KEY_B, 20)]));
+}
+
+#[tokio::test]
+async fn a_cancelled_caller_lets_a_stale_write_land_last() {
+    let node = node_with_bug(Bug::CancelledCallerBreaksOrder).await;
+    node.set(KEY_A, 1).await.expect("durable");
+    run_until_idle().await;
+
+    // Block the next write at the flush of its temporary file, and cancel its caller.
+    node.machine.hold("flush");
+    let cancelled = node.set(KEY_A, 10);
+    run_until_idle().await;
+    drop(cancelled);
+    run_until_idle().await;
+    assert_eq!(node.values(), BTreeMap::from([(KEY_A, 1)]), "undone, but its write continues");
+
+    // Once unblocked, the cancelled write reaches the disk although it was undone in memory.
+    let later = node.set(KEY_B, 20);
+    run_until_idle().await;
+    node.machine.release_held();
+    later.await.expect("durable");
+    run_until_idle().await;
+    assert_eq!(node.value_on_disk(KEY_A), Some(10), "the disk holds what memory does not");
+}
