@@ -1,8 +1,8 @@
 //! Peer reputation: a score that only a peer's own misconduct lowers.
 //!
-//! A full score is 1.0 and recovers by 0.01 per hour. It is stored as the time left until full recovery, so a
-//! score of 0 is 100 hours. The guard only reports the score to the connection manager, and never refuses a
-//! message because of it.
+//! A full score is 1.0 and recovers by 0.01 per hour. It is stored as a *penalty*, the time left until full
+//! recovery, so a score of 0 is 100 hours. The guard only reports the score to the connection manager, and
+//! never refuses a message because of it.
 //!
 //! A fault of this node, its disk or its clock never lowers a score, because no [`Violation`] represents one.
 
@@ -14,13 +14,14 @@ use std::time::Duration;
 const HOUR: Duration = Duration::from_secs(3_600);
 
 /// A penalty above this quarantines the peer (a score below 0.5).
-const QUARANTINE: Duration = HOUR.saturating_mul(50);
+const QUARANTINE_PENALTY: Duration = HOUR.saturating_mul(50);
 /// A quarantine ends once the penalty has fallen to this (a score of 0.6).
-const RELEASE: Duration = HOUR.saturating_mul(40);
+const RELEASE_PENALTY: Duration = HOUR.saturating_mul(40);
 /// A penalty of this much bans the peer (a score of 0).
-const BAN: Duration = HOUR.saturating_mul(100);
+const BAN_PENALTY: Duration = HOUR.saturating_mul(100);
 
-/// The limit on peers with a lowered score. Keys are free, so an attacker can commit violations under any number.
+/// The limit on peers with a lowered score. Without it, an attacker could fill memory by committing
+/// violations under newly generated keys.
 pub const MAX_SCORED_PEERS: usize = 4_096;
 
 crate::named! {
@@ -48,32 +49,34 @@ crate::named! {
 }
 
 impl Violation {
+    /// The penalty that this violation adds.
     const fn cost(self) -> Duration {
         match self {
-            Violation::Replay => BAN,
+            Violation::Replay => BAN_PENALTY,
             Violation::InvalidSignature => HOUR.saturating_mul(25),
         }
     }
 }
 
+/// One peer's score.
 #[derive(Debug, Default)]
 struct Score {
-    /// The time until the score is full again, as of `at`.
+    /// The time until the score is full again, as of `updated_at`.
     penalty: Duration,
-    at: MonotonicNs,
+    updated_at: MonotonicNs,
     standing: Standing,
 }
 
 impl Score {
     /// Applies the recovery up to `now`, and returns the updated standing.
-    fn at(&mut self, now: MonotonicNs) -> Standing {
-        self.penalty = self.penalty.saturating_sub(now.since(self.at));
-        self.at = now;
+    fn advance_to(&mut self, now: MonotonicNs) -> Standing {
+        self.penalty = self.penalty.saturating_sub(now.since(self.updated_at));
+        self.updated_at = now;
         self.standing = match self.standing {
             Standing::Banned => Standing::Banned,
-            _ if self.penalty >= BAN => Standing::Banned,
-            _ if self.penalty > QUARANTINE => Standing::Quarantined,
-            Standing::Quarantined if self.penalty > RELEASE => Standing::Quarantined,
+            _ if self.penalty >= BAN_PENALTY => Standing::Banned,
+            _ if self.penalty > QUARANTINE_PENALTY => Standing::Quarantined,
+            Standing::Quarantined if self.penalty > RELEASE_PENALTY => Standing::Quarantined,
             Standing::Quarantined | Standing::Good => Standing::Good,
         };
         self.standing
@@ -83,26 +86,30 @@ impl Score {
 /// The scores of the peers that have committed a violation.
 #[doc(hidden)]
 #[derive(Debug, Default)]
-pub struct Conduct(BTreeMap<Did, Score>);
+pub struct Conduct {
+    scores: BTreeMap<Did, Score>,
+}
 
 impl Conduct {
     /// Returns the peer's standing at `now`.
     pub fn standing(&mut self, peer: &Did, now: MonotonicNs) -> Standing {
-        self.0.get_mut(peer).map_or(Standing::Good, |score| score.at(now))
+        self.scores.get_mut(peer).map_or(Standing::Good, |score| score.advance_to(now))
     }
 
     /// Lowers a peer's score and returns its new standing. At [`MAX_SCORED_PEERS`], a new offender
     /// replaces the peer with the best standing and score.
     pub fn violated(&mut self, peer: Did, violation: Violation, now: MonotonicNs) -> Standing {
-        if self.0.len() >= MAX_SCORED_PEERS && !self.0.contains_key(&peer) {
-            let ranks = self.0.iter_mut().map(|(peer, score)| (score.at(now), score.penalty, *peer));
-            let (_, _, mildest) = ranks.min().expect("the table is full");
-            self.0.remove(&mildest);
+        if self.scores.len() >= MAX_SCORED_PEERS && !self.scores.contains_key(&peer) {
+            let ranks =
+                self.scores.iter_mut().map(|(peer, score)| (score.advance_to(now), score.penalty, *peer));
+            let (_, _, least_penalised) = ranks.min().expect("the table is full");
+            self.scores.remove(&least_penalised);
         }
-        let score = self.0.entry(peer).or_default();
-        score.at(now);
+        let score = self.scores.entry(peer).or_default();
+        // Apply the recovery so far before adding the cost, and then derive the new standing.
+        score.advance_to(now);
         score.penalty += violation.cost();
-        score.at(now)
+        score.advance_to(now)
     }
 }
 
@@ -112,7 +119,7 @@ mod tests {
 
     const MALLORY: Did = Did([6; 20]);
 
-    fn at(seconds: u64) -> MonotonicNs {
+    fn at_second(seconds: u64) -> MonotonicNs {
         MonotonicNs(seconds * 1_000_000_000)
     }
 
@@ -120,18 +127,19 @@ mod tests {
     fn standing_after(violations: &[u64], seconds: u64) -> Standing {
         let mut conduct = Conduct::default();
         for second in violations {
-            conduct.violated(MALLORY, Violation::InvalidSignature, at(*second));
+            conduct.violated(MALLORY, Violation::InvalidSignature, at_second(*second));
         }
         assert_eq!(
-            conduct.standing(&Did([1; 20]), at(seconds)),
+            conduct.standing(&Did([1; 20]), at_second(seconds)),
             Standing::Good,
             "other peers are unaffected"
         );
-        conduct.standing(&MALLORY, at(seconds))
+        conduct.standing(&MALLORY, at_second(seconds))
     }
 
     #[test]
     fn four_simultaneous_invalid_signatures_ban_but_five_are_needed_over_time() {
+        // Each invalid signature costs 0.25. After one second of recovery, four leave the score just above 0.
         assert_eq!(standing_after(&[0; 2], 0), Standing::Good, "a score of 0.5");
         assert_eq!(standing_after(&[0; 3], 0), Standing::Quarantined);
         assert_eq!(standing_after(&[0; 4], 0), Standing::Banned);
@@ -143,6 +151,7 @@ mod tests {
     #[test]
     fn a_quarantine_ends_when_the_score_recovers_to_six_tenths() {
         const HOURS: u64 = 3_600;
+        // Three violations leave a score of 0.25, which takes 35 hours to reach 0.6.
         assert_eq!(standing_after(&[0; 3], 25 * HOURS), Standing::Quarantined);
         assert_eq!(standing_after(&[0; 3], 35 * HOURS - 1), Standing::Quarantined);
         assert_eq!(standing_after(&[0; 3], 35 * HOURS), Standing::Good);
@@ -151,20 +160,21 @@ mod tests {
     #[test]
     fn fresh_keys_neither_exceed_the_limit_nor_lift_a_ban() {
         let mut conduct = Conduct::default();
-        conduct.violated(MALLORY, Violation::Replay, at(0));
+        conduct.violated(MALLORY, Violation::Replay, at_second(0));
+        // Fill the table with lightly penalised peers, so that the next offender must replace one.
         for number in 1..MAX_SCORED_PEERS {
             let mut peer = Did([0xff; 20]);
             peer.0[12..].copy_from_slice(&(number as u64).to_be_bytes());
-            conduct.0.insert(peer, Score { penalty: HOUR, ..Score::default() });
+            conduct.scores.insert(peer, Score { penalty: HOUR, ..Score::default() });
         }
-        conduct.violated(Did([1; 20]), Violation::InvalidSignature, at(0));
-        assert_eq!(conduct.0.len(), MAX_SCORED_PEERS);
-        assert_eq!(conduct.standing(&MALLORY, at(0)), Standing::Banned);
+        conduct.violated(Did([1; 20]), Violation::InvalidSignature, at_second(0));
+        assert_eq!(conduct.scores.len(), MAX_SCORED_PEERS);
+        assert_eq!(conduct.standing(&MALLORY, at_second(0)), Standing::Banned);
     }
 
     #[test]
     fn one_replay_bans() {
         let mut conduct = Conduct::default();
-        assert_eq!(conduct.violated(MALLORY, Violation::Replay, at(5)), Standing::Banned);
+        assert_eq!(conduct.violated(MALLORY, Violation::Replay, at_second(5)), Standing::Banned);
     }
 }

@@ -2,6 +2,10 @@
 //!
 //! A message is accepted only once its acceptance is durable, and a sequence is issued only once its lease
 //! is. If the write fails, the operation has no effect and no peer is penalised.
+//!
+//! The decisions are made by `Peers`, inside a group commit. `commit.transact` runs a closure on `Peers`
+//! under a lock. The closure lists its changes in `staging`, and the returned *ticket* is a future that
+//! yields the closure's result once those changes are durable.
 
 use super::conduct::{Conduct, Standing};
 use super::counters::Counters;
@@ -81,16 +85,16 @@ pub struct Message {
     pub sequence: Sequence,
     /// When it was signed, by the sender's clock.
     pub stamped: WallMs,
-    /// See [`Connection::shown`].
+    /// The kind of counter that the sender declares; see [`Connection::shown`].
     pub shown: Option<Shown>,
 }
 
 /// The sequence numbers `first..=last`, reserved for the caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Issued {
-    /// The first.
+    /// The first reserved sequence.
     pub first: Sequence,
-    /// The last.
+    /// The last reserved sequence, inclusive.
     pub last: Sequence,
 }
 
@@ -101,14 +105,14 @@ pub struct Guard {
     config: GuardConfig,
     commit: GroupCommit<Peers>,
     /// The highest of this node's sequences that a durable lease is known to cover.
-    covered: Arc<AtomicU64>,
+    durable_lease_end: Arc<AtomicU64>,
     lease_length: NonZeroU64,
     /// The path of the lease, if the open could not read it.
-    unread_lease: Option<DiskPath>,
+    unread_lease_path: Option<DiskPath>,
     counters: Arc<Mutex<Counters>>,
     conduct: Arc<Mutex<Conduct>>,
     /// Serialises messages for the injected bug `OneFlushAtATime`. Unused otherwise.
-    turn: Arc<tokio::sync::Mutex<()>>,
+    serial_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Guard {
@@ -132,29 +136,31 @@ impl Guard {
         config: GuardConfig,
         max_dormant: usize,
     ) -> Result<Self, OpenError> {
-        let (bugs, mut limits) = (config.bugs, config.limits);
+        let bugs = config.bugs;
+        let mut limits = config.limits;
         if bugs.has(Bug::OneSidedHorizon) {
             limits.max_skew_ms = 0;
         }
         if !bugs.has(Bug::PeerAgeUnchecked) {
             limits.check()?;
         }
-        let store = StoreConfig { bugs, ..StoreConfig::default() };
-        let opened = FileStore::open(host, root.clone(), store).await;
+        let store_config = StoreConfig { bugs, ..StoreConfig::default() };
+        let opened = FileStore::open(host, root.clone(), store_config).await;
         let (mut store, scan) =
             opened.inspect_err(|error| host.observe(CommitEvent::LoadFailed { reason: error.id() }))?;
         // Allow bad records to be overwritten: after its quarantine, a peer gets a fresh record.
         store.give_up_bad_records();
         let peers = Peers::restore(host, GuardConfig { limits, ..config }, &scan, max_dormant);
-        let (restored, unrestorable) = (count(scan.records.len()), count(scan.bad.len()));
+        let restored = count(scan.records.len());
+        let unrestorable = count(scan.bad.len());
         host.observe(CommitEvent::Opened { restored, unrestorable, next_batch: store.next_batch() });
         if !peers.has_lease() {
             let record = record_name(OWN_KEY);
             tracing::error!(topic = "bad-lease", %record, "{}", IssueError::Unreadable);
         }
-        let covered = Arc::new(AtomicU64::new(peers.lease()));
-        let restored = scan.records.iter().map(|record| (record.name, record.generation));
-        let commit = GroupCommit::open(host, store, peers, restored, bugs)?;
+        let durable_lease_end = Arc::new(AtomicU64::new(peers.lease()));
+        let generations = scan.records.iter().map(|record| (record.name, record.generation));
+        let commit = GroupCommit::open(host, store, peers, generations, bugs)?;
         if bugs.has(Bug::RestartGap) {
             // The result is ignored; the bug shows in the verdicts of later messages.
             let _ = commit.transact(|peers, staging| peers.raise_floors(staging))?.await;
@@ -164,12 +170,12 @@ impl Guard {
             host,
             config,
             commit,
-            covered,
+            durable_lease_end,
             lease_length: SEQUENCE_LEASE,
-            unread_lease: lease::unread_path(&root, &scan),
+            unread_lease_path: lease::unread_path(&root, &scan),
             counters: Arc::default(),
             conduct: Arc::default(),
-            turn: Arc::default(),
+            serial_lock: Arc::default(),
         })
     }
 
@@ -180,7 +186,8 @@ impl Guard {
     }
 
     /// Checks an envelope's signature, age and sequence number, in that order, and returns once acceptance is
-    /// durable. If cancelled, the message may still be recorded as accepted.
+    /// durable. If cancelled, the message may still be recorded as accepted. `over` is the connection on
+    /// which it arrived. The returned [`Place`] distinguishes a new highest sequence from a late one.
     ///
     /// # Errors
     /// If the message must not be acted on.
@@ -189,6 +196,7 @@ impl Guard {
         if self.is_own(&over.peer) {
             return Err(self.dropped(over.peer, sequence, Refusal::Own));
         }
+        // In a simulation, this takes the processor time that the verification would cost.
         self.host.charge(envelope.verifying_work()).await;
         let from = envelope
             .verify(self.config.network_id, self.config.crypto)
@@ -196,8 +204,8 @@ impl Guard {
         // A relay's connection declares the relay's counter, not the sender's.
         let shown = over.shown.map(|shown| if over.peer == from { shown } else { Shown::Unproven });
         let message = Message { from, sequence, stamped, shown };
-        let is_spelled = self.config.bugs.has(Bug::KeyedBySpelling);
-        let storage_key = if is_spelled { spelled_key(&envelope.from) } else { peer_key(&from) };
+        let is_keyed_by_spelling = self.config.bugs.has(Bug::KeyedBySpelling);
+        let storage_key = if is_keyed_by_spelling { spelled_key(&envelope.from) } else { peer_key(&from) };
         self.judge_with_key(message, storage_key).await
     }
 
@@ -216,17 +224,19 @@ impl Guard {
             return Err(self.dropped(from, sequence, Refusal::Own));
         }
         let bugs = self.config.bugs;
-        let _turn = if bugs.has(Bug::OneFlushAtATime) { Some(self.turn.lock().await) } else { None };
+        let _serial_guard =
+            if bugs.has(Bug::OneFlushAtATime) { Some(self.serial_lock.lock().await) } else { None };
         if let Err(not_fresh) = self.config.limits.freshness(stamped, self.host.wall_now()) {
             return Err(self.dropped(from, sequence, not_fresh.into()));
         }
         let arriving = Arriving { message, storage_key, now: self.host.monotonic_now() };
-        let durable = match self.commit.transact(|peers, staging| peers.receive(&arriving, staging)) {
+        // `Unscheduled` means that the machine is shutting down.
+        let committed = match self.commit.transact(|peers, staging| peers.receive(&arriving, staging)) {
             Ok(ticket) => ticket.await,
             Err(_) => Err(CommitError::Unscheduled),
         };
-        let place = match durable {
-            Ok(judged) => judged.map_err(|refusal| self.refuse(from, sequence, refusal))?,
+        let place = match committed {
+            Ok(verdict) => verdict.map_err(|refusal| self.refuse(from, sequence, refusal))?,
             Err(CommitError::Failed(_)) if bugs.has(Bug::FailedWriteAccepted) => Place::Advance,
             Err(error) => return Err(self.dropped(from, sequence, error.into())),
         };
@@ -234,8 +244,8 @@ impl Guard {
         Ok(place)
     }
 
-    /// Issues the next `count` sequences of this node. If the open could not read the lease, each call reads it
-    /// again until that succeeds.
+    /// Issues the next `count` sequences of this node. If the open could not read the lease, each call reads
+    /// it again until that succeeds.
     ///
     /// # Errors
     /// See [`IssueError`]. Nothing may be sent after an error.
@@ -249,23 +259,26 @@ impl Guard {
         result
     }
 
+    /// Does the work of [`issue`](Self::issue), without updating the counters.
     async fn reserve(&self, count: NonZeroU64) -> Result<Issued, IssueError> {
-        let reread = match &self.unread_lease {
+        let reread_lease = match &self.unread_lease_path {
             // Boxed, so that this rare path does not enlarge every call.
             Some(path) if !self.commit.read(Peers::has_lease) => {
                 Box::pin(lease::read(&self.host, path, self.config.semantics)).await
             }
             _ => None,
         };
-        let covered = Sequence(self.covered.load(Ordering::SeqCst));
+        let durable_lease_end = Sequence(self.durable_lease_end.load(Ordering::SeqCst));
         let ticket = self.commit.transact(|peers, staging| {
-            if let Some(lease) = reread {
+            if let Some(lease) = reread_lease {
                 peers.resume_lease(lease, count)?;
             }
-            peers.reserve(count, self.lease_length, covered, staging)
+            peers.reserve(count, self.lease_length, durable_lease_end, staging)
         });
-        let reserved = ticket.map_err(|_| CommitError::Unscheduled)?.await??;
-        self.covered.fetch_max(reserved.lease, Ordering::SeqCst);
+        let ticket = ticket.map_err(|_| CommitError::Unscheduled)?;
+        // The outer error is a failed commit, and the inner one a refused reservation.
+        let reserved = ticket.await??;
+        self.durable_lease_end.fetch_max(reserved.lease, Ordering::SeqCst);
         Ok(Issued { first: Sequence(reserved.first), last: Sequence(reserved.last) })
     }
 
@@ -281,7 +294,7 @@ impl Guard {
 
     /// The counters since the open.
     pub fn counters(&self) -> Counters {
-        let (active_peers, dormant_peers) = self.commit.read(Peers::sizes);
+        let (active_peers, dormant_peers) = self.commit.read(Peers::active_and_dormant_counts);
         let failed_batches = self.commit.persistence_failures();
         Counters { active_peers, dormant_peers, failed_batches, ..locked(&self.counters).clone() }
     }

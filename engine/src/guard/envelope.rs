@@ -1,5 +1,8 @@
-//! Signed messages. The signature does not cover the spelling of the sender's DID, so copies may differ in
-//! it.
+//! The guard's signed messages: their wire format, signing and verification.
+//!
+//! The sender is named by its DID (decentralised identifier), which is derived from its public key and
+//! written in hex. The signature does not cover that text, so copies of a message may spell it in upper or
+//! lower case.
 
 use crate::host::Work;
 use crate::identity::signing::{Crypto, KeyPair, PublicKey, Purpose, Signature, Statement, sha256};
@@ -41,11 +44,12 @@ pub struct Malformed {
 }
 
 /// The length of a DID as text: `0x` and 40 digits.
-const NAME_BYTES: usize = 42;
+const DID_TEXT_BYTES: usize = 42;
 
 impl Envelope {
-    /// Encodes the sender's DID as 42 characters, the key, the signature, the sequence and timestamp as big-endian
-    /// 64-bit integers, the kind and the payload. If `from` has another length, the result does not verify.
+    /// Encodes the sender's DID as 42 characters, the key, the signature, the sequence and timestamp as
+    /// big-endian 64-bit integers, the kind and the payload. If `from` has another length, the result does
+    /// not verify.
     pub fn encode(&self) -> Bytes {
         let Self { from, key, sequence, stamped, kind, payload, signature } = self;
         let numbers = [sequence.0, stamped.0].map(u64::to_be_bytes);
@@ -57,11 +61,11 @@ impl Envelope {
     /// # Errors
     /// If the bytes are too short, or the sender's name is not UTF-8.
     pub fn decode(bytes: &Bytes) -> Result<Self, Malformed> {
-        Self::read(bytes).ok_or(Malformed { length: bytes.len() })
+        Self::parse_fields(bytes).ok_or(Malformed { length: bytes.len() })
     }
 
-    fn read(bytes: &Bytes) -> Option<Self> {
-        let (from, rest) = bytes.split_at_checked(NAME_BYTES)?;
+    fn parse_fields(bytes: &Bytes) -> Option<Self> {
+        let (from, rest) = bytes.split_at_checked(DID_TEXT_BYTES)?;
         let (key, rest) = rest.split_first_chunk()?;
         let (signature, rest) = rest.split_first_chunk()?;
         let (sequence, rest) = rest.split_first_chunk()?;
@@ -88,30 +92,33 @@ impl Envelope {
     ) -> Self {
         let public = *key.public();
         let from = public.did().to_string().into();
-        let unsigned = Signature([0; 64]);
-        let envelope = Self { from, key: public, sequence, stamped, kind, payload, signature: unsigned };
+        let placeholder = Signature([0; 64]);
+        let envelope = Self { from, key: public, sequence, stamped, kind, payload, signature: placeholder };
         Self { signature: key.sign(crypto, &envelope.statement(network_id)), ..envelope }
     }
 
-    /// The statement that the sender signs.
+    /// What the signature covers: the network, the kind and payload, the sequence and the timestamp.
     fn statement(&self, network_id: NetworkId) -> Statement {
-        let content = sha256(&[&[self.kind], &self.payload]);
-        Statement::new(Purpose::Envelope, network_id, &content, [self.sequence.0, self.stamped.0])
+        let content_digest = sha256(&[&[self.kind], &self.payload]);
+        Statement::new(Purpose::Envelope, network_id, &content_digest, [self.sequence.0, self.stamped.0])
     }
 
-    /// The processor work of verifying it.
+    /// The processor work that [`verify`](Self::verify) costs, which a simulation turns into time.
     pub fn verifying_work(&self) -> Work {
         Work { verifications: 1, hashed_bytes: count(self.payload.len()), ..Work::default() }
     }
 
-    /// Verifies the signature and returns the sender. A nested envelope needs only this check, because the
-    /// outer sequence number covers it.
+    /// Verifies the signature and returns the sender. An envelope inside the payload of another needs only
+    /// this check, because the outer envelope's sequence number already prevents its replay.
     ///
     /// # Errors
     /// If the signature is not the named sender's.
     pub fn verify(&self, network_id: NetworkId, crypto: Crypto) -> Result<Did, InvalidSignature> {
         let is_signed = || self.key.verifies(crypto, &self.statement(network_id), &self.signature);
-        Did::parse(&self.from).filter(|did| *did == self.key.did() && is_signed()).ok_or(InvalidSignature)
+        match &Did::parse(&self.from) {
+            Some(did) if *did == self.key.did() && is_signed() => Ok(*did),
+            _ => Err(InvalidSignature),
+        }
     }
 }
 
@@ -119,11 +126,14 @@ impl Envelope {
 mod tests {
     use super::*;
 
+    const PAYLOAD_KIND: u8 = 1;
+
     #[test]
     fn an_envelope_round_trips_and_a_truncated_header_is_malformed() {
         let key = KeyPair::from_seed(&[1; 32]);
         let header = (Sequence(u64::MAX), WallMs(9));
-        let envelope = Envelope::sign(&key, header, (1, Bytes::from("hi")), NetworkId(1), Crypto::KeyedHash);
+        let envelope =
+            Envelope::sign(&key, header, (PAYLOAD_KIND, Bytes::from("hi")), NetworkId(1), Crypto::KeyedHash);
         let bytes = envelope.encode();
         assert_eq!(Envelope::decode(&bytes), Ok(envelope));
         for length in 0..bytes.len() - "hi".len() {
@@ -133,25 +143,29 @@ mod tests {
 
     #[test]
     fn the_signature_covers_every_field_but_not_the_spelling_of_the_sender() {
-        let (network, crypto) = (NetworkId(1), Crypto::Ed25519);
+        let network = NetworkId(1);
+        let crypto = Crypto::Ed25519;
         let (alice, bob) = (KeyPair::from_seed(&[1; 32]), KeyPair::from_seed(&[2; 32]));
-        let sign =
-            |key| Envelope::sign(key, (Sequence(7), WallMs(9)), (1, Bytes::from("hi")), network, crypto);
+        let sign = |key| {
+            Envelope::sign(key, (Sequence(7), WallMs(9)), (PAYLOAD_KIND, Bytes::from("hi")), network, crypto)
+        };
         let envelope = sign(&alice);
-        let is_valid = |change: &dyn Fn(&mut Envelope)| {
+        let is_valid_after = |change: &dyn Fn(&mut Envelope)| {
             let mut changed = envelope.clone();
             change(&mut changed);
             changed.verify(network, crypto) == Ok(alice.public().did())
         };
-        assert!(is_valid(&|_| {}));
-        assert!(is_valid(&|it| it.from = format!("0x{}", it.from[2..].to_uppercase()).into()));
-        assert!(!is_valid(&|it| it.from = bob.public().did().to_string().into()));
-        assert!(!is_valid(&|it| it.from = "alice".into()));
-        assert!(!is_valid(&|it| it.key = *bob.public()));
-        assert!(!is_valid(&|it| it.sequence.0 += 1));
-        assert!(!is_valid(&|it| it.stamped.0 += 1));
-        assert!(!is_valid(&|it| it.kind += 1));
-        assert!(!is_valid(&|it| it.payload = Bytes::from("ho")));
+        assert!(is_valid_after(&|_| {}));
+        assert!(is_valid_after(
+            &|envelope| envelope.from = format!("0x{}", envelope.from[2..].to_uppercase()).into()
+        ));
+        assert!(!is_valid_after(&|envelope| envelope.from = bob.public().did().to_string().into()));
+        assert!(!is_valid_after(&|envelope| envelope.from = "alice".into()));
+        assert!(!is_valid_after(&|envelope| envelope.key = *bob.public()));
+        assert!(!is_valid_after(&|envelope| envelope.sequence.0 += 1));
+        assert!(!is_valid_after(&|envelope| envelope.stamped.0 += 1));
+        assert!(!is_valid_after(&|envelope| envelope.kind += 1));
+        assert!(!is_valid_after(&|envelope| envelope.payload = Bytes::from("ho")));
         assert_eq!(envelope.verify(NetworkId(2), crypto), Err(InvalidSignature));
         assert_eq!(sign(&bob).verify(network, crypto), Ok(bob.public().did()));
     }

@@ -1,6 +1,7 @@
 //! The guard's errors.
 //!
-//! Every refusal carries the peer, the sequence and the reason. Each reason has a kebab-case id.
+//! Every refusal carries the peer, the sequence and the reason. `named!` generates an `id()` method for each
+//! enum: `= "text"` sets a variant's id, and `=> function` takes it from the wrapped error.
 
 use super::conduct::Violation;
 use super::envelope::InvalidSignature;
@@ -68,6 +69,7 @@ impl Refusal {
     pub const fn violation(&self, bugs: Bugs) -> Option<Violation> {
         match self {
             Refusal::InvalidSignature(_) => Some(Violation::InvalidSignature),
+            // The guarded arms apply only with injected bugs.
             Refusal::NotFresh(_) if bugs.has(Bug::StaleScored) => Some(Violation::InvalidSignature),
             Refusal::Seen(_) if bugs.has(Bug::UncertainReplayScored) => Some(Violation::Replay),
             Refusal::NotDurable(_) | Refusal::Quarantined { .. } if bugs.has(Bug::LocalFaultScored) => {

@@ -1,6 +1,12 @@
-//! The events that the guard reports in addition to those of its store.
+//! The events that the guard reports in addition to those of its store. They feed timelines, invariants and
+//! alerts for operators.
 //!
-//! Decisions made under the lock are reported under it, so they appear in order. Events own all their data.
+//! A *transition* is one atomic operation on the guard's in-memory state, under its lock. A *batch* is one
+//! group commit, which makes the changes of several transitions durable. Both are numbered. Decisions made
+//! under the lock are reported under it, so they appear in order. Events own all their data.
+//!
+//! `events!` declares each event as `Variant = kind number "first word of its timeline line" { fields }`.
+//! The `Encode` implementations give the bytes that enter a run's fingerprint.
 
 use super::conduct::{Standing, Violation};
 use super::regime::Regime;
@@ -78,6 +84,7 @@ pub enum Hold {
 }
 
 impl Reported for GuardEvent {
+    /// The topic and subject of the alert for operators, if this event deserves one.
     fn alert(&self) -> Option<Alert> {
         Some(match *self {
             Self::Restored { record, peer, hold: Hold::Quarantine, .. } => {
@@ -117,14 +124,15 @@ impl Reported for GuardEvent {
         }
     }
 
-    fn say(&self, out: &mut dyn fmt::Write, whose: Whose<'_>) -> fmt::Result {
+    /// Writes the event's line in a timeline. `node_of_did` lets a peer be shown as its node, such as `n1`.
+    fn say(&self, out: &mut dyn fmt::Write, node_of_did: Whose<'_>) -> fmt::Result {
         match *self {
             Self::Judged { transition, from, sequence, decision, staged } => {
-                write!(out, "{}#{sequence}: {decision}", from.named(whose))?;
-                write_commit(out, transition, staged)
+                write!(out, "{}#{sequence}: {decision}", from.named(node_of_did))?;
+                write_transition_and_batch(out, transition, staged)
             }
             Self::Dropped { peer, sequence, reason } => {
-                write!(out, "{}#{sequence}: {reason}", peer.named(whose))
+                write!(out, "{}#{sequence}: {reason}", peer.named(node_of_did))
             }
             Self::Reserved { transition, first, last, lease, staged } => {
                 write!(out, "#{first}")?;
@@ -132,11 +140,11 @@ impl Reported for GuardEvent {
                     write!(out, " to #{last}")?;
                 }
                 write!(out, " in a lease up to #{lease}")?;
-                write_commit(out, transition, staged)
+                write_transition_and_batch(out, transition, staged)
             }
             Self::Restored { record, peer, floor, hold, .. } => {
                 let peer =
-                    peer.map_or_else(|| format!("record {}", record.short()), |peer| peer.named(whose));
+                    peer.map_or_else(|| format!("record {}", record.short()), |peer| peer.named(node_of_did));
                 write!(out, "{peer} with floor #{floor}")?;
                 match hold {
                     Hold::None => Ok(()),
@@ -145,25 +153,28 @@ impl Reported for GuardEvent {
                 }
             }
             Self::Migrates { peer, highest, .. } => {
-                write!(out, "{} to a durable counter, #{highest} is given up", peer.named(whose))
+                write!(out, "{} to a durable counter, #{highest} is given up", peer.named(node_of_did))
             }
             Self::Forgotten { record, highest, .. } => {
                 write!(out, "the silent peer of record {}, highest #{highest}", record.short())
             }
             Self::Scored { peer, violation, standing } => {
-                write!(out, "{} for {}: {}", peer.named(whose), violation.id(), standing.id())
+                write!(out, "{} for {}: {}", peer.named(node_of_did), violation.id(), standing.id())
             }
         }
     }
 }
 
-fn write_commit(
+fn write_transition_and_batch(
     out: &mut dyn fmt::Write,
     transition: TransitionNumber,
     staged: Option<BatchNumber>,
 ) -> fmt::Result {
     write!(out, ", transition {}", transition.0)?;
-    staged.map_or(Ok(()), |batch| write!(out, ", batch {}", batch.0))
+    if let Some(batch) = staged {
+        write!(out, ", batch {}", batch.0)?;
+    }
+    Ok(())
 }
 
 impl fmt::Display for Decision {
@@ -179,6 +190,7 @@ impl fmt::Display for Decision {
 impl Encode for Decision {
     fn encode(&self, out: &mut Vec<u8>) {
         match self {
+            // The first byte is 0 for a refusal, 1 for a new highest sequence and 2 for a late one.
             Self::Accepted(place) => (1 + *place as u8).encode(out),
             Self::Refused { reason } => (0_u8, *reason).encode(out),
         }

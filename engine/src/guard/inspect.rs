@@ -1,4 +1,5 @@
-//! Reports the state of each record in a guard's store, without opening the store.
+//! Reports the state of each record in a guard's store, without opening the store. This serves the
+//! `groundhog store` commands.
 
 use super::record::{self, OWN_KEY, Row, SEMANTICS};
 use super::regime::Regime;
@@ -61,19 +62,21 @@ pub fn is_guard_store(contents: &StoreContents) -> bool {
 
 /// Interprets every record of a store as the current release does. The result is sorted by name.
 pub fn inspect(contents: &StoreContents) -> Vec<Inspected> {
-    let lease = record_name(OWN_KEY);
+    let lease_name = record_name(OWN_KEY);
     let describe = |record, key: Option<&str>, finding| Inspected {
         record,
-        is_lease: record == lease,
+        is_lease: record == lease_name,
+        // `filed_for` parses the DID in a peer's storage key.
         peer: key.and_then(record::filed_for),
         finding,
     };
     let mut records = Vec::new();
     for stored in &contents.scan.records {
-        records.push(describe(stored.name, Some(&stored.record.storage_key), content(&stored.record)));
+        records.push(describe(stored.name, Some(&stored.record.storage_key), decode_content(&stored.record)));
     }
     for bad in &contents.scan.bad {
-        // The key inside a misfiled record does not identify the peer whose record it overwrote.
+        // A misfiled record is stored under the name of another key. The key inside it therefore does not
+        // identify the peer whose record it overwrote.
         let key = if bad.reason == BadReason::Misfiled { None } else { bad.storage_key.as_deref() };
         records.push(describe(bad.name, key, Err(Defect::Store(bad.reason))));
     }
@@ -81,14 +84,19 @@ pub fn inspect(contents: &StoreContents) -> Vec<Inspected> {
     records
 }
 
-fn content(Record { storage_key, value }: &Record) -> Result<Content, Defect> {
+/// Decodes an intact record as the lease or as a peer's record, depending on its key.
+fn decode_content(Record { storage_key, value }: &Record) -> Result<Content, Defect> {
     let row = record::decode(value, SEMANTICS, Bugs::NONE);
     if &**storage_key == OWN_KEY {
-        // Every record starts with its version.
+        // Every record starts with its version, so the decoder of peer records detects an unknown one here
+        // too.
         let defect = if row == Some(Row::Unsupported) { Defect::Unsupported } else { Defect::Malformed };
         return record::decode_own(value, SEMANTICS).map(Content::Lease).ok_or(defect);
     }
-    record::filed_for(storage_key).ok_or(Defect::Unsupported)?;
+    let is_peer_key = record::filed_for(storage_key).is_some();
+    if !is_peer_key {
+        return Err(Defect::Unsupported);
+    }
     match row.ok_or(Defect::Malformed)? {
         Row::Current { regime, highest } => Ok(Content::Peer(regime, highest)),
         Row::Earlier => Err(Defect::Legacy),

@@ -1,4 +1,7 @@
 //! Reads this node's lease again, after the read at the open has failed.
+//!
+//! The lease is the record of the last sequence that this node may have issued. Without it the node cannot
+//! send, so `Guard::issue` retries the read until it succeeds.
 
 use super::record::{OWN_KEY, decode_own};
 use crate::host::Host;
@@ -6,17 +9,20 @@ use crate::host::disk::{DiskPath, FileHandle};
 use crate::store::name::{record_name, record_path};
 use crate::store::{BadReason, Scan, frame};
 
-/// The path of the lease, if the scan could not read it. A lease that was read and found damaged is not retried.
+/// The path of the lease, if the scan could not read it. A lease that was read and found damaged is not
+/// retried.
 pub(super) fn unread_path(root: &DiskPath, scan: &Scan) -> Option<DiskPath> {
     let name = record_name(OWN_KEY);
     let bad = scan.bad.iter().find(|bad| bad.name == name)?;
     matches!(bad.reason, BadReason::Unreadable(_)).then(|| record_path(root, name))
 }
 
-/// Returns the last sequence of the lease, or `None` if its record is still unusable.
+/// Returns the last sequence of the lease, or `None` if its record is still unusable. `semantics` is the
+/// record version that this release writes.
 pub(super) async fn read(host: &Host, path: &DiskPath, semantics: u32) -> Option<u64> {
     let file = OpenFile { host, handle: host.open(path).await.ok()? };
-    let record = frame::decode(&host.read(file.handle).await.ok()?).ok()?.record;
+    let bytes = host.read(file.handle).await.ok()?;
+    let record = frame::decode(&bytes).ok()?.record;
     if &*record.storage_key != OWN_KEY {
         return None;
     }

@@ -1,4 +1,8 @@
 //! Limits on message age and on remembered peers.
+//!
+//! A message is *fresh* while its timestamp is neither too old nor too far ahead. The *horizon* is the
+//! longest time for which an accepted message can stay fresh, and so could be replayed. A quarantine and the
+//! idle time of a peer must both exceed it.
 
 use crate::units::WallMs;
 use serde::{Deserialize, Serialize};
@@ -13,7 +17,8 @@ pub struct Limits {
     pub max_skew_ms: u64,
     /// A peer is forgotten after this long without an accepted message.
     pub max_peer_age_ms: u64,
-    /// The maximum number of peers, excluding dormant ones. Further peers are refused. A busy peer uses 36 KiB.
+    /// The maximum number of peers, excluding dormant ones. Further peers are refused. A busy peer uses 36
+    /// KiB.
     pub max_peers: usize,
 }
 
@@ -33,7 +38,7 @@ impl Limits {
         self.max_skew_ms.saturating_add(self.max_age_ms)
     }
 
-    /// The time after which no accepted message is fresh, which is just past the horizon.
+    /// The length of a quarantine: just past the horizon, after which no accepted message is fresh.
     pub const fn wait_ms(&self) -> u64 {
         self.horizon_ms().saturating_add(1)
     }
@@ -43,7 +48,8 @@ impl Limits {
     /// # Errors
     /// If `max_peer_age_ms` does not exceed the horizon.
     pub const fn check(&self) -> Result<(), PeerAgeTooShort> {
-        let (max_peer_age_ms, horizon_ms) = (self.max_peer_age_ms, self.horizon_ms());
+        let max_peer_age_ms = self.max_peer_age_ms;
+        let horizon_ms = self.horizon_ms();
         if max_peer_age_ms > horizon_ms {
             Ok(())
         } else {
@@ -56,7 +62,8 @@ impl Limits {
     /// # Errors
     /// If it is too old or too far ahead.
     pub const fn freshness(&self, stamped: WallMs, now: WallMs) -> Result<(), NotFresh> {
-        let (age_ms, ahead_ms) = (now.0.saturating_sub(stamped.0), stamped.0.saturating_sub(now.0));
+        let age_ms = now.0.saturating_sub(stamped.0);
+        let ahead_ms = stamped.0.saturating_sub(now.0);
         if age_ms > self.max_age_ms {
             Err(NotFresh::Stale { age_ms, max_age_ms: self.max_age_ms })
         } else if ahead_ms > self.max_skew_ms {
@@ -119,30 +126,30 @@ mod tests {
 
     #[test]
     fn the_peer_age_must_exceed_the_sum_of_age_and_skew() {
-        let of = |max_peer_age_ms| Limits { max_peer_age_ms, ..Limits::DEFAULT }.check();
+        let check_peer_age = |max_peer_age_ms| Limits { max_peer_age_ms, ..Limits::DEFAULT }.check();
         let too_short = |max_peer_age_ms| Err(PeerAgeTooShort { max_peer_age_ms, horizon_ms: 600_000 });
         assert_eq!(Limits::DEFAULT.check(), Ok(()));
-        assert_eq!(of(600_001), Ok(()));
-        assert_eq!(of(600_000), too_short(600_000));
-        assert_eq!(of(301_000), too_short(301_000), "one tolerance alone is not enough");
-        let endless =
+        assert_eq!(check_peer_age(600_001), Ok(()));
+        assert_eq!(check_peer_age(600_000), too_short(600_000));
+        assert_eq!(check_peer_age(301_000), too_short(301_000), "exceeding the age alone is not enough");
+        let overflowing =
             Limits { max_age_ms: u64::MAX, max_skew_ms: 1, max_peer_age_ms: u64::MAX, max_peers: 1 };
-        assert!(endless.check().is_err());
+        assert!(overflowing.check().is_err());
     }
 
     proptest! {
         /// Clocks run in nanoseconds but limits are in milliseconds. Rounding must not let a message through.
         #[test]
         fn a_fresh_message_is_stale_after_the_quarantine(
-            age in 0_u64..100, skew in 0_u64..100, ahead in 0_u64..100, began_ns in 0_u64..2_000_000,
-            waited_ns in 0_u64..300_000_000,
+            max_age_ms in 0_u64..100, max_skew_ms in 0_u64..100, ahead_ms in 0_u64..100,
+            accepted_ns in 0_u64..2_000_000, waited_ns in 0_u64..300_000_000,
         ) {
-            let limits = Limits { max_age_ms: age, max_skew_ms: skew, ..Limits::DEFAULT };
-            let wall = |ns: u64| WallMs(1_000 + ns / 1_000_000);
-            let stamped = wall(began_ns).plus_ms(ahead.min(skew));
-            prop_assert!(limits.freshness(stamped, wall(began_ns)).is_ok());
+            let limits = Limits { max_age_ms, max_skew_ms, ..Limits::DEFAULT };
+            let wall_clock_at = |ns: u64| WallMs(1_000 + ns / 1_000_000);
+            let stamped = wall_clock_at(accepted_ns).plus_ms(ahead_ms.min(max_skew_ms));
+            prop_assert!(limits.freshness(stamped, wall_clock_at(accepted_ns)).is_ok());
             if waited_ns / 1_000_000 >= limits.wait_ms() {
-                prop_assert!(limits.freshness(stamped, wall(began_ns + waited_ns)).is_err());
+                prop_assert!(limits.freshness(stamped, wall_clock_at(accepted_ns + waited_ns)).is_err());
             }
         }
     }

@@ -1,11 +1,14 @@
-//! The guard's state for one peer.
+//! The guard's state for one peer, and the verdict on each of its messages.
+//!
+//! A peer's *regime* is the kind of counter that it is known to have: `Unproven` (it may reset), `Durable`,
+//! or `Migrates` (changing to a durable one). A message's `shown` is the kind that its connection declares.
 //!
 //! A quarantine ends strictly after every message previously accepted from the peer is stale, measured on
 //! this node's monotonic clock. A peer with an unsupported record stays blocked. Only an accepted message
 //! resets the idle time.
 //!
-//! An idle peer that has declared a durable counter becomes *dormant*: only its regime is kept, and it no longer
-//! counts against the limit on peers.
+//! An idle peer that has declared a durable counter becomes *dormant*: only its regime is kept, and it no
+//! longer counts against the limit on peers.
 
 use super::peers::Arriving;
 use super::record::Remembered;
@@ -28,14 +31,15 @@ pub(super) struct Peer {
     pub(super) window: Window,
     pub(super) regime: Regime,
     quarantined_since: Option<MonotonicNs>,
+    /// Whether another release wrote one of its records, so that all its messages are refused.
     pub(super) is_unsupported: bool,
     pub(super) is_dormant: bool,
     /// When a message was last accepted. Initially, when the peer was first seen or restored.
     accepted_at: MonotonicNs,
 }
 
-/// The hash enters the state digest of a failed batch, and through it the fingerprints of runs. `is_dormant` is
-/// hashed only when set, so that it does not affect runs without dormant peers.
+/// The hash enters the state digest of a failed batch, and through it the fingerprints of runs. `is_dormant`
+/// is hashed only when set, so that it does not affect runs without dormant peers.
 impl Hash for Peer {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         let Self {
@@ -60,16 +64,24 @@ impl Hash for Peer {
 pub(super) struct MergedRecords {
     pub(super) storage_key: Arc<str>,
     pub(super) aliases: Vec<RecordName>,
+    /// The merged values: the highest sequence, the regime, and whether a record was unusable.
     pub(super) remembered: Remembered,
 }
 
 /// What to do with a message that passes the peer's checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Admission {
-    /// Accept it.
+    /// Accept it, as a new highest sequence or as a late one.
     Accept(Place),
     /// The peer has switched to a durable counter and must be quarantined.
     Migrate,
+}
+
+/// The order in which dormant peers are evicted, lowest first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct EvictionRank {
+    has_proven_counter: bool,
+    idle_since: MonotonicNs,
 }
 
 /// What [`Peer::undo`] needs to revert an acceptance.
@@ -89,8 +101,8 @@ impl Peer {
     }
 
     /// Restores a peer from its records. Deadlines are not stored, so a quarantine restarts at each boot.
-    pub(super) fn restored(found: MergedRecords, now: MonotonicNs, config: &GuardConfig) -> Self {
-        let MergedRecords { storage_key, aliases, remembered } = found;
+    pub(super) fn restored(records: MergedRecords, now: MonotonicNs, config: &GuardConfig) -> Self {
+        let MergedRecords { storage_key, aliases, remembered } = records;
         let bugs = config.bugs;
         Self {
             storage_key,
@@ -107,16 +119,16 @@ impl Peer {
     /// Returns this peer after its switch to a durable counter: quarantined, with an empty window.
     /// `storage_key` is needed because a peer restored from a damaged record has none yet.
     pub(super) fn migrating(&self, storage_key: Arc<str>, now: MonotonicNs, config: &GuardConfig) -> Self {
-        let is_kept = config.bugs.has(Bug::OldCounterJudgesNew);
-        let before = if is_kept { self.clone() } else { self.with_empty_window() };
-        Self { storage_key, regime: Regime::Migrates, quarantined_since: Some(now), ..before }
+        let keeps_window = config.bugs.has(Bug::OldCounterJudgesNew);
+        let base = if keeps_window { self.clone() } else { self.with_empty_window() };
+        Self { storage_key, regime: Regime::Migrates, quarantined_since: Some(now), ..base }
     }
 
     /// Returns what is kept when an idle peer is removed: its regime, if it declared a durable counter, but
     /// no sequences.
-    pub(super) fn forgotten(&self, config: &GuardConfig) -> Option<Self> {
-        (self.regime != Regime::Unproven && !config.bugs.has(Bug::ForgetsWaiting))
-            .then(|| Self { is_dormant: true, ..self.with_empty_window() })
+    pub(super) fn to_dormant(&self, config: &GuardConfig) -> Option<Self> {
+        let keeps_regime = self.regime != Regime::Unproven && !config.bugs.has(Bug::ForgetsWaiting);
+        keeps_regime.then(|| Self { is_dormant: true, ..self.with_empty_window() })
     }
 
     /// Whether nothing but a declared durable counter is known of this peer.
@@ -124,22 +136,24 @@ impl Peer {
         self.regime != Regime::Unproven && self.window.highest() == Sequence(0) && !self.is_unsupported
     }
 
-    /// Orders dormant peers for eviction, lowest first. A peer that never had a message accepted from its durable
-    /// counter goes before any that had, so fresh keys cannot displace a proven regime merely by declaring one.
-    pub(super) fn eviction_rank(&self) -> (bool, MonotonicNs) {
-        (self.regime == Regime::Durable, self.accepted_at)
+    /// Orders dormant peers for eviction, lowest first. A peer that never had a message accepted from its
+    /// durable counter goes before any that had, so fresh keys cannot displace a proven regime merely by
+    /// declaring one.
+    pub(super) fn eviction_rank(&self) -> EvictionRank {
+        EvictionRank { has_proven_counter: self.regime == Regime::Durable, idle_since: self.accepted_at }
     }
 
     fn with_empty_window(&self) -> Self {
-        let (storage_key, aliases) = (Arc::clone(&self.storage_key), Vec::new());
-        Self { storage_key, aliases, window: Window::default(), ..*self }
+        let storage_key = Arc::clone(&self.storage_key);
+        Self { storage_key, aliases: Vec::new(), window: Window::default(), ..*self }
     }
 
     /// The remaining quarantine in milliseconds, or `None` if the peer is not quarantined.
     pub(super) fn quarantine_left_ms(&self, now: MonotonicNs, config: &GuardConfig) -> Option<u64> {
-        let waited_ms = u64::try_from(now.since(self.quarantined_since?).as_millis()).unwrap_or(u64::MAX);
-        let is_short = config.bugs.has(Bug::WaitEndsAtHorizon);
-        let wait_ms = if is_short { config.limits.horizon_ms() } else { config.limits.wait_ms() };
+        let waited = now.since(self.quarantined_since?);
+        let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
+        let ends_early = config.bugs.has(Bug::WaitEndsAtHorizon);
+        let wait_ms = if ends_early { config.limits.horizon_ms() } else { config.limits.wait_ms() };
         wait_ms.checked_sub(waited_ms).filter(|left_ms| *left_ms > 0)
     }
 
@@ -154,9 +168,10 @@ impl Peer {
     /// quarantined or unsupported peer is kept, because removing it would unblock it.
     pub(super) fn is_idle(&self, now: MonotonicNs, config: &GuardConfig) -> bool {
         let is_old = now.since(self.accepted_at).as_millis() >= u128::from(config.limits.max_peer_age_ms);
-        let is_kept = self.is_unsupported && !config.bugs.has(Bug::ForgetsUnsupported);
-        let is_spared = self.is_dormant || self.quarantine_left_ms(now, config).is_some();
-        is_old && !is_kept && (!is_spared || config.bugs.has(Bug::ForgetsWaiting))
+        let stays_unsupported = self.is_unsupported && !config.bugs.has(Bug::ForgetsUnsupported);
+        let is_dormant_or_quarantined = self.is_dormant || self.quarantine_left_ms(now, config).is_some();
+        let is_exempt = is_dormant_or_quarantined && !config.bugs.has(Bug::ForgetsWaiting);
+        is_old && !stays_unsupported && !is_exempt
     }
 
     /// Judges a message. The window decides, unless the peer is blocked, is switching to a durable counter,
@@ -169,14 +184,14 @@ impl Peer {
             return Err(Refusal::Quarantined { left_ms });
         }
         // Only injected bugs skip the regime checks below.
-        let is_trusted = match self.regime {
+        let skips_regime_check = match self.regime {
             Regime::Unproven => self.window.highest() == Sequence(0) && config.bugs.has(Bug::NewPeerProven),
             Regime::Durable => false,
             Regime::Migrates => config.bugs.has(Bug::ProvenByTime),
         };
         match (self.regime, arriving.message.shown) {
-            (Regime::Unproven, Some(Shown::Durable)) if !is_trusted => Ok(Admission::Migrate),
-            (Regime::Durable | Regime::Migrates, Some(Shown::Unproven)) if !is_trusted => {
+            (Regime::Unproven, Some(Shown::Durable)) if !skips_regime_check => Ok(Admission::Migrate),
+            (Regime::Durable | Regime::Migrates, Some(Shown::Unproven)) if !skips_regime_check => {
                 Err(Refusal::Unproven)
             }
             _ => Ok(Admission::Accept(self.window.judge(arriving.message.sequence)?)),
@@ -186,7 +201,8 @@ impl Peer {
     /// Records a message that [`Self::judge`] accepted.
     pub(super) fn accept(&mut self, arriving: &Arriving, bugs: Bugs) -> PeerUndo {
         let Message { sequence, shown, .. } = arriving.message;
-        let (regime, accepted_at) = (self.regime, self.accepted_at);
+        // Save the previous values for the undo.
+        let Self { regime, accepted_at, .. } = *self;
         self.regime = if shown == Some(Shown::Durable) { Regime::Durable } else { Regime::Unproven };
         self.accepted_at = arriving.now;
         let is_dormant = std::mem::take(&mut self.is_dormant);

@@ -1,8 +1,14 @@
 //! The guard's committed state: the peer table and this node's sequence counter.
 //!
-//! A transition either changes memory and stages the change, or changes nothing. Every change can be undone
-//! exactly. After a restart, a peer's floor is exactly the highest sequence in its records. An unusable
-//! record still proves that the peer existed, so that peer alone is quarantined.
+//! `Guard` calls these methods under the lock of its group commit. Each call is a *transition*: it either
+//! changes memory and stages the change, or changes nothing. `staging.stage` queues a record for the next
+//! batch write, with an `Undo` that reverts the change exactly if the write fails. `staging.depend_on` delays
+//! the result until any pending write of a record is durable.
+//!
+//! After a restart, a peer's floor is exactly the highest sequence in its records. An unusable record still
+//! proves that the peer existed, so that peer alone is quarantined. A peer's *aliases* are records that
+//! earlier releases stored under other spellings of its DID. They are deleted when its canonical record is
+//! written.
 
 use super::events::{Decision, GuardEvent, Hold};
 use super::peer::{Admission, MergedRecords, Peer, PeerUndo};
@@ -11,13 +17,13 @@ use super::regime::{Regime, Shown};
 use super::table::PeerTable;
 use super::window::{Place, Seen, Window};
 use super::{GuardConfig, IssueError, Message, Refusal};
-use crate::bugs::Bug;
+use crate::bugs::{Bug, Bugs};
 use crate::commit::{Staging, State};
 use crate::host::Host;
 use crate::host::observe::{BatchNumber, RecordName, Table};
 use crate::reserve::{Counter, Reserved};
 use crate::store::name::record_name;
-use crate::store::{BadReason, BadRecord, Record, Scan};
+use crate::store::{BadReason, Record, Scan};
 use crate::units::{MonotonicNs, Sequence, WallMs};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
@@ -48,62 +54,67 @@ pub(super) struct Peers {
     barrier: Option<WallMs>,
     peers: PeerTable,
     /// This node's sequence counter, or `None` if its record is unusable.
-    own: Option<Counter>,
-    own_name: RecordName,
+    own_counter: Option<Counter>,
+    /// The name of the record that holds this node's lease.
+    lease_name: RecordName,
+    /// When idle peers were last removed.
     cleaned_at: MonotonicNs,
 }
 
 impl Peers {
     /// Restores the state from a scan of the store.
     pub(super) fn restore(host: &Host, config: GuardConfig, scan: &Scan, max_dormant: usize) -> Self {
-        let own_name = record_name(OWN_KEY);
+        let lease_name = record_name(OWN_KEY);
         let now = host.monotonic_now();
-        let peers = merge_records(&config, scan, own_name).into_iter().map(|(name, found)| {
-            let must_wait = found.remembered.must_wait(config.bugs);
-            let peer = Peer::restored(found, now, &config);
+        let mut peers = BTreeMap::new();
+        for (name, records) in merge_records(&config, scan, lease_name) {
+            let is_quarantined = records.remembered.must_wait(config.bugs);
+            let peer = Peer::restored(records, now, &config);
+            let hold = match (peer.is_unsupported, is_quarantined) {
+                (true, _) => Hold::Unsupported,
+                (false, true) => Hold::Quarantine,
+                (false, false) => Hold::None,
+            };
             host.report(&GuardEvent::Restored {
                 record: name,
                 peer: record::filed_for(&peer.storage_key),
                 floor: peer.window.floor(),
                 regime: peer.regime,
-                hold: match () {
-                    () if peer.is_unsupported => Hold::Unsupported,
-                    () if must_wait => Hold::Quarantine,
-                    () => Hold::None,
-                },
+                hold,
             });
             if let Some(wait_ms) = peer.quarantine_left_ms(now, &config) {
                 tracing::debug!("quarantines the peer of record {} for {wait_ms} ms", name.short());
             }
-            (name, Box::new(peer))
-        });
-        let peers = PeerTable::restored(peers.collect(), max_dormant);
-        let own = own_counter(&config, scan, own_name);
+            peers.insert(name, Box::new(peer));
+        }
+        let peers = PeerTable::restored(peers, max_dormant);
+        let own_counter = own_counter(&config, scan, lease_name);
         let barrier = config.bugs.has(Bug::WallClockBarrier).then(|| host.wall_now());
-        Self { host: host.clone(), config, barrier, peers, own, own_name, cleaned_at: now }
+        Self { host: host.clone(), config, barrier, peers, own_counter, lease_name, cleaned_at: now }
     }
 
     /// The last sequence of this node's lease, or 0 if there is none.
     pub(super) fn lease(&self) -> u64 {
-        self.own.as_ref().and_then(Counter::lease).unwrap_or_default()
+        self.own_counter.as_ref().and_then(Counter::lease).unwrap_or_default()
     }
 
     /// Whether this node's lease is known.
     pub(super) const fn has_lease(&self) -> bool {
-        self.own.is_some()
+        self.own_counter.is_some()
     }
 
     /// The numbers of active and of dormant peers.
-    pub(super) fn sizes(&self) -> (usize, usize) {
-        (self.peers.active(), self.peers.dormant())
+    pub(super) fn active_and_dormant_counts(&self) -> (usize, usize) {
+        (self.peers.active_count(), self.peers.dormant_count())
     }
 
     /// Resumes after a lease that could not be read at the open, unless the counter already runs.
     pub(super) fn resume_lease(&mut self, lease: u64, count: NonZeroU64) -> Result<(), IssueError> {
-        if self.own.is_none() {
-            // A transition that fails must change nothing.
+        if self.own_counter.is_none() {
+            // The reservation of `count` sequences follows in the same transition. Check now that it cannot
+            // overflow, because a transition that fails must change nothing.
             lease.checked_add(count.get()).ok_or(IssueError::Exhausted { count: count.get() })?;
-            self.own = Some(Counter::resume(lease));
+            self.own_counter = Some(Counter::resume(lease));
         }
         Ok(())
     }
@@ -115,28 +126,28 @@ impl Peers {
         arriving: &Arriving,
         staging: &mut Staging<'_, Self>,
     ) -> Result<Place, Refusal> {
-        let is_due = arriving.now.since(self.cleaned_at).as_millis() >= CLEANUP_MS.into();
-        if is_due && !self.config.bugs.has(Bug::NeverForgets) {
+        let is_cleanup_due = arriving.now.since(self.cleaned_at).as_millis() >= CLEANUP_MS.into();
+        if is_cleanup_due && !self.config.bugs.has(Bug::NeverForgets) {
             self.remove_idle(arriving.now, staging);
         }
-        let mut staged = None;
-        let result = self.admit(arriving, staging, &mut staged);
+        let mut staged_batch = None;
+        let result = self.admit(arriving, staging, &mut staged_batch);
         let Message { from, sequence, .. } = arriving.message;
         let transition = staging.transition();
         let decision = match &result {
             Ok(place) => Decision::Accepted(*place),
             Err(refusal) => Decision::Refused { reason: refusal.id() },
         };
-        self.host.report(&GuardEvent::Judged { transition, from, sequence, decision, staged });
+        self.host.report(&GuardEvent::Judged { transition, from, sequence, decision, staged: staged_batch });
         result
     }
 
-    /// Judges a message and stages its effects. Sets `staged` to the batch if a record is written.
+    /// Judges a message and stages its effects. Sets `staged_batch` to the batch if a record is written.
     fn admit(
         &mut self,
         arriving: &Arriving,
         staging: &mut Staging<'_, Self>,
-        staged: &mut Option<BatchNumber>,
+        staged_batch: &mut Option<BatchNumber>,
     ) -> Result<Place, Refusal> {
         let Arriving { message: Message { from, sequence, stamped, .. }, now, .. } = *arriving;
         let config = self.config;
@@ -146,38 +157,40 @@ impl Peers {
         if self.barrier.is_some_and(|barrier| stamped < barrier) {
             return Err(Seen::Floor { floor: sequence }.into());
         }
-        let known = self.peers.get(&name);
-        let is_new = known.is_none();
-        let is_full = self.peers.active() >= config.limits.max_peers;
+        let known_peer = self.peers.get(&name);
+        let is_new = known_peer.is_none();
+        let is_full = self.peers.active_count() >= config.limits.max_peers;
         let full = Refusal::Full { peers: config.limits.max_peers };
         if is_new && is_full {
             return Err(full);
         }
-        let unknown = Peer::unknown(Arc::clone(&arriving.storage_key), now, &config);
-        let peer = known.unwrap_or(&unknown);
+        let new_peer = Peer::unknown(Arc::clone(&arriving.storage_key), now, &config);
+        let peer = known_peer.unwrap_or(&new_peer);
         match peer.judge(arriving, &config)? {
             Admission::Migrate => {
                 let highest = peer.window.highest();
                 let migrating = peer.migrating(Arc::clone(&arriving.storage_key), now, &config);
                 self.replace(name, Some(migrating), staging);
-                *staged = Some(staging.batch());
-                let (transition, peer) = (staging.transition(), from);
-                self.host.report(&GuardEvent::Migrates { transition, peer, highest });
+                *staged_batch = Some(staging.batch());
+                let transition = staging.transition();
+                self.host.report(&GuardEvent::Migrates { transition, peer: from, highest });
                 Err(Refusal::Quarantined { left_ms: config.limits.wait_ms() })
             }
+            // A dormant peer needs a free entry to become active again.
             Admission::Accept(_) if peer.is_dormant && is_full => Err(full),
             Admission::Accept(place) => {
                 if is_new {
-                    self.replace(name, Some(unknown), staging);
+                    self.replace(name, Some(new_peer), staging);
                 }
                 const EXISTS: &str = "the peer exists or was just inserted";
-                let accepted = self.peers.update(name, |peer| peer.accept(arriving, config.bugs));
-                let undo = Undo::Accepted { name, peer: accepted.expect(EXISTS) };
+                let peer_undo = self.peers.update(name, |peer| peer.accept(arriving, config.bugs));
+                let undo = Undo::Accepted { name, peer: peer_undo.expect(EXISTS) };
                 // A late message does not raise the highest sequence, so the record needs no write.
                 if place == Place::Late {
                     staging.stage_unwritten(undo);
                     return Ok(place);
                 }
+                // Write the peer's canonical record, and delete its aliases in the same batch.
                 let aliases = self.peers.update(name, |peer| {
                     peer.storage_key = Arc::clone(&arriving.storage_key);
                     std::mem::take(&mut peer.aliases)
@@ -186,7 +199,7 @@ impl Peers {
                 for alias in aliases.expect(EXISTS) {
                     staging.stage(alias, Undo::Alias { name, alias });
                 }
-                *staged = Some(staging.batch());
+                *staged_batch = Some(staging.batch());
                 Ok(place)
             }
         }
@@ -207,15 +220,15 @@ impl Peers {
             self.peers.update(name, |peer| peer.reset_window_after_quarantine(arriving.now, &config));
         }
         let Some(peer) = self.peers.get(&name) else { return };
-        let is_unproven = peer.regime == Regime::Durable && arriving.message.shown == Some(Shown::Unproven);
-        if is_unproven && bugs.has(Bug::ForgetsUnprovenPeer) {
+        let is_downgrade = peer.regime == Regime::Durable && arriving.message.shown == Some(Shown::Unproven);
+        if is_downgrade && bugs.has(Bug::ForgetsUnprovenPeer) {
             self.replace(name, None, staging);
         }
     }
 
     /// Raises and stores every floor. Used only by the injected bug `RestartGap`.
     pub(super) fn raise_floors(&mut self, staging: &mut Staging<'_, Self>) {
-        for name in &self.peers.names(|peer| peer.window.highest() > Sequence(0)) {
+        for name in &self.peers.names_where(|peer| peer.window.highest() > Sequence(0)) {
             self.peers.update(*name, |peer| {
                 peer.window = Window::restored(Sequence(peer.window.highest().0.saturating_add(1_000)));
             });
@@ -226,21 +239,21 @@ impl Peers {
     /// Removes every idle peer or makes it dormant, and then evicts the dormant peers beyond their limit.
     pub(super) fn remove_idle(&mut self, now: MonotonicNs, staging: &mut Staging<'_, Self>) {
         self.cleaned_at = now;
-        for name in self.peers.names(|peer| peer.is_idle(now, &self.config)) {
-            let left = self.peers.get(&name).and_then(|peer| peer.forgotten(&self.config));
-            self.forget(name, left, staging);
+        for name in self.peers.names_where(|peer| peer.is_idle(now, &self.config)) {
+            let dormant = self.peers.get(&name).and_then(|peer| peer.to_dormant(&self.config));
+            self.forget(name, dormant, staging);
         }
-        for name in self.peers.excess(now, &self.config) {
+        for name in self.peers.excess_dormant(now, &self.config) {
             self.forget(name, None, staging);
         }
     }
 
-    /// Reports that a peer is forgotten, and keeps only what is `left` of it.
-    fn forget(&mut self, name: RecordName, left: Option<Peer>, staging: &mut Staging<'_, Self>) {
+    /// Reports that a peer is forgotten, and replaces it with its `dormant` form, if it has one.
+    fn forget(&mut self, name: RecordName, dormant: Option<Peer>, staging: &mut Staging<'_, Self>) {
         let highest = self.peers.get(&name).expect("only known peers are forgotten").window.highest();
         let transition = staging.transition();
         self.host.report(&GuardEvent::Forgotten { transition, record: name, highest });
-        self.replace(name, left, staging);
+        self.replace(name, dormant, staging);
     }
 
     /// Replaces a peer, or removes it with `None`. The previous peer's alias records are removed too.
@@ -248,7 +261,10 @@ impl Peers {
         let before = self.peers.set(name, peer.map(Box::new));
         let aliases = before.as_ref().map_or_else(Vec::new, |before| before.aliases.clone());
         staging.stage(name, Undo::Replaced { name, before });
-        aliases.into_iter().for_each(|alias| staging.stage(alias, Undo::Nothing));
+        // Staging a name that is not in the table deletes its record.
+        for alias in aliases {
+            staging.stage(alias, Undo::Nothing);
+        }
     }
 
     /// Reserves this node's next `count` sequences. `covered` is the end of a lease known to be durable;
@@ -260,7 +276,7 @@ impl Peers {
         covered: Sequence,
         staging: &mut Staging<'_, Self>,
     ) -> Result<Reserved, IssueError> {
-        let own = self.own.as_mut().ok_or(IssueError::Unreadable)?;
+        let own = self.own_counter.as_mut().ok_or(IssueError::Unreadable)?;
         let before = *own;
         if self.config.bugs.has(Bug::IssuedFromBuffer) {
             staging.buffer();
@@ -268,13 +284,16 @@ impl Peers {
         let exhausted = IssueError::Exhausted { count: count.get() };
         let reserved = own.reserve(count, lease_length).ok_or(exhausted)?;
         if reserved.writes {
-            staging.stage(self.own_name, Undo::Reserved(before));
+            // The lease has grown, so it must be written first.
+            staging.stage(self.lease_name, Undo::Reserved(before));
         } else if reserved.last <= covered.0 {
             staging.release_early();
         } else {
-            staging.depend_on(self.own_name);
+            // An earlier call has staged the lease that covers these sequences. Wait for that write.
+            staging.depend_on(self.lease_name);
         }
-        let (transition, staged) = (staging.transition(), reserved.writes.then(|| staging.batch()));
+        let transition = staging.transition();
+        let staged = reserved.writes.then(|| staging.batch());
         let [first, last, lease] = [reserved.first, reserved.last, reserved.lease].map(Sequence);
         self.host.report(&GuardEvent::Reserved { transition, first, last, lease, staged });
         Ok(reserved)
@@ -291,7 +310,7 @@ pub(super) enum Undo {
     Alias { name: RecordName, alias: RecordName },
     /// Another entry reverts this change.
     Nothing,
-    /// This node reserved sequences.
+    /// This node reserved sequences. Holds its counter before that.
     Reserved(Counter),
 }
 
@@ -300,20 +319,21 @@ impl State for Peers {
     type Undo = Undo;
 
     fn table(&self, name: RecordName) -> Table {
-        if name == self.own_name { Table::Sender } else { Table::Receiver }
+        if name == self.lease_name { Table::Sender } else { Table::Receiver }
     }
 
     fn name(&self, name: RecordName) -> RecordName {
         name
     }
 
+    /// The record to write for `name`, or `None` to delete it.
     fn encode(&self, name: RecordName) -> Option<Record> {
-        if name == self.own_name {
-            let value = record::encode_own(self.config.semantics, self.own.as_ref()?.lease()?);
+        if name == self.lease_name {
+            let value = record::encode_own(self.config.semantics, self.own_counter.as_ref()?.lease()?);
             return Some(Record { storage_key: OWN_KEY.into(), value });
         }
-        // A damaged record whose key is unknown cannot be rewritten after a failed batch. It is removed instead, which is
-        // safe because no batch touches it until its quarantine has ended.
+        // A damaged record whose key is unknown cannot be rewritten after a failed batch. It is removed
+        // instead, which is safe because no batch touches it until its quarantine has ended.
         let peer = self.peers.get(&name).filter(|peer| !peer.storage_key.is_empty())?;
         tracing::debug!("stores #{} as a peer's highest sequence", peer.window.highest());
         let value = record::encode(self.config.semantics, peer.regime, peer.window.highest());
@@ -323,8 +343,8 @@ impl State for Peers {
     fn undo(&mut self, undo: Undo) {
         const IN_ORDER: &str = "changes are undone in reverse order";
         let bugs = self.config.bugs;
-        let is_kept = bugs.has(Bug::FailedWriteAccepted) || bugs.has(Bug::FailedWriteRemembered);
-        if is_kept && !matches!(undo, Undo::Reserved(_)) {
+        let skips_undo = bugs.has(Bug::FailedWriteAccepted) || bugs.has(Bug::FailedWriteRemembered);
+        if skips_undo && !matches!(undo, Undo::Reserved(_)) {
             return;
         }
         match undo {
@@ -336,7 +356,7 @@ impl State for Peers {
                 self.peers.update(name, |peer| peer.aliases.insert(0, alias)).expect(IN_ORDER)
             }
             Undo::Nothing => {}
-            Undo::Reserved(counter) => self.own = Some(counter),
+            Undo::Reserved(counter) => self.own_counter = Some(counter),
         }
     }
 
@@ -345,7 +365,7 @@ impl State for Peers {
     fn digest(&self) -> [u8; 32] {
         let mut hasher = Sha256Hasher(Sha256::new());
         self.peers.hash(&mut hasher);
-        self.own.as_ref().map(Counter::lease).hash(&mut hasher);
+        self.own_counter.as_ref().map(Counter::lease).hash(&mut hasher);
         hasher.0.finalize().into()
     }
 }
@@ -364,12 +384,12 @@ impl Hasher for Sha256Hasher {
 }
 
 /// Restores this node's sequence counter. Returns `None` if its record is unusable.
-fn own_counter(config: &GuardConfig, scan: &Scan, own_name: RecordName) -> Option<Counter> {
+fn own_counter(config: &GuardConfig, scan: &Scan, lease_name: RecordName) -> Option<Counter> {
     if !config.bugs.has(Bug::CounterInMemory) {
-        if let Some(own) = scan.records.iter().find(|record| record.name == own_name) {
+        if let Some(own) = scan.records.iter().find(|record| record.name == lease_name) {
             return record::decode_own(&own.record.value, config.semantics).map(Counter::resume);
         }
-        if scan.bad.iter().any(|bad| bad.name == own_name) {
+        if scan.bad.iter().any(|bad| bad.name == lease_name) {
             return None;
         }
     }
@@ -377,35 +397,64 @@ fn own_counter(config: &GuardConfig, scan: &Scan, own_name: RecordName) -> Optio
     Some(if config.bugs.has(Bug::FirstSequenceZero) { Counter::default() } else { Counter::resume(0) })
 }
 
+/// One record that the scan found, intact or not.
+struct ScannedRecord<'a> {
+    name: RecordName,
+    /// The key stored in it, if that is readable and can be trusted.
+    stored_key: Option<&'a Arc<str>>,
+    /// `None` if the record is damaged or missing.
+    value: Option<&'a [u8]>,
+}
+
+/// The intact records of a scan, followed by the bad ones.
+fn scanned_records(scan: &Scan) -> impl Iterator<Item = ScannedRecord<'_>> {
+    let intact = scan.records.iter().map(|stored| ScannedRecord {
+        name: stored.name,
+        stored_key: Some(&stored.record.storage_key),
+        value: Some(&stored.record.value[..]),
+    });
+    let bad = scan.bad.iter().map(|bad| {
+        // The key inside a misfiled record does not identify the peer whose record it overwrote.
+        let stored_key = if bad.reason == BadReason::Misfiled { None } else { bad.storage_key.as_ref() };
+        ScannedRecord { name: bad.name, stored_key, value: None }
+    });
+    intact.chain(bad)
+}
+
+/// The canonical key of the peer that `stored_key` names, or `None` if it names no peer.
+fn canonical_key(stored_key: &Arc<str>, bugs: Bugs) -> Option<Arc<str>> {
+    let did = record::filed_for(stored_key)?;
+    Some(if bugs.has(Bug::KeyedBySpelling) { Arc::clone(stored_key) } else { record::peer_key(&did) })
+}
+
 /// Merges the scanned records by peer. The map's key is the name of the peer's canonical record, which may
 /// not exist yet.
 fn merge_records(
     config: &GuardConfig,
     scan: &Scan,
-    own_name: RecordName,
+    lease_name: RecordName,
 ) -> BTreeMap<RecordName, MergedRecords> {
-    let whole =
-        scan.records.iter().map(|one| (one.name, Some(&one.record.storage_key), Some(&one.record.value)));
-    // The key inside a misfiled record does not identify the peer whose record it overwrote.
-    let spelled = |one: &BadRecord| one.reason != BadReason::Misfiled;
-    let bad = scan.bad.iter().map(|one| (one.name, one.storage_key.as_ref().filter(|_| spelled(one)), None));
-    let mut found: BTreeMap<RecordName, MergedRecords> = BTreeMap::new();
-    for (name, spelled, value) in whole.chain(bad).filter(|(name, ..)| *name != own_name) {
-        let storage_key = match spelled.and_then(|key| record::filed_for(key)) {
-            Some(_) if config.bugs.has(Bug::KeyedBySpelling) => spelled.cloned(),
-            did => did.as_ref().map(record::peer_key),
-        };
-        let row = match value {
+    let mut by_peer: BTreeMap<RecordName, MergedRecords> = BTreeMap::new();
+    let peer_records = scanned_records(scan).filter(|scanned| scanned.name != lease_name);
+    for ScannedRecord { name, stored_key, value } in peer_records {
+        let storage_key = stored_key.and_then(|key| canonical_key(key, config.bugs));
+        let decoded = match value {
+            None => None,
+            // An intact record with an unknown kind of key was written by another release.
             Some(_) if storage_key.is_none() => Some(Row::Unsupported),
-            value => value.and_then(|value| record::decode(value, config.semantics, config.bugs)),
+            Some(value) => record::decode(value, config.semantics, config.bugs),
         };
-        let filed = storage_key.as_deref().map_or(name, record_name);
-        let peer = found.entry(filed).or_default();
-        peer.storage_key = storage_key.unwrap_or_else(|| Arc::clone(&peer.storage_key));
-        let before =
-            if config.bugs.has(Bug::LastRecordWins) { Remembered::default() } else { peer.remembered };
-        peer.remembered = before.and(row);
-        peer.aliases.extend((filed != name).then_some(name));
+        let canonical_name = storage_key.as_deref().map_or(name, record_name);
+        let merged = by_peer.entry(canonical_name).or_default();
+        if let Some(storage_key) = storage_key {
+            merged.storage_key = storage_key;
+        }
+        let earlier =
+            if config.bugs.has(Bug::LastRecordWins) { Remembered::default() } else { merged.remembered };
+        merged.remembered = earlier.and(decoded);
+        if name != canonical_name {
+            merged.aliases.push(name);
+        }
     }
-    found
+    by_peer
 }

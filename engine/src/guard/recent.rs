@@ -1,6 +1,9 @@
 //! A rotating Bloom filter of recently accepted sequences (143,776 bits, ten hashes, and a new filter after
 //! 8,000 insertions).
 //!
+//! There are two filters: the newest, which takes insertions, and the previous, full one. A *rotation*
+//! discards the full filter, puts the newest in its place and starts an empty one.
+//!
 //! An inserted sequence is contained until its filter is discarded. The insertion that discards a filter
 //! returns an upper bound of its sequences, so a caller that raises its floor to that bound never accepts a
 //! replay. The false positive rate is at most 1 in 5,000. An insertion can be undone exactly.
@@ -10,7 +13,7 @@ use crate::identity::signing::sha256;
 use crate::units::Sequence;
 
 /// The size of one filter. 10,000 insertions would give a false positive rate of 1 in 1,000.
-const BITS: u64 = 143_776;
+const FILTER_BITS: u64 = 143_776;
 
 /// Bits that one sequence sets.
 const HASHES: usize = 10;
@@ -21,42 +24,60 @@ pub const ROTATION: u32 = 8_000;
 /// The indexes of the bits that one sequence sets.
 type BitIndexes = [u32; HASHES];
 
+/// Derives the indexes by double hashing: index `i` is `first + i * step`, modulo the size of the filter.
 fn bit_indexes(sequence: Sequence) -> BitIndexes {
     let digest = sha256(&[&sequence.0.to_be_bytes()]);
-    let word = |at: usize| u64::from_be_bytes(digest[at..at + 8].try_into().expect("eight bytes"));
-    let (first, step) = (word(0), word(8));
-    std::array::from_fn(|hash| (first.wrapping_add(step.wrapping_mul(hash as u64)) % BITS) as u32)
+    let u64_at =
+        |offset: usize| u64::from_be_bytes(digest[offset..offset + 8].try_into().expect("eight bytes"));
+    let first = u64_at(0);
+    let step = u64_at(8);
+    std::array::from_fn(|i| (first.wrapping_add(step.wrapping_mul(i as u64)) % FILTER_BITS) as u32)
 }
 
+/// The index of the word that holds a bit of the filter.
+const fn word_index(bit_index: u32) -> usize {
+    bit_index as usize / 64
+}
+
+/// The mask that selects a bit of the filter within its word.
+const fn word_mask(bit_index: u32) -> u64 {
+    1 << (bit_index % 64)
+}
+
+/// One Bloom filter, as a bit array.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Filter(Box<[u64]>);
+struct Filter {
+    words: Box<[u64]>,
+}
 
 impl Default for Filter {
     fn default() -> Self {
-        Self(vec![0; BITS.div_ceil(64) as usize].into())
+        Self { words: vec![0; FILTER_BITS.div_ceil(64) as usize].into() }
     }
 }
 
 impl Filter {
     fn contains(&self, bit_indexes: &BitIndexes) -> bool {
-        bit_indexes.iter().all(|index| self.0[*index as usize / 64] & (1 << (index % 64)) != 0)
+        bit_indexes.iter().all(|&index| self.words[word_index(index)] & word_mask(index) != 0)
     }
 
-    /// Sets the bits, and returns a mask of the hashes whose bit was clear.
+    /// Sets the bits. Bit `i` of the result is 1 if the filter's bit `bit_indexes[i]` was clear before.
     fn insert(&mut self, bit_indexes: &BitIndexes) -> u16 {
-        let mut set = 0;
-        for (hash, index) in bit_indexes.iter().enumerate() {
-            let word = &mut self.0[*index as usize / 64];
-            set |= u16::from(*word & (1 << (index % 64)) == 0) << hash;
-            *word |= 1 << (index % 64);
+        let mut newly_set = 0;
+        for (i, &index) in bit_indexes.iter().enumerate() {
+            let word = &mut self.words[word_index(index)];
+            let was_clear = *word & word_mask(index) == 0;
+            newly_set |= u16::from(was_clear) << i;
+            *word |= word_mask(index);
         }
-        set
+        newly_set
     }
 
-    fn clear(&mut self, bit_indexes: &BitIndexes, set: u16) {
-        for (hash, index) in bit_indexes.iter().enumerate().filter(|(hash, _)| set & (1 << hash) != 0) {
-            crate::self_assert!(hash < HASHES);
-            self.0[*index as usize / 64] &= !(1 << (index % 64));
+    /// Clears only the bits that [`Self::insert`] reported as `newly_set`. Earlier sequences need the others.
+    fn undo_insert(&mut self, bit_indexes: &BitIndexes, newly_set: u16) {
+        for (i, &index) in bit_indexes.iter().enumerate().filter(|(i, _)| newly_set & (1 << i) != 0) {
+            crate::self_assert!(i < HASHES);
+            self.words[word_index(index)] &= !word_mask(index);
         }
     }
 }
@@ -65,6 +86,7 @@ impl Filter {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Recent {
     newest: Option<Filter>,
+    /// The number of sequences in the newest filter.
     insertions: u32,
     full: Option<Filter>,
     /// No sequence in the full filter is higher.
@@ -74,10 +96,17 @@ pub struct Recent {
 /// What [`Recent::undo`] needs to revert an insertion.
 #[derive(Debug)]
 pub struct Inserted {
-    /// The hashes whose bit this insertion set.
-    set: u16,
-    /// The discarded filter and its upper bound, if this insertion caused a rotation.
-    rotated: Option<Box<(Option<Filter>, Sequence)>>,
+    /// The result of `Filter::insert`.
+    newly_set: u16,
+    /// Present if this insertion caused a rotation.
+    discarded: Option<Box<DiscardedFilter>>,
+}
+
+/// The values of `Recent::full` and `Recent::full_up_to` before a rotation.
+#[derive(Debug)]
+struct DiscardedFilter {
+    filter: Option<Filter>,
+    up_to: Sequence,
 }
 
 impl Recent {
@@ -85,7 +114,7 @@ impl Recent {
     pub fn contains(&self, sequence: Sequence) -> bool {
         let bit_indexes = bit_indexes(sequence);
         let in_filter =
-            |filter: &Option<Filter>| filter.as_ref().is_some_and(|one| one.contains(&bit_indexes));
+            |filter: &Option<Filter>| filter.as_ref().is_some_and(|filter| filter.contains(&bit_indexes));
         in_filter(&self.newest) || (sequence <= self.full_up_to && in_filter(&self.full))
     }
 
@@ -99,26 +128,27 @@ impl Recent {
     ) -> (Inserted, Option<Sequence>) {
         let is_full = self.insertions == ROTATION && !bugs.has(Bug::FilterNeverRotates);
         // Rotate: the newest filter becomes the full one, and the previous full one is discarded.
-        let rotated = is_full.then(|| {
+        let discarded = is_full.then(|| {
             self.insertions = 0;
-            let oldest = std::mem::replace(&mut self.full, self.newest.take());
-            Box::new((oldest, std::mem::replace(&mut self.full_up_to, highest)))
+            let filter = std::mem::replace(&mut self.full, self.newest.take());
+            let up_to = std::mem::replace(&mut self.full_up_to, highest);
+            Box::new(DiscardedFilter { filter, up_to })
         });
-        let discarded_up_to = rotated.as_ref().map(|rotated| rotated.1);
-        let set = self.newest.get_or_insert_default().insert(&bit_indexes(sequence));
+        let discarded_up_to = discarded.as_ref().map(|discarded| discarded.up_to);
+        let newly_set = self.newest.get_or_insert_default().insert(&bit_indexes(sequence));
         self.insertions += 1;
-        (Inserted { set, rotated }, discarded_up_to)
+        (Inserted { newly_set, discarded }, discarded_up_to)
     }
 
     /// Reverts the most recent insertion.
     pub fn undo(&mut self, sequence: Sequence, inserted: Inserted) {
         let newest = self.newest.as_mut().expect("an insertion precedes its undo");
-        newest.clear(&bit_indexes(sequence), inserted.set);
+        newest.undo_insert(&bit_indexes(sequence), inserted.newly_set);
         self.insertions -= 1;
-        if let Some(rotated) = inserted.rotated {
-            let (full, full_up_to) = *rotated;
-            self.newest = std::mem::replace(&mut self.full, full);
-            self.full_up_to = full_up_to;
+        if let Some(discarded) = inserted.discarded {
+            let DiscardedFilter { filter, up_to } = *discarded;
+            self.newest = std::mem::replace(&mut self.full, filter);
+            self.full_up_to = up_to;
             self.insertions = ROTATION;
         } else if self.insertions == 0 {
             self.newest = None;
@@ -130,6 +160,7 @@ impl Recent {
 mod tests {
     use super::*;
 
+    /// Inserts `1..=up_to` in order, and checks the bound that each rotation returns.
     fn filled(up_to: u64) -> Recent {
         let mut recent = Recent::default();
         for sequence in 1..=up_to {
@@ -151,10 +182,11 @@ mod tests {
     #[test]
     fn the_false_positive_rate_is_at_most_1_in_5_000() {
         let recent = filled(ROTATION.into());
-        let asked = 200_000;
+        let queries = 200_000;
+        // None of the queried sequences was inserted.
         let false_positives =
-            (100_000..100_000 + asked).filter(|other| recent.contains(Sequence(*other))).count();
-        assert!((1..=asked / 5_000).contains(&(false_positives as u64)), "{false_positives} of {asked}");
+            (100_000..100_000 + queries).filter(|other| recent.contains(Sequence(*other))).count();
+        assert!((1..=queries / 5_000).contains(&(false_positives as u64)), "{false_positives} of {queries}");
     }
 
     #[test]
@@ -162,7 +194,7 @@ mod tests {
         for before in [0, 1, ROTATION - 1, ROTATION, 2 * ROTATION] {
             let mut recent = filled(before.into());
             let unchanged = recent.clone();
-            let next = |more: u32| Sequence(u64::from(before + more));
+            let next = |offset: u32| Sequence(u64::from(before + offset));
             let (first, _) = recent.insert(next(1), next(0), Bugs::NONE);
             let (second, _) = recent.insert(next(2), next(1), Bugs::NONE);
             assert!(recent.contains(next(1)) && recent.contains(next(2)));

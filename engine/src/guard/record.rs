@@ -1,7 +1,8 @@
 //! The keys and value formats of the guard's records: one per peer, and one for this node's lease.
 //!
-//! Each record carries a semantics version. A sequence stored under another version is never treated as
-//! current, and an unknown or damaged record is never treated as absent.
+//! Each record starts with a *semantics* version, which states what its sequence means. A sequence stored
+//! under another version is never treated as current, and an unknown or damaged record is never treated as
+//! absent. Values are encoded with postcard.
 
 use super::regime::Regime;
 use crate::bugs::{Bug, Bugs};
@@ -17,6 +18,9 @@ pub const SEMANTICS: u32 = 1;
 /// The storage key of this node's lease.
 pub const OWN_KEY: &str = "groundhog:guard:own-sequences";
 
+/// The version of records written before versions were introduced.
+const LEGACY_VERSION: u32 = 0;
+
 const PEER_PREFIX: &str = "groundhog:guard:peer:";
 
 /// The canonical storage key of a peer.
@@ -29,7 +33,7 @@ pub fn spelled_key(did: &str) -> Arc<str> {
     [PEER_PREFIX, did].concat().into()
 }
 
-/// Parses the DID in a peer's storage key, in either case.
+/// Parses the DID in a peer's storage key, in upper or lower case. Returns `None` for any other key.
 pub fn filed_for(storage_key: &str) -> Option<Did> {
     Did::parse(storage_key.strip_prefix(PEER_PREFIX)?)
 }
@@ -54,17 +58,24 @@ pub fn encode(semantics: u32, regime: Regime, highest: Sequence) -> Bytes {
 /// Decodes a peer's record, or returns `None` if it is malformed. If the version differs, the rest is not
 /// read.
 pub fn decode(value: &[u8], semantics: u32, bugs: Bugs) -> Option<Row> {
-    let (stored, rest) = postcard::take_from_bytes::<u32>(value).ok()?;
-    if stored != semantics && !(stored == 0 && bugs.has(Bug::EarlierNumberTrusted)) {
-        return Some(if stored == 0 { Row::Earlier } else { Row::Unsupported });
+    let (version, rest) = postcard::take_from_bytes::<u32>(value).ok()?;
+    let is_legacy = version == LEGACY_VERSION;
+    let is_trusted = version == semantics || (is_legacy && bugs.has(Bug::EarlierNumberTrusted));
+    if !is_trusted {
+        return Some(if is_legacy { Row::Earlier } else { Row::Unsupported });
     }
-    let ((regime, highest), []) = postcard::take_from_bytes::<(u8, Sequence)>(rest).ok()? else {
+    // The empty slice pattern rejects trailing bytes.
+    let ((regime_byte, highest), []) = postcard::take_from_bytes::<(u8, Sequence)>(rest).ok()? else {
         return None;
     };
-    // Indexed by the stored discriminant.
-    let regime = [Regime::Unproven, Regime::Durable, Regime::Migrates].get(usize::from(regime)).copied();
-    let trusted = bugs.has(Bug::UnknownRegimeTrusted).then_some(Regime::Unproven);
-    Some(regime.or(trusted).map_or(Row::Unsupported, |regime| Row::Current { regime, highest }))
+    let regime = match regime_byte {
+        0 => Regime::Unproven,
+        1 => Regime::Durable,
+        2 => Regime::Migrates,
+        _ if bugs.has(Bug::UnknownRegimeTrusted) => Regime::Unproven,
+        _ => return Some(Row::Unsupported),
+    };
+    Some(Row::Current { regime, highest })
 }
 
 /// Encodes this node's lease record: version, and the last sequence of the lease.
@@ -75,8 +86,8 @@ pub fn encode_own(semantics: u32, lease: u64) -> Bytes {
 /// Decodes the lease, or returns `None` if it is malformed or of an unknown version. Legacy leases are
 /// accepted, because their meaning has not changed.
 pub fn decode_own(value: &[u8], semantics: u32) -> Option<u64> {
-    let ((stored, lease), []) = postcard::take_from_bytes::<(u32, u64)>(value).ok()? else { return None };
-    (stored == semantics || stored == 0).then_some(lease)
+    let ((version, lease), []) = postcard::take_from_bytes::<(u32, u64)>(value).ok()? else { return None };
+    (version == semantics || version == LEGACY_VERSION).then_some(lease)
 }
 
 /// The merge of all records of one peer. There are several if an earlier release stored one for each spelling
@@ -85,30 +96,30 @@ pub fn decode_own(value: &[u8], semantics: u32) -> Option<u64> {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Remembered {
     /// The highest sequence from a counter that may reset.
-    unproven: Option<Sequence>,
+    highest_unproven: Option<Sequence>,
     /// The highest sequence from a durable counter.
-    durable: Option<Sequence>,
+    highest_durable: Option<Sequence>,
     /// A record marks the peer as migrating.
-    migrates: bool,
+    is_migrating: bool,
     /// A record is unreadable or legacy, so the peer's highest sequence is unknown.
-    lost: bool,
+    is_history_lost: bool,
     /// A record has an unknown version or regime.
     unsupported: bool,
 }
 
 impl Remembered {
-    /// Merges one record. `None` represents an unreadable one.
+    /// Returns this state with one more record merged into it. `None` represents an unreadable record.
     #[must_use]
     pub fn and(mut self, row: Option<Row>) -> Self {
         match row {
-            None | Some(Row::Earlier) => self.lost = true,
+            None | Some(Row::Earlier) => self.is_history_lost = true,
             Some(Row::Unsupported) => self.unsupported = true,
             Some(Row::Current { regime: Regime::Unproven, highest }) => {
-                self.unproven = self.unproven.max(Some(highest));
+                self.highest_unproven = self.highest_unproven.max(Some(highest));
             }
             Some(Row::Current { regime, highest }) => {
-                self.durable = self.durable.max(Some(highest));
-                self.migrates |= regime == Regime::Migrates;
+                self.highest_durable = self.highest_durable.max(Some(highest));
+                self.is_migrating |= regime == Regime::Migrates;
             }
         }
         self
@@ -116,8 +127,8 @@ impl Remembered {
 
     /// The peer's regime. Sequences from both kinds of counter mean that it was migrating.
     pub fn regime(&self, bugs: Bugs) -> Regime {
-        match (self.unproven, self.durable) {
-            _ if self.migrates => Regime::Migrates,
+        match (self.highest_unproven, self.highest_durable) {
+            _ if self.is_migrating => Regime::Migrates,
             (Some(_), Some(_)) if !bugs.has(Bug::CountersMixed) => Regime::Migrates,
             (_, Some(_)) => Regime::Durable,
             (_, None) => Regime::Unproven,
@@ -127,11 +138,11 @@ impl Remembered {
     /// The highest accepted sequence from the peer's current kind of counter. The other kind is ignored.
     pub fn highest(&self, bugs: Bugs) -> Sequence {
         let highest = match self.regime(bugs) {
-            Regime::Unproven => self.unproven,
+            Regime::Unproven => self.highest_unproven,
             Regime::Durable | Regime::Migrates if bugs.has(Bug::CountersMixed) => {
-                self.durable.max(self.unproven)
+                self.highest_durable.max(self.highest_unproven)
             }
-            Regime::Durable | Regime::Migrates => self.durable,
+            Regime::Durable | Regime::Migrates => self.highest_durable,
         };
         highest.unwrap_or_default()
     }
@@ -139,15 +150,15 @@ impl Remembered {
     /// Whether the peer must be quarantined, because a captured message above its known floor may still be
     /// fresh.
     pub fn must_wait(&self, bugs: Bugs) -> bool {
-        self.lost || (self.regime(bugs) == Regime::Migrates && !bugs.has(Bug::WaitEndsAtRestart))
+        self.is_history_lost || (self.regime(bugs) == Regime::Migrates && !bugs.has(Bug::WaitEndsAtRestart))
     }
 
     /// Whether the peer cannot be judged by this release at all.
     pub const fn is_unsupported(&self, bugs: Bugs) -> bool {
-        if self.lost && bugs.has(Bug::DamagedWeakensUnsupported) {
+        if self.is_history_lost && bugs.has(Bug::DamagedWeakensUnsupported) {
             return false;
         }
-        self.unsupported || (self.lost && bugs.has(Bug::DamagedForEver))
+        self.unsupported || (self.is_history_lost && bugs.has(Bug::DamagedForEver))
     }
 }
 
@@ -156,7 +167,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    const NONE: Bugs = Bugs::NONE;
+    const NO_BUGS: Bugs = Bugs::NONE;
 
     const fn current(regime: Regime, highest: u64) -> Option<Row> {
         Some(Row::Current { regime, highest: Sequence(highest) })
@@ -166,23 +177,20 @@ mod tests {
     fn records_round_trip_and_other_values_are_rejected() {
         for regime in [Regime::Unproven, Regime::Durable, Regime::Migrates] {
             let bytes = encode(SEMANTICS, regime, Sequence(300));
-            assert_eq!(decode(&bytes, SEMANTICS, NONE), current(regime, 300));
-            assert_eq!(
-                decode(&bytes, 2, NONE),
-                Some(Row::Unsupported),
-                "a later release's, to an earlier one"
-            );
-            assert_eq!(decode(&bytes[..bytes.len() - 1], SEMANTICS, NONE), None);
-            assert_eq!(decode(&[&bytes[..], &[0]].concat(), SEMANTICS, NONE), None);
+            assert_eq!(decode(&bytes, SEMANTICS, NO_BUGS), current(regime, 300));
+            assert_eq!(decode(&bytes, 2, NO_BUGS), Some(Row::Unsupported), "another version");
+            assert_eq!(decode(&bytes[..bytes.len() - 1], SEMANTICS, NO_BUGS), None);
+            assert_eq!(decode(&[&bytes[..], &[0]].concat(), SEMANTICS, NO_BUGS), None);
         }
-        assert_eq!(decode(&[], SEMANTICS, NONE), None);
-        assert_eq!(decode(&[0, 0, 7], SEMANTICS, NONE), Some(Row::Earlier));
+        // The bytes are the version, the regime and the highest sequence.
+        assert_eq!(decode(&[], SEMANTICS, NO_BUGS), None);
+        assert_eq!(decode(&[0, 0, 7], SEMANTICS, NO_BUGS), Some(Row::Earlier));
         assert_eq!(
-            decode(&[0], SEMANTICS, NONE),
+            decode(&[0], SEMANTICS, NO_BUGS),
             Some(Row::Earlier),
             "the rest of a legacy record is not read"
         );
-        assert_eq!(decode(&[1, 3, 7], SEMANTICS, NONE), Some(Row::Unsupported), "an unknown regime");
+        assert_eq!(decode(&[1, 3, 7], SEMANTICS, NO_BUGS), Some(Row::Unsupported), "an unknown regime");
     }
 
     #[test]
@@ -198,22 +206,43 @@ mod tests {
     #[test]
     fn records_merge_to_the_strictest_state() {
         use Regime::{Durable, Migrates, Unproven};
+        let damaged = None;
+        let legacy = Some(Row::Earlier);
+        let unknown = Some(Row::Unsupported);
+        let served = Blocks { quarantined: false, unsupported: false };
+        let quarantined = Blocks { quarantined: true, ..served };
+        let unsupported = Blocks { unsupported: true, ..served };
+        let both = Blocks { quarantined: true, unsupported: true };
+        // Name, records, and the expected regime, highest sequence and blocks.
         let cases = [
-            ("none", vec![], (Unproven, 0), (false, false)),
-            ("two spellings", vec![current(Durable, 40), current(Durable, 4)], (Durable, 40), (false, false)),
-            ("both counters", vec![current(Unproven, 10), current(Durable, 3)], (Migrates, 3), (true, false)),
-            ("migrating", vec![current(Migrates, 0), current(Unproven, 10)], (Migrates, 0), (true, false)),
-            ("an earlier one", vec![Some(Row::Earlier), current(Durable, 7)], (Durable, 7), (true, false)),
-            ("only an earlier one", vec![Some(Row::Earlier)], (Unproven, 0), (true, false)),
-            ("a damaged one", vec![None, current(Unproven, 7)], (Unproven, 7), (true, false)),
-            ("a damaged and a later one", vec![None, Some(Row::Unsupported)], (Unproven, 0), (true, true)),
-            ("a later one", vec![Some(Row::Unsupported), current(Durable, 7)], (Durable, 7), (false, true)),
+            ("none", vec![], Unproven, 0, served),
+            ("two spellings", vec![current(Durable, 40), current(Durable, 4)], Durable, 40, served),
+            ("both counters", vec![current(Unproven, 10), current(Durable, 3)], Migrates, 3, quarantined),
+            ("migrating", vec![current(Migrates, 0), current(Unproven, 10)], Migrates, 0, quarantined),
+            ("legacy and current", vec![legacy, current(Durable, 7)], Durable, 7, quarantined),
+            ("only legacy", vec![legacy], Unproven, 0, quarantined),
+            ("damaged and current", vec![damaged, current(Unproven, 7)], Unproven, 7, quarantined),
+            ("damaged and unknown", vec![damaged, unknown], Unproven, 0, both),
+            ("unknown and current", vec![unknown, current(Durable, 7)], Durable, 7, unsupported),
         ];
-        for (name, rows, (regime, highest), (waits, unsupported)) in cases {
-            let all = rows.iter().fold(Remembered::default(), |all, row| all.and(*row));
-            assert_eq!((all.regime(NONE), all.highest(NONE).0), (regime, highest), "{name}");
-            assert_eq!((all.must_wait(NONE), all.is_unsupported(NONE)), (waits, unsupported), "{name}");
+        for (name, rows, regime, highest, blocks) in cases {
+            let merged = merge(rows.iter());
+            assert_eq!(merged.regime(NO_BUGS), regime, "{name}");
+            assert_eq!(merged.highest(NO_BUGS), Sequence(highest), "{name}");
+            assert_eq!(merged.must_wait(NO_BUGS), blocks.quarantined, "{name}");
+            assert_eq!(merged.is_unsupported(NO_BUGS), blocks.unsupported, "{name}");
         }
+    }
+
+    /// The reasons for which a peer's messages are refused.
+    #[derive(Clone, Copy)]
+    struct Blocks {
+        quarantined: bool,
+        unsupported: bool,
+    }
+
+    fn merge<'a>(rows: impl Iterator<Item = &'a Option<Row>>) -> Remembered {
+        rows.fold(Remembered::default(), |merged, row| merged.and(*row))
     }
 
     fn any_row() -> impl Strategy<Value = Option<Row>> {
@@ -229,15 +258,16 @@ mod tests {
     proptest! {
         #[test]
         fn neither_order_nor_repetition_matters_and_no_record_weakens_another(
-            rows in proptest::collection::vec(any_row(), 1..6), more in any_row(),
+            rows in proptest::collection::vec(any_row(), 1..6), extra_row in any_row(),
         ) {
-            let forth = rows.iter().fold(Remembered::default(), |all, row| all.and(*row));
-            let back = rows.iter().rev().chain(&rows).fold(Remembered::default(), |all, row| all.and(*row));
-            prop_assert_eq!(forth, back);
-            let with_more = forth.and(more);
-            prop_assert!(with_more.must_wait(NONE) >= forth.must_wait(NONE));
-            prop_assert!(with_more.is_unsupported(NONE) >= forth.is_unsupported(NONE));
-            prop_assert!(with_more.highest(NONE) >= forth.highest(NONE) || with_more.must_wait(NONE));
+            let in_order = merge(rows.iter());
+            let reversed_and_repeated = merge(rows.iter().rev().chain(&rows));
+            prop_assert_eq!(in_order, reversed_and_repeated);
+            let with_extra_row = in_order.and(extra_row);
+            prop_assert!(with_extra_row.must_wait(NO_BUGS) >= in_order.must_wait(NO_BUGS));
+            prop_assert!(with_extra_row.is_unsupported(NO_BUGS) >= in_order.is_unsupported(NO_BUGS));
+            let keeps_floor = with_extra_row.highest(NO_BUGS) >= in_order.highest(NO_BUGS);
+            prop_assert!(keeps_floor || with_extra_row.must_wait(NO_BUGS));
         }
     }
 }

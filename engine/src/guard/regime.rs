@@ -16,7 +16,7 @@ pub enum Regime {
     /// The peer has not declared a durable counter, so its sequences may reset.
     #[default]
     Unproven = 0,
-    /// It is durable.
+    /// The peer has a durable counter, whose sequences never reset.
     Durable = 1,
     /// The peer has declared a durable counter, but messages from its old counter may still be fresh.
     Migrates = 2,

@@ -1,4 +1,7 @@
 //! The peer table, which counts active and dormant peers separately.
+//!
+//! A dormant peer is an idle one of which only the counter regime is kept. The two kinds have separate
+//! limits, so every change goes through this table, which keeps the count of dormant peers correct.
 
 use super::GuardConfig;
 use super::peer::Peer;
@@ -14,11 +17,11 @@ pub const MAX_DORMANT_PEERS: usize = 16_384;
 /// The peers, keyed by the name of their canonical record.
 pub(super) struct PeerTable {
     peers: BTreeMap<RecordName, Box<Peer>>,
-    dormant: usize,
+    dormant_count: usize,
     max_dormant: usize,
 }
 
-/// The counts follow from the peers.
+/// Hashes only the peers, because the count is derived from them and the limit is constant.
 impl Hash for PeerTable {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         self.peers.hash(hasher);
@@ -26,67 +29,68 @@ impl Hash for PeerTable {
 }
 
 impl PeerTable {
-    /// Builds the table at a boot. Records do not say whether a peer was dormant, so those that hold only a regime
-    /// are, as far as the limit allows.
+    /// Builds the table at a boot. Records do not store whether a peer was dormant. Up to `max_dormant` peers
+    /// that have only a regime are marked dormant, starting with those that would be evicted last.
     pub(super) fn restored(mut peers: BTreeMap<RecordName, Box<Peer>>, max_dormant: usize) -> Self {
         let mut candidates: Vec<_> = peers.values_mut().filter(|peer| peer.has_only_regime()).collect();
         candidates.sort_by_key(|peer| Reverse(peer.eviction_rank()));
         candidates.truncate(max_dormant);
-        let dormant = candidates.len();
+        let dormant_count = candidates.len();
         for peer in candidates {
             peer.is_dormant = true;
         }
-        Self { peers, dormant, max_dormant }
+        Self { peers, dormant_count, max_dormant }
     }
 
     /// The number of peers that count against `max_peers`.
-    pub(super) fn active(&self) -> usize {
-        self.peers.len() - self.dormant
+    pub(super) fn active_count(&self) -> usize {
+        self.peers.len() - self.dormant_count
     }
 
-    pub(super) const fn dormant(&self) -> usize {
-        self.dormant
+    pub(super) const fn dormant_count(&self) -> usize {
+        self.dormant_count
     }
 
     pub(super) fn get(&self, name: &RecordName) -> Option<&Peer> {
         self.peers.get(name).map(|peer| &**peer)
     }
 
-    /// The names of the peers that satisfy `wanted`, in order.
-    pub(super) fn names(&self, wanted: impl Fn(&Peer) -> bool) -> Vec<RecordName> {
-        self.peers.iter().filter(|(_, peer)| wanted(peer)).map(|(name, _)| *name).collect()
+    /// The names of the peers that satisfy `predicate`, in order.
+    pub(super) fn names_where(&self, predicate: impl Fn(&Peer) -> bool) -> Vec<RecordName> {
+        self.peers.iter().filter(|(_, peer)| predicate(peer)).map(|(name, _)| *name).collect()
     }
 
     /// Changes a peer, or returns `None` if it is unknown.
     pub(super) fn update<T>(&mut self, name: RecordName, change: impl FnOnce(&mut Peer) -> T) -> Option<T> {
         let peer = self.peers.get_mut(&name)?;
-        self.dormant -= usize::from(peer.is_dormant);
+        self.dormant_count -= usize::from(peer.is_dormant);
         let result = change(peer);
-        self.dormant += usize::from(peer.is_dormant);
+        self.dormant_count += usize::from(peer.is_dormant);
         Some(result)
     }
 
     /// Inserts a peer, or removes it with `None`. Returns the previous one.
     pub(super) fn set(&mut self, name: RecordName, peer: Option<Box<Peer>>) -> Option<Box<Peer>> {
-        let before = match peer {
+        let previous = match peer {
             Some(peer) => {
-                self.dormant += usize::from(peer.is_dormant);
+                self.dormant_count += usize::from(peer.is_dormant);
                 self.peers.insert(name, peer)
             }
             None => self.peers.remove(&name),
         };
-        self.dormant -= usize::from(before.as_ref().is_some_and(|before| before.is_dormant));
-        before
+        self.dormant_count -= usize::from(previous.as_ref().is_some_and(|previous| previous.is_dormant));
+        previous
     }
 
-    /// The dormant peers to evict so that the limit holds. A quarantined one is kept, because evicting it would
-    /// unblock it.
-    pub(super) fn excess(&self, now: MonotonicNs, config: &GuardConfig) -> Vec<RecordName> {
-        let excess = self.dormant.saturating_sub(self.max_dormant);
+    /// The dormant peers to evict so that the limit holds. A quarantined one is kept, because evicting it
+    /// would unblock it.
+    pub(super) fn excess_dormant(&self, now: MonotonicNs, config: &GuardConfig) -> Vec<RecordName> {
+        let excess = self.dormant_count.saturating_sub(self.max_dormant);
         if excess == 0 {
             return Vec::new();
         }
-        let mut names = self.names(|peer| peer.is_dormant && peer.quarantine_left_ms(now, config).is_none());
+        let mut names =
+            self.names_where(|peer| peer.is_dormant && peer.quarantine_left_ms(now, config).is_none());
         names.sort_by_cached_key(|name| self.peers[name].eviction_rank());
         names.truncate(excess);
         names

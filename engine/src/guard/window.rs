@@ -85,12 +85,13 @@ impl Window {
     /// cover its sequences.
     pub fn accept(&mut self, sequence: Sequence, bugs: Bugs) -> WindowUndo {
         crate::self_assert!(self.judge(sequence).is_ok(), "{sequence} was refused");
-        let (highest, floor) = (self.highest, self.floor);
-        let (inserted, given_up) = self.recent.insert(sequence, highest, bugs);
+        let Self { highest, floor, .. } = *self;
+        let (inserted, discarded_up_to) = self.recent.insert(sequence, highest, bugs);
         if !bugs.has(Bug::FloorNotRaised) {
-            self.floor = floor.max(given_up.unwrap_or_default());
+            self.floor = floor.max(discarded_up_to.unwrap_or_default());
         }
-        if let Some(discarded @ Sequence(1..)) = given_up {
+        // The first rotation discards no filter, and returns a bound of 0.
+        if let Some(discarded @ Sequence(1..)) = discarded_up_to {
             tracing::debug!(
                 "discards the filter of sequences up to #{discarded}; the floor is #{}",
                 self.floor
@@ -115,6 +116,7 @@ mod tests {
     use proptest::prelude::*;
     use std::collections::BTreeSet;
 
+    /// Lets `groundhog_filter::check` generate sequences and restarts for a window.
     impl Filter for Window {
         fn accepts(&mut self, item: &Item) -> bool {
             accept(self, item.number).is_ok()
@@ -135,7 +137,7 @@ mod tests {
     fn judge_handles_boundary_sequences() {
         let floor = |floor| Err(Seen::Floor { floor: Sequence(floor) });
         let mut window = Window::default();
-        assert_eq!(accept(&mut window, 0), floor(0), "zero is no sequence");
+        assert_eq!(accept(&mut window, 0), floor(0), "0 is never a valid sequence");
         assert_eq!(accept(&mut window, 10), Ok(Place::Advance));
         assert_eq!(accept(&mut window, 10), Err(Seen::Replay));
         assert_eq!(accept(&mut window, 1), Ok(Place::Late));
@@ -148,9 +150,10 @@ mod tests {
     }
 
     #[test]
-    fn it_accepts_each_sequence_once_over_jumps_and_restarts() {
-        for window in [1, 64, 1_000] {
-            let promise = Promise::window(window).numbers(1..=u64::MAX / 2).may_refuse_one_in(1_000);
+    fn a_window_accepts_each_sequence_once_over_jumps_and_restarts() {
+        for width in [1, 64, 1_000] {
+            // Reordering within `width` is accepted, and a restart keeps exactly the highest sequence.
+            let promise = Promise::window(width).numbers(1..=u64::MAX / 2).may_refuse_one_in(1_000);
             check(promise.restart_keeps(Highest { skips: 0 }), Window::default);
         }
     }
@@ -159,24 +162,30 @@ mod tests {
     fn rotation_admits_no_replay_and_keeps_accepting_late_sequences() {
         let mut window = Window::default();
         let rotation = u64::from(ROTATION);
+        // Accept enough to discard the first filter, but leave out every hundredth sequence.
         for sequence in (1..=3 * rotation).filter(|sequence| sequence % 100 != 0) {
             assert_eq!(accept(&mut window, sequence), Ok(Place::Advance));
         }
-        assert!((1..=3 * rotation).filter(|one| one % 100 != 0).all(|one| accept(&mut window, one).is_err()));
+        // Every replay is refused, by a filter or by the floor.
+        for sequence in (1..=3 * rotation).filter(|sequence| sequence % 100 != 0) {
+            assert!(accept(&mut window, sequence).is_err());
+        }
         assert!(window.floor() <= Sequence(2 * rotation), "{}", window.floor());
-        let late = (2 * rotation + 1..3 * rotation).filter(|one| one % 100 == 0);
-        let refused = late.filter(|one| accept(&mut window, *one).is_err()).count();
-        assert!(refused <= 1, "{refused} of 80 were taken for copies");
+        // The recent sequences that were left out can still arrive late.
+        let late = (2 * rotation + 1..3 * rotation).filter(|sequence| sequence % 100 == 0);
+        let refused = late.filter(|sequence| accept(&mut window, *sequence).is_err()).count();
+        assert!(refused <= 1, "{refused} of 80 were false positives");
     }
 
     proptest! {
         #[test]
         fn a_window_accepts_each_sequence_once_and_undoes_exactly(
-            sequences in proptest::collection::vec((1u64..60, any::<bool>()), 1..80), restart in 0usize..80,
+            sequences in proptest::collection::vec((1u64..60, any::<bool>()), 1..80),
+            restart_step in 0usize..80,
         ) {
             let (mut window, mut accepted) = (Window::default(), BTreeSet::new());
-            for (at, (sequence, fails)) in sequences.into_iter().enumerate() {
-                if at == restart {
+            for (step, (sequence, write_fails)) in sequences.into_iter().enumerate() {
+                if step == restart_step {
                     window = Window::restored(window.highest());
                 }
                 let before = window.clone();
@@ -184,7 +193,7 @@ mod tests {
                 prop_assert_eq!(place == Place::Advance, accepted.last().is_none_or(|last| sequence > *last));
                 let undo = window.accept(Sequence(sequence), Bugs::NONE);
                 prop_assert!(window.judge(Sequence(sequence)).is_err());
-                if fails {
+                if write_fails {
                     window.undo(undo);
                     prop_assert!(window == before);
                 } else {

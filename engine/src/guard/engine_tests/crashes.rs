@@ -1,5 +1,8 @@
 //! Tests a crash and a failure at each disk operation: accepted messages are never accepted again, and no
 //! peer is penalised.
+//!
+//! `node.receive(peer, sequence)` judges a fresh message. It returns "accept", "late" (accepted out of order)
+//! or the id of the refusal. `node.restart()` crashes the process and reopens the guard on the same disk.
 
 use super::*;
 
@@ -7,7 +10,7 @@ use super::*;
 async fn the_floor_after_a_restart_is_the_highest_accepted_sequence_exactly() {
     let mut node = Node::start().await;
     for sequence in [3, 7, 5, 10] {
-        node.receives(ALICE, sequence).await;
+        node.receive(ALICE, sequence).await;
     }
     for _ in 0..5 {
         node.restart().await;
@@ -17,9 +20,9 @@ async fn the_floor_after_a_restart_is_the_highest_accepted_sequence_exactly() {
         });
         assert_eq!(restored, Some((Some(ALICE), Sequence(10), Hold::None)), "idle restarts change nothing");
     }
-    assert_eq!(node.receives(ALICE, 10).await, "floor");
-    assert_eq!(node.receives(ALICE, 8).await, "floor", "a late message is indistinguishable from a replay");
-    assert_eq!(node.receives(ALICE, 11).await, "accept");
+    assert_eq!(node.receive(ALICE, 10).await, "floor");
+    assert_eq!(node.receive(ALICE, 8).await, "floor", "a late message is indistinguishable from a replay");
+    assert_eq!(node.receive(ALICE, 11).await, "accept");
 }
 
 /// If the crash comes after the rename, the message is refused after the restart although it was never
@@ -27,73 +30,88 @@ async fn the_floor_after_a_restart_is_the_highest_accepted_sequence_exactly() {
 /// replay.
 #[tokio::test]
 async fn a_message_is_accepted_only_after_its_record_is_durable() {
-    let held = [
+    // The disk operation during which the node crashes, and the verdict on the same message afterwards.
+    let cases = [
         ("create", "accept"),
         ("write", "accept"),
         ("flush", "accept"),
         ("rename", "floor"),
         ("flush directory", "floor"),
     ];
-    for (verb, afterwards) in held {
+    for (operation, verdict_after_restart) in cases {
         let mut node = Node::start().await;
-        node.receives(ALICE, 1).await;
-        settle().await;
-        node.machine.hold(verb);
+        node.receive(ALICE, 1).await;
+        run_until_idle().await;
+        // The operation takes effect but does not complete, so the verdict must stay pending.
+        node.machine.hold(operation);
         let mut accepting = Box::pin(node.guard.judge(node.message(ALICE, 5)));
-        assert!((&mut accepting).now_or_never().is_none(), "{verb}");
-        settle().await;
-        assert!((&mut accepting).now_or_never().is_none(), "{verb}");
+        assert!((&mut accepting).now_or_never().is_none(), "{operation}");
+        run_until_idle().await;
+        assert!((&mut accepting).now_or_never().is_none(), "{operation}");
         drop(accepting);
         node.machine.release_held();
         node.restart().await;
-        assert_eq!(node.receives(ALICE, 5).await, afterwards, "{verb}");
-        assert_eq!(node.receives(ALICE, 6).await, "accept", "{verb}");
+        assert_eq!(node.receive(ALICE, 5).await, verdict_after_restart, "{operation}");
+        assert_eq!(node.receive(ALICE, 6).await, "accept", "{operation}");
     }
 }
 
-/// Receives four messages (one late) and issues a sequence, but crashes after `operations` disk operations.
-/// Returns the restarted node, the accepted sequences, and whether all the work completed.
-async fn scenario(operations: u32) -> (Node, Vec<u64>, bool) {
+struct CrashedRun {
+    /// The node after its restart.
+    node: Node,
+    /// The sequences that were reported as accepted before the crash.
+    accepted: Vec<u64>,
+    /// Whether all the work completed before the crash.
+    is_complete: bool,
+}
+
+/// Receives four messages (one late) and issues a sequence, but crashes after `crash_after` disk operations.
+/// Checks that the sequence is not issued again after the restart.
+async fn run_and_crash_after(crash_after: u32) -> CrashedRun {
     let mut node = Node::start().await;
-    settle().await;
-    node.machine.hang_after(operations);
-    let (accepted, issued) = (Mutex::new(Vec::new()), Mutex::new(Vec::new()));
+    run_until_idle().await;
+    node.machine.hang_after(crash_after);
+    let accepted = Mutex::new(Vec::new());
+    let issued = Mutex::new(Vec::new());
     let mut work = Box::pin(async {
         for sequence in [3, 7, 5, 9] {
-            let verdict = node.receives(ALICE, sequence).await;
+            let verdict = node.receive(ALICE, sequence).await;
             assert!(["accept", "late"].contains(&verdict), "{verdict}");
             accepted.lock().unwrap().push(sequence);
         }
-        let (first, _) = node.issues(1).await;
+        let (first, _) = node.issue(1).await;
         issued.lock().unwrap().push(first);
     });
-    let mut ended = false;
+    let mut is_complete = false;
+    // Poll until the work completes, or for long enough that it must be stuck on the hung disk.
     for _ in 0..400 {
-        ended = (&mut work).now_or_never().is_some();
-        if ended {
+        is_complete = (&mut work).now_or_never().is_some();
+        if is_complete {
             break;
         }
         tokio::task::yield_now().await;
     }
     drop(work);
     node.restart().await;
-    for before in issued.into_inner().unwrap() {
-        assert!(node.issues(1).await.0 > before, "operation {operations}");
+    for issued_before_crash in issued.into_inner().unwrap() {
+        let (first, _) = node.issue(1).await;
+        assert!(first > issued_before_crash, "operation {crash_after}");
     }
-    (node, accepted.into_inner().unwrap(), ended)
+    CrashedRun { node, accepted: accepted.into_inner().unwrap(), is_complete }
 }
 
 #[tokio::test]
 async fn a_crash_at_any_disk_operation_admits_no_replay_and_refuses_no_new_message() {
-    for operations in 1.. {
-        let (node, accepted, ended) = scenario(operations).await;
+    // Move the crash one operation later each time, until the work completes before it.
+    for crash_after in 1.. {
+        let CrashedRun { node, accepted, is_complete } = run_and_crash_after(crash_after).await;
         for sequence in &accepted {
-            let verdict = node.receives(ALICE, *sequence).await;
-            assert_eq!(verdict, "floor", "operation {operations}, sequence {sequence}");
+            let verdict = node.receive(ALICE, *sequence).await;
+            assert_eq!(verdict, "floor", "operation {crash_after}, sequence {sequence}");
         }
-        assert_eq!(node.receives(ALICE, 10).await, "accept", "operation {operations}");
-        if ended {
-            assert!(operations > 20, "{operations} operations were tried");
+        assert_eq!(node.receive(ALICE, 10).await, "accept", "operation {crash_after}");
+        if is_complete {
+            assert!(crash_after > 20, "{crash_after} operations were tried");
             return;
         }
     }
@@ -101,24 +119,29 @@ async fn a_crash_at_any_disk_operation_admits_no_replay_and_refuses_no_new_messa
 
 #[tokio::test]
 async fn a_failed_disk_operation_accepts_nothing_and_allows_a_retry() {
-    for verb in ["create", "write", "flush", "rename", "flush directory"] {
+    for operation in ["create", "write", "flush", "rename", "flush directory"] {
         for after_effect in [false, true] {
             let mut node = Node::start().await;
-            assert_eq!(node.receives(ALICE, 1).await, "accept");
-            settle().await;
+            assert_eq!(node.receive(ALICE, 1).await, "accept");
+            run_until_idle().await;
+            // Alice has a record to overwrite, and Bob needs a new one.
             for (peer, sequence) in [(ALICE, 2), (BOB, 1)] {
                 match after_effect {
-                    true => node.machine.fail_after_effect(verb, "guard", DiskErrorKind::Io),
-                    false => node.machine.fail(verb, "guard", DiskErrorKind::Io),
+                    true => node.machine.fail_after_effect(operation, "guard", DiskErrorKind::Io),
+                    false => node.machine.fail(operation, "guard", DiskErrorKind::Io),
                 }
-                assert_eq!(node.receives(peer, sequence).await, "not-durable", "{verb}");
-                settle().await;
-                assert_eq!(node.receives(peer, sequence).await, "accept", "{verb}: the sender tries again");
-                assert_eq!(node.receives(peer, sequence).await, "replay", "{verb}");
+                assert_eq!(node.receive(peer, sequence).await, "not-durable", "{operation}");
+                run_until_idle().await;
+                assert_eq!(
+                    node.receive(peer, sequence).await,
+                    "accept",
+                    "{operation}: the sender tries again"
+                );
+                assert_eq!(node.receive(peer, sequence).await, "replay", "{operation}");
             }
-            settle().await;
+            run_until_idle().await;
             node.restart().await;
-            assert_eq!((node.receives(ALICE, 2).await, node.receives(BOB, 1).await), ("floor", "floor"));
+            assert_eq!((node.receive(ALICE, 2).await, node.receive(BOB, 1).await), ("floor", "floor"));
         }
     }
 }
@@ -127,27 +150,28 @@ async fn a_failed_disk_operation_accepts_nothing_and_allows_a_retry() {
 async fn verdicts_that_depend_on_a_failed_write_fail_with_it() {
     let node = Node::start().await;
     node.machine.hold("flush directory");
-    node.machine.fail("flush directory", "", DiskErrorKind::Io);
+    node.machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
     let judge = |sequence| Box::pin(node.guard.judge(node.message(ALICE, sequence)));
+    // The first message is written. The verdicts on its copy and on a late message depend on that write.
     let mut waiting = [judge(5), judge(5), judge(3)];
-    assert!(waiting.iter_mut().all(|one| one.now_or_never().is_none()));
-    settle().await;
+    assert!(waiting.iter_mut().all(|judgement| judgement.now_or_never().is_none()));
+    run_until_idle().await;
     node.machine.release_held();
     for result in futures_util::future::join_all(waiting).await {
         assert_eq!(verdict(&result), "not-durable");
     }
-    assert_eq!(node.receives(ALICE, 3).await, "accept", "nothing of it is remembered");
-    assert_eq!(node.receives(ALICE, 5).await, "accept");
+    assert_eq!(node.receive(ALICE, 3).await, "accept", "the failed write is forgotten");
+    assert_eq!(node.receive(ALICE, 5).await, "accept");
 }
 
 #[tokio::test]
 async fn open_fails_while_the_store_is_unreadable() {
     let mut node = Node::start().await;
-    node.receives(ALICE, 5).await;
+    node.receive(ALICE, 5).await;
     node.machine.crash();
     node.machine.fail("list", "guard", DiskErrorKind::Io);
-    let opened = Guard::open(&node.machine.host(), root(), node.config).await;
+    let opened = Guard::open(&node.machine.host(), store_root(), node.config).await;
     assert!(matches!(opened, Err(OpenError::Store(_))));
     node.restart().await;
-    assert_eq!(node.receives(ALICE, 5).await, "floor");
+    assert_eq!(node.receive(ALICE, 5).await, "floor");
 }

@@ -1,13 +1,15 @@
 //! Tests of the guard on a disk whose operations can be blocked, failed and interrupted by a crash.
+//!
+//! This file holds what the test modules share: `Node`, a guard on a test machine with manually set clocks.
 
 #[cfg(feature = "bugs")]
 mod bugs;
 mod crashes;
 mod issuing;
+mod merging;
+mod quarantine;
 mod receiving;
-mod records;
 mod regimes;
-mod waits;
 
 use super::*;
 use crate::guard::events::{GuardKind, Hold};
@@ -27,8 +29,23 @@ const ALICE: Did = Did([0xaa; 20]);
 const BOB: Did = Did([0xbb; 20]);
 const ME: Did = Did([0xcc; 20]);
 /// The reading of both clocks at the start of each test.
-const BEGIN_MS: u64 = 10_000_000;
-const HORIZON_MS: u64 = 600_000;
+const START_MS: u64 = 10_000_000;
+// The default limits, repeated here so that a changed default fails the tests.
+const MAX_AGE_MS: u64 = 300_000;
+const MAX_SKEW_MS: u64 = 300_000;
+const MAX_PEER_AGE_MS: u64 = 3_600_000;
+/// How long an accepted message can stay fresh. A quarantine lasts 1 ms longer.
+const HORIZON_MS: u64 = MAX_AGE_MS + MAX_SKEW_MS;
+/// The record version (`GuardConfig::semantics`) of releases from before versions were introduced.
+const LEGACY_VERSION: u32 = 0;
+/// A record version that this release does not know.
+const UNKNOWN_VERSION: u32 = 9_999;
+/// An arbitrary sequence far above those of a counter that has just been reset.
+const HIGH_SEQUENCE: u64 = 15_915;
+/// An arbitrary payload type. The guard only signs it.
+const PAYLOAD_KIND: u8 = 1;
+/// A path filter for injected disk failures that matches every path.
+const ANY_PATH: &str = "";
 
 /// A node that can be restarted on the same disk.
 struct Node {
@@ -37,16 +54,21 @@ struct Node {
     config: GuardConfig,
     now_ms: u64,
     /// Whether connections declare their peer's kind of counter.
-    regimes: bool,
+    asks_for_counter: bool,
     guard: Guard,
 }
 
-fn root() -> DiskPath {
+fn store_root() -> DiskPath {
     DiskPath::new("data/guard")
 }
 
-fn record_of(peer: Did) -> RecordName {
-    record_name(&peer_key(&peer))
+fn peer_record_path(peer: Did) -> DiskPath {
+    record_path(&store_root(), record_name(&peer_key(&peer)))
+}
+
+/// Another spelling of a DID's text: the same hex digits in upper case.
+fn upper_case(did: &str) -> String {
+    format!("0x{}", did[2..].to_uppercase())
 }
 
 fn config(bugs: Bugs) -> GuardConfig {
@@ -60,15 +82,18 @@ impl Node {
 
     async fn start_with(config: GuardConfig) -> Self {
         let reports = Arc::new(Mutex::new(Vec::new()));
-        let kept = Arc::clone(&reports);
+        let listener_reports = Arc::clone(&reports);
         let machine = TestMachine::listening(move |event: &dyn Reported| {
             let event: &dyn Any = event;
-            kept.lock().unwrap().push(*event.downcast_ref().expect("a guard reports its own events"));
+            listener_reports
+                .lock()
+                .unwrap()
+                .push(*event.downcast_ref().expect("a guard reports its own events"));
         });
-        machine.set_wall(WallMs(BEGIN_MS));
-        machine.set_monotonic(MonotonicNs(BEGIN_MS * 1_000_000));
-        let guard = Guard::open(&machine.host(), root(), config).await.unwrap();
-        Self { machine, reports, config, now_ms: BEGIN_MS, regimes: false, guard }
+        machine.set_wall(WallMs(START_MS));
+        machine.set_monotonic(MonotonicNs(START_MS * 1_000_000));
+        let guard = Guard::open(&machine.host(), store_root(), config).await.unwrap();
+        Self { machine, reports, config, now_ms: START_MS, asks_for_counter: false, guard }
     }
 
     /// Removes and returns the events reported so far.
@@ -77,7 +102,7 @@ impl Node {
     }
 
     /// Advances both clocks.
-    fn wait_ms(&mut self, duration_ms: u64) {
+    fn advance_ms(&mut self, duration_ms: u64) {
         self.now_ms += duration_ms;
         self.machine.set_wall(WallMs(self.now_ms));
         self.machine.set_monotonic(MonotonicNs(self.now_ms * 1_000_000));
@@ -86,43 +111,49 @@ impl Node {
     /// Crashes the process and reopens the guard.
     async fn restart(&mut self) {
         self.machine.crash();
-        self.guard = Guard::open(&self.machine.host(), root(), self.config).await.unwrap();
+        self.guard = Guard::open(&self.machine.host(), store_root(), self.config).await.unwrap();
     }
 
+    /// A message with the current time, over a connection that declares no durable counter.
     fn message(&self, from: Did, sequence: u64) -> Message {
         Message {
             from,
             sequence: Sequence(sequence),
             stamped: WallMs(self.now_ms),
-            shown: self.regimes.then_some(Shown::Unproven),
+            shown: self.asks_for_counter.then_some(Shown::Unproven),
         }
     }
 
-    async fn receives(&self, from: Did, sequence: u64) -> &'static str {
+    /// Judges a fresh message and returns its `verdict`.
+    async fn receive(&self, from: Did, sequence: u64) -> &'static str {
         verdict(&self.guard.judge(self.message(from, sequence)).await)
     }
 
-    /// Like `receives`, over a connection that declares a durable counter.
-    async fn receives_proven(&self, from: Did, sequence: u64) -> &'static str {
-        verdict(
-            &self
-                .guard
-                .judge(Message {
-                    shown: self.regimes.then_some(Shown::Durable),
-                    ..self.message(from, sequence)
-                })
-                .await,
-        )
+    /// Like `receive`, over a connection that declares a durable counter.
+    async fn receive_declaring_durable(&self, from: Did, sequence: u64) -> &'static str {
+        let shown = self.asks_for_counter.then_some(Shown::Durable);
+        verdict(&self.guard.judge(Message { shown, ..self.message(from, sequence) }).await)
     }
 
-    async fn issues(&self, count: u64) -> (u64, u64) {
+    /// Issues `count` sequences and returns the first and the last.
+    async fn issue(&self, count: u64) -> (u64, u64) {
         let issued = self.guard.issue(NonZeroU64::new(count).unwrap()).await.unwrap();
         (issued.first.0, issued.last.0)
     }
 
+    /// Makes the next flush fail with an I/O error.
+    fn fail_next_flush(&self) {
+        self.machine.fail("flush", ANY_PATH, DiskErrorKind::Io);
+    }
+
+    /// Overwrites the peer's record with garbage. The next restart reads it.
+    fn damage_record(&self, peer: Did) {
+        self.machine.put(&peer_record_path(peer), b"damaged");
+    }
+
     /// The peer's record as stored on disk.
-    fn stored(&self, peer: Did) -> Option<record::Row> {
-        let bytes = self.machine.content(&record_path(&root(), record_of(peer)))?;
+    fn stored_record(&self, peer: Did) -> Option<record::Row> {
+        let bytes = self.machine.content(&peer_record_path(peer))?;
         record::decode(&frame::decode(&bytes).ok()?.record.value, SEMANTICS, Bugs::NONE)
     }
 
@@ -130,11 +161,12 @@ impl Node {
     fn put_record(&self, did: &str, value: Vec<u8>) {
         let record = Record { storage_key: spelled_key(did), value: value.into() };
         let name = record_name(&record.storage_key);
-        self.machine
-            .put(&record_path(&root(), name), &frame::encode(BatchNumber(1), BatchNumber(0), &record));
+        let bytes = frame::encode(BatchNumber(1), BatchNumber(0), &record);
+        self.machine.put(&record_path(&store_root(), name), &bytes);
     }
 }
 
+/// "accept" for a new highest sequence, "late" for one accepted out of order, or else the id of the refusal.
 fn verdict(result: &Result<Place, Refused>) -> &'static str {
     match result {
         Ok(Place::Advance) => "accept",
@@ -144,7 +176,7 @@ fn verdict(result: &Result<Place, Refused>) -> &'static str {
 }
 
 /// Yields often enough for every task to finish or block.
-async fn settle() {
+async fn run_until_idle() {
     for _ in 0..400 {
         tokio::task::yield_now().await;
     }

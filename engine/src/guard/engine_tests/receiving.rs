@@ -1,49 +1,53 @@
 //! Tests which messages are accepted or refused, and which peer a refusal penalises.
+//!
+//! `node.receive(peer, sequence)` judges a fresh message. It returns "accept", "late" (accepted out of order)
+//! or the id of the refusal. `node.restart()` crashes the process and reopens the guard on the same disk.
 
 use super::*;
 use crate::guard::conduct::Violation;
 
-fn key(seed: u8) -> KeyPair {
+fn key_pair(seed: u8) -> KeyPair {
     KeyPair::from_seed(&[seed; 32])
 }
 
 fn envelope(from: &KeyPair, sequence: u64) -> Envelope {
-    let header = (Sequence(sequence), WallMs(BEGIN_MS));
-    Envelope::sign(from, header, (1, "hello".into()), NetworkId(1), Crypto::KeyedHash)
+    let header = (Sequence(sequence), WallMs(START_MS));
+    Envelope::sign(from, header, (PAYLOAD_KIND, "hello".into()), NetworkId(1), Crypto::KeyedHash)
 }
 
-fn over(peer: Did) -> Connection {
+fn connection_from(peer: Did) -> Connection {
     Connection { peer, shown: None }
 }
 
 #[tokio::test]
 async fn the_first_message_is_served_at_once_and_a_copy_of_it_is_not() {
     let node = Node::start().await;
-    assert_eq!(node.receives(ALICE, 1).await, "accept");
-    assert_eq!(node.receives(ALICE, 1).await, "replay");
-    assert_eq!(node.receives(BOB, 1).await, "accept", "each peer has its own numbers");
-    assert_eq!(node.receives(ALICE, 9).await, "accept", "gaps are usual: one counter serves all receivers");
-    assert_eq!(node.receives(ALICE, 5).await, "late");
-    assert_eq!(node.receives(ALICE, 5).await, "replay");
-    assert_eq!(node.receives(ALICE, 0).await, "floor");
+    assert_eq!(node.receive(ALICE, 1).await, "accept");
+    assert_eq!(node.receive(ALICE, 1).await, "replay");
+    assert_eq!(node.receive(BOB, 1).await, "accept", "each peer has its own numbers");
+    assert_eq!(node.receive(ALICE, 9).await, "accept", "gaps are usual: one counter serves all receivers");
+    assert_eq!(node.receive(ALICE, 5).await, "late");
+    assert_eq!(node.receive(ALICE, 5).await, "replay");
+    assert_eq!(node.receive(ALICE, 0).await, "floor");
 }
 
 #[tokio::test]
 async fn only_an_invalid_signature_lowers_the_score() {
     let mut node = Node::start().await;
-    assert_eq!(node.receives(ALICE, 1).await, "accept");
+    assert_eq!(node.receive(ALICE, 1).await, "accept");
     for _ in 0..100 {
-        assert_eq!(node.receives(ALICE, 1).await, "replay");
+        assert_eq!(node.receive(ALICE, 1).await, "replay");
     }
     node.restart().await;
-    assert_eq!(node.receives(ALICE, 1).await, "floor");
+    assert_eq!(node.receive(ALICE, 1).await, "floor");
     let message = node.message(ALICE, 2);
-    for (stamped, expected) in [(BEGIN_MS - 300_001, "stale"), (BEGIN_MS + 300_001, "future")] {
+    for (stamped, expected) in [(START_MS - MAX_AGE_MS - 1, "stale"), (START_MS + MAX_SKEW_MS + 1, "future")]
+    {
         let result = node.guard.judge(Message { stamped: WallMs(stamped), ..message }).await;
         assert_eq!((verdict(&result), result.unwrap_err().violation), (expected, None));
     }
-    node.machine.fail("flush", "", DiskErrorKind::Io);
-    assert_eq!(node.receives(ALICE, 2).await, "not-durable");
+    node.fail_next_flush();
+    assert_eq!(node.receive(ALICE, 2).await, "not-durable");
     assert_eq!(node.guard.standing(&ALICE), Standing::Good);
     assert!(node.take_reports().iter().all(|event| event.kind() != GuardKind::Scored));
 }
@@ -51,62 +55,68 @@ async fn only_an_invalid_signature_lowers_the_score() {
 #[tokio::test]
 async fn an_invalid_signature_penalises_the_connected_peer() {
     let node = Node::start().await;
-    let (alice, mallory) = (key(1), key(2).public().did());
+    let alice = key_pair(1);
+    let mallory = key_pair(2).public().did();
+    // Mallory changes the signed sequence of Alice's envelope. Four invalid signatures cause a ban.
     let forged = Envelope { sequence: Sequence(8), ..envelope(&alice, 7) };
     for _ in 0..4 {
-        let refused = node.guard.receive(&forged, over(mallory)).await.unwrap_err();
+        let refused = node.guard.receive(&forged, connection_from(mallory)).await.unwrap_err();
         assert_eq!((refused.peer, refused.reason.id()), (mallory, "invalid-signature"));
         assert_eq!(refused.violation, Some(Violation::InvalidSignature));
     }
     assert_eq!(node.guard.standing(&mallory), Standing::Banned);
     assert_eq!(node.guard.standing(&alice.public().did()), Standing::Good);
-    assert_eq!(verdict(&node.guard.receive(&envelope(&alice, 7), over(mallory)).await), "accept");
+    // A standing is only advice: the real envelope is accepted even from the banned peer.
+    assert_eq!(verdict(&node.guard.receive(&envelope(&alice, 7), connection_from(mallory)).await), "accept");
 }
 
 #[tokio::test]
 async fn a_replay_with_another_spelling_of_the_sender_is_refused() {
     let node = Node::start().await;
-    let alice = key(1);
+    let alice = key_pair(1);
     let did = alice.public().did();
-    assert_eq!(verdict(&node.guard.receive(&envelope(&alice, 7), over(did)).await), "accept");
-    let from = format!("0x{}", did.to_string()[2..].to_uppercase());
+    assert_eq!(verdict(&node.guard.receive(&envelope(&alice, 7), connection_from(did)).await), "accept");
+    let from = upper_case(&did.to_string());
     let copy = Envelope { from: from.into(), ..envelope(&alice, 7) };
-    assert_eq!(verdict(&node.guard.receive(&copy, over(did)).await), "replay");
+    assert_eq!(verdict(&node.guard.receive(&copy, connection_from(did)).await), "replay");
 }
 
 #[tokio::test]
 async fn a_node_has_no_window_and_no_score_for_itself() {
-    let me = key(3);
+    let me = key_pair(3);
     let account = me.public().did();
     let node = Node::start_with(GuardConfig { account, ..config(Bugs::NONE) }).await;
     let echo = envelope(&me, 1);
-    let broken = Envelope { sequence: Sequence(2), ..echo.clone() };
-    let spelled = format!("0x{}", account.to_string()[2..].to_uppercase());
-    let spelled = Envelope { from: spelled.into(), ..echo.clone() };
-    for (envelope, neighbour) in [(&echo, account), (&broken, account), (&echo, ALICE), (&spelled, ALICE)] {
-        assert_eq!(verdict(&node.guard.receive(envelope, over(neighbour)).await), "own");
+    let forged = Envelope { sequence: Sequence(2), ..echo.clone() };
+    let other_spelling = upper_case(&account.to_string());
+    let respelled = Envelope { from: other_spelling.into(), ..echo.clone() };
+    // The node's own messages come back over a connection to itself, or relayed by Alice.
+    for (envelope, connected_peer) in
+        [(&echo, account), (&forged, account), (&echo, ALICE), (&respelled, ALICE)]
+    {
+        assert_eq!(verdict(&node.guard.receive(envelope, connection_from(connected_peer)).await), "own");
     }
-    assert_eq!((node.guard.standing(&account), node.stored(account)), (Standing::Good, None));
+    assert_eq!((node.guard.standing(&account), node.stored_record(account)), (Standing::Good, None));
 }
 
 #[tokio::test]
 async fn a_full_peer_table_refuses_new_peers_and_evicts_none() {
     let limits = Limits { max_peers: 1, ..Limits::DEFAULT };
     let node = Node::start_with(GuardConfig { limits, ..config(Bugs::NONE) }).await;
-    assert_eq!(node.receives(ALICE, 1).await, "accept");
-    assert_eq!(node.receives(BOB, 1).await, "full");
-    assert_eq!(node.receives(ALICE, 2).await, "accept");
+    assert_eq!(node.receive(ALICE, 1).await, "accept");
+    assert_eq!(node.receive(BOB, 1).await, "full");
+    assert_eq!(node.receive(ALICE, 2).await, "accept");
 }
 
 #[tokio::test]
 async fn concurrent_messages_share_a_flush() {
     let node = Node::start().await;
     node.machine.take_log();
-    let all = (0..50).map(|peer| node.guard.judge(node.message(Did([peer; 20]), 1)));
-    for result in futures_util::future::join_all(all).await {
+    let judgements = (0..50).map(|peer| node.guard.judge(node.message(Did([peer; 20]), 1)));
+    for result in futures_util::future::join_all(judgements).await {
         assert_eq!(verdict(&result), "accept");
     }
-    settle().await;
+    run_until_idle().await;
     let log = node.machine.take_log();
     let flushes = log.iter().filter(|operation| operation.starts_with("flush directory")).count();
     assert!(flushes <= 2, "{flushes}");
@@ -116,10 +126,11 @@ async fn concurrent_messages_share_a_flush() {
 async fn a_backward_clock_step_admits_no_replay_if_the_record_is_intact() {
     let mut node = Node::start().await;
     let captured = node.message(ALICE, 5);
-    assert_eq!(node.receives(ALICE, 5).await, "accept");
-    node.wait_ms(700_000);
+    assert_eq!(node.receive(ALICE, 5).await, "accept");
+    node.advance_ms(HORIZON_MS + 100_000);
     node.restart().await;
     assert_eq!(verdict(&node.guard.judge(captured).await), "stale");
-    node.machine.set_wall(WallMs(BEGIN_MS));
+    // After the clock is set back, the message is fresh again, so only the floor refuses it.
+    node.machine.set_wall(WallMs(START_MS));
     assert_eq!(verdict(&node.guard.judge(captured).await), "floor");
 }

@@ -1,168 +1,194 @@
 //! Tests the migration of peers from in-memory counters to durable ones.
+//!
+//! A peer's *regime* is the kind of counter that it is known to have. `node.receive(peer, sequence)` judges a
+//! message whose connection declares no durable counter, and `receive_declaring_durable` one whose connection
+//! does. Both return "accept" or the id of the refusal. The first declaration quarantines the peer until
+//! just after `HORIZON_MS`. From then on, a message without the declaration is refused as "unproven".
 
 use super::*;
 use crate::guard::record::Row;
 
-async fn start() -> Node {
-    Node { regimes: true, ..Node::start().await }
+async fn start_asking_for_counter() -> Node {
+    Node { asks_for_counter: true, ..Node::start().await }
 }
 
 #[tokio::test]
 async fn a_migrating_peer_is_quarantined_once_and_its_floor_is_reset() {
-    let mut node = start().await;
-    let captured = node.message(ALICE, 15_915);
-    assert_eq!(node.receives(ALICE, 15_915).await, "accept");
-    assert_eq!(node.receives_proven(ALICE, 1).await, "quarantined");
-    settle().await;
-    assert_eq!(node.stored(ALICE), Some(Row::Current { regime: Regime::Migrates, highest: Sequence(0) }));
-    node.wait_ms(HORIZON_MS);
-    assert_eq!(node.receives_proven(ALICE, 1).await, "quarantined");
-    node.wait_ms(1);
-    assert_eq!(node.receives(ALICE, 1).await, "unproven", "time alone proves nothing");
-    assert_eq!(verdict(&node.guard.judge(captured).await), "stale");
-    assert_eq!(node.receives_proven(ALICE, 1).await, "accept");
-    assert_eq!(node.receives_proven(ALICE, 2).await, "accept");
+    let mut node = start_asking_for_counter().await;
+    let captured = node.message(ALICE, HIGH_SEQUENCE);
+    assert_eq!(node.receive(ALICE, HIGH_SEQUENCE).await, "accept");
+    assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "quarantined");
+    run_until_idle().await;
     assert_eq!(
-        node.receives(ALICE, 3).await,
+        node.stored_record(ALICE),
+        Some(Row::Current { regime: Regime::Migrates, highest: Sequence(0) })
+    );
+    node.advance_ms(HORIZON_MS);
+    assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "quarantined");
+    node.advance_ms(1);
+    assert_eq!(node.receive(ALICE, 1).await, "unproven", "time alone proves nothing");
+    assert_eq!(verdict(&node.guard.judge(captured).await), "stale");
+    assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "accept");
+    assert_eq!(node.receive_declaring_durable(ALICE, 2).await, "accept");
+    assert_eq!(
+        node.receive(ALICE, 3).await,
         "unproven",
         "a connection without a durable counter does not reset the peer"
     );
     node.restart().await;
-    assert_eq!(node.receives_proven(ALICE, 2).await, "floor");
-    assert_eq!(node.receives_proven(ALICE, 3).await, "accept");
+    assert_eq!(node.receive_declaring_durable(ALICE, 2).await, "floor");
+    assert_eq!(node.receive_declaring_durable(ALICE, 3).await, "accept");
 }
 
 #[tokio::test]
 async fn a_restart_restarts_the_quarantine() {
-    let mut node = start().await;
-    node.receives_proven(ALICE, 1).await;
-    settle().await;
-    node.wait_ms(HORIZON_MS);
+    let mut node = start_asking_for_counter().await;
+    node.receive_declaring_durable(ALICE, 1).await;
+    run_until_idle().await;
+    node.advance_ms(HORIZON_MS);
     node.restart().await;
-    node.wait_ms(HORIZON_MS);
-    assert_eq!(node.receives_proven(ALICE, 1).await, "quarantined");
-    node.wait_ms(1);
-    assert_eq!(node.receives_proven(ALICE, 1).await, "accept");
+    node.advance_ms(HORIZON_MS);
+    assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "quarantined");
+    node.advance_ms(1);
+    assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "accept");
 }
 
 #[tokio::test]
 async fn a_peer_with_only_a_damaged_record_can_migrate() {
-    let mut node = start().await;
-    node.receives(ALICE, 7).await;
-    settle().await;
-    node.machine.put(&record_path(&root(), record_of(ALICE)), b"damaged");
+    let mut node = start_asking_for_counter().await;
+    node.receive(ALICE, 7).await;
+    run_until_idle().await;
+    node.damage_record(ALICE);
     node.restart().await;
-    node.wait_ms(HORIZON_MS + 1);
-    assert_eq!(node.receives_proven(ALICE, 1).await, "quarantined");
-    settle().await;
-    assert_eq!(node.stored(ALICE), Some(Row::Current { regime: Regime::Migrates, highest: Sequence(0) }));
-    node.wait_ms(HORIZON_MS + 1);
-    assert_eq!(node.receives_proven(ALICE, 1).await, "accept");
+    node.advance_ms(HORIZON_MS + 1);
+    assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "quarantined");
+    run_until_idle().await;
+    assert_eq!(
+        node.stored_record(ALICE),
+        Some(Row::Current { regime: Regime::Migrates, highest: Sequence(0) })
+    );
+    node.advance_ms(HORIZON_MS + 1);
+    assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "accept");
 }
 
 #[tokio::test]
 async fn a_migration_that_cannot_be_stored_has_no_effect() {
-    let mut node = start().await;
-    node.receives(ALICE, 7).await;
-    settle().await;
-    node.machine.fail("flush", "", DiskErrorKind::Io);
-    assert_eq!(node.receives_proven(ALICE, 1).await, "not-durable");
-    assert_eq!(node.receives(ALICE, 8).await, "accept", "the peer is unchanged");
+    let mut node = start_asking_for_counter().await;
+    node.receive(ALICE, 7).await;
+    run_until_idle().await;
+    node.fail_next_flush();
+    assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "not-durable");
+    assert_eq!(node.receive(ALICE, 8).await, "accept", "the peer is unchanged");
     node.restart().await;
-    assert_eq!(node.receives(ALICE, 8).await, "floor");
+    assert_eq!(node.receive(ALICE, 8).await, "floor");
 }
 
 #[tokio::test]
 async fn an_idle_peer_keeps_its_regime_and_loses_its_floor() {
-    let mut node = start().await;
-    node.receives_proven(ALICE, 1).await;
-    node.wait_ms(HORIZON_MS + 1);
-    node.receives_proven(ALICE, 9).await;
-    node.wait_ms(3_600_000);
+    let mut node = start_asking_for_counter().await;
+    node.receive_declaring_durable(ALICE, 1).await;
+    node.advance_ms(HORIZON_MS + 1);
+    node.receive_declaring_durable(ALICE, 9).await;
+    node.advance_ms(MAX_PEER_AGE_MS);
     node.guard.clean_up().await.unwrap();
     node.restart().await;
-    assert_eq!(node.stored(ALICE), Some(Row::Current { regime: Regime::Durable, highest: Sequence(0) }));
-    assert_eq!(node.receives(ALICE, 1).await, "unproven");
-    assert_eq!(node.receives_proven(ALICE, 1).await, "accept");
+    assert_eq!(
+        node.stored_record(ALICE),
+        Some(Row::Current { regime: Regime::Durable, highest: Sequence(0) })
+    );
+    assert_eq!(node.receive(ALICE, 1).await, "unproven");
+    assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "accept");
 }
 
 #[tokio::test]
-async fn no_migration_starts_without_regimes_or_through_a_relay() {
+async fn no_migration_starts_if_peers_are_not_asked_or_through_a_relay() {
     let node = Node::start().await;
-    assert_eq!(node.receives_proven(ALICE, 1).await, "accept");
-    assert_eq!(node.receives(ALICE, 2).await, "accept");
+    assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "accept");
+    assert_eq!(node.receive(ALICE, 2).await, "accept");
 
-    let node = start().await;
+    let node = start_asking_for_counter().await;
     let alice = KeyPair::from_seed(&[1; 32]);
-    let header = (Sequence(1), WallMs(BEGIN_MS));
-    let envelope = Envelope::sign(&alice, header, (1, "".into()), NetworkId(1), Crypto::KeyedHash);
+    let header = (Sequence(1), WallMs(START_MS));
+    let envelope = Envelope::sign(&alice, header, (PAYLOAD_KIND, "".into()), NetworkId(1), Crypto::KeyedHash);
+    // Bob's connection declares Bob's counter, which proves nothing about Alice's.
     let relay = Connection { peer: BOB, shown: Some(Shown::Durable) };
     assert_eq!(verdict(&node.guard.receive(&envelope, relay).await), "accept");
 }
 
 /// A node with room for one active peer and one dormant peer.
-async fn start_small() -> Node {
-    let mut node = start().await;
+async fn start_with_small_table() -> Node {
+    let mut node = start_asking_for_counter().await;
     node.config.limits.max_peers = 1;
-    reopen_small(&mut node).await;
+    reopen_with_small_table(&mut node).await;
     node
 }
 
-async fn reopen_small(node: &mut Node) {
-    settle().await;
+async fn reopen_with_small_table(node: &mut Node) {
+    run_until_idle().await;
     node.machine.crash();
-    node.guard = Guard::open_with_dormant_limit(&node.machine.host(), root(), node.config, 1).await.unwrap();
+    let max_dormant = 1;
+    let host = node.machine.host();
+    node.guard = Guard::open_with_dormant_limit(&host, store_root(), node.config, max_dormant).await.unwrap();
 }
 
-async fn let_all_fall_idle(node: &mut Node) {
-    node.wait_ms(3_600_000);
+async fn clean_up_after_max_peer_age(node: &mut Node) {
+    node.advance_ms(MAX_PEER_AGE_MS);
     node.guard.clean_up().await.unwrap();
-    settle().await;
+    run_until_idle().await;
 }
 
-async fn prove(node: &mut Node, peer: Did) {
-    assert_eq!(node.receives_proven(peer, 1).await, "quarantined");
-    node.wait_ms(HORIZON_MS + 1);
-    assert_eq!(node.receives_proven(peer, 1).await, "accept");
+/// Declares a durable counter, waits out the quarantine, and has a first message accepted.
+async fn complete_migration(node: &mut Node, peer: Did) {
+    assert_eq!(node.receive_declaring_durable(peer, 1).await, "quarantined");
+    node.advance_ms(HORIZON_MS + 1);
+    assert_eq!(node.receive_declaring_durable(peer, 1).await, "accept");
 }
 
 #[tokio::test]
 async fn fresh_keys_neither_lock_out_newcomers_nor_displace_a_proven_regime() {
-    let mut node = start_small().await;
-    prove(&mut node, ALICE).await;
+    let mut node = start_with_small_table().await;
+    complete_migration(&mut node, ALICE).await;
+    // Each new key takes the active entry and declares a durable counter, but has nothing accepted.
     for number in 0..3 {
-        let_all_fall_idle(&mut node).await;
-        reopen_small(&mut node).await;
-        assert_eq!(node.receives_proven(Did([number; 20]), 1).await, "quarantined");
+        clean_up_after_max_peer_age(&mut node).await;
+        reopen_with_small_table(&mut node).await;
+        assert_eq!(node.receive_declaring_durable(Did([number; 20]), 1).await, "quarantined");
     }
-    let_all_fall_idle(&mut node).await;
-    assert_eq!(node.stored(Did([2; 20])), None);
-    assert_eq!(node.receives(ALICE, 2).await, "unproven");
+    clean_up_after_max_peer_age(&mut node).await;
+    // The last new key was evicted, and Alice keeps the only dormant entry.
+    assert_eq!(node.stored_record(Did([2; 20])), None);
+    assert_eq!(node.receive(ALICE, 2).await, "unproven");
     let counters = node.guard.counters();
-    assert_eq!((counters.active_peers, counters.dormant_peers, counters.refused["unproven"]), (0, 1, 1));
+    assert_eq!(counters.active_peers, 0);
+    assert_eq!(counters.dormant_peers, 1);
+    assert_eq!(counters.refused["unproven"], 1);
 }
 
 #[tokio::test]
 async fn the_longest_idle_regime_is_evicted_and_its_peer_counts_as_new() {
-    let mut node = start_small().await;
+    let mut node = start_with_small_table().await;
     for peer in [BOB, ALICE] {
-        prove(&mut node, peer).await;
-        let_all_fall_idle(&mut node).await;
+        complete_migration(&mut node, peer).await;
+        clean_up_after_max_peer_age(&mut node).await;
     }
-    assert_eq!(node.receives(ALICE, 2).await, "unproven");
-    assert_eq!(node.receives(BOB, 2).await, "accept");
-    assert_eq!(node.receives_proven(ALICE, 2).await, "full", "a returning peer needs room");
+    assert_eq!(node.receive(ALICE, 2).await, "unproven");
+    // Bob was idle for longer and was evicted, so he may use an in-memory counter again.
+    assert_eq!(node.receive(BOB, 2).await, "accept");
+    assert_eq!(node.receive_declaring_durable(ALICE, 2).await, "full", "a returning peer needs room");
 }
 
 #[tokio::test]
 async fn a_rare_sender_serves_its_quarantine_only_once() {
-    let mut node = start_small().await;
-    assert_eq!(node.receives_proven(ALICE, 1).await, "quarantined");
-    let_all_fall_idle(&mut node).await;
-    node.machine.fail("flush", "", DiskErrorKind::Io);
-    assert_eq!(node.receives_proven(ALICE, 2).await, "not-durable");
+    let mut node = start_with_small_table().await;
+    assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "quarantined");
+    clean_up_after_max_peer_age(&mut node).await;
+    // Alice is dormant now. A failed write leaves her so, and her retry needs no second quarantine.
+    node.fail_next_flush();
+    assert_eq!(node.receive_declaring_durable(ALICE, 2).await, "not-durable");
     assert_eq!(node.guard.counters().dormant_peers, 1);
-    assert_eq!(node.receives_proven(ALICE, 2).await, "accept");
+    assert_eq!(node.receive_declaring_durable(ALICE, 2).await, "accept");
     let counters = node.guard.counters();
-    assert_eq!((counters.active_peers, counters.accepted, counters.failed_batches), (1, 1, 1));
+    assert_eq!(counters.active_peers, 1);
+    assert_eq!(counters.accepted, 1);
+    assert_eq!(counters.failed_batches, 1);
 }
