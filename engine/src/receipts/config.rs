@@ -28,7 +28,7 @@ pub struct ReceiptsConfig {
     pub deferred_ceiling_ms: u64,
     /// The interval between attempts to handle a deferred message.
     pub deferred_retry_ms: NonZeroU64,
-    /// How many handlers run at once: 1 runs them one after the other, in the order in which their messages were answered.
+    /// How many handlers run at once. With 1 they run in the order in which their receipts were sent.
     pub handlers: NonZeroU32,
     /// Whether this device can receive receipts. If not, a send completes once it is written, without
     /// confirmation.

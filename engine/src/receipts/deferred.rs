@@ -24,29 +24,29 @@ crate::named! {
     }
 }
 
-/// A slot in the queue. Return it with [`Deferred::leaves`].
+/// An occupied slot in the queue. [`Deferred::hold`] takes one, and [`Deferred::leaves`] frees it.
 #[derive(Debug)]
 pub struct Held {
-    since: MonotonicNs,
+    deferred_at: MonotonicNs,
 }
 
 /// Counts the queue's occupied slots. Each message itself is owned by the task that retries its handler.
 #[derive(Debug)]
 pub struct Deferred {
     config: ReceiptsConfig,
-    held: usize,
+    occupied: usize,
 }
 
 impl Deferred {
     /// An empty queue.
     pub const fn new(config: ReceiptsConfig) -> Self {
-        Self { config, held: 0 }
+        Self { config, occupied: 0 }
     }
 
     /// The number of deferred messages.
     #[cfg(test)]
-    pub(super) const fn held(&self) -> usize {
-        self.held
+    pub(super) const fn occupied(&self) -> usize {
+        self.occupied
     }
 
     /// Takes a slot for a message.
@@ -55,11 +55,11 @@ impl Deferred {
     /// [`GaveUp::QueueFull`].
     pub const fn hold(&mut self, now: MonotonicNs) -> Result<Held, GaveUp> {
         let capacity = self.config.deferred_capacity;
-        if self.held >= capacity {
+        if self.occupied >= capacity {
             return Err(GaveUp::QueueFull { capacity });
         }
-        self.held += 1;
-        Ok(Held { since: now })
+        self.occupied += 1;
+        Ok(Held { deferred_at: now })
     }
 
     /// Returns the delay before the handler's next run. The last run is at the time limit.
@@ -68,16 +68,16 @@ impl Deferred {
     /// [`GaveUp::Expired`].
     pub fn again_after(&self, held: &Held, now: MonotonicNs) -> Result<Duration, GaveUp> {
         let ceiling = Duration::from_millis(self.config.deferred_ceiling_ms);
-        let left = ceiling.saturating_sub(now.since(held.since));
-        if left.is_zero() {
+        let time_left = ceiling.saturating_sub(now.since(held.deferred_at));
+        if time_left.is_zero() {
             return Err(GaveUp::Expired { ceiling });
         }
-        Ok(left.min(Duration::from_millis(self.config.deferred_retry_ms.get())))
+        Ok(time_left.min(Duration::from_millis(self.config.deferred_retry_ms.get())))
     }
 
     /// Frees the slot of a message that was handled or abandoned.
     pub fn leaves(&mut self, _: Held) {
-        self.held -= 1;
+        self.occupied -= 1;
     }
 }
 
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
     use std::num::NonZeroU64;
 
-    const S: u64 = 1_000_000_000;
+    const SECOND_NS: u64 = 1_000_000_000;
     const CONFIG: ReceiptsConfig = ReceiptsConfig {
         deferred_capacity: 2,
         deferred_ceiling_ms: 10_000,
@@ -101,16 +101,17 @@ mod tests {
         let _second = queue.hold(MonotonicNs(0)).unwrap();
         assert_eq!(queue.hold(MonotonicNs(0)).unwrap_err(), GaveUp::QueueFull { capacity: 2 });
         queue.leaves(first);
-        assert_eq!(queue.held(), 1);
+        assert_eq!(queue.occupied(), 1);
         queue.hold(MonotonicNs(0)).unwrap();
     }
 
     #[test]
     fn the_last_retry_is_at_the_time_limit() {
         let mut queue = Deferred::new(CONFIG);
-        let held = queue.hold(MonotonicNs(5 * S)).unwrap();
-        let after = |now_s| queue.again_after(&held, MonotonicNs(now_s * S));
-        assert_eq!([5, 9, 13].map(after), [4, 4, 2].map(|s| Ok(Duration::from_secs(s))));
-        assert_eq!(after(15), Err(GaveUp::Expired { ceiling: Duration::from_secs(10) }));
+        let held = queue.hold(MonotonicNs(5 * SECOND_NS)).unwrap();
+        let delay_at_second = |now_s| queue.again_after(&held, MonotonicNs(now_s * SECOND_NS));
+        // Deferred at 5 s, the message expires at 15 s, so the last delay is cut from 4 s to 2 s.
+        assert_eq!([5, 9, 13].map(delay_at_second), [4, 4, 2].map(|s| Ok(Duration::from_secs(s))));
+        assert_eq!(delay_at_second(15), Err(GaveUp::Expired { ceiling: Duration::from_secs(10) }));
     }
 }

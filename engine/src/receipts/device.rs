@@ -1,4 +1,5 @@
-//! The interface to a device's transport and message handlers.
+//! The interface that an application implements to use the receipt protocol: its transport and its message
+//! handlers. [`Receipts`](super::Receipts) calls it.
 
 use super::deferred::GaveUp;
 use super::frame::{Attempt, Message, MessageId};
@@ -31,14 +32,15 @@ pub trait Device: Send + Sync + 'static {
     fn send(&self, to: Did, frame: Bytes) -> BoxFuture<'static, Result<(), Cause>>;
 
     /// Handles a message. An ordinary message is authenticated but not authorized; an introduction is
-    /// neither, so check a reply with [`Introductions`](super::introduction::Introductions). This is called once per attempt, possibly while an earlier attempt is still being handled.
+    /// neither, so check a reply with [`Introductions`](super::introduction::Introductions). This is called
+    /// once per attempt, possibly while an earlier attempt is still being handled.
     fn handle(&self, from: Did, message: Message) -> BoxFuture<'static, Handled>;
 
-    /// Called when `at` claims to have received the opening of an introduction. The claim is unauthenticated
-    /// and may repeat.
-    fn opening_arrived(&self, at: Did, message: MessageId);
+    /// Called when `peer` claims to have received the opening of an introduction. The claim is
+    /// unauthenticated and may repeat.
+    fn opening_arrived(&self, peer: Did, message: MessageId);
 
     /// Writes an audit record for a message abandoned after its receipt was sent. It is neither awaited nor
     /// retried.
-    fn audit(&self, given_up: Attempt, why: GaveUp) -> BoxFuture<'static, Result<(), Cause>>;
+    fn audit(&self, attempt: Attempt, reason: GaveUp) -> BoxFuture<'static, Result<(), Cause>>;
 }

@@ -1,5 +1,7 @@
 //! The receiving side of the receipt protocol: a message is recorded, then acknowledged, then handled.
 //!
+//! To *answer* a message is to write its receipt. The sending side is in `sending.rs`.
+//!
 //! A receipt waits only for the connection, never for a handler. Every copy that asks for one gets it,
 //! but only the first is handled while the seen table remembers it. The handler starts once the receipt is
 //! written or has failed. Its result is never sent; failures and abandoned messages are only counted.
@@ -98,6 +100,7 @@ pub struct Traffic {
 #[derive(Clone)]
 pub struct Receipts(pub(super) Arc<Inner>);
 
+/// The state that the clones of a [`Receipts`] and its background tasks share.
 pub(super) struct Inner {
     pub(super) host: Host,
     pub(super) device: Arc<dyn Device>,
@@ -107,13 +110,16 @@ pub(super) struct Inner {
     tables: Mutex<Tables>,
 }
 
+/// All mutable state, under one lock.
 pub(super) struct Tables {
+    /// The sends that wait for a receipt, each with the channel that wakes it.
     pub(super) waits: Waits<oneshot::Sender<()>>,
+    /// Recently received attempts, for detecting duplicates.
     seen: Seen,
     introductions: RateLimit,
     deferred: Deferred,
     counters: Counters,
-    /// `waiting` is not maintained here.
+    /// Its `waiting` stays 0 here; [`Receipts::traffic`] fills it in from `waits`.
     pub(super) traffic: Traffic,
 }
 
@@ -151,8 +157,8 @@ impl Receipts {
 
     /// Records an arriving frame immediately. Its receipt and handler run in the background.
     ///
-    /// A message is dropped if `max_backlog` are waiting for their receipt or their handler. Its sender gets no receipt,
-    /// and so retries. Receipts for this device's own sends are always taken.
+    /// A message is dropped if `max_backlog` messages are waiting for their receipt or their handler. Its
+    /// sender gets no receipt, and so retries. Receipts for this device's own sends are always taken.
     /// Concurrent calls can exceed the limit by one message each.
     ///
     /// # Errors
@@ -171,7 +177,7 @@ impl Receipts {
         Ok(self.take_frame(from, frame)?)
     }
 
-    /// Takes a frame regardless of the backlog.
+    /// Decodes and dispatches a frame, regardless of the backlog.
     pub(crate) fn take_frame(&self, from: Sender, frame: &Bytes) -> Result<Received, Dropped> {
         let peer = from.identity();
         let received = match Frame::decode(frame) {
@@ -199,16 +205,17 @@ impl Receipts {
         self.0.locked().counters
     }
 
+    /// Checks and records attempt `number` of a message, and spawns the task that answers and handles it.
     fn message(&self, from: Sender, message: Message, number: u32) -> Result<Received, Dropped> {
         let Inner { host, config, .. } = &*self.0;
         let attempt = Attempt { peer: from.identity(), message: message.id, number };
         let kind = message.kind;
         let is_introduction = kind.is_introduction();
         // An introduction cannot prove its sender's identity, because its purpose is to establish it.
-        let is_exempt = is_introduction && !config.bugs.has(Bug::IntroductionNeedsTrust);
+        let may_be_unauthenticated = is_introduction && !config.bugs.has(Bug::IntroductionNeedsTrust);
         let mut tables = self.0.locked();
         let dropped = match from {
-            Sender::Claimed(_) if !is_exempt => Some(Dropped::NotBound),
+            Sender::Claimed(_) if !may_be_unauthenticated => Some(Dropped::NotBound),
             _ if is_introduction && !tables.introductions.passes(host.monotonic_now()) => {
                 Some(Dropped::IntroductionRateExhausted)
             }
@@ -230,10 +237,10 @@ impl Receipts {
         tables.traffic.duplicates += u64::from(!is_new);
         tables.traffic.backlog += 1;
         drop(tables);
-        let entry = BacklogEntry(Arc::clone(&self.0));
+        let backlog_entry = BacklogEntry(Arc::clone(&self.0));
         host.spawn("message", async move {
-            entry.0.answer_and_handle(attempt, message, is_new).await;
-            drop(entry)
+            backlog_entry.0.answer_and_handle(attempt, message, is_new).await;
+            drop(backlog_entry)
         })?;
         Ok(if is_new { Received::Recorded } else { Received::Duplicate })
     }
@@ -267,9 +274,11 @@ impl Inner {
         }
     }
 
+    /// Sends the receipt, and then runs the handler if the attempt is new. Only injected bugs change that.
     async fn answer_and_handle(&self, attempt: Attempt, message: Message, is_new: bool) {
         let bugs = self.config.bugs;
-        let (kind, is_answered_late) = (message.kind, bugs.has(Bug::ReceiptAfterHandler));
+        let kind = message.kind;
+        let is_answered_late = bugs.has(Bug::ReceiptAfterHandler);
         let is_answered = is_new || !bugs.has(Bug::DuplicateNotAnswered);
         if is_answered && !is_answered_late {
             self.answer(attempt, kind).await;
@@ -285,6 +294,7 @@ impl Inner {
         }
     }
 
+    /// Writes the receipt, or the arrival notice of an opening, unless the sender asked for none.
     async fn answer(&self, attempt: Attempt, kind: Kind) {
         let Attempt { peer, message: id, number } = attempt;
         if number == NO_RECEIPT {
@@ -301,29 +311,33 @@ impl Inner {
 
     /// Runs the handler, and reruns it while the message is deferred.
     async fn handle(&self, attempt: Attempt, message: Message) {
-        let (mut held, mut run) = (None, 1);
+        // The message's slot in the deferred queue, once it has been deferred.
+        let mut held = None;
+        let mut run = 1;
         let given_up = loop {
             match self.run_handler(attempt, &message, run).await {
                 Handled::Done | Handled::Failed => break None,
                 Handled::Abandoned => break Some(GaveUp::Abandoned),
-                Handled::NotYet => match self.again_after(&mut held) {
-                    Ok(after) => self.host.sleep(after).await,
-                    Err(why) => break Some(why),
+                Handled::NotYet => match self.delay_before_rerun(&mut held) {
+                    Ok(delay) => self.host.sleep(delay).await,
+                    Err(reason) => break Some(reason),
                 },
             }
             run += 1;
         };
         if let Some(held) = held {
+            // Free the message's slot in the deferred queue.
             self.locked().deferred.leaves(held);
             if self.config.bugs.has(Bug::DeferredSendsReceipt) {
                 self.answer(attempt, message.kind).await;
             }
         }
-        if let Some(why) = given_up {
-            self.give_up(attempt, why).await;
+        if let Some(reason) = given_up {
+            self.give_up(attempt, reason).await;
         }
     }
 
+    /// Runs the handler once, as soon as a permit is free. `run` counts from 1. A panic counts as a failure.
     async fn run_handler(&self, attempt: Attempt, message: &Message, run: u32) -> Handled {
         let _permit = self.handler_permits.acquire().await.expect("the semaphore is never closed");
         self.host.report(&ReceiptEvent::HandlerStarted { attempt, run });
@@ -336,8 +350,9 @@ impl Inner {
 
     /// Returns the delay before the handler's next run. Takes a slot in the deferred queue if `held` has
     /// none.
-    fn again_after(&self, held: &mut Option<Held>) -> Result<Duration, GaveUp> {
-        let (now, deferred) = (self.host.monotonic_now(), &mut self.locked().deferred);
+    fn delay_before_rerun(&self, held: &mut Option<Held>) -> Result<Duration, GaveUp> {
+        let now = self.host.monotonic_now();
+        let deferred = &mut self.locked().deferred;
         let held = match held {
             Some(held) => held,
             None => held.insert(deferred.hold(now)?),
@@ -345,13 +360,14 @@ impl Inner {
         deferred.again_after(held, now)
     }
 
-    async fn give_up(&self, attempt: Attempt, why: GaveUp) {
+    /// Counts and audits a deferred message that is abandoned.
+    async fn give_up(&self, attempt: Attempt, reason: GaveUp) {
         if !self.config.bugs.has(Bug::GiveUpNotCounted) {
             let total = &mut self.locked().counters.given_up;
             *total += 1;
-            self.host.report(&ReceiptEvent::GaveUp { attempt, reason: why.id(), total: *total });
+            self.host.report(&ReceiptEvent::GaveUp { attempt, reason: reason.id(), total: *total });
         }
-        if self.device.audit(attempt, why).await.is_err() {
+        if self.device.audit(attempt, reason).await.is_err() {
             self.locked().counters.audits_lost += 1;
             self.host.report(&ReceiptEvent::AuditLost { attempt });
         }

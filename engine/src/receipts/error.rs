@@ -1,4 +1,7 @@
 //! The errors of sending a message and of receiving a frame.
+//!
+//! `named!` generates an `id()` method: `= "text"` sets a variant's id, and `=> function` takes it from the
+//! wrapped error.
 
 use super::device::Cause;
 use super::frame::{Attempt, Malformed};
@@ -43,7 +46,8 @@ crate::named! {
     }
 }
 
-/// Why [`Receipts::receive_within`](super::Receipts::receive_within) did not take a frame. Nothing is sent back.
+/// Why [`Receipts::receive_within`](super::Receipts::receive_within) did not take a frame. Nothing is sent
+/// back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum NotTaken {

@@ -1,7 +1,10 @@
-//! The events that the receipt protocol reports.
+//! The events that the receipt protocol reports. They feed timelines, invariants and alerts for operators.
 //!
 //! Table decisions are reported under the tables' lock, so they appear in order. Writes and handler runs are
 //! reported when they happen.
+//!
+//! `events!` declares each event as `Variant = kind number "first word of its timeline line" { fields }`.
+//! The `Encode` implementations give the bytes that enter a run's fingerprint.
 
 use super::device::Handled;
 use super::frame::{Attempt, Kind, MessageId};
@@ -48,6 +51,7 @@ crate::events! {
 }
 
 impl Reported for ReceiptEvent {
+    /// The topic and subject of the alert for operators, if this event deserves one.
     fn alert(&self) -> Option<Alert> {
         let (topic, peer) = match *self {
             Self::SendRefused { peer, reason: "waits-full", .. } | Self::Dropped { peer, reason: "busy" } => {
@@ -97,36 +101,41 @@ impl Reported for ReceiptEvent {
         }
     }
 
-    fn say(&self, out: &mut dyn fmt::Write, whose: Whose<'_>) -> fmt::Result {
+    /// Writes the event's line in a timeline. `node_of_did` lets a peer be shown as its node, such as `n1`.
+    fn say(&self, out: &mut dyn fmt::Write, node_of_did: Whose<'_>) -> fmt::Result {
         let describe = |Attempt { peer, message, number }: &Attempt, direction: &str| {
-            format!("message {message} {direction} {}, attempt {number}", peer.named(whose))
+            format!("message {message} {direction} {}, attempt {number}", peer.named(node_of_did))
         };
-        let received = |attempt| describe(attempt, "from");
-        let sent = |attempt| describe(attempt, "to");
+        let incoming = |attempt| describe(attempt, "from");
+        let outgoing = |attempt| describe(attempt, "to");
         match self {
-            Self::Recorded { attempt, is_new: true, .. } => write!(out, "{}, as new", received(attempt)),
-            Self::Recorded { attempt, .. } => write!(out, "{}, as seen before", received(attempt)),
-            Self::Dropped { peer, reason } => write!(out, "a frame from {}: {reason}", peer.named(whose)),
-            Self::Answered { attempt, is_sent: true } => write!(out, "{}, with a receipt", received(attempt)),
-            Self::Acknowledged { attempt } => write!(out, "{}: its receipt ends the wait", sent(attempt)),
+            Self::Recorded { attempt, is_new: true, .. } => write!(out, "{}, as new", incoming(attempt)),
+            Self::Recorded { attempt, .. } => write!(out, "{}, as seen before", incoming(attempt)),
+            Self::Dropped { peer, reason } => {
+                write!(out, "a frame from {}: {reason}", peer.named(node_of_did))
+            }
+            Self::Answered { attempt, is_sent: true } => write!(out, "{}, with a receipt", incoming(attempt)),
+            Self::Acknowledged { attempt } => write!(out, "{}: its receipt ends the wait", outgoing(attempt)),
             Self::Answered { attempt, .. } => {
-                write!(out, "{}, but the answer did not leave", received(attempt))
+                write!(out, "{}, but the answer did not leave", incoming(attempt))
             }
-            Self::HandlerStarted { attempt, run: 1 } => write!(out, "{}", received(attempt)),
-            Self::HandlerStarted { attempt, run } => write!(out, "{}, run {run}", received(attempt)),
-            Self::HandlerEnded { attempt, handled } => write!(out, "{}: {}", received(attempt), handled.id()),
+            Self::HandlerStarted { attempt, run: 1 } => write!(out, "{}", incoming(attempt)),
+            Self::HandlerStarted { attempt, run } => write!(out, "{}, run {run}", incoming(attempt)),
+            Self::HandlerEnded { attempt, handled } => write!(out, "{}: {}", incoming(attempt), handled.id()),
             Self::GaveUp { attempt, reason, total } => {
-                write!(out, "{}: {reason}, {total} since the start", received(attempt))
+                write!(out, "{}: {reason}, {total} since the start", incoming(attempt))
             }
-            Self::AuditLost { attempt } => write!(out, "{}", received(attempt)),
+            Self::AuditLost { attempt } => write!(out, "{}", incoming(attempt)),
             Self::SendRefused { peer, message, reason } => {
-                write!(out, "message {message} to {}: {reason}", peer.named(whose))
+                write!(out, "message {message} to {}: {reason}", peer.named(node_of_did))
             }
-            Self::AttemptBegan { attempt, waits } => write!(out, "{}; sends waiting: {waits}", sent(attempt)),
-            Self::TimedOut { attempt, is_last: false } => write!(out, "{}", sent(attempt)),
-            Self::TimedOut { attempt, .. } => write!(out, "{}, the last", sent(attempt)),
+            Self::AttemptBegan { attempt, waits } => {
+                write!(out, "{}; sends waiting: {waits}", outgoing(attempt))
+            }
+            Self::TimedOut { attempt, is_last: false } => write!(out, "{}", outgoing(attempt)),
+            Self::TimedOut { attempt, .. } => write!(out, "{}, the last", outgoing(attempt)),
             Self::SentUnproven { peer, message } | Self::Abandoned { peer, message } => {
-                write!(out, "message {message} to {}", peer.named(whose))
+                write!(out, "message {message} to {}", peer.named(node_of_did))
             }
         }
     }

@@ -16,6 +16,7 @@ pub const NO_RECEIPT: u32 = 0;
 #[serde(transparent)]
 pub struct MessageId(pub [u8; 16]);
 
+/// Shows the first four bytes in hex.
 impl fmt::Display for MessageId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0[..4].iter().try_for_each(|byte| write!(f, "{byte:02x}"))
@@ -118,14 +119,20 @@ mod tests {
 
     #[test]
     fn a_receipt_is_a_few_bytes() {
-        assert_eq!(Frame::Receipt { id: ID, attempt: 3 }.encode().len(), 18);
+        assert_eq!(
+            Frame::Receipt { id: ID, attempt: 3 }.encode().len(),
+            18,
+            "the variant, the id and the attempt"
+        );
     }
 
     #[test]
     fn malformed_frames_are_rejected() {
         let receipt = Frame::Receipt { id: ID, attempt: 1 }.encode();
         let longer: Bytes = [&receipt[..], b"!"].concat().into();
-        for bytes in [Bytes::new(), receipt.slice(..17), longer, Bytes::from_static(&[9; 40])] {
+        let truncated = receipt.slice(..17);
+        let unknown_variant = Bytes::from_static(&[9; 40]);
+        for bytes in [Bytes::new(), truncated, longer, unknown_variant] {
             assert_eq!(Frame::decode(&bytes), Err(Malformed { length: bytes.len() }));
         }
     }

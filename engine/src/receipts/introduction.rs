@@ -1,7 +1,11 @@
 //! The checks that the handler of an introduction reply must make.
 //!
-//! A reply is acknowledged before anything is known of its sender. Its handler then requires a pending invitation
-//! to that sender, an identity document signed by it, and the invitation's one-time number in that document.
+//! An introduction establishes identity on first contact. The inviter records an *invitation* and sends its
+//! one-time number in an *opening*. The invited device sends a *reply* with a signed identity document.
+//!
+//! A reply is acknowledged before anything is known of its sender. Its handler then requires a pending
+//! invitation to that sender, an identity document signed by it, and the invitation's one-time number in that
+//! document.
 
 use super::Handled;
 use crate::identity::signing::{Crypto, KeyPair, PublicKey, Signature, Statement, sha256};
@@ -19,12 +23,13 @@ pub const LIFETIME: Duration = Duration::from_mins(10);
 
 const SIGNING_TAG: &str = "groundhog:introduction";
 
-/// The one-time number of an invitation. Generate it from a secure source of randomness, and send it in the opening.
+/// The one-time number of an invitation. Generate it from a secure source of randomness, and send it in the
+/// opening.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Nonce(pub [u8; 16]);
 
 crate::named! {
-    /// Why an invitation is not recorded, or a reply is not believed.
+    /// Why an invitation is not recorded, or a reply is refused.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     #[non_exhaustive]
     pub enum IntroductionError {
@@ -62,7 +67,7 @@ struct Invitation {
     expires: MonotonicNs,
 }
 
-/// The introductions of one device. Only the device's own calls add to its memory.
+/// The introductions of one device. Only its own invitations add entries, so a peer cannot fill the table.
 #[derive(Debug)]
 pub struct Introductions {
     account: Did,
@@ -90,13 +95,15 @@ impl Introductions {
         Ok(())
     }
 
-    /// Builds the body of a reply to `inviter`: this device's key, its signature, the one-time number and `content`.
+    /// Builds the body of a reply to `inviter`: this device's key, its signature, the one-time number and
+    /// `content`.
     pub fn reply(&self, keys: &KeyPair, inviter: Did, nonce: Nonce, content: &[u8]) -> Bytes {
         let signature = keys.sign(self.crypto, &self.statement(inviter, nonce, content));
         [&keys.public().0[..], &signature.0, &nonce.0, content].concat().into()
     }
 
-    /// Checks the body of a reply that claims to be `from` a device, and ends its invitation if all checks pass.
+    /// Checks the body of a reply that claims to be `from` a device, and ends its invitation if all checks
+    /// pass.
     ///
     /// # Errors
     /// The first check that fails. The invitation stays pending, so a forgery cannot cancel it.
@@ -106,40 +113,52 @@ impl Introductions {
         body: &Bytes,
         now: MonotonicNs,
     ) -> Result<Identity, IntroductionError> {
-        let expected = self.invitation(from, now).ok_or(IntroductionError::NotInvited)?.nonce;
-        let (key, signature, nonce, content) = split(body).ok_or(IntroductionError::NoDocument)?;
+        let expected_nonce = self.unexpired_invitation(from, now).ok_or(IntroductionError::NotInvited)?.nonce;
+        let Document { key, signature, nonce, content } =
+            parse_document(body).ok_or(IntroductionError::NoDocument)?;
         let statement = self.statement(self.account, nonce, content);
         if key.did() != from || !key.verifies(self.crypto, &statement, &signature) {
             return Err(IntroductionError::InvalidSignature);
         }
-        if nonce != expected {
+        if nonce != expected_nonce {
             return Err(IntroductionError::WrongNonce);
         }
         self.pending.remove(&from);
         Ok(Identity { key, content: body.slice_ref(content) })
     }
 
-    /// What a handler returns for an ordinary message from a device that is not introduced: the message is deferred
-    /// while an invitation is pending, and abandoned otherwise.
+    /// What a handler returns for an ordinary message from a device that is not introduced: the message is
+    /// deferred while an invitation is pending, and abandoned otherwise.
     pub fn defer(&self, from: Did, now: MonotonicNs) -> Handled {
-        if self.invitation(from, now).is_some() { Handled::NotYet } else { Handled::Abandoned }
+        if self.unexpired_invitation(from, now).is_some() { Handled::NotYet } else { Handled::Abandoned }
     }
 
-    fn invitation(&self, peer: Did, now: MonotonicNs) -> Option<&Invitation> {
+    fn unexpired_invitation(&self, peer: Did, now: MonotonicNs) -> Option<&Invitation> {
         self.pending.get(&peer).filter(|invitation| now < invitation.expires)
     }
 
-    /// The signature covers the inviter, so a device cannot pass off a reply to itself as a reply to another.
+    /// What a reply signs. It includes the inviter, so that a device cannot forward a reply that it has
+    /// received to another device.
     fn statement(&self, inviter: Did, nonce: Nonce, content: &[u8]) -> Statement {
-        Statement::tagged(SIGNING_TAG, self.network_id, &sha256(&[&inviter.0, &nonce.0, content]), [0; 2])
+        let digest = sha256(&[&inviter.0, &nonce.0, content]);
+        let unused_numbers = [0; 2];
+        Statement::tagged(SIGNING_TAG, self.network_id, &digest, unused_numbers)
     }
 }
 
-fn split(body: &[u8]) -> Option<(PublicKey, Signature, Nonce, &[u8])> {
+/// The fields of a reply's body, not yet verified.
+struct Document<'a> {
+    key: PublicKey,
+    signature: Signature,
+    nonce: Nonce,
+    content: &'a [u8],
+}
+
+fn parse_document(body: &[u8]) -> Option<Document<'_>> {
     let (key, rest) = body.split_first_chunk()?;
     let (signature, rest) = rest.split_first_chunk()?;
     let (nonce, content) = rest.split_first_chunk()?;
-    Some((PublicKey(*key), Signature(*signature), Nonce(*nonce), content))
+    Some(Document { key: PublicKey(*key), signature: Signature(*signature), nonce: Nonce(*nonce), content })
 }
 
 #[cfg(test)]
@@ -151,11 +170,13 @@ mod tests {
         let mut introductions = Introductions::new(Did([0; 20]), NetworkId(1), Crypto::KeyedHash);
         let start = MonotonicNs(0);
         let nonce = Nonce([1; 16]);
+        // These are exactly `MAX_PENDING` peers.
         for number in 0..=u8::MAX {
             introductions.invite(Did([number; 20]), nonce, start).unwrap();
         }
         let newcomer = KeyPair::from_seed(&[1; 32]).public().did();
         assert_eq!(introductions.invite(newcomer, nonce, start), Err(IntroductionError::TooManyPending));
+        // Inviting a peer again needs no further entry.
         assert_eq!(introductions.invite(Did([7; 20]), nonce, start), Ok(()));
         assert_eq!(introductions.defer(Did([7; 20]), start), Handled::NotYet);
         assert_eq!(introductions.defer(Did([7; 20]), start.plus(LIFETIME)), Handled::Abandoned);

@@ -1,4 +1,8 @@
-//! Receipts: a message is recorded, then answered, then handled, so that slow work never looks like a lost message.
+//! Receipts: a receiver records a message, sends its receipt, and only then runs the handler, so that slow
+//! work never looks like a lost message. See `docs/receipts.md`.
+//!
+//! Implement [`Device`] and create a [`Receipts`]. Send with [`Receipts::send`], and pass each arriving frame
+//! to [`Receipts::receive_within`].
 
 #[doc(hidden)]
 pub mod bugs;

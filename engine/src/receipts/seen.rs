@@ -37,10 +37,10 @@ impl Seen {
             return false;
         }
         let time = self.by_time.last_key_value().map_or(0, |(last, _)| last + 1);
-        let before = self.last_seen.insert(attempt, time);
+        let previous_time = self.last_seen.insert(attempt, time);
         self.by_time.insert(time, attempt);
-        if let Some(before) = before {
-            self.by_time.remove(&before);
+        if let Some(previous_time) = previous_time {
+            self.by_time.remove(&previous_time);
         } else if self.by_time.len() > self.capacity.get() {
             let (_, evicted) = self.by_time.pop_first().expect("the table is over capacity");
             tracing::debug!(
@@ -51,9 +51,10 @@ impl Seen {
             self.last_seen.remove(&evicted);
         }
         assert_eq!(self.by_time.len(), self.last_seen.len(), "both maps hold the same attempts");
-        before.is_none()
+        previous_time.is_none()
     }
 
+    /// The attempt itself, unless an injected bug leaves out a part of it.
     fn key(&self, mut attempt: Attempt) -> Attempt {
         if self.bugs.has(Bug::SeenWithoutAttempt) {
             attempt.number = 0;
@@ -73,41 +74,48 @@ mod tests {
     use groundhog_filter::{Forgets, Item, Promise, check};
     use proptest::prelude::*;
 
-    fn seen(capacity: usize, bugs: Bugs) -> Seen {
+    fn new_table(capacity: usize, bugs: Bugs) -> Seen {
         Seen::new(NonZeroUsize::new(capacity).unwrap(), bugs)
     }
 
-    fn attempt(peer: u8, message: u8, number: u32) -> Attempt {
-        Attempt { peer: Did([peer; 20]), message: MessageId([message; 16]), number }
+    const ORIGINAL: Attempt = Attempt { peer: Did([1; 20]), message: MessageId([1; 16]), number: 1 };
+    const OTHER_SENDER: Attempt = Attempt { peer: Did([2; 20]), ..ORIGINAL };
+    const OTHER_MESSAGE: Attempt = Attempt { message: MessageId([2; 16]), ..ORIGINAL };
+    const RETRY: Attempt = Attempt { number: 2, ..ORIGINAL };
+
+    /// The first attempt of the message `id`. Message 1 is `ORIGINAL`.
+    fn first_attempt_of(id: u8) -> Attempt {
+        Attempt { message: MessageId([id; 16]), ..ORIGINAL }
     }
 
     #[test]
     fn sender_message_and_attempt_are_all_part_of_the_key() {
-        let mut seen = seen(8, Bugs::NONE);
-        for new in [attempt(1, 1, 1), attempt(2, 1, 1), attempt(1, 2, 1), attempt(1, 1, 2)] {
+        let mut seen = new_table(8, Bugs::NONE);
+        for new in [ORIGINAL, OTHER_SENDER, OTHER_MESSAGE, RETRY] {
             assert!(seen.record(new), "{new:?}");
         }
-        assert!(!seen.record(attempt(1, 1, 1)));
+        assert!(!seen.record(ORIGINAL));
     }
 
     #[test]
     fn a_copy_is_forgotten_after_as_many_others_as_the_table_holds() {
         for (others, is_new) in [(1_023, false), (1_024, true)] {
-            let mut seen = seen(1_024, Bugs::NONE);
-            seen.record(attempt(1, 1, 1));
-            (0..others).for_each(|other| assert!(seen.record(attempt(2, 2, other))));
-            assert_eq!(seen.record(attempt(1, 1, 1)), is_new, "after {others} others");
+            let mut seen = new_table(1_024, Bugs::NONE);
+            seen.record(ORIGINAL);
+            for number in 0..others {
+                assert!(seen.record(Attempt { peer: OTHER_SENDER.peer, number, ..OTHER_MESSAGE }));
+            }
+            assert_eq!(seen.record(ORIGINAL), is_new, "after {others} others");
         }
     }
 
     #[test]
     fn an_attempt_is_new_once_for_as_long_as_it_is_remembered() {
         for capacity in [1, 2, 64, 1_000] {
+            // `check` generates ids and verifies a set of this capacity that evicts when it is full.
             check(Promise::capacity(capacity, Forgets), || {
-                let mut seen = seen(capacity as usize, Bugs::NONE);
-                move |item: &Item| {
-                    seen.record(Attempt { message: MessageId(item.nonce()), ..attempt(1, 1, 1) })
-                }
+                let mut seen = new_table(capacity as usize, Bugs::NONE);
+                move |item: &Item| seen.record(Attempt { message: MessageId(item.nonce()), ..ORIGINAL })
             });
         }
     }
@@ -119,33 +127,34 @@ mod tests {
         /// Whether `last` is new after `first`, with the bug and without it.
         fn is_new_after(bug: Bug, first: Attempt, last: Attempt) -> [bool; 2] {
             [Bugs::NONE.with(bug), Bugs::NONE].map(|bugs| {
-                let mut seen = seen(8, bugs);
+                let mut seen = new_table(8, bugs);
                 seen.record(first);
                 seen.record(last)
             })
         }
 
         #[test]
-        fn without_the_attempt_in_the_key_a_resend_is_swallowed() {
+        fn without_the_attempt_in_the_key_a_retry_counts_as_a_duplicate() {
             let bug = Bug::SeenWithoutAttempt;
-            assert_eq!(is_new_after(bug, attempt(1, 1, 1), attempt(1, 1, 2)), [false, true]);
+            assert_eq!(is_new_after(bug, ORIGINAL, RETRY), [false, true]);
         }
 
         #[test]
-        fn without_the_sender_in_the_key_another_devices_message_is_swallowed() {
+        fn without_the_sender_in_the_key_another_devices_message_counts_as_a_duplicate() {
             let bug = Bug::SeenWithoutSender;
-            assert_eq!(is_new_after(bug, attempt(1, 1, 1), attempt(2, 1, 1)), [false, true]);
+            assert_eq!(is_new_after(bug, ORIGINAL, OTHER_SENDER), [false, true]);
         }
 
         #[test]
         fn insertion_order_eviction_forgets_a_recently_seen_duplicate() {
-            let again = |bugs| {
-                let mut seen = seen(2, bugs);
-                let _ = [1, 2, 1, 3].map(|message| seen.record(attempt(1, message, 1)));
-                seen.record(attempt(1, 1, 1))
+            let is_first_forgotten = |bugs| {
+                let mut seen = new_table(2, bugs);
+                // Seeing message 1 again should make message 2 the one that message 3 evicts.
+                let _ = [1, 2, 1, 3].map(|message| seen.record(first_attempt_of(message)));
+                seen.record(ORIGINAL)
             };
-            assert!(again(Bugs::NONE.with(Bug::SeenForgetsByFirstSight)));
-            assert!(!again(Bugs::NONE));
+            assert!(is_first_forgotten(Bugs::NONE.with(Bug::SeenForgetsByFirstSight)));
+            assert!(!is_first_forgotten(Bugs::NONE));
         }
     }
 
@@ -155,13 +164,16 @@ mod tests {
             capacity in 1..6usize,
             arrivals in proptest::collection::vec(0..9u8, 0..60),
         ) {
-            let mut seen = seen(capacity, Bugs::NONE);
+            let mut seen = new_table(capacity, Bugs::NONE);
+            // The remembered messages, least recently seen first.
             let mut model: Vec<u8> = Vec::new();
             for message in arrivals {
-                let known = model.iter().position(|other| *other == message);
-                prop_assert_eq!(seen.remembers(attempt(1, message, 1)), known.is_some());
-                prop_assert_eq!(seen.record(attempt(1, message, 1)), known.is_none());
-                known.map(|at| model.remove(at));
+                let position = model.iter().position(|other| *other == message);
+                prop_assert_eq!(seen.remembers(first_attempt_of(message)), position.is_some());
+                prop_assert_eq!(seen.record(first_attempt_of(message)), position.is_none());
+                if let Some(index) = position {
+                    model.remove(index);
+                }
                 model.push(message);
                 let too_many = model.len().saturating_sub(capacity);
                 model.drain(..too_many);

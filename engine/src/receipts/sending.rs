@@ -2,6 +2,10 @@
 //!
 //! A send ends within the windows of its attempts and the delays between them. It reports arrival only if the
 //! receiver acknowledged the message.
+//!
+//! The wait table (`waits.rs`) holds each send's attempt number and next deadline. The future of a send
+//! writes its frames and sleeps until that deadline, and an arriving receipt wakes it through a oneshot
+//! channel.
 
 use super::engine::{Inner, Receipts, Received};
 use super::error::{Dropped, SendError};
@@ -16,6 +20,12 @@ use futures_util::{FutureExt, select_biased};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
+/// Identifies a send in the wait table: its destination and its message.
+type SendKey = (Did, MessageId);
+
+/// The number of the first attempt.
+const FIRST_ATTEMPT: u32 = 1;
+
 /// The result of a successful send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Delivery {
@@ -29,15 +39,15 @@ pub enum Delivery {
 }
 
 impl Receipts {
-    /// Sends a message, by default with up to three attempts until a receipt arrives. Openings, and devices that cannot
-    /// receive receipts, do not wait. Dropping the future cancels the send.
+    /// Sends a message, by default with up to three attempts until a receipt arrives. Openings, and devices
+    /// that cannot receive receipts, do not wait. Dropping the future cancels the send.
     ///
     /// # Errors
     /// See [`SendError`].
     pub async fn send(&self, to: Did, message: Message, jitter: Jitter) -> Result<Delivery, SendError> {
         let inner = &*self.0;
         if message.kind == Kind::Opening || !inner.config.reads_receipts {
-            return inner.send_unproven(to, message, 1).await;
+            return inner.send_unproven(to, message, FIRST_ATTEMPT).await;
         }
         while inner.config.bugs.has(Bug::FullWaitsBlock) && inner.locked().waits.is_full() {
             inner.host.sleep(Duration::from_millis(100)).await;
@@ -48,21 +58,25 @@ impl Receipts {
         let first = {
             let mut tables = inner.locked();
             let first = tables.waits.begin(key, timing, notify, inner.host.monotonic_now());
-            inner.host.report(&match first {
-                Ok(begins) => attempt_began(key, begins, tables.waits.len()),
-                Err(why) => ReceiptEvent::SendRefused { peer: to, message: message.id, reason: why.id() },
-            });
+            let event = match first {
+                Ok(started) => attempt_began(key, started, tables.waits.len()),
+                Err(refusal) => {
+                    ReceiptEvent::SendRefused { peer: to, message: message.id, reason: refusal.id() }
+                }
+            };
+            inner.host.report(&event);
             tables.traffic.sends_refused += u64::from(first.is_err());
             first?
         };
         let cancel_on_drop = CancelOnDrop { inner, key };
-        let result = inner.wait(to, message, first, receipt).await;
+        let result = inner.attempt_until_receipt(to, message, first, receipt).await;
         // The send completed, so there is nothing to cancel.
         std::mem::forget(cancel_on_drop);
         result
     }
 
-    /// Writes a message once and asks for no receipt. It takes no entry in the wait table and is never retried.
+    /// Writes a message once and asks for no receipt. It takes no entry in the wait table and is never
+    /// retried.
     ///
     /// # Errors
     /// [`SendError::NotSent`] if the write fails or takes a whole window.
@@ -74,7 +88,7 @@ impl Receipts {
 /// Removes a send from the wait table if its future is dropped.
 struct CancelOnDrop<'a> {
     inner: &'a Inner,
-    key: (Did, MessageId),
+    key: SendKey,
 }
 
 impl Drop for CancelOnDrop<'_> {
@@ -99,32 +113,35 @@ impl Inner {
         Ok(Received::Acknowledged)
     }
 
+    /// Writes a message once, without waiting for a receipt.
     async fn send_unproven(&self, to: Did, message: Message, attempt: u32) -> Result<Delivery, SendError> {
-        let (id, window) = (message.id, self.config.window(message.kind));
+        let id = message.id;
+        let window = self.config.window(message.kind);
         let frame = Frame::Message { message, attempt };
         self.write_frame(to, &frame, window).await.map_err(SendError::NotSent)?;
         self.locked().traffic.sent_unproven += 1;
         self.host.report(&ReceiptEvent::SentUnproven { peer: to, message: id });
         Ok(match self.config.bugs.has(Bug::SentReportedAsProven) {
-            true => Delivery::Acknowledged { attempt: 1 },
+            true => Delivery::Acknowledged { attempt: FIRST_ATTEMPT },
             false => Delivery::Sent,
         })
     }
 
     /// Writes each attempt, until a receipt arrives or the last window closes.
-    async fn wait(
+    async fn attempt_until_receipt(
         &self,
         to: Did,
         message: Message,
-        Begins { mut number, closes: mut until }: Begins,
+        first_attempt: Begins,
         mut receipt: oneshot::Receiver<()>,
     ) -> Result<Delivery, SendError> {
         let key = (to, message.id);
-        let attempt = |attempt| {
+        let Begins { mut number, closes: mut deadline } = first_attempt;
+        let write_attempt = |attempt| {
             let frame = Frame::Message { message: message.clone(), attempt };
             self.device.send(to, frame.encode()).fuse()
         };
-        let mut sending = attempt(number);
+        let mut writing = write_attempt(number);
         loop {
             select_biased! {
                 notified = (&mut receipt).fuse() => {
@@ -132,25 +149,32 @@ impl Inner {
                     return Ok(Delivery::Acknowledged { attempt: number });
                 }
                 // The write's result is ignored: a failed write is treated like a lost frame.
-                _ = sending => continue,
-                () = self.sleep_until(until).fuse() => {}
+                _ = writing => continue,
+                () = self.sleep_until(deadline).fuse() => {}
             }
-            match self.due(key) {
-                Some(Due::Again(begins)) => {
-                    (number, until) = (begins.number, begins.closes);
-                    sending = attempt(number);
+            match self.advance_at_deadline(key) {
+                Some(Due::Again(started)) => {
+                    number = started.number;
+                    deadline = started.closes;
+                    writing = write_attempt(number);
                 }
-                Some(Due::TimedOut { next: Some(next), .. }) => (until, sending) = (next, Fuse::terminated()),
+                Some(Due::TimedOut { next: Some(next), .. }) => {
+                    // Wait for the retry, and cancel the write if it is still pending.
+                    deadline = next;
+                    writing = Fuse::terminated();
+                }
                 Some(Due::TimedOut { next: None, number }) => {
                     return Err(SendError::TimedOut { attempts: number });
                 }
                 // The receipt arrived before this timer fired. The next iteration sees it.
-                None => until = MonotonicNs(u64::MAX),
+                None => deadline = MonotonicNs(u64::MAX),
             }
         }
     }
 
-    fn due(&self, key: (Did, MessageId)) -> Option<Due> {
+    /// Closes the window or begins the next attempt, whichever is due, and counts and reports that. Returns
+    /// `None` if nothing is due or the send has ended.
+    fn advance_at_deadline(&self, key: SendKey) -> Option<Due> {
         let mut tables = self.locked();
         let due = tables.waits.due(key, self.host.monotonic_now())?;
         match due {
@@ -158,12 +182,13 @@ impl Inner {
             Due::TimedOut { next: None, .. } => tables.traffic.timed_out += 1,
             Due::TimedOut { .. } => {}
         }
-        self.host.report(&match due {
-            Due::Again(begins) => attempt_began(key, begins, tables.waits.len()),
+        let event = match due {
+            Due::Again(started) => attempt_began(key, started, tables.waits.len()),
             Due::TimedOut { number, next } => {
                 ReceiptEvent::TimedOut { attempt: attempt_of(key, number), is_last: next.is_none() }
             }
-        });
+        };
+        self.host.report(&event);
         Some(due)
     }
 
@@ -174,10 +199,10 @@ impl Inner {
     }
 }
 
-const fn attempt_of((peer, message): (Did, MessageId), number: u32) -> Attempt {
+const fn attempt_of((peer, message): SendKey, number: u32) -> Attempt {
     Attempt { peer, message, number }
 }
 
-fn attempt_began(key: (Did, MessageId), begins: Begins, waits: usize) -> ReceiptEvent {
-    ReceiptEvent::AttemptBegan { attempt: attempt_of(key, begins.number), waits: count(waits) }
+fn attempt_began(key: SendKey, started: Begins, waits: usize) -> ReceiptEvent {
+    ReceiptEvent::AttemptBegan { attempt: attempt_of(key, started.number), waits: count(waits) }
 }

@@ -3,6 +3,9 @@
 //! A send occupies one slot from its first attempt until it ends. It ends exactly once: when its current
 //! attempt is acknowledged, its last window closes, or its caller cancels it. A full table refuses new sends
 //! and never evicts one.
+//!
+//! A send alternates between the *window* of an attempt, in which its receipt counts, and the delay before
+//! the next attempt. The table has no timers: the sender calls `Waits::due` when the current one ends.
 
 use super::frame::{Attempt, MessageId};
 use crate::bugs::{Bug, Bugs};
@@ -22,7 +25,8 @@ pub const ATTEMPTS: NonZeroU32 = NonZeroU32::new(RETRY_DELAYS.len() as u32 + 1).
 /// The longest jitter.
 pub const MAX_JITTER: Duration = Duration::from_millis(200);
 
-/// A random number for each retry, so that devices do not retry in lockstep. 0 adds no delay and `u16::MAX` adds 200 ms.
+/// A random number for each retry, so that devices do not retry in lockstep. 0 adds no delay and `u16::MAX`
+/// adds 200 ms.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Jitter(pub [u16; RETRY_DELAYS.len()]);
 
@@ -63,23 +67,25 @@ pub enum Due {
 }
 
 #[derive(Debug)]
-struct Wait<T> {
+struct WaitingSend<T> {
+    /// The current attempt, from 1.
     number: u32,
     /// True during the window of attempt `number`, and false during the delay after it.
-    is_open: bool,
+    is_window_open: bool,
     /// When that window or delay ends.
-    until: MonotonicNs,
+    deadline: MonotonicNs,
+    /// The length of each window.
     window: Duration,
     jitter: Jitter,
-    sender: T,
+    notifier: T,
 }
 
 /// The wait table. `T` is the handle that notifies a sender of its receipt.
 #[derive(Debug)]
 pub struct Waits<T> {
     limit: usize,
-    attempts: NonZeroU32,
-    waits: BTreeMap<(Did, MessageId), Wait<T>>,
+    max_attempts: NonZeroU32,
+    waits: BTreeMap<(Did, MessageId), WaitingSend<T>>,
     bugs: Bugs,
 }
 
@@ -89,8 +95,8 @@ impl<T> Waits<T> {
         Self::with_attempts(limit, ATTEMPTS, bugs)
     }
 
-    pub(super) const fn with_attempts(limit: usize, attempts: NonZeroU32, bugs: Bugs) -> Self {
-        Self { limit, attempts, waits: BTreeMap::new(), bugs }
+    pub(super) const fn with_attempts(limit: usize, max_attempts: NonZeroU32, bugs: Bugs) -> Self {
+        Self { limit, max_attempts, waits: BTreeMap::new(), bugs }
     }
 
     /// The number of waiting sends.
@@ -109,7 +115,8 @@ impl<T> Waits<T> {
         self.waits.len() >= self.limit
     }
 
-    /// Adds a send of `message` to `peer`, and begins its first attempt.
+    /// Adds a send of `message` to `peer`, and begins its first attempt. [`Self::receipt`] returns
+    /// `notifier`.
     ///
     /// # Errors
     /// [`NoPlace`].
@@ -117,7 +124,7 @@ impl<T> Waits<T> {
         &mut self,
         (peer, message): (Did, MessageId),
         (window, jitter): (Duration, Jitter),
-        sender: T,
+        notifier: T,
         now: MonotonicNs,
     ) -> Result<Begins, NoPlace> {
         if self.is_full() && self.bugs.has(Bug::FullWaitsEvict) {
@@ -130,8 +137,16 @@ impl<T> Waits<T> {
         if is_full {
             return Err(NoPlace::WaitsFull { limit: self.limit });
         }
-        let (number, closes) = (1, now.plus(window));
-        entry.insert(Wait { number, is_open: true, until: closes, window, jitter, sender });
+        let number = 1;
+        let closes = now.plus(window);
+        entry.insert(WaitingSend {
+            number,
+            is_window_open: true,
+            deadline: closes,
+            window,
+            jitter,
+            notifier,
+        });
         Ok(Begins { number, closes })
     }
 
@@ -139,10 +154,10 @@ impl<T> Waits<T> {
     /// it.
     pub fn receipt(&mut self, receipt: Attempt, now: MonotonicNs) -> Option<T> {
         let Entry::Occupied(wait) = self.waits.entry((receipt.peer, receipt.message)) else { return None };
-        let Wait { number, is_open, until, .. } = *wait.get();
+        let WaitingSend { number, is_window_open, deadline, .. } = *wait.get();
         let is_current_attempt = number == receipt.number || self.bugs.has(Bug::ReceiptMatchedByMessage);
-        let is_in_time = is_open && now < until || self.bugs.has(Bug::LateReceiptCounts);
-        (is_current_attempt && is_in_time).then(|| wait.remove().sender)
+        let is_in_time = (is_window_open && now < deadline) || self.bugs.has(Bug::LateReceiptCounts);
+        (is_current_attempt && is_in_time).then(|| wait.remove().notifier)
     }
 
     /// Advances a send whose deadline has been reached. Returns `None` if nothing is due or the send has
@@ -150,19 +165,25 @@ impl<T> Waits<T> {
     pub fn due(&mut self, key: (Did, MessageId), now: MonotonicNs) -> Option<Due> {
         let Entry::Occupied(mut entry) = self.waits.entry(key) else { return None };
         let wait = entry.get_mut();
-        if now < wait.until {
+        if now < wait.deadline {
             return None;
         }
         let number = wait.number;
-        if !wait.is_open {
+        if !wait.is_window_open {
             let begins = Begins { number: number + 1, closes: now.plus(wait.window) };
-            (wait.number, wait.is_open, wait.until) = (begins.number, true, begins.closes);
+            wait.number = begins.number;
+            wait.is_window_open = true;
+            wait.deadline = begins.closes;
             return Some(Due::Again(begins));
         }
-        let next = delay(number, self.attempts, wait.jitter, self.bugs).map(|delay| now.plus(delay));
+        let next =
+            retry_delay(number, self.max_attempts, wait.jitter, self.bugs).map(|delay| now.plus(delay));
         match next {
-            Some(next) => (wait.is_open, wait.until) = (false, next),
-            None if self.bugs.has(Bug::WaitKeptAfterTimeout) => wait.until = MonotonicNs(u64::MAX),
+            Some(next) => {
+                wait.is_window_open = false;
+                wait.deadline = next;
+            }
+            None if self.bugs.has(Bug::WaitKeptAfterTimeout) => wait.deadline = MonotonicNs(u64::MAX),
             None => drop(entry.remove()),
         }
         Some(Due::TimedOut { number, next })
@@ -176,21 +197,28 @@ impl<T> Waits<T> {
     /// For the injected bug `FullWaitsEvict`: evicts the send with the earliest deadline, and leaks its
     /// handle so that it is never notified.
     fn evict_earliest(&mut self) {
-        let first = self.waits.iter().min_by_key(|(_, wait)| wait.until).map(|(key, _)| *key);
-        if let Some((peer, message)) = first {
+        let earliest = self.waits.iter().min_by_key(|(_, wait)| wait.deadline).map(|(key, _)| *key);
+        if let Some((peer, message)) = earliest {
             tracing::debug!("evicts message {message} from the wait table");
             std::mem::forget(self.waits.remove(&(peer, message)));
         }
     }
 }
 
-/// How long to wait after the end of an attempt; `None` after the last.
-fn delay(number: u32, attempts: NonZeroU32, Jitter(random): Jitter, bugs: Bugs) -> Option<Duration> {
-    if number >= attempts.get() && !bugs.has(Bug::UnboundedRetries) {
+/// How long to wait after the window of attempt `number` closes; `None` after the last.
+fn retry_delay(
+    number: u32,
+    max_attempts: NonZeroU32,
+    Jitter(random): Jitter,
+    bugs: Bugs,
+) -> Option<Duration> {
+    if number >= max_attempts.get() && !bugs.has(Bug::UnboundedRetries) {
         return None;
     }
+    // Further attempts repeat the last delay.
     let retry = (number as usize - 1).min(RETRY_DELAYS.len() - 1);
     let random = if bugs.has(Bug::NoJitter) { [0; _] } else { random };
+    // Scale `0..=u16::MAX` to `0..=MAX_JITTER`.
     let jitter = MAX_JITTER * u32::from(random[retry]) / u32::from(u16::MAX);
     Some(RETRY_DELAYS[retry] + jitter)
 }

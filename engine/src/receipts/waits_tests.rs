@@ -1,11 +1,22 @@
-//! Tests of the wait table. Times are in milliseconds.
+//! Tests of the wait table, which tracks the sends that wait for a receipt.
+//!
+//! Times are in milliseconds, and a message is named by one byte, which is also the handle that `receipt`
+//! returns. `waits.due` advances a send at its deadline: it closes the window or begins the next attempt.
 
 use super::*;
 use proptest::prelude::*;
 
+/// The message of the tests that need only one.
+const MESSAGE: u8 = 1;
+const ONE_SLOT: usize = 1;
 const WINDOW: Duration = Duration::from_secs(10);
+/// The deadlines of an unanswered send without jitter: three windows, with delays of 2 s and 5 s between
+/// them.
+const DEADLINES_MS: [u64; 5] = [10_000, 12_000, 22_000, 27_000, 37_000];
+/// The first window closes, and the second attempt begins.
+const UNTIL_SECOND_ATTEMPT_MS: [u64; 2] = [DEADLINES_MS[0], DEADLINES_MS[1]];
 
-fn at(ms: u64) -> MonotonicNs {
+fn at_ms(ms: u64) -> MonotonicNs {
     MonotonicNs(ms * 1_000_000)
 }
 
@@ -13,52 +24,72 @@ fn key(message: u8) -> (Did, MessageId) {
     (Did([1; 20]), MessageId([message; 16]))
 }
 
-fn receipt(message: u8, number: u32) -> Attempt {
+/// The receipt for attempt `number` of a message.
+fn receipt_for(message: u8, number: u32) -> Attempt {
     let (peer, message) = key(message);
     Attempt { peer, message, number }
 }
 
-fn begin(waits: &mut Waits<u8>, message: u8, now_ms: u64) -> Result<Begins, NoPlace> {
-    waits.begin(key(message), (WINDOW, Jitter::default()), message, at(now_ms))
+/// Adds a send without jitter, and begins its first attempt.
+fn begin(waits: &mut Waits<u8>, message: u8, now: MonotonicNs) -> Result<Begins, NoPlace> {
+    waits.begin(key(message), (WINDOW, Jitter::default()), message, now)
 }
 
-/// Runs a send that gets no receipt, for at most 5 attempts. Returns each attempt's number and start, and
-/// when the send ended.
-fn unanswered(jitter: Jitter, bugs: Bugs) -> (Vec<(u32, u64)>, Option<u64>) {
-    let mut waits = Waits::new(1, bugs);
-    let mut until = waits.begin(key(1), (WINDOW, jitter), (), at(0)).unwrap().closes;
-    let mut began = vec![(1, 0)];
-    while began.len() < 5 {
-        assert_eq!(waits.due(key(1), MonotonicNs(until.0 - 1)), None, "nothing is due early");
-        match waits.due(key(1), until).expect("it is due") {
-            Due::TimedOut { next: Some(next), .. } => until = next,
-            Due::TimedOut { next: None, .. } => return (began, Some(until.0 / 1_000_000)),
+#[derive(Debug, PartialEq)]
+struct Schedule {
+    /// The number and start time of each attempt.
+    attempts: Vec<(u32, u64)>,
+    /// When the send failed, or `None` if it was still retrying.
+    ended_ms: Option<u64>,
+}
+
+/// Runs a send that gets no receipt, for at most 5 attempts.
+fn run_unanswered(jitter: Jitter, bugs: Bugs) -> Schedule {
+    let mut waits = Waits::new(ONE_SLOT, bugs);
+    let mut deadline = waits.begin(key(MESSAGE), (WINDOW, jitter), (), at_ms(0)).unwrap().closes;
+    let mut attempts = vec![(1, 0)];
+    while attempts.len() < 5 {
+        assert_eq!(waits.due(key(MESSAGE), MonotonicNs(deadline.0 - 1)), None, "nothing is due early");
+        match waits.due(key(MESSAGE), deadline).expect("it is due") {
+            Due::TimedOut { next: Some(next), .. } => deadline = next,
+            Due::TimedOut { next: None, .. } => {
+                return Schedule { attempts, ended_ms: Some(deadline.0 / 1_000_000) };
+            }
             Due::Again(Begins { number, closes }) => {
-                began.push((number, until.0 / 1_000_000));
-                until = closes;
+                attempts.push((number, deadline.0 / 1_000_000));
+                deadline = closes;
             }
         }
     }
-    (began, None)
+    Schedule { attempts, ended_ms: None }
 }
 
 #[test]
 fn three_attempts_are_made_and_no_more() {
-    let (began, ended) = unanswered(Jitter::default(), Bugs::NONE);
-    assert_eq!((began, ended), (vec![(1, 0), (2, 12_000), (3, 27_000)], Some(37_000)));
+    let schedule = run_unanswered(Jitter::default(), Bugs::NONE);
+    assert_eq!(
+        schedule,
+        Schedule { attempts: vec![(1, 0), (2, 12_000), (3, 27_000)], ended_ms: Some(37_000) }
+    );
 }
 
 #[test]
 fn jitter_adds_up_to_a_fifth_of_a_second_to_each_retry() {
-    let (began, ended) = unanswered(Jitter([u16::MAX; 2]), Bugs::NONE);
-    assert_eq!((began, ended), (vec![(1, 0), (2, 12_200), (3, 27_400)], Some(37_400)));
-    assert_eq!(unanswered(Jitter([u16::MAX / 2, 0]), Bugs::NONE).0[1..], [(2, 12_099), (3, 27_099)]);
+    let schedule = run_unanswered(Jitter([u16::MAX; 2]), Bugs::NONE);
+    assert_eq!(
+        schedule,
+        Schedule { attempts: vec![(1, 0), (2, 12_200), (3, 27_400)], ended_ms: Some(37_400) }
+    );
+    assert_eq!(
+        run_unanswered(Jitter([u16::MAX / 2, 0]), Bugs::NONE).attempts[1..],
+        [(2, 12_099), (3, 27_099)]
+    );
 }
 
 #[test]
 fn a_receipt_counts_until_its_window_closes_and_for_its_own_attempt() {
     // Arrival time, attempt number, and whether the receipt ends the wait. The second attempt begins at 12 s.
-    for (now_ms, number, ends) in [
+    for (now_ms, number, ends_wait) in [
         (0, 1, true),
         (9_900, 1, true),
         (9_999, 1, true),
@@ -68,24 +99,24 @@ fn a_receipt_counts_until_its_window_closes_and_for_its_own_attempt() {
         (12_500, 2, true),
         (12_500, 3, false),
     ] {
-        let mut waits = Waits::new(1, Bugs::NONE);
-        begin(&mut waits, 1, 0).unwrap();
-        for due_ms in [10_000, 12_000].into_iter().filter(|due_ms| now_ms >= *due_ms) {
-            waits.due(key(1), at(due_ms)).unwrap();
+        let mut waits = Waits::new(ONE_SLOT, Bugs::NONE);
+        begin(&mut waits, MESSAGE, at_ms(0)).unwrap();
+        for due_ms in UNTIL_SECOND_ATTEMPT_MS.into_iter().filter(|due_ms| now_ms >= *due_ms) {
+            waits.due(key(MESSAGE), at_ms(due_ms)).unwrap();
         }
-        let notified = waits.receipt(receipt(1, number), at(now_ms));
-        assert_eq!(notified, ends.then_some(1), "attempt {number} after {now_ms} ms");
-        assert_eq!(waits.is_empty(), ends);
-        assert_eq!(waits.receipt(receipt(1, number), at(now_ms)), None, "a wait ends once");
+        let notified = waits.receipt(receipt_for(MESSAGE, number), at_ms(now_ms));
+        assert_eq!(notified, ends_wait.then_some(MESSAGE), "attempt {number} after {now_ms} ms");
+        assert_eq!(waits.is_empty(), ends_wait);
+        assert_eq!(waits.receipt(receipt_for(MESSAGE, number), at_ms(now_ms)), None, "a wait ends once");
     }
 }
 
 #[test]
 fn a_receipt_from_another_device_ends_nothing() {
-    let mut waits = Waits::new(1, Bugs::NONE);
-    begin(&mut waits, 1, 0).unwrap();
-    let forged = Attempt { peer: Did([2; 20]), ..receipt(1, 1) };
-    assert_eq!(waits.receipt(forged, at(1)), None);
+    let mut waits = Waits::new(ONE_SLOT, Bugs::NONE);
+    begin(&mut waits, MESSAGE, at_ms(0)).unwrap();
+    let forged = Attempt { peer: Did([2; 20]), ..receipt_for(MESSAGE, 1) };
+    assert_eq!(waits.receipt(forged, at_ms(1)), None);
     assert_eq!(waits.len(), 1);
 }
 
@@ -93,49 +124,51 @@ fn a_receipt_from_another_device_ends_nothing() {
 fn a_full_table_refuses_new_sends_and_keeps_existing_ones() {
     let mut waits = Waits::new(256, Bugs::NONE);
     for message in 0..=255 {
-        begin(&mut waits, message, 0).unwrap();
+        begin(&mut waits, message, at_ms(0)).unwrap();
     }
     let other = (Did([2; 20]), MessageId([0; 16]));
-    let mut refused = |now_ms| waits.begin(other, (WINDOW, Jitter::default()), 0, at(now_ms));
-    assert_eq!(refused(0), Err(NoPlace::WaitsFull { limit: 256 }));
+    let refused = waits.begin(other, (WINDOW, Jitter::default()), 0, at_ms(0));
+    assert_eq!(refused, Err(NoPlace::WaitsFull { limit: 256 }));
     let (_, id) = key(7);
-    assert_eq!(begin(&mut waits, 7, 0), Err(NoPlace::AlreadyWaiting { message: id }));
+    assert_eq!(begin(&mut waits, 7, at_ms(0)), Err(NoPlace::AlreadyWaiting { message: id }));
     for message in 0..=255 {
-        assert_eq!(waits.receipt(receipt(message, 1), at(1)), Some(message));
+        assert_eq!(waits.receipt(receipt_for(message, 1), at_ms(1)), Some(message));
     }
 }
 
 #[test]
 fn a_finished_or_cancelled_send_frees_its_slot() {
-    let mut waits = Waits::new(1, Bugs::NONE);
-    begin(&mut waits, 1, 0).unwrap();
-    assert!(waits.give_up(key(1)));
-    assert!(!waits.give_up(key(1)));
-    begin(&mut waits, 2, 0).unwrap();
-    for due_ms in [10_000, 12_000, 22_000, 27_000, 37_000] {
-        assert!(waits.is_full(), "it keeps its place between attempts");
-        waits.due(key(2), at(due_ms)).unwrap();
+    let mut waits = Waits::new(ONE_SLOT, Bugs::NONE);
+    begin(&mut waits, MESSAGE, at_ms(0)).unwrap();
+    assert!(waits.give_up(key(MESSAGE)));
+    assert!(!waits.give_up(key(MESSAGE)));
+    // A second message takes the slot until its last deadline, and then a third one can.
+    begin(&mut waits, 2, at_ms(0)).unwrap();
+    for due_ms in DEADLINES_MS {
+        assert!(waits.is_full(), "it keeps its slot between attempts");
+        waits.due(key(2), at_ms(due_ms)).unwrap();
     }
-    begin(&mut waits, 3, 37_000).unwrap();
+    begin(&mut waits, 3, at_ms(37_000)).unwrap();
 }
 
+/// A step of the property test. Each `u8` is a message.
 #[derive(Clone, Copy, Debug)]
 enum Action {
     Begin(u8),
-    Receipt(u8, u32),
+    Receipt { message: u8, number: u32 },
     Due(u8),
-    GiveUp(u8),
-    Pass(u64),
+    Cancel(u8),
+    AdvanceMs(u64),
 }
 
 fn actions() -> impl Strategy<Value = Vec<Action>> {
     let message = 0..5u8;
     let action = prop_oneof![
         message.clone().prop_map(Action::Begin),
-        (message.clone(), 1..5u32).prop_map(|(message, number)| Action::Receipt(message, number)),
+        (message.clone(), 1..5u32).prop_map(|(message, number)| Action::Receipt { message, number }),
         message.clone().prop_map(Action::Due),
-        message.prop_map(Action::GiveUp),
-        (0..8_000u64).prop_map(Action::Pass),
+        message.prop_map(Action::Cancel),
+        (0..8_000u64).prop_map(Action::AdvanceMs),
     ];
     proptest::collection::vec(action, 0..200)
 }
@@ -143,43 +176,50 @@ fn actions() -> impl Strategy<Value = Vec<Action>> {
 proptest! {
     #[test]
     fn every_send_ends_once_and_attempts_follow_one_another(actions in actions()) {
-        let mut waits = Waits::new(3, Bugs::NONE);
-        // The current attempt number of each send that has not ended.
-        let mut open = [None; 5];
+        let limit = 3;
+        let mut waits = Waits::new(limit, Bugs::NONE);
+        // The model: for each message, its current attempt number while it is being sent.
+        let mut current_attempts = [None; 5];
         let mut now_ms = 0;
         for action in actions {
-            let waiting = open.iter().flatten().count();
+            let waiting = current_attempts.iter().flatten().count();
             prop_assert_eq!(waits.len(), waiting);
             match action {
-                Action::Pass(ms) => now_ms += ms,
+                Action::AdvanceMs(ms) => now_ms += ms,
                 Action::Begin(message) => {
-                    let may = open[usize::from(message)].is_none() && waiting < 3;
-                    prop_assert_eq!(begin(&mut waits, message, now_ms).is_ok(), may);
-                    if may {
-                        open[usize::from(message)] = Some(1);
+                    let may_begin = current_attempts[usize::from(message)].is_none() && waiting < limit;
+                    prop_assert_eq!(begin(&mut waits, message, at_ms(now_ms)).is_ok(), may_begin);
+                    if may_begin {
+                        current_attempts[usize::from(message)] = Some(1);
                     }
                 }
-                Action::Receipt(message, number) => {
-                    if let Some(notified) = waits.receipt(receipt(message, number), at(now_ms)) {
-                        prop_assert_eq!((notified, open[usize::from(message)].take()), (message, Some(number)));
+                Action::Receipt { message, number } => {
+                    if let Some(notified) = waits.receipt(receipt_for(message, number), at_ms(now_ms)) {
+                        prop_assert_eq!(notified, message);
+                        prop_assert_eq!(current_attempts[usize::from(message)].take(), Some(number));
                     }
                 }
-                Action::Due(message) => match (waits.due(key(message), at(now_ms)), &mut open[usize::from(message)]) {
-                    (None, _) => {}
-                    (Some(Due::TimedOut { number, next }), open) => {
-                        prop_assert_eq!(*open, Some(number));
-                        prop_assert_eq!(next.is_none(), number == 1 + RETRY_DELAYS.len() as u32);
-                        if next.is_none() {
-                            *open = None;
+                Action::Due(message) => {
+                    let current = &mut current_attempts[usize::from(message)];
+                    match waits.due(key(message), at_ms(now_ms)) {
+                        None => {}
+                        Some(Due::TimedOut { number, next }) => {
+                            prop_assert_eq!(*current, Some(number));
+                            let is_last_attempt = number == 1 + RETRY_DELAYS.len() as u32;
+                            prop_assert_eq!(next.is_none(), is_last_attempt);
+                            if next.is_none() {
+                                *current = None;
+                            }
+                        }
+                        Some(Due::Again(begins)) => {
+                            prop_assert_eq!(begins.closes, at_ms(now_ms).plus(WINDOW));
+                            prop_assert_eq!(current.replace(begins.number), Some(begins.number - 1));
                         }
                     }
-                    (Some(Due::Again(begins)), open) => {
-                        prop_assert_eq!(begins.closes, at(now_ms).plus(WINDOW));
-                        prop_assert_eq!(open.replace(begins.number), Some(begins.number - 1));
-                    }
-                },
-                Action::GiveUp(message) => {
-                    prop_assert_eq!(waits.give_up(key(message)), open[usize::from(message)].take().is_some());
+                }
+                Action::Cancel(message) => {
+                    let was_waiting = current_attempts[usize::from(message)].take().is_some();
+                    prop_assert_eq!(waits.give_up(key(message)), was_waiting);
                 }
             }
         }
@@ -190,17 +230,18 @@ proptest! {
 mod bugs {
     use super::*;
 
-    /// The results of `judge` with and without the bug.
-    fn with_and_without<T>(bug: Bug, judge: impl Fn(Bugs) -> T) -> [T; 2] {
-        [Bugs::NONE.with(bug), Bugs::NONE].map(judge)
+    /// The results of `scenario` with and without the bug.
+    fn with_and_without<T>(bug: Bug, scenario: impl Fn(Bugs) -> T) -> [T; 2] {
+        [Bugs::NONE.with(bug), Bugs::NONE].map(scenario)
     }
 
     #[test]
-    fn full_waits_that_evict_strand_the_oldest() {
+    fn a_full_table_that_evicts_never_notifies_the_oldest_send() {
         let [evicts, refuses] = with_and_without(Bug::FullWaitsEvict, |bugs| {
             let mut waits = Waits::new(2, bugs);
-            let _ = [1, 2, 3].map(|message| begin(&mut waits, message, message.into()));
-            [1, 2, 3].map(|message| waits.receipt(receipt(message, 1), at(4)))
+            // Three sends begin 1 ms apart, in a table with room for two.
+            let _ = [1, 2, 3].map(|message| begin(&mut waits, message, at_ms(message.into())));
+            [1, 2, 3].map(|message| waits.receipt(receipt_for(message, 1), at_ms(4)))
         });
         assert_eq!((evicts, refuses), ([None, Some(2), Some(3)], [Some(1), Some(2), None]));
     }
@@ -208,48 +249,50 @@ mod bugs {
     #[test]
     fn a_receipt_matched_by_message_closes_the_wait_of_another_attempt() {
         let closed = with_and_without(Bug::ReceiptMatchedByMessage, |bugs| {
-            let mut waits = Waits::new(1, bugs);
-            begin(&mut waits, 1, 0).unwrap();
-            let _ = [10_000, 12_000].map(|due_ms| waits.due(key(1), at(due_ms)).unwrap());
-            waits.receipt(receipt(1, 1), at(12_001)).is_some()
+            let mut waits = Waits::new(ONE_SLOT, bugs);
+            begin(&mut waits, MESSAGE, at_ms(0)).unwrap();
+            let _ = UNTIL_SECOND_ATTEMPT_MS.map(|due_ms| waits.due(key(MESSAGE), at_ms(due_ms)).unwrap());
+            waits.receipt(receipt_for(MESSAGE, 1), at_ms(12_001)).is_some()
         });
         assert_eq!(closed, [true, false]);
     }
 
     #[test]
     fn a_late_receipt_that_counts_acknowledges_an_attempt_that_timed_out() {
-        let both = with_and_without(Bug::LateReceiptCounts, |bugs| {
-            let mut waits = Waits::new(1, bugs);
-            begin(&mut waits, 1, 0).unwrap();
-            let timed_out = matches!(waits.due(key(1), at(10_000)), Some(Due::TimedOut { number: 1, .. }));
-            timed_out && waits.receipt(receipt(1, 1), at(10_000)).is_some()
+        let timed_out_and_acknowledged = with_and_without(Bug::LateReceiptCounts, |bugs| {
+            let mut waits = Waits::new(ONE_SLOT, bugs);
+            begin(&mut waits, MESSAGE, at_ms(0)).unwrap();
+            let timed_out =
+                matches!(waits.due(key(MESSAGE), at_ms(10_000)), Some(Due::TimedOut { number: 1, .. }));
+            timed_out && waits.receipt(receipt_for(MESSAGE, 1), at_ms(10_000)).is_some()
         });
-        assert_eq!(both, [true, false]);
+        assert_eq!(timed_out_and_acknowledged, [true, false]);
     }
 
     #[test]
     fn without_jitter_two_devices_retry_at_the_same_instants() {
         let in_phase = with_and_without(Bug::NoJitter, |bugs| {
-            unanswered(Jitter([9_000, 500]), bugs) == unanswered(Jitter([60_000, 7]), bugs)
+            run_unanswered(Jitter([9_000, 500]), bugs) == run_unanswered(Jitter([60_000, 7]), bugs)
         });
         assert_eq!(in_phase, [true, false]);
     }
 
     #[test]
     fn unbounded_retries_never_end() {
-        let ended = with_and_without(Bug::UnboundedRetries, |bugs| unanswered(Jitter::default(), bugs).1);
+        let ended =
+            with_and_without(Bug::UnboundedRetries, |bugs| run_unanswered(Jitter::default(), bugs).ended_ms);
         assert_eq!(ended, [None, Some(37_000)]);
     }
 
     #[test]
     fn waits_that_are_kept_after_their_timeout_refuse_for_ever() {
         let refused = with_and_without(Bug::WaitKeptAfterTimeout, |bugs| {
-            let mut waits = Waits::new(1, bugs);
-            begin(&mut waits, 1, 0).unwrap();
-            for due_ms in [10_000, 12_000, 22_000, 27_000, 37_000] {
-                waits.due(key(1), at(due_ms)).unwrap();
+            let mut waits = Waits::new(ONE_SLOT, bugs);
+            begin(&mut waits, MESSAGE, at_ms(0)).unwrap();
+            for due_ms in DEADLINES_MS {
+                waits.due(key(MESSAGE), at_ms(due_ms)).unwrap();
             }
-            begin(&mut waits, 2, 1_000_000_000).is_err()
+            begin(&mut waits, 2, at_ms(1_000_000_000)).is_err()
         });
         assert_eq!(refused, [true, false]);
     }

@@ -27,7 +27,8 @@ pub enum WhenRejected {
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RegistryConfig {
-    /// The capacity in ids, and in signers whose certificate number is remembered. 0 means [`DEFAULT_MAX_ENTRIES`], and a negative value refuses every message.
+    /// The capacity in ids, and in signers whose certificate number is remembered. 0 means
+    /// [`DEFAULT_MAX_ENTRIES`], and a negative value refuses every message.
     pub max_entries: i64,
     /// The maximum lifetime of a message, in seconds. 0 means [`DEFAULT_MAX_LIFETIME_S`].
     pub max_lifetime_s: u32,
@@ -40,16 +41,18 @@ pub struct RegistryConfig {
 
 impl RegistryConfig {
     /// The effective capacity in ids.
-    pub(super) fn entries(&self) -> usize {
+    pub(super) fn capacity(&self) -> usize {
         match self.max_entries {
             0 if self.bugs.has(Bug::ZeroIsUnlimited) => usize::MAX,
-            ..0 if !self.bugs.has(Bug::NegativeIsUsual) => 0,
-            ..=0 => DEFAULT_MAX_ENTRIES,
-            entries => usize::try_from(entries).unwrap_or(usize::MAX),
+            0 => DEFAULT_MAX_ENTRIES,
+            ..0 if self.bugs.has(Bug::NegativeIsUsual) => DEFAULT_MAX_ENTRIES,
+            ..0 => 0,
+            positive => usize::try_from(positive).unwrap_or(usize::MAX),
         }
     }
 
-    /// Checks that a message has not expired, and does not expire too far ahead.
+    /// Checks that a message has not expired, and does not expire too far ahead. `now` is rounded down to
+    /// whole seconds, so a message is valid to the end of its last second.
     pub(super) fn check_lifetime(&self, message: &Message, now: WallMs) -> Result<(), NotReserved> {
         let (expires_at_s, now_s) = (message.expires_at_s, now.0 / 1_000);
         if now_s > expires_at_s.into() && !self.bugs.has(Bug::LifetimeUnchecked) {
@@ -64,9 +67,10 @@ impl RegistryConfig {
 
     /// Whether an id may be removed, which is exactly when its message has expired.
     pub(super) fn is_forgettable(&self, expires_at_s: u32, now: WallMs) -> bool {
-        let (expires_at_s, now_s) = (u64::from(expires_at_s), now.0 / 1_000);
+        let expires_at_s = u64::from(expires_at_s);
+        let now_s = now.0 / 1_000;
         now_s > expires_at_s
-            || self.bugs.has(Bug::ForgottenAtExpiry) && now_s == expires_at_s
-            || self.bugs.has(Bug::ForgottenWithinTheSecond) && now.0 > expires_at_s * 1_000
+            || (self.bugs.has(Bug::ForgottenAtExpiry) && now_s == expires_at_s)
+            || (self.bugs.has(Bug::ForgottenWithinTheSecond) && now.0 > expires_at_s * 1_000)
     }
 }

@@ -1,4 +1,8 @@
 //! The registry that all connections of a server share.
+//!
+//! A submission checks the message's lifetime, authenticates it, reserves its id under a lock, and runs the
+//! handler outside the lock. The reservation is a drop guard, so the end of the handler is recorded even if
+//! the submission is cancelled.
 
 use super::events::{Ending, RegistryEvent};
 use super::reservations::Reservations;
@@ -34,7 +38,8 @@ impl Registry {
         Self { host: host.clone(), config, reservations: Arc::new(Mutex::new(Reservations::new(config))) }
     }
 
-    /// The number of ids in memory. An expired id is included until a later submission removes it and its handler has ended.
+    /// The number of ids in memory. An expired id is included until a later submission removes it and its
+    /// handler has ended.
     pub fn stored_ids(&self) -> usize {
         locked(&self.reservations).stored()
     }
@@ -57,30 +62,30 @@ impl Registry {
         authenticate: impl Future<Output = Result<Option<Certificate>, E>>,
         handle: impl Future<Output = Result<(), E>>,
     ) -> Result<(), Rejection<E>> {
-        let reserved = self.admit(message, authenticate).await;
-        let mut reserved = reserved.inspect_err(|why| {
-            *locked(&self.reservations).answers.refused.entry(why.id()).or_default() += 1;
-            self.host.report(&RegistryEvent::Refused { id: message.id, reason: why.id() });
+        let admitted = self.authenticate_and_reserve(message, authenticate).await;
+        let mut reservation = admitted.inspect_err(|reason| {
+            *locked(&self.reservations).counts.refused.entry(reason.id()).or_default() += 1;
+            self.host.report(&RegistryEvent::Refused { id: message.id, reason: reason.id() });
         })?;
         let handled = AssertUnwindSafe(handle).catch_unwind().await;
-        let (ending, answer) = match handled {
+        let (ending, result) = match handled {
             Ok(Ok(())) => (Ending::Accepted, Ok(())),
-            Ok(Err(why)) => (Ending::Rejected, Err(Rejection::Rejected(why))),
+            Ok(Err(reason)) => (Ending::Rejected, Err(Rejection::Rejected(reason))),
             Err(_) => (Ending::Panicked, Err(Rejection::Panicked)),
         };
-        reserved.ending = ending;
-        answer
+        reservation.ending = ending;
+        result
     }
 
-    async fn admit<E>(
+    async fn authenticate_and_reserve<E>(
         &self,
         message: Message,
         authenticate: impl Future<Output = Result<Option<Certificate>, E>>,
-    ) -> Result<Reserved<'_>, Rejection<E>> {
+    ) -> Result<Reservation<'_>, Rejection<E>> {
         self.config.check_lifetime(&message, self.host.wall_now())?;
         if self.config.bugs.has(Bug::ReservedBeforeAuthentication) {
-            let reserved = self.reserve(message, None).await?;
-            return authenticate.await.map(|_| reserved).map_err(Rejection::Invalid);
+            let reservation = self.reserve(message, None).await?;
+            return authenticate.await.map(|_| reservation).map_err(Rejection::Invalid);
         }
         let certificate = authenticate.await.map_err(Rejection::Invalid)?;
         Ok(self.reserve(message, certificate).await?)
@@ -91,13 +96,15 @@ impl Registry {
         &self,
         message: Message,
         certificate: Option<Certificate>,
-    ) -> Result<Reserved<'_>, NotReserved> {
+    ) -> Result<Reservation<'_>, NotReserved> {
+        // A closure only because the injected bug `NotAtomic` calls it under a second lock.
         let insert = |mut reservations: MutexGuard<'_, Reservations>| {
             reservations.insert(&message, certificate);
             let Message { id, expires_at_s } = message;
             let held = reservations.len() as u64;
             self.host.report(&RegistryEvent::Reserved { id, expires_at_s, held });
-            Ok(Reserved { registry: self, message, ending: Ending::Abandoned })
+            // `Abandoned` stays in place if the submission is cancelled before its handler ends.
+            Ok(Reservation { registry: self, message, ending: Ending::Abandoned })
         };
         {
             let mut reservations = locked(&self.reservations);
@@ -120,13 +127,13 @@ impl Registry {
 }
 
 /// A reservation whose handler may run. Dropping it records how the handler ended.
-struct Reserved<'a> {
+struct Reservation<'a> {
     registry: &'a Registry,
     message: Message,
     ending: Ending,
 }
 
-impl Drop for Reserved<'_> {
+impl Drop for Reservation<'_> {
     fn drop(&mut self) {
         let Self { registry: Registry { host, config, reservations }, message, ending } = self;
         let is_rejected = match ending {
@@ -136,11 +143,11 @@ impl Drop for Reserved<'_> {
         };
         let is_freed = is_rejected && config.when_rejected == WhenRejected::Release;
         let mut reservations = locked(reservations);
-        reservations.handled(message, is_freed);
+        reservations.end_handler(message, is_freed);
         match ending {
-            Ending::Accepted => reservations.answers.accepted += 1,
-            Ending::Rejected | Ending::Panicked => reservations.answers.rejected += 1,
-            Ending::Abandoned => reservations.answers.cancelled += 1,
+            Ending::Accepted => reservations.counts.accepted += 1,
+            Ending::Rejected | Ending::Panicked => reservations.counts.rejected += 1,
+            Ending::Abandoned => reservations.counts.cancelled += 1,
         }
         host.report(&RegistryEvent::Handled { id: message.id, ending: *ending, is_freed });
     }

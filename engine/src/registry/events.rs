@@ -1,6 +1,9 @@
-//! The events that a registry reports.
+//! The events that a registry reports. They feed timelines, invariants and alerts for operators.
 //!
 //! Events appear in the order in which they happened. Changes to the registry are reported under its lock.
+//!
+//! `events!` declares each event as `Variant = kind number "first word of its timeline line" { fields }`.
+//! The `Encode` implementations give the bytes that enter a run's fingerprint.
 
 use super::MessageId;
 use crate::host::observe::{Alert, Encode, Reported, Whose};
@@ -41,6 +44,7 @@ crate::events! {
 }
 
 impl Reported for RegistryEvent {
+    /// The topic and subject of the alert for operators, if this event deserves one.
     fn alert(&self) -> Option<Alert> {
         match self {
             Self::Refused { reason: "full", .. } => Some(Alert::new("table-full")),
@@ -61,6 +65,7 @@ impl Reported for RegistryEvent {
         }
     }
 
+    /// Writes the event's line in a timeline. It names no peer, so the lookup of node names is unused.
     fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
         match *self {
             Self::Reserved { id, expires_at_s, held } => {
@@ -68,12 +73,8 @@ impl Reported for RegistryEvent {
             }
             Self::Refused { id, reason } => write!(out, "{id}: {reason}"),
             Self::Handled { id, ending, is_freed } => {
-                write!(
-                    out,
-                    "{id}: {}{}",
-                    ending.id(),
-                    if is_freed { ", and its id is free again" } else { "" }
-                )
+                let suffix = if is_freed { ", and its id is free again" } else { "" };
+                write!(out, "{id}: {}{suffix}", ending.id())
             }
             Self::Forgotten { id } => write!(out, "{id} as expired"),
         }

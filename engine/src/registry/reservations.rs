@@ -1,4 +1,7 @@
 //! The table of reserved ids. The caller provides the time and the locking.
+//!
+//! A submission calls `forget_expired`, `check` and `insert` under one lock, runs its handler, and then calls
+//! `end_handler`. An id stays reserved until its message expires, unless it is released after a rejection.
 
 use super::certificates::Certificates;
 use super::{Certificate, Counters, Message, MessageId, NotReserved, RegistryConfig};
@@ -7,19 +10,26 @@ use crate::units::WallMs;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeSet;
 
+/// The state of the handler of a reserved id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum HandlerState {
+    Running,
+    Ended,
+}
+
 /// The ids that no other delivery may use.
 #[derive(Debug, Default)]
 pub(super) struct Reservations {
     config: RegistryConfig,
     /// Each id, and whether its handler is running. An id that expires during its handler stays until the
     /// handler ends, so it never has two concurrent handlers.
-    ids: FxHashMap<MessageId, bool>,
-    /// The unexpired ids, ordered by expiry. Only these count against the limit.
-    live: BTreeSet<(u32, MessageId)>,
+    ids: FxHashMap<MessageId, HandlerState>,
+    /// The unexpired ids as `(expires_at_s, id)`, ordered by expiry. Only these count against the limit.
+    unexpired: BTreeSet<(u32, MessageId)>,
     /// The newest certificate number of signers that have had a message reserved.
     certificates: Certificates,
-    /// The counts of answers. The table sizes in it are not maintained.
-    pub answers: Counters,
+    /// The counts of results. Its table sizes stay 0 here; [`Self::counters`] fills them in.
+    pub counts: Counters,
 }
 
 impl Reservations {
@@ -29,7 +39,7 @@ impl Reservations {
 
     /// How many ids count against the limit.
     pub fn len(&self) -> usize {
-        self.live.len()
+        self.unexpired.len()
     }
 
     /// How many ids are in memory.
@@ -38,22 +48,26 @@ impl Reservations {
     }
 
     pub fn counters(&self) -> Counters {
-        Counters { ids: self.len(), signers: self.certificates.len(), ..self.answers.clone() }
+        Counters { ids: self.len(), signers: self.certificates.len(), ..self.counts.clone() }
     }
 
     /// Expires every id whose message is no longer valid, and returns those ids.
     pub fn forget_expired(&mut self, now: WallMs) -> Vec<MessageId> {
         let config = self.config;
         let mut forgotten = Vec::new();
-        if config.bugs.has(Bug::NeverMakesRoom) && self.len() >= config.entries() {
+        if config.bugs.has(Bug::NeverMakesRoom) && self.len() >= config.capacity() {
             return forgotten;
         }
-        while let Some(&(_, id)) = self.live.first().filter(|first| config.is_forgettable(first.0, now)) {
+        while let Some(&(expires_at_s, id)) = self.unexpired.first()
+            && config.is_forgettable(expires_at_s, now)
+        {
             forgotten.push(id);
-            if self.ids.get(&id) != Some(&true) || config.bugs.has(Bug::LateEndFreesNewer) {
+            // If the handler is still running, `end_handler` removes the id later.
+            let is_running = self.ids.get(&id) == Some(&HandlerState::Running);
+            if !is_running || config.bugs.has(Bug::LateEndFreesNewer) {
                 self.remove(id);
             }
-            self.live.pop_first();
+            self.unexpired.pop_first();
         }
         forgotten
     }
@@ -75,28 +89,28 @@ impl Reservations {
         if bugs.has(Bug::CertificateBeforeDuplicate) {
             self.check_certificate(certificate)?;
         }
-        self.is_new(message.id)?;
+        self.check_not_reserved(message.id)?;
         self.check_capacity()?;
         self.check_certificate(certificate)
     }
 
-    fn is_new(&self, id: MessageId) -> Result<(), NotReserved> {
+    fn check_not_reserved(&self, id: MessageId) -> Result<(), NotReserved> {
         match self.ids.get(&id) {
-            Some(true) if self.config.bugs.has(Bug::ReservedAfterHandler) => Ok(()),
+            Some(HandlerState::Running) if self.config.bugs.has(Bug::ReservedAfterHandler) => Ok(()),
             Some(_) if !self.config.bugs.has(Bug::NoRegistry) => Err(NotReserved::AlreadyReceived { id }),
             _ => Ok(()),
         }
     }
 
     fn check_capacity(&self) -> Result<(), NotReserved> {
-        let entries = self.config.entries();
+        let entries = self.config.capacity();
         let is_full = self.len() >= entries && !self.config.bugs.has(Bug::EvictsOldest);
         if is_full { Err(NotReserved::Full { entries }) } else { Ok(()) }
     }
 
     fn check_certificate(&self, certificate: Option<Certificate>) -> Result<(), NotReserved> {
         let Some(Certificate { signer, number }) = certificate else { return Ok(()) };
-        match &self.certificates.newest(&signer) {
+        match &self.certificates.newest_number(&signer) {
             Some(newest) if number < *newest => Err(NotReserved::OldCertificate { number, newest: *newest }),
             _ => Ok(()),
         }
@@ -105,31 +119,31 @@ impl Reservations {
     /// Reserves the id of a message that was checked.
     pub fn insert(&mut self, message: &Message, certificate: Option<Certificate>) {
         if self.config.bugs.has(Bug::EvictsOldest)
-            && self.len() >= self.config.entries()
-            && let Some((_, oldest)) = self.live.pop_first()
+            && self.len() >= self.config.capacity()
+            && let Some((_, oldest)) = self.unexpired.pop_first()
         {
             self.remove(oldest);
         }
-        self.ids.insert(message.id, true);
-        self.live.insert((message.expires_at_s, message.id));
+        self.ids.insert(message.id, HandlerState::Running);
+        self.unexpired.insert((message.expires_at_s, message.id));
         self.record_certificate(message, certificate);
     }
 
     /// Advances the signer's newest certificate number.
     pub fn record_certificate(&mut self, message: &Message, certificate: Option<Certificate>) {
         if let Some(certificate) = certificate {
-            self.certificates.record(certificate, message.expires_at_s, self.config.entries());
+            self.certificates.record(certificate, message.expires_at_s, self.config.capacity());
         }
     }
 
     /// Records the end of a handler. The id is removed if `is_freed` is set or its message has expired.
-    pub fn handled(&mut self, message: &Message, is_freed: bool) {
-        let reserved = (message.expires_at_s, message.id);
+    pub fn end_handler(&mut self, message: &Message, is_freed: bool) {
+        let expiry_entry = (message.expires_at_s, message.id);
         if is_freed {
-            self.live.remove(&reserved);
+            self.unexpired.remove(&expiry_entry);
         }
-        if self.live.contains(&reserved) {
-            self.ids.insert(message.id, false);
+        if self.unexpired.contains(&expiry_entry) {
+            self.ids.insert(message.id, HandlerState::Ended);
         } else {
             self.remove(message.id);
         }
@@ -150,7 +164,9 @@ mod tests {
     fn an_id_is_reserved_once_while_its_message_is_valid_and_up_to_the_limit() {
         let lifetime_s = 60;
         for entries in [1, 2, 64, 1_000] {
-            let promise = Promise::capacity(entries, Refuses).lifetime(lifetime_s * 1_000, 1_000);
+            // `check` generates ids and times, and verifies a set that refuses new ids when it is full.
+            let granularity_ms = 1_000;
+            let promise = Promise::capacity(entries, Refuses).lifetime(lifetime_s * 1_000, granularity_ms);
             check(promise.refuses_expired(), || {
                 let config = RegistryConfig {
                     max_entries: entries as i64,
@@ -160,13 +176,14 @@ mod tests {
                 let mut reservations = Reservations::new(config);
                 move |item: &Item| {
                     let expires_at_s = (item.issued_ms / 1_000 + lifetime_s) as u32;
-                    let (message, now) =
-                        (Message { id: MessageId(item.nonce()), expires_at_s }, WallMs(item.now_ms));
+                    let message = Message { id: MessageId(item.nonce()), expires_at_s };
+                    let now = WallMs(item.now_ms);
                     reservations.forget_expired(now);
                     let is_new = reservations.check(&message, None, now).is_ok();
                     if is_new {
                         reservations.insert(&message, None);
-                        reservations.handled(&message, false);
+                        let is_freed = false;
+                        reservations.end_handler(&message, is_freed);
                     }
                     is_new
                 }

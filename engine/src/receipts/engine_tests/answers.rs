@@ -1,4 +1,8 @@
 //! Tests which frames are acknowledged, and when.
+//!
+//! `message(kind, id)` builds a message, and `frame(message, attempt)` encodes one attempt of it.
+//! `take_frame` delivers a frame directly. `world.events(kinds)` lists events as
+//! `(time in ms, kind, attempt number)`.
 
 use super::*;
 use ReceiptKind::{Answered, HandlerEnded, HandlerStarted, Recorded};
@@ -7,12 +11,12 @@ use ReceiptKind::{Answered, HandlerEnded, HandlerStarted, Recorded};
 async fn a_message_is_recorded_then_answered_then_handled() {
     for kind in [Kind::Opening, Kind::Reply, Kind::Ordinary] {
         let world = World::new();
-        let alice = world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
-        world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
-        alice.send(BOB, message(kind, 1), Jitter::default()).await.unwrap();
-        world.pass(1_000).await;
+        let alice = world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
+        world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
+        alice.send(BOB, message(kind, 1), NO_JITTER).await.unwrap();
+        world.advance_ms(1_000).await;
         let order = [Recorded, Answered, HandlerStarted, HandlerEnded];
-        assert_eq!(world.reported(&order), order.map(|kind| (LATENCY_MS, kind, 1)), "{kind:?}");
+        assert_eq!(world.events(&order), order.map(|kind| (LATENCY_MS, kind, 1)), "{kind:?}");
     }
 }
 
@@ -20,40 +24,42 @@ async fn a_message_is_recorded_then_answered_then_handled() {
 async fn the_receipt_does_not_wait_for_a_slow_handler() {
     for seconds in [0, 20, 60] {
         let world = World::new();
-        let alice = world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
-        world.device(BOB, ReceiptsConfig::DEFAULT, move |host: Host, _| async move {
+        let alice = world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
+        world.add_device(BOB, ReceiptsConfig::DEFAULT, move |host: Host, _| async move {
             host.sleep(Duration::from_secs(seconds)).await;
             Handled::Done
         });
-        let delivery = alice.send(BOB, message(Kind::Reply, 1), Jitter::default()).await.unwrap();
+        let delivery = alice.send(BOB, message(Kind::Reply, 1), NO_JITTER).await.unwrap();
         assert_eq!(delivery, Delivery::Acknowledged { attempt: 1 });
-        world.pass(100_000).await;
+        world.advance_ms(100_000).await;
         let acknowledged = [(2 * LATENCY_MS, ReceiptKind::Acknowledged, 1)];
-        assert_eq!(world.reported(&[ReceiptKind::Acknowledged]), acknowledged, "a handler of {seconds} s");
+        assert_eq!(world.events(&[ReceiptKind::Acknowledged]), acknowledged, "a handler of {seconds} s");
         let ended = [(LATENCY_MS + 1_000 * seconds, HandlerEnded, 1)];
-        assert_eq!(world.reported(&[HandlerEnded]), ended);
+        assert_eq!(world.events(&[HandlerEnded]), ended);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_copy_is_answered_again_and_not_handled_again() {
     let world = World::new();
-    world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
-    let bob = world.device(BOB, ReceiptsConfig::DEFAULT, in_20_s);
-    let arrives = |attempt| bob.take_frame(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, attempt)).unwrap();
-    assert_eq!([1, 1].map(arrives), [Received::Recorded, Received::Duplicate]);
-    world.pass(1_000).await;
+    world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
+    let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, handler_taking_20_s);
+    let deliver_attempt =
+        |attempt| bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), attempt)).unwrap();
+    assert_eq!([1, 1].map(deliver_attempt), [Received::Recorded, Received::Duplicate]);
+    world.advance_ms(1_000).await;
     assert_eq!((world.count(Answered), world.count(HandlerStarted)), (2, 1));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_message_that_is_sent_again_is_handled_again_even_while_it_is_being_handled() {
     let world = World::new();
-    world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
-    let bob = world.device(BOB, ReceiptsConfig::DEFAULT, in_20_s);
-    let arrives = |attempt| bob.take_frame(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, attempt)).unwrap();
-    assert_eq!([1, 2].map(arrives), [Received::Recorded; 2]);
-    world.pass(1_000).await;
+    world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
+    let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, handler_taking_20_s);
+    let deliver_attempt =
+        |attempt| bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), attempt)).unwrap();
+    assert_eq!([1, 2].map(deliver_attempt), [Received::Recorded; 2]);
+    world.advance_ms(1_000).await;
     assert_eq!((world.count(HandlerStarted), world.count(HandlerEnded)), (2, 0));
 }
 
@@ -67,10 +73,10 @@ async fn only_an_introduction_needs_no_proof_of_its_sender() {
         (Kind::Reply, Sender::Bound(ALICE), Ok(Received::Recorded)),
     ] {
         let world = World::new();
-        world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
-        let bob = world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
-        let received = bob.take_frame(from, &frame(kind, 1, 1));
-        world.pass(1_000).await;
+        world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
+        let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
+        let received = bob.take_frame(from, &frame(message(kind, 1), FIRST_ATTEMPT));
+        world.advance_ms(1_000).await;
         assert_eq!(received, expected, "{kind:?} from {from:?}");
         assert_eq!(world.count(Answered), usize::from(expected.is_ok()), "what is dropped is not answered");
         assert_eq!(world.count(HandlerStarted), usize::from(expected.is_ok()));
@@ -80,62 +86,65 @@ async fn only_an_introduction_needs_no_proof_of_its_sender() {
 #[tokio::test(start_paused = true)]
 async fn one_sender_can_exhaust_the_shared_introduction_limit() {
     let world = World::new();
-    let alice = world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
-    let bob = world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
-    world.device(Did([3; 20]), ReceiptsConfig::DEFAULT, at_once);
+    let alice = world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
+    let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
+    world.add_device(Did([3; 20]), ReceiptsConfig::DEFAULT, instant_handler);
     let attacker = Sender::Claimed(Did([3; 20]));
+    // 40 openings per second, against a limit of 8.
     let flood = async {
-        for copy in 0.. {
-            let _ = bob.take_frame(attacker, &frame(Kind::Opening, 9, copy));
-            world.pass(25).await;
+        for attempt in 0.. {
+            let _ = bob.take_frame(attacker, &frame(message(Kind::Opening, 9), attempt));
+            world.advance_ms(25).await;
         }
     };
-    let honest = alice.send(BOB, message(Kind::Reply, 1), Jitter::default());
-    // Exhaust the burst, so that the first attempt is dropped too.
+    let honest = alice.send(BOB, message(Kind::Reply, 1), NO_JITTER);
+    // Exhaust the burst of 32, so that the first attempt is dropped too.
     for _ in 0..33 {
-        let _ = bob.take_frame(attacker, &frame(Kind::Opening, 8, 1));
+        let _ = bob.take_frame(attacker, &frame(message(Kind::Opening, 8), FIRST_ATTEMPT));
     }
     let result = futures_util::select_biased! {
         result = Box::pin(honest).fuse() => result,
         () = Box::pin(flood).fuse() => unreachable!("the flood never ends"),
     };
     assert!(matches!(result, Err(SendError::TimedOut { attempts: 3 })), "{result:?}");
-    let ordinary = alice.send(BOB, message(Kind::Ordinary, 2), Jitter::default()).await;
+    let ordinary = alice.send(BOB, message(Kind::Ordinary, 2), NO_JITTER).await;
     assert_eq!(ordinary.unwrap(), Delivery::Acknowledged { attempt: 1 }, "ordinary messages are unaffected");
 }
 
 #[tokio::test(start_paused = true)]
 async fn malformed_frames_and_unexpected_receipts_are_dropped() {
     let world = World::new();
-    let bob = world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
+    let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
     let malformed = bob.take_frame(Sender::Bound(ALICE), &Bytes::from_static(b"?"));
     assert!(matches!(malformed, Err(Dropped::Malformed(_))), "{malformed:?}");
-    let (id, attempt) = (MessageId([1; 16]), 1);
+    let id = MessageId([1; 16]);
+    let attempt = FIRST_ATTEMPT;
     let receipt = bob.take_frame(Sender::Bound(ALICE), &Frame::Receipt { id, attempt }.encode());
-    let nobody = Dropped::NobodyWaits(Attempt { peer: ALICE, message: id, number: attempt });
-    assert_eq!(receipt, Err(nobody));
+    let unexpected = Dropped::NobodyWaits(Attempt { peer: ALICE, message: id, number: attempt });
+    assert_eq!(receipt, Err(unexpected));
     assert_eq!(world.count(ReceiptKind::Dropped), 2);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_failed_receipt_is_counted_and_the_message_is_handled() {
-    for (wire, after_ms) in [(Wire::Fails, 0), (Wire::Stalls, 10_000)] {
+    // A stalled write is given up after one window, which is 10 s for an introduction.
+    for (wire, handler_start_ms) in [(Wire::Fails, 0), (Wire::Stalls, 10_000)] {
         let world = World::new();
-        let bob = world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
-        world.wire(move |_| wire);
-        bob.take_frame(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1)).unwrap();
-        world.pass(20_000).await;
+        let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
+        world.set_wire_policy(move |_| wire);
+        bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), FIRST_ATTEMPT)).unwrap();
+        world.advance_ms(20_000).await;
         assert_eq!(bob.counters(), Counters { answers_not_sent: 1, ..Counters::default() });
-        assert_eq!(world.reported(&[HandlerStarted]), [(after_ms, HandlerStarted, 1)]);
+        assert_eq!(world.events(&[HandlerStarted]), [(handler_start_ms, HandlerStarted, 1)]);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn nothing_is_acknowledged_after_shutdown() {
     let world = World::new();
-    let bob = world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
+    let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
     world.machine.shutdown();
-    let received = bob.take_frame(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1));
+    let received = bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), FIRST_ATTEMPT));
     assert_eq!(received, Err(Dropped::Unscheduled(crate::host::Unscheduled)));
     assert_eq!(world.count(Answered), 0);
 }

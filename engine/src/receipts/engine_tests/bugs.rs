@@ -1,65 +1,73 @@
 //! Tests each injected bug against the correct engine. Bugs confined to one table are tested in that table's
 //! module.
+//!
+//! `message(kind, id)` builds a message, and `frame(message, attempt)` encodes one attempt of it.
+//! `take_frame` delivers a frame directly. `world.events(kinds)` lists events as
+//! `(time in ms, kind, attempt number)`.
 
 use super::*;
 use crate::bugs::{Bug, Bugs};
 use ReceiptKind::{Acknowledged, Answered, HandlerEnded};
 
 /// A sender (Alice) and a receiver (Bob).
-struct Case {
+struct Pair {
     world: World,
     alice: Receipts,
     bob: Receipts,
 }
 
-fn case<F: Future<Output = Handled> + Send + 'static>(
+/// Creates both devices with `config`. Bob runs `handler`.
+fn new_pair<F: Future<Output = Handled> + Send + 'static>(
     config: ReceiptsConfig,
-    work: impl Fn(Host, u32) -> F + Send + Sync + 'static,
-) -> Case {
+    handler: impl Fn(Host, u32) -> F + Send + Sync + 'static,
+) -> Pair {
     let world = World::new();
-    let alice = world.device(ALICE, config, at_once);
-    let bob = world.device(BOB, config, work);
-    Case { world, alice, bob }
+    let alice = world.add_device(ALICE, config, instant_handler);
+    let bob = world.add_device(BOB, config, handler);
+    Pair { world, alice, bob }
 }
 
-fn with_and_without(bug: Bug) -> [ReceiptsConfig; 2] {
+/// The configuration with `bug`, and then the correct one. Tests list their results in the same order.
+fn configs_with_and_without(bug: Bug) -> [ReceiptsConfig; 2] {
     [Bugs::NONE.with(bug), Bugs::NONE].map(|bugs| ReceiptsConfig { bugs, ..ReceiptsConfig::DEFAULT })
 }
 
-async fn send(case: &Case, kind: Kind) -> Result<Delivery, &'static str> {
-    case.alice.send(BOB, message(kind, 1), Jitter::default()).await.map_err(|error| error.id())
+/// Sends a message from Alice to Bob. Returns the delivery, or the error's id.
+async fn send(pair: &Pair, kind: Kind) -> Result<Delivery, &'static str> {
+    pair.alice.send(BOB, message(kind, 1), NO_JITTER).await.map_err(|error| error.id())
 }
 
-/// The published incident: a handler that takes 20 s.
+/// The handler takes 20 s, so a receipt that follows it misses the window of 10 s in all three attempts.
 #[tokio::test(start_paused = true)]
 async fn a_receipt_after_the_handler_makes_slowness_look_like_loss() {
-    let [bad, good] = with_and_without(Bug::ReceiptAfterHandler);
-    let case_of = |config| case(config, in_20_s);
-    let old = case_of(bad);
-    assert_eq!(send(&old, Kind::Reply).await, Err("timed-out"));
-    old.world.pass(100_000).await;
-    assert_eq!((old.world.count(HandlerEnded), old.world.count(Acknowledged)), (3, 0));
+    let [buggy_config, correct_config] = configs_with_and_without(Bug::ReceiptAfterHandler);
+    let slow_pair = |config| new_pair(config, handler_taking_20_s);
+    let buggy = slow_pair(buggy_config);
+    assert_eq!(send(&buggy, Kind::Reply).await, Err("timed-out"));
+    buggy.world.advance_ms(100_000).await;
+    assert_eq!((buggy.world.count(HandlerEnded), buggy.world.count(Acknowledged)), (3, 0));
     let timed_out: Vec<u64> =
-        old.world.reported(&[ReceiptKind::TimedOut]).iter().map(|event| event.0).collect();
+        buggy.world.events(&[ReceiptKind::TimedOut]).iter().map(|(at_ms, ..)| *at_ms).collect();
     assert_eq!(timed_out, [10_000, 22_000, 37_000]);
 
-    let new = case_of(good);
-    assert_eq!(send(&new, Kind::Reply).await, Ok(Delivery::Acknowledged { attempt: 1 }));
-    new.world.pass(100_000).await;
-    assert_eq!((new.world.count(HandlerEnded), new.world.count(Acknowledged)), (1, 1));
+    let correct = slow_pair(correct_config);
+    assert_eq!(send(&correct, Kind::Reply).await, Ok(Delivery::Acknowledged { attempt: 1 }));
+    correct.world.advance_ms(100_000).await;
+    assert_eq!((correct.world.count(HandlerEnded), correct.world.count(Acknowledged)), (1, 1));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_receipt_before_the_record_lets_a_copy_in_between_be_handled() {
     let mut handled = Vec::new();
-    for config in with_and_without(Bug::ReceiptBeforeRecord) {
-        let case = case(config, at_once);
+    for config in configs_with_and_without(Bug::ReceiptBeforeRecord) {
+        let pair = new_pair(config, instant_handler);
         for _ in 0..2 {
-            let _ = case.bob.take_frame(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1));
+            let _ =
+                pair.bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), FIRST_ATTEMPT));
         }
-        case.world.pass(1_000).await;
-        assert_eq!(case.world.count(Answered), 2);
-        handled.push(case.world.count(HandlerEnded));
+        pair.world.advance_ms(1_000).await;
+        assert_eq!(pair.world.count(Answered), 2);
+        handled.push(pair.world.count(HandlerEnded));
     }
     assert_eq!(handled, [2, 1]);
 }
@@ -67,62 +75,67 @@ async fn a_receipt_before_the_record_lets_a_copy_in_between_be_handled() {
 #[tokio::test(start_paused = true)]
 async fn an_unacknowledged_duplicate_costs_an_extra_attempt() {
     let mut deliveries = Vec::new();
-    for config in with_and_without(Bug::DuplicateNotAnswered) {
-        let case = case(config, at_once);
+    for config in configs_with_and_without(Bug::DuplicateNotAnswered) {
+        let pair = new_pair(config, instant_handler);
+        // The first receipt is lost. A duplicate of the attempt arrives within its window, and can repair
+        // that.
         let mut receipts = 0;
-        case.world.wire(move |frame| {
-            let is_receipt = matches!(frame, Frame::Receipt { .. });
-            receipts += u32::from(is_receipt);
-            if is_receipt && receipts == 1 { Wire::Loses } else { Wire::Delivers }
+        pair.world.set_wire_policy(move |frame| {
+            receipts += u32::from(is_receipt(frame));
+            if is_receipt(frame) && receipts == 1 { Wire::Loses } else { Wire::Delivers }
         });
-        let network_copies = async {
-            case.world.pass(1_000).await;
-            let _ = case.bob.take_frame(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1));
+        let duplicate_arrives = async {
+            pair.world.advance_ms(1_000).await;
+            let _ =
+                pair.bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), FIRST_ATTEMPT));
         };
-        deliveries
-            .push(futures_util::future::join(send(&case, Kind::Reply), network_copies).await.0.unwrap());
+        let (delivery, ()) = futures_util::future::join(send(&pair, Kind::Reply), duplicate_arrives).await;
+        deliveries.push(delivery.unwrap());
     }
     assert_eq!(deliveries, [2, 1].map(|attempt| Delivery::Acknowledged { attempt }));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_blocking_wait_table_delays_a_send_for_37_seconds() {
-    let mut delay = Vec::new();
-    for config in with_and_without(Bug::FullWaitsBlock) {
-        let case = case(ReceiptsConfig { waits: 1, ..config }, at_once);
-        case.world.wire(|_| Wire::Loses);
-        let mut first = Box::pin(case.alice.send(BOB, message(Kind::Reply, 9), Jitter::default()));
-        assert!((&mut first).now_or_never().is_none());
+    let mut delays_s = Vec::new();
+    for config in configs_with_and_without(Bug::FullWaitsBlock) {
+        let pair = new_pair(ReceiptsConfig { waits: 1, ..config }, instant_handler);
+        pair.world.set_wire_policy(|_| Wire::Loses);
+        // An unanswered send occupies the only slot for 37 s: three windows of 10 s, and delays of 2 s and 5
+        // s.
+        let mut first_send = Box::pin(pair.alice.send(BOB, message(Kind::Reply, 9), NO_JITTER));
+        assert!((&mut first_send).now_or_never().is_none());
         let start = Instant::now();
-        let second = async {
+        let second_send = async {
             // It is refused at once, or else its first attempt begins when the first send is over.
             futures_util::select_biased! {
-                refused = Box::pin(send(&case, Kind::Reply)).fuse() => assert_eq!(refused, Err("waits-full")),
-                () = Box::pin(wait_for_fourth_attempt(&case.world)).fuse() => {}
+                refused = Box::pin(send(&pair, Kind::Reply)).fuse() => assert_eq!(refused, Err("waits-full")),
+                () = Box::pin(wait_for_fourth_attempt(&pair.world)).fuse() => {}
             }
             start.elapsed().as_secs()
         };
-        delay.push(futures_util::future::join(first, second).await.1);
+        let (_, delay_s) = futures_util::future::join(first_send, second_send).await;
+        delays_s.push(delay_s);
     }
-    assert_eq!(delay, [37, 0]);
+    assert_eq!(delays_s, [37, 0]);
 }
 
 /// Waits until four attempts have begun: three of the first send, and one of the second.
 async fn wait_for_fourth_attempt(world: &World) {
     while world.count(ReceiptKind::AttemptBegan) < 4 {
-        world.pass(50).await;
+        world.advance_ms(50).await;
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_second_receipt_for_a_deferred_message_is_dropped() {
     let mut dropped = Vec::new();
-    for config in with_and_without(Bug::DeferredSendsReceipt) {
+    for config in configs_with_and_without(Bug::DeferredSendsReceipt) {
         let outcome = |run| if run == 1 { Handled::NotYet } else { Handled::Done };
-        let case = case(config, move |_, run| std::future::ready(outcome(run)));
-        assert_eq!(send(&case, Kind::Ordinary).await, Ok(Delivery::Acknowledged { attempt: 1 }));
-        case.world.pass(10_000).await;
-        dropped.push(case.world.count(ReceiptKind::Dropped));
+        let pair = new_pair(config, move |_, run| std::future::ready(outcome(run)));
+        assert_eq!(send(&pair, Kind::Ordinary).await, Ok(Delivery::Acknowledged { attempt: 1 }));
+        pair.world.advance_ms(10_000).await;
+        dropped.push(pair.world.count(ReceiptKind::Dropped));
     }
     assert_eq!(dropped, [1, 0]);
 }
@@ -130,30 +143,34 @@ async fn a_second_receipt_for_a_deferred_message_is_dropped() {
 #[tokio::test(start_paused = true)]
 async fn dropped_message_answered_acknowledges_a_dropped_message() {
     let mut answered = Vec::new();
-    for config in with_and_without(Bug::DroppedMessageAnswered) {
-        let case = case(config, at_once);
-        let dropped = case.bob.take_frame(Sender::Claimed(ALICE), &frame(Kind::Ordinary, 1, 1));
+    for config in configs_with_and_without(Bug::DroppedMessageAnswered) {
+        let pair = new_pair(config, instant_handler);
+        let dropped =
+            pair.bob.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Ordinary, 1), FIRST_ATTEMPT));
         assert_eq!(dropped, Err(Dropped::NotBound));
-        case.world.pass(1_000).await;
-        answered.push(case.world.count(Answered));
+        pair.world.advance_ms(1_000).await;
+        answered.push(pair.world.count(Answered));
     }
     assert_eq!(answered, [1, 0]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_introduction_that_needs_trust_is_never_answered() {
-    let [bad, good] = with_and_without(Bug::IntroductionNeedsTrust);
-    assert_eq!(send(&case(bad, at_once), Kind::Reply).await, Err("timed-out"));
-    assert_eq!(send(&case(good, at_once), Kind::Reply).await, Ok(Delivery::Acknowledged { attempt: 1 }));
+    let [buggy_config, correct_config] = configs_with_and_without(Bug::IntroductionNeedsTrust);
+    assert_eq!(send(&new_pair(buggy_config, instant_handler), Kind::Reply).await, Err("timed-out"));
+    assert_eq!(
+        send(&new_pair(correct_config, instant_handler), Kind::Reply).await,
+        Ok(Delivery::Acknowledged { attempt: 1 })
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn sent_reported_as_proven_acknowledges_a_lost_message() {
     let mut deliveries = Vec::new();
-    for config in with_and_without(Bug::SentReportedAsProven) {
-        let case = case(ReceiptsConfig { reads_receipts: false, ..config }, at_once);
-        case.world.wire(|_| Wire::Loses);
-        deliveries.push(send(&case, Kind::Reply).await.unwrap());
+    for config in configs_with_and_without(Bug::SentReportedAsProven) {
+        let pair = new_pair(ReceiptsConfig { reads_receipts: false, ..config }, instant_handler);
+        pair.world.set_wire_policy(|_| Wire::Loses);
+        deliveries.push(send(&pair, Kind::Reply).await.unwrap());
     }
     assert_eq!(deliveries, [Delivery::Acknowledged { attempt: 1 }, Delivery::Sent]);
 }
@@ -161,11 +178,11 @@ async fn sent_reported_as_proven_acknowledges_a_lost_message() {
 #[tokio::test(start_paused = true)]
 async fn give_up_not_counted_hides_an_abandoned_message() {
     let mut counted = Vec::new();
-    for config in with_and_without(Bug::GiveUpNotCounted) {
-        let case = case(config, |_, _| std::future::ready(Handled::Abandoned));
-        assert_eq!(send(&case, Kind::Ordinary).await, Ok(Delivery::Acknowledged { attempt: 1 }));
-        case.world.pass(1_000).await;
-        counted.push((case.bob.counters().given_up, case.world.count(ReceiptKind::GaveUp)));
+    for config in configs_with_and_without(Bug::GiveUpNotCounted) {
+        let pair = new_pair(config, |_, _| std::future::ready(Handled::Abandoned));
+        assert_eq!(send(&pair, Kind::Ordinary).await, Ok(Delivery::Acknowledged { attempt: 1 }));
+        pair.world.advance_ms(1_000).await;
+        counted.push((pair.bob.counters().given_up, pair.world.count(ReceiptKind::GaveUp)));
     }
     assert_eq!(counted, [(0, 0), (1, 1)]);
 }

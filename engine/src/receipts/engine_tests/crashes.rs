@@ -1,4 +1,8 @@
 //! Tests a receiver crash at each point between recording a message and finishing its handler.
+//!
+//! `message(kind, id)` builds a message, and `frame(message, attempt)` encodes one attempt of it.
+//! `take_frame` delivers a frame directly. `world.events(kinds)` lists events as
+//! `(time in ms, kind, attempt number)`.
 
 use super::*;
 use ReceiptKind::HandlerStarted;
@@ -13,49 +17,65 @@ enum CrashPoint {
     WhileItIsDeferred,
 }
 
+/// The id and attempt number of another message, which keeps one of Bob's handlers busy.
+const BLOCKER: u8 = 9;
+
+/// What becomes of Alice's message, over both of Bob's boots.
+struct Expected {
+    acknowledged_attempt: u32,
+    handler_starts: usize,
+    handlers_done: usize,
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_crash_after_the_receipt_loses_the_work_and_one_before_it_does_not() {
-    for (crash_point, attempt, starts, done) in [
-        (CrashPoint::BeforeTheReceipt, 2, 1, 1),
-        (CrashPoint::BeforeTheHandler, 1, 0, 0),
-        (CrashPoint::DuringTheHandler, 1, 1, 0),
-        (CrashPoint::WhileItIsDeferred, 1, 2, 0),
+    use CrashPoint::{BeforeTheHandler, BeforeTheReceipt, DuringTheHandler, WhileItIsDeferred};
+    for (crash_point, expected) in [
+        // Alice retries, and the restarted device handles her second attempt.
+        (BeforeTheReceipt, Expected { acknowledged_attempt: 2, handler_starts: 1, handlers_done: 1 }),
+        (BeforeTheHandler, Expected { acknowledged_attempt: 1, handler_starts: 0, handlers_done: 0 }),
+        (DuringTheHandler, Expected { acknowledged_attempt: 1, handler_starts: 1, handlers_done: 0 }),
+        // A deferred handler is rerun every second, so it starts twice before the crash at 1.5 s.
+        (WhileItIsDeferred, Expected { acknowledged_attempt: 1, handler_starts: 2, handlers_done: 0 }),
     ] {
         let world = World::new();
-        let alice = world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
-        let handlers = if crash_point == CrashPoint::BeforeTheHandler { 1 } else { 2 };
+        let alice = world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
+        // If the blocker occupies the only handler slot, Alice's message is acknowledged but not handled.
+        let handlers = if crash_point == BeforeTheHandler { 1 } else { 2 };
         let config =
             ReceiptsConfig { handlers: NonZeroU32::new(handlers).unwrap(), ..ReceiptsConfig::DEFAULT };
-        let bob = world.device(BOB, config, move |_, run| async move {
+        let bob = world.add_device(BOB, config, move |_, run| async move {
             match (run, crash_point) {
-                // The first run belongs to another message, and occupies one handler slot.
-                (1, _) | (_, CrashPoint::DuringTheHandler) => std::future::pending().await,
+                // The first run belongs to the blocker, and occupies one handler slot.
+                (1, _) | (_, DuringTheHandler) => std::future::pending().await,
                 _ => Handled::NotYet,
             }
         });
-        bob.take_frame(Sender::Bound(ALICE), &frame(Kind::Ordinary, 9, 9)).unwrap();
-        world.pass(1).await;
-        if crash_point == CrashPoint::BeforeTheReceipt {
-            world.wire(
-                |frame| if matches!(frame, Frame::Receipt { .. }) { Wire::Stalls } else { Wire::Delivers },
-            );
+        bob.take_frame(Sender::Bound(ALICE), &frame(message(Kind::Ordinary, BLOCKER), BLOCKER.into()))
+            .unwrap();
+        world.advance_ms(1).await;
+        if crash_point == BeforeTheReceipt {
+            world.set_wire_policy(|frame| if is_receipt(frame) { Wire::Stalls } else { Wire::Delivers });
         }
 
         let crash = async {
-            world.pass(1_500).await;
+            world.advance_ms(1_500).await;
             world.machine.crash();
-            world.wire(|_| Wire::Delivers);
-            world.device(BOB, config, at_once)
+            world.set_wire_policy(|_| Wire::Delivers);
+            world.add_device(BOB, config, instant_handler)
         };
-        let sending = alice.send(BOB, message(Kind::Reply, 1), Jitter::default());
+        let sending = alice.send(BOB, message(Kind::Reply, 1), NO_JITTER);
         let (delivery, restarted) = futures_util::future::join(sending, crash).await;
-        world.pass(100_000).await;
+        world.advance_ms(100_000).await;
+        let attempt = expected.acknowledged_attempt;
         assert_eq!(delivery.unwrap(), Delivery::Acknowledged { attempt }, "{crash_point:?}");
-        let of_the_message = |kind| world.reported(&[kind]).iter().filter(|event| event.2 != 9).count();
-        assert_eq!(of_the_message(HandlerStarted), starts, "{crash_point:?}");
-        let ended = world.reports.lock().unwrap().iter().filter(|(_, event)| is_done(event)).count();
-        assert_eq!(ended, done, "{crash_point:?}");
-        let copy = restarted.take_frame(Sender::Claimed(ALICE), &frame(Kind::Reply, 1, 1));
+        let all_starts = world.events(&[HandlerStarted]);
+        let starts = all_starts.iter().filter(|(_, _, number)| *number != u32::from(BLOCKER)).count();
+        assert_eq!(starts, expected.handler_starts, "{crash_point:?}");
+        let done = world.reports.lock().unwrap().iter().filter(|(_, event)| is_done(event)).count();
+        assert_eq!(done, expected.handlers_done, "{crash_point:?}");
+        let copy =
+            restarted.take_frame(Sender::Claimed(ALICE), &frame(message(Kind::Reply, 1), FIRST_ATTEMPT));
         assert_eq!(copy, Ok(Received::Recorded), "a restart forgets what was seen");
     }
 }

@@ -1,4 +1,7 @@
 //! Tests of devices connected by an in-memory wire, on tokio's paused clock.
+//!
+//! This file holds what the test modules share: a `World` of devices that records their events, and a wire
+//! whose policy decides the fate of each frame.
 
 mod answers;
 #[cfg(feature = "bugs")]
@@ -30,21 +33,28 @@ const ALICE: Did = Did([1; 20]);
 const BOB: Did = Did([2; 20]);
 /// The one-way latency between devices.
 const LATENCY_MS: u64 = 30;
+const FIRST_ATTEMPT: u32 = 1;
+const NO_JITTER: Jitter = Jitter([0; 2]);
 
 /// What the wire does with a frame.
 #[derive(Clone, Copy)]
 enum Wire {
     Delivers,
+    /// The write succeeds, but the frame never arrives.
     Loses,
+    /// The write returns an error.
     Fails,
+    /// The write never completes.
     Stalls,
 }
 
 type WirePolicy = Box<dyn FnMut(&Frame) -> Wire + Send>;
-type Work = Box<dyn Fn(Host, u32) -> BoxFuture<'static, Handled> + Send + Sync>;
+/// A message handler. The number counts the device's handler runs from 1.
+type Handler = Box<dyn Fn(Host, u32) -> BoxFuture<'static, Handled> + Send + Sync>;
 
 struct World {
     machine: Arc<TestMachine>,
+    /// Every event of every device, with its time in milliseconds.
     reports: Arc<Mutex<Vec<(u64, ReceiptEvent)>>>,
     devices: Arc<Mutex<BTreeMap<Did, Receipts>>>,
     wire_policy: Arc<Mutex<WirePolicy>>,
@@ -59,13 +69,13 @@ enum Callback {
 }
 
 struct TestDevice {
-    own: Did,
+    did: Did,
     host: Host,
     devices: Arc<Mutex<BTreeMap<Did, Receipts>>>,
     wire_policy: Arc<Mutex<WirePolicy>>,
     callbacks: Arc<Mutex<Vec<Callback>>>,
-    work: Work,
-    runs: Mutex<u32>,
+    handler: Handler,
+    handler_runs: Mutex<u32>,
 }
 
 impl Device for TestDevice {
@@ -79,30 +89,32 @@ impl Device for TestDevice {
         }
         // A device that is being introduced cannot prove its identity yet.
         let is_ordinary = matches!(&frame, Frame::Message { message, .. } if message.kind == Kind::Ordinary);
-        let from = if is_ordinary { Sender::Bound(self.own) } else { Sender::Claimed(self.own) };
-        let (host, devices) = (self.host.clone(), Arc::clone(&self.devices));
+        let from = if is_ordinary { Sender::Bound(self.did) } else { Sender::Claimed(self.did) };
+        let host = self.host.clone();
+        let devices = Arc::clone(&self.devices);
         let arrival = async move {
             host.sleep(Duration::from_millis(LATENCY_MS)).await;
-            let there = devices.lock().unwrap().get(&to).cloned();
-            let _ = there.expect("the destination exists").take_frame(from, &bytes);
+            let destination = devices.lock().unwrap().get(&to).cloned();
+            let _ = destination.expect("the destination exists").take_frame(from, &bytes);
         };
         self.host.spawn("wire", arrival).unwrap();
         std::future::ready(Ok(())).boxed()
     }
 
     fn handle(&self, _: Did, _: Message) -> BoxFuture<'static, Handled> {
-        let mut runs = self.runs.lock().unwrap();
-        *runs += 1;
-        (self.work)(self.host.clone(), *runs)
+        let mut handler_runs = self.handler_runs.lock().unwrap();
+        *handler_runs += 1;
+        (self.handler)(self.host.clone(), *handler_runs)
     }
 
     fn opening_arrived(&self, _: Did, message: MessageId) {
         self.callbacks.lock().unwrap().push(Callback::OpeningArrived(message));
     }
 
-    fn audit(&self, _: Attempt, why: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
+    fn audit(&self, _: Attempt, reason: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
         let mut callbacks = self.callbacks.lock().unwrap();
-        callbacks.push(Callback::GaveUp(why));
+        callbacks.push(Callback::GaveUp(reason));
+        // The audit log has room for one record, so that tests can provoke a lost one.
         let written = if callbacks.len() == 1 { Ok(()) } else { Err("the log is full".into()) };
         std::future::ready(written).boxed()
     }
@@ -111,11 +123,12 @@ impl Device for TestDevice {
 impl World {
     fn new() -> Self {
         let reports = Arc::new(Mutex::new(Vec::new()));
-        let (kept, start) = (Arc::clone(&reports), Instant::now());
+        let listener_reports = Arc::clone(&reports);
+        let start = Instant::now();
         let machine = TestMachine::listening(move |event: &dyn Reported| {
             let event: &dyn Any = event;
             let event: &ReceiptEvent = event.downcast_ref().expect("receipts report their own events");
-            kept.lock().unwrap().push((start.elapsed().as_millis() as u64, *event));
+            listener_reports.lock().unwrap().push((start.elapsed().as_millis() as u64, *event));
         });
         let wire_policy: WirePolicy = Box::new(|_| Wire::Delivers);
         Self {
@@ -127,45 +140,45 @@ impl World {
         }
     }
 
-    /// Adds a device whose handler is `work`. Its second argument counts the device's handler runs from 1.
-    fn device<F: Future<Output = Handled> + Send + 'static>(
+    /// Adds a device. The second argument of `handler` counts the device's handler runs from 1.
+    fn add_device<F: Future<Output = Handled> + Send + 'static>(
         &self,
-        own: Did,
+        did: Did,
         config: ReceiptsConfig,
-        work: impl Fn(Host, u32) -> F + Send + Sync + 'static,
+        handler: impl Fn(Host, u32) -> F + Send + Sync + 'static,
     ) -> Receipts {
         let device = TestDevice {
-            own,
+            did,
             host: self.machine.host(),
             devices: Arc::clone(&self.devices),
             wire_policy: Arc::clone(&self.wire_policy),
             callbacks: Arc::clone(&self.callbacks),
-            work: Box::new(move |host, run| work(host, run).boxed()),
-            runs: Mutex::new(0),
+            handler: Box::new(move |host, run| handler(host, run).boxed()),
+            handler_runs: Mutex::new(0),
         };
         let receipts = Receipts::new(&self.machine.host(), Arc::new(device), config);
-        self.devices.lock().unwrap().insert(own, receipts.clone());
+        self.devices.lock().unwrap().insert(did, receipts.clone());
         receipts
     }
 
     /// Sets what the wire does with each later frame.
-    fn wire(&self, wire_policy: impl FnMut(&Frame) -> Wire + Send + 'static) {
+    fn set_wire_policy(&self, wire_policy: impl FnMut(&Frame) -> Wire + Send + 'static) {
         *self.wire_policy.lock().unwrap() = Box::new(wire_policy);
     }
 
-    async fn pass(&self, ms: u64) {
+    async fn advance_ms(&self, ms: u64) {
         self.machine.host().sleep(Duration::from_millis(ms)).await;
     }
 
     /// The time in milliseconds, kind and attempt number of each event of these kinds.
-    fn reported(&self, kinds: &[ReceiptKind]) -> Vec<(u64, ReceiptKind, u32)> {
+    fn events(&self, kinds: &[ReceiptKind]) -> Vec<(u64, ReceiptKind, u32)> {
         let reports = self.reports.lock().unwrap();
-        let of_kinds = reports.iter().filter(|(_, event)| kinds.contains(&event.kind()));
-        of_kinds.map(|(ms, event)| (*ms, event.kind(), number(event))).collect()
+        let matching = reports.iter().filter(|(_, event)| kinds.contains(&event.kind()));
+        matching.map(|(ms, event)| (*ms, event.kind(), attempt_number(event))).collect()
     }
 
     fn count(&self, kind: ReceiptKind) -> usize {
-        self.reported(&[kind]).len()
+        self.events(&[kind]).len()
     }
 
     fn callbacks(&self) -> Vec<Callback> {
@@ -174,7 +187,7 @@ impl World {
 }
 
 /// The attempt number in an event, or 0 if it has none.
-fn number(event: &ReceiptEvent) -> u32 {
+fn attempt_number(event: &ReceiptEvent) -> u32 {
     match event {
         ReceiptEvent::Recorded { attempt, .. }
         | ReceiptEvent::Answered { attempt, .. }
@@ -196,21 +209,27 @@ fn message(kind: Kind, id: u8) -> Message {
     Message { kind, id: MessageId([id; 16]), body: Bytes::from_static(b"hello") }
 }
 
-fn frame(kind: Kind, id: u8, attempt: u32) -> Bytes {
-    Frame::Message { message: message(kind, id), attempt }.encode()
+/// Encodes one attempt of a message.
+fn frame(message: Message, attempt: u32) -> Bytes {
+    Frame::Message { message, attempt }.encode()
 }
 
-async fn at_once(_: Host, _: u32) -> Handled {
+const fn is_receipt(frame: &Frame) -> bool {
+    matches!(frame, Frame::Receipt { .. })
+}
+
+async fn instant_handler(_: Host, _: u32) -> Handled {
     Handled::Done
 }
 
-async fn in_20_s(host: Host, _: u32) -> Handled {
+async fn handler_taking_20_s(host: Host, _: u32) -> Handled {
     host.sleep(Duration::from_secs(20)).await;
     Handled::Done
 }
 
 #[test]
-fn every_event_has_a_word_and_every_bug_a_unique_id() {
+fn every_event_has_a_timeline_word_and_every_bug_a_unique_id() {
+    // `word` starts an event's line in a timeline, and the cast gives the number of its kind.
     assert!(ReceiptKind::ALL.iter().all(|kind| !kind.word().is_empty() && (*kind as u8) < 60));
     let mut ids: Vec<_> = ALL.iter().map(|bug| bug.id()).collect();
     ids.sort_unstable();

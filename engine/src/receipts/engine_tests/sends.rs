@@ -1,22 +1,21 @@
 //! Tests the results and retries of sends.
+//!
+//! `message(kind, id)` builds a message. `world.events(kinds)` lists events as `(time in ms, kind, attempt
+//! number)`. An introduction `Reply` waits 10 s for each receipt, and an ordinary message 5 s. The two
+//! retries follow after 2 s and 5 s, each with up to 0.2 s of jitter.
 
 use super::*;
 use crate::receipts::waits::NoPlace;
 use ReceiptKind::{Acknowledged, AttemptBegan, TimedOut};
 
-const NO_JITTER: Jitter = Jitter([0; 2]);
-
-const fn is_receipt(frame: &Frame) -> bool {
-    matches!(frame, Frame::Receipt { .. })
-}
-
 #[tokio::test(start_paused = true)]
 async fn without_receipts_three_attempts_are_made_and_each_is_handled() {
     let world = World::new();
-    let alice = world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
-    world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
-    world.wire(|frame| if is_receipt(frame) { Wire::Loses } else { Wire::Delivers });
-    let result = alice.send(BOB, message(Kind::Reply, 1), Jitter([u16::MAX; 2])).await;
+    let alice = world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
+    world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
+    world.set_wire_policy(|frame| if is_receipt(frame) { Wire::Loses } else { Wire::Delivers });
+    let max_jitter = Jitter([u16::MAX; 2]);
+    let result = alice.send(BOB, message(Kind::Reply, 1), max_jitter).await;
     assert!(matches!(result, Err(SendError::TimedOut { attempts: 3 })), "{result:?}");
     let expected = [
         (0, AttemptBegan, 1),
@@ -26,7 +25,7 @@ async fn without_receipts_three_attempts_are_made_and_each_is_handled() {
         (27_400, AttemptBegan, 3),
         (37_400, TimedOut, 3),
     ];
-    assert_eq!(world.reported(&[AttemptBegan, TimedOut]), expected);
+    assert_eq!(world.events(&[AttemptBegan, TimedOut]), expected);
     assert_eq!(world.count(ReceiptKind::HandlerStarted), 3);
 }
 
@@ -34,27 +33,28 @@ async fn without_receipts_three_attempts_are_made_and_each_is_handled() {
 async fn an_ordinary_message_waits_five_seconds_and_any_failure_is_a_loss() {
     for wire in [Wire::Loses, Wire::Fails, Wire::Stalls] {
         let world = World::new();
-        let alice = world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
-        world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
+        let alice = world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
+        world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
         let mut frames = 0;
-        world.wire(move |_| {
+        world.set_wire_policy(move |_| {
             frames += 1;
             if frames == 1 { wire } else { Wire::Delivers }
         });
         let delivery = alice.send(BOB, message(Kind::Ordinary, 1), NO_JITTER).await.unwrap();
         assert_eq!(delivery, Delivery::Acknowledged { attempt: 2 });
-        assert_eq!(world.reported(&[Acknowledged]), [(7_000 + 2 * LATENCY_MS, Acknowledged, 2)]);
+        // The window of 5 s and the delay of 2 s, and then one round trip.
+        assert_eq!(world.events(&[Acknowledged]), [(7_000 + 2 * LATENCY_MS, Acknowledged, 2)]);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_opening_of_an_introduction_has_a_signal_and_no_receipt() {
+async fn the_opening_of_an_introduction_gets_an_arrival_notice_and_no_receipt() {
     let world = World::new();
-    let alice = world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
-    world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
+    let alice = world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
+    world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
     let opening = message(Kind::Opening, 1);
     assert_eq!(alice.send(BOB, opening.clone(), NO_JITTER).await.unwrap(), Delivery::Sent);
-    world.pass(100_000).await;
+    world.advance_ms(100_000).await;
     assert_eq!(world.callbacks(), [Callback::OpeningArrived(opening.id)]);
     assert_eq!(world.count(AttemptBegan), 0, "nobody waits, and nothing is sent again");
 }
@@ -62,13 +62,13 @@ async fn the_opening_of_an_introduction_has_a_signal_and_no_receipt() {
 #[tokio::test(start_paused = true)]
 async fn a_device_that_cannot_read_receipts_reports_unconfirmed_sends() {
     let world = World::new();
-    let mobile = ReceiptsConfig { reads_receipts: false, ..ReceiptsConfig::DEFAULT };
-    let alice = world.device(ALICE, mobile, at_once);
-    world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
+    let cannot_read_receipts = ReceiptsConfig { reads_receipts: false, ..ReceiptsConfig::DEFAULT };
+    let alice = world.add_device(ALICE, cannot_read_receipts, instant_handler);
+    world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
     for (wire, is_sent) in
         [(Wire::Delivers, true), (Wire::Loses, true), (Wire::Fails, false), (Wire::Stalls, false)]
     {
-        world.wire(move |_| wire);
+        world.set_wire_policy(move |_| wire);
         let result = alice.send(BOB, message(Kind::Reply, 1), NO_JITTER).await;
         match result {
             Ok(delivery) => assert_eq!((delivery, is_sent), (Delivery::Sent, true)),
@@ -81,15 +81,15 @@ async fn a_device_that_cannot_read_receipts_reports_unconfirmed_sends() {
 #[tokio::test(start_paused = true)]
 async fn the_257th_send_is_refused_immediately_without_affecting_the_others() {
     let world = World::new();
-    let alice = world.device(ALICE, ReceiptsConfig::DEFAULT, at_once);
-    world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
+    let alice = world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
+    world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
     let send = |id: u32| {
         let mut message = message(Kind::Reply, 0);
         message.id.0[..4].copy_from_slice(&id.to_le_bytes());
         alice.send(BOB, message, NO_JITTER)
     };
     // Lose every frame, so that all sends keep waiting.
-    world.wire(|_| Wire::Loses);
+    world.set_wire_policy(|_| Wire::Loses);
     let mut waiting: Vec<_> = (0..256).map(|id| Box::pin(send(id))).collect();
     for wait in &mut waiting {
         assert!(wait.now_or_never().is_none());
@@ -109,23 +109,24 @@ async fn the_257th_send_is_refused_immediately_without_affecting_the_others() {
 #[tokio::test(start_paused = true)]
 async fn two_devices_that_introduce_each_other_at_once_both_get_their_receipts() {
     let world = World::new();
-    let devices = [ALICE, BOB].map(|own| world.device(own, ReceiptsConfig::DEFAULT, in_20_s));
-    let [alice, bob] = devices.each_ref().map(|device| device.clone());
+    let [alice, bob] =
+        [ALICE, BOB].map(|did| world.add_device(did, ReceiptsConfig::DEFAULT, handler_taking_20_s));
     let both = futures_util::future::join(
         alice.send(BOB, message(Kind::Reply, 1), NO_JITTER),
         bob.send(ALICE, message(Kind::Reply, 1), NO_JITTER),
     );
-    let (one, other) = both.await;
-    assert_eq!([one.unwrap(), other.unwrap()], [Delivery::Acknowledged { attempt: 1 }; 2]);
+    let (from_alice, from_bob) = both.await;
+    assert_eq!([from_alice.unwrap(), from_bob.unwrap()], [Delivery::Acknowledged { attempt: 1 }; 2]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_message_without_a_receipt_is_handled_but_never_answered_or_retried() {
     let world = World::new();
-    let alice = world.device(ALICE, ReceiptsConfig { waits: 0, ..ReceiptsConfig::DEFAULT }, at_once);
-    let bob = world.device(BOB, ReceiptsConfig::DEFAULT, at_once);
+    let alice =
+        world.add_device(ALICE, ReceiptsConfig { waits: 0, ..ReceiptsConfig::DEFAULT }, instant_handler);
+    let bob = world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
     assert_eq!(alice.send_without_receipt(BOB, message(Kind::Ordinary, 1)).await.unwrap(), Delivery::Sent);
-    world.pass(60_000).await;
+    world.advance_ms(60_000).await;
     assert_eq!([ReceiptKind::HandlerEnded, ReceiptKind::Answered].map(|kind| world.count(kind)), [1, 0]);
     assert_eq!(alice.traffic(), Traffic { sent_unproven: 1, ..Traffic::default() });
     assert_eq!(bob.traffic(), Traffic { recorded: 1, ..Traffic::default() });

@@ -1,14 +1,19 @@
 //! Tests that each injected bug of the registry shows its symptom, and that the correct engine does not.
+//!
+//! `message(id)` is a submission that is valid for one minute, and whose handler accepts it at once. An
+//! *answer* is "accept" or the id of the rejection. Answers are listed in the order in which submissions
+//! finish.
 
 use super::*;
 use crate::bugs::{Bug, Bugs};
 
-/// Runs `schedule` with and without the bug. Returns each run's answers and number of handler runs as text.
+/// Runs `schedule` with and without the bug. Returns both results in that order, each as text: the answers
+/// and the number of handler runs, as in `"accept full; 1 handled"`.
 fn with_and_without(bug: Bug, config: RegistryConfig, schedule: impl Fn(&Server)) -> [String; 2] {
     [Bugs::NONE.with(bug), Bugs::NONE].map(|bugs| {
         let server = Server::start(RegistryConfig { bugs, ..config });
         schedule(&server);
-        let answers: Vec<&str> = server.answers().iter().map(|(_, answer)| *answer).collect();
+        let answers: Vec<&str> = server.take_answers().iter().map(|(_, answer)| *answer).collect();
         format!("{}; {} handled", answers.join(" "), server.handled().len())
     })
 }
@@ -24,9 +29,9 @@ fn releasing() -> RegistryConfig {
 #[test]
 fn duplicates_are_handled_without_a_shared_registry() {
     for bug in [Bug::NoRegistry, Bug::RegistryPerConnection] {
-        let twice = with_and_without(bug, with_capacity(0), |server| {
-            server.submits("", message(1));
-            server.submits("", message(1));
+        let twice = with_and_without(bug, RegistryConfig::default(), |server| {
+            server.submit(message(1));
+            server.submit(message(1));
         });
         assert_eq!(twice, ["accept accept; 2 handled", "accept already-received; 1 handled"], "{bug:?}");
     }
@@ -35,24 +40,24 @@ fn duplicates_are_handled_without_a_shared_registry() {
 #[test]
 fn concurrent_duplicates_are_handled_if_the_reservation_is_late() {
     for bug in [Bug::NotAtomic, Bug::ReservedAfterHandler] {
-        let at_once = with_and_without(bug, with_capacity(0), |server| {
-            server.submits("", Submission { handler_ms: 50, ..message(1) });
-            server.submits("", Submission { handler_ms: 50, ..message(1) });
-            server.pass_ms(100);
-            server.submits("", message(1));
+        let concurrent = with_and_without(bug, RegistryConfig::default(), |server| {
+            server.submit(Submission { handler_ms: 50, ..message(1) });
+            server.submit(Submission { handler_ms: 50, ..message(1) });
+            server.advance_ms(100);
+            server.submit(message(1));
         });
-        let expected = "already-received accept already-received; 1 handled";
-        assert_eq!(at_once, ["accept accept already-received; 2 handled", expected], "{bug:?}");
+        let without_bug = "already-received accept already-received; 1 handled";
+        assert_eq!(concurrent, ["accept accept already-received; 2 handled", without_bug], "{bug:?}");
     }
 }
 
 #[test]
 fn a_duplicate_in_the_last_second_is_handled_if_ids_expire_early() {
     for bug in [Bug::ForgottenAtExpiry, Bug::ForgottenWithinTheSecond] {
-        let last_second = with_and_without(bug, with_capacity(0), |server| {
-            server.submits("", message(1));
-            server.pass_ms(60_500);
-            server.submits("", message(1));
+        let last_second = with_and_without(bug, RegistryConfig::default(), |server| {
+            server.submit(message(1));
+            server.advance_ms(PAST_EXPIRY_MS - 500);
+            server.submit(message(1));
         });
         assert_eq!(
             last_second,
@@ -64,90 +69,89 @@ fn a_duplicate_in_the_last_second_is_handled_if_ids_expire_early() {
 
 #[test]
 fn capacity_bugs_stay_full_misreport_duplicates_or_evict() {
-    let full = |bug, schedule: fn(&Server)| with_and_without(bug, with_capacity(1), schedule);
-    let expired = full(Bug::NeverMakesRoom, |server| {
-        server.submits("", message(1));
-        server.pass_ms(61_000);
-        server.submits("", Submission { expires_at_s: NOW_S + 90, ..message(2) });
+    let with_one_entry = |bug, schedule: fn(&Server)| with_and_without(bug, with_capacity(1), schedule);
+    let expired = with_one_entry(Bug::NeverMakesRoom, |server| {
+        server.submit(message(1));
+        server.advance_ms(PAST_EXPIRY_MS);
+        server.submit(Submission { expires_at_s: START_S + 90, ..message(2) });
     });
     assert_eq!(expired, ["accept full; 1 handled", "accept accept; 2 handled"]);
-    let copy = full(Bug::FullBeforeDuplicate, |server| {
-        server.submits("", message(1));
-        server.submits("", message(1));
+    let duplicate = with_one_entry(Bug::FullBeforeDuplicate, |server| {
+        server.submit(message(1));
+        server.submit(message(1));
     });
-    assert_eq!(copy, ["accept full; 1 handled", "accept already-received; 1 handled"]);
-    let flooded = full(Bug::EvictsOldest, |server| {
-        server.submits("", message(1));
-        server.submits("", message(2));
-        server.submits("", message(1));
+    assert_eq!(duplicate, ["accept full; 1 handled", "accept already-received; 1 handled"]);
+    let flooded = with_one_entry(Bug::EvictsOldest, |server| {
+        server.submit(message(1));
+        server.submit(message(2));
+        server.submit(message(1));
     });
     assert_eq!(flooded, ["accept accept accept; 3 handled", "accept full already-received; 1 handled"]);
 }
 
 #[test]
 fn limit_bugs_misread_zero_and_negative_capacities() {
-    let one = |server: &Server| server.submits("", message(1));
+    let one_message = |server: &Server| server.submit(message(1));
     assert_eq!(
-        with_and_without(Bug::NegativeIsUsual, with_capacity(-1), one),
+        with_and_without(Bug::NegativeIsUsual, with_capacity(-1), one_message),
         ["accept; 1 handled", "full; 0 handled"]
     );
-    let many = |server: &Server| {
-        for number in 0..=u16::try_from(DEFAULT_MAX_ENTRIES).unwrap() {
-            let mut id = [0; 32];
-            id[..2].copy_from_slice(&number.to_le_bytes());
-            let message = Message { id: MessageId(id), expires_at_s: NOW_S + 60 };
-            let authenticate = async { Ok::<_, &str>(None) };
-            let submitted = server.registry.submit(message, authenticate, async { Ok(()) });
-            let answer = futures_util::FutureExt::now_or_never(submitted).expect("nothing here waits");
-            let refused = answer.err().map(|why| ("", why.id()));
-            server.answers.lock().unwrap().extend(refused);
+    // Records only the refusals.
+    let one_more_than_default = |server: &Server| {
+        for number in 0..=DEFAULT_MAX_ENTRIES {
+            if let Err(rejection) = server.submit_numbered(number) {
+                server.answers.lock().unwrap().push(("", rejection.id()));
+            }
         }
     };
     assert_eq!(
-        with_and_without(Bug::ZeroIsUnlimited, with_capacity(0), many),
+        with_and_without(Bug::ZeroIsUnlimited, with_capacity(0), one_more_than_default),
         ["; 0 handled", "full; 0 handled"]
     );
 }
 
 #[test]
 fn reserving_before_authentication_lets_a_forgery_block_the_real_message() {
-    let forged_first = with_and_without(Bug::ReservedBeforeAuthentication, with_capacity(0), |server| {
-        server.submits("", Submission { authentic: false, ..message(1) });
-        server.submits("", message(1));
-    });
+    let forged_first =
+        with_and_without(Bug::ReservedBeforeAuthentication, RegistryConfig::default(), |server| {
+            server.submit(Submission { authentic: false, ..message(1) });
+            server.submit(message(1));
+        });
     assert_eq!(forged_first, ["invalid already-received; 0 handled", "invalid accept; 1 handled"]);
 }
 
 #[test]
 fn certificate_bugs_check_or_advance_the_number_too_early() {
-    let certified = |id, number| Submission { certificate: Some(number), ..message(id) };
-    let copy = with_and_without(Bug::CertificateBeforeDuplicate, with_capacity(0), |server| {
-        server.submits("", certified(1, 1));
-        server.submits("", certified(2, 2));
-        server.submits("", certified(1, 1));
+    // The arguments are the message id and the certificate number.
+    let with_certificate = |id, number| Submission { certificate: Some(number), ..message(id) };
+    let duplicate = with_and_without(Bug::CertificateBeforeDuplicate, RegistryConfig::default(), |server| {
+        server.submit(with_certificate(1, 1));
+        server.submit(with_certificate(2, 2));
+        server.submit(with_certificate(1, 1));
     });
-    let expected = "accept accept already-received; 2 handled";
-    assert_eq!(copy, ["accept accept old-certificate; 2 handled", expected]);
+    let without_bug = "accept accept already-received; 2 handled";
+    assert_eq!(duplicate, ["accept accept old-certificate; 2 handled", without_bug]);
+    // Message 2 is refused as full, so its certificate 2 must not invalidate certificate 1.
     let refused = with_and_without(Bug::CertificateWithoutReservation, with_capacity(1), |server| {
-        server.submits("", message(1));
-        server.submits("", certified(2, 2));
-        server.pass_ms(61_000);
-        server.submits("", Submission { expires_at_s: NOW_S + 90, ..certified(3, 1) });
+        server.submit(message(1));
+        server.submit(with_certificate(2, 2));
+        server.advance_ms(PAST_EXPIRY_MS);
+        server.submit(Submission { expires_at_s: START_S + 90, ..with_certificate(3, 1) });
     });
     assert_eq!(refused, ["accept full old-certificate; 1 handled", "accept full accept; 2 handled"]);
 }
 
 #[test]
 fn lifetime_bugs_handle_expired_messages() {
-    let expired = Submission { expires_at_s: NOW_S - 1, ..message(1) };
-    let unchecked = with_and_without(Bug::LifetimeUnchecked, with_capacity(0), |server| {
-        server.submits("", expired);
-        server.submits("", expired);
+    let expired = Submission { expires_at_s: START_S - 1, ..message(1) };
+    let unchecked = with_and_without(Bug::LifetimeUnchecked, RegistryConfig::default(), |server| {
+        server.submit(expired);
+        server.submit(expired);
     });
     assert_eq!(unchecked, ["accept accept; 2 handled", "expired expired; 0 handled"]);
-    let slow = with_and_without(Bug::LifetimeCheckedOnce, with_capacity(0), |server| {
-        server.submits("", Submission { authentication_ms: 61_000, ..message(1) });
-        server.pass_ms(61_000);
+    let slow = with_and_without(Bug::LifetimeCheckedOnce, RegistryConfig::default(), |server| {
+        server.submit(Submission { authentication_ms: PAST_EXPIRY_MS, ..message(1) });
+        server.advance_ms(PAST_EXPIRY_MS);
     });
     assert_eq!(slow, ["accept; 1 handled", "expired; 0 handled"]);
 }
@@ -155,24 +159,26 @@ fn lifetime_bugs_handle_expired_messages() {
 #[test]
 fn the_end_of_an_old_handler_frees_the_id_of_a_newer_one() {
     let overtaken = with_and_without(Bug::LateEndFreesNewer, releasing(), |server| {
-        server.submits("", Submission { handler: Handler::Rejects, handler_ms: 70_000, ..message(1) });
-        server.pass_ms(61_000);
-        let newer = Submission { expires_at_s: NOW_S + 500, handler_ms: 60_000, ..message(1) };
-        server.submits("", newer);
-        server.pass_ms(10_000);
-        server.submits("", newer);
-        server.submits("", newer);
-        server.pass_ms(100_000);
+        // The first message expires at 61 s, and its handler rejects it at 70 s.
+        server.submit(Submission { handler: Handler::Rejects, handler_ms: 70_000, ..message(1) });
+        server.advance_ms(PAST_EXPIRY_MS);
+        // With the bug, this reserves the id again, and the old handler then releases that reservation.
+        let newer = Submission { expires_at_s: START_S + 500, handler_ms: 60_000, ..message(1) };
+        server.submit(newer);
+        server.advance_ms(10_000);
+        server.submit(newer);
+        server.submit(newer);
+        server.advance_ms(100_000);
     });
-    let expected = "already-received rejected already-received accept; 2 handled";
-    assert_eq!(overtaken, ["rejected already-received accept accept; 3 handled", expected]);
+    let without_bug = "already-received rejected already-received accept; 2 handled";
+    assert_eq!(overtaken, ["rejected already-received accept accept; 3 handled", without_bug]);
 }
 
 #[test]
 fn a_panic_keeps_an_id_that_a_rejection_frees() {
     let panicked = with_and_without(Bug::PanicKeepsId, releasing(), |server| {
-        server.submits("", Submission { handler: Handler::Panics, ..message(1) });
-        server.submits("", message(1));
+        server.submit(Submission { handler: Handler::Panics, ..message(1) });
+        server.submit(message(1));
     });
     assert_eq!(panicked, ["rejected already-received; 1 handled", "rejected accept; 2 handled"]);
 }

@@ -1,67 +1,78 @@
 //! Tests that a message and its id expire at the same instant.
+//!
+//! `message(id)` is a submission that is valid for one minute, and whose handler accepts it at once. An
+//! *answer* is "accept" or the id of the rejection. Answers are listed in the order in which submissions
+//! finish.
 
 use super::*;
 
-fn at(server: &Server, ms: u64) {
-    server.machine.set_wall(WallMs(u64::from(NOW_S) * 1_000 + ms));
+fn set_clock_after_start(server: &Server, ms: u64) {
+    server.machine.set_wall(WallMs(u64::from(START_S) * 1_000 + ms));
 }
 
 #[test]
 fn a_message_is_valid_through_its_last_second_and_no_further_ahead_than_allowed() {
     let server = Server::start(RegistryConfig::default());
-    let until = |id, expires_at_s| Submission { expires_at_s, ..message(id) };
-    at(&server, 999);
+    let expiring_at = |id, expires_at_s| Submission { expires_at_s, ..message(id) };
+    set_clock_after_start(&server, 999);
     for (id, expires_at_s, answer) in [
-        (1, NOW_S - 1, "expired"),
-        (2, NOW_S, "accept"),
-        (3, NOW_S + 1_800, "accept"),
-        (4, NOW_S + 1_801, "too-far"),
+        (1, START_S - 1, "expired"),
+        (2, START_S, "accept"),
+        // The default maximum lifetime is 1,800 s.
+        (3, START_S + 1_800, "accept"),
+        (4, START_S + 1_801, "too-far"),
         (5, 0, "expired"),
         (6, u32::MAX, "too-far"),
     ] {
-        assert_eq!(server.answer(until(id, expires_at_s)), answer, "{expires_at_s}");
+        assert_eq!(server.submit_and_answer(expiring_at(id, expires_at_s)), answer, "{expires_at_s}");
     }
     server.machine.set_wall(WallMs(u64::MAX));
-    assert_eq!(server.answer(until(7, u32::MAX)), "expired", "at the end of time");
+    assert_eq!(server.submit_and_answer(expiring_at(7, u32::MAX)), "expired", "at the end of time");
 }
 
 #[test]
 fn an_id_is_known_for_as_long_as_its_message_is_valid_and_no_second_longer() {
     let server = Server::start(RegistryConfig { max_entries: 1, ..Default::default() });
-    let last = Submission { expires_at_s: NOW_S + 10, ..message(1) };
-    assert_eq!(server.answer(last), "accept");
+    let short_lived = Submission { expires_at_s: START_S + 10, ..message(1) };
+    assert_eq!(server.submit_and_answer(short_lived), "accept");
     for ms in [9_999, 10_000, 10_500, 10_999] {
-        at(&server, ms);
-        assert_eq!(server.answer(last), "already-received", "after {ms} ms");
-        assert_eq!(server.answer(message(2)), "full", "after {ms} ms");
+        set_clock_after_start(&server, ms);
+        assert_eq!(server.submit_and_answer(short_lived), "already-received", "after {ms} ms");
+        assert_eq!(server.submit_and_answer(message(2)), "full", "after {ms} ms");
     }
-    at(&server, 11_000);
-    assert_eq!(server.answer(last), "expired");
-    assert_eq!(server.answer(message(2)), "accept");
+    set_clock_after_start(&server, 11_000);
+    assert_eq!(server.submit_and_answer(short_lived), "expired");
+    assert_eq!(server.submit_and_answer(message(2)), "accept");
 }
 
 #[test]
 fn the_lifetime_is_checked_again_after_authentication() {
     let server = Server::start(RegistryConfig::default());
-    server.submits("slow", Submission { authentication_ms: 61_000, ..message(1) });
-    server.pass_ms(61_000);
-    assert_eq!((server.answers(), server.handled()), (vec![("slow", "expired")], vec![]));
+    server.submit_as("slow", Submission { authentication_ms: PAST_EXPIRY_MS, ..message(1) });
+    server.advance_ms(PAST_EXPIRY_MS);
+    assert_eq!((server.take_answers(), server.handled()), (vec![("slow", "expired")], vec![]));
 }
 
 #[test]
 fn an_id_never_has_two_handlers_at_once_not_even_after_its_message_expired() {
     for when_rejected in [WhenRejected::Keep, WhenRejected::Release] {
         let server = Server::start(RegistryConfig { max_entries: 1, when_rejected, ..Default::default() });
-        server.submits("old", Submission { handler: Handler::Rejects, handler_ms: 100_000, ..message(1) });
-        server.pass_ms(61_000);
-        let anew = Submission { expires_at_s: NOW_S + 500, handler_ms: 100_000, ..message(1) };
-        assert_eq!(server.answer(anew), "already-received");
+        // The message expires 39 s before its handler ends.
+        server.submit_as("old", Submission { handler: Handler::Rejects, handler_ms: 100_000, ..message(1) });
+        server.advance_ms(PAST_EXPIRY_MS);
+        let same_id_valid_longer =
+            Submission { expires_at_s: START_S + 500, handler_ms: 100_000, ..message(1) };
+        assert_eq!(server.submit_and_answer(same_id_valid_longer), "already-received");
         // The expired id does not count against the limit while its handler runs.
-        assert_eq!(server.answer(Submission { expires_at_s: NOW_S + 62, ..message(2) }), "accept");
-        server.pass_ms(39_000);
-        assert_eq!(server.answers(), [("old", "rejected")]);
-        server.submits("new", anew);
-        assert_eq!(server.answer(anew), "already-received");
+        assert_eq!(
+            server.submit_and_answer(Submission { expires_at_s: START_S + 62, ..message(2) }),
+            "accept"
+        );
+        server.advance_ms(39_000);
+        assert_eq!(server.take_answers(), [("old", "rejected")]);
+        // Once the old handler has ended, the id can be reserved again.
+        server.submit_as("new", same_id_valid_longer);
+        assert_eq!(server.submit_and_answer(same_id_valid_longer), "already-received");
         assert_eq!(server.handled(), ["old", "", "new"]);
     }
 }

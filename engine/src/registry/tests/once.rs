@@ -1,17 +1,21 @@
 //! Tests that only one delivery of an unexpired id reaches the handler.
+//!
+//! `message(id)` is a submission that is valid for one minute, and whose handler accepts it at once. An
+//! *answer* is "accept" or the id of the rejection. Answers are listed in the order in which submissions
+//! finish.
 
 use super::*;
 
 #[test]
 fn sequential_and_concurrent_duplicates_are_handled_once_across_connections() {
     let server = Server::start(RegistryConfig::default());
-    server.submits("first", Submission { handler_ms: 5_000, ..message(1) });
-    server.submits("while it is handled", message(1));
-    server.pass_ms(5_000);
-    server.submits("afterwards", message(1));
+    server.submit_as("first", Submission { handler_ms: 5_000, ..message(1) });
+    server.submit_as("while it is handled", message(1));
+    server.advance_ms(5_000);
+    server.submit_as("afterwards", message(1));
     assert_eq!(server.handled(), ["first"]);
     assert_eq!(
-        server.answers(),
+        server.take_answers(),
         [
             ("while it is handled", "already-received"),
             ("first", "accept"),
@@ -23,40 +27,46 @@ fn sequential_and_concurrent_duplicates_are_handled_once_across_connections() {
 #[test]
 fn the_first_of_two_concurrent_submissions_to_reserve_is_handled() {
     let server = Server::start(RegistryConfig::default());
-    server.submits("slow", Submission { authentication_ms: 20, ..message(1) });
-    server.submits("fast", Submission { authentication_ms: 10, ..message(1) });
-    server.pass_ms(20);
+    server.submit_as("slow", Submission { authentication_ms: 20, ..message(1) });
+    server.submit_as("fast", Submission { authentication_ms: 10, ..message(1) });
+    server.advance_ms(20);
     assert_eq!(server.handled(), ["fast"]);
-    assert_eq!(server.answers(), [("fast", "accept"), ("slow", "already-received")]);
+    assert_eq!(server.take_answers(), [("fast", "accept"), ("slow", "already-received")]);
 }
 
 #[test]
 fn a_forged_copy_reserves_nothing() {
     let server = Server::start(RegistryConfig::default());
-    assert_eq!(server.answer(Submission { authentic: false, ..message(1) }), "invalid");
-    assert_eq!(server.answer(message(1)), "accept");
+    assert_eq!(server.submit_and_answer(Submission { authentic: false, ..message(1) }), "invalid");
+    assert_eq!(server.submit_and_answer(message(1)), "accept");
     // A forged copy must not reveal that the id is known.
-    assert_eq!(server.answer(Submission { authentic: false, ..message(1) }), "invalid");
+    assert_eq!(server.submit_and_answer(Submission { authentic: false, ..message(1) }), "invalid");
 }
 
 #[test]
 fn a_cancelled_submission_keeps_its_id() {
     let server = Server::start(RegistryConfig { when_rejected: WhenRejected::Release, ..Default::default() });
-    server.submits("cut", Submission { handler_ms: 5_000, ..message(1) });
+    server.submit_as("cancelled", Submission { handler_ms: 5_000, ..message(1) });
+    // This cancels the task. The registry survives, because the test owns it.
     server.machine.crash();
-    assert_eq!(server.answer(message(1)), "already-received");
-    assert_eq!(server.answers(), []);
+    assert_eq!(server.submit_and_answer(message(1)), "already-received");
+    assert_eq!(server.take_answers(), []);
 }
 
 #[test]
 fn an_older_certificate_is_refused_and_a_refusal_does_not_advance_it() {
     let server = Server::start(RegistryConfig { max_entries: 2, ..Default::default() });
-    let certified = |id, number| Submission { certificate: Some(number), ..message(id) };
-    assert_eq!(server.answer(certified(1, 4)), "accept");
-    assert_eq!(server.answer(certified(2, 3)), "old-certificate");
-    assert_eq!(server.answer(certified(1, 3)), "already-received");
-    assert_eq!(server.answer(certified(3, 4)), "accept");
-    assert_eq!(server.answer(certified(4, 5)), "full");
-    server.pass_ms(61_000);
-    assert_eq!(server.answer(Submission { expires_at_s: NOW_S + 90, ..certified(5, 4) }), "accept");
+    // The arguments are the message id and the certificate number.
+    let with_certificate = |id, number| Submission { certificate: Some(number), ..message(id) };
+    assert_eq!(server.submit_and_answer(with_certificate(1, 4)), "accept");
+    assert_eq!(server.submit_and_answer(with_certificate(2, 3)), "old-certificate");
+    assert_eq!(server.submit_and_answer(with_certificate(1, 3)), "already-received");
+    assert_eq!(server.submit_and_answer(with_certificate(3, 4)), "accept");
+    // Certificate 5 is refused with its message, so certificate 4 is still valid once there is room.
+    assert_eq!(server.submit_and_answer(with_certificate(4, 5)), "full");
+    server.advance_ms(PAST_EXPIRY_MS);
+    assert_eq!(
+        server.submit_and_answer(Submission { expires_at_s: START_S + 90, ..with_certificate(5, 4) }),
+        "accept"
+    );
 }

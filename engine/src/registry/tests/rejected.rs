@@ -1,4 +1,8 @@
 //! Tests whether an id stays reserved after its handler rejects the message.
+//!
+//! `message(id)` is a submission that is valid for one minute, and whose handler accepts it at once. An
+//! *answer* is "accept" or the id of the rejection. Answers are listed in the order in which submissions
+//! finish.
 
 use super::*;
 
@@ -10,19 +14,25 @@ fn server(when_rejected: WhenRejected) -> Server {
 fn a_rejected_id_stays_reserved_unless_it_is_to_be_released() {
     for handler in [Handler::Rejects, Handler::Panics] {
         let rejected = Submission { handler, ..message(1) };
-        let keeps = server(WhenRejected::Keep);
-        assert_eq!([keeps.answer(rejected), keeps.answer(message(1))], ["rejected", "already-received"]);
-        let releases = server(WhenRejected::Release);
-        assert_eq!([releases.answer(rejected), releases.answer(message(1))], ["rejected", "accept"]);
-        assert_eq!(releases.answer(message(1)), "already-received");
+        let keeping = server(WhenRejected::Keep);
+        assert_eq!(
+            [keeping.submit_and_answer(rejected), keeping.submit_and_answer(message(1))],
+            ["rejected", "already-received"]
+        );
+        let releasing = server(WhenRejected::Release);
+        assert_eq!(
+            [releasing.submit_and_answer(rejected), releasing.submit_and_answer(message(1))],
+            ["rejected", "accept"]
+        );
+        assert_eq!(releasing.submit_and_answer(message(1)), "already-received");
     }
 }
 
 #[test]
 fn a_duplicate_is_refused_without_waiting_for_the_handlers_result() {
     let server = server(WhenRejected::Release);
-    server.submits("first", Submission { handler: Handler::Rejects, handler_ms: 100, ..message(1) });
-    server.submits("copy", message(1));
-    server.pass_ms(100);
-    assert_eq!(server.answers(), [("copy", "already-received"), ("first", "rejected")]);
+    server.submit_as("first", Submission { handler: Handler::Rejects, handler_ms: 100, ..message(1) });
+    server.submit_as("copy", message(1));
+    server.advance_ms(100);
+    assert_eq!(server.take_answers(), [("copy", "already-received"), ("first", "rejected")]);
 }
