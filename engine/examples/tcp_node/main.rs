@@ -1,7 +1,7 @@
 //! A server and a client for each protection, which talk over loopback TCP.
 //!
-//! Each process has its own directory. A server logs its verdicts there for `groundhog judge`, and a client records
-//! the frames that it sends, so you can kill the server, restart it and replay them.
+//! Each process has its own directory. A server logs its verdicts there for `groundhog judge`, and a client
+//! records the frames that it sends, so you can kill the server, restart it and replay them.
 
 #[cfg(unix)]
 mod nodes;
@@ -18,6 +18,7 @@ fn main() -> ExitCode {
     ExitCode::from(start(&arguments))
 }
 
+/// Runs the node that `arguments` select, and returns its exit code. The tests' child processes start here.
 #[cfg(unix)]
 fn start(arguments: &[String]) -> u8 {
     // The engine logs bad records, quarantines, forks, failed batches and full tables through `tracing`.

@@ -1,4 +1,8 @@
 //! Runs the client and the server as separate processes, and kills the server with SIGKILL.
+//!
+//! A child process re-runs the test that started it, and `run_if_child(start)` turns it into the example.
+//! `run_client` and `kill` return the lines that the process has printed. A command without a protection,
+//! such as `serve`, uses streams.
 
 use super::process::{ERRORS, Process, run_client, run_if_child, start_server};
 use super::start;
@@ -22,7 +26,7 @@ fn a_killed_server_does_not_dispatch_replayed_frames() {
     assert_eq!(run_client("send", &client, &port, &["three"]), ["dispatched: echo three"]);
     assert_eq!(server.kill(), ["refused (replay): one", "refused (replay): two", "dispatched: three"]);
 
-    // The control: without its store, the server does dispatch a recording again.
+    // As a control: without its store, the server does dispatch a recording again.
     let empty_store = tempdir().unwrap();
     let (server, port) = start_server("serve", &empty_store);
     run_client("replay", &client, &port, &[]);
@@ -40,6 +44,7 @@ fn a_kill_during_a_burst_causes_no_second_dispatch() {
     let (mut server, port) = start_server("serve", &store);
     let sender = Process::start("send", client.path(), &port, &texts);
     assert_eq!(server.next_line(), "dispatched: a");
+    // The line that was just read, plus those printed before the kill.
     let dispatched = 1 + server.kill().len();
     sender.kill();
 
@@ -65,6 +70,7 @@ fn a_killed_guard_refuses_a_replay_and_accepts_the_next_message() {
     server.kill();
 
     let (_server, port) = start_server("guard serve", &store);
+    // After a restart, the durable counter refuses old sequences with the verdict `floor`.
     assert_eq!(run_client("guard replay", &client, &port, &[]), ["floor: one", "floor: two"]);
     assert_eq!(run_client("guard send", &client, &port, &["three"]), ["accept: three"]);
 }
@@ -80,10 +86,12 @@ fn a_damaged_record_is_logged_with_its_name() {
         run_client(&format!("{protection} send"), &client, &port, &["one"]);
         server.kill();
 
+        // Damage the only record. Records are the files without a dot in their names.
         let files = fs::read_dir(store.path().join(folder)).unwrap().map(|file| file.unwrap().file_name());
         let record = files.map(|name| name.into_string().unwrap()).find(|name| !name.contains('.')).unwrap();
         fs::write(store.path().join(folder).join(&record), "damaged").unwrap();
-        start_server(&format!("{protection} serve"), &store).0.kill();
+        let (restarted_server, _) = start_server(&format!("{protection} serve"), &store);
+        restarted_server.kill();
         let log = fs::read_to_string(store.path().join(ERRORS)).unwrap();
         assert!(log.lines().count() == 1 && log.contains(topic) && log.contains(&record), "{log}");
     }
@@ -102,6 +110,7 @@ fn a_fork_and_an_unavailable_stream_are_logged_in_plain_words() {
     server.kill();
     assert!(log().contains("two different transactions with sequence 0 topic=\"fork\""), "{}", log());
 
+    // Damage the record (the file without a dot in its name), which makes the stream unavailable.
     for file in fs::read_dir(store.path().join("store")).unwrap().map(|file| file.unwrap()) {
         if !file.file_name().to_str().unwrap().contains('.') {
             fs::write(file.path(), "damaged").unwrap();
@@ -111,8 +120,9 @@ fn a_fork_and_an_unavailable_stream_are_logged_in_plain_words() {
     let texts = ["three"; 30];
     run_client("send", tempdir().unwrap(), &port, &texts);
     server.kill();
-    let lines = log().matches("topic=\"stream-unavailable\" record=").count();
-    assert!((10..texts.len()).contains(&lines), "{}", log());
+    // The log allows 10 events per topic and minute, so some of the refusals are suppressed.
+    let logged_refusals = log().matches("topic=\"stream-unavailable\" record=").count();
+    assert!((10..texts.len()).contains(&logged_refusals), "{}", log());
 }
 
 #[test]
@@ -121,6 +131,7 @@ fn a_registry_handles_simultaneous_submissions_once() {
     let client = tempdir().unwrap();
     let directory = tempdir().unwrap();
     let (server, port) = start_server("registry serve", &directory);
+    // The client submits each message on four connections at once.
     let duplicate = "already-received: one";
     assert_eq!(
         run_client("registry send", &client, &port, &["one"]),

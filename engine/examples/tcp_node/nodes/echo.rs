@@ -1,4 +1,9 @@
-//! The application of streams: keys, the message format and the handlers.
+//! The application half of the streams example: keys, message format and handlers. `streams.rs` has the
+//! transport.
+//!
+//! Both sides sign their messages with an [`EchoNode`]. The server handles messages with a [`Responder`],
+//! which echoes them and logs each verdict. The client handles the echoes with a [`Printer`]. The transport
+//! attaches no data to its frames, so both implement `Application<()>`.
 
 use super::log::{VerdictLog, hex};
 use super::{NETWORK, Result, Role, Setup, tcp};
@@ -19,9 +24,11 @@ use std::sync::Arc;
 use tokio::net::tcp::OwnedWriteHalf;
 use tokio::sync::{Mutex, mpsc};
 
+/// The kind of all messages here. It is the first byte of their data, and selects the `application` class.
 const KIND: MessageKind = MessageKind::Custom;
 
-/// Streams never answers a refusal. This server does, with an unsigned line of text that starts with this word.
+/// Streams never answers a refusal. This server does, with an unsigned line of text that starts with this
+/// word.
 pub const REFUSED: &str = "refused";
 
 /// This delegated key is public and never expires. A real node generates a secret one and rotates it.
@@ -35,6 +42,7 @@ fn signer(role: Role) -> Signer {
     Signer::new(delegatee, delegation)
 }
 
+/// A streams node with a store in the process's directory.
 pub struct EchoNode {
     pub node: Node,
     host: Host,
@@ -50,6 +58,7 @@ impl EchoNode {
         Ok(Self { node, host })
     }
 
+    /// Reserves the next sequence number for `destination`, and signs `body` with it.
     pub async fn sign(&self, destination: Did, body: &[u8]) -> Result<Signed> {
         let sequence = self.node.reserve(destination, KIND.class()).await?.first;
         let data = [&[KIND as u8], body].concat();
@@ -73,7 +82,7 @@ fn body(message: &Verified) -> &[u8] {
 }
 
 /// Describes the step if it is a refusal.
-fn refusal(step: Step<'_>) -> Option<String> {
+fn describe_refusal(step: Step<'_>) -> Option<String> {
     match step {
         Step::Rejected(error) => Some(format!("{REFUSED} ({}): {error}", error.id())),
         Step::Answered { message, result: Err(error), .. } => {
@@ -92,7 +101,7 @@ impl Application<()> for Printer {
     }
 
     fn observe(&self, _: &mut (), step: Step<'_>) {
-        if let Some(refusal) = refusal(step) {
+        if let Some(refusal) = describe_refusal(step) {
             println!("{refusal}");
         }
     }
@@ -102,6 +111,7 @@ impl Application<()> for Printer {
 pub struct Responder<'a> {
     server: &'a EchoNode,
     writer: &'a Mutex<OwnedWriteHalf>,
+    /// Queues the text of each refusal, which another future writes to the client.
     refusals: mpsc::Sender<String>,
     log: VerdictLog,
 }
@@ -132,6 +142,7 @@ impl Application<()> for Responder<'_> {
     }
 
     fn observe(&self, tag: &mut (), step: Step<'_>) {
+        // Admission has returned a verdict or an error. Log it in the format of `groundhog judge`.
         if let Step::Answered { message, result, .. } = step {
             let transaction = message.transaction();
             self.log.write(format_args!(
@@ -145,7 +156,7 @@ impl Application<()> for Responder<'_> {
             ));
         }
         Printer.observe(tag, step);
-        if let Some(refusal) = refusal(step) {
+        if let Some(refusal) = describe_refusal(step) {
             // This method must not wait, so a client that does not read misses its refusals.
             _ = self.refusals.try_send(refusal);
         }

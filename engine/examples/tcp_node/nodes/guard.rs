@@ -23,16 +23,18 @@ async fn open(setup: &Setup, role: Role) -> Result<Guard> {
 pub async fn serve(setup: &Setup) -> Result<()> {
     let guard = open(setup, Role::Server).await?;
     let log = VerdictLog::open(setup)?;
-    tcp::serve(setup.port, |reader, writer| answer(guard.clone(), log.clone(), reader, writer)).await
+    tcp::serve(setup.port, |reader, writer| serve_connection(guard.clone(), log.clone(), reader, writer))
+        .await
 }
 
-/// Serves one connection. Messages of different connections share commits.
-async fn answer(
+/// Answers each frame of one connection with its verdict. Messages of different connections share commits.
+async fn serve_connection(
     guard: Guard,
     log: VerdictLog,
     mut reader: FrameReader,
     mut writer: OwnedWriteHalf,
 ) -> Result<()> {
+    // `shown` is needed only while peers migrate from volatile to durable counters.
     let connection = Connection { peer: Role::Client.account(), shown: None };
     while let Some(frame) = reader.next().await? {
         if guard.standing(&connection.peer) == Standing::Banned {
@@ -41,13 +43,13 @@ async fn answer(
         let envelope = Envelope::decode(&frame)?;
         let result = guard.receive(&envelope, connection).await.map_err(|refused| refused.reason);
         let verdict = result.as_ref().map_or_else(|reason| reason.id(), |_| "accept");
-        // `judge` takes only authentic messages.
+        // `groundhog judge` expects only authentic messages in the log.
         if !matches!(result, Err(Refusal::InvalidSignature(_))) {
-            let Envelope { key, sequence, stamped, .. } = &envelope;
+            let Envelope { key, sequence, stamped: signed_at, .. } = &envelope;
             log.write(format_args!(
                 "do=receive from={} sequence={sequence} stamp_ms={} observed={verdict}",
                 key.did(),
-                stamped.0
+                signed_at.0
             ));
         }
         let line = format!("{verdict}: {}", envelope.payload.escape_ascii());
@@ -57,20 +59,22 @@ async fn answer(
     Ok(())
 }
 
+/// Signs each text with a new sequence number, records the frames for `replay`, and sends them.
 pub async fn send(setup: &Setup, texts: &[String]) -> Result<()> {
     let guard = open(setup, Role::Client).await?;
     let keys = Role::Client.keys();
     let mut frames = Vec::new();
     for text in texts {
-        let header = (guard.issue(NonZeroU64::MIN).await?.first, setup.host.wall_now());
-        frames.push(
-            Envelope::sign(&keys, header, (TEXT, text.clone().into()), NETWORK, Crypto::Ed25519).encode(),
-        );
+        let sequence = guard.issue(NonZeroU64::MIN).await?.first;
+        let header = (sequence, setup.host.wall_now());
+        let envelope = Envelope::sign(&keys, header, (TEXT, text.clone().into()), NETWORK, Crypto::Ed25519);
+        frames.push(envelope.encode());
     }
     setup.record(&frames).await?;
     exchange(setup, &frames).await
 }
 
+/// Sends the frames one at a time, and prints the server's answer to each.
 pub async fn exchange(setup: &Setup, frames: &[Bytes]) -> Result<()> {
     let mut connection = tcp::connect(setup.port).await?;
     for frame in frames {

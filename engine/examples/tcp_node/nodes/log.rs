@@ -14,7 +14,7 @@ pub struct VerdictLog {
 }
 
 impl VerdictLog {
-    /// Appends to `verdicts.log`, beginning with the record of this start.
+    /// Appends to `verdicts.log`, beginning with a line that marks this start of the process.
     pub fn open(setup: &Setup) -> Result<Self> {
         let file = File::options().create(true).append(true).open(setup.directory.join("verdicts.log"))?;
         let log = Self { host: setup.host.clone(), file: Arc::new(file) };
@@ -22,6 +22,8 @@ impl VerdictLog {
         Ok(log)
     }
 
+    /// Appends one line: the current time, then `fields`. A write error is printed and does not stop the
+    /// node.
     pub fn write(&self, fields: Arguments<'_>) {
         let line = format!("at_ms={} {fields}\n", self.host.wall_now().0);
         if let Err(error) = (&*self.file).write_all(line.as_bytes()) {

@@ -1,4 +1,7 @@
-//! The command line, and what the four kinds of node share.
+//! Parses the command line, and starts the server or client of the chosen protection.
+//!
+//! `streams` (with `echo`), `guard`, `registry` and `receipts` each implement one protection's nodes. They
+//! share the transport in `tcp`, the verdict log in `log`, and the keys and [`Setup`] in this file.
 
 mod echo;
 mod guard;
@@ -23,6 +26,8 @@ const USAGE: &str = "usage:
 PROTECTION is streams (the default), guard, registry or receipts.";
 
 const NETWORK: NetworkId = NetworkId(1);
+
+/// The file in a client's directory that holds the frames of its last `send`.
 const RECORDING: &str = "sent.frames";
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
@@ -57,12 +62,14 @@ struct Setup {
 }
 
 impl Setup {
+    /// Saves `frames` for a later `replay`, replacing the previous recording.
     async fn record(&self, frames: &[Bytes]) -> Result<()> {
         let mut wire = Vec::new();
         tcp::write_frames(&mut wire, frames).await?;
         Ok(tokio::fs::write(self.directory.join(RECORDING), wire).await?)
     }
 
+    /// Loads the frames that [`Self::record`] has saved.
     async fn recording(&self) -> Result<Vec<Bytes>> {
         let path = self.directory.join(RECORDING);
         let file = tokio::fs::File::open(&path)
@@ -77,7 +84,7 @@ impl Setup {
     }
 }
 
-/// Runs a node until it ends.
+/// Runs a node until it ends. Returns 0 on success, or prints the error and returns 2.
 pub fn exit_code(arguments: &[String], bugs: Bugs) -> u8 {
     match run(arguments, bugs) {
         Ok(()) => 0,
@@ -88,9 +95,11 @@ pub fn exit_code(arguments: &[String], bugs: Bugs) -> u8 {
     }
 }
 
-/// One thread keeps the log in the order of the engine's decisions. The engine itself can use any number.
+/// Runs the command on one thread, which keeps the log in the order of the engine's decisions. The engine
+/// itself can use any number of threads.
 #[tokio::main(flavor = "current_thread")]
 async fn run(arguments: &[String], bugs: Bugs) -> Result<()> {
+    // The protection is optional, so the first argument names one only if it is not a command.
     let (protection, arguments) = match arguments {
         [first, rest @ ..] if !["serve", "send", "replay"].contains(&first.as_str()) => {
             (first.as_str(), rest)

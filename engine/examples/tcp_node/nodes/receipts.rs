@@ -1,4 +1,11 @@
-//! Receipts: the client invites the server, checks its reply, and then sends messages to a very slow handler.
+//! The receipts example: the server acknowledges each message at once, although its handler is very slow.
+//!
+//! The two devices first perform an *introduction*. The client sends an *opening*, an invitation with a
+//! one-time number, and the server replies with a signed document that contains this number. The client
+//! checks the reply and then sends its texts as ordinary messages.
+//!
+//! Both sides are a [`Node`]: the receipts engine, and a [`TcpDevice`] through which it sends and handles
+//! messages.
 
 use super::log::{VerdictLog, hex};
 use super::tcp::{self, FrameReader};
@@ -23,10 +30,15 @@ use tokio::sync::{Mutex, mpsc};
 /// Far longer than all attempts of a send together.
 const HANDLER_TIME: Duration = Duration::from_mins(10);
 
-/// Longer than the defaults, so that a busy test machine causes no retry.
-const WINDOW_MS: u64 = 60_000;
+/// How long an attempt waits for its receipt. Longer than the defaults, so that a busy test machine causes no
+/// retry.
+const RECEIPT_WAIT_MS: u64 = 60_000;
 
+/// The maximum number of received messages that wait for their receipt or handler.
 const MAX_BACKLOG: usize = 1_024;
+
+/// The maximum number of openings or replies that wait to be processed.
+const MAX_QUEUED_INTRODUCTIONS: usize = 8;
 
 fn random<const BYTES: usize>() -> Result<[u8; BYTES]> {
     let mut bytes = [0; BYTES];
@@ -46,11 +58,12 @@ impl Device for TcpDevice {
     fn send(&self, _: Did, frame: Bytes) -> BoxFuture<'static, std::result::Result<(), Cause>> {
         let writer = Arc::clone(&self.writer);
         async move {
-            let mut slot = writer.lock().await;
-            // If the engine drops this future, half a frame may be written, so the connection is dropped with it.
-            let mut connection = slot.take().ok_or("not connected")?;
+            let mut idle_writer = writer.lock().await;
+            // If the engine drops this future, half a frame may have been written. Taking the connection out
+            // of the mutex drops it with the future, so that it is not used again.
+            let mut connection = idle_writer.take().ok_or("not connected")?;
             tcp::write_frames(&mut connection, &[frame]).await?;
-            *slot = Some(connection);
+            *idle_writer = Some(connection);
             Ok(())
         }
         .boxed()
@@ -58,10 +71,8 @@ impl Device for TcpDevice {
 
     fn handle(&self, _: Did, message: Message) -> BoxFuture<'static, Handled> {
         if message.kind.is_introduction() {
-            return ready(
-                self.introductions.try_send(message.body).map_or(Handled::Failed, |()| Handled::Done),
-            )
-            .boxed();
+            let queued = self.introductions.try_send(message.body);
+            return ready(if queued.is_ok() { Handled::Done } else { Handled::Failed }).boxed();
         }
         async move {
             println!("handling: {}", message.body.escape_ascii());
@@ -74,12 +85,14 @@ impl Device for TcpDevice {
 
     fn opening_arrived(&self, _: Did, _: MessageId) {}
 
-    fn audit(&self, attempt: Attempt, why: GaveUp) -> BoxFuture<'static, std::result::Result<(), Cause>> {
-        eprintln!("abandoned message {}: {why}", attempt.message);
+    /// Records that the engine has given up on a message.
+    fn audit(&self, attempt: Attempt, reason: GaveUp) -> BoxFuture<'static, std::result::Result<(), Cause>> {
+        eprintln!("abandoned message {}: {reason}", attempt.message);
         ready(Ok(())).boxed()
     }
 }
 
+/// One side of the exchange.
 #[derive(Clone)]
 struct Node {
     receipts: Receipts,
@@ -89,18 +102,20 @@ struct Node {
 }
 
 impl Node {
-    /// Also returns the bodies of the introductions that arrive.
+    /// Creates a node that is not connected yet, and a channel with the body of each opening or reply that
+    /// it receives.
     fn start(setup: &Setup, peer: Role) -> Result<(Self, mpsc::Receiver<Bytes>)> {
-        let (introductions, arrived) = mpsc::channel(8);
+        let (introductions, introduction_bodies) = mpsc::channel(MAX_QUEUED_INTRODUCTIONS);
         let device = Arc::new(TcpDevice { writer: Arc::default(), introductions });
         let config = ReceiptsConfig {
-            introduction_window_ms: WINDOW_MS,
-            ordinary_window_ms: WINDOW_MS,
+            introduction_window_ms: RECEIPT_WAIT_MS,
+            ordinary_window_ms: RECEIPT_WAIT_MS,
             bugs: setup.bugs,
             ..ReceiptsConfig::default()
         };
         let receipts = Receipts::new(&setup.host, device.clone(), config);
-        Ok((Self { receipts, device, peer: peer.account(), log: VerdictLog::open(setup)? }, arrived))
+        let node = Self { receipts, device, peer: peer.account(), log: VerdictLog::open(setup)? };
+        Ok((node, introduction_bodies))
     }
 
     /// Passes the frames of a connection to the engine until it closes.
@@ -110,6 +125,7 @@ impl Node {
             let verdict = match self.receipts.receive_within(MAX_BACKLOG, Sender::Bound(self.peer), &frame) {
                 Ok(Received::Recorded) => "recorded",
                 Ok(Received::Duplicate) => "duplicate",
+                // These confirm this node's own sends, so there is no verdict to log.
                 Ok(Received::Acknowledged | Received::OpeningArrived) => continue,
                 Err(error) => {
                     eprintln!("dropped a frame: {error}");
@@ -127,12 +143,15 @@ impl Node {
         Ok(())
     }
 
+    /// Sends a message with a random id, and waits for the outcome of its attempts.
     async fn send(&self, kind: Kind, body: Bytes) -> Result<Delivery> {
         let message = Message { kind, id: MessageId(random()?), body };
+        // A random extra delay for each of the two retries.
         let jitter = Jitter([u16::from_be_bytes(random()?), u16::from_be_bytes(random()?)]);
         Ok(self.receipts.send(self.peer, message, jitter).await?)
     }
 
+    /// Sends the server's signed reply. The body of the `opening` is the client's one-time number.
     async fn reply_to_invitation(&self, opening: &[u8]) -> Result<Delivery> {
         let introductions = Introductions::new(Role::Server.account(), NETWORK, Crypto::Ed25519);
         let document =
@@ -141,6 +160,7 @@ impl Node {
     }
 }
 
+/// Replies to invitations in a background task, and receives frames on each connection.
 pub async fn serve(setup: &Setup) -> Result<()> {
     let (node, mut openings) = Node::start(setup, Role::Client)?;
     let replier = node.clone();
@@ -161,6 +181,7 @@ pub async fn serve(setup: &Setup) -> Result<()> {
     .await
 }
 
+/// Introduces the client to the server, then sends each text and prints how it was acknowledged.
 pub async fn send(setup: &Setup, texts: &[String]) -> Result<()> {
     let (node, mut replies) = Node::start(setup, Role::Server)?;
     let (reader, writer) = tcp::connect(setup.port).await?;
@@ -168,11 +189,12 @@ pub async fn send(setup: &Setup, texts: &[String]) -> Result<()> {
     let listener = node.clone();
     tokio::spawn(async move { listener.listen(reader).await });
 
+    // Invite the server, and check that its reply is signed and contains the one-time number.
     let mut introductions = Introductions::new(Role::Client.account(), NETWORK, Crypto::Ed25519);
     let nonce = Nonce(random()?);
     introductions.invite(node.peer, nonce, setup.host.monotonic_now())?;
     node.send(Kind::Opening, Bytes::copy_from_slice(&nonce.0)).await?;
-    let reply = tokio::time::timeout(Duration::from_millis(WINDOW_MS), replies.recv()).await;
+    let reply = tokio::time::timeout(Duration::from_millis(RECEIPT_WAIT_MS), replies.recv()).await;
     let reply = reply.ok().flatten().ok_or("the server did not answer the invitation")?;
     let identity = introductions.check_reply(node.peer, &reply, setup.host.monotonic_now())?;
     println!("introduced to {}", identity.content.escape_ascii());

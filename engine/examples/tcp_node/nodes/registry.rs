@@ -1,7 +1,7 @@
 //! Registry: the client submits each message on several connections at once, and the server handles it once.
 //!
-//! The registry leaves the format and authentication of messages to the application. This one reuses the guard's
-//! signed envelope, with the expiry as its timestamp.
+//! The registry leaves the format and authentication of messages to the application. This one reuses the
+//! guard's signed envelope, with the expiry as its timestamp.
 
 use super::log::{VerdictLog, hex};
 use super::tcp::{self, FrameReader};
@@ -16,8 +16,14 @@ use sha2::{Digest, Sha256};
 use std::time::Duration;
 use tokio::net::tcp::OwnedWriteHalf;
 
+/// The number of connections on which the client submits each message.
 const CONNECTIONS: usize = 4;
+
 const LIFETIME_MS: u64 = 600_000;
+
+/// An envelope needs a sequence and a payload type, but this example uses neither.
+const UNUSED_SEQUENCE: Sequence = Sequence(0);
+const UNUSED_PAYLOAD_TYPE: u8 = 0;
 
 /// Long enough for the other copies to arrive while the handler runs.
 const HANDLER_TIME: Duration = Duration::from_millis(50);
@@ -29,13 +35,15 @@ pub async fn serve(setup: &Setup) -> Result<()> {
     let mut connections = 0;
     tcp::serve(setup.port, |reader, writer| {
         connections += 1;
-        Session { number: connections, registry: registry.clone(), log: log.clone() }.run(reader, writer)
+        Session { connection_number: connections, registry: registry.clone(), log: log.clone() }
+            .run(reader, writer)
     })
     .await
 }
 
+/// The server's side of one connection. All sessions share one registry.
 struct Session {
-    number: u64,
+    connection_number: u64,
     registry: Registry,
     log: VerdictLog,
 }
@@ -50,15 +58,18 @@ impl Session {
         Ok(())
     }
 
+    /// Submits a message to the registry, logs the verdict, and returns the verdict's id.
     async fn submit(&self, envelope: &Envelope) -> Result<&'static str> {
         let expires_at_s = u32::try_from(envelope.stamped.0 / 1_000)?;
         // The id covers only signed fields, so nobody can give a captured message a new one.
         let content = [&envelope.key.0[..], &expires_at_s.to_be_bytes(), &envelope.payload].concat();
         let message = Message { id: MessageId(Sha256::digest(content).into()), expires_at_s };
+        // `None`: the signer has no certificate.
         let authenticate = async { envelope.verify(NETWORK, Crypto::Ed25519).map(|_| None) };
         let handle = async {
             // Logged now, so that it precedes the refusals of the other copies.
-            self.log(message, true, "accept");
+            let is_authentic = true;
+            self.log(message, is_authentic, "accept");
             println!("handled: {}", envelope.payload.escape_ascii());
             tokio::time::sleep(HANDLER_TIME).await;
             Ok::<_, InvalidSignature>(())
@@ -66,24 +77,28 @@ impl Session {
         let Err(rejection) = self.registry.submit(message, authenticate, handle).await else {
             return Ok("accept");
         };
-        self.log(message, !matches!(rejection, Rejection::Invalid(_)), rejection.id());
+        let is_authentic = !matches!(rejection, Rejection::Invalid(_));
+        self.log(message, is_authentic, rejection.id());
         Ok(rejection.id())
     }
 
     fn log(&self, Message { id, expires_at_s }: Message, is_authentic: bool, verdict: &str) {
         self.log.write(format_args!(
             "do=submit connection={} id={} expires_at={expires_at_s} authentic={is_authentic} observed={verdict}",
-            self.number,
+            self.connection_number,
             hex(&id.0)
         ));
     }
 }
 
+/// Signs each text, records the frames for `replay`, and submits them.
 pub async fn send(setup: &Setup, texts: &[String]) -> Result<()> {
-    let header = (Sequence(0), WallMs(setup.host.wall_now().0 + LIFETIME_MS));
+    let expires_at = WallMs(setup.host.wall_now().0 + LIFETIME_MS);
+    let header = (UNUSED_SEQUENCE, expires_at);
     let keys = Role::Client.keys();
     let sign = |text: &String| {
-        Envelope::sign(&keys, header, (0, text.clone().into()), NETWORK, Crypto::Ed25519).encode()
+        Envelope::sign(&keys, header, (UNUSED_PAYLOAD_TYPE, text.clone().into()), NETWORK, Crypto::Ed25519)
+            .encode()
     };
     let frames: Vec<Bytes> = texts.iter().map(sign).collect();
     setup.record(&frames).await?;

@@ -1,4 +1,8 @@
-//! Streams: an echo server and its client. Each connection carries a single lane.
+//! The transport half of the streams example, an echo server and its client. `echo.rs` has the handlers.
+//!
+//! Each TCP connection carries a single lane in each direction. Besides signed echoes, the server sends a
+//! line of plain text for each message that it refuses. The client prints those lines instead of passing them
+//! to its node.
 
 use super::echo::{EchoNode, Printer, REFUSED, Responder};
 use super::log::VerdictLog;
@@ -14,13 +18,16 @@ use tokio::sync::{Mutex, Semaphore, mpsc};
 /// At this many unreleased frames the lane stops reading, and TCP slows the sender down.
 const MAX_UNRELEASED_FRAMES: usize = 8;
 
+/// Further refusals are dropped while this many wait to be written to the client.
 const MAX_UNSENT_REFUSALS: usize = 1_024;
 
+/// The receiving end of a TCP connection, as a [`Transport`].
 struct TcpLane {
     /// This end of the connection.
     role: Role,
     reader: Mutex<FrameReader>,
     connection: Connection,
+    /// One permit for each further frame that may be received before one is released.
     credit: Semaphore,
 }
 
@@ -34,13 +41,23 @@ impl Transport for TcpLane {
     type Tag = ();
 
     async fn receive(&self) -> Option<Frame<()>> {
+        // `release` returns this permit.
         self.credit.acquire().await.ok()?.forget();
         loop {
             let next = self.reader.lock().await.next().await;
-            let bytes = next.inspect_err(|error| eprintln!("connection closed: {error}")).ok()??;
-            if matches!(self.role, Role::Server) || !bytes.starts_with(REFUSED.as_bytes()) {
+            let bytes = match next {
+                Ok(Some(bytes)) => bytes,
+                Ok(None) => return None,
+                Err(error) => {
+                    eprintln!("connection closed: {error}");
+                    return None;
+                }
+            };
+            let is_refusal_text = matches!(self.role, Role::Client) && bytes.starts_with(REFUSED.as_bytes());
+            if !is_refusal_text {
                 return Some(Frame::new(bytes, Route::Local, ()));
             }
+            // The text is unsigned, so keep control characters away from the terminal.
             println!("the server {}", String::from_utf8_lossy(&bytes).replace(char::is_control, "?"));
         }
     }
@@ -66,12 +83,13 @@ pub async fn serve(setup: &Setup) -> Result<()> {
             log.write(format_args!("do=connect peer={peer}"));
             let writer = Mutex::new(writer);
             let (refusals, unsent) = mpsc::channel(MAX_UNSENT_REFUSALS);
+            // The responder is dropped when the lane ends. That closes the channel and ends `write_refusals`.
             let respond = async {
                 let responder = Responder::new(&server, &writer, refusals, log);
                 server.node.run_lane(peer, &lane, &responder).await;
             };
-            let ((), written) = tokio::join!(respond, write_refusals(unsent, &writer));
-            written
+            let ((), write_result) = tokio::join!(respond, write_refusals(unsent, &writer));
+            write_result
         }
     })
     .await
@@ -84,6 +102,7 @@ async fn write_refusals(mut unsent: mpsc::Receiver<String>, writer: &Mutex<Owned
     Ok(())
 }
 
+/// Signs each text, records the frames for `replay`, and sends them.
 pub async fn send(setup: &Setup, texts: &[String]) -> Result<()> {
     let client = EchoNode::open(setup, Role::Client).await?;
     let mut frames = Vec::new();
@@ -94,6 +113,7 @@ pub async fn send(setup: &Setup, texts: &[String]) -> Result<()> {
     exchange(&client, setup.port, &frames).await
 }
 
+/// Sends the recorded frames again.
 pub async fn replay(setup: &Setup) -> Result<()> {
     let frames = setup.recording().await?;
     exchange(&EchoNode::open(setup, Role::Client).await?, setup.port, &frames).await
@@ -108,6 +128,6 @@ async fn exchange(client: &EchoNode, port: u16, frames: &[Bytes]) -> Result<()> 
         tcp::write_frames(&mut writer, frames).await?;
         writer.shutdown().await
     };
-    let (written, ()) = tokio::join!(write, client.node.run_lane(peer, &lane, &Printer));
-    Ok(written?)
+    let (write_result, ()) = tokio::join!(write, client.node.run_lane(peer, &lane, &Printer));
+    Ok(write_result?)
 }

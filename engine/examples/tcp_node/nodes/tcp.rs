@@ -11,6 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 /// Large enough for the largest chunk with its envelope.
 const MAX_FRAME_BYTES: u32 = 64 * 1024;
 
+/// Reads frames, each of which is preceded by its length as a big-endian `u32`.
 pub struct FrameReader<R = OwnedReadHalf>(BufReader<R>);
 
 impl<R: AsyncRead + Unpin> FrameReader<R> {
@@ -56,7 +57,8 @@ where
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await?;
     println!("listening on port {}", listener.local_addr()?.port());
     loop {
-        let (reader, writer) = listener.accept().await?.0.into_split();
+        let (socket, _address) = listener.accept().await?;
+        let (reader, writer) = socket.into_split();
         let connection = handle(FrameReader::new(reader), writer);
         tokio::spawn(async move {
             if let Err(error) = connection.await {

@@ -1,5 +1,8 @@
 //! Splits messages that are too long for one frame into chunks, and reassembles them in bounded memory.
 //!
+//! The sender calls [`cut`]. The receiver parses each chunk with [`Envelope::of`], buffers it with
+//! [`Reassembly::take`], and decodes the completed message with [`Envelope::open`].
+//!
 //! Even if chunks are reordered, duplicated or lost, reassembly yields exactly the original message or
 //! nothing. Each chunk travels in an envelope: a signed transaction that repeats the sequence, id and
 //! lifetime of the chunked transaction. An envelope has no sequence of its own, changes no replay window and
@@ -40,6 +43,12 @@ pub const CHUNK_DATA_MAX_BYTES: usize = 64 * 1_024 - 1_024;
 /// The maximum number of chunks in a message.
 pub const CHUNKS_MAX: u32 = (MESSAGE_MAX_BYTES / CHUNK_DATA_MIN_BYTES + 1) as u32;
 
+/// The length of the [`MessageKind`] with which an envelope's data starts.
+const KIND_BYTES: usize = 1;
+
+/// The maximum length of a `u32` that is encoded as a varint.
+const U32_VARINT_MAX_BYTES: usize = 5;
+
 /// One piece of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Chunk {
@@ -68,35 +77,38 @@ pub enum CutError {
     Nested,
 }
 
-/// Splits a payload into chunks of `chunk_bytes`, without copying; the last may be shorter. The payload
-/// carries both delegations inline, because it is not decoded in link order.
+/// Splits a payload into chunks of `chunk_bytes`, without copying; the last may be shorter.
+///
+/// The chunked payload carries the origin's and the last hop's delegations in full. A reference to an earlier
+/// delegation needs frames to be decoded in arrival order, but this payload is decoded after reassembly.
 ///
 /// # Errors
 /// [`CutError`].
 pub fn cut(payload: &Payload, chunk_bytes: usize) -> Result<impl ExactSizeIterator<Item = Chunk>, CutError> {
     let message = payload.encoded().clone();
-    let bytes = message.len();
+    let message_bytes = message.len();
     if payload.transaction.kind() == MessageKind::Chunk {
         return Err(CutError::Nested);
     }
-    if bytes > MESSAGE_MAX_BYTES {
-        return Err(CutError::MessageTooLong { bytes });
+    if message_bytes > MESSAGE_MAX_BYTES {
+        return Err(CutError::MessageTooLong { bytes: message_bytes });
     }
     if !(CHUNK_DATA_MIN_BYTES..=CHUNK_DATA_MAX_BYTES).contains(&chunk_bytes) {
         return Err(CutError::ChunkSize { bytes: chunk_bytes });
     }
-    let total = u32::try_from(bytes.div_ceil(chunk_bytes)).expect("at most CHUNKS_MAX");
+    let total = u32::try_from(message_bytes.div_ceil(chunk_bytes)).expect("at most CHUNKS_MAX");
     Ok((0..total).map(move |position| {
         let start = position as usize * chunk_bytes;
-        let data = message.slice(start..bytes.min(start + chunk_bytes));
+        let data = message.slice(start..message_bytes.min(start + chunk_bytes));
         Chunk { position, total, data }
     }))
 }
 
 impl Chunk {
-    /// Encodes the chunk as the data of its envelope.
+    /// Encodes the chunk as the data of its envelope: the message kind, then `position`, `total` and the
+    /// length of `data` as varints, then `data`.
     pub fn encode(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(1 + 5 + 5 + 5 + self.data.len());
+        let mut out = Vec::with_capacity(KIND_BYTES + 3 * U32_VARINT_MAX_BYTES + self.data.len());
         out.push(MessageKind::Chunk as u8);
         put_number(&mut out, u64::from(self.position));
         put_number(&mut out, u64::from(self.total));
@@ -104,20 +116,22 @@ impl Chunk {
         out
     }
 
+    /// The inverse of [`Self::encode`]. The caller has already checked the message kind.
     fn read(data: &Bytes) -> Result<Self, WireError> {
-        let mut reader = Reader::new(data, 1);
-        let number = |reader: &mut Reader<'_>, field| {
+        let mut reader = Reader::new(data, KIND_BYTES);
+        let read_u32 = |reader: &mut Reader<'_>, field| {
             let number = reader.number(field)?;
             u32::try_from(number).map_err(|_| WireError::Number { field })
         };
-        let position = number(&mut reader, "position")?;
-        let total = number(&mut reader, "total")?;
+        let position = read_u32(&mut reader, "position")?;
+        let total = read_u32(&mut reader, "total")?;
         let data = reader.slice("chunk", CHUNK_DATA_MAX_BYTES)?;
         reader.end()?;
         Ok(Self { position, total, data })
     }
 }
 
+/// Identifies a chunked message by the signer of its envelopes and its transaction id.
 type MessageKey = (Did, TransactionId);
 
 /// A received chunk, with the fields of its verified envelope.
@@ -180,8 +194,9 @@ impl Envelope {
         if transaction.kind() == MessageKind::Chunk {
             return Err(NotLogical::Nested);
         }
-        let repeats = (transaction.sequence, transaction.id, transaction.issued, transaction.lifetime_ms);
-        if repeats != (self.sequence, self.id, self.issued, self.lifetime_ms) {
+        let repeated_fields =
+            (transaction.sequence, transaction.id, transaction.issued, transaction.lifetime_ms);
+        if repeated_fields != (self.sequence, self.id, self.issued, self.lifetime_ms) {
             return Err(NotLogical::OtherTransaction {
                 sequence: transaction.sequence,
                 envelope: self.sequence,
@@ -192,7 +207,8 @@ impl Envelope {
 }
 
 crate::named! {
-    /// Why a reassembled message is dropped.
+    /// Why reassembled bytes are dropped: they are not the *logical* (whole) message that their envelopes
+    /// describe.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     #[expect(missing_docs, reason = "each message says what its fields are")]
     pub enum NotLogical {

@@ -1,4 +1,11 @@
 //! Reassembles chunked messages in bounded memory.
+//!
+//! [`Reassembly::take`] validates a chunk, checks it against the [`ReassemblyLimits`], and buffers it for the
+//! peer that delivered it. The last missing chunk returns the whole message and frees its buffers.
+//!
+//! Memory is counted as *cost*: a chunk's length plus a fixed overhead, so that tiny chunks are not almost
+//! free. A completed message leaves a *tombstone*, its key and expiry time, by which later copies of its
+//! chunks are recognised and dropped. Incomplete messages and tombstones expire with the message's lifetime.
 
 use super::{CHUNK_DATA_MAX_BYTES, CHUNKS_MAX, Chunk, Envelope, MESSAGE_MAX_BYTES, MessageKey};
 use crate::identity::Did;
@@ -25,11 +32,14 @@ pub struct ReassemblyLimits {
     pub cost_bytes: usize,
     /// Cost of one peer's buffered chunks.
     pub peer_cost_bytes: usize,
-    /// Fixed overhead charged for each chunk.
+    /// Fixed overhead charged for each buffered chunk. It is unrelated to connection slots.
     pub slot_cost_bytes: usize,
     /// Messages of one peer that are remembered as complete.
     pub tombstones: usize,
 }
+
+/// The default of [`ReassemblyLimits::slot_cost_bytes`].
+const CHUNK_OVERHEAD_BYTES: usize = 128;
 
 impl ReassemblyLimits {
     /// The production limits. Each peer may buffer one message of the maximum size.
@@ -39,8 +49,8 @@ impl ReassemblyLimits {
         chunks: CHUNKS_MAX,
         chunk_bytes: CHUNK_DATA_MAX_BYTES,
         cost_bytes: 240_000_000,
-        peer_cost_bytes: MESSAGE_MAX_BYTES + CHUNKS_MAX as usize * 128,
-        slot_cost_bytes: 128,
+        peer_cost_bytes: MESSAGE_MAX_BYTES + CHUNKS_MAX as usize * CHUNK_OVERHEAD_BYTES,
+        slot_cost_bytes: CHUNK_OVERHEAD_BYTES,
         tombstones: 1_024,
     };
 }
@@ -116,21 +126,25 @@ pub struct ReassemblyCounters {
     pub rejected: u64,
 }
 
-/// An incomplete message.
+/// An incomplete message. All of its envelopes must agree on the first four fields.
 #[derive(Debug)]
 pub(super) struct Pending {
     sequence: Sequence,
+    /// The number of chunks in the whole message.
     total: u32,
     issued: WallMs,
     lifetime_ms: u64,
+    /// The data of the chunks received so far, by position.
     pub(super) chunks: BTreeMap<u32, Bytes>,
-    bytes: usize,
+    /// The total length of `chunks`.
+    buffered_bytes: usize,
 }
 
 impl Pending {
+    /// An empty buffer for the message of `envelope`.
     fn begun_by(envelope: &Envelope) -> Self {
         let Envelope { sequence, issued, lifetime_ms, ref chunk, .. } = *envelope;
-        Self { sequence, total: chunk.total, issued, lifetime_ms, chunks: BTreeMap::new(), bytes: 0 }
+        Self { sequence, total: chunk.total, issued, lifetime_ms, chunks: BTreeMap::new(), buffered_bytes: 0 }
     }
 
     /// Whether an envelope with this message's key also matches its other fields.
@@ -145,27 +159,37 @@ impl Pending {
     }
 
     fn cost(&self, slot_cost_bytes: usize) -> usize {
-        self.bytes + self.chunks.len() * slot_cost_bytes
+        self.buffered_bytes + self.chunks.len() * slot_cost_bytes
     }
 
+    /// Concatenates the chunks in order of position.
     fn message(self) -> Bytes {
-        let mut message = Vec::with_capacity(self.bytes);
+        let mut message = Vec::with_capacity(self.buffered_bytes);
         self.chunks.values().for_each(|chunk| message.extend_from_slice(chunk));
         message.into()
     }
 }
 
+/// Remembers a completed message until it expires.
+#[derive(Debug)]
+struct Tombstone {
+    key: MessageKey,
+    expires: WallMs,
+}
+
+/// The reassembly state of one peer.
 #[derive(Debug, Default)]
 pub(super) struct Peer {
     pub(super) pending: BTreeMap<MessageKey, Pending>,
-    /// Completed messages and their expiry times. On overflow, the oldest is dropped.
-    tombstones: VecDeque<(MessageKey, WallMs)>,
+    /// In order of completion. On overflow, the oldest is dropped.
+    tombstones: VecDeque<Tombstone>,
+    /// The total cost of `pending`.
     cost_bytes: usize,
 }
 
 impl Peer {
     fn has_only_expired_tombstones(&self, now: WallMs) -> bool {
-        self.pending.is_empty() && self.tombstones.iter().all(|(_, expires)| now > *expires)
+        self.pending.is_empty() && self.tombstones.iter().all(|tombstone| now > tombstone.expires)
     }
 }
 
@@ -196,38 +220,42 @@ impl Reassembly {
     /// # Errors
     /// [`Rejected`].
     pub fn take(&mut self, peer: Did, envelope: &Envelope, now: WallMs) -> Result<Reassembled, Rejected> {
-        let taken = self.well_formed(envelope, now).and_then(|()| self.take_well_formed(peer, envelope, now));
-        match &taken {
+        let result =
+            self.well_formed(envelope, now).and_then(|()| self.take_well_formed(peer, envelope, now));
+        match &result {
             Ok(Reassembled::Waits) => {}
             Ok(Reassembled::Duplicate) => self.counters.duplicates += 1,
             Ok(Reassembled::AlreadyComplete) => self.counters.after_completion += 1,
             Ok(Reassembled::Complete(_)) => self.counters.completed += 1,
             Err(_) => self.counters.rejected += 1,
         }
-        taken
+        result
     }
 
+    /// The checks that depend only on the envelope and the time, not on what is buffered.
     fn well_formed(&self, envelope: &Envelope, now: WallMs) -> Result<(), Rejected> {
         let Envelope { issued, lifetime_ms, chunk: Chunk { position, total, ref data }, .. } = *envelope;
-        let (expires, bytes) = (issued.plus_ms(lifetime_ms), data.len());
-        let ReassemblyLimits { chunks, chunk_bytes, .. } = self.limits;
+        let expires = issued.plus_ms(lifetime_ms);
+        let bytes = data.len();
+        let ReassemblyLimits { chunks: max_chunks, chunk_bytes: max_chunk_bytes, .. } = self.limits;
         if lifetime_ms > LIFETIME_MAX_MS {
             Err(Rejected::LifetimeTooLong { lifetime_ms })
         } else if issued > now.plus_ms(CLOCK_TOLERANCE_MS) {
             Err(Rejected::FromTheFuture { issued, now })
         } else if now > expires {
             Err(Rejected::Expired { expires, now })
-        } else if total > chunks {
-            Err(Rejected::TooManyChunks { total, limit: chunks })
+        } else if total > max_chunks {
+            Err(Rejected::TooManyChunks { total, limit: max_chunks })
         } else if position >= total {
             Err(Rejected::NoSuchPosition { position, total })
-        } else if bytes == 0 || bytes > chunk_bytes {
-            Err(Rejected::ChunkLength { bytes, limit: chunk_bytes })
+        } else if bytes == 0 || bytes > max_chunk_bytes {
+            Err(Rejected::ChunkLength { bytes, limit: max_chunk_bytes })
         } else {
             Ok(())
         }
     }
 
+    /// Checks a well-formed chunk against the buffered state and the memory limits, then buffers it.
     fn take_well_formed(
         &mut self,
         peer: Did,
@@ -236,31 +264,34 @@ impl Reassembly {
     ) -> Result<Reassembled, Rejected> {
         self.expire_of(peer, now);
         let limits = self.limits;
-        let (key, chunk) = (envelope.key(), &envelope.chunk);
+        let key = envelope.key();
+        let chunk = &envelope.chunk;
         let cost = chunk.data.len() + limits.slot_cost_bytes;
         if self.cost_bytes + cost > limits.cost_bytes {
+            // Expired messages of other peers may be occupying the space.
             self.sweep(now);
         }
-        let nobody = Peer::default();
-        let held = self.peers.get(&peer).unwrap_or(&nobody);
-        if held.tombstones.iter().any(|(complete, _)| *complete == key) {
+        let empty_state = Peer::default();
+        let peer_state = self.peers.get(&peer).unwrap_or(&empty_state);
+        if peer_state.tombstones.iter().any(|tombstone| tombstone.key == key) {
             return Ok(Reassembled::AlreadyComplete);
         }
-        let mut bytes = chunk.data.len();
-        match held.pending.get(&key) {
+        // The length of the message so far, including this chunk.
+        let mut message_bytes = chunk.data.len();
+        match peer_state.pending.get(&key) {
             Some(pending) if !pending.is_continued_by(envelope) => return Err(Rejected::Mismatch),
             Some(pending) if pending.chunks.contains_key(&chunk.position) => {
                 return Ok(Reassembled::Duplicate);
             }
-            Some(pending) => bytes += pending.bytes,
-            None if held.pending.len() >= limits.pending_messages => {
+            Some(pending) => message_bytes += pending.buffered_bytes,
+            None if peer_state.pending.len() >= limits.pending_messages => {
                 return Err(Rejected::TooManyMessages { limit: limits.pending_messages });
             }
             None => {}
         }
-        if bytes > limits.message_bytes {
+        if message_bytes > limits.message_bytes {
             Err(Rejected::MessageTooLong { limit: limits.message_bytes })
-        } else if held.cost_bytes + cost > limits.peer_cost_bytes {
+        } else if peer_state.cost_bytes + cost > limits.peer_cost_bytes {
             Err(Rejected::PeerFull { limit: limits.peer_cost_bytes })
         } else if self.cost_bytes + cost > limits.cost_bytes {
             Err(Rejected::Full { limit: limits.cost_bytes })
@@ -269,17 +300,20 @@ impl Reassembly {
         }
     }
 
+    /// Stores a chunk that has passed all checks. If it completes its message, replaces the message's
+    /// buffers with a tombstone and returns the message.
     fn buffer(&mut self, peer: Did, envelope: &Envelope, cost: usize, now: WallMs) -> Reassembled {
         let limits = self.limits;
         if !self.peers.contains_key(&peer) {
-            // Tombstones have no cost, so those of departed peers would never trigger a sweep.
+            // Tombstones have no cost, so those of departed peers would never trigger a sweep. Remove them
+            // whenever a peer is added.
             self.peers.retain(|_, other| !other.has_only_expired_tombstones(now));
         }
         let peer = self.peers.entry(peer).or_default();
         let pending = peer.pending.entry(envelope.key()).or_insert_with(|| Pending::begun_by(envelope));
         // Copy the data, because a slice would keep the whole received frame alive.
         let data = Bytes::copy_from_slice(&envelope.chunk.data);
-        pending.bytes += data.len();
+        pending.buffered_bytes += data.len();
         pending.chunks.insert(envelope.chunk.position, data);
         peer.cost_bytes += cost;
         self.cost_bytes += cost;
@@ -290,7 +324,7 @@ impl Reassembly {
         let freed = complete.cost(limits.slot_cost_bytes);
         peer.cost_bytes -= freed;
         self.cost_bytes -= freed;
-        peer.tombstones.push_back((envelope.key(), complete.expires()));
+        peer.tombstones.push_back(Tombstone { key: envelope.key(), expires: complete.expires() });
         if peer.tombstones.len() > limits.tombstones {
             peer.tombstones.pop_front();
             self.counters.tombstones_overflowed += 1;
@@ -301,22 +335,24 @@ impl Reassembly {
     /// Drops all expired messages and tombstones. A peer's entries are also checked whenever it sends a
     /// chunk.
     pub fn sweep(&mut self, now: WallMs) {
-        for at in (0..self.peers.len()).rev() {
-            let (peer, _) = self.peers.get_index(at).expect("an index below the length");
+        // In reverse, because removing a peer moves the last one to its index.
+        for index in (0..self.peers.len()).rev() {
+            let (peer, _) = self.peers.get_index(index).expect("an index below the length");
             self.expire_of(*peer, now);
         }
     }
 
+    /// Drops the expired messages and tombstones of `peer`, and the peer's entry if that leaves it empty.
     fn expire_of(&mut self, peer: Did, now: WallMs) {
-        let Some(held) = self.peers.get_mut(&peer) else { return };
-        for (_, expired) in held.pending.extract_if(.., |_, pending| now > pending.expires()) {
+        let Some(peer_state) = self.peers.get_mut(&peer) else { return };
+        for (_, expired) in peer_state.pending.extract_if(.., |_, pending| now > pending.expires()) {
             let freed = expired.cost(self.limits.slot_cost_bytes);
-            held.cost_bytes -= freed;
+            peer_state.cost_bytes -= freed;
             self.cost_bytes -= freed;
             self.counters.expired += 1;
         }
-        held.tombstones.retain(|(_, expires)| now <= *expires);
-        if held.pending.is_empty() && held.tombstones.is_empty() {
+        peer_state.tombstones.retain(|tombstone| now <= tombstone.expires);
+        if peer_state.pending.is_empty() && peer_state.tombstones.is_empty() {
             self.peers.swap_remove(&peer);
         }
     }
@@ -341,7 +377,7 @@ impl Reassembly {
         self.peers.get(peer).map_or(0, |peer| peer.pending.len())
     }
 
-    /// What a peer's waiting messages cost, in bytes.
+    /// The total cost of a peer's incomplete messages, in bytes.
     pub fn cost_bytes_of(&self, peer: &Did) -> usize {
         self.peers.get(peer).map_or(0, |peer| peer.cost_bytes)
     }

@@ -13,10 +13,11 @@ use std::collections::{BTreeMap, VecDeque};
 /// The maximum number of mails in one inbox. Beyond it, the oldest is displaced.
 pub const RELAY_INBOX_MAX_ELEMENTS: usize = 64;
 
-/// How a carrier is set up.
+/// The configuration of a [`Carrier`].
 #[derive(Clone, Copy, Debug)]
 pub struct CarrierConfig {
-    /// How long mail is kept, in milliseconds; at most [`RELAY_INBOX_MAX_MS`](crate::streams::RELAY_INBOX_MAX_MS).
+    /// How long mail is kept, in milliseconds; at most
+    /// [`RELAY_INBOX_MAX_MS`](crate::streams::RELAY_INBOX_MAX_MS).
     pub lifetime_ms: u64,
     /// The limit on the bytes of mail in all inboxes together.
     pub budget_bytes: u64,
@@ -30,11 +31,11 @@ pub struct CarrierConfig {
     "the carrier holds {used_bytes} bytes and cannot take {required_bytes} more: its budget is {budget_bytes}"
 )]
 pub struct HoldRefused {
-    /// Bytes kept.
+    /// The bytes of mail that the carrier already stores.
     pub used_bytes: u64,
-    /// Bytes of the mail.
+    /// The length of the refused mail.
     pub required_bytes: u64,
-    /// The budget.
+    /// The carrier's [`CarrierConfig::budget_bytes`].
     pub budget_bytes: u64,
 }
 
@@ -47,7 +48,7 @@ pub struct PushedOut {
     pub digest: Digest,
 }
 
-/// Mail as its destination reads it.
+/// One stored mail, in the form in which its destination fetches it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fetched {
     /// The digest of its transaction, by which it is removed.
@@ -62,6 +63,7 @@ pub struct Fetched {
 #[derive(Clone, Debug)]
 pub struct Carrier {
     config: CarrierConfig,
+    /// Each destination's mail, oldest first. Empty inboxes are removed.
     inboxes: BTreeMap<Did, VecDeque<Fetched>>,
     used_bytes: u64,
 }
@@ -98,7 +100,7 @@ impl Carrier {
     }
 
     /// Like [`Self::hold`], with an explicit expiry. A copy from another carrier uses that carrier's
-    /// [`Self::keeps_until`], so that copying does not extend its lifetime.
+    /// [`Self::keeps_until`], so that copying does not extend the mail's lifetime.
     ///
     /// # Errors
     /// As [`Self::hold`].
@@ -112,9 +114,14 @@ impl Carrier {
         if self.keeps(destination, &digest) {
             return Ok(Vec::new());
         }
-        let full = self.inboxes.get(&destination).filter(|inbox| inbox.len() == RELAY_INBOX_MAX_ELEMENTS);
-        let freed_bytes = full.and_then(VecDeque::front).map_or(0, |oldest| oldest.mail.len() as u64);
-        let (budget_bytes, required_bytes) = (self.config.budget_bytes, mail.len() as u64);
+        // A full inbox will drop its oldest mail, so those bytes are available to the new one.
+        let freed_bytes = match self.inboxes.get(&destination) {
+            Some(inbox) if inbox.len() == RELAY_INBOX_MAX_ELEMENTS => inbox[0].mail.len() as u64,
+            _ => 0,
+        };
+        let budget_bytes = self.config.budget_bytes;
+        let required_bytes = mail.len() as u64;
+        // Eviction succeeds only with an injected bug.
         if self.used_bytes - freed_bytes + required_bytes > budget_bytes
             && !self.evict_silently(required_bytes)
         {
@@ -133,7 +140,7 @@ impl Carrier {
         self.inboxes.get(&destination).into_iter().flatten().cloned()
     }
 
-    /// Whether it keeps this mail.
+    /// Whether the mail with this digest is stored for `destination`.
     pub fn keeps(&self, destination: Did, digest: &Digest) -> bool {
         self.keeps_until(destination, digest).is_some()
     }
@@ -141,16 +148,16 @@ impl Carrier {
     /// The last instant at which this mail is kept, by the carrier's clock; `None` if it is not stored.
     pub fn keeps_until(&self, destination: Did, digest: &Digest) -> Option<WallMs> {
         let mut inbox = self.inboxes.get(&destination)?.iter();
-        inbox.find(|element| element.digest == *digest).map(|element| element.until)
+        inbox.find(|stored| stored.digest == *digest).map(|stored| stored.until)
     }
 
     /// Deletes mail that the destination has fetched or can never accept. Returns `false` if it was not
     /// stored.
     pub fn remove(&mut self, destination: Did, digest: &Digest) -> bool {
         let Some(inbox) = self.inboxes.get_mut(&destination) else { return false };
-        let Some(index) = inbox.iter().position(|element| element.digest == *digest) else { return false };
-        let element = inbox.remove(index).expect("the position was just found");
-        self.used_bytes -= element.mail.len() as u64;
+        let Some(index) = inbox.iter().position(|stored| stored.digest == *digest) else { return false };
+        let stored = inbox.remove(index).expect("the position was just found");
+        self.used_bytes -= stored.mail.len() as u64;
         if inbox.is_empty() {
             self.inboxes.remove(&destination);
         }
@@ -160,11 +167,11 @@ impl Carrier {
     /// Simulates the loss of `destination`'s inbox, and returns the digests of the lost mail.
     pub fn lose(&mut self, destination: Did) -> Vec<Digest> {
         let lost = self.inboxes.remove(&destination).unwrap_or_default();
-        self.used_bytes -= lost.iter().map(|element| element.mail.len() as u64).sum::<u64>();
-        lost.into_iter().map(|element| element.digest).collect()
+        self.used_bytes -= lost.iter().map(|stored| stored.mail.len() as u64).sum::<u64>();
+        lost.into_iter().map(|stored| stored.digest).collect()
     }
 
-    /// The last instant at which all of its mail is still kept, or `None` if it has none.
+    /// The earliest [`Fetched::until`] of all stored mail, or `None` if there is no mail.
     pub fn earliest_expiry(&self) -> Option<WallMs> {
         self.inboxes.values().flatten().map(|mail| mail.until).min()
     }
@@ -173,8 +180,10 @@ impl Carrier {
     pub fn expire(&mut self, now: WallMs) -> Vec<PushedOut> {
         let mut expired = Vec::new();
         for (destination, inbox) in &self.inboxes {
-            let gone = inbox.iter().filter(|mail| now > mail.until);
-            expired.extend(gone.map(|mail| PushedOut { destination: *destination, digest: mail.digest }));
+            let expired_mail = inbox.iter().filter(|mail| now > mail.until);
+            expired.extend(
+                expired_mail.map(|mail| PushedOut { destination: *destination, digest: mail.digest }),
+            );
         }
         for PushedOut { destination, digest } in &expired {
             self.remove(*destination, digest);
@@ -195,10 +204,11 @@ impl Carrier {
             return false;
         }
         while self.used_bytes + required_bytes > self.config.budget_bytes {
-            let oldest = self.inboxes.iter().filter_map(|(destination, inbox)| {
-                inbox.front().map(|element| (element.until, *destination, element.digest))
+            // The oldest mail of each inbox, with the expiry first so that `min` compares by it.
+            let candidates = self.inboxes.iter().filter_map(|(destination, inbox)| {
+                inbox.front().map(|stored| (stored.until, *destination, stored.digest))
             });
-            let (_, destination, digest) = oldest.min().expect("used bytes belong to stored mail");
+            let (_, destination, digest) = candidates.min().expect("used bytes belong to stored mail");
             self.remove(destination, &digest);
         }
         true

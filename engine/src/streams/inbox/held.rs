@@ -1,7 +1,11 @@
-//! Held mail: a payload, with its holder's signature over the time at which it was taken in.
+//! The signed format in which a carrier stores mail for an absent node.
 //!
-//! The holder's signature covers the whole payload and that time. Mail is delivered only if the holder's
-//! proof and both proofs of the payload were valid at that time.
+//! A message may expire while its destination is absent. The *holder*, the node that accepts it as mail,
+//! therefore signs the whole payload together with the current time, the *hold time*. The destination
+//! verifies the mail as of that time with [`HeldMail::witness`]. It delivers the mail only if three *proofs*,
+//! each a signature with its delegation, were valid then: the origin's, the last hop's and the holder's.
+//!
+//! The encoding is [`HELD_MAIL_MARKER`], the length-prefixed payload, the hold time and the holder's proof.
 
 use crate::host::Work;
 use crate::identity::Did;
@@ -22,13 +26,16 @@ pub const HELD_MAIL_MARKER: &[u8; 19] = b"GROUNDHOG-HELD-MAIL";
 /// The maximum length of a held payload's encoding, in bytes.
 const PAYLOAD_MAX_BYTES: usize = 60_001_024;
 
+/// The maximum length of a `u64` that is encoded as a varint.
+const VARINT_MAX_BYTES: usize = 10;
+
 /// One mail as a carrier stores it. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct HeldMail {
     encoded: Bytes,
     /// The mail as its last hop signed it.
     pub payload: Payload,
-    /// When the holder took it in, by the holder's clock.
+    /// The hold time: when the holder accepted the mail, by the holder's clock.
     pub held: WallMs,
     /// The holder's signature and delegation.
     pub seal: Seal,
@@ -69,7 +76,7 @@ impl WitnessError {
 }
 
 impl HeldMail {
-    /// Signs `payload` as mail that `holder` took in at time `held`.
+    /// Signs `payload` as mail that `holder` accepted at the hold time `held`.
     pub fn sign(
         payload: Payload,
         held: WallMs,
@@ -78,8 +85,10 @@ impl HeldMail {
         crypto: Crypto,
     ) -> Self {
         let seal = Seal::sign(holder, crypto, &statement(&payload, held, network_id));
-        let length = HELD_MAIL_MARKER.len() + payload.encoded().len() + 20 + Seal::MAX_BYTES;
-        let mut out = Vec::with_capacity(length);
+        // The two varints are the payload's length and the hold time.
+        let max_length =
+            HELD_MAIL_MARKER.len() + payload.encoded().len() + 2 * VARINT_MAX_BYTES + Seal::MAX_BYTES;
+        let mut out = Vec::with_capacity(max_length);
         out.extend_from_slice(HELD_MAIL_MARKER);
         put_slice(&mut out, payload.encoded());
         put_number(&mut out, held.0);
@@ -92,12 +101,13 @@ impl HeldMail {
     /// # Errors
     /// [`DecodeError`].
     pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
+        // Checks the marker and starts reading after it.
         let mut reader = Reader::behind(HELD_MAIL_MARKER, &bytes).ok_or(DecodeError::NoMarker)?;
-        let payload = reader.slice("payload", PAYLOAD_MAX_BYTES)?;
+        let encoded_payload = reader.slice("payload", PAYLOAD_MAX_BYTES)?;
         let held = WallMs(reader.number("hold instant")?);
         let seal = Seal::read(&mut reader, "holder's signature")?;
         reader.end()?;
-        let payload = Payload::decode(payload)?;
+        let payload = Payload::decode(encoded_payload)?;
         Ok(Self { encoded: bytes, payload, held, seal })
     }
 
@@ -133,7 +143,7 @@ impl HeldMail {
         verifier.verify(self.payload, held).map_err(WitnessError::Payload)
     }
 
-    /// The cost of signing it (`signatures` is 1) or decoding it (0).
+    /// The processor work to charge for this mail. Pass 1 as `signatures` for signing it, or 0 for decoding.
     pub fn work(&self, signatures: u32) -> Work {
         let bytes = count(self.encoded.len());
         Work { signatures, verifications: 0, hashed_bytes: bytes, coded_bytes: bytes }
@@ -145,6 +155,8 @@ impl HeldMail {
     }
 }
 
+/// The data that a holder signs: the payload's hash and the hold time. A [`Statement`] has room for two
+/// numbers, and the second is unused here.
 fn statement(payload: &Payload, held: WallMs, network_id: NetworkId) -> Statement {
     Statement::new(Purpose::HeldMail, network_id, &sha256(&[payload.encoded()]), [held.0, 0])
 }

@@ -1,8 +1,8 @@
 //! The relay inbox: mail that other nodes hold for an absent node.
 //!
-//! Held mail is verified as of the time at which its holder took it in, which the holder signs. A carrier
-//! keeps mail until it is fetched, expires or is reported as displaced, and refuses mail that it has no room
-//! for.
+//! A holder wraps a message in a [`HeldMail`], which adds the current time and the holder's signature. The
+//! destination later verifies the mail as of that time. In between, a [`Carrier`] stores it until it is
+//! fetched, expires or is reported as displaced. A carrier refuses mail that it has no room for.
 
 mod carrier;
 mod held;

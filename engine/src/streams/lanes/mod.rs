@@ -1,9 +1,17 @@
 //! The outbound scheduler of one connection, with one lane per traffic class.
 //!
-//! A lane sends its frames in push order, one transfer after another. With the default window, transfer k
-//! starts only once transfer k-8 and all earlier ones are delivered. Control frames have priority, but at
-//! most four are sent in a row while another lane is runnable. The scheduler needs no clock or host: the
-//! connection's owner polls it for the next frame.
+//! A *transfer* is one message, in one or more frames. A lane sends its frames in push order, one transfer
+//! after another. A lane is *runnable* if it has a frame that two limits allow it to send:
+//!
+//! - The *window* bounds reordering. By default, transfer k starts only once transfer k-8 and all earlier
+//! ones
+//!   are delivered.
+//! - *Credit* bounds the receiver's memory. Each frame uses one unit, which the receiver returns once it has
+//!   handled the frame.
+//!
+//! Control frames have priority, but at most four are sent in a row while another lane is runnable. The three
+//! *lower* classes take turns. The scheduler needs no clock or host: the connection's owner polls it for the
+//! next frame, and sends that on one of the connection's *pool* of channels.
 
 mod lane;
 
@@ -20,7 +28,8 @@ pub const LANE_WINDOW: u64 = 8;
 /// The widest window of [`Outbound::with_window`]. Its receive credit equals the replay window.
 pub const MAX_LANE_WINDOW: u64 = super::window::WINDOW_SLOTS / 2;
 
-/// The receive credit of a lane, which grows in proportion to its window.
+/// The receive credit of a lane with this `window`: [`RECEIVE_CREDIT_FRAMES`] for the default
+/// [`LANE_WINDOW`], and proportional to it otherwise.
 pub const fn credit_frames(window: u64) -> u32 {
     (window * RECEIVE_CREDIT_FRAMES as u64 / LANE_WINDOW) as u32
 }
@@ -96,8 +105,10 @@ pub enum LaneError {
 /// The scheduler of one direction of one connection.
 #[derive(Debug)]
 pub struct Outbound<T> {
+    /// Indexed by [`Class::index`].
     lanes: [Lane<T>; 4],
     pool_channels: u8,
+    /// Control frames sent since the last frame of a lower class.
     control_in_a_row: u8,
     /// The non-control classes, in their current round-robin order.
     lower: [Class; 3],
@@ -116,7 +127,8 @@ impl<T> Outbound<T> {
         Self::with_window(config, LANE_WINDOW)
     }
 
-    /// Like [`new`](Self::new), with `window` transfers in flight per lane and the receive credit of [`credit_frames`].
+    /// Like [`new`](Self::new), with `window` transfers in flight per lane and the receive credit of
+    /// [`credit_frames`].
     ///
     /// # Panics
     /// As [`new`](Self::new), or if `window` is not from 1 to [`MAX_LANE_WINDOW`].
@@ -125,7 +137,7 @@ impl<T> Outbound<T> {
         let LanesConfig { pool_channels, queue_max_frames, bugs } = config;
         assert!((1..=POOL_MAX_CHANNELS).contains(&pool_channels), "a pool of {pool_channels} channels");
         assert!(queue_max_frames > 0, "a queue of no frames");
-        // Credit that stays at 16 would cap the wide window.
+        // The injected bug also raises the credit, which would otherwise cap its wide window.
         let (window, credit) = if bugs.has(Bug::LaneWindow64) {
             (lane::WINDOW_MAX, 4 * RECEIVE_CREDIT_FRAMES)
         } else {
@@ -156,23 +168,26 @@ impl<T> Outbound<T> {
     /// The next frame to send, if any lane is runnable.
     pub fn next_frame(&mut self) -> Option<Outgoing<T>> {
         let class = self.next_class()?;
-        let lane = if self.bugs.has(Bug::ClassSpreadOverChannels) { self.sent } else { class.index() as u64 };
+        // A class stays on one channel, which keeps its frames in order. The injected bug rotates instead.
+        let selector =
+            if self.bugs.has(Bug::ClassSpreadOverChannels) { self.sent } else { class.index() as u64 };
         self.sent += 1;
-        let channel = u8::try_from(lane % u64::from(self.pool_channels)).expect("below the pool's size");
+        let channel = u8::try_from(selector % u64::from(self.pool_channels)).expect("below the pool's size");
         Some(self.lanes[class.index()].pop(channel))
     }
 
+    /// Chooses the lane that sends next, and counts the turn as taken.
     fn next_class(&mut self) -> Option<Class> {
         let is_runnable = |class: &Class| self.lanes[class.index()].is_runnable();
-        let control = is_runnable(&Class::Control);
+        let control_is_runnable = is_runnable(&Class::Control);
         match self.lower.iter().position(is_runnable) {
-            Some(index) if !control || self.control_in_a_row >= CONTROL_BURST => {
+            Some(index) if !control_is_runnable || self.control_in_a_row >= CONTROL_BURST => {
                 self.control_in_a_row = 0;
                 // Round robin: the chosen class moves to the back, and its successor to the front.
                 self.lower.rotate_left(index + 1);
                 self.lower.last().copied()
             }
-            _ if control => {
+            _ if control_is_runnable => {
                 self.control_in_a_row = self.control_in_a_row.saturating_add(1);
                 Some(Class::Control)
             }

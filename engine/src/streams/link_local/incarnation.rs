@@ -1,4 +1,7 @@
-//! A durable boot counter, from which a namespace can derive its epoch.
+//! A durable boot counter, from which a namespace can derive an epoch that never repeats.
+//!
+//! The file `epoch` holds the counter as eight big-endian bytes, followed by a CRC-32. Each boot replaces the
+//! file atomically, by writing a temporary file and renaming it.
 
 use crate::bugs::{Bug, Bugs};
 use crate::host::Host;
@@ -8,19 +11,20 @@ use bytes::Bytes;
 /// The checksum also covers this, so that neither zeros nor another file's content can pass.
 const CHECKSUM_DOMAIN: &[u8] = b"groundhog:boot-counter";
 
-/// Increments the counter in `directory` and returns its new value once that is durable. The first value is 1.
+/// Increments the counter in `directory` and returns its new value, starting at 1, once that is durable.
 ///
-/// The parent of `directory` must exist. No crash or power failure makes a value repeat. A value can repeat if the
-/// file is deleted or restored from a backup.
+/// The parent of `directory` must exist. No crash or power failure makes a value repeat. A value can repeat
+/// if the file is deleted or restored from a backup.
 ///
 /// # Errors
-/// The [`DiskError`] of the first operation that fails. A damaged counter is an error of kind `Io`, and its file is
-/// left unchanged: replace it with a value above any that was used, as eight big-endian bytes.
+/// The [`DiskError`] of the first operation that fails. A damaged counter is an error of kind `Io`, and its
+/// file is left unchanged: replace it with a value above any that was used, as eight big-endian bytes.
 pub async fn next_incarnation(host: &Host, directory: &DiskPath, bugs: Bugs) -> Result<u64, DiskError> {
     if bugs.has(Bug::NamespaceForgetsAtRestart) {
         return Ok(1);
     }
     tolerate(DiskErrorKind::AlreadyExists, host.create_directory(directory).await)?;
+    // Also if the directory existed: an earlier boot may have crashed before making it durable.
     if let Some(parent) = directory.parent() {
         host.flush_directory(&parent).await?;
     }
@@ -33,6 +37,7 @@ pub async fn next_incarnation(host: &Host, directory: &DiskPath, bugs: Bugs) -> 
     Ok(incarnation)
 }
 
+/// Returns 0 if the file does not exist yet.
 async fn read_counter(host: &Host, path: &DiskPath) -> Result<u64, DiskError> {
     let Some(file) = tolerate(DiskErrorKind::NotFound, host.open(path).await)? else { return Ok(0) };
     let content = host.read(file).await;
@@ -40,6 +45,7 @@ async fn read_counter(host: &Host, path: &DiskPath) -> Result<u64, DiskError> {
     decode(&content?).ok_or_else(|| damaged(path))
 }
 
+/// The error for an unusable counter. `operation` is worded to complete the error's message.
 fn damaged(path: &DiskPath) -> DiskError {
     DiskError { kind: DiskErrorKind::Io, operation: "trust the damaged boot counter in", path: path.clone() }
 }
@@ -50,7 +56,8 @@ fn encode(value: u64) -> Bytes {
     [&value[..], &checksum.to_be_bytes()].concat().into()
 }
 
-/// Earlier releases stored the value without a checksum. None of them stored 0.
+/// Returns `None` if the content is damaged. A value without a checksum is accepted, because earlier releases
+/// stored it so. No release stores 0, so that value means a zeroed file.
 fn decode(content: &[u8]) -> Option<u64> {
     let (value, checksum) = content.split_first_chunk()?;
     let value = u64::from_be_bytes(*value);
@@ -58,6 +65,7 @@ fn decode(content: &[u8]) -> Option<u64> {
     (is_intact && value > 0).then_some(value)
 }
 
+/// Writes and flushes a new file at `path`, replacing any that an interrupted boot has left.
 async fn write_counter(host: &Host, path: &DiskPath, value: u64) -> Result<(), DiskError> {
     tolerate(DiskErrorKind::NotFound, host.remove(path).await)?;
     let file = host.create(path).await?;
@@ -100,8 +108,10 @@ mod tests {
     #[tokio::test]
     async fn a_damaged_or_exhausted_counter_gives_no_incarnation() {
         let intact = encode(7).to_vec();
+        // Empty, zeroed without and with a checksum, truncated, and exhausted.
         let mut cases =
             vec![vec![], vec![0; 8], vec![0; 12], intact[..10].to_vec(), encode(u64::MAX).to_vec()];
+        // Every single-bit error.
         for bit in 0..8 * intact.len() {
             let mut flipped = intact.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);

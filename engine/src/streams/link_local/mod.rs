@@ -1,7 +1,11 @@
 //! Link-local transactions, for which the application provides the replay protection.
 //!
-//! Whether a transaction is link-local depends only on the transaction and its connection; the application is
-//! not consulted. Each connection has one volatile window, which is never written and ends with the
+//! An application declares a [`Namespace`], a prefix of transaction data, and may *delegate* checks to it,
+//! which the engine then leaves to the namespace. A transaction is link-local if its namespace takes over
+//! replay protection and it arrives directly from its origin. [`Namespaces::treatment`] decides this from the
+//! transaction and its connection alone; the application is not consulted.
+//!
+//! Each connection has a [`Link`] with one volatile window, which is never written to disk and ends with the
 //! connection. All other transactions, including relayed copies, use their stream's durable window. A
 //! transaction can therefore pass once through each window, so a namespace that takes over replay protection
 //! must deduplicate payloads by its own key, as [`ReferenceNamespace`] does.
@@ -24,12 +28,16 @@ use crate::locked;
 use crate::units::Sequence;
 use std::sync::{Arc, Mutex};
 
+/// The length of the message kind and the length byte that precede the name in a namespace's prefix.
+const NAME_OFFSET: usize = 2;
+
 /// The checks that a namespace takes over from the engine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Delegates {
-    /// It acts on each payload at most once, across connections, generations, envelopes and restarts.
+    /// The namespace acts on each payload at most once, even if copies arrive on different connections, in
+    /// different transactions or after a restart.
     pub replay: bool,
-    /// It limits its own message rate.
+    /// The namespace limits its own message rate, so the origin's quota limits only its bytes.
     pub message_limit: bool,
 }
 
@@ -59,8 +67,9 @@ impl Namespace {
     /// # Errors
     /// [`NamespaceError::Name`].
     pub fn new(name: &str, delegates: Delegates) -> Result<Self, NamespaceError> {
-        let length = u8::try_from(name.len()).ok().filter(|length| *length > 0);
-        let length = length.ok_or_else(|| NamespaceError::Name { name: name.to_owned() })?;
+        let Ok(length @ 1..) = u8::try_from(name.len()) else {
+            return Err(NamespaceError::Name { name: name.to_owned() });
+        };
         let mut prefix = vec![MessageKind::Custom as u8, length];
         prefix.extend_from_slice(name.as_bytes());
         Ok(Self { prefix, delegates })
@@ -68,7 +77,7 @@ impl Namespace {
 
     /// Its name.
     pub fn name(&self) -> String {
-        String::from_utf8_lossy(&self.prefix[2..]).into_owned()
+        String::from_utf8_lossy(&self.prefix[NAME_OFFSET..]).into_owned()
     }
 
     /// The prefix of its transactions' data.
@@ -108,16 +117,21 @@ impl Namespaces {
             let link_local = link.filter(|link| link.peer == stream.origin);
             return Treatment { link_local, limit: MessageLimit::Enforced };
         }
-        let any_link = bugs.has(Bug::VolatileWindowForRelayedCopies);
+        let accepts_relays = bugs.has(Bug::VolatileWindowForRelayedCopies);
         // A namespace's prefix starts with an application message kind, so a match also checks the class.
-        let declared = || self.0.iter().find(|namespace| data.starts_with(&namespace.prefix));
-        let own = link.filter(|link| link.peer == stream.origin || any_link);
-        let delegates = own.and_then(|_| declared()).map(|one| one.delegates).unwrap_or_default();
+        let find_namespace = || self.0.iter().find(|namespace| data.starts_with(&namespace.prefix));
+        // Checks are delegated only if the transaction comes directly from its origin.
+        let direct_link = link.filter(|link| link.peer == stream.origin || accepts_relays);
+        let delegates = direct_link
+            .and_then(|_| find_namespace())
+            .map(|namespace| namespace.delegates)
+            .unwrap_or_default();
         let is_relayed =
             stream.class == Class::Application && link.is_some_and(|link| link.peer != stream.origin);
-        let is_delegated = delegates.message_limit || is_relayed && bugs.has(Bug::RelayedLimitDelegated);
-        let limit = if is_delegated { MessageLimit::Delegated } else { MessageLimit::Enforced };
-        Treatment { link_local: own.filter(|_| delegates.replay), limit }
+        let is_limit_delegated =
+            delegates.message_limit || (is_relayed && bugs.has(Bug::RelayedLimitDelegated));
+        let limit = if is_limit_delegated { MessageLimit::Delegated } else { MessageLimit::Enforced };
+        Treatment { link_local: if delegates.replay { direct_link } else { None }, limit }
     }
 }
 
@@ -126,13 +140,13 @@ impl Namespaces {
 pub struct Treatment<'a> {
     /// The connection whose volatile window checks it; `None` to use its stream's durable window.
     pub link_local: Option<&'a Link>,
-    /// Whether it needs a message token.
+    /// Whether it counts against its origin's message rate.
     pub limit: MessageLimit,
 }
 
-/// One generation of an authenticated connection, with its volatile window. One window is enough, because
-/// origin, destination and class are fixed. The window lives as long as this value, which must not outlive
-/// the connection.
+/// An authenticated connection, with its volatile window. A peer that reconnects gets a new link. One window
+/// is enough, because origin, destination and class are fixed. The window is dropped with this value, which
+/// must not outlive the connection.
 #[derive(Debug)]
 pub struct Link {
     peer: Did,
@@ -166,10 +180,12 @@ impl Link {
     }
 }
 
-/// Shared with [`LinkUndo`], which may run after the connection has closed and then has no visible effect.
+/// A link's window, which is `None` until it accepts a transaction. It is shared with [`LinkUndo`], which may
+/// run after the connection has closed and then has no visible effect.
 type LinkWindow = Arc<Mutex<Option<Window>>>;
 
-/// Undoes one acceptance by a link's window. Later acceptances must be undone first.
+/// Undoes one acceptance by a link's window, if the quota refuses the transaction or its batch fails. Later
+/// acceptances must be undone first.
 #[must_use = "the acceptance must be rolled back if its transaction is refused"]
 #[derive(Debug)]
 pub struct LinkUndo {

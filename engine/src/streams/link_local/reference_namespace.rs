@@ -1,6 +1,7 @@
 //! An example namespace with its own replay protection, which the simulator also uses.
 //!
-//! It acts on a payload at most once, across connections, generations, envelopes and restarts.
+//! It acts on a payload at most once, even if copies arrive on different connections, in different
+//! transactions or after a restart.
 //!
 //! It stores nothing on disk. Each incarnation of the receiving application has a new *epoch*, and a payload
 //! names the epoch that it is for, so payloads for earlier incarnations are refused without any stored state.
@@ -9,6 +10,9 @@
 //! incarnation. For each origin, the receiver keeps the highest incarnation and a window of
 //! [`REMEMBERED_NUMBERS`] numbers. It refuses anything older, and any origin beyond [`ORIGINS_MAX`]. Nothing
 //! is evicted within an epoch, so the memory limits can cause refusals but never a duplicate.
+//!
+//! A payload consists of the namespace's prefix, the epoch (16 bytes), the sender's incarnation and the
+//! number (8 big-endian bytes each), and the content.
 
 use super::{Delegates, Namespace, NamespaceError};
 use crate::identity::Did;
@@ -56,11 +60,15 @@ crate::named! {
 /// The numbers acted on for one origin's latest incarnation.
 #[derive(Clone, Copy, Debug)]
 struct OriginWindow {
-    life: u64,
+    incarnation: u64,
+    /// The highest number that was acted on.
     highest: u64,
     /// Bit `n` is set if number `highest - n` was acted on.
-    below: u64,
+    acted_bitmap: u64,
 }
+
+/// The bit of [`OriginWindow::acted_bitmap`] for the highest number.
+const HIGHEST_NUMBER_BIT: u64 = 1;
 
 /// The receiving side of the namespace, for one incarnation of its application.
 #[derive(Debug)]
@@ -91,80 +99,98 @@ impl ReferenceNamespace {
         self.epoch
     }
 
-    /// Returns the content of a dispatched transaction's data, at most once per payload.
+    /// Parses the `data` of a dispatched transaction, and returns the content that the application may act
+    /// on. This succeeds at most once per payload.
     ///
     /// # Errors
     /// [`NotActed`].
     pub fn act(&mut self, origin: Did, data: &Bytes) -> Result<Bytes, NotActed> {
-        let (epoch, life, number, content) =
+        let ParsedPayload { epoch, incarnation, number, content } =
             read(data, self.namespace.prefix()).ok_or(NotActed::Malformed)?;
         if epoch != self.epoch {
             return Err(NotActed::OtherEpoch);
         }
-        let fresh = OriginWindow { life, highest: number, below: 1 };
-        let full = self.origins.len() == ORIGINS_MAX;
+        let new_window = OriginWindow { incarnation, highest: number, acted_bitmap: HIGHEST_NUMBER_BIT };
+        let is_full = self.origins.len() == ORIGINS_MAX;
         match self.origins.get_mut(&origin) {
-            None if full => return Err(NotActed::TooManyOrigins),
+            None if is_full => return Err(NotActed::TooManyOrigins),
             None => {
-                self.origins.insert(origin, fresh);
+                self.origins.insert(origin, new_window);
             }
-            Some(acted) if life > acted.life => *acted = fresh,
-            Some(acted) if life < acted.life => {
-                return Err(NotActed::EarlierLife { life, newest: acted.life });
+            // The sender has restarted, so its numbers start again.
+            Some(window) if incarnation > window.incarnation => *window = new_window,
+            Some(window) if incarnation < window.incarnation => {
+                return Err(NotActed::EarlierLife { life: incarnation, newest: window.incarnation });
             }
-            Some(acted) => acted.act(number)?,
+            Some(window) => window.act(number)?,
         }
         Ok(content)
     }
 }
 
 impl OriginWindow {
+    /// Records `number` as acted on, unless it already is or is below the window.
     fn act(&mut self, number: u64) -> Result<(), NotActed> {
         if number > self.highest {
-            let gap = number - self.highest;
-            self.below = if gap < REMEMBERED_NUMBERS { self.below << gap | 1 } else { 1 };
+            // Slide the window up to `number`, forgetting the numbers that fall out of it.
+            let advance = number - self.highest;
+            let kept_bits = if advance < REMEMBERED_NUMBERS { self.acted_bitmap << advance } else { 0 };
+            self.acted_bitmap = kept_bits | HIGHEST_NUMBER_BIT;
             self.highest = number;
             return Ok(());
         }
-        let below = self.highest - number;
-        if below >= REMEMBERED_NUMBERS {
+        let distance = self.highest - number;
+        if distance >= REMEMBERED_NUMBERS {
             let lowest = self.highest - (REMEMBERED_NUMBERS - 1);
             return Err(NotActed::TooOld { number, lowest });
         }
-        if self.below & (1 << below) != 0 {
+        if self.acted_bitmap & (1 << distance) != 0 {
             return Err(NotActed::AlreadyActed { number });
         }
-        self.below |= 1 << below;
+        self.acted_bitmap |= 1 << distance;
         Ok(())
     }
 }
 
-/// Parses a payload into its epoch, sender incarnation, number and content.
-fn read(data: &Bytes, prefix: &[u8]) -> Option<(Epoch, u64, u64, Bytes)> {
+/// The fields of a payload that follow the namespace's prefix.
+struct ParsedPayload {
+    epoch: Epoch,
+    /// The sender's incarnation.
+    incarnation: u64,
+    number: u64,
+    content: Bytes,
+}
+
+/// Parses a payload. Returns `None` if it is truncated or does not start with `prefix`.
+fn read(data: &Bytes, prefix: &[u8]) -> Option<ParsedPayload> {
     let rest = data.strip_prefix(prefix)?;
     let (epoch, rest) = rest.split_first_chunk::<16>()?;
-    let (life, rest) = rest.split_first_chunk::<8>()?;
+    let (incarnation, rest) = rest.split_first_chunk::<8>()?;
     let (number, content) = rest.split_first_chunk::<8>()?;
-    let content = data.slice(data.len() - content.len()..);
-    Some((Epoch(*epoch), u64::from_be_bytes(*life), u64::from_be_bytes(*number), content))
+    Some(ParsedPayload {
+        epoch: Epoch(*epoch),
+        incarnation: u64::from_be_bytes(*incarnation),
+        number: u64::from_be_bytes(*number),
+        content: data.slice(data.len() - content.len()..),
+    })
 }
 
 /// The sending side of the namespace, for one incarnation of its application.
 #[derive(Debug)]
 pub struct ReferenceSender {
     namespace: Namespace,
-    life: u64,
-    next: u64,
+    incarnation: u64,
+    next_number: u64,
 }
 
 impl ReferenceSender {
-    /// Opens a sender. `life` is its incarnation, which must be higher than all earlier ones.
+    /// Opens a sender. `incarnation` must be higher than that of all its earlier boots.
     ///
     /// # Errors
     /// [`NamespaceError::Name`].
-    pub fn open(name: &str, life: u64) -> Result<Self, NamespaceError> {
+    pub fn open(name: &str, incarnation: u64) -> Result<Self, NamespaceError> {
         let namespace = Namespace::new(name, Delegates::default())?;
-        Ok(Self { namespace, life, next: 0 })
+        Ok(Self { namespace, incarnation, next_number: 0 })
     }
 
     /// Builds a transaction's data for the receiver incarnation that has `epoch`. Copies of the result count
@@ -172,10 +198,10 @@ impl ReferenceSender {
     pub fn payload(&mut self, epoch: Epoch, content: &[u8]) -> Vec<u8> {
         let mut data = self.namespace.prefix().to_vec();
         data.extend_from_slice(&epoch.0);
-        data.extend_from_slice(&self.life.to_be_bytes());
-        data.extend_from_slice(&self.next.to_be_bytes());
+        data.extend_from_slice(&self.incarnation.to_be_bytes());
+        data.extend_from_slice(&self.next_number.to_be_bytes());
         data.extend_from_slice(content);
-        self.next += 1;
+        self.next_number += 1;
         data
     }
 }

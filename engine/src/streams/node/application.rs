@@ -1,4 +1,7 @@
 //! The interface between a node and the code that handles its messages.
+//!
+//! The node passes each admitted message to [`Application::dispatch`]. For logs and metrics, it also reports
+//! each [`Step`] in the processing of a frame or mail, including any [`ReceiveError`].
 
 use super::SignError;
 use crate::host::observe::RecordName;
@@ -40,28 +43,28 @@ pub trait Application<Tag>: Sync {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Step<'a> {
-    /// It was rejected before admission. The stream tables are unchanged.
+    /// The frame or mail was rejected before admission. The stream tables are unchanged.
     Rejected(&'a ReceiveError),
-    /// It is a chunk and was passed to reassembly.
+    /// The frame is a chunk and was passed to reassembly.
     #[non_exhaustive]
     Chunk {
         /// The chunk and the message that it belongs to.
         envelope: &'a Envelope,
         /// The time of reassembly, by this node's clock.
         now: WallMs,
-        /// What reassembly did with it.
+        /// What reassembly did with the chunk.
         result: &'a Result<Reassembled, Rejected>,
         /// The counters before this chunk.
         before: &'a ReassemblyCounters,
         /// The state after this chunk.
         reassembly: &'a Reassembly,
     },
-    /// It has been verified and is about to be submitted for admission.
+    /// The message has been verified and is about to be submitted for admission.
     #[non_exhaustive]
     Admitting {
         /// The message.
         message: &'a Verified,
-        /// Who is charged if it opens a new stream.
+        /// The introducer that is charged if the message opens a new stream.
         introducer: Introducer,
         /// Whether it arrived over a connection that is still open.
         connected: bool,
@@ -78,7 +81,7 @@ pub enum Step<'a> {
     },
     /// [`Application::admission_timeout`] expired.
     TimedOut,
-    /// It is a lookup that exceeds the chunk size and cannot be split, so it was dropped.
+    /// A lookup that this node should relay exceeds the chunk size and cannot be split, so it was dropped.
     NotForwarded(&'a SignError),
 }
 

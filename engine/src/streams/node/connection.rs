@@ -1,4 +1,8 @@
-//! Connections, and who is charged for the streams that a frame opens.
+//! Registers a node's connections, and identifies the source of each frame.
+//!
+//! A [`Connection`] occupies a slot for as long as it is open. A frame's [`Source`] gives admission the
+//! introducer to charge for a new stream and, while the connection is open, its [`Link`], which holds the
+//! volatile replay window for link-local traffic.
 
 use super::Node;
 use crate::bugs::Bug;
@@ -20,8 +24,8 @@ impl Connection {
         self.0.slot()
     }
 
-    /// The source of this connection's frames. It can outlive the connection: frames that are admitted after the
-    /// connection has closed are still charged to its slot.
+    /// The source of this connection's frames. It can outlive the connection: frames that are admitted after
+    /// the connection has closed are still charged to its slot.
     pub fn source(&self) -> Source {
         Source { introducer: Introducer::Slot(self.slot()), lease: Arc::downgrade(&self.0) }
     }
@@ -31,6 +35,7 @@ impl Connection {
 #[derive(Clone, Debug)]
 pub struct Source {
     pub(super) introducer: Introducer,
+    /// The connection's hold on its slot and link. Weak, so that queued frames do not keep the slot occupied.
     lease: Weak<SlotLease>,
 }
 
@@ -52,10 +57,11 @@ impl Node {
         Ok(Connection(Arc::new(lease)))
     }
 
-    /// Returns the link of a source whose connection is still open.
+    /// Returns the link of the source's connection, or `None` if it has closed or there was none.
     pub(super) fn open_link(&self, peer: Did, source: &Source) -> Option<Arc<Link>> {
         let link = Arc::clone(source.lease.upgrade()?.link());
         if self.has(Bug::VolatileWindowOutlivesLink) {
+            // Reuse the link, and thus the window, of the peer's first connection.
             return Some(Arc::clone(locked(&self.first_links).entry(peer).or_insert(link)));
         }
         Some(link)

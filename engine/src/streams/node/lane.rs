@@ -1,7 +1,12 @@
 //! The receive pipeline of one lane: decode, verify, admit, dispatch, release.
 //!
-//! The pipeline has two stages. The first submits frames for admission without waiting for the disk, so one group
-//! commit covers many frames. The second waits for each verdict in turn and dispatches the message.
+//! The pipeline has two stages. The first submits frames for admission without waiting for the disk, so one
+//! group commit covers many frames. The second waits for each verdict in turn and dispatches the message.
+//!
+//! Only a message whose route *ends here* is admitted; others are forwarded or rejected. Normally the signed
+//! destination decides that, because the routing header ([`Route`]) is unsigned. The header decides in two
+//! cases: mail that this node is asked to hold, and *lookups*, which are requests that travel along the ring
+//! until they reach the responsible node, so that their sender cannot name the last hop.
 
 use super::{Application, Frame, Node, ReceiveError, Route, Step, Transport};
 use crate::bugs::Bug;
@@ -24,11 +29,11 @@ use std::task::Poll;
 impl Node {
     /// Processes frames from `peer` until the transport closes and every frame has been released.
     ///
-    /// Messages are admitted and dispatched in arrival order. Run one lane per peer and traffic class, so that a
-    /// slow handler delays only its own class.
+    /// Messages are admitted and dispatched in arrival order. Run one lane per peer and traffic class, so
+    /// that a slow handler delays only its own class.
     ///
-    /// Dropping the future loses the messages that are admitted but not yet dispatched, as a crash does. Their tags
-    /// are dropped without being released.
+    /// Dropping the future loses the messages that are admitted but not yet dispatched, as a crash does.
+    /// Their tags are dropped without being released.
     pub async fn run_lane<T: Transport>(
         &self,
         peer: Did,
@@ -42,6 +47,7 @@ impl Node {
     }
 }
 
+/// The state that the two stages of one lane share.
 struct Lane<'a, T: Transport, A> {
     node: &'a Node,
     peer: Did,
@@ -54,13 +60,14 @@ struct Lane<'a, T: Transport, A> {
 struct Backlog<Tag> {
     /// Boxed, so that an idle lane does not keep a large buffer.
     submitted: VecDeque<Box<Submitted<Tag>>>,
+    /// Whether the first stage has ended, so that nothing more will be submitted.
     closed: bool,
 }
 
 /// A complete, verified message whose route ends at this node.
 struct Candidate {
     message: Verified,
-    /// Only an injected bug sets this.
+    /// Whether it is treated as admitted without a replay check. Only an injected bug sets this.
     skips_admission: bool,
 }
 
@@ -73,14 +80,15 @@ struct Submitted<Tag> {
     admission: Option<Admitting>,
 }
 
-/// Whether this is a chunk of a lookup that a relay has split. The relay does not know where the lookup ends, so it
-/// signs the envelopes for itself, and they end where their header says.
+/// Whether this is a chunk of a lookup that a relay has split. The relay does not know where the lookup ends,
+/// so it names itself as the destination of the envelopes, and the routing header decides where they end.
 fn is_split_by_relay(message: &Verified) -> bool {
     let transaction = message.transaction();
     transaction.kind() == MessageKind::Chunk && transaction.destination == message.stream().origin
 }
 
 impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
+    /// The first stage. Frames that need no admission are released at once.
     async fn submit_frames(&self) {
         while let Some(Frame { bytes, route, mut tag }) = self.transport.receive().await {
             match self.unpack(bytes, route, &mut tag).await {
@@ -95,7 +103,8 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         locked(&self.backlog).closed = true;
     }
 
-    /// Decodes, verifies and routes a frame. Returns `None` if it was forwarded or is a chunk that completes no message.
+    /// Decodes, verifies and routes a frame. Returns `None` if it was forwarded, or is a chunk that completes
+    /// no message.
     async fn unpack(
         &self,
         bytes: Bytes,
@@ -108,7 +117,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let is_signed_for_us = destination == self.node.streams.config.account;
         let ends_here = match route {
             Route::Hold => true,
-            // A lookup is signed for its first hop, so only the header can say where it ends.
+            // A lookup is signed for its first hop, so only the header can specify where it ends.
             _ if kind.is_lookup() || is_split_by_relay(&message) => route == Route::Local,
             _ => is_signed_for_us,
         };
@@ -126,12 +135,15 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
             // Boxed, so that the state of this rare path does not enlarge every lane.
             return Box::pin(self.unpack_chunk(&message, route, tag)).await;
         }
+        // Held mail and lookups may be signed for another node. Each has an injected bug that skips
+        // admission.
         let bug = if route == Route::Hold { Bug::MailHeldUnadmitted } else { Bug::RequestRunsUnadmitted };
         let skips_admission = !is_signed_for_us && self.node.has(bug);
         Ok(Some(Candidate { message, skips_admission }))
     }
 
-    /// Returns the verified message that a chunk completes, unless there is none or it was forwarded.
+    /// Passes a chunk to reassembly, and returns the verified message that it completes. Returns `None` if it
+    /// completes none, or if the message was forwarded.
     async fn unpack_chunk(
         &self,
         chunk: &Verified,
@@ -160,17 +172,18 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         Ok(Some(Candidate { message, skips_admission: node.has(Bug::TombstonesInsteadOfWindow) }))
     }
 
+    /// Buffers a chunk and reports the step. Returns the unverified payload if the chunk completes it.
     fn reassemble(&self, chunk: &Verified, tag: &mut T::Tag) -> Result<Option<Payload>, ReceiveError> {
         let envelope = Envelope::of(chunk)?;
         let now = self.node.streams.host.wall_now();
         let mut reassembly = locked(&self.node.reassembly);
-        let before = *reassembly.counters();
+        let counters_before = *reassembly.counters();
         let result = reassembly.take(self.peer, &envelope, now);
         let step = Step::Chunk {
             envelope: &envelope,
             now,
             result: &result,
-            before: &before,
+            before: &counters_before,
             reassembly: &reassembly,
         };
         self.application.observe(tag, step);
@@ -185,8 +198,8 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         self.node.with_verifier(payload.decoding_work(), |verifier| verifier.verify(payload, now)).await
     }
 
-    /// Signs a message as its latest hop and passes it on, in chunks if it is a long lookup. A relay's tables do not
-    /// change.
+    /// Signs a message as its latest hop and passes it on, in chunks if it is a long lookup. A relay's tables
+    /// do not change.
     async fn forward(&self, message: &Verified, tag: &mut T::Tag) {
         let node = self.node;
         let signer = (node.signer)();
@@ -220,12 +233,15 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         let link = self.node.open_link(self.peer, &source);
         let step = Step::Admitting { message: &message, introducer, connected: link.is_some() };
         self.application.observe(&mut tag, step);
+        // The witness key signs the evidence if the message is a fork.
         let arrival = Arrival { introducer, link: link.as_deref(), witness: &(self.node.signer)() };
+        // `admit_here` does not check the destination, which `unpack` has already done.
         let admission =
             if skips_admission { None } else { Some(self.node.streams.admit_here(&message, arrival)) };
         locked(&self.backlog).submitted.push_back(Box::new(Submitted { tag, route, message, admission }));
     }
 
+    /// The second stage. It ends when the backlog is closed and empty.
     async fn dispatch_messages(&self) {
         while let Some(mut submitted) = poll_fn(|_| self.poll_backlog()).await {
             self.dispatch_if_admitted(&mut submitted).await;
@@ -233,6 +249,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         }
     }
 
+    /// Takes the oldest submitted message. Returns `Ready(None)` when the backlog is closed and empty.
     fn poll_backlog(&self) -> Poll<Option<Box<Submitted<T::Tag>>>> {
         let mut backlog = locked(&self.backlog);
         match backlog.submitted.pop_front() {
@@ -241,6 +258,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         }
     }
 
+    /// Waits for the verdict. An admitted message is then dispatched, or stored if it is mail to hold.
     async fn dispatch_if_admitted(&self, submitted: &mut Submitted<T::Tag>) {
         let Submitted { tag, route, message, admission } = submitted;
         let record = admission.as_ref().and_then(Admitting::record);
@@ -263,6 +281,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         admission: Option<&mut Admitting>,
         tag: &T::Tag,
     ) -> Option<Result<VerdictKind, AdmitError>> {
+        // An injected bug has skipped admission, so treat the message as new.
         let Some(admission) = admission else { return Some(Ok(VerdictKind::First)) };
         let Some(timeout) = self.application.admission_timeout(tag) else { return Some(admission.await) };
         match select(admission, self.node.streams.host.sleep(timeout)).await {

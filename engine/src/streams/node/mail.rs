@@ -1,4 +1,9 @@
 //! Delivery of the mail that carriers held while this node was absent.
+//!
+//! The caller fetches the mail from the carriers and passes it to [`Node::drain_inbox`]. One such call is a
+//! *drain pass*. Admitted mail is dispatched and stays in custody, and with its carriers, until the
+//! application calls [`Node::take_mail`]. Later passes fetch it again in the meantime, so the node remembers
+//! this *untaken* mail in memory, and dispatches it only once per boot.
 
 use super::{Application, Node, ReceiveError, Step};
 use crate::commit::CommitError;
@@ -40,8 +45,8 @@ enum Disposition {
 impl Node {
     /// Verifies, admits and dispatches mail in order. Stops early if custody is full.
     ///
-    /// Dispatched mail stays in custody and is dispatched again after a restart. The application must therefore act
-    /// on it only after [`Node::take_mail`] has succeeded.
+    /// Dispatched mail stays in custody and is dispatched again after a restart. The application must
+    /// therefore act on it only after [`Node::take_mail`] has succeeded.
     ///
     /// `discard` is called for mail that can never be delivered, which the carriers can delete.
     pub async fn drain_inbox<Tag>(
@@ -66,8 +71,8 @@ impl Node {
         }
     }
 
-    /// Durably removes dispatched mail from custody. This succeeds at most once per mail. Afterwards the application
-    /// can act on the mail, and the carriers can delete it.
+    /// Durably removes dispatched mail from custody. This succeeds at most once per mail. Afterwards the
+    /// application can act on the mail, and the carriers can delete it.
     ///
     /// # Errors
     /// [`TakeError`]. If the mail is still in custody, the next drain pass dispatches it again.
@@ -82,6 +87,7 @@ impl Node {
         result
     }
 
+    /// Verifies, admits and dispatches one mail.
     async fn deliver_mail<Tag>(
         &self,
         bytes: Bytes,
@@ -99,6 +105,7 @@ impl Node {
         };
         let introducer = Introducer::Inbox;
         application.observe(tag, Step::Admitting { message: &message, introducer, connected: false });
+        // The witness key signs the evidence if the mail is a fork.
         let admission =
             self.streams.admit(&message, Arrival { introducer, link: None, witness: &(self.signer)() });
         let record = admission.record();
@@ -106,7 +113,8 @@ impl Node {
         application.observe(tag, Step::Answered { message: &message, record, result: &result });
         match result {
             Ok(verdict) => {
-                // Checked again with the verified digest, because the carrier's may be wrong.
+                // `drain_inbox` checked for untaken mail by the carrier's digest, which may be wrong, so
+                // check again by the verified one.
                 if self.note_untaken(&message) {
                     application.dispatch(tag, &message, verdict).await;
                 }
@@ -115,29 +123,36 @@ impl Node {
             Err(AdmitError::Replay { .. } | AdmitError::Fork { .. } | AdmitError::Stale { .. }) => {
                 Disposition::Discard
             }
+            // `Unscheduled` means that the host is shutting down and cannot start the commit task.
             Err(AdmitError::Refused(
                 Refusal::RelayCustodyFull { .. }
                 | Refusal::Unscheduled(_)
                 | Refusal::Commit(CommitError::Unscheduled),
             )) => Disposition::Stop,
+            // Other refusals, such as the quota or a failed write, can be temporary.
             Err(_) => Disposition::Keep,
         }
     }
 
-    /// Returns whether the mail is not yet noted. Forgets spent mail, which admission refuses anyway. What remains is in
-    /// custody, so the limit on custody also bounds this table.
+    /// Records the mail as untaken, and returns `false` if it already was.
+    ///
+    /// Also forgets other mail that is spent, which admission refuses anyway. What remains is in custody, so
+    /// the limit on custody also bounds this table.
     fn note_untaken(&self, message: &Verified) -> bool {
         let now = self.streams.host.wall_now();
         let mut untaken = locked(&self.untaken_mail);
         let is_new = untaken.insert(*message.digest(), spent(message.transaction())).is_none();
-        untaken.retain(|digest, spent| now <= *spent || digest == message.digest());
+        untaken.retain(|digest, spent_at| now <= *spent_at || digest == message.digest());
         is_new
     }
 
+    /// Decodes held mail, and verifies it as of the time at which its holder accepted it.
     async fn verify_mail(&self, bytes: Bytes) -> Result<Verified, ReceiveError> {
         let held = HeldMail::decode(bytes)?;
         let account = self.streams.config.account;
         let now = self.streams.host.wall_now();
-        Ok(self.with_verifier(held.work(0), |verifier| held.witness(account, now, verifier)).await?)
+        // Decoding creates no signatures.
+        let decoding_work = held.work(0);
+        Ok(self.with_verifier(decoding_work, |verifier| held.witness(account, now, verifier)).await?)
     }
 }

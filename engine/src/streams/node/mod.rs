@@ -1,8 +1,9 @@
 //! A complete streams node, without the network.
 //!
 //! [`Node`] reserves sequence numbers for outgoing messages and signs them. It decodes, verifies, admits and
-//! dispatches incoming ones. The caller supplies a [`Transport`] that moves frames and an [`Application`] that
-//! handles messages. The simulator implements the same two traits, so it tests the code that a real node runs.
+//! dispatches incoming ones. The caller supplies a [`Transport`] that moves frames and an [`Application`]
+//! that handles messages. The simulator implements the same two traits, so it tests the code that a real node
+//! runs.
 //!
 //! `examples/tcp_node` in this crate is a node that runs over TCP.
 
@@ -39,8 +40,10 @@ use std::sync::{Arc, Mutex};
 /// One incarnation of a streams node. Wrap it in an [`Arc`] to share it between tasks.
 pub struct Node {
     streams: Streams,
+    /// Returns the account's current delegated key.
     signer: Box<dyn Fn() -> Arc<Signer> + Send + Sync>,
     verifier: Mutex<Verifier>,
+    /// Outgoing payloads that are longer than this are split into chunks. `None` splits nothing.
     chunk_bytes: Option<usize>,
     reassembly: Mutex<Reassembly>,
     /// Mail that this incarnation has dispatched and the application has not taken yet, with its spent time.
@@ -67,7 +70,8 @@ impl Node {
         }
     }
 
-    /// Splits outgoing payloads and relayed lookups that are longer than `chunk_bytes`. By default, every message is one frame.
+    /// Splits outgoing payloads and relayed lookups that are longer than `chunk_bytes`. By default, every
+    /// message is one frame.
     ///
     /// If [`cut`](super::chunks::cut) does not allow this size, [`Node::sign`] fails for those payloads.
     #[must_use]
@@ -86,11 +90,13 @@ impl Node {
         &self.streams
     }
 
+    /// Whether `bug` is injected.
     const fn has(&self, bug: Bug) -> bool {
         self.streams.config.bugs.has(bug)
     }
 
-    /// Runs `check` and charges the host for its work, in addition to `work`.
+    /// Runs `check` with the verifier locked. Then charges the host for `work` plus the verifier's work,
+    /// which lets a simulated host account for the processor time.
     async fn with_verifier<T>(&self, mut work: Work, check: impl FnOnce(&mut Verifier) -> T) -> T {
         let result = {
             let mut verifier = locked(&self.verifier);

@@ -1,4 +1,8 @@
 //! The send path: reserve a sequence number, sign, and split into frames.
+//!
+//! The origin signs a *transaction*. Each hop, starting with the origin, wraps that in a signed *payload*. A
+//! payload that exceeds the chunk size is cut into chunks, each sent in a signed transaction of its own, an
+//! *envelope*. The processor cost of all this is summed in a [`Work`] and charged to the host.
 
 use super::{Node, add_work};
 use crate::host::Work;
@@ -78,8 +82,9 @@ impl Node {
         signer: &Signer,
         work: &mut Work,
     ) -> Result<Option<Vec<Payload>>, SignError> {
-        let Some(chunk_bytes) = self.chunk_bytes.filter(|limit| payload.encoded().len() > *limit) else {
-            return Ok(None);
+        let chunk_bytes = match self.chunk_bytes {
+            Some(chunk_bytes) if payload.encoded().len() > chunk_bytes => chunk_bytes,
+            _ => return Ok(None),
         };
         // An envelope repeats the message's sequence number, so it needs no reservation.
         let Transaction { id, sequence, reply_via, issued, lifetime_ms, .. } = payload.transaction;

@@ -7,16 +7,16 @@ use bytes::Bytes;
 
 /// The receiving end of one lane: an ordered sequence of frames from one peer.
 ///
-/// A transport may lose, duplicate, reorder or corrupt frames without causing a second dispatch. However, a frame
-/// that is overtaken by more than the replay window is refused as stale.
+/// A transport may lose, duplicate, reorder or corrupt frames without causing a second dispatch. However, a
+/// frame that is overtaken by more than the replay window is refused as stale.
 pub trait Transport: Sync {
     /// The transport's own data about a frame, such as its routing header or its flow-control credit.
     type Tag: Send + Sync;
 
     /// Waits for the next frame. Returns `None` when the lane has closed.
     ///
-    /// The node keeps receiving while earlier frames wait for the disk or the application. To bound memory, limit
-    /// the number of frames that have not been [released](Self::release).
+    /// The node keeps receiving while earlier frames wait for the disk or the application. To bound memory,
+    /// limit the number of frames that have not been [released](Self::release).
     fn receive(&self) -> impl Future<Output = Option<Frame<Self::Tag>>> + Send;
 
     /// Returns where a frame came from. Called immediately before admission.
@@ -62,8 +62,9 @@ impl<Tag> Frame<Tag> {
 
 /// What a frame's routing header asks this node to do.
 ///
-/// No signature covers the header, so the signed destination decides whether a message is dispatched here. Lookups
-/// are the exception: see [`MessageKind::is_lookup`](crate::streams::message::MessageKind::is_lookup).
+/// No signature covers the header, so the signed destination decides whether a message is dispatched here.
+/// Lookups are the exception: see
+/// [`MessageKind::is_lookup`](crate::streams::message::MessageKind::is_lookup).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Route {
