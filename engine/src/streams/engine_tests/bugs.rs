@@ -1,67 +1,75 @@
-//! Each injected bug of streams has its described effect.
+//! Each injected bug of streams has its described effect, so these tests assert wrong behaviour.
+//!
+//! `reserve_range(n)` reserves `n` sequences and returns them. `verdict` admits a transaction and returns the
+//! id of the result. `now_or_never` returns `None` if a call still waits for the disk.
 
 use super::*;
 
-async fn start(bug: Bug) -> Node {
-    Node::start_with(fixtures::config(Bugs::NONE.with(bug))).await
+async fn start_with_bug(bug: Bug) -> TestNode {
+    TestNode::start_with(fixtures::config(Bugs::NONE.with(bug))).await
 }
 
 #[tokio::test]
 async fn resumed_at_last_used_signs_a_sequence_twice() {
-    let mut node = start(Bug::ResumedAtLastUsed).await;
+    let mut node = start_with_bug(Bug::ResumedAtLastUsed).await;
     for sequence in 0..10 {
-        assert_eq!(node.reserved(1).await, (sequence, sequence));
+        assert_eq!(node.reserve_range(1).await, sequence..=sequence);
     }
     node.restart().await;
-    assert!(node.reserved(1).await.0 < 10);
+    let resumed_at = *node.reserve_range(1).await.start();
+    assert!(resumed_at < 10, "a used sequence is reserved again");
 }
 
 #[tokio::test]
-async fn a_lease_written_after_exposure_is_lost_by_a_crash() {
-    let mut node = start(Bug::LeaseWrittenAfterExposure).await;
+async fn a_lease_written_after_its_first_use_is_lost_by_a_crash() {
+    let mut node = start_with_bug(Bug::LeaseWrittenAfterExposure).await;
+    // Block the write of the lease. The reservation should wait for it, but does not.
     node.machine.hold("rename");
-    let exposed = node.reserve(1).now_or_never().expect("handed out at once").unwrap();
-    assert_eq!(exposed.first, Sequence(0));
+    let reservation = node.reserve(1).now_or_never().expect("returned at once").unwrap();
+    assert_eq!(reservation.first, Sequence(0));
     node.machine.release_held();
+    // The crash comes before the lease is durable, so sequence 0 is reserved again.
     node.restart().await;
-    assert_eq!(node.reserved(1).await, (0, 0));
+    assert_eq!(node.reserve_range(1).await, 0..=0);
 }
 
 #[tokio::test]
 async fn a_memory_store_forgets_windows_and_leases() {
-    let mut node = start(Bug::MemoryStoreAfterRestart).await;
-    assert_eq!(node.verdict(transaction(&signer(1, 2), 5, 0)).await, "first");
-    assert_eq!(node.reserved(1).await, (0, 0));
+    let mut node = start_with_bug(Bug::MemoryStoreAfterRestart).await;
+    assert_eq!(node.verdict(transaction_from(ALICE, 5)).await, "first");
+    assert_eq!(node.reserve_range(1).await, 0..=0);
     node.restart().await;
-    assert_eq!(node.verdict(transaction(&signer(1, 2), 5, 0)).await, "first");
-    assert_eq!(node.reserved(1).await, (0, 0));
+    assert_eq!(node.verdict(transaction_from(ALICE, 5)).await, "first");
+    assert_eq!(node.reserve_range(1).await, 0..=0);
 }
 
 #[tokio::test]
 async fn keyed_by_delegatee_starts_a_new_stream_for_each_key() {
-    let node = start(Bug::KeyedByDelegatee).await;
-    let reserve =
-        async |delegatee| node.reserve_of(&signer(1, delegatee), Class::Control, 1).await.unwrap().first.0;
-    assert_eq!((reserve(2).await, reserve(3).await), (0, 0));
-    assert_eq!(node.verdict(transaction(&signer(1, 2), 5, 0)).await, "first");
-    assert_eq!(node.verdict(transaction(&signer(1, 3), 5, 0)).await, "first");
+    let node = start_with_bug(Bug::KeyedByDelegatee).await;
+    let new_delegatee = DELEGATEE + 1;
+    let next_sequence = async |delegatee| {
+        node.reserve_as(&signer(ALICE, delegatee), Class::Control, 1).await.unwrap().first.0
+    };
+    assert_eq!((next_sequence(DELEGATEE).await, next_sequence(new_delegatee).await), (0, 0));
+    assert_eq!(node.verdict(transaction_from(ALICE, 5)).await, "first");
+    assert_eq!(node.verdict(transaction(&signer(ALICE, new_delegatee), 5, CONTENT)).await, "first");
 }
 
 #[tokio::test]
 async fn one_stream_for_all_classes_shares_sequences() {
-    let node = start(Bug::OneStreamForAllClasses).await;
-    let reserve = async |class| node.reserve_of(&signer(1, 2), class, 1).await.unwrap().first.0;
-    assert_eq!((reserve(Class::Control).await, reserve(Class::Application).await), (0, 1));
+    let node = start_with_bug(Bug::OneStreamForAllClasses).await;
+    let next_sequence = async |class| node.reserve_as(&signer_of(ALICE), class, 1).await.unwrap().first.0;
+    assert_eq!((next_sequence(Class::Control).await, next_sequence(Class::Application).await), (0, 1));
 }
 
 #[tokio::test]
 async fn early_release_of_refusals_returns_them_before_they_are_durable() {
-    let node = start(Bug::EarlyReleaseOfRefusals).await;
-    node.machine.hold("flush directory");
-    let mut admitted = node.admit(transaction(&signer(1, 2), 5, 0));
-    let replay = node.admit(transaction(&signer(1, 2), 5, 0)).now_or_never();
+    let node = start_with_bug(Bug::EarlyReleaseOfRefusals).await;
+    node.block_commits();
+    let mut admitted = node.admit(transaction_from(ALICE, 5));
+    let replay = node.admit(transaction_from(ALICE, 5)).now_or_never();
     assert_eq!(replay.map(outcome_id), Some("replay"));
     assert!((&mut admitted).now_or_never().is_none());
-    node.machine.release_held();
+    node.unblock_commits();
     assert_eq!(outcome_id(admitted.await), "first");
 }

@@ -1,60 +1,64 @@
-//! The counters match the results that callers receive.
+//! The counters of [`Streams`] match the results that callers receive.
+//!
+//! `transaction_from(origin, sequence)` signs an application message, and `conflicting_from` signs a
+//! different one with the same sequence. `verdict` admits a transaction and returns the id of the result.
+//! `admit` only starts the admission.
 
 use super::*;
-use crate::host::disk::DiskErrorKind;
 
 #[tokio::test]
 async fn calls_that_fail_with_their_batch_count_only_as_one_persistence_failure() {
-    let node = Node::start().await;
-    let alice = signer(1, 2);
-    assert_eq!(node.verdict(transaction(&alice, 40, 0)).await, "first");
-    assert_eq!(node.verdict(transaction(&alice, 40, 0)).await, "replay");
-    assert_eq!(node.verdict(transaction(&alice, 1, 0)).await, "stale");
+    let node = TestNode::start().await;
+    assert_eq!(node.verdict(transaction_from(ALICE, 40)).await, "first");
+    assert_eq!(node.verdict(transaction_from(ALICE, 40)).await, "replay");
+    assert_eq!(node.verdict(transaction_from(ALICE, 1)).await, "stale");
     let before = node.streams.counters();
     assert_eq!((before.replay, before.fork, before.stale), (1, 0, 1));
 
-    node.machine.hold("flush directory");
-    node.machine.fail("flush directory", "", DiskErrorKind::Io);
-    let mut waiting = vec![node.admit(transaction(&alice, 41, 0))];
+    node.block_commits();
+    node.fail_next_disk_operation("flush directory");
+    let mut waiting = vec![node.admit(transaction_from(ALICE, 41))];
     tokio::task::yield_now().await;
-    // These depend on the batch in flight, or on the one gathering behind it.
-    waiting.push(node.admit(transaction(&alice, 41, 0)));
-    waiting.push(node.admit(transaction(&alice, 41, 1)));
-    waiting.push(node.admit(transaction(&alice, 42, 0)));
-    waiting.push(node.admit(transaction(&alice, 42, 0)));
-    waiting.push(node.admit(transaction(&alice, 2, 0)));
-    node.machine.release_held();
+    // These would be a replay, a fork, an advance, a replay and stale. They depend on the batch in flight or
+    // on the one gathering behind it, so they fail instead and no refusal is counted.
+    waiting.push(node.admit(transaction_from(ALICE, 41)));
+    waiting.push(node.admit(conflicting_from(ALICE, 41)));
+    waiting.push(node.admit(transaction_from(ALICE, 42)));
+    waiting.push(node.admit(transaction_from(ALICE, 42)));
+    waiting.push(node.admit(transaction_from(ALICE, 2)));
+    node.unblock_commits();
     for admitting in waiting {
         assert_eq!(outcome_id(admitting.await), "persistence");
     }
     assert_eq!(node.streams.counters(), Counters { persistence_failure: 1, ..before });
 
-    assert_eq!(node.verdict(transaction(&alice, 41, 0)).await, "advance");
-    assert_eq!(node.verdict(transaction(&alice, 41, 0)).await, "replay");
+    // After the rollback, counting continues as usual.
+    assert_eq!(node.verdict(transaction_from(ALICE, 41)).await, "advance");
+    assert_eq!(node.verdict(transaction_from(ALICE, 41)).await, "replay");
     assert_eq!(node.streams.counters(), Counters { replay: 2, persistence_failure: 1, ..before });
 }
 
 #[tokio::test]
 async fn watch_counters_reads_the_counters_without_keeping_the_engine_alive() {
-    let node = Node::start().await;
-    let watch = node.streams.watch_counters();
-    assert_eq!(node.verdict(transaction(&signer(1, 2), 1, 0)).await, "first");
-    assert_eq!(node.verdict(transaction(&signer(1, 2), 1, 0)).await, "replay");
-    assert_eq!(watch(), Some(Counters { replay: 1, ..Counters::default() }));
+    let node = TestNode::start().await;
+    let read_counters = node.streams.watch_counters();
+    assert_eq!(node.verdict(transaction_from(ALICE, 1)).await, "first");
+    assert_eq!(node.verdict(transaction_from(ALICE, 1)).await, "replay");
+    assert_eq!(read_counters(), Some(Counters { replay: 1, ..Counters::default() }));
     drop(node);
-    settle().await;
-    assert_eq!(watch(), None);
+    run_until_idle().await;
+    assert_eq!(read_counters(), None);
 }
 
 #[tokio::test]
 async fn a_failed_open_counts_its_own_persistence_failure() {
-    let node = Node::start().await;
+    let node = TestNode::start().await;
     node.machine.crash();
-    node.machine.fail("list", "", DiskErrorKind::Io);
+    node.fail_next_disk_operation("list");
     let host = node.machine.host();
-    let open = || Streams::open(&host, root(), node.config);
+    let open = || Streams::open(&host, store_root(), node.config);
     let failed = open().await.expect_err("the directory cannot be listed");
     assert_eq!(failed.counters(), Counters { persistence_failure: 1, ..Counters::default() });
-    let opened = open().await.expect("the fault is over");
-    assert_eq!(opened.counters(), Counters::default(), "an open begins at zero");
+    let opened = open().await.expect("the injected failure fires only once");
+    assert_eq!(opened.counters(), Counters::default(), "each open starts its counters at zero");
 }

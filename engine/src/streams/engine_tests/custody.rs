@@ -1,7 +1,12 @@
-//! Custody: adding, redelivering, taking and expiring mail, including after failed batches and crashes.
+//! Tests of custody: adding, redelivering, taking and expiring mail, also across failed batches and crashes.
+//!
+//! Mail that is admitted from the relay inbox stays in custody, and is dispatched again whenever it is
+//! redelivered, until the application takes it or it is spent. Custody holds 64 mails.
+//!
+//! `deliver` admits a transaction as mail, `verdict` admits it as if it came over a connection, and `take`
+//! removes it from custody. Each waits and returns the id of its result.
 
 use super::*;
-use crate::host::disk::DiskErrorKind;
 use crate::streams::TakeError;
 use crate::streams::events::CustodyStall;
 use crate::streams::fixtures::{NOW, sign};
@@ -10,77 +15,88 @@ use crate::streams::record::{CUSTODY_MAX_ENTRIES, RECEIVER_RECORD_MAX_BYTES};
 use crate::streams::slots::SlotLimits;
 
 const INBOX: Introducer = Introducer::Inbox;
-const SLOT: Introducer = Introducer::Slot(SlotIndex::new(3));
+const CONNECTION: Introducer = DEFAULT_INTRODUCER;
 
+/// A third origin besides Alice and Bob.
+const DAVE: u8 = 2;
+
+const SHORT_MS: u64 = 1_000;
+const MEDIUM_MS: u64 = 2_000;
+const LONG_MS: u64 = 9_000;
+
+/// An application message with the default lifetime.
 fn mail(origin: u8, sequence: u64) -> Transaction {
-    transaction(&signer(origin, 2), sequence, 0)
+    transaction_from(origin, sequence)
 }
 
-fn lasting(origin: u8, sequence: u64, lifetime_ms: u64) -> Transaction {
-    sign(&signer(origin, 2), receiver().account(), Class::Application, sequence, 0, (NOW, lifetime_ms))
+fn mail_with_lifetime(origin: u8, sequence: u64, lifetime_ms: u64) -> Transaction {
+    sign(&signer_of(origin), receiver().account(), Class::Application, sequence, CONTENT, (NOW, lifetime_ms))
 }
 
-fn stream_of(transaction: &Transaction) -> StreamKey {
-    *fixtures::verified(transaction.clone(), Bugs::NONE).stream()
+/// Has the same stream and sequence as [`mail`], but another digest.
+fn conflicting_mail(origin: u8, sequence: u64) -> Transaction {
+    let other_content = 9;
+    transaction(&signer_of(origin), sequence, other_content)
 }
 
-impl Node {
+impl TestNode {
     async fn deliver(&self, mail: Transaction) -> &'static str {
-        outcome_id(self.admit_by(INBOX, mail).await)
+        self.verdict_via(INBOX, mail).await
     }
 
-    fn taking(&self, mail: &Transaction) -> crate::streams::Taking {
+    fn start_take(&self, mail: &Transaction) -> crate::streams::Taking {
         self.streams.taken(&stream_of(mail), mail.sequence, &mail.digest())
     }
 
     async fn take(&self, mail: &Transaction) -> &'static str {
-        taken(self.taking(mail).await)
+        take_outcome_id(self.start_take(mail).await)
     }
 
     /// Starts a node whose custody is filled by 64 deliveries from one origin.
-    async fn full() -> Self {
-        let node = Node::start().await;
+    async fn with_full_custody() -> Self {
+        let node = TestNode::start().await;
         for sequence in 0..CUSTODY_MAX_ENTRIES as u64 {
-            assert!(["first", "advance"].contains(&node.deliver(mail(1, sequence)).await));
+            assert!(["first", "advance"].contains(&node.deliver(mail(ALICE, sequence)).await));
         }
         node
     }
 }
 
-fn taken(result: Result<(), TakeError>) -> &'static str {
+fn take_outcome_id(result: Result<(), TakeError>) -> &'static str {
     result.map_or_else(|error| error.id(), |()| "taken")
 }
 
 #[tokio::test]
 async fn mail_is_delivered_again_until_it_is_taken_and_never_after() {
-    let node = Node::start().await;
-    assert_eq!(node.deliver(mail(1, 5)).await, "first");
+    let node = TestNode::start().await;
+    assert_eq!(node.deliver(mail(ALICE, 5)).await, "first");
     for _ in 0..3 {
-        assert_eq!(node.deliver(mail(1, 5)).await, "redelivered");
+        assert_eq!(node.deliver(mail(ALICE, 5)).await, "redelivered");
     }
-    assert_eq!(node.take(&mail(1, 5)).await, "taken");
-    assert_eq!(node.deliver(mail(1, 5)).await, "replay");
-    assert_eq!(node.take(&mail(1, 5)).await, "not-in-custody");
+    assert_eq!(node.take(&mail(ALICE, 5)).await, "taken");
+    assert_eq!(node.deliver(mail(ALICE, 5)).await, "replay");
+    assert_eq!(node.take(&mail(ALICE, 5)).await, "not-in-custody");
     let counters = node.streams.counters();
     let custody = counters.custody;
-    assert_eq!((custody.taken_in, custody.redelivered, custody.taken, custody.not_in_custody), (1, 3, 1, 1));
-    assert_eq!((counters.replay, node.streams.custody()), (1, 0));
+    assert_eq!((custody.taken_in, custody.redelivered), (1, 3));
+    assert_eq!((custody.taken, custody.not_in_custody), (1, 1));
+    assert_eq!((counters.replay, node.streams.custody_len()), (1, 0));
 }
 
 #[tokio::test]
 async fn only_inbox_deliveries_enter_custody_or_are_redelivered() {
-    let node = Node::start().await;
-    assert_eq!(outcome_id(node.admit_by(SLOT, mail(1, 5)).await), "first");
-    assert_eq!(node.deliver(mail(1, 5)).await, "replay", "it came over a connection first");
-    assert_eq!(node.take(&mail(1, 5)).await, "not-in-custody");
-    assert_eq!(node.deliver(mail(1, 6)).await, "advance");
-    for other in [SLOT, Introducer::Own] {
-        assert_eq!(outcome_id(node.admit_by(other, mail(1, 6)).await), "replay", "{other}");
+    let node = TestNode::start().await;
+    assert_eq!(node.verdict_via(CONNECTION, mail(ALICE, 5)).await, "first");
+    assert_eq!(node.deliver(mail(ALICE, 5)).await, "replay", "it came over a connection first");
+    assert_eq!(node.take(&mail(ALICE, 5)).await, "not-in-custody");
+    assert_eq!(node.deliver(mail(ALICE, 6)).await, "advance");
+    for other in [CONNECTION, Introducer::Own] {
+        assert_eq!(node.verdict_via(other, mail(ALICE, 6)).await, "replay", "{other}");
     }
-    let forged = transaction(&signer(1, 2), 6, 9);
-    assert_eq!(node.deliver(forged).await, "fork", "another digest is not in custody");
-    assert_eq!(node.deliver(mail(1, 6)).await, "redelivered");
-    assert_eq!(node.streams.charges().of(INBOX), 0, "the stream stays charged to its introducer");
+    let fork = conflicting_mail(ALICE, 6);
+    assert_eq!(node.deliver(fork).await, "fork", "another digest is not in custody");
+    assert_eq!(node.deliver(mail(ALICE, 6)).await, "redelivered");
+    assert_eq!(node.streams_charged_to(INBOX), 0, "the stream stays charged to its introducer");
 }
 
 #[tokio::test]
@@ -88,89 +104,98 @@ async fn a_redelivery_bypasses_window_and_quota_and_changes_nothing() {
     let limits = LaneQuota { messages_per_s: 1, message_burst: 40, ..LaneQuota::DEFAULT };
     let quota = Some(QuotaConfig::new([limits; 4]).unwrap());
     let config = StreamsConfig { quota, ..fixtures::config(Bugs::NONE) };
-    let node = Node::start_with(config).await;
-    assert_eq!(node.deliver(mail(1, 5)).await, "first");
+    let node = TestNode::start_with(config).await;
+    assert_eq!(node.deliver(mail(ALICE, 5)).await, "first");
+    // Move the window past the mail. This leaves one message of the burst of 40.
     for sequence in 6..44 {
-        assert_eq!(node.verdict(mail(1, sequence)).await, "advance");
+        assert_eq!(node.verdict(mail(ALICE, sequence)).await, "advance");
     }
-    assert_eq!(node.verdict(mail(1, 5)).await, "stale", "the window has passed it");
-    settle().await;
-    let (digest, charges) = (node.streams.state_digest(), node.streams.charges());
+    assert_eq!(node.verdict(mail(ALICE, 5)).await, "stale", "the window has passed it");
+    run_until_idle().await;
+    let digest = node.streams.state_digest();
+    let charges = node.streams.charges();
     let quotas = node.streams.quota_records();
-    node.machine.take_log();
+    node.take_disk_log();
     for _ in 0..3 {
-        assert_eq!(node.deliver(mail(1, 5)).await, "redelivered");
+        assert_eq!(node.deliver(mail(ALICE, 5)).await, "redelivered");
     }
-    settle().await;
-    assert!(node.machine.take_log().is_empty(), "nothing is written");
+    run_until_idle().await;
+    assert!(node.take_disk_log().is_empty(), "nothing is written");
     assert_eq!((node.streams.state_digest(), node.streams.charges()), (digest, charges));
-    assert_eq!(node.streams.quota_records(), quotas, "no quota");
-    assert_eq!(node.verdict(mail(1, 44)).await, "advance");
-    assert_eq!(node.verdict(mail(1, 45)).await, "message-rate-exhausted");
-    assert_eq!(node.deliver(mail(1, 5)).await, "redelivered", "whatever the quota has left");
+    assert_eq!(node.streams.quota_records(), quotas, "no quota is used");
+    assert_eq!(node.verdict(mail(ALICE, 44)).await, "advance");
+    assert_eq!(node.verdict(mail(ALICE, 45)).await, "message-rate-exhausted");
+    assert_eq!(node.deliver(mail(ALICE, 5)).await, "redelivered", "although the quota is exhausted");
 }
 
 #[tokio::test]
 async fn full_custody_refuses_new_mail_but_allows_redelivery() {
-    let node = Node::full().await;
-    assert_eq!(node.streams.custody(), 64);
-    settle().await;
-    let (digest, charges) = (node.streams.state_digest(), node.streams.charges());
-    let refused = node.admit_by(INBOX, mail(1, 64)).await.unwrap_err();
+    let node = TestNode::with_full_custody().await;
+    assert_eq!(node.streams.custody_len(), 64);
+    run_until_idle().await;
+    let digest = node.streams.state_digest();
+    let charges = node.streams.charges();
+    let refused = node.admit_via(INBOX, mail(ALICE, 64)).await.unwrap_err();
     assert_eq!(refused.id(), "relay-custody-full");
     let text = refused.to_string();
     assert!(text.contains("custody is full with 64 of 64 mails"), "{text}");
-    assert_eq!(node.deliver(mail(2, 0)).await, "relay-custody-full", "from every origin");
+    assert_eq!(node.deliver(mail(DAVE, 0)).await, "relay-custody-full", "from every origin");
     assert_eq!((node.streams.state_digest(), node.streams.charges()), (digest, charges));
     assert_eq!(node.streams.counters().custody.refused_full, 2);
-    assert_eq!(node.deliver(mail(1, 0)).await, "redelivered", "below the window, and custody is full");
-    let fork = transaction(&signer(1, 2), 63, 9);
+    assert_eq!(node.deliver(mail(ALICE, 0)).await, "redelivered", "below the window, and custody is full");
+    let fork = conflicting_mail(ALICE, 63);
     assert_eq!(node.deliver(fork).await, "relay-custody-full", "checked before the window");
-    assert_eq!(node.verdict(mail(3, 0)).await, "first", "connections are unaffected");
-    assert_eq!(node.take(&mail(1, 7)).await, "taken");
-    assert_eq!(node.deliver(mail(1, 64)).await, "advance");
-    assert_eq!(node.deliver(mail(2, 0)).await, "relay-custody-full");
+    assert_eq!(node.verdict(mail(BOB, 0)).await, "first", "connections are unaffected");
+    assert_eq!(node.take(&mail(ALICE, 7)).await, "taken");
+    assert_eq!(node.deliver(mail(ALICE, 64)).await, "advance");
+    assert_eq!(node.deliver(mail(DAVE, 0)).await, "relay-custody-full");
 }
 
 #[tokio::test]
 async fn mail_refused_by_full_custody_is_not_charged_to_the_inbox_share() {
-    let node = Node::full().await;
-    let charged = node.streams.charges().of(INBOX);
+    let node = TestNode::with_full_custody().await;
+    let charged = node.streams_charged_to(INBOX);
     for origin in 2..6 {
         assert_eq!(node.deliver(mail(origin, 0)).await, "relay-custody-full");
     }
-    assert_eq!(node.streams.charges().of(INBOX), charged);
-    assert_eq!(node.streams.streams(Table::Receiver), 1);
+    assert_eq!(node.streams_charged_to(INBOX), charged);
+    assert_eq!(node.stream_count(Table::Receiver), 1);
 }
 
 #[tokio::test]
 async fn an_entry_expires_after_its_last_instant_and_not_at_it() {
-    let node = Node::start().await;
-    let (brief, long) = (lasting(1, 1, 1_000), lasting(1, 2, 2_000));
-    assert_eq!(node.deliver(brief.clone()).await, "first");
-    assert_eq!(node.deliver(long.clone()).await, "advance");
-    node.at(spent(&brief));
-    assert_eq!(node.deliver(brief.clone()).await, "redelivered");
-    node.at(spent(&brief).plus_ms(1));
-    assert_eq!(node.take(&brief).await, "not-in-custody", "taking sweeps too");
-    assert_eq!(node.deliver(brief).await, "spent");
-    assert_eq!(node.deliver(long.clone()).await, "redelivered");
-    assert_eq!((node.streams.custody(), node.streams.counters().custody.expired), (1, 1));
-    node.at(spent(&long).plus_ms(1));
-    assert_eq!(node.deliver(long).await, "spent");
-    assert_eq!((node.streams.custody(), node.streams.streams(Table::Receiver)), (0, 0));
+    let node = TestNode::start().await;
+    let short_lived = mail_with_lifetime(ALICE, 1, SHORT_MS);
+    let long_lived = mail_with_lifetime(ALICE, 2, MEDIUM_MS);
+    assert_eq!(node.deliver(short_lived.clone()).await, "first");
+    assert_eq!(node.deliver(long_lived.clone()).await, "advance");
+    node.set_wall_clock(spent(&short_lived));
+    assert_eq!(node.deliver(short_lived.clone()).await, "redelivered");
+    node.set_wall_clock(spent(&short_lived).plus_ms(1));
+    assert_eq!(node.take(&short_lived).await, "not-in-custody", "a take also expires entries");
+    assert_eq!(node.deliver(short_lived).await, "spent");
+    assert_eq!(node.deliver(long_lived.clone()).await, "redelivered");
+    assert_eq!((node.streams.custody_len(), node.streams.counters().custody.expired), (1, 1));
+    node.set_wall_clock(spent(&long_lived).plus_ms(1));
+    assert_eq!(node.deliver(long_lived).await, "spent");
+    assert_eq!((node.streams.custody_len(), node.stream_count(Table::Receiver)), (0, 0));
 }
 
 #[tokio::test]
-async fn a_stall_ends_at_the_first_delivery_after_the_earliest_spent_instant_and_is_reported() {
-    let node = Node::start().await;
+async fn full_custody_is_reported_and_admits_mail_again_once_its_earliest_entry_is_spent() {
+    let node = TestNode::start().await;
+    // Fill custody. Mail 9 is spent first.
     for sequence in 0..64 {
-        let lifetime_ms = if sequence == 9 { 1_000 } else { 2_000 };
-        assert!(["first", "advance"].contains(&node.deliver(lasting(1, sequence, lifetime_ms)).await));
+        let lifetime_ms = if sequence == 9 { SHORT_MS } else { MEDIUM_MS };
+        assert!(
+            ["first", "advance"]
+                .contains(&node.deliver(mail_with_lifetime(ALICE, sequence, lifetime_ms)).await)
+        );
     }
-    let until = spent(&lasting(1, 9, 1_000));
-    let stalls = |node: &Node| -> Vec<(CustodyStall, u32)> {
-        let reports = node.take_reports().into_iter();
+    let until = spent(&mail_with_lifetime(ALICE, 9, SHORT_MS));
+    // Returns each change of the stall, with the number of mails in custody after it.
+    let take_stall_events = |node: &TestNode| -> Vec<(CustodyStall, u32)> {
+        let reports = node.take_events().into_iter();
         reports
             .filter_map(|event| match event {
                 EngineEvent::CustodyStall { stall, held, .. } => Some((stall, held)),
@@ -178,275 +203,300 @@ async fn a_stall_ends_at_the_first_delivery_after_the_earliest_spent_instant_and
             })
             .collect()
     };
-    assert_eq!(stalls(&node), vec![(CustodyStall::Full { until }, 64)]);
-    node.at(until);
-    assert_eq!(node.deliver(lasting(2, 0, 9_000)).await, "relay-custody-full");
-    assert_eq!(stalls(&node), vec![(CustodyStall::Refused { until }, 64)]);
-    node.at(until.plus_ms(1));
-    assert_eq!(node.deliver(lasting(2, 0, 9_000)).await, "first");
-    assert_eq!(stalls(&node), vec![], "one left, and one came: full all along");
-    assert_eq!(node.streams.custody(), 64);
-    assert_eq!(node.take(&lasting(2, 0, 9_000)).await, "taken");
-    assert_eq!(stalls(&node), vec![(CustodyStall::Over, 63)]);
+    assert_eq!(take_stall_events(&node), vec![(CustodyStall::Full { until }, 64)]);
+    node.set_wall_clock(until);
+    assert_eq!(node.deliver(mail_with_lifetime(DAVE, 0, LONG_MS)).await, "relay-custody-full");
+    assert_eq!(take_stall_events(&node), vec![(CustodyStall::Refused { until }, 64)]);
+    node.set_wall_clock(until.plus_ms(1));
+    assert_eq!(node.deliver(mail_with_lifetime(DAVE, 0, LONG_MS)).await, "first");
+    assert_eq!(take_stall_events(&node), vec![], "one expired and one was added, so it stayed full");
+    assert_eq!(node.streams.custody_len(), 64);
+    assert_eq!(node.take(&mail_with_lifetime(DAVE, 0, LONG_MS)).await, "taken");
+    assert_eq!(take_stall_events(&node), vec![(CustodyStall::Over, 63)]);
 }
 
 #[tokio::test]
 async fn a_restart_restores_custody_from_the_records() {
-    let mut node = Node::full().await;
-    assert_eq!(node.take(&mail(1, 3)).await, "taken");
+    let mut node = TestNode::with_full_custody().await;
+    assert_eq!(node.take(&mail(ALICE, 3)).await, "taken");
     node.restart().await;
-    assert_eq!(node.streams.custody(), 63);
-    assert_eq!(node.deliver(mail(1, 3)).await, "stale", "taken mail is not restored");
-    assert_eq!(node.deliver(mail(1, 63)).await, "redelivered");
-    assert_eq!(node.deliver(mail(1, 64)).await, "advance");
-    assert_eq!(node.deliver(mail(1, 65)).await, "relay-custody-full");
+    assert_eq!(node.streams.custody_len(), 63);
+    assert_eq!(node.deliver(mail(ALICE, 3)).await, "stale", "taken mail is not restored");
+    assert_eq!(node.deliver(mail(ALICE, 63)).await, "redelivered");
+    assert_eq!(node.deliver(mail(ALICE, 64)).await, "advance");
+    assert_eq!(node.deliver(mail(ALICE, 65)).await, "relay-custody-full");
 }
 
 #[tokio::test]
 async fn an_expired_entry_leaves_its_record_at_the_next_write() {
-    let mut node = Node::start().await;
-    let brief = lasting(1, 1, 1_000);
-    assert_eq!(node.deliver(brief.clone()).await, "first");
-    assert_eq!(outcome_id(node.admit_by(SLOT, lasting(1, 2, 9_000)).await), "advance");
-    node.at(spent(&brief).plus_ms(1));
-    assert_eq!(node.verdict(mail(9, 1)).await, "first", "another stream's admission sweeps");
-    assert_eq!(node.streams.custody(), 0);
+    let mut node = TestNode::start().await;
+    let short_lived = mail_with_lifetime(ALICE, 1, SHORT_MS);
+    assert_eq!(node.deliver(short_lived.clone()).await, "first");
+    // This keeps the stream from being retired when the mail expires.
+    assert_eq!(node.verdict_via(CONNECTION, mail_with_lifetime(ALICE, 2, LONG_MS)).await, "advance");
+    node.set_wall_clock(spent(&short_lived).plus_ms(1));
+    let other_origin = 9;
+    assert_eq!(node.verdict(mail(other_origin, 1)).await, "first", "any admission expires entries");
+    assert_eq!(node.streams.custody_len(), 0);
     node.restart().await;
-    assert_eq!(node.streams.custody(), 1, "the record was not written since");
-    assert_eq!(node.verdict(lasting(1, 3, 9_000)).await, "advance");
-    assert_eq!(node.streams.custody(), 0);
+    assert_eq!(node.streams.custody_len(), 1, "the record was not written since");
+    assert_eq!(node.verdict(mail_with_lifetime(ALICE, 3, LONG_MS)).await, "advance");
+    assert_eq!(node.streams.custody_len(), 0);
     node.restart().await;
-    assert_eq!(node.streams.custody(), 0);
+    assert_eq!(node.streams.custody_len(), 0);
 }
 
 #[tokio::test]
-async fn an_absent_carrier_removes_nothing() {
-    let mut node = Node::start().await;
-    assert_eq!(node.deliver(mail(1, 5)).await, "first");
+async fn a_drain_pass_that_reads_no_mail_leaves_custody_unchanged() {
+    let mut node = TestNode::start().await;
+    assert_eq!(node.deliver(mail(ALICE, 5)).await, "first");
     node.streams.drained(&[]);
-    settle().await;
-    assert_eq!(node.streams.custody(), 1);
+    run_until_idle().await;
+    assert_eq!(node.streams.custody_len(), 1);
     node.restart().await;
-    assert_eq!(node.deliver(mail(1, 5)).await, "redelivered");
+    assert_eq!(node.deliver(mail(ALICE, 5)).await, "redelivered");
 }
 
 #[tokio::test]
-async fn mail_is_handed_over_when_its_batch_is_durable_and_not_before() {
-    let node = Node::start().await;
-    assert_eq!(node.deliver(mail(1, 5)).await, "first");
-    settle().await;
-    node.machine.hold("flush directory");
-    let mut taking = node.taking(&mail(1, 5));
-    let mut again = node.taking(&mail(1, 5));
-    let mut delivered = node.admit_by(INBOX, mail(1, 5));
-    settle().await;
+async fn a_take_returns_only_when_its_batch_is_durable() {
+    let node = TestNode::start().await;
+    assert_eq!(node.deliver(mail(ALICE, 5)).await, "first");
+    run_until_idle().await;
+    node.block_commits();
+    let mut taking = node.start_take(&mail(ALICE, 5));
+    let mut second_take = node.start_take(&mail(ALICE, 5));
+    let mut delivered = node.admit_via(INBOX, mail(ALICE, 5));
+    run_until_idle().await;
     assert!((&mut taking).now_or_never().is_none());
-    assert!((&mut again).now_or_never().is_none(), "a refusal waits too");
+    assert!((&mut second_take).now_or_never().is_none(), "a refusal waits too");
     assert!((&mut delivered).now_or_never().is_none());
-    node.machine.release_held();
-    assert_eq!((taken(taking.await), taken(again.await)), ("taken", "not-in-custody"));
+    node.unblock_commits();
+    assert_eq!(
+        (take_outcome_id(taking.await), take_outcome_id(second_take.await)),
+        ("taken", "not-in-custody")
+    );
     assert_eq!(outcome_id(delivered.await), "replay");
 }
 
 #[tokio::test]
 async fn a_redelivery_waits_for_the_batch_that_admitted_it() {
-    let node = Node::start().await;
-    node.machine.hold("flush directory");
-    let first = node.admit_by(INBOX, mail(1, 5));
-    let mut again = node.admit_by(INBOX, mail(1, 5));
-    settle().await;
+    let node = TestNode::start().await;
+    node.block_commits();
+    let first = node.admit_via(INBOX, mail(ALICE, 5));
+    let mut again = node.admit_via(INBOX, mail(ALICE, 5));
+    run_until_idle().await;
     assert!((&mut again).now_or_never().is_none());
-    node.machine.release_held();
+    node.unblock_commits();
     assert_eq!((outcome_id(first.await), outcome_id(again.await)), ("first", "redelivered"));
 }
 
 #[tokio::test]
 async fn a_failed_batch_undoes_all_custody_changes() {
-    for verb in ["create", "write", "flush", "rename", "flush directory"] {
-        let mut node = Node::start().await;
-        let brief = lasting(2, 1, 1_000);
+    for operation in ["create", "write", "flush", "rename", "flush directory"] {
+        let mut node = TestNode::start().await;
+        let short_lived = mail_with_lifetime(DAVE, 1, SHORT_MS);
         for sequence in 0..5 {
-            assert!(["first", "advance"].contains(&node.deliver(mail(1, sequence)).await));
+            assert!(["first", "advance"].contains(&node.deliver(mail(ALICE, sequence)).await));
         }
-        assert_eq!(node.deliver(brief.clone()).await, "first");
-        settle().await;
-        let (digest, before) = (node.streams.state_digest(), node.streams.counters().custody);
-        node.at(spent(&brief).plus_ms(1));
-        node.machine.fail(verb, "", DiskErrorKind::Io);
-        let second = node.taking(&mail(1, 2));
-        let other = node.taking(&mail(1, 0));
-        let new = node.admit_by(INBOX, mail(1, 9));
-        let first = node.admit_by(INBOX, mail(3, 0));
-        let again = node.admit_by(INBOX, mail(3, 0));
-        for taking in [second, other] {
-            assert_eq!(taken(taking.await), "persistence", "{verb}");
+        assert_eq!(node.deliver(short_lived.clone()).await, "first");
+        run_until_idle().await;
+        let digest = node.streams.state_digest();
+        let before = node.streams.counters().custody;
+        node.set_wall_clock(spent(&short_lived).plus_ms(1));
+        // The failing batch also expires the short-lived mail.
+        node.fail_next_disk_operation(operation);
+        // Two takes, then mail for an old stream, mail for a new stream, and a redelivery of that mail.
+        let takes = [node.start_take(&mail(ALICE, 2)), node.start_take(&mail(ALICE, 0))];
+        let admissions = [mail(ALICE, 9), mail(BOB, 0), mail(BOB, 0)].map(|mail| node.admit_via(INBOX, mail));
+        for taking in takes {
+            assert_eq!(take_outcome_id(taking.await), "persistence", "{operation}");
         }
-        for admitting in [new, first, again] {
-            assert_eq!(outcome_id(admitting.await), "persistence", "{verb}");
+        for admitting in admissions {
+            assert_eq!(outcome_id(admitting.await), "persistence", "{operation}");
         }
-        assert_eq!(node.streams.state_digest(), digest, "{verb}: memory is as it was");
+        assert_eq!(node.streams.state_digest(), digest, "{operation}: memory is as it was");
         let after = node.streams.counters().custody;
-        assert_eq!((after.taken_in, after.taken, after.expired), (before.taken_in, 0, 0), "{verb}");
-        // The clock was wrong: nothing was spent after all.
-        node.at(WallMs(0));
-        assert_eq!(node.deliver(brief.clone()).await, "redelivered", "{verb}");
-        assert_eq!(node.deliver(mail(1, 2)).await, "redelivered", "{verb}");
-        assert_eq!(node.deliver(mail(1, 9)).await, "advance", "{verb}");
-        assert_eq!(node.deliver(mail(3, 0)).await, "first", "{verb}");
-        settle().await;
-        let held = node.streams.custody();
+        assert_eq!((after.taken_in, after.taken, after.expired), (before.taken_in, 0, 0), "{operation}");
+
+        // Set the clock back, to check that the expired entry was restored too.
+        node.set_wall_clock(WallMs(0));
+        assert_eq!(node.deliver(short_lived.clone()).await, "redelivered", "{operation}");
+        assert_eq!(node.deliver(mail(ALICE, 2)).await, "redelivered", "{operation}");
+        assert_eq!(node.deliver(mail(ALICE, 9)).await, "advance", "{operation}");
+        assert_eq!(node.deliver(mail(BOB, 0)).await, "first", "{operation}");
+        run_until_idle().await;
+        // The six original mails and the two that were just added.
+        let before_restart = node.streams.custody_len();
         node.restart().await;
-        assert_eq!((node.streams.custody(), held), (8, 8), "{verb}");
+        assert_eq!((node.streams.custody_len(), before_restart), (8, 8), "{operation}");
     }
 }
 
 #[tokio::test]
 async fn a_crash_at_any_point_of_a_take_hands_mail_over_at_most_once() {
-    let ready = async || {
-        let node = Node::start().await;
-        assert_eq!(node.deliver(mail(1, 5)).await, "first");
-        assert_eq!(node.deliver(mail(1, 6)).await, "advance");
-        settle().await;
+    let prepared_node = async || {
+        let node = TestNode::start().await;
+        assert_eq!(node.deliver(mail(ALICE, 5)).await, "first");
+        assert_eq!(node.deliver(mail(ALICE, 6)).await, "advance");
+        run_until_idle().await;
         node
     };
-    let operations = {
-        let node = ready().await;
-        node.machine.take_log();
-        assert_eq!(node.take(&mail(1, 5)).await, "taken");
-        settle().await;
-        u32::try_from(node.machine.take_log().len()).unwrap()
+    // Count the disk operations of a run without a crash.
+    let operation_count = {
+        let node = prepared_node().await;
+        node.take_disk_log();
+        assert_eq!(node.take(&mail(ALICE, 5)).await, "taken");
+        run_until_idle().await;
+        u32::try_from(node.take_disk_log().len()).unwrap()
     };
-    assert!(operations >= 5, "create, write, flush, rename, flush directory");
-    let mut kept = 0;
-    for operation in 1..=operations + 1 {
-        let mut node = ready().await;
-        node.machine.hang_after(operation);
-        let taking = node.taking(&mail(1, 5));
-        settle().await;
-        let handed_over = taking.now_or_never().map(taken);
+    assert!(operation_count >= 5, "create, write, flush, rename, flush directory");
+    let mut crashes_that_kept_custody = 0;
+    for crash_point in 1..=operation_count + 1 {
+        let mut node = prepared_node().await;
+        // The disk stops after this many operations, and the restart then crashes the node.
+        node.machine.hang_after(crash_point);
+        let taking = node.start_take(&mail(ALICE, 5));
+        run_until_idle().await;
+        let result_before_crash = taking.now_or_never().map(take_outcome_id);
         node.restart().await;
-        assert!(node.streams.unrestorable().is_empty(), "operation {operation}");
-        let again = node.deliver(mail(1, 5)).await;
-        match handed_over {
-            Some(result) => assert_eq!((result, again), ("taken", "replay"), "operation {operation}"),
-            None => assert!(["replay", "redelivered"].contains(&again), "operation {operation}: {again}"),
+        assert!(node.streams.unrestorable().is_empty(), "crash point {crash_point}");
+        let after_restart = node.deliver(mail(ALICE, 5)).await;
+        match result_before_crash {
+            Some(result) => {
+                assert_eq!((result, after_restart), ("taken", "replay"), "crash point {crash_point}")
+            }
+            None => assert!(
+                ["replay", "redelivered"].contains(&after_restart),
+                "crash point {crash_point}: {after_restart}"
+            ),
         }
-        if again == "redelivered" {
-            kept += 1;
-            assert_eq!(node.take(&mail(1, 5)).await, "taken", "operation {operation}");
+        if after_restart == "redelivered" {
+            crashes_that_kept_custody += 1;
+            assert_eq!(node.take(&mail(ALICE, 5)).await, "taken", "crash point {crash_point}");
         }
-        assert_eq!(node.take(&mail(1, 5)).await, "not-in-custody", "operation {operation}");
-        assert_eq!(node.deliver(mail(1, 6)).await, "redelivered", "operation {operation}: others stay");
+        assert_eq!(node.take(&mail(ALICE, 5)).await, "not-in-custody", "crash point {crash_point}");
+        assert_eq!(
+            node.deliver(mail(ALICE, 6)).await,
+            "redelivered",
+            "crash point {crash_point}: others stay"
+        );
     }
-    assert!(kept >= 3, "before the rename the mail is still in custody");
+    assert!(crashes_that_kept_custody >= 3, "before the rename the mail is still in custody");
 }
 
 #[tokio::test]
 async fn a_crash_at_any_point_of_an_inbox_admission_leaves_the_mail_deliverable() {
-    for first in [true, false] {
-        let ready = async || {
-            let node = Node::start().await;
-            if !first {
-                assert_eq!(node.deliver(mail(1, 4)).await, "first");
+    for is_new_stream in [true, false] {
+        let prepared_node = async || {
+            let node = TestNode::start().await;
+            if !is_new_stream {
+                assert_eq!(node.deliver(mail(ALICE, 4)).await, "first");
             }
-            settle().await;
+            run_until_idle().await;
             node
         };
-        let operations = {
-            let node = ready().await;
-            node.machine.take_log();
-            assert!(["first", "advance"].contains(&node.deliver(mail(1, 5)).await));
-            settle().await;
-            u32::try_from(node.machine.take_log().len()).unwrap()
+        // Count the disk operations of a run without a crash.
+        let operation_count = {
+            let node = prepared_node().await;
+            node.take_disk_log();
+            assert!(["first", "advance"].contains(&node.deliver(mail(ALICE, 5)).await));
+            run_until_idle().await;
+            u32::try_from(node.take_disk_log().len()).unwrap()
         };
-        for operation in 1..=operations + 1 {
-            let mut node = ready().await;
-            node.machine.hang_after(operation);
-            let admitting = node.admit_by(INBOX, mail(1, 5));
-            settle().await;
-            let released = admitting.now_or_never().map(outcome_id);
+        for crash_point in 1..=operation_count + 1 {
+            let mut node = prepared_node().await;
+            // The disk stops after this many operations, and the restart then crashes the node.
+            node.machine.hang_after(crash_point);
+            let admitting = node.admit_via(INBOX, mail(ALICE, 5));
+            run_until_idle().await;
+            let result_before_crash = admitting.now_or_never().map(outcome_id);
             node.restart().await;
-            assert!(node.streams.unrestorable().is_empty(), "operation {operation}");
-            let again = node.deliver(mail(1, 5)).await;
-            let expected: &[&str] = match released {
+            assert!(node.streams.unrestorable().is_empty(), "crash point {crash_point}");
+            let after_restart = node.deliver(mail(ALICE, 5)).await;
+            let expected: &[&str] = match result_before_crash {
                 Some(_) => &["redelivered"],
                 None => &["redelivered", "first", "advance"],
             };
-            assert!(expected.contains(&again), "operation {operation}: {again} after {released:?}");
-            assert_eq!(node.take(&mail(1, 5)).await, "taken", "operation {operation}");
-            assert_eq!(node.deliver(mail(1, 5)).await, "replay", "operation {operation}");
+            assert!(
+                expected.contains(&after_restart),
+                "crash point {crash_point}: {after_restart} after {result_before_crash:?}"
+            );
+            assert_eq!(node.take(&mail(ALICE, 5)).await, "taken", "crash point {crash_point}");
+            assert_eq!(node.deliver(mail(ALICE, 5)).await, "replay", "crash point {crash_point}");
         }
     }
 }
 
 #[tokio::test]
 async fn a_record_with_full_custody_is_within_the_size_limit() {
-    let node = Node::full().await;
-    settle().await;
-    let closed = node.machine.take_seen().into_iter().filter_map(|seen| match seen {
+    let node = TestNode::with_full_custody().await;
+    run_until_idle().await;
+    // Each closed batch lists its records with their sizes.
+    let largest_per_batch = node.take_commit_events().into_iter().filter_map(|event| match event {
         Seen::Closed(_, records, _) => records.iter().filter_map(|(_, bytes)| *bytes).max(),
         _ => None,
     });
-    let longest = closed.max().unwrap() as usize;
-    assert!(longest <= RECEIVER_RECORD_MAX_BYTES && longest > 64 * 32, "{longest}");
+    let largest_bytes = largest_per_batch.max().unwrap() as usize;
+    // The record must at least hold the 64 digests of 32 bytes.
+    assert!(largest_bytes <= RECEIVER_RECORD_MAX_BYTES && largest_bytes > 64 * 32, "{largest_bytes}");
 }
 
 #[tokio::test]
 async fn a_new_stream_from_mail_is_limited_by_the_inbox_share() {
     let slots = SlotLimits { slots: 2, floor: 2, pool: 1, inbox: 2, self_share: 2 };
-    let node = Node::start_with(StreamsConfig { slots, ..fixtures::config(Bugs::NONE) }).await;
-    assert_eq!(node.deliver(mail(1, 0)).await, "first");
-    assert_eq!(node.deliver(mail(2, 0)).await, "first");
-    assert_eq!(node.deliver(mail(3, 0)).await, "stream-capacity-exceeded");
-    assert_eq!(node.streams.custody(), 2, "what is refused is not in custody");
+    let node = TestNode::start_with(StreamsConfig { slots, ..fixtures::config(Bugs::NONE) }).await;
+    assert_eq!(node.deliver(mail(ALICE, 0)).await, "first");
+    assert_eq!(node.deliver(mail(DAVE, 0)).await, "first");
+    assert_eq!(node.deliver(mail(BOB, 0)).await, "stream-capacity-exceeded");
+    assert_eq!(node.streams.custody_len(), 2, "what is refused is not in custody");
     assert_eq!(
-        outcome_id(node.admit_by(Introducer::Own, mail(3, 0)).await),
+        node.verdict_via(Introducer::Own, mail(BOB, 0)).await,
         "first",
-        "signalling has its own"
+        "signalling has its own share"
     );
 }
 
 #[cfg(feature = "bugs")]
-mod buggy {
+mod injected_bugs {
     use super::*;
 
-    async fn start(bug: Bug) -> Node {
-        Node::start_with(fixtures::config(Bugs::NONE.with(bug))).await
+    async fn start_with_bug(bug: Bug) -> TestNode {
+        TestNode::start_with(fixtures::config(Bugs::NONE.with(bug))).await
     }
 
     #[tokio::test]
     async fn custody_needs_replay_loses_mail_that_fell_below_the_window() {
-        let node = start(Bug::CustodyNeedsReplay).await;
-        assert_eq!(node.deliver(mail(1, 0)).await, "first");
-        assert_eq!(node.deliver(mail(1, 0)).await, "redelivered");
-        assert_eq!(node.deliver(mail(1, 40)).await, "advance");
-        assert_eq!(node.deliver(mail(1, 0)).await, "stale");
+        let node = start_with_bug(Bug::CustodyNeedsReplay).await;
+        assert_eq!(node.deliver(mail(ALICE, 0)).await, "first");
+        assert_eq!(node.deliver(mail(ALICE, 0)).await, "redelivered");
+        assert_eq!(node.deliver(mail(ALICE, 40)).await, "advance");
+        assert_eq!(node.deliver(mail(ALICE, 0)).await, "stale");
     }
 
     #[tokio::test]
     async fn without_custody_a_redelivery_is_a_replay() {
-        let node = start(Bug::NoCustody).await;
-        assert_eq!(node.deliver(mail(1, 0)).await, "first");
-        assert_eq!((node.deliver(mail(1, 0)).await, node.streams.custody()), ("replay", 0));
+        let node = start_with_bug(Bug::NoCustody).await;
+        assert_eq!(node.deliver(mail(ALICE, 0)).await, "first");
+        assert_eq!((node.deliver(mail(ALICE, 0)).await, node.streams.custody_len()), ("replay", 0));
     }
 
     #[tokio::test]
-    async fn custody_that_an_absent_carrier_drops_is_gone_after_a_restart_too() {
-        let mut node = start(Bug::CustodyDroppedOnAbsentCarrier).await;
-        assert_eq!(node.deliver(mail(1, 0)).await, "first");
+    async fn custody_dropped_by_an_empty_drain_pass_is_gone_after_a_restart_too() {
+        let mut node = start_with_bug(Bug::CustodyDroppedOnAbsentCarrier).await;
+        assert_eq!(node.deliver(mail(ALICE, 0)).await, "first");
         node.streams.drained(&[]);
-        settle().await;
-        assert_eq!(node.deliver(mail(1, 0)).await, "replay");
+        run_until_idle().await;
+        assert_eq!(node.deliver(mail(ALICE, 0)).await, "replay");
         node.restart().await;
-        assert_eq!(node.deliver(mail(1, 0)).await, "replay");
+        assert_eq!(node.deliver(mail(ALICE, 0)).await, "replay");
     }
 
     #[tokio::test]
     async fn custody_not_undone_redelivers_mail_that_was_never_admitted() {
-        let node = start(Bug::CustodyNotUndone).await;
-        assert_eq!(node.deliver(mail(1, 0)).await, "first");
-        node.machine.fail("rename", "", DiskErrorKind::Io);
-        assert_eq!(node.deliver(mail(1, 1)).await, "persistence");
-        assert_eq!(node.deliver(mail(1, 1)).await, "redelivered");
+        let node = start_with_bug(Bug::CustodyNotUndone).await;
+        assert_eq!(node.deliver(mail(ALICE, 0)).await, "first");
+        node.fail_next_disk_operation("rename");
+        assert_eq!(node.deliver(mail(ALICE, 1)).await, "persistence");
+        assert_eq!(node.deliver(mail(ALICE, 1)).await, "redelivered");
     }
 }

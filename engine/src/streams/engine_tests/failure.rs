@@ -1,29 +1,33 @@
-//! What a failed batch undoes, and what it leaves in place.
+//! Tests of what a failed batch undoes, and what it leaves in place.
+//!
+//! When a batch fails, its calls and those of the batch gathering behind it return `persistence`, and their
+//! changes are rolled back in memory. `admit` and `reserve` only start a call. `verdict` and `reserve_range`
+//! also wait for its result.
 
 use super::*;
-use crate::host::disk::DiskErrorKind;
 use crate::streams::record;
 use crate::streams::window::{Window, observe};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
 #[tokio::test]
-async fn a_failed_batch_undoes_its_transitions_and_those_of_the_gathering_batch() {
-    let node = Node::start().await;
-    let (alice, bob) = (signer(1, 2), signer(3, 2));
-    assert_eq!(node.verdict(transaction(&alice, 1, 0)).await, "first");
-    assert_eq!(node.reserved(1).await, (0, 0));
+async fn a_failed_batch_undoes_its_calls_and_those_of_the_gathering_batch() {
+    let node = TestNode::start().await;
+    assert_eq!(node.verdict(transaction_from(ALICE, 1)).await, "first");
+    assert_eq!(node.reserve_range(1).await, 0..=0);
     let digest = node.streams.state_digest();
 
-    node.machine.hold("flush directory");
-    node.machine.fail("flush directory", "", DiskErrorKind::Io);
-    let mut waiting = vec![node.admit(transaction(&alice, 2, 0))];
+    node.block_commits();
+    node.fail_next_disk_operation("flush directory");
+    // The first call's batch starts during the yield, so the others gather behind it.
+    let mut waiting = vec![node.admit(transaction_from(ALICE, 2))];
     tokio::task::yield_now().await;
-    waiting.push(node.admit(transaction(&alice, 40, 0)));
-    waiting.push(node.admit(transaction(&alice, 1, 0)));
-    waiting.push(node.admit(transaction(&bob, 1, 0)));
+    waiting.push(node.admit(transaction_from(ALICE, 40)));
+    waiting.push(node.admit(transaction_from(ALICE, 1)));
+    waiting.push(node.admit(transaction_from(BOB, 1)));
+    // More than remains of the lease of 64, so it needs a write.
     let reserving = node.reserve(70);
-    node.machine.release_held();
+    node.unblock_commits();
     for admitting in waiting {
         assert_eq!(outcome_id(admitting.await), "persistence");
     }
@@ -31,64 +35,68 @@ async fn a_failed_batch_undoes_its_transitions_and_those_of_the_gathering_batch(
     assert_eq!(node.streams.state_digest(), digest);
     assert_eq!(node.streams.counters().persistence_failure, 1);
 
-    assert_eq!(node.verdict(transaction(&alice, 2, 0)).await, "advance");
-    assert_eq!(node.verdict(transaction(&bob, 1, 0)).await, "first");
-    assert_eq!(node.reserved(1).await, (1, 1));
+    // The failed calls have left no trace.
+    assert_eq!(node.verdict(transaction_from(ALICE, 2)).await, "advance");
+    assert_eq!(node.verdict(transaction_from(BOB, 1)).await, "first");
+    assert_eq!(node.reserve_range(1).await, 1..=1);
 }
 
 #[tokio::test]
 async fn a_reservation_within_its_lease_is_undone_with_the_batch_it_waited_for() {
-    let node = Node::start().await;
-    assert_eq!(node.reserved(1).await, (0, 0));
-    node.machine.hold("flush directory");
-    node.machine.fail("flush directory", "", DiskErrorKind::Io);
-    let admitting = node.admit(transaction(&signer(3, 2), 1, 0));
+    let node = TestNode::start().await;
+    assert_eq!(node.reserve_range(1).await, 0..=0);
+    node.block_commits();
+    node.fail_next_disk_operation("flush directory");
+    let admitting = node.admit(transaction_from(BOB, 1));
     tokio::task::yield_now().await;
     let in_flight = node.reserve(1);
-    node.machine.release_held();
+    node.unblock_commits();
     assert_eq!(in_flight.await.unwrap_err().id(), "persistence");
     assert_eq!(outcome_id(admitting.await), "persistence");
-    assert_eq!(node.reserved(1).await, (1, 1), "nothing was exposed, so nothing is skipped");
+    assert_eq!(
+        node.reserve_range(1).await,
+        1..=1,
+        "the failed call returned no sequence, so none is skipped"
+    );
 }
 
 #[tokio::test]
-async fn a_released_reservation_stays_when_a_later_batch_fails() {
-    let node = Node::start().await;
-    assert_eq!(node.reserved(1).await, (0, 0));
-    assert_eq!(node.reserved(1).await, (1, 1), "nothing was pending");
-    node.machine.fail("flush directory", "", DiskErrorKind::Io);
-    assert_eq!(outcome_id(node.admit(transaction(&signer(3, 2), 1, 0)).await), "persistence");
-    assert_eq!(node.reserved(1).await, (2, 2));
+async fn a_completed_reservation_stays_when_a_later_batch_fails() {
+    let node = TestNode::start().await;
+    assert_eq!(node.reserve_range(1).await, 0..=0);
+    assert_eq!(node.reserve_range(1).await, 1..=1, "within the lease, so nothing is written");
+    node.fail_next_disk_operation("flush directory");
+    assert_eq!(outcome_id(node.admit(transaction_from(BOB, 1)).await), "persistence");
+    assert_eq!(node.reserve_range(1).await, 2..=2);
 }
 
-/// A model of the tables, built only from released results.
+/// A model of the tables, built only from the calls that did not fail with their batch.
 #[derive(Clone, Default)]
-struct Reference {
+struct Model {
+    /// The receiver table, by origin.
     windows: BTreeMap<u8, Option<Window>>,
+    /// The sender table, by origin.
     leases: BTreeMap<u8, crate::reserve::Counter>,
 }
 
-impl Reference {
+impl Model {
+    /// The state digest that the node must have: that of all its encoded records.
     fn digest(&self) -> [u8; 32] {
         let mut digest = StateDigest::default();
         for (origin, window) in &self.windows {
-            let tx = transaction(&signer(*origin, 2), 0, 0);
-            let key = *fixtures::verified(tx.clone(), Bugs::NONE).stream();
+            // All transactions of an origin have the same stream and spent time.
+            let sample = transaction_from(*origin, 0);
+            let key = stream_of(&sample);
             let window = window.as_ref().expect("a window");
-            digest.add(&record::encode_receiver(
-                &key,
-                window,
-                &[],
-                Introducer::Slot(SlotIndex::new(3)),
-                spent(&tx),
-            ));
+            let custody = [];
+            digest.add(&record::encode_receiver(&key, window, &custody, DEFAULT_INTRODUCER, spent(&sample)));
         }
         for (origin, counter) in &self.leases {
-            let origin = signer(*origin, 2).account();
+            let origin = signer_of(*origin).account();
             let key = StreamKey {
                 network_id: fixtures::NETWORK,
                 origin,
-                destination: Did([9; 20]),
+                destination: REMOTE_NODE,
                 class: Class::Application,
             };
             digest.add(&record::encode_sender(&key, Sequence(counter.lease().expect("a lease"))));
@@ -99,78 +107,93 @@ impl Reference {
 
 #[derive(Clone, Debug)]
 enum Call {
-    Admit(u8, u64, u8),
-    Reserve(u8, u64),
+    Admit { origin: u8, sequence: u64, content: u8 },
+    Reserve { origin: u8, count: u64 },
 }
 
-fn rounds() -> impl Strategy<Value = Vec<(Vec<Call>, Option<&'static str>)>> {
-    let call = prop_oneof![
-        3 => (1u8..4, 0u64..60, 0u8..2).prop_map(|(origin, sequence, content)| Call::Admit(origin, sequence, content)),
-        1 => (1u8..4, 1u64..90).prop_map(|(origin, count)| Call::Reserve(origin, count)),
-    ];
+/// Calls that are started while commits are blocked, and then awaited together.
+#[derive(Clone, Debug)]
+struct Round {
+    calls: Vec<Call>,
+    /// The disk operation that fails once during the round, if any.
+    failure: Option<&'static str>,
+}
+
+fn rounds() -> impl Strategy<Value = Vec<Round>> {
+    let admit = (1u8..4, 0u64..60, 0u8..2).prop_map(|(origin, sequence, content)| Call::Admit {
+        origin,
+        sequence,
+        content,
+    });
+    let reserve = (1u8..4, 1u64..90).prop_map(|(origin, count)| Call::Reserve { origin, count });
+    let call = prop_oneof![3 => admit, 1 => reserve];
     let failure = prop_oneof![
         3 => Just(None),
         1 => proptest::sample::select(&["write", "flush", "rename", "flush directory"][..]).prop_map(Some),
     ];
-    proptest::collection::vec((proptest::collection::vec(call, 1..8), failure), 1..12)
+    let calls = proptest::collection::vec(call, 1..8);
+    let round = (calls, failure).prop_map(|(calls, failure)| Round { calls, failure });
+    proptest::collection::vec(round, 1..12)
 }
 
-enum Wait {
-    Admit(u8, u64, u8, Admitting),
-    Reserve(u8, u64, Reserving),
+/// A [`Call`] that has started, with the future of its result.
+enum StartedCall {
+    Admit { origin: u8, sequence: u64, content: u8, admitting: Admitting },
+    Reserve { origin: u8, count: u64, reserving: Reserving },
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
-    fn after_failures_the_tables_match_a_model_of_the_released_results(rounds in rounds()) {
+    fn after_failures_the_tables_match_a_model_of_the_calls_that_did_not_fail(rounds in rounds()) {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         runtime.block_on(async {
-            let node = Node::start().await;
-            let mut reference = Reference::default();
-            for (calls, failure) in rounds {
-                node.machine.hold("flush directory");
-                if let Some(verb) = failure {
-                    node.machine.fail(verb, "", DiskErrorKind::Io);
+            let node = TestNode::start().await;
+            let mut model = Model::default();
+            for Round { calls, failure } in rounds {
+                node.block_commits();
+                if let Some(operation) = failure {
+                    node.fail_next_disk_operation(operation);
                 }
                 let mut waiting = Vec::new();
                 for call in calls {
                     waiting.push(match call {
-                        Call::Admit(origin, sequence, content) => {
-                            let admitting = node.admit(transaction(&signer(origin, 2), sequence, content));
-                            Wait::Admit(origin, sequence, content, admitting)
+                        Call::Admit { origin, sequence, content } => {
+                            let admitting = node.admit(transaction(&signer_of(origin), sequence, content));
+                            StartedCall::Admit { origin, sequence, content, admitting }
                         }
-                        Call::Reserve(origin, count) => {
-                            let reserving = node.reserve_of(&signer(origin, 2), Class::Application, count);
-                            Wait::Reserve(origin, count, reserving)
+                        Call::Reserve { origin, count } => {
+                            let reserving = node.reserve_as(&signer_of(origin), Class::Application, count);
+                            StartedCall::Reserve { origin, count, reserving }
                         }
                     });
                     tokio::task::yield_now().await;
                 }
-                node.machine.release_held();
-                for wait in waiting {
-                    match wait {
-                        Wait::Admit(origin, sequence, content, admitting) => {
-                            let released = outcome_id(admitting.await);
-                            if released == "persistence" {
+                node.unblock_commits();
+                // Apply each call that did not fail to the model, in call order, and compare the results.
+                for started in waiting {
+                    match started {
+                        StartedCall::Admit { origin, sequence, content, admitting } => {
+                            let actual = outcome_id(admitting.await);
+                            if actual == "persistence" {
                                 continue;
                             }
-                            let digest = transaction(&signer(origin, 2), sequence, content).digest();
-                            let window = reference.windows.entry(origin).or_default();
+                            let digest = transaction(&signer_of(origin), sequence, content).digest();
+                            let window = model.windows.entry(origin).or_default();
                             let (expected, _) = observe(window, Sequence(sequence), &digest);
-                            prop_assert_eq!(released, expected.kind().id());
+                            prop_assert_eq!(actual, expected.kind().id());
                         }
-                        Wait::Reserve(origin, count, reserving) => {
-                            let Ok(released) = reserving.await else { continue };
-                            let counter = reference.leases.entry(origin).or_default();
+                        StartedCall::Reserve { origin, count, reserving } => {
+                            let Ok(actual) = reserving.await else { continue };
+                            let counter = model.leases.entry(origin).or_default();
                             let count = NonZeroU64::new(count).unwrap();
                             let expected = counter.reserve(count, SEQUENCE_LEASE).unwrap();
-                            prop_assert_eq!((released.first.0, released.last.0), (expected.first, expected.last));
+                            prop_assert_eq!(actual.first.0..=actual.last.0, expected.first..=expected.last);
                         }
                     }
                 }
-                while node.machine.take_failure() {}
-                prop_assert_eq!(node.streams.state_digest(), reference.digest());
+                node.clear_disk_failures();
+                prop_assert_eq!(node.streams.state_digest(), model.digest());
             }
             Ok(())
         })?;

@@ -1,28 +1,54 @@
-//! Link-local admissions: disk writes, quota charges and the lifetime of their windows.
+//! Tests of link-local admissions: disk writes, quota charges and the lifetime of their windows.
+//!
+//! The node declares one namespace, which takes over replay protection and the message limit. A transaction
+//! of that namespace is link-local if it arrives on its origin's own connection. It is then checked only by
+//! that connection's volatile window. `admit_on` admits over a connection, and `TestNode::admit` without one,
+//! which always uses the durable window.
 
 use super::*;
-use crate::host::disk::DiskErrorKind;
 use crate::streams::fixtures::{CRYPTO, NETWORK, NOW};
 use crate::streams::link_local::{Epoch, Namespaces, ReferenceNamespace, ReferenceSender};
 use crate::streams::quota::{DELEGATED_MIN_CHARGE_BYTES, LaneQuota, QuotaConfig};
 use crate::streams::slots::SlotLease;
 use crate::streams::transaction::{DEFAULT_LIFETIME_MS, Draft, TransactionId};
 
+const NAMESPACE: &str = "onion";
+
+/// Identifies the current boot of the receiving namespace.
 const EPOCH: Epoch = Epoch([5; 16]);
+
+const PAYLOAD_CONTENT: &[u8] = b"cell";
+
+/// Builds the namespace's payloads, each with a new number.
+fn namespace_sender() -> ReferenceSender {
+    let incarnation = 0;
+    ReferenceSender::open(NAMESPACE, incarnation).unwrap()
+}
 
 fn namespaces() -> Namespaces {
     let mut namespaces = Namespaces::default();
-    namespaces.declare(ReferenceNamespace::open("onion", EPOCH).unwrap().namespace().clone()).unwrap();
+    namespaces.declare(ReferenceNamespace::open(NAMESPACE, EPOCH).unwrap().namespace().clone()).unwrap();
     namespaces
 }
 
-async fn start(config: StreamsConfig) -> Node {
-    let mut node = Node::start_with(config).await;
+async fn start_node(config: StreamsConfig) -> TestNode {
+    let mut node = TestNode::start_with(config).await;
     node.streams = node.streams.declaring(namespaces());
     node
 }
 
-fn cell(origin: &Signer, sequence: u64, data: &[u8]) -> Transaction {
+/// Restarts the node and declares the namespace again.
+async fn restart_node(node: &mut TestNode) {
+    node.restart().await;
+    node.streams = node.streams.clone().declaring(namespaces());
+}
+
+/// Opens a connection to `peer`, which lasts until the result is dropped.
+fn connect(node: &TestNode, peer: &Signer) -> SlotLease {
+    node.streams.connected(peer.account()).unwrap()
+}
+
+fn with_data(origin: &Signer, sequence: u64, data: &[u8]) -> Transaction {
     let draft = Draft {
         destination: receiver().account(),
         id: TransactionId([8; 16]),
@@ -35,62 +61,64 @@ fn cell(origin: &Signer, sequence: u64, data: &[u8]) -> Transaction {
     Transaction::sign(&draft, origin, NETWORK, CRYPTO).unwrap()
 }
 
-fn over(node: &Node, lease: &SlotLease, transaction: Transaction) -> Admitting {
-    node.admit_over(Some(lease.link()), Introducer::Slot(lease.slot()), transaction)
+fn admit_on(node: &TestNode, connection: &SlotLease, transaction: Transaction) -> Admitting {
+    node.admit_over(Some(connection.link()), Introducer::Slot(connection.slot()), transaction)
 }
 
 #[tokio::test]
 async fn a_link_local_transaction_uses_only_its_link_window_and_is_never_written() {
-    let node = start(fixtures::config(Bugs::NONE)).await;
-    let (alice, mut sender) = (signer(1, 2), ReferenceSender::open("onion", 0).unwrap());
-    let lease = node.streams.connected(alice.account()).unwrap();
-    let cell = cell(&alice, 7, &sender.payload(EPOCH, b"cell"));
-    node.machine.take_log();
-    let admitting = over(&node, &lease, cell.clone());
+    let node = start_node(fixtures::config(Bugs::NONE)).await;
+    let alice = signer_of(ALICE);
+    let mut sender = namespace_sender();
+    let connection = connect(&node, &alice);
+    let message = with_data(&alice, 7, &sender.payload(EPOCH, PAYLOAD_CONTENT));
+    node.take_disk_log();
+    let admitting = admit_on(&node, &connection, message.clone());
     assert_eq!(admitting.record(), None);
     assert_eq!(outcome_id(admitting.await), "first");
-    assert_eq!(outcome_id(over(&node, &lease, cell.clone()).await), "replay");
-    settle().await;
-    assert!(node.machine.take_log().is_empty());
-    assert_eq!(node.streams.streams(Table::Receiver), 0);
-    assert_eq!(node.streams.charges().of(Introducer::Slot(lease.slot())), 0, "it is charged to no slot");
-    let seen = node.take_reports();
-    assert_eq!(seen.iter().filter(|seen| matches!(seen, EngineEvent::LinkLocal { .. })).count(), 2);
-    assert!(!seen.iter().any(|seen| matches!(seen, EngineEvent::Transition { .. })));
+    assert_eq!(outcome_id(admit_on(&node, &connection, message.clone()).await), "replay");
+    run_until_idle().await;
+    assert!(node.take_disk_log().is_empty());
+    assert_eq!(node.stream_count(Table::Receiver), 0);
+    assert_eq!(node.streams_charged_to(Introducer::Slot(connection.slot())), 0, "it is charged to no slot");
+    let events = node.take_events();
+    assert_eq!(events.iter().filter(|event| matches!(event, EngineEvent::LinkLocal { .. })).count(), 2);
+    assert!(!events.iter().any(|event| matches!(event, EngineEvent::Transition { .. })));
 
-    drop(lease);
-    let next_generation = node.streams.connected(alice.account()).unwrap();
-    assert_eq!(outcome_id(over(&node, &next_generation, cell.clone()).await), "first");
-    assert_eq!(outcome_id(node.admit(cell.clone()).await), "first", "the durable window is separate");
-    assert_eq!(outcome_id(node.admit(cell).await), "replay");
+    // A new connection has a new window.
+    drop(connection);
+    let reconnected = connect(&node, &alice);
+    assert_eq!(outcome_id(admit_on(&node, &reconnected, message.clone()).await), "first");
+    assert_eq!(outcome_id(node.admit(message.clone()).await), "first", "the durable window is separate");
+    assert_eq!(outcome_id(node.admit(message).await), "replay");
 }
 
 #[tokio::test]
 async fn relayed_copies_other_namespaces_and_other_classes_keep_the_durable_window() {
-    let mut node = start(fixtures::config(Bugs::NONE)).await;
-    let (alice, carrier) = (signer(1, 2), signer(3, 4));
-    let payload = ReferenceSender::open("onion", 0).unwrap().payload(EPOCH, b"cell");
-    let relay = node.streams.connected(carrier.account()).unwrap();
-    let own = node.streams.connected(alice.account()).unwrap();
-    assert_eq!(outcome_id(over(&node, &relay, cell(&alice, 1, &payload)).await), "first");
+    let mut node = start_node(fixtures::config(Bugs::NONE)).await;
+    let alice = signer_of(ALICE);
+    let relay_peer = signer(BOB, DELEGATEE + 2);
+    let payload = namespace_sender().payload(EPOCH, PAYLOAD_CONTENT);
+    let relay = connect(&node, &relay_peer);
+    let direct = connect(&node, &alice);
+    assert_eq!(outcome_id(admit_on(&node, &relay, with_data(&alice, 1, &payload)).await), "first");
     assert_eq!(
-        outcome_id(over(&node, &own, transaction(&alice, 2, 0)).await),
+        outcome_id(admit_on(&node, &direct, transaction_from(ALICE, 2)).await),
         "advance",
-        "no namespace is named"
+        "it belongs to no namespace"
     );
-    assert!(!own.link().has_window() && !relay.link().has_window());
-    node.restart().await;
-    node.streams = node.streams.clone().declaring(namespaces());
-    assert_eq!(outcome_id(node.admit(transaction(&alice, 2, 0)).await), "replay");
-    assert_eq!(outcome_id(node.admit(cell(&alice, 1, &payload)).await), "replay");
+    assert!(!direct.link().has_window() && !relay.link().has_window());
+    restart_node(&mut node).await;
+    assert_eq!(outcome_id(node.admit(transaction_from(ALICE, 2)).await), "replay");
+    assert_eq!(outcome_id(node.admit(with_data(&alice, 1, &payload)).await), "replay");
 }
 
 #[tokio::test]
-async fn a_namespace_acts_once_on_a_payload_that_both_windows_and_two_generations_let_through() {
-    let mut node = start(fixtures::config(Bugs::NONE)).await;
-    let alice = signer(1, 2);
-    let mut namespace = ReferenceNamespace::open("onion", EPOCH).unwrap();
-    let payload = ReferenceSender::open("onion", 0).unwrap().payload(EPOCH, b"cell");
+async fn a_namespace_acts_once_on_a_payload_that_the_engine_dispatches_many_times() {
+    let mut node = start_node(fixtures::config(Bugs::NONE)).await;
+    let alice = signer_of(ALICE);
+    let mut namespace = ReferenceNamespace::open(NAMESPACE, EPOCH).unwrap();
+    let payload = namespace_sender().payload(EPOCH, PAYLOAD_CONTENT);
     let mut acted = 0;
     let mut dispatched = 0;
     let mut deliver = |namespace: &mut ReferenceNamespace, result: Result<VerdictKind, AdmitError>| {
@@ -98,18 +126,21 @@ async fn a_namespace_acts_once_on_a_payload_that_both_windows_and_two_generation
         let data = bytes::Bytes::copy_from_slice(&payload);
         acted += u32::from(result.is_ok() && namespace.act(alice.account(), &data).is_ok());
     };
+    // Each connection's window passes both copies, and the durable window passes the first copy once.
     for _ in 0..2 {
-        let lease = node.streams.connected(alice.account()).unwrap();
-        let (one, another) = (cell(&alice, 1, &payload), cell(&alice, 2, &payload));
-        deliver(&mut namespace, over(&node, &lease, one.clone()).await);
-        deliver(&mut namespace, over(&node, &lease, another).await);
-        deliver(&mut namespace, node.admit(one).await);
+        let connection = connect(&node, &alice);
+        let first_copy = with_data(&alice, 1, &payload);
+        let second_copy = with_data(&alice, 2, &payload);
+        deliver(&mut namespace, admit_on(&node, &connection, first_copy.clone()).await);
+        deliver(&mut namespace, admit_on(&node, &connection, second_copy).await);
+        deliver(&mut namespace, node.admit(first_copy).await);
     }
-    node.restart().await;
-    node.streams = node.streams.clone().declaring(namespaces());
-    let mut after = ReferenceNamespace::open("onion", Epoch([6; 16])).unwrap();
-    let lease = node.streams.connected(alice.account()).unwrap();
-    deliver(&mut after, over(&node, &lease, cell(&alice, 1, &payload)).await);
+    restart_node(&mut node).await;
+    // The sixth dispatch is refused by the namespace too, because its payload is for the old epoch.
+    let new_epoch = Epoch([6; 16]);
+    let mut restarted_namespace = ReferenceNamespace::open(NAMESPACE, new_epoch).unwrap();
+    let connection = connect(&node, &alice);
+    deliver(&mut restarted_namespace, admit_on(&node, &connection, with_data(&alice, 1, &payload)).await);
     assert_eq!((dispatched, acted), (6, 1));
 }
 
@@ -118,26 +149,32 @@ async fn a_delegated_limit_applies_only_on_the_origins_link_and_only_to_the_mess
     let limits =
         LaneQuota { message_burst: 2, byte_burst: 5 * DELEGATED_MIN_CHARGE_BYTES, ..LaneQuota::DEFAULT };
     let quota = Some(QuotaConfig::new([limits; 4]).unwrap());
-    let node = start(StreamsConfig { quota, ..fixtures::config(Bugs::NONE) }).await;
-    let (alice, bob, carrier) = (signer(1, 2), signer(3, 2), signer(5, 6));
-    let mut sender = ReferenceSender::open("onion", 0).unwrap();
-    let (own, relay) = (
-        node.streams.connected(alice.account()).unwrap(),
-        node.streams.connected(carrier.account()).unwrap(),
-    );
+    let node = start_node(StreamsConfig { quota, ..fixtures::config(Bugs::NONE) }).await;
+    let alice = signer_of(ALICE);
+    let bob = signer_of(BOB);
+    let relay_peer = signer(CAROL, DELEGATEE + 4);
+    let mut sender = namespace_sender();
+    let direct = connect(&node, &alice);
+    let relay = connect(&node, &relay_peer);
+    // Alice's direct messages ignore the burst of 2, but each pays the minimum byte charge, so five fit.
     for sequence in 0..5 {
-        let cell = cell(&alice, sequence, &sender.payload(EPOCH, b"cell"));
-        assert!(over(&node, &own, cell).await.is_ok(), "cell {sequence}");
+        let message = with_data(&alice, sequence, &sender.payload(EPOCH, PAYLOAD_CONTENT));
+        assert!(admit_on(&node, &direct, message).await.is_ok(), "message {sequence}");
     }
-    let sixth = cell(&alice, 5, &sender.payload(EPOCH, b"cell"));
+    let sixth = with_data(&alice, 5, &sender.payload(EPOCH, PAYLOAD_CONTENT));
     assert_eq!(
-        outcome_id(over(&node, &own, sixth).await),
+        outcome_id(admit_on(&node, &direct, sixth).await),
         "byte-rate-exhausted",
         "each paid the minimum charge"
     );
+    // Bob's relayed messages are subject to the burst of 2.
     for (sequence, expected) in [(0, "first"), (1, "advance"), (2, "message-rate-exhausted")] {
-        let cell = cell(&bob, sequence, &sender.payload(EPOCH, b"cell"));
-        assert_eq!(outcome_id(over(&node, &relay, cell).await), expected, "relayed cell {sequence}");
+        let message = with_data(&bob, sequence, &sender.payload(EPOCH, PAYLOAD_CONTENT));
+        assert_eq!(
+            outcome_id(admit_on(&node, &relay, message).await),
+            expected,
+            "relayed message {sequence}"
+        );
     }
 }
 
@@ -149,61 +186,71 @@ async fn a_refusal_leaves_a_links_window_as_it_was() {
         ..LaneQuota::DEFAULT
     };
     let quota = Some(QuotaConfig::new([limits; 4]).unwrap());
-    let node = start(StreamsConfig { quota, ..fixtures::config(Bugs::NONE) }).await;
-    let (alice, mut sender) = (signer(1, 2), ReferenceSender::open("onion", 0).unwrap());
-    let lease = node.streams.connected(alice.account()).unwrap();
-    let first = cell(&alice, 1, &sender.payload(EPOCH, b"cell"));
-    let second = cell(&alice, 2, &sender.payload(EPOCH, b"cell"));
-    assert_eq!(outcome_id(over(&node, &lease, first).await), "first");
-    assert_eq!(outcome_id(over(&node, &lease, second.clone()).await), "byte-rate-exhausted");
+    let node = start_node(StreamsConfig { quota, ..fixtures::config(Bugs::NONE) }).await;
+    let alice = signer_of(ALICE);
+    let mut sender = namespace_sender();
+    let connection = connect(&node, &alice);
+    let first = with_data(&alice, 1, &sender.payload(EPOCH, PAYLOAD_CONTENT));
+    let second = with_data(&alice, 2, &sender.payload(EPOCH, PAYLOAD_CONTENT));
+    assert_eq!(outcome_id(admit_on(&node, &connection, first).await), "first");
+    assert_eq!(outcome_id(admit_on(&node, &connection, second.clone()).await), "byte-rate-exhausted");
+    // One second refills the quota. The retry is not a replay, so the refusal did not enter the window.
     node.machine.set_monotonic(crate::units::MonotonicNs(1_000_000_000));
-    assert_eq!(outcome_id(over(&node, &lease, second).await), "advance");
+    assert_eq!(outcome_id(admit_on(&node, &connection, second).await), "advance");
 }
 
 #[tokio::test]
 async fn a_failed_batch_undoes_link_local_admissions_that_waited_for_it() {
     let quota = Some(QuotaConfig::DEFAULT);
-    let node = start(StreamsConfig { quota, ..fixtures::config(Bugs::NONE) }).await;
-    let (alice, mut sender) = (signer(1, 2), ReferenceSender::open("onion", 0).unwrap());
-    let lease = node.streams.connected(alice.account()).unwrap();
-    let cells: Vec<_> = (0..3).map(|n| cell(&alice, n, &sender.payload(EPOCH, b"cell"))).collect();
-    assert_eq!(outcome_id(over(&node, &lease, cells[0].clone()).await), "first");
+    let node = start_node(StreamsConfig { quota, ..fixtures::config(Bugs::NONE) }).await;
+    let alice = signer_of(ALICE);
+    let mut sender = namespace_sender();
+    let connection = connect(&node, &alice);
+    let messages: Vec<_> =
+        (0..3).map(|sequence| with_data(&alice, sequence, &sender.payload(EPOCH, PAYLOAD_CONTENT))).collect();
+    assert_eq!(outcome_id(admit_on(&node, &connection, messages[0].clone()).await), "first");
     let digest = node.streams.state_digest();
-    node.machine.hold("flush directory");
-    node.machine.fail("flush directory", "", DiskErrorKind::Io);
-    let mut waiting = vec![node.admit(transaction(&alice, 50, 0)), over(&node, &lease, cells[1].clone())];
-    settle().await;
-    waiting.push(over(&node, &lease, cells[2].clone()));
-    node.machine.release_held();
+    node.block_commits();
+    node.fail_next_disk_operation("flush directory");
+    // Only the first of these admissions writes a record. The link-local ones wait for its batch.
+    let mut waiting =
+        vec![node.admit(transaction_from(ALICE, 50)), admit_on(&node, &connection, messages[1].clone())];
+    run_until_idle().await;
+    waiting.push(admit_on(&node, &connection, messages[2].clone()));
+    node.unblock_commits();
     for admitting in waiting {
         assert_eq!(outcome_id(admitting.await), "persistence");
     }
     assert_eq!(node.streams.state_digest(), digest);
-    for cell in &cells[1..] {
+    for message in &messages[1..] {
         assert_eq!(
-            outcome_id(over(&node, &lease, cell.clone()).await),
+            outcome_id(admit_on(&node, &connection, message.clone()).await),
             "advance",
-            "nothing of it was accepted"
+            "the failed admission was undone"
         );
     }
 }
 
 #[tokio::test]
 async fn a_stream_with_a_bad_record_is_refused_on_its_link_too() {
-    let mut node = start(fixtures::config(Bugs::NONE)).await;
-    let alice = signer(1, 2);
-    assert_eq!(node.verdict(transaction(&alice, 1, 0)).await, "first");
-    settle().await;
-    for name in node.machine.names(&root()).into_iter().filter(|name| name.len() == 40) {
-        node.machine.put(&root().join(&name), b"torn");
+    let mut node = start_node(fixtures::config(Bugs::NONE)).await;
+    let alice = signer_of(ALICE);
+    assert_eq!(node.verdict(transaction_from(ALICE, 1)).await, "first");
+    run_until_idle().await;
+    // Damage the only record, which is Alice's.
+    for name in node.machine.names(&store_root()).into_iter().filter(|name| name.len() == RECORD_NAME_LENGTH)
+    {
+        node.machine.put(&store_root().join(&name), b"torn");
     }
-    node.restart().await;
-    node.streams = node.streams.clone().declaring(namespaces());
-    let lease = node.streams.connected(alice.account()).unwrap();
-    let payload = ReferenceSender::open("onion", 0).unwrap().payload(EPOCH, b"cell");
-    assert_eq!(outcome_id(over(&node, &lease, cell(&alice, 1, &payload)).await), "stream-unavailable");
-    assert!(!lease.link().has_window());
-    let bob = signer(3, 2);
-    let lease = node.streams.connected(bob.account()).unwrap();
-    assert_eq!(outcome_id(over(&node, &lease, cell(&bob, 1, &payload)).await), "first");
+    restart_node(&mut node).await;
+    let connection = connect(&node, &alice);
+    let payload = namespace_sender().payload(EPOCH, PAYLOAD_CONTENT);
+    assert_eq!(
+        outcome_id(admit_on(&node, &connection, with_data(&alice, 1, &payload)).await),
+        "stream-unavailable"
+    );
+    assert!(!connection.link().has_window());
+    let bob = signer_of(BOB);
+    let connection = connect(&node, &bob);
+    assert_eq!(outcome_id(admit_on(&node, &connection, with_data(&bob, 1, &payload)).await), "first");
 }

@@ -1,4 +1,7 @@
 //! Tests of encoding and verifying held mail.
+//!
+//! The *holder* signs a payload together with the *hold time*, at which it accepted the mail. The destination
+//! verifies all signatures and lifetimes as of that time, however late it fetches the mail.
 
 use super::*;
 use crate::bugs::Bugs;
@@ -6,13 +9,44 @@ use crate::streams::fixtures::{CRYPTO, NETWORK, NOW, receiver, sign, signer, sig
 use crate::streams::key::Class;
 use crate::streams::transaction::DEFAULT_LIFETIME_MS;
 
-const LAST_LIVE: WallMs = WallMs(NOW.0 + DEFAULT_LIFETIME_MS);
+/// The last instant at which a test transaction is valid.
+const EXPIRY: WallMs = WallMs(NOW.0 + DEFAULT_LIFETIME_MS);
 
-fn held_by(holder: &Signer, held: WallMs) -> HeldMail {
-    let payload = Payload::sign(transaction(&signer(1, 2), 5, 0), &signer(1, 2), NETWORK, CRYPTO);
-    HeldMail::sign(payload, held, holder, NETWORK, CRYPTO)
+const DAY_MS: u64 = 86_400_000;
+const SEQUENCE: u64 = 5;
+
+/// The byte of data in each transaction. Its value does not matter.
+const CONTENT: u8 = 0;
+
+// The arguments of `signer` are the seeds of an account's key and of its delegated key.
+
+fn origin() -> Signer {
+    signer(1, 2)
 }
 
+fn holder() -> Signer {
+    signer(7, 8)
+}
+
+fn other_holder() -> Signer {
+    signer(9, 10)
+}
+
+/// Like [`holder`], with a delegation that is valid up to and including `last_valid`.
+fn holder_until(last_valid: WallMs) -> Signer {
+    signer_until(7, 8, last_valid, NETWORK, CRYPTO)
+}
+
+/// A message from [`origin`] to the receiver, as `last_hop` has sent it to the holder.
+fn payload_via(last_hop: &Signer, sequence: u64) -> Payload {
+    Payload::sign(transaction(&origin(), sequence, CONTENT), last_hop, NETWORK, CRYPTO)
+}
+
+fn held_by(holder: &Signer, hold_time: WallMs) -> HeldMail {
+    HeldMail::sign(payload_via(&origin(), SEQUENCE), hold_time, holder, NETWORK, CRYPTO)
+}
+
+/// Verifies the mail at the receiver, whose clock reads `now`.
 fn witness(mail: HeldMail, now: WallMs) -> Result<Verified, WitnessError> {
     let mut verifier = Verifier::new(NETWORK, CRYPTO, Bugs::NONE);
     mail.witness(receiver().account(), now, &mut verifier)
@@ -20,11 +54,11 @@ fn witness(mail: HeldMail, now: WallMs) -> Result<Verified, WitnessError> {
 
 #[test]
 fn held_mail_round_trips_and_other_bytes_do_not_decode() {
-    let mail = held_by(&signer(7, 8), NOW);
-    let read = HeldMail::decode(mail.encoded().clone()).unwrap();
-    assert_eq!((read.held, read.seal), (mail.held, mail.seal));
-    assert_eq!(read.payload.encoded(), mail.payload.encoded());
-    assert!(witness(read, NOW).is_ok());
+    let mail = held_by(&holder(), NOW);
+    let decoded = HeldMail::decode(mail.encoded().clone()).unwrap();
+    assert_eq!((decoded.held, decoded.seal), (mail.held, mail.seal));
+    assert_eq!(decoded.payload.encoded(), mail.payload.encoded());
+    assert!(witness(decoded, NOW).is_ok());
     for end in [0, 5, HELD_MAIL_MARKER.len(), mail.encoded().len() - 1] {
         assert!(HeldMail::decode(mail.encoded().slice(..end)).is_err(), "{end} bytes");
     }
@@ -33,51 +67,57 @@ fn held_mail_round_trips_and_other_bytes_do_not_decode() {
 
 #[test]
 fn mail_is_verified_as_of_its_hold_time() {
-    let day = 86_400_000;
-    let late = WallMs(LAST_LIVE.0 + 7 * day);
-    assert!(witness(held_by(&signer(7, 8), LAST_LIVE), late).is_ok(), "it was live when it was held");
-    let expired = witness(held_by(&signer(7, 8), LAST_LIVE.plus_ms(1)), late).unwrap_err();
-    assert_eq!((expired.id(), expired.is_final()), ("expired", true));
-    let brief = signer_until(7, 8, LAST_LIVE, NETWORK, CRYPTO);
-    assert!(witness(held_by(&brief, LAST_LIVE), late).is_ok(), "the holder's delegation was valid then");
-    let payload = Payload::sign(transaction(&signer(1, 2), 5, 0), &brief, NETWORK, CRYPTO);
-    let mail = HeldMail::sign(payload, LAST_LIVE, &signer(7, 8), NETWORK, CRYPTO);
-    assert!(witness(mail, late).is_ok(), "so was the last hop's");
-    let over = signer_until(7, 8, WallMs(LAST_LIVE.0 - 1), NETWORK, CRYPTO);
-    assert_eq!(witness(held_by(&over, LAST_LIVE), late).unwrap_err().id(), "holder-delegation");
+    let week_later = WallMs(EXPIRY.0 + 7 * DAY_MS);
+    assert!(witness(held_by(&holder(), EXPIRY), week_later).is_ok(), "it was valid when it was held");
+    let expired = witness(held_by(&holder(), EXPIRY.plus_ms(1)), week_later).unwrap_err();
+    assert_eq!(expired.id(), "expired");
+    assert!(expired.is_final(), "the mail can never be delivered");
+
+    // Delegations, too, need to be valid only at the hold time.
+    let expiring_signer = holder_until(EXPIRY);
+    assert!(
+        witness(held_by(&expiring_signer, EXPIRY), week_later).is_ok(),
+        "the holder's delegation was valid then"
+    );
+    let payload = payload_via(&expiring_signer, SEQUENCE);
+    let mail = HeldMail::sign(payload, EXPIRY, &holder(), NETWORK, CRYPTO);
+    assert!(witness(mail, week_later).is_ok(), "the last hop's delegation was valid then");
+    let expired_holder = holder_until(WallMs(EXPIRY.0 - 1));
+    assert_eq!(witness(held_by(&expired_holder, EXPIRY), week_later).unwrap_err().id(), "holder-delegation");
 }
 
 #[test]
 fn mail_with_a_future_hold_time_is_deferred_not_discarded() {
-    let mail = held_by(&signer(7, 8), NOW);
+    let mail = held_by(&holder(), NOW);
     let now = WallMs(NOW.0 - CLOCK_TOLERANCE_MS);
     assert!(witness(mail.clone(), now).is_ok());
     let ahead = witness(mail, WallMs(now.0 - 1)).unwrap_err();
-    assert_eq!((ahead.id(), ahead.is_final()), ("held-ahead", false));
+    assert_eq!(ahead.id(), "held-ahead");
+    assert!(!ahead.is_final(), "the mail can be delivered later");
 }
 
 #[test]
 fn changing_the_hold_time_payload_or_holder_breaks_the_signature() {
-    let mail = held_by(&signer(7, 8), NOW);
-    let other = held_by(&signer(9, 10), NOW);
-    let earlier = HeldMail { held: WallMs(NOW.0 - 1), ..mail.clone() };
-    let foreign = HeldMail { seal: Seal { delegation: other.seal.delegation, ..mail.seal }, ..mail.clone() };
-    let payload = Payload::sign(transaction(&signer(1, 2), 6, 0), &signer(1, 2), NETWORK, CRYPTO);
-    for changed in [earlier, foreign, HeldMail { payload, ..mail }] {
+    let mail = held_by(&holder(), NOW);
+    let other = held_by(&other_holder(), NOW);
+    let other_time = HeldMail { held: WallMs(NOW.0 - 1), ..mail.clone() };
+    let other_delegation =
+        HeldMail { seal: Seal { delegation: other.seal.delegation, ..mail.seal }, ..mail.clone() };
+    let payload = payload_via(&origin(), SEQUENCE + 1);
+    for changed in [other_time, other_delegation, HeldMail { payload, ..mail }] {
         assert_eq!(witness(changed, NOW).unwrap_err(), WitnessError::BadSignature);
     }
 }
 
 #[test]
 fn only_application_messages_for_this_node_are_accepted_as_mail() {
-    let hold = |transaction| {
-        let payload = Payload::sign(transaction, &signer(1, 2), NETWORK, CRYPTO);
-        witness(HeldMail::sign(payload, NOW, &signer(7, 8), NETWORK, CRYPTO), NOW).unwrap_err().id()
+    let error_id = |transaction| {
+        let payload = Payload::sign(transaction, &origin(), NETWORK, CRYPTO);
+        witness(HeldMail::sign(payload, NOW, &holder(), NETWORK, CRYPTO), NOW).unwrap_err().id()
     };
-    let lifetime = (NOW, DEFAULT_LIFETIME_MS);
-    assert_eq!(
-        hold(sign(&signer(1, 2), Did([3; 20]), Class::Application, 1, 0, lifetime)),
-        "not-destination"
-    );
-    assert_eq!(hold(sign(&signer(1, 2), receiver().account(), Class::Storage, 1, 0, lifetime)), "not-mail");
+    let message_to =
+        |destination, class| sign(&origin(), destination, class, 1, CONTENT, (NOW, DEFAULT_LIFETIME_MS));
+    let other_node = Did([3; 20]);
+    assert_eq!(error_id(message_to(other_node, Class::Application)), "not-destination");
+    assert_eq!(error_id(message_to(receiver().account(), Class::Storage)), "not-mail");
 }

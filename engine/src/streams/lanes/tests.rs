@@ -1,4 +1,8 @@
-//! Tests of the scheduler's guarantees under any order of pushes, sends, deliveries and credits.
+//! Tests of the outbound scheduler, which decides which traffic class sends the next frame on a connection.
+//!
+//! A *transfer* is one message of one or more frames. A lane may have 8 transfers in flight (its *window*)
+//! and 16 frames that the receiver has not handled (its *credit*). A lane is *runnable* if both allow it to
+//! send. The frames in these tests are just numbers. The last test checks random actions against a model.
 
 use super::*;
 use proptest::prelude::*;
@@ -8,21 +12,24 @@ fn config() -> LanesConfig {
     LanesConfig { pool_channels: 4, queue_max_frames: 1_000, bugs: Bugs::NONE }
 }
 
+/// Queues `count` transfers of one frame each.
 fn push_single_frames(lanes: &mut Outbound<u32>, class: Class, count: u32) {
     for frame in 0..count {
         lanes.push(class, smallvec![frame]).unwrap();
     }
 }
 
+/// Sends up to `count` frames and returns their classes. Each is delivered and credited at once, so neither
+/// window nor credit limits a lane.
 fn served_classes(lanes: &mut Outbound<u32>, count: usize) -> Vec<Class> {
     let mut served = Vec::new();
     while served.len() < count {
-        let Some(out) = lanes.next_frame() else { break };
-        served.push(out.transfer.class);
-        if out.is_last {
-            lanes.delivered(out.transfer).unwrap();
+        let Some(outgoing) = lanes.next_frame() else { break };
+        served.push(outgoing.transfer.class);
+        if outgoing.is_last {
+            lanes.delivered(outgoing.transfer).unwrap();
         }
-        lanes.credit(out.transfer.class, 1).unwrap();
+        lanes.credit(outgoing.transfer.class, 1).unwrap();
     }
     served
 }
@@ -39,7 +46,7 @@ fn control_sends_four_frames_in_a_row_and_the_other_classes_take_turns() {
 }
 
 #[test]
-fn control_alone_is_not_held_back_and_a_latecomer_goes_next() {
+fn control_has_no_burst_limit_while_alone_and_then_yields_to_a_new_class() {
     let mut lanes = Outbound::new(config());
     push_single_frames(&mut lanes, Class::Control, 20);
     assert_eq!(served_classes(&mut lanes, 10), [Class::Control; 10]);
@@ -48,16 +55,17 @@ fn control_alone_is_not_held_back_and_a_latecomer_goes_next() {
 }
 
 #[test]
-fn the_ninth_transfer_waits_for_the_first_whatever_else_is_delivered() {
+fn the_ninth_transfer_waits_for_the_first_even_if_later_ones_are_delivered() {
     let mut lanes = Outbound::new(config());
     push_single_frames(&mut lanes, Class::Storage, 12);
-    let sent: Vec<_> = std::iter::from_fn(|| lanes.next_frame()).map(|out| out.transfer).collect();
+    let sent: Vec<_> = std::iter::from_fn(|| lanes.next_frame()).map(|outgoing| outgoing.transfer).collect();
     assert_eq!(sent.len(), 8);
     for transfer in &sent[1..] {
         lanes.delivered(*transfer).unwrap();
     }
     assert!(lanes.next_frame().is_none());
     assert_eq!(lanes.in_flight(Class::Storage), 1);
+    // Delivering the first transfer opens the window for the remaining four.
     lanes.delivered(sent[0]).unwrap();
     assert_eq!(std::iter::from_fn(|| lanes.next_frame()).count(), 4);
     assert_eq!(lanes.delivered(sent[0]), Err(LaneError::NotInFlight { class: Class::Storage, number: 0 }));
@@ -69,10 +77,12 @@ fn frames_of_a_transfer_interleave_only_with_other_lanes() {
     lanes.push(Class::Storage, smallvec![0, 1, 2]).unwrap();
     lanes.push(Class::Storage, smallvec![3]).unwrap();
     lanes.push(Class::E2e, smallvec![10]).unwrap();
-    let out: Vec<_> =
-        std::iter::from_fn(|| lanes.next_frame()).map(|out| (out.frame, out.is_first, out.is_last)).collect();
+    let sent: Vec<_> = std::iter::from_fn(|| lanes.next_frame())
+        .map(|outgoing| (outgoing.frame, outgoing.is_first, outgoing.is_last))
+        .collect();
+    // (frame, is_first, is_last): the E2e frame may interrupt the first transfer, but frame 3 may not.
     let expected = [(0, true, false), (10, true, true), (1, false, false), (2, false, true), (3, true, true)];
-    assert_eq!(out, expected);
+    assert_eq!(sent, expected);
 }
 
 #[test]
@@ -81,11 +91,12 @@ fn a_lane_without_credit_stalls_without_delaying_others() {
     lanes.push(Class::Application, (0..40).collect::<Vec<_>>()).unwrap();
     push_single_frames(&mut lanes, Class::Storage, 3);
     let mut served = Vec::new();
-    while let Some(out) = lanes.next_frame() {
-        served.push(out.transfer.class);
+    while let Some(outgoing) = lanes.next_frame() {
+        served.push(outgoing.transfer.class);
     }
     assert_eq!(served.iter().filter(|class| **class == Class::Application).count(), 16);
     assert_eq!(served.iter().filter(|class| **class == Class::Storage).count(), 3);
+    // Only the 16 frames that were sent can be credited.
     let overrun = LaneError::CreditOverrun { class: Class::Application, frames: 17 };
     assert_eq!(lanes.credit(Class::Application, 17), Err(overrun));
     lanes.credit(Class::Application, 2).unwrap();
@@ -99,15 +110,15 @@ fn a_class_stays_on_its_channel() {
         for class in Class::ALL {
             push_single_frames(&mut lanes, class, 8);
         }
-        while let Some(out) = lanes.next_frame() {
-            let expected = out.transfer.class.index() % usize::from(pool_channels);
-            assert_eq!(usize::from(out.channel), expected);
+        while let Some(outgoing) = lanes.next_frame() {
+            let expected = outgoing.transfer.class.index() % usize::from(pool_channels);
+            assert_eq!(usize::from(outgoing.channel), expected);
         }
     }
 }
 
 #[test]
-fn a_full_queue_takes_none_of_a_transfer() {
+fn a_transfer_that_does_not_fit_the_queue_is_refused_whole() {
     let mut lanes = Outbound::new(LanesConfig { queue_max_frames: 3, ..config() });
     lanes.push(Class::E2e, smallvec![1, 2]).unwrap();
     let full = LaneError::QueueFull { class: Class::E2e, queued: 2, limit: 3, frames: 2 };
@@ -123,6 +134,7 @@ fn close_returns_all_undelivered_transfers() {
     let mut lanes = Outbound::new(config());
     push_single_frames(&mut lanes, Class::Control, 3);
     lanes.push(Class::Application, smallvec![1, 2]).unwrap();
+    // Sends the three control transfers and the first of the two application frames.
     let sent: Vec<_> = (0..4).map(|_| lanes.next_frame().unwrap()).collect();
     lanes.delivered(sent[1].transfer).unwrap();
     let id = |class, number| TransferId { class, number };
@@ -138,21 +150,24 @@ fn the_injected_lane_bugs_have_their_described_effects() {
     let mut wide = Outbound::new(LanesConfig { bugs: Bugs::NONE.with(Bug::LaneWindow64), ..config() });
     push_single_frames(&mut wide, Class::E2e, 100);
     let mut sent = 0;
-    while let Some(out) = wide.next_frame() {
+    while let Some(outgoing) = wide.next_frame() {
         sent += 1;
-        wide.credit(out.transfer.class, 1).unwrap();
+        wide.credit(outgoing.transfer.class, 1).unwrap();
     }
     assert_eq!(sent, 64);
     let mut spread =
         Outbound::new(LanesConfig { bugs: Bugs::NONE.with(Bug::ClassSpreadOverChannels), ..config() });
     push_single_frames(&mut spread, Class::E2e, 8);
-    let channels: Vec<_> = std::iter::from_fn(|| spread.next_frame()).map(|out| out.channel).collect();
+    let channels: Vec<_> =
+        std::iter::from_fn(|| spread.next_frame()).map(|outgoing| outgoing.channel).collect();
     assert_eq!(channels, [0, 1, 2, 3, 0, 1, 2, 3]);
 }
 
 #[derive(Clone, Debug)]
 enum Action {
-    Push(Class, u8),
+    /// Queues one transfer.
+    Push { class: Class, frames: u8 },
+    /// Asks the scheduler for its next frame.
     Send,
     /// Delivers one of the transfers in flight, in any order.
     Deliver(usize),
@@ -163,7 +178,7 @@ enum Action {
 fn actions() -> impl Strategy<Value = Vec<Action>> {
     let class = || proptest::sample::select(&Class::ALL[..]);
     let action = prop_oneof![
-        3 => (class(), 1u8..5).prop_map(|(class, frames)| Action::Push(class, frames)),
+        3 => (class(), 1u8..5).prop_map(|(class, frames)| Action::Push { class, frames }),
         6 => Just(Action::Send),
         3 => any::<usize>().prop_map(Action::Deliver),
         4 => class().prop_map(Action::Credit),
@@ -171,85 +186,125 @@ fn actions() -> impl Strategy<Value = Vec<Action>> {
     proptest::collection::vec(action, 1..400)
 }
 
+/// A frame of the property test, which records its own position.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct FramePosition {
+    transfer: u64,
+    /// The frame's index within its transfer.
+    index: u8,
+}
+
 /// A model of one lane.
 #[derive(Clone, Debug, Default)]
 struct LaneModel {
-    pushed: Vec<u8>,
-    /// The transfer and the frame in it that must come next.
-    expected: (u64, u8),
+    /// The number of frames of each pushed transfer.
+    transfer_lengths: Vec<u8>,
+    /// The frame that must be sent next.
+    next_frame: FramePosition,
+    /// Whether each pushed transfer is delivered.
     delivered: Vec<bool>,
-    outstanding: u32,
+    /// Frames that were sent and whose credit has not been returned.
+    uncredited_frames: u32,
 }
 
 impl LaneModel {
-    fn may_start(&self) -> bool {
-        let (transfer, frame) = self.expected;
-        let before = usize::try_from(transfer.saturating_sub(LANE_WINDOW - 1)).unwrap();
-        let waits = usize::try_from(transfer).unwrap() < self.pushed.len();
-        waits && (frame > 0 || self.delivered[..before].iter().all(|delivered| *delivered))
+    /// Whether there is a frame to send, and the window allows it.
+    fn window_allows_next_frame(&self) -> bool {
+        let FramePosition { transfer, index } = self.next_frame;
+        // Transfer k may start once transfer k - LANE_WINDOW and all earlier ones are delivered.
+        let required_deliveries = usize::try_from(transfer.saturating_sub(LANE_WINDOW - 1)).unwrap();
+        let is_pushed = usize::try_from(transfer).unwrap() < self.transfer_lengths.len();
+        let has_started = index > 0;
+        is_pushed && (has_started || self.delivered[..required_deliveries].iter().all(|delivered| *delivered))
     }
 
     fn is_runnable(&self) -> bool {
-        self.outstanding < RECEIVE_CREDIT_FRAMES && self.may_start()
+        self.uncredited_frames < RECEIVE_CREDIT_FRAMES && self.window_allows_next_frame()
     }
+
+    /// Advances past the next frame, and returns whether it was the last of its transfer.
+    fn send_frame(&mut self) -> bool {
+        let FramePosition { transfer, index } = self.next_frame;
+        let is_last = index + 1 == self.transfer_lengths[usize::try_from(transfer).unwrap()];
+        self.uncredited_frames += 1;
+        self.next_frame = if is_last {
+            FramePosition { transfer: transfer + 1, index: 0 }
+        } else {
+            FramePosition { transfer, index: index + 1 }
+        };
+        is_last
+    }
+}
+
+/// The number of other frames that may be sent while `class` is runnable.
+fn max_passed_over(class: Class) -> u32 {
+    // Control waits for at most one frame. Another class waits for the two other non-control classes, and for
+    // four control frames before each of the three turns.
+    if class == Class::Control { 1 } else { 2 + 3 * 4 }
 }
 
 proptest! {
     #[test]
-    fn order_window_contiguity_credit_and_turns_hold(actions in actions()) {
+    fn any_actions_keep_frame_order_window_credit_and_fairness(actions in actions()) {
         let mut lanes = Outbound::new(config());
         let mut models: [LaneModel; 4] = Default::default();
+        // Transfers that are fully sent and not yet delivered.
         let mut in_flight: Vec<TransferId> = Vec::new();
+        // Consecutive control frames that were sent while another class was runnable.
         let mut control_in_a_row = 0;
+        // For each class, the consecutive frames of other classes that were sent while it was runnable.
         let mut passed_over = [0u32; 4];
         for action in actions {
             match action {
-                Action::Push(class, frames) => {
-                    let lane = &mut models[class.index()];
-                    let number = lane.pushed.len() as u64;
-                    let content: SmallVec<[(u64, u8); 1]> = (0..frames).map(|frame| (number, frame)).collect();
+                Action::Push { class, frames } => {
+                    let model = &mut models[class.index()];
+                    let number = model.transfer_lengths.len() as u64;
+                    let content: SmallVec<[FramePosition; 1]> =
+                        (0..frames).map(|index| FramePosition { transfer: number, index }).collect();
                     prop_assert_eq!(lanes.push(class, content), Ok(TransferId { class, number }));
-                    lane.pushed.push(frames);
-                    lane.delivered.push(false);
+                    model.transfer_lengths.push(frames);
+                    model.delivered.push(false);
                 }
                 Action::Send => {
                     let runnable: Vec<bool> = models.iter().map(LaneModel::is_runnable).collect();
-                    let Some(out) = lanes.next_frame() else {
+                    let Some(outgoing) = lanes.next_frame() else {
                         prop_assert!(!runnable.contains(&true), "a runnable lane was not served");
                         continue;
                     };
-                    let class = out.transfer.class;
+
+                    // The frame must be the next one of a runnable lane.
+                    let class = outgoing.transfer.class;
                     prop_assert!(runnable[class.index()], "window, credit or contiguity was violated");
-                    let lane = &mut models[class.index()];
-                    prop_assert_eq!(out.frame, lane.expected);
-                    prop_assert_eq!(out.transfer.number, lane.expected.0);
-                    prop_assert_eq!(out.is_first, lane.expected.1 == 0);
-                    let last = lane.expected.1 + 1 == lane.pushed[usize::try_from(lane.expected.0).unwrap()];
-                    prop_assert_eq!(out.is_last, last);
-                    lane.outstanding += 1;
-                    lane.expected = if last { (lane.expected.0 + 1, 0) } else { (lane.expected.0, lane.expected.1 + 1) };
-                    if last {
-                        in_flight.push(out.transfer);
+                    let model = &mut models[class.index()];
+                    prop_assert_eq!(outgoing.frame, model.next_frame);
+                    prop_assert_eq!(outgoing.transfer.number, model.next_frame.transfer);
+                    prop_assert_eq!(outgoing.is_first, model.next_frame.index == 0);
+                    let is_last = model.send_frame();
+                    prop_assert_eq!(outgoing.is_last, is_last);
+                    if is_last {
+                        in_flight.push(outgoing.transfer);
                     }
-                    let lower_waits = runnable[1..].contains(&true);
-                    control_in_a_row = if class == Class::Control && lower_waits { control_in_a_row + 1 } else { 0 };
+
+                    // No runnable lane may wait too long. Control has index 0.
+                    let control_had_priority = class == Class::Control && runnable[1..].contains(&true);
+                    control_in_a_row = if control_had_priority { control_in_a_row + 1 } else { 0 };
                     prop_assert!(control_in_a_row <= CONTROL_BURST, "control starved the others");
                     for other in Class::ALL {
                         let count = &mut passed_over[other.index()];
                         *count = if other == class || !runnable[other.index()] { 0 } else { *count + 1 };
-                        // Three classes in turn, and at most four control frames before each.
-                        let bound = if other == Class::Control { 1 } else { 14 };
-                        prop_assert!(*count <= bound, "{} was passed over {} times", other, count);
+                        let limit = max_passed_over(other);
+                        prop_assert!(*count <= limit, "{} was passed over {} times", other, count);
                     }
                 }
-                Action::Deliver(which) if !in_flight.is_empty() => {
-                    let transfer = in_flight.swap_remove(which % in_flight.len());
+                Action::Deliver(choice) if !in_flight.is_empty() => {
+                    let transfer = in_flight.swap_remove(choice % in_flight.len());
                     prop_assert_eq!(lanes.delivered(transfer), Ok(()));
-                    models[transfer.class.index()].delivered[usize::try_from(transfer.number).unwrap()] = true;
+                    let model = &mut models[transfer.class.index()];
+                    model.delivered[usize::try_from(transfer.number).unwrap()] = true;
                 }
-                Action::Credit(class) if models[class.index()].outstanding > 0 => {
+                Action::Credit(class) if models[class.index()].uncredited_frames > 0 => {
                     prop_assert_eq!(lanes.credit(class, 1), Ok(()));
-                    models[class.index()].outstanding -= 1;
+                    models[class.index()].uncredited_frames -= 1;
                 }
                 Action::Deliver(_) | Action::Credit(_) => {}
             }
@@ -258,7 +313,8 @@ proptest! {
             }
         }
         let undelivered = lanes.close().len();
-        let expected: usize = models.iter().map(|lane| lane.delivered.iter().filter(|one| !**one).count()).sum();
+        let deliveries = models.iter().flat_map(|model| &model.delivered);
+        let expected = deliveries.filter(|is_delivered| !**is_delivered).count();
         prop_assert_eq!(undelivered, expected);
     }
 }

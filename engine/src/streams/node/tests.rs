@@ -1,4 +1,10 @@
-//! The node's public interface, driven by a scripted transport.
+//! Tests of the node's public interface, driven by a scripted transport.
+//!
+//! A test signs frames on a sending node, and feeds them to a receiving node with the [`Route`] that their
+//! routing header would specify. It then checks the [`Script`]'s log, which has one entry per outcome:
+//! `dispatched`, `forwarded`, `held`, `timed-out` or the id of an error.
+//!
+//! A *lookup* is a message whose unsigned routing header, not its signed destination, decides where it ends.
 
 use super::*;
 use crate::bugs::Bugs;
@@ -16,7 +22,31 @@ use bytes::Bytes;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-const THIRD_NODE: Did = Did([9; 20]);
+const OTHER_DESTINATION: Did = Did([9; 20]);
+
+const CHUNK_BYTES: usize = 1024;
+
+/// The data length of a message that fits one frame.
+const SHORT_BYTES: usize = 10;
+
+/// The data length of a message that, with its signatures, needs four chunks.
+const LONG_BYTES: usize = 3000;
+
+/// Mail needs a tag, but these tests do not read it.
+const MAIL_TAG: usize = 0;
+
+/// The byte of data in each mail. Its value does not matter.
+const CONTENT: u8 = 0;
+
+/// The sender of all messages. The arguments are the seeds of its account key and its delegated key.
+fn origin() -> Signer {
+    signer(1, 2)
+}
+
+/// A node that is neither the origin nor the receiver. It holds mail, or is the last hop of a lookup.
+fn third_party() -> Signer {
+    signer(5, 6)
+}
 
 /// A transport and application that logs what happens to each frame. A frame's tag is its index.
 #[derive(Default)]
@@ -33,11 +63,12 @@ impl Script {
         locked(&self.log).push(entry);
     }
 
+    /// Runs a lane over `frames`, checks that each is released, and returns the log.
     async fn run(self, node: &Node, route: Route, frames: &[Bytes]) -> Vec<&'static str> {
         for (index, bytes) in frames.iter().enumerate() {
             locked(&self.frames).push_back(Frame::new(bytes.clone(), route, index));
         }
-        node.run_lane(signer(1, 2).account(), &self, &self).await;
+        node.run_lane(origin().account(), &self, &self).await;
         let mut released = self.released.into_inner().unwrap();
         released.sort_unstable();
         assert_eq!(released, Vec::from_iter(0..frames.len()), "each frame is released once");
@@ -99,12 +130,14 @@ async fn boot(machine: &Arc<TestMachine>, signer: Arc<Signer>) -> Node {
     Node::new(streams, move || Arc::clone(&signer))
 }
 
-async fn first_message(destination: Did, length: usize) -> Vec<Bytes> {
-    first_of_kind(MessageKind::Custom, destination, length).await
+/// [`signed_frames`] for an ordinary application message.
+async fn application_frames(destination: Did, length: usize) -> Vec<Bytes> {
+    signed_frames(MessageKind::Custom, destination, length).await
 }
 
-async fn first_of_kind(kind: MessageKind, destination: Did, length: usize) -> Vec<Bytes> {
-    let sender = boot(&TestMachine::new(), Arc::new(signer(1, 2))).await.with_chunk_bytes(1024);
+/// The frames of the first message that a new [`origin`] node sends, with `length` bytes of data.
+async fn signed_frames(kind: MessageKind, destination: Did, length: usize) -> Vec<Bytes> {
+    let sender = boot(&TestMachine::new(), Arc::new(origin())).await.with_chunk_bytes(CHUNK_BYTES);
     let draft = Draft {
         destination,
         id: TransactionId([1; 16]),
@@ -117,14 +150,15 @@ async fn first_of_kind(kind: MessageKind, destination: Did, length: usize) -> Ve
     sender.sign(&draft).await.unwrap().frames().to_vec()
 }
 
+/// Passes `frames` to `node`, and returns the log of their outcomes.
 async fn receive(node: &Node, route: Route, frames: &[Bytes]) -> Vec<&'static str> {
     Script::default().run(node, route, frames).await
 }
 
 #[tokio::test]
 async fn whole_and_chunked_messages_are_dispatched_once_across_a_crash() {
-    for (length, frame_count) in [(10, 1), (3000, 4)] {
-        let frames = first_message(receiver().account(), length).await;
+    for (length, frame_count) in [(SHORT_BYTES, 1), (LONG_BYTES, 4)] {
+        let frames = application_frames(receiver().account(), length).await;
         assert_eq!(frames.len(), frame_count);
         let machine = TestMachine::new();
         for expected in ["dispatched", "replay"] {
@@ -136,18 +170,19 @@ async fn whole_and_chunked_messages_are_dispatched_once_across_a_crash() {
 
 #[tokio::test]
 async fn damaged_frames_do_not_stop_the_lane() {
-    let intact = first_message(receiver().account(), 10).await.remove(0);
+    let intact = application_frames(receiver().account(), SHORT_BYTES).await.remove(0);
     let mut forged = intact.to_vec();
     *forged.last_mut().unwrap() ^= 1;
     let node = boot(&TestMachine::new(), receiver()).await;
-    let log = receive(&node, Route::Local, &[intact.slice(..40), forged.into(), intact]).await;
+    let truncated = intact.slice(..40);
+    let log = receive(&node, Route::Local, &[truncated, forged.into(), intact]).await;
     assert_eq!(log, ["undecodable", "bad-signature", "dispatched"]);
 }
 
 #[tokio::test]
-async fn a_lookup_ends_where_its_header_says_whether_whole_or_chunked() {
-    for length in [10, 3000] {
-        let frames = first_of_kind(MessageKind::SearchEntry, receiver().account(), length).await;
+async fn a_lookup_ends_where_its_header_specifies_whether_whole_or_chunked() {
+    for length in [SHORT_BYTES, LONG_BYTES] {
+        let frames = signed_frames(MessageKind::SearchEntry, receiver().account(), length).await;
         for (route, expected) in [(Route::Forward, "forwarded"), (Route::Local, "dispatched")] {
             let node = boot(&TestMachine::new(), receiver()).await;
             assert_eq!(receive(&node, route, &frames).await, [expected], "{length} bytes");
@@ -157,33 +192,36 @@ async fn a_lookup_ends_where_its_header_says_whether_whole_or_chunked() {
 
 #[tokio::test]
 async fn a_relay_splits_a_long_lookup_and_its_last_hop_dispatches_it_once() {
-    let frames = first_of_kind(MessageKind::SearchEntry, receiver().account(), 6000).await;
-    let relay = boot(&TestMachine::new(), receiver()).await.with_chunk_bytes(1024);
+    let frames = signed_frames(MessageKind::SearchEntry, receiver().account(), 2 * LONG_BYTES).await;
+    let relay = boot(&TestMachine::new(), receiver()).await.with_chunk_bytes(CHUNK_BYTES);
     let script = Script::default();
     let forwarded = Arc::clone(&script.forwarded);
     script.run(&relay, Route::Forward, &frames).await;
     let chunks = locked(&forwarded).clone();
     assert_eq!(chunks.len(), frames.len());
-    assert!(chunks.iter().all(|chunk| chunk.len() < 2048));
+    assert!(chunks.iter().all(|chunk| chunk.len() < 2 * CHUNK_BYTES));
+    // A later relay forwards these chunks one by one, without reassembling them.
     assert_eq!(receive(&relay, Route::Forward, &chunks).await, vec!["forwarded"; chunks.len()]);
 
     let machine = TestMachine::new();
     for expected in ["dispatched", "replay"] {
-        let last_hop = boot(&machine, Arc::new(signer(5, 6))).await;
+        let last_hop = boot(&machine, Arc::new(third_party())).await;
         assert_eq!(receive(&last_hop, Route::Local, &chunks).await, [expected]);
     }
 }
 
 #[tokio::test]
-async fn only_a_lookup_may_end_elsewhere_in_chunks_that_are_signed_for_their_sender() {
-    let frames = first_message(signer(1, 2).account(), 3000).await;
+async fn chunks_that_look_relay_split_are_rejected_unless_they_form_a_lookup() {
+    // A relay signs the chunks of a lookup with itself as their destination. A message from the origin to
+    // itself looks the same until it is reassembled.
+    let frames = application_frames(origin().account(), LONG_BYTES).await;
     let node = boot(&TestMachine::new(), receiver()).await;
     assert_eq!(receive(&node, Route::Local, &frames).await, ["other-destination"]);
 }
 
 #[tokio::test]
 async fn no_route_dispatches_a_message_for_another_node() {
-    let frames = first_message(THIRD_NODE, 10).await;
+    let frames = application_frames(OTHER_DESTINATION, SHORT_BYTES).await;
     let node = boot(&TestMachine::new(), receiver()).await;
     assert_eq!(receive(&node, Route::Local, &frames).await, ["other-destination"]);
     assert_eq!(receive(&node, Route::Forward, &frames).await, ["forwarded"]);
@@ -194,19 +232,21 @@ async fn no_route_dispatches_a_message_for_another_node() {
 
 #[tokio::test(start_paused = true)]
 async fn a_failed_write_prevents_dispatch() {
-    let frames = first_message(receiver().account(), 10).await;
+    let frames = application_frames(receiver().account(), SHORT_BYTES).await;
     let machine = TestMachine::new();
     let node = boot(&machine, receiver()).await;
-    machine.fail("write", "", DiskErrorKind::NoSpace);
+    let any_path = "";
+    machine.fail("write", any_path, DiskErrorKind::NoSpace);
     assert_eq!(receive(&node, Route::Local, &frames).await, ["persistence"]);
     assert_eq!(receive(&node, Route::Local, &frames).await, ["dispatched"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_timeout_does_not_undo_the_admission() {
-    let frames = first_message(receiver().account(), 10).await;
+    let frames = application_frames(receiver().account(), SHORT_BYTES).await;
     let machine = TestMachine::new();
     let node = boot(&machine, receiver()).await;
+    // Blocks the commit until `release_held`.
     machine.hold("flush");
     let impatient = Script { timeout: Some(Duration::from_secs(1)), ..Script::default() };
     assert_eq!(impatient.run(&node, Route::Local, &frames).await, ["timed-out"]);
@@ -216,11 +256,13 @@ async fn a_timeout_does_not_undo_the_admission() {
 
 #[tokio::test]
 async fn mail_is_dispatched_once_per_incarnation_until_it_is_taken() {
-    let message = fixtures::verified(fixtures::transaction(&signer(1, 2), 0, 0), Bugs::NONE);
-    let held = HeldMail::sign(message.payload().clone(), NOW, &signer(5, 6), NETWORK, CRYPTO);
+    let sequence = 0;
+    let message = fixtures::verified(fixtures::transaction(&origin(), sequence, CONTENT), Bugs::NONE);
+    let held = HeldMail::sign(message.payload().clone(), NOW, &third_party(), NETWORK, CRYPTO);
+    // Runs one pass over an inbox in which a carrier stores the mail under `digest`.
     let drain = async |node: &Node, digest| {
         let script = Script::default();
-        let inbox = vec![Mail::new(digest, held.encoded().clone(), 0)];
+        let inbox = vec![Mail::new(digest, held.encoded().clone(), MAIL_TAG)];
         node.drain_inbox(inbox, &script, |_| script.log("discarded")).await;
         script.log.into_inner().unwrap()
     };
@@ -229,8 +271,13 @@ async fn mail_is_dispatched_once_per_incarnation_until_it_is_taken() {
     let node = boot(&machine, receiver()).await;
     assert_eq!(drain(&node, digest).await, ["dispatched"]);
     assert!(drain(&node, digest).await.is_empty());
-    assert!(drain(&node, [0; 32]).await.is_empty(), "a carrier's wrong digest causes no second dispatch");
+    let wrong_digest = [0; 32];
+    assert!(
+        drain(&node, wrong_digest).await.is_empty(),
+        "a carrier's wrong digest causes no second dispatch"
+    );
 
+    // A restart dispatches it again. Once it is taken, it is a replay and the carrier may delete it.
     let node = boot(&machine, receiver()).await;
     assert_eq!(drain(&node, digest).await, ["dispatched"]);
     node.take_mail(message.stream(), message.transaction().sequence, &digest).await.unwrap();
@@ -241,31 +288,39 @@ async fn mail_is_dispatched_once_per_incarnation_until_it_is_taken() {
 async fn untaken_mail_is_forgotten_once_it_is_spent_and_is_not_dispatched_again() {
     let machine = TestMachine::new();
     let node = boot(&machine, receiver()).await;
+    // Runs one pass over an inbox that contains only `message`.
     let drain = async |message: &Verified| {
-        let at = message.transaction().issued;
-        let held = HeldMail::sign(message.payload().clone(), at, &signer(5, 6), NETWORK, CRYPTO);
+        let hold_time = message.transaction().issued;
+        let held = HeldMail::sign(message.payload().clone(), hold_time, &third_party(), NETWORK, CRYPTO);
         let script = Script::default();
-        node.drain_inbox(vec![Mail::new(*message.digest(), held.encoded().clone(), 0)], &script, |_| {})
-            .await;
+        node.drain_inbox(
+            vec![Mail::new(*message.digest(), held.encoded().clone(), MAIL_TAG)],
+            &script,
+            |_| {},
+        )
+        .await;
         script.log.into_inner().unwrap()
     };
-    let mail = |sequence, issued| {
-        let sender = signer(1, 2);
+    let mail_issued_at = |sequence, issued| {
+        let sender = origin();
         let validity = (issued, DEFAULT_LIFETIME_MS);
         let transaction =
-            fixtures::sign(&sender, receiver().account(), Class::Application, sequence, 0, validity);
+            fixtures::sign(&sender, receiver().account(), Class::Application, sequence, CONTENT, validity);
         let payload = Payload::sign(transaction, &sender, NETWORK, CRYPTO);
         Verifier::new(NETWORK, CRYPTO, Bugs::NONE).verify(payload, issued).unwrap()
     };
-    let first = mail(0, NOW);
+    let first = mail_issued_at(0, NOW);
     assert_eq!(drain(&first).await, ["dispatched"]);
-    let last_instant = crate::streams::spent(first.transaction());
-    machine.set_wall(last_instant);
-    assert_eq!(drain(&mail(1, last_instant)).await, ["dispatched"]);
+
+    // At its spent time, the first mail is still remembered as untaken.
+    let spent_at = crate::streams::spent(first.transaction());
+    machine.set_wall(spent_at);
+    assert_eq!(drain(&mail_issued_at(1, spent_at)).await, ["dispatched"]);
     assert!(drain(&first).await.is_empty());
 
-    machine.set_wall(last_instant.plus_ms(1));
-    assert_eq!(drain(&mail(2, last_instant)).await, ["dispatched"]);
+    // A millisecond later, the next delivery forgets it, and admission refuses it instead.
+    machine.set_wall(spent_at.plus_ms(1));
+    assert_eq!(drain(&mail_issued_at(2, spent_at)).await, ["dispatched"]);
     assert_eq!(locked(&node.untaken_mail).len(), 2);
     assert_eq!(drain(&first).await, ["spent"]);
 }
