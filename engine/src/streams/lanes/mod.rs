@@ -4,8 +4,7 @@
 //! after another. A lane is *runnable* if it has a frame that two limits allow it to send:
 //!
 //! - The *window* bounds reordering. By default, transfer k starts only once transfer k-8 and all earlier
-//! ones
-//!   are delivered.
+//!   ones are delivered.
 //! - *Credit* bounds the receiver's memory. Each frame uses one unit, which the receiver returns once it has
 //!   handled the frame.
 //!
