@@ -1,4 +1,6 @@
 //! Compiles the library that gives external programs their simulated clocks, and servers their random bytes.
+//!
+//! The simulator preloads this C library into their processes. Only the `external` feature needs it.
 
 const SOURCES: [&str; 2] = ["src/external/clock/preload.c", "src/external/random/preload.c"];
 
@@ -13,12 +15,12 @@ fn main() {
 /// Writes `clock.so`, which is empty for a target that the library does not support.
 #[cfg(feature = "external")]
 fn compile_clock_library() {
-    let variable = |name| std::env::var(name).unwrap_or_default();
-    let library = std::path::Path::new(&variable("OUT_DIR")).join("clock.so");
-    let is_supported = variable("CARGO_CFG_TARGET_OS") == "linux"
-        && variable("CARGO_CFG_TARGET_ENV") == "gnu"
-        && variable("CARGO_CFG_TARGET_POINTER_WIDTH") == "64"
-        && matches!(variable("CARGO_CFG_TARGET_ARCH").as_str(), "x86_64" | "aarch64");
+    let env_var = |name| std::env::var(name).unwrap_or_default();
+    let library = std::path::Path::new(&env_var("OUT_DIR")).join("clock.so");
+    let is_supported = env_var("CARGO_CFG_TARGET_OS") == "linux"
+        && env_var("CARGO_CFG_TARGET_ENV") == "gnu"
+        && env_var("CARGO_CFG_TARGET_POINTER_WIDTH") == "64"
+        && matches!(env_var("CARGO_CFG_TARGET_ARCH").as_str(), "x86_64" | "aarch64");
     if !is_supported {
         return std::fs::write(library, []).expect("the output directory is writable");
     }

@@ -4,25 +4,32 @@
 //! `valgrind --tool=callgrind target/release/examples/benchmark messages <nodes> <messages per node>`
 
 use groundhog_sim::plan::Crypto;
-
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::streams::benchmark_plans;
 use groundhog_sim::streams::run_transport_alone;
 
+const DEFAULT_NODES: u32 = 10;
+const DEFAULT_MESSAGES_PER_STREAM: u32 = 100;
+const DEFAULT_MESSAGES_PER_NODE: u32 = 10_000;
+const MESSAGE_INTERVAL_US: u64 = 100;
+
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let number = |index: usize, default| {
+    let argument_or = |index: usize, default| {
         arguments.get(index).map_or(default, |argument| argument.parse::<u32>().expect("a number"))
     };
-    let nodes = u16::try_from(number(1, 10)).expect("a number of nodes");
+    let nodes = u16::try_from(argument_or(1, DEFAULT_NODES)).expect("a number of nodes");
     let outcome = match arguments.first().map(String::as_str) {
         Some("admissions") => {
-            run(&benchmark_plans::admissions(nodes, number(2, 100), Crypto::KeyedHash), RunOptions::default())
+            let messages_per_stream = argument_or(2, DEFAULT_MESSAGES_PER_STREAM);
+            let plan = benchmark_plans::admissions(nodes, messages_per_stream, Crypto::KeyedHash);
+            run(&plan, RunOptions::default())
         }
-        Some("messages") => run_transport_alone(
-            &benchmark_plans::messages(nodes, number(2, 10_000), 100),
-            RunOptions::default(),
-        ),
+        Some("messages") => {
+            let messages_per_node = argument_or(2, DEFAULT_MESSAGES_PER_NODE);
+            let plan = benchmark_plans::messages(nodes, messages_per_node, MESSAGE_INTERVAL_US);
+            run_transport_alone(&plan, RunOptions::default())
+        }
         _ => panic!("what to run: admissions or messages"),
     };
     let outcome = outcome.expect("the plan can be run");

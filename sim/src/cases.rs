@@ -33,24 +33,27 @@ impl CaseCounts {
     }
 }
 
-/// The two metrics for an outcome, from counts by invariant id. Leave out invariants that do not count their cases.
+/// Builds the metrics [`CHECKED`] and [`SKIPPED`] from counts by invariant id. The caller leaves out
+/// invariants that do not count their cases.
 #[doc(hidden)]
 pub fn figures(counts: &[(&'static str, CaseCounts)]) -> [(&'static str, Figure); 2] {
-    let figure = |title, number: fn(&CaseCounts) -> u64| {
-        let counts = counts.iter().map(|(invariant, counts)| (*invariant, number(counts)));
-        Figure::new(title, "cases", Shape::Counts(counts.collect()))
+    let figure = |title, select_count: fn(&CaseCounts) -> u64| {
+        let by_invariant = counts.iter().map(|(invariant, cases)| (*invariant, select_count(cases)));
+        Figure::new(title, "cases", Shape::Counts(by_invariant.collect()))
     };
     [
-        (CHECKED, figure("Cases checked", |counts| counts.checked)),
-        (SKIPPED, figure("Cases skipped", |counts| counts.skipped)),
+        (CHECKED, figure("Cases checked", |cases| cases.checked)),
+        (SKIPPED, figure("Cases skipped", |cases| cases.skipped)),
     ]
 }
 
 /// Adds the counts of one more invariant to an outcome.
 pub(crate) fn add(outcome: &mut Outcome, invariant: &'static str, counts: CaseCounts) {
-    for ((id, empty), count) in figures(&[]).into_iter().zip([counts.checked, counts.skipped]) {
-        if let Shape::Counts(all) = &mut outcome.figures.entry(id).or_insert(empty).shape {
-            all.insert(invariant, count);
+    let [checked, skipped] = figures(&[]);
+    for ((id, empty_figure), count) in [(checked, counts.checked), (skipped, counts.skipped)] {
+        let figure = outcome.figures.entry(id).or_insert(empty_figure);
+        if let Shape::Counts(by_invariant) = &mut figure.shape {
+            by_invariant.insert(invariant, count);
         }
     }
 }

@@ -1,4 +1,7 @@
 //! Self-describing metrics, which reports can combine and render without knowing what they measure.
+//!
+//! A metric is a [`Figure`]: a title, a unit, and data in one of a few [`Shape`]s. A time series has one
+//! value for each slice of simulated time, and all series of a run share the slice width.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::figures::*;
@@ -35,7 +38,7 @@ pub struct Figure {
 pub enum Shape {
     /// Counts by name.
     Counts(BTreeMap<&'static str, u64>),
-    /// Counts by size.
+    /// A histogram: how often each size occurred.
     Sizes(BTreeMap<u32, u64>),
     /// Latency histograms by kind of message.
     Latency(ByName<Latency>),
@@ -44,13 +47,13 @@ pub enum Shape {
         /// The peak over the whole run.
         #[serde(flatten)]
         used: LimitUse,
-        /// The peak in each time bucket. May be empty.
+        /// The peak in each time slice. May be empty.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         over_time: Vec<u64>,
     },
     /// Named time series of counts.
     Rates(ByName<Vec<u64>>),
-    /// Named time series of maximum durations in nanoseconds. An empty bucket holds 0.
+    /// Named time series of maximum durations in nanoseconds. An empty slice holds 0.
     Longest(ByName<Vec<u64>>),
     /// Intervals, in order of their start.
     Spans(Vec<Span>),
@@ -130,8 +133,10 @@ impl LimitUse {
 
     /// Compares the fractions of their limits that the two have used.
     pub fn nearness(&self, other: &Self) -> Ordering {
-        let scaled = |one: &Self, other: &Self| u128::from(one.most) * u128::from(other.limit.max(1));
-        scaled(self, other).cmp(&scaled(other, self))
+        // Cross-multiply to compare exactly. A limit of 0 counts as 1.
+        let own_share = u128::from(self.most) * u128::from(other.limit.max(1));
+        let other_share = u128::from(other.most) * u128::from(self.limit.max(1));
+        own_share.cmp(&other_share)
     }
 }
 
@@ -147,7 +152,7 @@ pub struct Difference {
     pub right: Option<String>,
 }
 
-/// The first value that differs.
+/// Finds the first value that differs between two sets of named values. Names in `left` are searched first.
 #[doc(hidden)]
 pub fn first_difference(
     left: &BTreeMap<String, String>,
@@ -160,26 +165,34 @@ pub fn first_difference(
 /// Inserts a row, or combines it cell by cell with the row that has the same key.
 pub fn add_row(rows: &mut BTreeMap<u64, Vec<Cell>>, key: u64, row: Vec<Cell>) {
     match rows.get_mut(&key) {
-        Some(known) => known.iter_mut().zip(row).for_each(|(cell, more)| cell.add(more)),
-        None => drop(rows.insert(key, row)),
+        Some(existing_row) => {
+            for (cell, other) in existing_row.iter_mut().zip(row) {
+                cell.combine(other);
+            }
+        }
+        None => {
+            rows.insert(key, row);
+        }
     }
 }
 
 impl Cell {
-    fn add(&mut self, more: Self) {
-        match (self, more) {
-            (Self::Count(count), Self::Count(more)) => *count += more,
-            // On a tie, keep the smaller limit, so that the result does not depend on the order.
-            (Self::Limit(used), Self::Limit(more)) => {
-                if more.nearness(used).then(used.limit.cmp(&more.limit)).is_gt() {
-                    *used = more;
+    fn combine(&mut self, other: Self) {
+        match (self, other) {
+            (Self::Count(count), Self::Count(other_count)) => *count += other_count,
+            (Self::Limit(used), Self::Limit(other_use)) => {
+                // On a tie, keep the smaller limit, so that the result does not depend on the order.
+                let tie_break = used.limit.cmp(&other_use.limit);
+                if other_use.nearness(used).then(tie_break).is_gt() {
+                    *used = other_use;
                 }
             }
-            (Self::Longest { ns }, Self::Longest { ns: more }) => *ns = more.max(*ns),
+            (Self::Longest { ns }, Self::Longest { ns: other_ns }) => *ns = other_ns.max(*ns),
             _ => unreachable!("a column holds cells of one kind"),
         }
     }
 
+    /// The count, the peak use or the duration in nanoseconds.
     pub(crate) const fn number(&self) -> u64 {
         match *self {
             Self::Count(number)
@@ -200,6 +213,7 @@ mod tests {
         };
         let left = values(&[("a", 1), ("b", 2), ("c", 3)]);
         assert_eq!(first_difference(&left, &left.clone()), None);
+        // Each case: the right side, the name that differs first, and its left and right value.
         let cases = [
             (values(&[("a", 1), ("b", 7), ("c", 9)]), "b", Some("2"), Some("7")),
             (values(&[("a", 1), ("c", 3)]), "b", Some("2"), None),
@@ -207,22 +221,26 @@ mod tests {
             (values(&[]), "a", Some("1"), None),
         ];
         for (right, name, in_left, in_right) in cases {
-            let unlike = first_difference(&left, &right).expect("they differ");
-            let values = (unlike.left.as_deref(), unlike.right.as_deref());
-            assert_eq!((unlike.name.as_str(), values), (name, (in_left, in_right)));
+            let difference = first_difference(&left, &right).expect("they differ");
+            let values = (difference.left.as_deref(), difference.right.as_deref());
+            assert_eq!((difference.name.as_str(), values), (name, (in_left, in_right)));
         }
     }
 
     #[test]
     fn rows_combine_in_any_order_and_keep_the_use_nearest_its_limit() {
+        const ROW_KEY: u64 = 8;
         let row = |count, most, limit, ns| {
             vec![Cell::Count(count), Cell::Limit(LimitUse { most, limit }), Cell::Longest { ns }]
         };
+        // The first and last row both use half of their limits, so the smaller limit (5 of 10) is kept.
         let seeds = [row(5, 50, 100, 3), row(7, 60, 200, 9), row(1, 5, 10, 4)];
         for order in [[0, 1, 2], [2, 1, 0], [1, 0, 2]] {
             let mut rows = BTreeMap::new();
-            order.iter().for_each(|seed| add_row(&mut rows, 8, seeds[*seed].clone()));
-            assert_eq!(rows, BTreeMap::from([(8, row(13, 5, 10, 9))]));
+            for seed in order {
+                add_row(&mut rows, ROW_KEY, seeds[seed].clone());
+            }
+            assert_eq!(rows, BTreeMap::from([(ROW_KEY, row(5 + 7 + 1, 5, 10, 9))]));
         }
     }
 }

@@ -9,7 +9,10 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 
 /// The significant decimal digits of a histogram.
-const DIGITS: u8 = 3;
+const SIGNIFICANT_DIGITS: u8 = 3;
+
+/// How many bytes of a histogram's SHA-256 digest are serialized.
+const DIGEST_BYTES: usize = 8;
 
 /// The latencies of one kind of message, in nanoseconds of simulated time.
 ///
@@ -17,23 +20,23 @@ const DIGITS: u8 = 3;
 /// they can be deserialized.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Latency {
-    /// From the intended time of sending to dispatch.
+    /// From the time at which the workload intended to send the message until its handler started.
     #[serde(serialize_with = "serialize_histogram", deserialize_with = "deserialize_histogram")]
     pub from_intended: Histogram<u64>,
-    /// From the actual time of sending to dispatch.
+    /// From the time at which the message was really sent until its handler started.
     #[serde(serialize_with = "serialize_histogram", deserialize_with = "deserialize_histogram")]
     pub from_sent: Histogram<u64>,
 }
 
 impl Default for Latency {
     fn default() -> Self {
-        Self { from_intended: empty(), from_sent: empty() }
+        Self { from_intended: empty_histogram(), from_sent: empty_histogram() }
     }
 }
 
 /// Creates a histogram that resizes itself, so that it can record any value.
-fn empty() -> Histogram<u64> {
-    Histogram::new(DIGITS).expect("3 digits are within 0 to 5")
+fn empty_histogram() -> Histogram<u64> {
+    Histogram::new(SIGNIFICANT_DIGITS).expect("3 digits are within 0 to 5")
 }
 
 impl Latency {
@@ -59,22 +62,23 @@ impl Latency {
 /// Serializes percentiles in human-readable formats, and all values otherwise. A digest distinguishes
 /// histograms that have the same percentiles.
 fn serialize_histogram<S: Serializer>(histogram: &Histogram<u64>, serializer: S) -> Result<S::Ok, S::Error> {
-    let steps = histogram.iter_recorded().map(|step| (step.value_iterated_to(), step.count_at_value()));
+    let value_counts =
+        histogram.iter_recorded().map(|bucket| (bucket.value_iterated_to(), bucket.count_at_value()));
     if !serializer.is_human_readable() {
-        return steps.collect::<Vec<_>>().serialize(serializer);
+        return value_counts.collect::<Vec<_>>().serialize(serializer);
     }
     let mut digest = Sha256::new();
-    for (value, times) in steps {
+    for (value, count) in value_counts {
         digest.update(value.to_le_bytes());
-        digest.update(times.to_le_bytes());
+        digest.update(count.to_le_bytes());
     }
-    let digest: String = digest.finalize()[..8].iter().map(|byte| format!("{byte:02x}")).collect();
+    let digest: String = digest.finalize()[..DIGEST_BYTES].iter().map(|byte| format!("{byte:02x}")).collect();
     let mut fields = serializer.serialize_map(None)?;
     fields.serialize_entry("samples", &histogram.len())?;
     fields.serialize_entry("min_ns", &histogram.min())?;
-    for step in LADDER {
-        let name = format!("{}_ns", step.label.replace('.', "_"));
-        fields.serialize_entry(&name, &percentile(histogram, step))?;
+    for rank in LADDER {
+        let name = format!("{}_ns", rank.label.replace('.', "_"));
+        fields.serialize_entry(&name, &percentile(histogram, rank))?;
     }
     fields.serialize_entry("max_ns", &histogram.max())?;
     fields.serialize_entry("digest", &digest)?;
@@ -83,11 +87,11 @@ fn serialize_histogram<S: Serializer>(histogram: &Histogram<u64>, serializer: S)
 
 /// Deserializes a list of values with their counts.
 fn deserialize_histogram<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Histogram<u64>, D::Error> {
-    let steps = Vec::<(u64, u64)>::deserialize(deserializer)?;
-    let mut histogram = empty();
+    let value_counts = Vec::<(u64, u64)>::deserialize(deserializer)?;
+    let mut histogram = empty_histogram();
     // Record the largest value first, so that the histogram resizes only once.
-    for (value, times) in steps.into_iter().rev() {
-        histogram.record_n(value, times).map_err(serde::de::Error::custom)?;
+    for (value, count) in value_counts.into_iter().rev() {
+        histogram.record_n(value, count).map_err(serde::de::Error::custom)?;
     }
     Ok(histogram)
 }
@@ -115,11 +119,12 @@ pub const LADDER: [Percentile; 7] = [
     Percentile { per_100_000: 99_999, label: "p99.999" },
 ];
 
-/// Whether at least [`SAMPLES_ABOVE`] of `samples` are above the quantile `parts / whole`.
-pub fn allowed(samples: u64, parts: u64, whole: u64) -> bool {
-    assert!(parts <= whole && whole > 0);
-    let below = (u128::from(samples) * u128::from(parts)).div_ceil(u128::from(whole));
-    u128::from(samples) - below >= u128::from(SAMPLES_ABOVE)
+/// Whether at least [`SAMPLES_ABOVE`] of `samples` are above the quantile `numerator / denominator`,
+/// so that reports may show it.
+pub fn allowed(samples: u64, numerator: u64, denominator: u64) -> bool {
+    assert!(numerator <= denominator && denominator > 0);
+    let samples_below = (u128::from(samples) * u128::from(numerator)).div_ceil(u128::from(denominator));
+    u128::from(samples) - samples_below >= u128::from(SAMPLES_ABOVE)
 }
 
 /// The value at `percentile`, or `None` if fewer than [`SAMPLES_ABOVE`] samples are above it.
@@ -134,6 +139,7 @@ mod tests {
 
     #[test]
     fn a_percentile_needs_ten_samples_above_it() {
+        // Each row: the number of samples, the percentile in parts per 100,000, and whether it may be shown.
         let table = [
             (0, 50_000, false),
             (19, 50_000, false),
@@ -148,24 +154,29 @@ mod tests {
             (1_000_000, 99_999, true),
             (u64::MAX, 99_999, true),
         ];
-        for (samples, parts, expected) in table {
-            assert_eq!(allowed(samples, parts, 100_000), expected, "{samples} samples at {parts}");
+        for (samples, per_100_000, is_allowed) in table {
+            assert_eq!(
+                allowed(samples, per_100_000, 100_000),
+                is_allowed,
+                "{samples} samples at {per_100_000}"
+            );
         }
     }
 
     #[test]
     fn a_shown_percentile_has_its_samples_above_it() {
-        let mut histogram = Histogram::<u64>::new(3).unwrap();
+        let mut histogram = Histogram::<u64>::new(SIGNIFICANT_DIGITS).unwrap();
         for value in 1..=2_000 {
             histogram.record(value).unwrap();
         }
-        for step in LADDER {
-            let Some(value) = percentile(&histogram, step) else {
-                assert!(step.per_100_000 > 99_500, "{} is missing", step.label);
+        for rank in LADDER {
+            let Some(value) = percentile(&histogram, rank) else {
+                // Ten of 2,000 samples are above p99.5, so only higher percentiles may be missing.
+                assert!(rank.per_100_000 > 99_500, "{} is missing", rank.label);
                 continue;
             };
             let above = histogram.len() - histogram.count_between(0, value);
-            assert!(above >= SAMPLES_ABOVE, "{} has {above} samples above it", step.label);
+            assert!(above >= SAMPLES_ABOVE, "{} has {above} samples above it", rank.label);
         }
     }
 }

@@ -99,6 +99,7 @@ pub mod words;
 #[doc(hidden)]
 pub mod world;
 
+// The remaining re-exports keep the paths of earlier releases compiling.
 #[doc(hidden)]
 pub use crate::compat::renamed::root::*;
 

@@ -16,7 +16,7 @@ pub struct Violation {
     pub at: SimTime,
     /// The node involved, if there is a single one.
     pub node: Option<NodeId>,
-    /// A one-line description.
+    /// What the invariant saw, in one line.
     pub saw: String,
 }
 
@@ -32,7 +32,7 @@ pub enum Cut {
     },
     /// Tasks kept waking each other without simulated time advancing.
     Livelock {
-        /// The limit.
+        /// The limit on polls at one instant.
         limit: u64,
         /// The poll at which it was reached.
         last: Option<LastPoll>,
@@ -115,7 +115,7 @@ pub struct Outcome {
     /// Arrivals that the protection decided on or held for an absent node. If zero, the run did not test the
     /// protection.
     pub arrived: u64,
-    /// The width of one bucket in time series.
+    /// The width of one slice of a time series.
     #[serde(rename = "length of a slice")]
     pub slice_ns: u64,
     /// All other metrics, by id.
@@ -141,11 +141,11 @@ impl Outcome {
     pub fn counted_in(&self, figure: &str, row: Option<u64>, name: &str) -> u64 {
         match self.figures.get(figure).map(|figure| &figure.shape) {
             Some(Shape::Counts(counts)) => counts.get(name).copied().unwrap_or(0),
-            Some(Shape::Rates(lines)) => lines.get(name).map_or(0, |line| line.iter().sum()),
+            Some(Shape::Rates(series)) => series.get(name).map_or(0, |counts| counts.iter().sum()),
             Some(Shape::Table { columns, rows }) => {
-                let column = columns.iter().position(|column| *column == name);
-                let rows = rows.iter().filter(|(key, _)| row.is_none_or(|row| row == **key));
-                rows.filter_map(|(_, row)| row.get(column?)).map(|cell| cell.number()).sum()
+                let Some(column) = columns.iter().position(|column| *column == name) else { return 0 };
+                let selected_rows = rows.iter().filter(|(key, _)| row.is_none_or(|row| row == **key));
+                selected_rows.filter_map(|(_, cells)| cells.get(column)).map(|cell| cell.number()).sum()
             }
             _ => 0,
         }
@@ -163,17 +163,27 @@ impl Outcome {
     }
 }
 
-fn flatten(name: String, value: Value, values: &mut BTreeMap<String, String>) {
-    let below = |part: &dyn std::fmt::Display| format!("{name} {part}").trim_start().to_owned();
+/// Adds each leaf of `value` to `values`, named by the fields and indices on its path, separated by spaces.
+/// An empty object or array is a leaf.
+fn flatten(path: String, value: Value, values: &mut BTreeMap<String, String>) {
+    let child_path = |part: &dyn std::fmt::Display| format!("{path} {part}").trim_start().to_owned();
     match value {
         Value::Object(fields) if !fields.is_empty() => {
-            fields.into_iter().for_each(|(field, value)| flatten(below(&field), value, values));
+            for (field, value) in fields {
+                flatten(child_path(&field), value, values);
+            }
         }
         Value::Array(items) if !items.is_empty() => {
-            items.into_iter().enumerate().for_each(|(index, item)| flatten(below(&index), item, values));
+            for (index, item) in items.into_iter().enumerate() {
+                flatten(child_path(&index), item, values);
+            }
         }
-        Value::String(text) => drop(values.insert(name, text)),
-        other => drop(values.insert(name, other.to_string())),
+        Value::String(text) => {
+            values.insert(path, text);
+        }
+        other => {
+            values.insert(path, other.to_string());
+        }
     }
 }
 

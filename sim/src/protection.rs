@@ -2,6 +2,10 @@
 //!
 //! [`protected`](crate::program::protected) turns a [`Program`](crate::program::Program) into a [`Protected`]
 //! handle. The lower-level `Protection` trait behind the handle is documented in this module's source.
+//!
+//! The trait's methods come in three groups. The first describes the protection, and generates and validates
+//! its plans. The second prepares a run. The rest are callbacks from the world, which simulates the network,
+//! disks and clocks.
 
 #[doc(hidden)]
 pub use crate::compat::modules::protection::*;
@@ -28,11 +32,12 @@ use std::sync::Arc;
 /// A protection's state and event readers for one run.
 #[doc(hidden)]
 pub struct Setup {
-    /// State that outlives node crashes. [`World::kept`] returns it.
+    /// State that outlives node crashes. [`World::protection_state`] returns it.
     pub kept: Box<dyn Any + Send>,
     /// The store's directory on each node's disk, below [`DATA_DIRECTORY`](crate::world::DATA_DIRECTORY).
     pub store_root: DiskPath,
-    /// The kinds of events that expose a result, which the node must still honour after a crash.
+    /// The kinds of events that expose a result, such as a dispatch, which the node must still honour after a
+    /// crash. Crash sweeps use them.
     pub gives_out: EventMask,
     /// The consumers of the run's events.
     pub readers: Readers,
@@ -65,18 +70,19 @@ pub trait Protection: Send + Sync + 'static {
         scenario.clone()
     }
 
-    /// Tells users how to keep [`Protection::scenario`] from replacing a setting.
+    /// The remedy that reports show when [`Protection::scenario`] has replaced a setting of the user.
     fn scenario_remedy(&self) -> &str {
         "the protection replaces this setting for some seeds"
     }
 
-    /// The targets per 1,000 seeds that replace those of its coverage points under swarm testing, by point id.
+    /// Coverage targets for swarm testing, which makes some points rarer. Each entry is the id of a point,
+    /// and how often 1,000 seeds must reach it.
     fn swarm_coverage_targets(&self) -> &[(&'static str, u64)] {
         &[]
     }
 
-    /// Generates the configuration, actions and protection-specific faults of a plan. An implementation also
-    /// calls `draw_links` and `draw_faults`, at the point that suits it.
+    /// Generates the configuration, actions and protection-specific faults of a plan. An override must also
+    /// call `draw_links` and `draw_faults`, which generate the links and the common faults.
     fn draw(&self, draft: &mut Draft) {
         draft.draw_links();
         draft.draw_faults();
@@ -94,13 +100,14 @@ pub trait Protection: Send + Sync + 'static {
     fn check(&self, plan: &Plan) -> Result<(), PlanError>;
 
     /// Describes an action, such as `node 0 joins the ring`.
-    fn told(&self, node: NodeId, act: &Entry) -> String {
-        format!("{node}: {act:?}")
+    fn told(&self, node: NodeId, action: &Entry) -> String {
+        format!("{node}: {action:?}")
     }
 
-    /// Describes a protection-specific fault.
-    fn told_fault(&self, _plan: &Plan, _fault: &Fault, own: &Entry) -> FaultDescription {
-        FaultDescription::lasting("fault", NodeId(own.number("node") as u16), format!("{own:?}"))
+    /// Describes a protection-specific fault, whose own fields are `fields`.
+    fn told_fault(&self, _plan: &Plan, _fault: &Fault, fields: &Entry) -> FaultDescription {
+        let node = NodeId(fields.number("node") as u16);
+        FaultDescription::lasting("fault", node, format!("{fields:?}"))
     }
 
     /// The link to create on demand between two nodes that the plan does not link, if there is one.
@@ -126,7 +133,7 @@ pub trait Protection: Send + Sync + 'static {
 
     /// Whether the protection reads and validates this action's `options` itself. Otherwise, in a protection with an
     /// instrument, they must be a traffic schedule.
-    fn reads_options(&self, _act: &Entry) -> bool {
+    fn reads_options(&self, _action: &Entry) -> bool {
         false
     }
 
@@ -134,15 +141,15 @@ pub trait Protection: Send + Sync + 'static {
     fn live(&self, node: Node) -> BoxFuture<'static, ()>;
 
     /// When the action at this index of the plan is first due, in microseconds.
-    fn first_due_us(&self, world: &World, index: u32) -> u64 {
-        world.plan.actions[index as usize].at_us
+    fn first_due_us(&self, world: &World, action_index: u32) -> u64 {
+        world.plan.actions[action_index as usize].at_us
     }
 
     /// Performs repetition `ordinal` of the action at this index of the plan.
-    fn act(&self, world: &mut World, index: u32, ordinal: u32);
+    fn act(&self, world: &mut World, action_index: u32, ordinal: u32);
 
     /// Called when a timer set with [`World::due_at`] fires.
-    fn due(&self, _world: &mut World, _number: u32) {}
+    fn due(&self, _world: &mut World, _timer_number: u32) {}
 
     /// The amount of work, other than the backlog of messages, for which a run continues past its planned end.
     fn unfinished(&self, _world: &World) -> u64 {
@@ -172,9 +179,9 @@ pub trait Protection: Send + Sync + 'static {
     /// when the peer's notification arrives or a timeout expires.
     fn closed(&self, _world: &mut World, _node: NodeId, _connection: Connection) {}
 
-    /// Called when a node closes a connection to a running peer. `under_way` counts the lost frames of the
-    /// node and of the peer. By default the peer notices later.
-    fn disconnected(&self, world: &mut World, node: NodeId, connection: Connection, _under_way: [u32; 2]) {
+    /// Called when a node closes a connection to a running peer. `_lost_frames` counts the frames in flight
+    /// from the node and from the peer. By default the node notices at once, and the peer later.
+    fn disconnected(&self, world: &mut World, node: NodeId, connection: Connection, _lost_frames: [u32; 2]) {
         self.closed(world, node, connection);
         world.other_end_notices(node, connection);
     }
@@ -198,35 +205,38 @@ pub trait Protection: Send + Sync + 'static {
     /// Called when the set of nodes that can reach each other changes.
     fn reachability_changed(&self, _world: &mut World) {}
 
-    /// Starts a protection-specific fault and records its start. Returns whether the world should end it.
-    fn begin_fault(&self, _world: &mut World, _index: usize) -> bool {
+    /// Starts a protection-specific fault and records its start. Returns whether the world should call
+    /// [`Protection::end_fault`] when its time is up.
+    fn begin_fault(&self, _world: &mut World, _fault_index: usize) -> bool {
         true
     }
 
     /// Ends a protection-specific fault.
-    fn end_fault(&self, _world: &mut World, _index: usize) {}
+    fn end_fault(&self, _world: &mut World, _fault_index: usize) {}
 
     /// Called at the end of the run, to record final events.
     fn over(&self, _world: &mut World) {}
 }
 
-/// The outcome invariant that an injected bug violates, and the mechanism invariant if there is one.
+/// The ids of the invariants that detect an injected bug: an outcome invariant, which reads only observed
+/// events and the disk, and optionally a mechanism invariant, which also reads the engine's reports.
 #[doc(hidden)]
 pub type Detectors = (&'static str, Option<&'static str>);
 
 /// Describes a protection to scenario readers, the shrinker and reports.
 ///
-/// These optional fields have fixed meanings. In an action, `do` is its kind, `count` its repetitions and
-/// `every_us` their interval. Any field ending in `_us` holds microseconds. In the configuration,
-/// `clock_tolerance_ms` is the maximum clock skew.
+/// The simulator sees a protection's actions and configuration only as JSON objects. These optional fields
+/// have fixed meanings. In an action, `do` is its kind, `count` its repetitions and `every_us` their
+/// interval. Any field ending in `_us` holds microseconds. In the configuration, `clock_tolerance_ms` is the
+/// maximum clock skew.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Vocabulary {
     /// All scenario sections, including the common ones.
     pub sections: Vec<Section>,
-    /// Fields that name nodes.
+    /// The JSON fields that hold node ids.
     pub nodes: &'static [&'static str],
-    /// Fields that hold instants. All other times are durations.
+    /// The JSON fields that hold instants. All other times are durations.
     pub instants: &'static [&'static str],
     /// The value that the shrinker aims at for each field, if it is not 0.
     pub usual: &'static [(&'static str, u64)],
@@ -251,8 +261,9 @@ impl Vocabulary {
     pub fn keys(&self) -> impl Iterator<Item = &'static Key> {
         self.sections.iter().flat_map(|section| {
             let extensions = [DiskModelKeys::SECTION, CrashReplayKeys::SECTION].into_iter();
-            let added = extensions.filter(|added| added.name == section.name).flat_map(|added| added.keys);
-            section.keys.iter().chain(added).copied()
+            let own_extensions = extensions.filter(|extension| extension.name == section.name);
+            let added_keys = own_extensions.flat_map(|extension| extension.keys);
+            section.keys.iter().chain(added_keys).copied()
         })
     }
 
@@ -281,9 +292,12 @@ impl Vocabulary {
     /// # Errors
     /// A message naming the first unknown id.
     pub fn bugs(&self, ids: &[String]) -> Result<Bugs, String> {
-        ids.iter().try_fold(Bugs::NONE, |bugs, id| {
-            self.bug(id).map(|bug| bugs.with(bug)).ok_or_else(|| format!("no injected bug is called {id:?}"))
-        })
+        let mut bugs = Bugs::NONE;
+        for id in ids {
+            let bug = self.bug(id).ok_or_else(|| format!("no injected bug is called {id:?}"))?;
+            bugs = bugs.with(bug);
+        }
+        Ok(bugs)
     }
 }
 

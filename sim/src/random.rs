@@ -57,11 +57,17 @@ pub struct Identity(u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RandomValue(u64);
 
+/// 2^64 divided by the golden ratio: the increment of SplitMix64, which spreads small numbers over all 64
+/// bits.
+const GOLDEN_GAMMA: u64 = 0x9e37_79b9_7f4a_7c15;
+
+/// Odd constants with well-mixed bits. XORing them into the operands of [`fold_multiply`] keeps small inputs,
+/// such as 0, from giving a small product.
 const ODD: [u64; 4] =
     [0xa076_1d64_78bd_642f, 0xe703_7ed1_a0b4_28db, 0x8ebc_6af0_9c88_c6e3, 0x5899_65cc_7537_4cc3];
 
 /// XORs the high and low halves of the 128-bit product, so that every input bit affects every output bit.
-const fn fold(a: u64, b: u64) -> u64 {
+const fn fold_multiply(a: u64, b: u64) -> u64 {
     let product = (a as u128) * (b as u128);
     (product as u64) ^ ((product >> 64) as u64)
 }
@@ -76,20 +82,22 @@ const fn avalanche(mut x: u64) -> u64 {
 impl RandomSource {
     /// Creates the source for a run with this seed (`Plan::seed`).
     pub const fn new(seed: u64) -> Self {
-        Self { seed: avalanche(seed.wrapping_add(0x9e37_79b9_7f4a_7c15)) }
+        Self { seed: avalanche(seed.wrapping_add(GOLDEN_GAMMA)) }
     }
 
-    /// Hashes `words` into an identity. The number of words is part of the hash.
+    /// Hashes the numbers that identify a subject, such as a node and a sequence number, into an identity.
+    /// The number of words is part of the hash.
     #[inline]
     pub const fn identity<const N: usize>(self, words: [u64; N]) -> Identity {
         let mut state = self.seed ^ (N as u64).wrapping_mul(ODD[3]);
-        let mut at = 0;
-        while at + 1 < N {
-            state = fold(words[at] ^ ODD[0], words[at + 1] ^ state);
-            at += 2;
+        // Absorb the words in pairs, and then the last one if their number is odd.
+        let mut index = 0;
+        while index + 1 < N {
+            state = fold_multiply(words[index] ^ ODD[0], words[index + 1] ^ state);
+            index += 2;
         }
-        if at < N {
-            state = fold(words[at] ^ ODD[1], state ^ ODD[2]);
+        if index < N {
+            state = fold_multiply(words[index] ^ ODD[1], state ^ ODD[2]);
         }
         Identity(state)
     }
@@ -106,13 +114,14 @@ impl Identity {
     #[inline]
     #[must_use]
     pub const fn with(self, word: u64) -> Self {
-        Self(fold(word ^ ODD[2], self.0 ^ ODD[3]))
+        Self(fold_multiply(word ^ ODD[2], self.0 ^ ODD[3]))
     }
 
     /// The random value for `purpose`.
     #[inline]
     pub const fn draw(self, purpose: Purpose) -> RandomValue {
-        RandomValue(avalanche(self.0.wrapping_add((purpose as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15))))
+        let purpose_offset = (purpose as u64).wrapping_mul(GOLDEN_GAMMA);
+        RandomValue(avalanche(self.0.wrapping_add(purpose_offset)))
     }
 }
 
@@ -142,6 +151,7 @@ impl RandomValue {
         assert!(low <= high, "a range runs upwards");
         match (high - low).checked_add(1) {
             Some(span) => low + self.below(span),
+            // The range covers every `u64`.
             None => self.0,
         }
     }
@@ -158,7 +168,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    const ALL: [Purpose; 15] = [
+    const ALL_PURPOSES: [Purpose; 15] = [
         Purpose::Latency,
         Purpose::Loss,
         Purpose::Duplicate,
@@ -177,16 +187,16 @@ mod tests {
     ];
 
     #[test]
-    fn draws_are_pinned() {
-        let draws = RandomSource::new(7);
+    fn the_mixing_function_gives_pinned_values() {
+        let source = RandomSource::new(7);
         let values = [
-            draws.draw(Purpose::Latency, []).bits(),
-            draws.draw(Purpose::Latency, [1]).bits(),
-            draws.draw(Purpose::Loss, [1, 2]).bits(),
-            draws.draw(Purpose::DiskSurvival, [1, 2, 3]).bits(),
-            draws.draw(Purpose::DiskLatency, [1, 2, 3, 4, 5, 6]).bits(),
+            source.draw(Purpose::Latency, []).bits(),
+            source.draw(Purpose::Latency, [1]).bits(),
+            source.draw(Purpose::Loss, [1, 2]).bits(),
+            source.draw(Purpose::DiskSurvival, [1, 2, 3]).bits(),
+            source.draw(Purpose::DiskLatency, [1, 2, 3, 4, 5, 6]).bits(),
             RandomSource::new(u64::MAX).draw(Purpose::Generate, [u64::MAX; 6]).bits(),
-            draws.identity([1, 2]).with(3).draw(Purpose::DiskSurvival).bits(),
+            source.identity([1, 2]).with(3).draw(Purpose::DiskSurvival).bits(),
         ];
         // These values come from an independent implementation in another language.
         assert_eq!(
@@ -207,26 +217,26 @@ mod tests {
     fn each_purpose_gives_a_different_value() {
         let identity = RandomSource::new(1).identity([0, 0, 0]);
         let distinct: std::collections::BTreeSet<u64> =
-            ALL.iter().map(|purpose| identity.draw(*purpose).bits()).collect();
-        assert_eq!(distinct.len(), ALL.len());
+            ALL_PURPOSES.iter().map(|purpose| identity.draw(*purpose).bits()).collect();
+        assert_eq!(distinct.len(), ALL_PURPOSES.len());
     }
 
     #[test]
     fn the_word_count_is_part_of_an_identity() {
-        let draws = RandomSource::new(1);
-        assert_ne!(draws.identity([0]), draws.identity([0, 0]));
-        assert_ne!(draws.identity([0, 0]), draws.identity([0, 0, 0]));
-        assert_ne!(draws.identity([]), draws.identity([0]));
+        let source = RandomSource::new(1);
+        assert_ne!(source.identity([0]), source.identity([0, 0]));
+        assert_ne!(source.identity([0, 0]), source.identity([0, 0, 0]));
+        assert_ne!(source.identity([]), source.identity([0]));
     }
 
     #[test]
     fn small_neighbouring_identities_fill_the_range_evenly() {
-        let draws = RandomSource::new(3);
+        let source = RandomSource::new(3);
         let mut buckets = [0u32; 16];
         for node in 0..64 {
             for sequence in 0..1_000 {
-                let draw = draws.draw(Purpose::Latency, [node, 3, sequence]);
-                buckets[usize::try_from(draw.below(16)).unwrap()] += 1;
+                let value = source.draw(Purpose::Latency, [node, 3, sequence]);
+                buckets[usize::try_from(value.below(16)).unwrap()] += 1;
             }
         }
         // 64,000 values give 4,000 per bucket, with a standard deviation of 61. Allow six standard
@@ -236,40 +246,44 @@ mod tests {
 
     #[test]
     fn chances_match_their_probability_and_are_exact_at_0_and_1000() {
-        let draws = RandomSource::new(11);
-        let share = |per_mille| {
-            (0..10_000u64).filter(|i| draws.draw(Purpose::Loss, [*i]).chance_per_mille(per_mille)).count()
+        let source = RandomSource::new(11);
+        let hits_in_10_000 = |per_mille| {
+            let values = (0..10_000u64).map(|trial| source.draw(Purpose::Loss, [trial]));
+            values.filter(|value| value.chance_per_mille(per_mille)).count()
         };
-        assert_eq!(share(0), 0);
-        assert_eq!(share(1_000), 10_000);
-        assert!(share(250).abs_diff(2_500) < 260, "{}", share(250));
+        assert_eq!(hits_in_10_000(0), 0);
+        assert_eq!(hits_in_10_000(1_000), 10_000);
+        // The standard deviation is 43. Allow six standard deviations.
+        assert!(hits_in_10_000(250).abs_diff(2_500) < 260, "{}", hits_in_10_000(250));
     }
 
     #[test]
-    fn flipping_any_bit_of_any_word_flips_about_half_the_draw() {
-        let draws = RandomSource::new(5);
+    fn flipping_any_bit_of_any_word_flips_about_half_the_output_bits() {
+        let source = RandomSource::new(5);
         let words = [17u64, 4, 990, 2, 0, 1];
-        let before = draws.draw(Purpose::Latency, words).bits();
+        let before = source.draw(Purpose::Latency, words).bits();
         let mut flipped = 0;
         for word in 0..words.len() {
             for bit in 0..64 {
                 let mut other = words;
                 other[word] ^= 1 << bit;
-                let changed = (before ^ draws.draw(Purpose::Latency, other).bits()).count_ones();
+                let changed = (before ^ source.draw(Purpose::Latency, other).bits()).count_ones();
                 assert!(changed > 8, "word {word} bit {bit} moved {changed} bits");
                 flipped += changed;
             }
         }
-        assert!((flipped / 384).abs_diff(32) <= 1, "{} of 64 on average", flipped / 384);
+        let input_bits = 64 * words.len() as u32;
+        let mean_flipped = flipped / input_bits;
+        assert!(mean_flipped.abs_diff(32) <= 1, "{mean_flipped} of 64 on average");
     }
 
     proptest! {
         #[test]
         fn below_and_between_stay_in_range(seed: u64, word: u64, a: u64, b: u64) {
-            let draw = RandomSource::new(seed).draw(Purpose::Latency, [word]);
+            let value = RandomSource::new(seed).draw(Purpose::Latency, [word]);
             let (low, high) = (a.min(b), a.max(b));
-            prop_assert!(draw.below(high.max(1)) < high.max(1));
-            let within = draw.between(low, high);
+            prop_assert!(value.below(high.max(1)) < high.max(1));
+            let within = value.between(low, high);
             prop_assert!(low <= within && within <= high);
         }
     }

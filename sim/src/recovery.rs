@@ -1,4 +1,7 @@
-//! Tracks how each node recovers once all faults have ended, for both liveness invariants.
+//! Tracks how each node recovers once all faults have ended, which the event `Quiesced` marks.
+//!
+//! The liveness invariants `recovery/ready` and `recovery/delivers` both read this state. This module also
+//! describes the two invariants that the world checks itself.
 
 use crate::invariants::{About, EffectCause, InvariantKind, View};
 use crate::ledger::event::Event;
@@ -29,7 +32,7 @@ pub(crate) struct NodeRecovery {
     pub ready_since: Option<SimTime>,
     /// Restarts since all faults ended.
     pub restarts: u32,
-    /// The reason with which the node last gave up, unless it has been ready since.
+    /// Why the node last failed to start, unless it has been ready since.
     pub gave_up: Option<&'static str>,
     /// Whether its disk has run out of space without a fault. The end of the faults does not repair that.
     pub is_disk_full: bool,
@@ -43,7 +46,8 @@ pub(crate) fn has_read_corruption(view: &dyn View, node: NodeId) -> bool {
     damage.iter().any(|effect| matches!(effect.cause, FlippedBit | LyingFlush | MisdirectedWrite))
 }
 
-/// The subject of a node's failure to recover. Any of its files can be the cause.
+/// The subject with which to explain a node's failure to recover. Any of its files can be the cause, so it
+/// covers all effects since the first boot, and the latest crash.
 pub(crate) fn stored_state(view: &dyn View, node: NodeId) -> ViolationSubject {
     let subject = ViolationSubject::new(node, format!("the stored state of {node}"));
     subject.with_paths(&view.effects(node, Life(0))).with_crash(SimTime(0))
@@ -53,6 +57,7 @@ pub(crate) fn stored_state(view: &dyn View, node: NodeId) -> ViolationSubject {
 #[derive(Debug, Default)]
 pub(crate) struct Recovery {
     nodes: Vec<NodeRecovery>,
+    /// When the period with faults ended. `None` until then.
     pub quiesced_at: Option<SimTime>,
 }
 
@@ -61,6 +66,7 @@ impl Recovery {
         Self { nodes: vec![NodeRecovery::default(); plan.nodes.len()], quiesced_at: None }
     }
 
+    /// The recovery state of one node.
     pub fn of(&self, node: NodeId) -> &NodeRecovery {
         &self.nodes[node.index()]
     }
@@ -78,7 +84,9 @@ impl Recovery {
             Event::Died { node, .. } => {
                 let node = &mut self.nodes[node.index()];
                 node.ready_since = None;
-                node.restarts += u32::from(self.quiesced_at.is_some());
+                if self.quiesced_at.is_some() {
+                    node.restarts += 1;
+                }
             }
             Event::DiskAnswered { node, error: Some(DiskErrorKind::NoSpace), injected: false, .. } => {
                 self.nodes[node.index()].is_disk_full = true;

@@ -38,7 +38,7 @@ pub enum RunError {
     Simulator(String),
 }
 
-/// An outcome and the observations of a probe.
+/// An outcome, and the crash points that a [`Probe`] collected for a crash sweep.
 #[doc(hidden)]
 pub type ProbedRun = Result<(Outcome, Probed), RunError>;
 
@@ -66,12 +66,15 @@ pub fn run_explained(plan: &Plan, options: RunOptions) -> Result<(Outcome, Vec<E
     run_with(plan, options, None, Logs::Captured).map(|finished| (finished.outcome, finished.explanations))
 }
 
-struct Finished {
+/// Everything that a run produces. Each entry point returns a part of it.
+struct FinishedRun {
     outcome: Outcome,
     explanations: Vec<Explanation>,
+    /// The crash points that a probe collected.
     probed: Probed,
 }
 
+/// Whether the `tracing` events of node code are added to the timeline.
 #[derive(Clone, Copy)]
 enum Logs {
     Ignored,
@@ -87,59 +90,69 @@ pub fn run_probed(plan: &Plan, options: RunOptions, probe: Probe) -> ProbedRun {
     run_with(plan, options, Some(probe), Logs::Ignored).map(|finished| (finished.outcome, finished.probed))
 }
 
+/// Validates the plan, and simulates it on a new thread.
 fn run_with(
     plan: &Plan,
     options: RunOptions,
     probe: Option<Probe>,
     logs: Logs,
-) -> Result<Finished, RunError> {
+) -> Result<FinishedRun, RunError> {
     plan.check()?;
     let plan = Arc::new(plan.clone());
     // Set up injected nondeterminism on the calling thread, before the run's thread starts.
-    let planted = options.plant.map(InjectedNondeterminism::before_the_run);
+    let nondeterminism = options.plant.map(InjectedNondeterminism::before_the_run);
     let thread = std::thread::Builder::new().name(THREAD_NAME.to_owned());
+    // The panic hook stores the panics of threads with this name, and `caught` returns the stored one.
     keep_panics_of_runs();
-    let running = thread.spawn(move || {
-        let run =
-            std::panic::catch_unwind(AssertUnwindSafe(|| simulate(plan, options, planted, probe, logs)));
-        run.unwrap_or_else(|_| Err(RunError::Simulator(caught().to_string())))
+    let spawned = thread.spawn(move || {
+        let result = std::panic::catch_unwind(AssertUnwindSafe(|| {
+            simulate(plan, options, nondeterminism, probe, logs)
+        }));
+        result.unwrap_or_else(|_| Err(RunError::Simulator(caught().to_string())))
     });
-    let running = running.map_err(|error| RunError::Thread(error.to_string()))?;
-    running
+    let handle = spawned.map_err(|error| RunError::Thread(error.to_string()))?;
+    handle
         .join()
         .unwrap_or_else(|_| Err(RunError::Simulator("its thread exited without a result".to_owned())))
 }
 
+/// Builds the world and drives it to the end of the plan, on the current thread.
 fn simulate(
     plan: Arc<Plan>,
     options: RunOptions,
-    planted: Option<InjectedNondeterminism>,
+    nondeterminism: Option<InjectedNondeterminism>,
     probe: Option<Probe>,
     logs: Logs,
-) -> Result<Finished, RunError> {
+) -> Result<FinishedRun, RunError> {
     groundhog_engine::identity::memo::enable_on_this_thread();
     let runtime = Runtime::new(plan.schedule_seed);
-    let (stop, reached_us) = (Arc::clone(&options.stop), Arc::clone(&options.reached_us));
-    let shared = World::begin(plan, runtime.handle(), options, planted, probe)?;
+    let stop = Arc::clone(&options.stop);
+    let reached_us = Arc::clone(&options.reached_us);
+    let shared = World::begin(plan, runtime.handle(), options, nondeterminism, probe)?;
+    // `driver` takes ownership of `shared`, so keep a second handle.
     let world = shared.clone();
     let driver = async move {
+        // `cut` is the reason why the run ended early, if it did.
         let cut = crate::world::drive(&shared, &stop, &reached_us).await;
         if let Some(failure) = shared.with(|world| world.failure.take()) {
             return Err(RunError::Simulator(failure));
         }
-        let seen = shared.with(|world| {
+        let finished = shared.with(|world| {
             let outcome = world.outcome(cut);
-            Finished { explanations: world.explain(&outcome), probed: world.probed(), outcome }
+            FinishedRun { explanations: world.explain(&outcome), probed: world.probed(), outcome }
         });
         // The protection's final checks can still abort the run.
         let failure = shared.with(|world| world.failure.take());
         crate::world::stop_all_nodes(&shared).await;
-        failure.map_or(Ok(seen), |failure| Err(RunError::Simulator(failure)))
+        match failure {
+            Some(failure) => Err(RunError::Simulator(failure)),
+            None => Ok(finished),
+        }
     };
-    let ran = match logs {
+    let finished = match logs {
         Logs::Ignored => runtime.block_on(driver),
         Logs::Captured => crate::world::logs::capture(world.clone(), || runtime.block_on(driver)),
     }?;
     world.release();
-    Ok(ran)
+    Ok(finished)
 }

@@ -28,7 +28,9 @@ impl SimTime {
 
 impl fmt::Display for SimTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{:06} s", self.0 / 1_000_000_000, self.0 / 1_000 % 1_000_000)
+        let seconds = self.as_us() / 1_000_000;
+        let micros = self.as_us() % 1_000_000;
+        write!(f, "{seconds}.{micros:06} s")
     }
 }
 
@@ -89,7 +91,7 @@ pub struct FrameNumber(pub u64);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Lane(pub u8);
 
-/// The copy number of a message that an attacker replayed or forged.
+/// The copy number of a message that an attacker replayed or forged. Genuine copies are numbered from 0.
 pub const REPLAYED: u32 = u32::MAX;
 
 /// True wall time when a run begins: 2026-01-01 00:00:00 UTC, in milliseconds since the Unix epoch.

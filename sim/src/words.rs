@@ -12,8 +12,8 @@ pub fn count(number: u64) -> String {
 }
 
 /// Formats a number with a noun in the singular or plural: `1 node`, `2 nodes`.
-pub fn counted(number: u64, one: &str) -> String {
-    format!("{} {one}{}", count(number), if number == 1 { "" } else { "s" })
+pub fn counted(number: u64, singular: &str) -> String {
+    format!("{} {singular}{}", count(number), if number == 1 { "" } else { "s" })
 }
 
 /// Formats an ordinal: `1st`, `2nd`, `3rd`, `4th`.
@@ -30,12 +30,13 @@ pub fn nth(number: u64) -> String {
 
 /// Formats microseconds of simulated time without rounding: `50 ms`, `1.5 s`, `48.213 ms`, `320 us`.
 pub fn time(us: u64) -> String {
-    let (unit_us, unit) = match us {
+    let (unit_us, decimal_places, unit) = match us {
         0..1_000 => return format!("{us} us"),
-        1_000_000.. if us.is_multiple_of(1_000) => (1_000_000, "s"),
-        _ => (1_000, "ms"),
+        // Seconds are used only for whole milliseconds, so that at most three decimals remain.
+        1_000_000.. if us.is_multiple_of(1_000) => (1_000_000, 6, "s"),
+        _ => (1_000, 3, "ms"),
     };
-    let decimals = format!("{:0width$}", us % unit_us, width = if unit_us == 1_000 { 3 } else { 6 });
+    let decimals = format!("{:0width$}", us % unit_us, width = decimal_places);
     let text = format!("{}.{decimals}", us / unit_us);
     format!("{} {unit}", text.trim_end_matches('0').trim_end_matches('.'))
 }

@@ -29,6 +29,7 @@ pub(crate) trait Checker {
     /// The kinds of events to pass to this checker.
     fn reads(&self) -> EventMask;
 
+    /// Checks one event, and appends any violations.
     fn check(
         &mut self,
         event: &Self::Event<'_>,
@@ -36,6 +37,7 @@ pub(crate) trait Checker {
         violations: &mut Vec<Violation>,
     );
 
+    /// Checks one observation, and appends any violations.
     fn observe(
         &mut self,
         observation: &Self::Observation<'_>,
@@ -46,51 +48,58 @@ pub(crate) trait Checker {
     /// Checks what must have happened by the end. Not called if the run was cut short.
     fn check_end(&mut self, context: &Self::Context<'_>, violations: &mut Vec<Violation>);
 
-    /// Called once, after the run.
+    /// Returns what the checker counted. Called once, after the run.
     fn counts(&mut self, context: &Self::Context<'_>) -> CheckerCounts;
 }
 
 /// Everything that one checker found, apart from violations.
 #[derive(Default)]
 pub(crate) struct CheckerCounts {
-    /// Empty if it checks no invariant.
+    /// The id of the checker's invariant. Empty if it checks none.
     pub invariant: &'static str,
+    /// Counts of tolerated deviations, by id.
     pub deviations: BTreeMap<&'static str, u64>,
+    /// Counts of coverage points, by id.
     pub coverage: BTreeMap<&'static str, u64>,
+    /// `None` if the checker does not count its cases.
     pub cases: Option<CaseCounts>,
+    /// Metrics with their ids.
     pub figures: Vec<(&'static str, Figure)>,
 }
 
-struct Running<C> {
+struct RunningChecker<C> {
     checker: C,
-    violations: usize,
+    /// The violations that it has reported. At the cap, it receives no more events or observations.
+    violation_count: usize,
 }
 
 /// The checkers of one run, in the order in which they are called and reported.
 pub(crate) struct Checkers<C> {
-    running: Vec<Running<C>>,
+    running: Vec<RunningChecker<C>>,
     /// For each kind of event, the indices of the checkers that read it.
-    readers: [Vec<usize>; KIND_NUMBERS],
+    readers_by_kind: [Vec<usize>; KIND_NUMBERS],
 }
 
 impl<C: Checker> Checkers<C> {
     pub fn new(checkers: impl IntoIterator<Item = C>) -> Self {
         let running: Vec<_> =
-            checkers.into_iter().map(|checker| Running { checker, violations: 0 }).collect();
-        let readers = std::array::from_fn(|kind| {
-            (0..running.len()).filter(|index| running[*index].checker.reads().holds(kind as u8)).collect()
+            checkers.into_iter().map(|checker| RunningChecker { checker, violation_count: 0 }).collect();
+        let readers_by_kind = std::array::from_fn(|kind| {
+            let reads_kind = |index: &usize| running[*index].checker.reads().holds(kind as u8);
+            (0..running.len()).filter(reads_kind).collect()
         });
-        Self { running, readers }
+        Self { running, readers_by_kind }
     }
 
+    /// Passes an event to the checkers that read its kind.
     #[inline]
     pub fn event(&mut self, event: &C::Event<'_>, context: &C::Context<'_>, violations: &mut Vec<Violation>) {
-        for &index in &self.readers[usize::from(C::kind(event))] {
+        for &index in &self.readers_by_kind[usize::from(C::kind(event))] {
             let running = &mut self.running[index];
-            if running.violations < MOST_VIOLATIONS_PER_INVARIANT {
-                let before = violations.len();
+            if running.violation_count < MOST_VIOLATIONS_PER_INVARIANT {
+                let len_before = violations.len();
                 running.checker.check(event, context, violations);
-                running.violations += violations.len() - before;
+                running.violation_count += violations.len() - len_before;
             }
         }
     }
@@ -103,10 +112,10 @@ impl<C: Checker> Checkers<C> {
         violations: &mut Vec<Violation>,
     ) {
         for running in &mut self.running {
-            if running.violations < MOST_VIOLATIONS_PER_INVARIANT {
-                let before = violations.len();
+            if running.violation_count < MOST_VIOLATIONS_PER_INVARIANT {
+                let len_before = violations.len();
                 running.checker.observe(observation, context, violations);
-                running.violations += violations.len() - before;
+                running.violation_count += violations.len() - len_before;
             }
         }
     }
@@ -121,7 +130,7 @@ impl<C: Checker> Checkers<C> {
         outcome: &mut Outcome,
     ) {
         let mut all_cases = Vec::new();
-        for Running { checker, .. } in &mut self.running {
+        for RunningChecker { checker, .. } in &mut self.running {
             if is_complete {
                 checker.check_end(context, violations);
             }
@@ -131,9 +140,14 @@ impl<C: Checker> Checkers<C> {
                 if let Some(&ceiling) = plan.deviations.get(deviation)
                     && count > ceiling
                 {
-                    let known = &plan.protection.vocabulary().deviations;
-                    let saw = exceeded_guarantee(known, deviation, count, ceiling);
-                    violations.push(Violation { invariant, at: outcome.covered, node: None, saw });
+                    let declared = &plan.protection.vocabulary().deviations;
+                    let description = describe_exceeded_ceiling(declared, deviation, count, ceiling);
+                    violations.push(Violation {
+                        invariant,
+                        at: outcome.covered,
+                        node: None,
+                        saw: description,
+                    });
                 }
             }
             for (point, count) in coverage {
@@ -149,10 +163,10 @@ impl<C: Checker> Checkers<C> {
 }
 
 /// Describes a tolerated deviation that occurred more often than the plan allows, and names the key that allows it.
-fn exceeded_guarantee(known: &[Deviation], id: &str, count: u64, ceiling: u64) -> String {
+fn describe_exceeded_ceiling(declared: &[Deviation], id: &str, count: u64, ceiling: u64) -> String {
     let times = crate::words::counted(count, "time");
-    let meaning = known.iter().find(|deviation| deviation.id == id);
-    let meaning = meaning.map_or_else(String::new, |deviation| format!(" {}", deviation.means));
+    let declaration = declared.iter().find(|deviation| deviation.id == id);
+    let meaning = declaration.map_or_else(String::new, |deviation| format!(" {}", deviation.means));
     format!(
         "the run exceeds what the protection guarantees: {id} occurred {times}; the plan allows at most {ceiling}.{meaning} \
          To accept this, raise deviations.{id}"
@@ -208,6 +222,10 @@ mod tests {
     use crate::world::view::DiskView;
     use groundhog_engine::host::disk::DiskPath;
 
+    /// How many deviations the plan allows.
+    const CEILING: u64 = 3;
+
+    /// For each event, reaches one coverage point and checks two cases, one of which it tolerates.
     struct Lenient;
 
     impl Judge for Lenient {
@@ -222,10 +240,10 @@ mod tests {
         }
     }
 
-    /// Runs two checkers over `events` events, with a ceiling of three deviations.
-    fn outcome(events: usize, is_complete: bool) -> Outcome {
+    /// Runs two [`Lenient`] checkers over `events` events.
+    fn run_two_checkers(events: u64, is_complete: bool) -> Outcome {
         let mut plan = Ledger::plan();
-        plan.deviations.insert("deviation".to_owned(), 3);
+        plan.deviations.insert("deviation".to_owned(), CEILING);
         let root = DiskPath::root();
         let view = DiskView::new(&[], &[], &root);
         let context = (SimTime(0), &view as &dyn View);
@@ -241,23 +259,27 @@ mod tests {
 
     #[test]
     fn counts_of_different_checkers_add_up() {
-        let outcome = outcome(3, true);
-        assert_eq!(outcome.coverage["point"], 6);
-        assert_eq!(outcome.deviations["deviation"], 6);
+        let events = 3;
+        let is_complete = true;
+        let outcome = run_two_checkers(events, is_complete);
+        assert_eq!(outcome.coverage["point"], 2 * events);
+        assert_eq!(outcome.deviations["deviation"], 2 * events);
     }
 
     #[test]
     fn an_excused_case_counts_as_skipped() {
-        let outcome = outcome(3, true);
-        assert_eq!(outcome.counted(cases::CHECKED, Lenient::ID), 3);
-        assert_eq!(outcome.counted(cases::SKIPPED, Lenient::ID), 3);
+        let events = 3;
+        let is_complete = true;
+        let outcome = run_two_checkers(events, is_complete);
+        assert_eq!(outcome.counted(cases::CHECKED, Lenient::ID), events);
+        assert_eq!(outcome.counted(cases::SKIPPED, Lenient::ID), events);
     }
 
     #[test]
     fn a_ceiling_applies_to_each_invariant_even_if_the_run_is_cut_short() {
         for is_complete in [true, false] {
-            assert_eq!(outcome(3, is_complete).violations, []);
-            assert_eq!(outcome(4, is_complete).violations.len(), 2);
+            assert_eq!(run_two_checkers(CEILING, is_complete).violations, []);
+            assert_eq!(run_two_checkers(CEILING + 1, is_complete).violations.len(), 2);
         }
     }
 }

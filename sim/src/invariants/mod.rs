@@ -4,7 +4,8 @@
 //! events and the disk, so they catch an engine that misreports. Mechanism invariants may also read the
 //! engine's reports.
 //!
-//! A violation is excused only by an [`Effect`] that a fault really had on its subject, never by a fault in the plan.
+//! A violation is excused only by an [`Effect`] that a fault really had on its subject, such as one
+//! record of one node. A fault that is merely in the plan excuses nothing.
 
 pub(crate) mod checker;
 mod universal;
@@ -37,7 +38,7 @@ pub const MOST_VIOLATIONS_PER_INVARIANT: usize = 16;
 pub struct About {
     /// Its id, such as `program/acted-once`.
     pub id: &'static str,
-    /// What it reads.
+    /// Whether it reads only observed events and the disk, or also the engine's reports.
     pub kind: InvariantKind,
     /// What must hold, in a sentence.
     pub states: &'static str,
@@ -47,7 +48,7 @@ pub struct About {
 /// backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Deviation {
-    /// The key under which a plan sets its ceiling.
+    /// Its id. The key `deviations.ID` sets how often it may occur in a run.
     pub id: &'static str,
     /// What it means for a user, in one sentence.
     pub means: &'static str,
@@ -60,7 +61,7 @@ pub struct Deviation {
 pub struct Point {
     /// Its id.
     pub id: &'static str,
-    /// When it is reached, in one sentence.
+    /// One sentence that describes when the point is reached.
     pub says: &'static str,
     /// The scenarios that must reach it.
     pub scenarios: &'static [&'static str],
@@ -79,8 +80,8 @@ pub trait Invariant: Send {
     }
     /// Called before the first event.
     fn begin(&mut self, _plan: &Plan) {}
-    /// Checks one event, and appends any violations to `broken`.
-    fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>);
+    /// Checks one event, and appends any violations to `violations`.
+    fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, violations: &mut Vec<Violation>);
     /// Checks a value that `node` passed to [`Peer::observe`](crate::program::Peer::observe).
     fn observation(
         &mut self,
@@ -88,15 +89,15 @@ pub trait Invariant: Send {
         _node: NodeId,
         _value: &dyn Any,
         _view: &dyn View,
-        _broken: &mut Vec<Violation>,
+        _violations: &mut Vec<Violation>,
     ) {
     }
     /// Called at the end of the run, unless the run was cut short.
-    fn end(&mut self, _at: SimTime, _view: &dyn View, _broken: &mut Vec<Violation>) {}
+    fn end(&mut self, _at: SimTime, _view: &dyn View, _violations: &mut Vec<Violation>) {}
     /// Adds its counts of tolerated deviations, by id.
-    fn deviations(&self, _into: &mut BTreeMap<&'static str, u64>) {}
+    fn deviations(&self, _counts: &mut BTreeMap<&'static str, u64>) {}
     /// Adds its counts of coverage points, by id.
-    fn coverage(&self, _into: &mut BTreeMap<&'static str, u64>) {}
+    fn coverage(&self, _counts: &mut BTreeMap<&'static str, u64>) {}
     /// The cases that it checked and skipped. By default it does not count them, and reports show no numbers for it.
     fn cases(&self) -> Option<CaseCounts> {
         None

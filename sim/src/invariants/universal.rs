@@ -1,4 +1,4 @@
-//! The invariants that apply to every protection.
+//! The invariants that apply to every protection: node code neither panics nor starts a thread.
 
 use super::{About, Invariant, InvariantKind, View};
 use crate::cases::CaseCounts;
@@ -53,8 +53,8 @@ impl Invariant for NoPanic {
 
     fn event(&mut self, at: SimTime, event: &Event<'_>, _: &dyn View, violations: &mut Vec<Violation>) {
         if let Event::Panicked { node, life, message } = event {
-            let saw = format!("a task of {node} panicked in boot {}: {message}", life.0);
-            violations.push(Violation { invariant: Self::ABOUT.id, at, node: Some(*node), saw });
+            let description = format!("a task of {node} panicked in boot {}: {message}", life.0);
+            violations.push(Violation { invariant: Self::ABOUT.id, at, node: Some(*node), saw: description });
         }
     }
 }
@@ -80,8 +80,9 @@ impl Invariant for NoThread {
 
     fn event(&mut self, at: SimTime, event: &Event<'_>, _: &dyn View, violations: &mut Vec<Violation>) {
         if let Event::ThreadStarted { node, life, task } = event {
-            let saw = format!("an operating-system thread was started by task `{task}`, in boot {}", life.0);
-            violations.push(Violation { invariant: Self::ABOUT.id, at, node: Some(*node), saw });
+            let description =
+                format!("an operating-system thread was started by task `{task}`, in boot {}", life.0);
+            violations.push(Violation { invariant: Self::ABOUT.id, at, node: Some(*node), saw: description });
         }
     }
 }

@@ -1,4 +1,7 @@
-//! Identifies the cause of an event: a node's task or the world. Names are the same in every run of a plan.
+//! Identifies the cause of an event: a node's task, or the world (the simulator itself).
+//!
+//! Timelines and reports of nondeterminism name the [`Actor`] of an event. Tasks are identified by their
+//! role, so their names are the same in every run of a plan.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::actor::*;
@@ -7,14 +10,14 @@ use crate::units::{Life, NodeId};
 use groundhog_engine::host::observe::Encode;
 use std::fmt;
 
-/// Identifies a task of an incarnation.
+/// Identifies a task within one incarnation (boot) of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Task {
     /// The first task of an incarnation. It opens the engines, then starts a reader for each lane that opens.
     Open,
     /// A task that the protection's node code started.
     Program {
-        /// What it does, such as `reader`.
+        /// The task's role, such as `reader`.
         does: &'static str,
         /// The traffic that it handles, such as `application`. Empty if there is only one kind.
         of: &'static str,
@@ -29,12 +32,15 @@ impl fmt::Display for Task {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Open => f.write_str("open (opens the engine, starts the readers)"),
-            Self::Program { does, of, peer } => {
-                f.write_str(does)?;
-                if !of.is_empty() {
-                    write!(f, " of {of}")?;
+            Self::Program { does: role, of: traffic, peer } => {
+                f.write_str(role)?;
+                if !traffic.is_empty() {
+                    write!(f, " of {traffic}")?;
                 }
-                peer.map_or(Ok(()), |peer| write!(f, " from {peer}"))
+                if let Some(peer) = peer {
+                    write!(f, " from {peer}")?;
+                }
+                Ok(())
             }
             Self::Engine(name) => write!(f, "{name} (of the engine)"),
         }
@@ -76,7 +82,7 @@ impl Actor {
     pub fn task(&self) -> String {
         match self {
             Self::Task { task, .. } => task.to_string(),
-            Self::World(due) => format!("none: {due}"),
+            Self::World(activity) => format!("none: {activity}"),
         }
     }
 }
@@ -87,7 +93,8 @@ mod tests {
 
     #[test]
     fn tasks_and_world_steps_have_readable_names() {
-        let (node, life) = (NodeId(3), Life(1));
+        let node = NodeId(3);
+        let life = Life(1);
         let names = [
             (Task::Open, "open (opens the engine, starts the readers)"),
             (Task::Program { does: "connections", of: "", peer: None }, "connections"),
@@ -104,6 +111,7 @@ mod tests {
             assert_eq!(actor.place(), Some((node, life)));
         }
         let world = Actor::World("a frame arrives");
-        assert_eq!((world.task().as_str(), world.place()), ("none: a frame arrives", None));
+        assert_eq!(world.task(), "none: a frame arrives");
+        assert_eq!(world.place(), None);
     }
 }

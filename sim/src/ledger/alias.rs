@@ -1,6 +1,9 @@
 //! The other names that a protection has for a message, so that reports can use one name throughout.
 //!
-//! An alias reaches the sink as a log line of [`run_with_logs`](crate::run::run_with_logs). It is not an event.
+//! The workload identifies a message by its [`MessageId`], but node code may know it by a wire id or a
+//! sequence number. An [`Alias`] links the two. It reaches the timeline as a log line of
+//! [`run_with_logs`](crate::run::run_with_logs), and is neither hashed nor checked. It implements the event
+//! traits only because every timeline [`Line`] holds an event.
 
 use super::event::{Event, EventKind, Observation};
 use super::observer::Line;
@@ -27,11 +30,11 @@ pub struct Alias {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum AliasKind {
-    /// All nodes use it, and it is more informative than the message's id.
+    /// Show it instead of the message's id. All nodes use it, and it is more informative.
     Preferred,
-    /// An id on the wire, which the message's id can replace.
+    /// An id on the wire. Reports can replace it with the message's id.
     WireId,
-    /// It states this sequence number, which must remain visible.
+    /// The name contains this sequence number, which reports must keep visible.
     Sequence(u64),
 }
 
@@ -57,7 +60,7 @@ impl Observation for Alias {
 }
 
 impl Reported for Alias {
-    fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
+    fn say(&self, out: &mut dyn fmt::Write, _node_of_did: Whose<'_>) -> fmt::Result {
         write!(out, "{} is message {}", self.name, self.message)
     }
 }

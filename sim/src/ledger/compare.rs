@@ -1,4 +1,8 @@
-//! Finds the first event whose encoding differs between two runs.
+//! Finds the first event whose encoding differs between two runs, to locate nondeterminism.
+//!
+//! A checkpoint is a short hash of all events so far, taken every [`CHECKPOINT_EVENTS`] events.
+//! [`first_differing_interval`] compares checkpoints to narrow the search to one interval, and [`Lockstep`]
+//! then compares single events.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::compare::*;
@@ -51,43 +55,47 @@ pub struct Divergence {
 /// The range of event indices in which two runs first differ, or `None` if their checkpoints are equal. Each
 /// checkpoint covers all earlier events, so the first unequal one gives the range.
 pub fn first_differing_interval(left: &[[u8; 8]], right: &[[u8; 8]]) -> Option<Range<u64>> {
-    let common = left.iter().zip(right).take_while(|(left, right)| left == right).count();
-    let first = common as u64 * CHECKPOINT_EVENTS;
-    (common < left.len().max(right.len())).then_some(first..first + CHECKPOINT_EVENTS)
+    let equal_checkpoints = left.iter().zip(right).take_while(|(left, right)| left == right).count();
+    if equal_checkpoints == left.len().max(right.len()) {
+        return None;
+    }
+    let first_event = equal_checkpoints as u64 * CHECKPOINT_EVENTS;
+    Some(first_event..first_event + CHECKPOINT_EVENTS)
 }
 
-/// Compares the events of a run in progress with those of another run.
+/// Compares the events of a run in progress (left) with the recorded events of another run (right).
 #[derive(Debug)]
 pub struct Lockstep<E> {
-    others: E,
-    found: Option<Divergence>,
+    right_events: E,
+    divergence: Option<Divergence>,
 }
 
 impl<E: Iterator<Item = RecordedEvent>> Lockstep<E> {
     /// Creates a comparison with the other run's events, which must be in order.
-    pub const fn beside(others: E) -> Self {
-        Self { others, found: None }
+    pub const fn beside(right_events: E) -> Self {
+        Self { right_events, divergence: None }
     }
 
     /// Compares this run's next event, and returns whether the runs are still equal. Comparison stops at the
     /// first difference.
     pub fn event(&mut self, line: &Line<'_>) -> bool {
-        if self.found.is_some() {
+        if self.divergence.is_some() {
             return false;
         }
-        let right = self.others.next();
+        let right = self.right_events.next();
         if right.as_ref().is_some_and(|right| right.encoded == line.encoded) {
             return true;
         }
-        self.found = Some(Divergence { index: line.index, left: Some(RecordedEvent::of(line)), right });
+        self.divergence = Some(Divergence { index: line.index, left: Some(RecordedEvent::of(line)), right });
         false
     }
 
     /// Ends the comparison, and returns the first difference, if any.
     #[must_use]
     pub fn end(mut self) -> Option<Divergence> {
-        self.found.or_else(|| {
-            let right = self.others.next()?;
+        self.divergence.or_else(|| {
+            // All events so far were equal, but the other run may have more.
+            let right = self.right_events.next()?;
             Some(Divergence { index: right.index, left: None, right: Some(right) })
         })
     }

@@ -1,6 +1,8 @@
 //! Delivery accounting for all protections: each message of the workload has exactly one [`DeliveryStatus`].
 //!
-//! A message is dispatched if any copy of it was. Otherwise the strongest cause of loss that a copy met counts.
+//! A message can have several copies, such as retries and duplicates. It is dispatched (handed to the
+//! receiver's handler) if any copy was. Otherwise its cause of loss is the one with the highest
+//! [`LossCause::strength`] among its copies.
 
 use super::loss::LossCause;
 use crate::units::{ActionId, MessageId};
@@ -31,7 +33,8 @@ pub enum DeliveryStatus {
 impl DeliveryStatus {
     /// Records that a copy was dispatched. Returns whether it was the first.
     pub(crate) fn dispatch(&mut self) -> bool {
-        std::mem::replace(self, Self::Dispatched) != Self::Dispatched
+        let previous = std::mem::replace(self, Self::Dispatched);
+        previous != Self::Dispatched
     }
 
     /// Records that a copy was lost. Of two equally strong causes, the earlier one counts.
@@ -44,7 +47,7 @@ impl DeliveryStatus {
     }
 }
 
-/// The number of dispatched messages, and of all other offered messages by cause.
+/// Returns the number of dispatched messages, and the number of all other offered messages by cause.
 pub(crate) fn tally(statuses: impl Iterator<Item = DeliveryStatus>) -> (u64, BTreeMap<&'static str, u64>) {
     let mut dispatched = 0;
     let mut losses = BTreeMap::new();
@@ -62,12 +65,15 @@ pub(crate) fn tally(statuses: impl Iterator<Item = DeliveryStatus>) -> (u64, BTr
 
 /// A value for each message. The messages of an action are numbered from zero, so they are stored densely.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PerMessage<T>(IndexMap<ActionId, Vec<T>, FxBuildHasher>);
+pub(crate) struct PerMessage<T> {
+    /// Each vector is indexed by the message's ordinal.
+    by_action: IndexMap<ActionId, Vec<T>, FxBuildHasher>,
+}
 
 impl<T: Default> PerMessage<T> {
     /// Returns a message's value, after adding defaults for it and the earlier messages of its action if needed.
     pub fn entry(&mut self, message: MessageId) -> &mut T {
-        let values = self.0.entry(message.action).or_default();
+        let values = self.by_action.entry(message.action).or_default();
         let index = message.ordinal as usize;
         if values.len() <= index {
             values.resize_with(index + 1, T::default);
@@ -78,17 +84,17 @@ impl<T: Default> PerMessage<T> {
     #[cfg(feature = "streams")]
     #[inline]
     pub fn get(&self, message: MessageId) -> Option<&T> {
-        self.0.get(&message.action)?.get(message.ordinal as usize)
+        self.by_action.get(&message.action)?.get(message.ordinal as usize)
     }
 
     #[inline]
     pub fn get_mut(&mut self, message: MessageId) -> Option<&mut T> {
-        self.0.get_mut(&message.action)?.get_mut(message.ordinal as usize)
+        self.by_action.get_mut(&message.action)?.get_mut(message.ordinal as usize)
     }
 
-    /// Actions come in the order in which they were added.
+    /// Iterates over all values. Actions come in the order in which they were added.
     pub fn iter(&self) -> impl Iterator<Item = (MessageId, &T)> {
-        self.0.iter().flat_map(|(&action, values)| {
+        self.by_action.iter().flat_map(|(&action, values)| {
             (0..).zip(values).map(move |(ordinal, value)| (MessageId { action, ordinal }, value))
         })
     }

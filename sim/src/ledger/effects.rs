@@ -1,7 +1,11 @@
 //! What faults really did to a node's files and clocks.
 //!
 //! A planned fault may never strike, or strike something unrelated. Invariants therefore ask the [`View`](super::view::View)
-//! for these effects instead of reading the plan.
+//! for these effects instead of reading the plan. An [`Effect`] describes damage to one file, a
+//! [`LoadedRecord`] what a boot read, and a [`ClockSpan`] the errors of a clock.
+//!
+//! A node's store keeps each record in a file of its own, and a marker file that shows that the record should
+//! exist. The marker distinguishes a lost record from one that was never written.
 
 use super::view::RecordImage;
 use crate::plan::DiskOperation;
@@ -50,7 +54,8 @@ impl FileVersion {
             Self::Content(bytes) => bytes.clone(),
             Self::Directory | Self::Unreadable | Self::Unknown => return RecordImage::Torn,
         };
-        let Ok((header, _, value)) = frame::split(&bytes) else { return RecordImage::Torn };
+        let Ok((header, _key, value)) = frame::split(&bytes) else { return RecordImage::Torn };
+        // The value is the tail of the file, so it can share the buffer.
         bytes.advance(bytes.len() - value.len());
         RecordImage::Whole { generation: header.generation.0, value: bytes }
     }
@@ -138,7 +143,7 @@ pub struct Effect {
     pub at: SimTime,
     /// The node's latest incarnation that had booted by then.
     pub life: Life,
-    /// The fault in the plan, if it was one. Backups are actions.
+    /// The fault of the plan that caused it, if any. A restored backup has none, because it is an action.
     pub fault: Option<FaultId>,
     /// The kind of fault.
     pub cause: EffectCause,
@@ -148,22 +153,23 @@ pub struct Effect {
     pub path: DiskPath,
     /// What the path would hold without the fault. If several versions were lost, this is the newest.
     pub lost: FileVersion,
-    /// What it holds instead.
+    /// What the path holds instead, after the fault.
     pub left: FileVersion,
-    /// The newest change that a power failure undid, numbered like [`View::disk_operations`](super::view::View::disk_operations).
+    /// The number of the newest disk operation that a power failure undid, as counted by
+    /// [`View::disk_operations`](super::view::View::disk_operations).
     pub undone_operation: Option<u64>,
 }
 
 impl Effect {
-    /// Whether a correct program could not have avoided this effect, and it destroyed the evidence for a fact: `holds`
-    /// accepts the version of the record that was lost, but not the one that is left.
-    pub fn destroyed(&self, holds: impl Fn(&RecordImage) -> bool) -> bool {
-        self.cause.is_unavoidable() && holds(&self.lost.record()) && !holds(&self.left.record())
+    /// Whether a correct program could not have avoided this effect, and it erased a fact from the record.
+    /// `has_fact` must accept the version that was lost, and reject the version that is left.
+    pub fn destroyed(&self, has_fact: impl Fn(&RecordImage) -> bool) -> bool {
+        self.cause.is_unavoidable() && has_fact(&self.lost.record()) && !has_fact(&self.left.record())
     }
 
     /// A sentence about the effect that refers to the file as `file`.
     pub fn describe(&self, file: &str) -> String {
-        let by = match self.cause {
+        let cause = match self.cause {
             EffectCause::PowerFailure => "a power failure",
             EffectCause::FailedFlush => "a failed flush",
             EffectCause::WriteError | EffectCause::ReadError => "a disk error",
@@ -175,18 +181,18 @@ impl Effect {
             EffectCause::Backup => "a restored backup",
         };
         let sentence = match self.kind {
-            EffectKind::Corrupted => format!("{by} corrupted {file}"),
-            EffectKind::Unreadable => format!("{by} made {file} unreadable"),
-            EffectKind::NotDurable(change) => format!("{by} left {} not durable", change.of(file)),
+            EffectKind::Corrupted => format!("{cause} corrupted {file}"),
+            EffectKind::Unreadable => format!("{cause} made {file} unreadable"),
+            EffectKind::NotDurable(change) => format!("{cause} left {} not durable", change.describe(file)),
             EffectKind::Undone(change) if self.cause == EffectCause::PowerFailure => {
-                format!("{} was not durable at the power failure", change.of(file))
+                format!("{} was not durable at the power failure", change.describe(file))
             }
             EffectKind::Undone(change) => {
-                format!("{} was lost, because {by} had left it not durable", change.of(file))
+                format!("{} was lost, because {cause} had left it not durable", change.describe(file))
             }
-            EffectKind::RolledBack => format!("{by} rolled back {file}"),
-            EffectKind::Removed => format!("{by} removed {file}"),
-            EffectKind::Replaced => format!("{by} replaced {file}"),
+            EffectKind::RolledBack => format!("{cause} rolled back {file}"),
+            EffectKind::Removed => format!("{cause} removed {file}"),
+            EffectKind::Replaced => format!("{cause} replaced {file}"),
             EffectKind::Failed(operation) => format!("the {} operation on {file} failed", operation.id()),
         };
         format!("{sentence} (t={})", self.at)
@@ -194,7 +200,8 @@ impl Effect {
 }
 
 impl FileChange {
-    fn of(self, file: &str) -> String {
+    /// A noun phrase for this change to `file`.
+    fn describe(self, file: &str) -> String {
         match self {
             Self::Creation => format!("the creation of {file}"),
             Self::Rename => format!("the rename of {file}"),
@@ -236,10 +243,12 @@ impl LoadedRecord {
         }
     }
 
+    /// Decodes the file that a boot read under `name`.
     pub(crate) fn read(name: RecordName, version: &FileVersion, is_marked: bool, damage: &[Effect]) -> Self {
         let image = version.record();
         let is_misfiled = match (version, &image) {
             (FileVersion::Content(bytes), RecordImage::Whole { .. }) => {
+                // A record's name is derived from the storage key inside it.
                 frame::prefix_key(bytes).is_none_or(|key| record_name(key) != name)
             }
             _ => false,
@@ -252,15 +261,15 @@ impl LoadedRecord {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ClockSpan {
-    /// The most by which the oscillator was slow, in parts per million.
+    /// The oscillator's largest error on the slow side, in parts per million.
     pub slow_ppm: u64,
-    /// The most by which it was fast.
+    /// The oscillator's largest error on the fast side, in parts per million.
     pub fast_ppm: u64,
     /// How long the machine was paused.
     pub paused_ns: u64,
-    /// The most by which the wall clock was behind true time, rounded up.
+    /// How far the wall clock was behind true time at worst, rounded up.
     pub behind_ms: u64,
-    /// The most by which it was ahead.
+    /// How far the wall clock was ahead of true time at worst.
     pub ahead_ms: u64,
     /// The most time that the wall clock lost between any two instants, by a step, a freeze, drift or its correction.
     pub lost_ms: u64,
@@ -268,7 +277,7 @@ pub struct ClockSpan {
 
 const MILLION: u64 = 1_000_000;
 
-/// Rounds up.
+/// Computes `ns * numerator / denominator`, rounded up and saturating.
 fn scale(ns: u64, numerator: u64, denominator: u64) -> u64 {
     let scaled = (u128::from(ns) * u128::from(numerator)).div_ceil(denominator.into());
     u64::try_from(scaled).unwrap_or(u64::MAX)
@@ -280,7 +289,7 @@ impl ClockSpan {
         scale(ns, MILLION, MILLION - self.slow_ppm).saturating_add(self.paused_ns)
     }
 
-    /// The least true time that it can take.
+    /// The least true time that a wait of `ns` on the monotonic clock can take.
     pub fn shortest_ns(&self, ns: u64) -> u64 {
         scale(ns, MILLION, MILLION + self.fast_ppm)
     }
@@ -299,7 +308,7 @@ pub struct Explanation {
     pub subject: Option<String>,
     /// One sentence for each effect on the subject, oldest first. Empty if no fault touched it.
     pub effects: Vec<String>,
-    /// The one of those sentences that is about the node's clocks, if any.
+    /// The sentence of `effects` that is about the node's clocks, if any.
     pub clocks: Option<String>,
 }
 

@@ -1,5 +1,11 @@
-//! Events that the simulator observes or an engine reports. They contain nothing that differs between
-//! processes.
+//! Events that the simulator observes or an engine reports, with their encoding and their text.
+//!
+//! The encoding is hashed into the run's fingerprint, so events contain nothing that differs between
+//! processes. The text appears in timelines.
+//!
+//! A message belongs to the workload, and a frame is one transmission on a link. A frame has a lane (its
+//! traffic class) and travels on one of the link's channels. A `Life` numbers a node's boots, and a `Death`
+//! is a kind of crash.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::event::*;
@@ -22,11 +28,14 @@ use groundhog_engine::units::WallMs;
 use std::any::Any;
 use std::fmt::{self, Write};
 
-/// The last step that an engine reported, with its batch and what it touched.
+/// The last step of a commit that an engine reported, the number of its batch, and how many sender and
+/// receiver records it touched.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LastStep(pub Step, pub BatchNumber, pub Roles);
 
+// Each variant is declared as `Name = number of its kind "name in timelines" { fields }`. The number is part
+// of the encoding.
 groundhog_engine::events! {
     /// One event. `node` and `life` are those of the node that it happened at.
     #[expect(missing_docs, reason = "the fields are the subjects that each variant's text names")]
@@ -76,7 +85,8 @@ groundhog_engine::events! {
     Intended = 11 "intend" { message: MessageId, node: NodeId, to: NodeId, lane: Lane, };
     /// A message was abandoned before any of its frames was sent.
     NotSent = 12 "not-sent" { message: MessageId, node: NodeId, cause: LossCause, };
-    /// A frame is handed to a channel.
+    /// A frame is handed to a channel. `copy` is 0 for the original of a message, and [`REPLAYED`] for an
+    /// attacker's frame.
     FrameSent = 15 "send" {
         frame: FrameNumber,
         message: Option<MessageId>,
@@ -108,7 +118,7 @@ groundhog_engine::events! {
     Seen = 60 "seen" { event: &'a dyn Observation, };
 }
 
-/// A protection-specific observation of a node.
+/// A protection-specific event that is observed outside the engine, such as the dispatch of a message.
 pub trait Observation: Reported {
     /// The node and incarnation involved, if known.
     fn place(&self) -> (Option<NodeId>, Option<Life>);
@@ -133,7 +143,7 @@ pub trait Observation: Reported {
 pub enum DiagramStep<'a> {
     /// Something arrives from another node.
     Arrow { from: NodeId, label: &'a str },
-    /// It only adds noise to a diagram that also has the calls to a server.
+    /// A routine step, which only adds noise to a diagram that also shows the calls to a server.
     Routine,
     /// A fault takes effect.
     Fault,
@@ -218,7 +228,7 @@ impl Event<'_> {
     /// If writing to `out` fails.
     #[doc(hidden)]
     pub fn say(&self, out: &mut String, names: &Names) -> fmt::Result {
-        let whose: Whose<'_> = &|did| (names.account_of)(did).map(|node| node.0);
+        let node_of_did: Whose<'_> = &|did| (names.account_of)(did).map(|node| node.0);
         match *self {
             Self::Booted { wall, .. } => write!(out, "wall {wall}"),
             Self::Ready { .. } | Self::Quiesced => Ok(()),
@@ -228,23 +238,31 @@ impl Event<'_> {
             }
             Self::ThreadStarted { task, .. } => write!(out, "started by {task}"),
             Self::OpenFailed { reason, .. } => out.write_str(reason),
-            Self::Died { death, during, gathering, fault, .. } => {
+            Self::Died { death, during: last_step, gathering: is_next_batch_waiting, fault, .. } => {
                 out.write_str(death.id())?;
-                if let Some(LastStep(step, batch, roles)) = during {
+                if let Some(LastStep(step, batch, roles)) = last_step {
                     write!(out, ", last step {} of batch {}{roles}", step.id(), batch.0)?;
                 }
-                out.write_str(if gathering { ", next batch waiting" } else { "" })?;
-                fault.map_or(Ok(()), |fault| write!(out, ", fault {}", fault.0))
+                if is_next_batch_waiting {
+                    out.write_str(", next batch waiting")?;
+                }
+                if let Some(fault) = fault {
+                    write!(out, ", fault {}", fault.0)?;
+                }
+                Ok(())
             }
             Self::PowerLost { kept, lost, .. } => write!(out, "unflushed changes: {kept} kept, {lost} lost"),
             Self::ClockSet { from, to, .. } => {
-                let by = i128::from(to.0) - i128::from(from.0);
-                write!(out, "by {by:+} ms, from {from}")
+                let step_ms = i128::from(to.0) - i128::from(from.0);
+                write!(out, "by {step_ms:+} ms, from {from}")
             }
-            Self::DiskAnswered { .. } => self.say_disk_operation(out, None),
+            Self::DiskAnswered { .. } => self.describe_disk_operation(out, None),
             Self::FaultBegan { fault } | Self::FaultEnded { fault } => {
                 write!(out, "fault {}", fault.0)?;
-                names.faults.get(&fault).map_or(Ok(()), |label| write!(out, ": {label}"))
+                if let Some(label) = names.faults.get(&fault) {
+                    write!(out, ": {label}")?;
+                }
+                Ok(())
             }
             Self::Intended { message, to, lane, .. } => {
                 write!(out, "message {message} to n{} {}", to.0, names.lane(lane))
@@ -266,13 +284,13 @@ impl Event<'_> {
                 out.write_str("no such frame was recorded, or there is no connection")
             }
             Self::Commit { event, .. } => event.say(out),
-            Self::Engine { event, .. } => event.say(out, whose),
-            Self::Seen { event } => event.say(out, whose),
+            Self::Engine { event, .. } => event.say(out, node_of_did),
+            Self::Seen { event } => event.say(out, node_of_did),
         }
     }
 
     /// Describes a disk operation on `files`. Writes nothing for any other event.
-    pub(super) fn say_disk_operation(&self, out: &mut String, files: Option<&str>) -> fmt::Result {
+    pub(super) fn describe_disk_operation(&self, out: &mut String, files: Option<&str>) -> fmt::Result {
         let Self::DiskAnswered { number, operation, bytes, error, injected, .. } = *self else {
             return Ok(());
         };
@@ -283,8 +301,13 @@ impl Event<'_> {
         if bytes > 0 {
             write!(out, " {bytes} B")?;
         }
-        error.map_or(Ok(()), |error| write!(out, " failed: {}", error.id()))?;
-        out.write_str(if injected { " (fault)" } else { "" })
+        if let Some(error) = error {
+            write!(out, " failed: {}", error.id())?;
+        }
+        if injected {
+            out.write_str(" (fault)")?;
+        }
+        Ok(())
     }
 }
 
@@ -312,6 +335,8 @@ impl fmt::Display for Copy {
     }
 }
 
+// The next two encodings add 1 to their first number. That leaves the byte 0 for `None`, so an `Option` needs
+// no presence byte.
 impl Encode for LastStep {
     fn encode(&self, out: &mut Vec<u8>) {
         let Self(step, batch, roles) = self;
@@ -319,8 +344,8 @@ impl Encode for LastStep {
         (batch, roles).encode(out);
     }
 
-    fn encode_option(this: &Option<Self>, out: &mut Vec<u8>) {
-        let Some(step) = this else { return out.push(0) };
+    fn encode_option(option: &Option<Self>, out: &mut Vec<u8>) {
+        let Some(step) = option else { return out.push(0) };
         step.encode(out);
     }
 }
@@ -333,12 +358,13 @@ impl Encode for MessageId {
     }
 
     #[inline]
-    fn encode_option(this: &Option<Self>, out: &mut Vec<u8>) {
-        let Some(message) = this else { return out.push(0) };
+    fn encode_option(option: &Option<Self>, out: &mut Vec<u8>) {
+        let Some(message) = option else { return out.push(0) };
         message.encode(out);
     }
 }
 
+// Implements `Encode` for each type, as one `byte` or as a LEB128 `number`.
 groundhog_engine::encoded! {
     byte Death: |death| *death as u8;
     byte DiskOperation: |operation| *operation as u8;

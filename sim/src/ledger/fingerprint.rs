@@ -1,6 +1,7 @@
 //! The fingerprint of a run: SHA-256 over its events and their times.
 //!
-//! Each checkpoint covers all earlier events, so the first differing checkpoint locates a divergence.
+//! At regular intervals, the first 8 bytes of the hash so far are kept as a checkpoint. Each checkpoint
+//! covers all earlier events, so the first one that differs between two runs locates their divergence.
 
 use super::event::Event;
 use crate::units::SimTime;
@@ -15,9 +16,10 @@ const BUFFER_BYTES: usize = 4_096;
 #[derive(Debug, Default)]
 pub struct Fingerprint {
     hash: Sha256,
+    /// Encoded events that are not hashed yet.
     buffer: Vec<u8>,
     /// Where the last event's encoding begins in the buffer.
-    last: usize,
+    last_event_offset: usize,
     events: u64,
     checkpoints: Vec<[u8; 8]>,
 }
@@ -26,13 +28,14 @@ impl Fingerprint {
     /// Adds an event to the hash.
     #[inline]
     pub fn record(&mut self, at: SimTime, event: &Event<'_>) {
+        // Hashing empties the buffer. It comes first, so that `last_encoded` can still return this event.
         if self.buffer.len() >= BUFFER_BYTES {
             self.hash_buffer();
         }
         if self.events.is_multiple_of(CHECKPOINT_EVENTS) && self.events > 0 {
-            self.checkpoint();
+            self.add_checkpoint();
         }
-        self.last = self.buffer.len();
+        self.last_event_offset = self.buffer.len();
         event.encode(at, &mut self.buffer);
         self.events += 1;
     }
@@ -44,7 +47,7 @@ impl Fingerprint {
 
     /// The encoding of the last event; empty before the first.
     pub fn last_encoded(&self) -> &[u8] {
-        &self.buffer[self.last..]
+        &self.buffer[self.last_event_offset..]
     }
 
     /// The number of events so far.
@@ -56,7 +59,7 @@ impl Fingerprint {
     #[must_use]
     pub fn finish(mut self) -> ([u8; 32], Vec<[u8; 8]>) {
         if self.events > 0 {
-            self.checkpoint();
+            self.add_checkpoint();
         }
         (self.hash.finalize().into(), self.checkpoints)
     }
@@ -64,10 +67,10 @@ impl Fingerprint {
     fn hash_buffer(&mut self) {
         self.hash.update(&self.buffer);
         self.buffer.clear();
-        self.last = 0;
+        self.last_event_offset = 0;
     }
 
-    fn checkpoint(&mut self) {
+    fn add_checkpoint(&mut self) {
         self.hash_buffer();
         let digest = self.hash.clone().finalize();
         self.checkpoints.push(*digest.first_chunk().expect("a digest has 32 bytes"));

@@ -1,34 +1,37 @@
-//! Why messages are lost.
+//! The causes of message loss that all protections share. A protection can define more.
 
 use groundhog_engine::host::observe::Encode;
 
 /// Why a message was not dispatched. Each lost message is counted under exactly one cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LossCause {
+    /// Identifies the cause in the encoding of events, and so in fingerprints.
     number: u8,
+    /// If copies of a message are lost for different causes, the cause with the highest strength counts.
     strength: u8,
+    /// The name in reports.
     id: &'static str,
 }
 
 impl LossCause {
     /// A frame was lost on its link.
-    pub const LINK_LOSS: Self = Self::new(0, 4, "link-loss");
+    pub const LINK_LOSS: Self = Self { number: 0, strength: 4, id: "link-loss" };
     /// A partition dropped the frame.
-    pub const PARTITION: Self = Self::new(1, 3, "partition");
+    pub const PARTITION: Self = Self { number: 1, strength: 3, id: "partition" };
     /// The sender crashed before sending the message.
-    pub const SENDER_CRASH: Self = Self::new(2, 1, "sender-crash");
+    pub const SENDER_CRASH: Self = Self { number: 2, strength: 1, id: "sender-crash" };
     /// The receiver or a relay crashed before handling the frame.
-    pub const RECEIVER_CRASH: Self = Self::new(3, 10, "receiver-crash");
+    pub const RECEIVER_CRASH: Self = Self { number: 3, strength: 10, id: "receiver-crash" };
     /// Refused with a typed reason.
-    pub const REFUSED: Self = Self::new(6, 8, "refused");
+    pub const REFUSED: Self = Self { number: 6, strength: 8, id: "refused" };
     /// There was no room for it in its lane or on its link.
-    pub const LANE_FULL: Self = Self::new(10, 2, "lane-full");
+    pub const LANE_FULL: Self = Self { number: 10, strength: 2, id: "lane-full" };
     /// The sender was down or still starting.
-    pub const NOT_READY: Self = Self::new(18, 1, "not-ready");
+    pub const NOT_READY: Self = Self { number: 18, strength: 1, id: "not-ready" };
     /// The receiver or the next relay was down or still starting, so there was no connection to it.
-    pub const RECEIVER_NOT_READY: Self = Self::new(19, 3, "receiver-not-ready");
+    pub const RECEIVER_NOT_READY: Self = Self { number: 19, strength: 3, id: "receiver-not-ready" };
     /// The connection was closed although both nodes were running.
-    pub const CONNECTION_CLOSED: Self = Self::new(20, 3, "connection-closed");
+    pub const CONNECTION_CLOSED: Self = Self { number: 20, strength: 3, id: "connection-closed" };
 
     /// Defines a protection-specific cause. `number` must be unique.
     ///

@@ -11,7 +11,7 @@ macro_rules! event_kinds {
 }
 pub(crate) use event_kinds;
 
-/// A set of kinds, by their numbers.
+/// A set of event kinds. Bit N is set if it contains the kind with number N.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct EventMask(u64);
 
@@ -25,16 +25,16 @@ impl EventMask {
     /// The set of the kinds with these numbers.
     pub const fn of(numbers: &[u8]) -> Self {
         let mut bits = 0;
-        let mut at = 0;
-        while at < numbers.len() {
-            bits |= 1 << numbers[at];
-            at += 1;
+        let mut index = 0;
+        while index < numbers.len() {
+            bits |= 1 << numbers[index];
+            index += 1;
         }
         Self(bits)
     }
 
     /// Whether the set contains the kind with this number.
     pub const fn holds(self, number: u8) -> bool {
-        self.0 >> number & 1 == 1
+        (self.0 >> number) & 1 == 1
     }
 }

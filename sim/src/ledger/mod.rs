@@ -1,6 +1,8 @@
 //! The events of a run.
 //!
-//! The ledger passes every event once, in order, to the fingerprint and to the protection's checkers.
+//! The ledger passes every event once, in order, to the fingerprint and to the protection's checkers. If the
+//! run has a sink, a callback that receives the timeline, the ledger also formats each event as a line for
+//! it.
 
 #[doc(hidden)]
 pub mod actor;
@@ -49,13 +51,19 @@ use view::View;
 /// The ledger's single connection to a protection. It receives every event and produces the outcome.
 #[doc(hidden)]
 pub trait Monitor: Send {
-    /// Reads one event, and appends any violations to `broken`.
-    fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>);
+    /// Reads one event, and appends any violations to `violations`.
+    fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, violations: &mut Vec<Violation>);
     /// Reads a value that `node` shows to the checkers without recording an event. The default ignores it.
     fn observation(&mut self, _at: SimTime, _node: NodeId, _value: &dyn Any, _view: &dyn View) {}
-    /// Produces the outcome. End-of-run checks apply only if `whole`, which is false for a run that was cut
-    /// short.
-    fn finish(&mut self, at: SimTime, view: &dyn View, whole: bool, broken: &mut Vec<Violation>) -> Outcome;
+    /// Produces the outcome. End-of-run checks apply only if `is_complete`, which is false for a run that was
+    /// cut short.
+    fn finish(
+        &mut self,
+        at: SimTime,
+        view: &dyn View,
+        is_complete: bool,
+        violations: &mut Vec<Violation>,
+    ) -> Outcome;
     /// The number of messages that are neither delivered nor lost yet. A run continues past its planned end while this
     /// keeps falling. It must not depend on which invariants are selected. The default ends every run as planned.
     fn backlog(&self) -> u64 {
@@ -63,14 +71,14 @@ pub trait Monitor: Send {
     }
 }
 
-/// How a run's protection reads its events.
+/// The parts that a protection supplies to check and describe the events of a run.
 #[doc(hidden)]
 pub struct Readers {
     /// Runs the checkers.
     pub monitor: Box<dyn Monitor>,
     /// The names to use in a timeline.
     pub names: Names,
-    /// Which traffic an event is about.
+    /// Determines which traffic an event is about, so that a timeline can be filtered.
     pub subjects: Box<dyn Subjects>,
 }
 
@@ -90,25 +98,25 @@ pub struct LedgerOptions {
 #[doc(hidden)]
 pub struct Ledger {
     fingerprint: Fingerprint,
-    hashed: bool,
+    is_hashed: bool,
     readers: Readers,
     sink: Option<Sink>,
     narrator: Narrator,
     shows_aliases: bool,
-    broken: Vec<Violation>,
+    violations: Vec<Violation>,
 }
 
 impl Ledger {
-    /// An empty ledger for one run.
+    /// Creates an empty ledger. See [`LedgerOptions`] for `unhashed` and `sink`.
     pub fn new(readers: Readers, unhashed: bool, sink: Option<Sink>) -> Self {
         Self {
             fingerprint: Fingerprint::default(),
-            hashed: !unhashed,
+            is_hashed: !unhashed,
             readers,
             sink,
             narrator: Narrator::default(),
             shows_aliases: false,
-            broken: Vec::new(),
+            violations: Vec::new(),
         }
     }
 
@@ -135,28 +143,34 @@ impl Ledger {
         }
     }
 
-    /// Passes aliases to the sink from now on.
+    /// Passes each [`Alias`] (a protection's own name for a message) to the sink from now on.
     pub(crate) const fn enable_aliases(&mut self) {
         self.shows_aliases = true;
     }
 
-    /// Passes an alias to the sink. `alias` is called only if aliases are enabled.
+    /// Passes an alias to the sink. `make_alias` is called only if aliases are enabled.
     #[inline]
-    pub(crate) fn show_alias(&mut self, at: SimTime, actor: &Actor, alias: impl FnOnce(&Names) -> Alias) {
+    pub(crate) fn show_alias(
+        &mut self,
+        at: SimTime,
+        actor: &Actor,
+        make_alias: impl FnOnce(&Names) -> Alias,
+    ) {
         if self.shows_aliases {
-            let alias = alias(&self.readers.names);
+            let alias = make_alias(&self.readers.names);
             self.show(at, &Event::Seen { event: &alias }, actor);
         }
     }
 
-    /// Passes a line to the sink without recording it.
+    /// Passes a line, such as a log message, to the sink without hashing or checking its event.
     pub(crate) fn show(&mut self, at: SimTime, event: &Event<'_>, actor: &Actor) {
         let Some(sink) = &mut self.sink else { return };
         let names = &self.readers.names;
+        let (node, _) = event.place();
         sink(&Line {
             index: self.fingerprint.events(),
             at,
-            node: event.place().0,
+            node,
             doer: *actor,
             subjects: &[],
             lanes: names.lanes,
@@ -170,34 +184,35 @@ impl Ledger {
     /// Records an event that `actor` caused at `at`.
     #[inline]
     pub fn record(&mut self, at: SimTime, event: &Event<'_>, actor: &Actor, view: &dyn View) {
-        if self.hashed {
+        if self.is_hashed {
             self.fingerprint.record(at, event);
         } else {
             self.fingerprint.skip();
         }
-        let broken_before = self.broken.len();
-        self.readers.monitor.event(at, event, view, &mut self.broken);
+        let violations_before = self.violations.len();
+        self.readers.monitor.event(at, event, view, &mut self.violations);
         if let Some(sink) = &mut self.sink {
             let Readers { names, subjects, .. } = &mut self.readers;
+            let (node, _) = event.place();
             sink(&Line {
                 index: self.fingerprint.events() - 1,
                 at,
-                node: event.place().0,
+                node,
                 doer: *actor,
                 subjects: subjects.of(at, event, names),
                 lanes: names.lanes,
                 event,
                 text: &self.narrator.line(at, event, names),
                 encoded: self.fingerprint.last_encoded(),
-                broken: &self.broken[broken_before..],
+                broken: &self.violations[violations_before..],
             });
         }
     }
 
-    /// Produces the outcome. `whole` is false if the run was cut short.
-    pub fn finish(&mut self, at: SimTime, view: &dyn View, whole: bool) -> Outcome {
-        let outcome = self.readers.monitor.finish(at, view, whole, &mut self.broken);
-        let mut violations = std::mem::take(&mut self.broken);
+    /// Produces the outcome. `is_complete` is false if the run was cut short.
+    pub fn finish(&mut self, at: SimTime, view: &dyn View, is_complete: bool) -> Outcome {
+        let outcome = self.readers.monitor.finish(at, view, is_complete, &mut self.violations);
+        let mut violations = std::mem::take(&mut self.violations);
         violations.sort_by_key(|violation| violation.at);
         let events = self.fingerprint.events();
         let (fingerprint, checkpoints) = std::mem::take(&mut self.fingerprint).finish();

@@ -1,4 +1,7 @@
-//! Formats each event as one line. Hashes are abbreviated, so compare encodings rather than lines.
+//! Formats each event as one line of a timeline: its time, node and kind, and then its description.
+//!
+//! Lines abbreviate hashes, so two different events can have the same line. To compare events, use their
+//! encodings.
 
 #[doc(hidden)]
 pub use crate::compat::text::without_time_and_place;
@@ -32,7 +35,7 @@ impl Names {
         Self { account_of, lanes, faults: labels.collect() }
     }
 
-    /// The name of a lane.
+    /// The name of a lane, or `traffic` if the protection has not named it.
     pub fn lane(&self, lane: Lane) -> &'static str {
         self.lanes.get(usize::from(lane.0)).copied().unwrap_or("traffic")
     }
@@ -46,7 +49,7 @@ impl Names {
     }
 }
 
-/// The start of an event's line: its time, node and kind.
+/// The start of an event's line: its time, node and kind. `n3.1` means boot 1 of node 3.
 pub(super) fn line_head(at: SimTime, event: &Event<'_>) -> String {
     let place = match event.place() {
         (Some(NodeId(node)), Some(Life(life))) => format!("n{node}.{life}"),

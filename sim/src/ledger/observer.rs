@@ -1,4 +1,6 @@
-//! The timeline lines that an observer receives. Without an observer, nothing is formatted.
+//! The timeline of a run: one [`Line`] for each event, passed to a [`Sink`] that the caller supplies.
+//!
+//! Without a sink, nothing is formatted.
 
 use super::actor::Actor;
 use super::event::Event;
@@ -23,7 +25,7 @@ pub struct Line<'a> {
     pub lanes: &'static [&'static str],
     /// The event itself.
     pub event: &'a Event<'a>,
-    /// The text.
+    /// The formatted line.
     pub text: &'a str,
     /// Its encoding. Unlike the text, this distinguishes any two different events.
     pub encoded: &'a [u8],
@@ -42,17 +44,20 @@ impl Line<'_> {
         self.text.get(self.head().len()..).unwrap_or_default().trim()
     }
 
-    /// The name of a subject's lane.
+    /// The name of a subject's lane, or `traffic` if the protection has not named it.
     pub fn lane(&self, subject: &Subject) -> &'static str {
         self.lanes.get(usize::from(subject.lane.0)).copied().unwrap_or("traffic")
     }
 
     /// The node and incarnation that the event names, or else those of the running task.
     pub fn place(&self) -> (Option<NodeId>, Option<Life>) {
-        let (node, life) = self.event.place();
+        let (event_node, event_life) = self.event.place();
         match self.doer.place() {
-            Some((at, of)) if node.is_none_or(|node| node == at) => (Some(at), life.or(Some(of))),
-            _ => (node, life),
+            // The task fills in what the event leaves out, unless the event is about another node.
+            Some((task_node, task_life)) if event_node.is_none_or(|node| node == task_node) => {
+                (Some(task_node), event_life.or(Some(task_life)))
+            }
+            _ => (event_node, event_life),
         }
     }
 }

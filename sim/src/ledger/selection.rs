@@ -22,7 +22,7 @@ impl InvariantSelection {
         match self {
             Self::All => true,
             Self::None => false,
-            Self::Kind(taken) => kind == *taken,
+            Self::Kind(selected) => kind == *selected,
             Self::Ids(ids) => ids.contains(id),
         }
     }
@@ -33,6 +33,6 @@ impl InvariantSelection {
 pub enum InvariantKind {
     /// Observed events and the disk only.
     Outcome,
-    /// Reported events too.
+    /// Also the events that the engine reports about itself.
     Mechanism,
 }

@@ -10,8 +10,15 @@ use std::collections::BTreeMap;
 #[derive(Default)]
 pub struct FaultSpans {
     spans: Vec<FaultSpan>,
-    /// For each active fault, the index of its span and the node that it crashed, if any.
-    active: BTreeMap<FaultId, (usize, Option<NodeId>)>,
+    /// The faults whose spans have not ended yet.
+    open: BTreeMap<FaultId, OpenSpan>,
+}
+
+struct OpenSpan {
+    /// The span's index in `FaultSpans::spans`.
+    index: usize,
+    /// The node that the fault crashed, if it is a crash.
+    crashed_node: Option<NodeId>,
 }
 
 impl FaultSpans {
@@ -19,12 +26,12 @@ impl FaultSpans {
     #[inline]
     pub fn event(&mut self, at: SimTime, event: &Event<'_>, plan: &Plan) {
         match *event {
-            Event::FaultBegan { fault } => self.began(at, fault, plan),
-            // The span of a crash ends when the node boots again.
-            Event::Booted { node, .. } => self.end(at, |_, crashed| crashed == Some(node)),
-            Event::Quiesced => self.end(at, |_, crashed| crashed.is_none()),
+            Event::FaultBegan { fault } => self.begin_span(at, fault, plan),
+            // The span of a crash ends only when the node boots again.
+            Event::Booted { node, .. } => self.end_spans(at, |_, span| span.crashed_node == Some(node)),
+            Event::Quiesced => self.end_spans(at, |_, span| span.crashed_node.is_none()),
             Event::FaultEnded { fault } => {
-                self.end(at, |active, crashed| active == fault && crashed.is_none());
+                self.end_spans(at, |id, span| id == fault && span.crashed_node.is_none());
             }
             _ => {}
         }
@@ -32,20 +39,21 @@ impl FaultSpans {
 
     /// Closes the open spans at the end of the run, and returns all spans in order of start.
     pub fn finish(&mut self, at: SimTime) -> Vec<FaultSpan> {
-        self.end(at, |_, _| true);
+        self.end_spans(at, |_, _| true);
         std::mem::take(&mut self.spans)
     }
 
-    fn began(&mut self, at: SimTime, id: FaultId, plan: &Plan) {
+    /// Adds a span of zero length, and leaves it open unless the fault is instantaneous.
+    fn begin_span(&mut self, at: SimTime, id: FaultId, plan: &Plan) {
         let Some(fault) = plan.faults.iter().find(|fault| fault.id == id) else { return };
         let description = plan.describe_fault(fault);
-        let (crashed, is_over) = match fault.kind {
+        let (crashed_node, is_instantaneous) = match fault.kind {
             FaultKind::Crash { node, .. } => (Some(node), false),
             FaultKind::Disk { fault: DiskFault::WriteBack, .. } => (None, true),
             _ => (None, !description.lasts),
         };
-        if !is_over {
-            self.active.insert(id, (self.spans.len(), crashed));
+        if !is_instantaneous {
+            self.open.insert(id, OpenSpan { index: self.spans.len(), crashed_node });
         }
         self.spans.push(FaultSpan {
             fault: id,
@@ -56,9 +64,10 @@ impl FaultSpans {
         });
     }
 
-    fn end(&mut self, at: SimTime, ends: impl Fn(FaultId, Option<NodeId>) -> bool) {
-        for (_, (index, _)) in self.active.extract_if(.., |fault, (_, down)| ends(*fault, *down)) {
-            self.spans[index].until = at;
+    /// Ends the open spans that `should_end` selects.
+    fn end_spans(&mut self, at: SimTime, should_end: impl Fn(FaultId, &OpenSpan) -> bool) {
+        for (_, ended) in self.open.extract_if(.., |id, span| should_end(*id, span)) {
+            self.spans[ended.index].until = at;
         }
     }
 }

@@ -1,4 +1,8 @@
-//! Builds the [`Explanation`] of a violation from the record of what faults did.
+//! Builds the [`Explanation`] of a violation from what faults really did.
+//!
+//! An invariant names what the violation is about in a [`ViolationSubject`], and adds the effects on files,
+//! the crash and the clock errors that could be relevant. Reports print the resulting sentences as the
+//! `cause`.
 
 use super::effects::{ClockSpan, Effect, Explanation};
 use super::view::View;
@@ -9,12 +13,16 @@ use crate::words::{count, time};
 /// An explanation lists only this many of the latest effects on files.
 const MAX_EFFECTS: usize = 4;
 
-/// What a violation at a node is about, and which parts of the record concern it.
+/// What a violation at a node is about, and which effects of faults concern it.
 pub(crate) struct ViolationSubject {
     pub node: NodeId,
+    /// A noun phrase, such as `message 3#0 at node 1`.
     name: String,
+    /// The time of each effect, and a sentence about it.
     effects: Vec<(SimTime, String)>,
+    /// If set, the explanation mentions the latest crash from this time on.
     crash_since: Option<SimTime>,
+    /// If set, the explanation mentions clock errors from this time on.
     clocks_since: Option<SimTime>,
 }
 
@@ -23,6 +31,7 @@ impl ViolationSubject {
         Self { node, name, effects: Vec::new(), crash_since: None, clocks_since: None }
     }
 
+    /// The subject of a violation about one message at `node`.
     pub fn message(node: NodeId, message: MessageId) -> Self {
         Self::new(node, format!("message {message} at {node}"))
     }
@@ -56,11 +65,13 @@ impl ViolationSubject {
         self
     }
 
+    /// Lists the latest effects and the crash in order of time, and then the clock errors.
     pub fn explain(self, view: &dyn View, now: SimTime) -> Explanation {
         let Self { node, name, mut effects, crash_since, clocks_since } = self;
         effects.sort_by_key(|(at, _)| *at);
         effects.dedup();
-        effects.drain(..effects.len().saturating_sub(MAX_EFFECTS));
+        let excess = effects.len().saturating_sub(MAX_EFFECTS);
+        effects.drain(..excess);
         if let Some((at, death)) = view.last_crash(node)
             && crash_since.is_some_and(|since| since <= at)
         {
@@ -68,15 +79,19 @@ impl ViolationSubject {
                 Death::Process => format!("the process of {node} crashed (t={at})"),
                 Death::Power => format!("{node} lost power (t={at})"),
             };
-            effects.insert(effects.partition_point(|(earlier, _)| *earlier < at), (at, crash));
+            let position = effects.partition_point(|(effect_at, _)| *effect_at < at);
+            effects.insert(position, (at, crash));
         }
         let mut sentences: Vec<String> = effects.into_iter().map(|(_, sentence)| sentence).collect();
         let clocks = clocks_since.and_then(|since| describe_clocks(node, view.clock_span(node, since, now)));
-        sentences.extend(clocks.clone());
+        if let Some(sentence) = &clocks {
+            sentences.push(sentence.clone());
+        }
         Explanation { clocks, ..Explanation::new(name, sentences) }
     }
 }
 
+/// A sentence that lists the errors of a node's clocks, or `None` if there were none.
 fn describe_clocks(node: NodeId, span: ClockSpan) -> Option<String> {
     let errors = [
         (span.ahead_ms, format!("up to {} ms ahead", count(span.ahead_ms))),
@@ -87,5 +102,8 @@ fn describe_clocks(node: NodeId, span: ClockSpan) -> Option<String> {
     ];
     let errors: Vec<String> =
         errors.into_iter().filter(|(size, _)| *size > 0).map(|(_, text)| text).collect();
-    (!errors.is_empty()).then(|| format!("the clock of {node} was {}", errors.join(", ")))
+    if errors.is_empty() {
+        return None;
+    }
+    Some(format!("the clock of {node} was {}", errors.join(", ")))
 }

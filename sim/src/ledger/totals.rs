@@ -16,16 +16,19 @@ pub const DISK_OPERATIONS: &str = "disk-operations";
 /// Counts of the bytes `written` to disks and `sent` in frames by all nodes.
 pub const BYTES: &str = "io-bytes";
 
+/// Counts the messages, crashes, disk operations and bytes of one run, and collects the spans of its faults.
 #[derive(Default)]
 pub(crate) struct RunTotals {
     spans: FaultSpans,
+    /// The number of messages that the workload offered.
     intended: u64,
+    /// The number of crashes by kind.
     crashes: BTreeMap<&'static str, u64>,
     flushes: u64,
     writes: u64,
     bytes_written: u64,
     bytes_sent: u64,
-    /// See [`Outcome::arrived`]. Only the protection knows which events count.
+    /// See [`Outcome::arrived`]. The protection updates it, because only it knows which events count.
     pub arrived: u64,
 }
 
@@ -45,10 +48,12 @@ impl RunTotals {
                 self.bytes_written += u64::from(*bytes);
             }
             Event::FrameSent { bytes, .. } => self.bytes_sent += u64::from(*bytes),
+            // None of the events above begins or ends a span.
             _ => self.spans.event(at, event, plan),
         }
     }
 
+    /// Builds the common part of the outcome of a run that ended at `at`, given the status of every message.
     pub fn finish(&mut self, at: SimTime, statuses: impl Iterator<Item = DeliveryStatus>) -> Outcome {
         let (dispatched, losses) = tally(statuses);
         let crashes = Figure::new("Crashes", "crashes", Shape::Counts(std::mem::take(&mut self.crashes)));

@@ -1,4 +1,9 @@
 //! The state that invariants can inspect in addition to events.
+//!
+//! A node's store keeps each record in a file of its own, and a marker file that shows that the record should
+//! exist. A record's generation is the number of the batch that wrote it. *Visible* means what a read returns
+//! now, including unflushed changes. *Surviving* means what a power failure now could leave. An incarnation
+//! ([`Life`]) lasts from one boot of a node to its next crash.
 
 use super::effects::{ClockSpan, Effect, Explanation, FileId, LoadedRecord};
 use crate::outcome::Violation;
@@ -17,7 +22,7 @@ pub enum RecordImage {
     Whole {
         /// The batch that wrote it.
         generation: u64,
-        /// The frame's value.
+        /// The stored value, without the file's header and key.
         value: bytes::Bytes,
     },
     /// An incomplete or corrupt record.
@@ -37,7 +42,8 @@ pub struct StoreUse {
 ///
 /// The default methods describe a world without faults.
 pub trait View {
-    /// Every distinct generation that the record could have after a power failure now; `None` for absent or torn.
+    /// Appends to `into` every distinct generation that the record could have after a power failure now.
+    /// `None` means absent or torn.
     fn surviving_generations(&self, node: NodeId, record: RecordName, into: &mut Vec<Option<u64>>);
     /// Every distinct image that the record could have after a power failure now.
     fn surviving_images(&self, node: NodeId, record: RecordName) -> Vec<RecordImage>;
@@ -84,7 +90,7 @@ pub trait View {
     fn loaded_record(&self, node: NodeId, name: RecordName) -> LoadedRecord {
         load_visible_record(self, node, name)
     }
-    /// Every record that it found, and every marker without one, in order of name.
+    /// Every record that the current incarnation found, and every marker without one, in order of name.
     fn loaded_records(&self, node: NodeId) -> Vec<LoadedRecord> {
         load_visible_records(self, node)
     }
@@ -100,8 +106,10 @@ pub trait View {
     fn clock_span(&self, _node: NodeId, _from: SimTime, _to: SimTime) -> ClockSpan {
         ClockSpan::default()
     }
-    /// Until when a crash, or a fault of a disk, a processor or their link, has held up work between two nodes. This can be
-    /// in the future. Stalled channels and handlers do not count.
+    /// The time until which work between two nodes is held up by a crash, or by a fault of a disk, a
+    /// processor or their link. It can be in the future.
+    ///
+    /// Stalled channels and handlers do not count.
     fn delayed_until(&self, _from: NodeId, _to: NodeId) -> Option<SimTime> {
         None
     }
@@ -119,14 +127,18 @@ pub(crate) fn load_visible_record(
     let is_marked = if image == RecordImage::Absent {
         view.visible_orphan_markers(node).contains(&name)
     } else {
-        view.visible_records(node).contains(&(name, true))
+        let marked_record = (name, true);
+        view.visible_records(node).contains(&marked_record)
     };
     LoadedRecord::new(name, image, is_marked)
 }
 
+/// All records that a boot would load now, including those of which only the marker is left, in order of
+/// name.
 pub(crate) fn load_visible_records(view: &(impl View + ?Sized), node: NodeId) -> Vec<LoadedRecord> {
-    let missing = view.visible_orphan_markers(node).into_iter().map(|name| (name, true));
-    let mut names: Vec<(RecordName, bool)> = view.visible_records(node).into_iter().chain(missing).collect();
+    let marked_but_absent = view.visible_orphan_markers(node).into_iter().map(|name| (name, true));
+    let mut names: Vec<(RecordName, bool)> =
+        view.visible_records(node).into_iter().chain(marked_but_absent).collect();
     names.sort_unstable();
     let load = |(name, is_marked)| LoadedRecord::new(name, view.visible_image(node, name), is_marked);
     names.into_iter().map(load).collect()

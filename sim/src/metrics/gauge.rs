@@ -1,4 +1,8 @@
-//! The use of a per-node limit over time.
+//! Gauges, which track the use of a per-node limit over time, such as the entries in a table.
+//!
+//! Time is divided into [`Slices`], and a gauge keeps the highest reading of any node in each slice. A
+//! reading is either a level, which lasts until the node's next reading, or a sample, which applies to one
+//! instant.
 
 use super::slices::Slices;
 use super::{GAUGE_SAMPLES, MAX_SLICES};
@@ -26,7 +30,9 @@ pub(super) struct Readings {
     gauge: Gauge,
     limit: u64,
     slices: Slices,
+    /// The current level of each node.
     current: BTreeMap<NodeId, u64>,
+    /// The highest reading in each slice.
     peaks: Vec<u64>,
     /// Whether the value is known only at the instants at which it was read.
     is_sampled: bool,
@@ -37,6 +43,7 @@ impl Readings {
         Self { gauge, limit, slices, current: BTreeMap::new(), peaks: Vec::new(), is_sampled: false }
     }
 
+    /// Replaces a node's level with the result of `change`, which receives the previous level.
     pub fn update(&mut self, now: SimTime, node: NodeId, change: impl FnOnce(u64) -> u64) {
         self.extend_to(self.slices.index(now));
         let value = self.current.entry(node).or_default();
@@ -44,15 +51,17 @@ impl Readings {
         self.slices.raise(&mut self.peaks, now, *value);
     }
 
+    /// Records a reading that applies only to this instant.
     pub fn sample(&mut self, now: SimTime, value: u64) {
         self.is_sampled = true;
         self.slices.raise(&mut self.peaks, now, value);
     }
 
-    /// Carries the current readings forward.
-    fn extend_to(&mut self, slice: usize) {
-        if slice >= self.peaks.len() {
-            self.peaks.resize(slice + 1, self.current.values().copied().max().unwrap_or(0));
+    /// Adds the missing slices up to and including `slice_index`, each with the highest current level.
+    fn extend_to(&mut self, slice_index: usize) {
+        if slice_index >= self.peaks.len() {
+            let highest_level = self.current.values().copied().max().unwrap_or(0);
+            self.peaks.resize(slice_index + 1, highest_level);
         }
     }
 }
@@ -62,10 +71,12 @@ pub(super) fn add_figures(gauges: ByName<Readings>, figures: &mut ByName<Figure>
     let mut samples = ByName::default();
     for (id, mut readings) in gauges {
         // One more slice shows the level that lasted until the end.
-        readings.extend_to(readings.peaks.len().min(MAX_SLICES - 1));
+        let next_slice = readings.peaks.len().min(MAX_SLICES - 1);
+        readings.extend_to(next_slice);
         let Readings { gauge, limit, peaks: mut over_time, is_sampled, .. } = readings;
         let used = LimitUse { most: over_time.iter().copied().max().unwrap_or(0), limit };
         if is_sampled {
+            // Charts draw samples as dots rather than as a level, so the series moves to a separate metric.
             samples.insert(id, std::mem::take(&mut over_time));
         }
         figures.insert(id, Figure::new(gauge.title, gauge.unit, Shape::Limit { used, over_time }));

@@ -1,4 +1,8 @@
-//! The two costs of a lease length: disk writes, and sequence numbers skipped by restarts.
+//! Measures the two costs of a lease length: disk writes, and sequence numbers skipped by restarts.
+//!
+//! A sender durably records a lease, a block of sequence numbers, and then reserves numbers from it in
+//! memory. After a restart it skips the rest of the block. So longer leases need fewer writes, but leave
+//! larger gaps.
 
 use super::{Gauge, Metrics};
 use crate::figures::{ByName, Figure, Shape};
@@ -10,11 +14,15 @@ use std::ops::RangeInclusive;
 /// The largest gap between consecutive reservations. Each crash skips at most one lease.
 pub(crate) const LEASE: Gauge = Gauge::new("lease", "lease skipped", "sequences");
 
-/// Counts reservations. `C` distinguishes the counters of one node.
+/// Counts reservations. `C` identifies one of the sequence counters of a node, such as a stream.
 pub(crate) struct Leases<C> {
+    /// The last sequence number that each counter reserved.
     last_reserved: FxHashMap<(NodeId, C), u64>,
+    /// How many sequence numbers were reserved.
     sequences: u64,
+    /// The number of reservations that wrote to the disk.
     writes: u64,
+    /// The total size of the gaps between reservations.
     skipped: u64,
 }
 
@@ -23,26 +31,30 @@ impl<C: Hash + Eq> Leases<C> {
         Self { last_reserved: FxHashMap::default(), sequences: 0, writes: 0, skipped: 0 }
     }
 
-    /// Records a reservation, and returns whether it is the counter's first.
+    /// Records a reservation, and returns whether it is the counter's first. `writes_lease` is true if the
+    /// reservation wrote a new lease to the disk.
     pub fn reserve(
         &mut self,
         (node, counter): (NodeId, C),
         range: RangeInclusive<u64>,
-        is_written: bool,
+        writes_lease: bool,
         metrics: &mut Metrics,
     ) -> bool {
         let (first, last) = range.into_inner();
         self.sequences += last - first + 1;
-        self.writes += u64::from(is_written);
-        let Some(previous) = self.last_reserved.insert((node, counter), last) else { return true };
-        let skipped = first.saturating_sub(previous).saturating_sub(1);
-        if skipped > 0 {
-            self.skipped = self.skipped.saturating_add(skipped);
-            metrics.sample(LEASE, skipped);
+        self.writes += u64::from(writes_lease);
+        let previous_last = self.last_reserved.insert((node, counter), last);
+        if let Some(previous_last) = previous_last {
+            let skipped = first.saturating_sub(previous_last).saturating_sub(1);
+            if skipped > 0 {
+                self.skipped = self.skipped.saturating_add(skipped);
+                metrics.sample(LEASE, skipped);
+            }
         }
-        false
+        previous_last.is_none()
     }
 
+    /// Adds the `leases` metric.
     pub fn finish(&self, figures: &mut ByName<Figure>) {
         let counts = [("sequences", self.sequences), ("writes", self.writes), ("skipped", self.skipped)];
         figures.insert("leases", Figure::new("Sequence leases", "count", Shape::Counts(counts.into())));

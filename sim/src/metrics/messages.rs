@@ -1,6 +1,13 @@
-//! Follows each message of the workload from the time it is offered until it is delivered.
+//! Follows each message of the workload from its offer to its delivery, to measure throughput, backlog and
+//! latency.
+//!
+//! A message joins the backlog when the workload offers it. It *settles*, and leaves the backlog, at its
+//! first delivery, refusal or loss. A refused or lost message is still followed, because a retry may deliver
+//! it.
+//!
+//! The window is the measured time of steady traffic, after its warm-up.
 
-use super::series::{MessageSeries, Shortfall};
+use super::series::{MessageSeries, UndeliveredCause};
 use super::slices::Slices;
 use super::{BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, maxima};
 use crate::figures::{Figure, Shape};
@@ -17,19 +24,22 @@ pub(crate) struct Settled {
     pub is_delivered: bool,
 }
 
+/// A message that was offered and has not been delivered yet.
 struct Undelivered {
-    offered: SimTime,
-    sent: Option<SimTime>,
+    offered_at: SimTime,
+    first_sent_at: Option<SimTime>,
+    /// Whether a copy was refused or lost, so that the message has already left the backlog.
     has_failed: bool,
+    /// The reason of the latest refusal.
     refusal: Option<&'static str>,
 }
 
 impl Undelivered {
-    const fn shortfall(&self) -> Shortfall {
+    const fn cause(&self) -> UndeliveredCause {
         match (self.refusal, self.has_failed) {
-            (Some(_), _) => Shortfall::Refused,
-            (None, true) => Shortfall::Lost,
-            (None, false) => Shortfall::InFlight,
+            (Some(_), _) => UndeliveredCause::Refused,
+            (None, true) => UndeliveredCause::Lost,
+            (None, false) => UndeliveredCause::InFlight,
         }
     }
 }
@@ -41,14 +51,21 @@ pub(super) struct Messages {
     /// From the first to the last change of the backlog.
     activity: Option<Range<SimTime>>,
     undelivered: FxHashMap<MessageId, Undelivered>,
+    /// The number of messages offered in the window.
     offered: u64,
+    /// How many of the messages offered in the window were delivered, at any time.
     delivered: u64,
+    /// The number of messages delivered in the window, whenever they were offered.
     completed: u64,
+    /// The latency of the messages offered in the window. Recorded only if there is a window.
     latency: Latency,
     backlog: u64,
+    /// The backlog at the start of the window.
     backlog_at_start: u64,
+    /// The backlog at the end of the window, or at the end of the run if there is no window.
     backlog_at_end: u64,
     peak_backlog: u64,
+    /// Throughput and latency over time.
     pub series: MessageSeries,
     /// Messages that the current event has settled.
     pub settled: Vec<Settled>,
@@ -67,6 +84,7 @@ impl Messages {
         self.activity.get_or_insert(now..now).end = now;
         self.backlog = backlog;
         self.peak_backlog = self.peak_backlog.max(backlog);
+        // These are overwritten until the window starts or ends, and so keep the backlog at that instant.
         if self.window.as_ref().is_some_and(|window| now < window.start) {
             self.backlog_at_start = backlog;
         }
@@ -76,21 +94,25 @@ impl Messages {
     }
 
     pub fn offer(&mut self, now: SimTime, message: MessageId) {
-        self.undelivered
-            .insert(message, Undelivered { offered: now, sent: None, has_failed: false, refusal: None });
+        self.undelivered.insert(
+            message,
+            Undelivered { offered_at: now, first_sent_at: None, has_failed: false, refusal: None },
+        );
         self.series.offer(now);
         self.offered += u64::from(self.is_measured(now));
         self.set_backlog(now, self.backlog + 1);
     }
 
+    /// Records that a frame of the message was sent. Only the latency in a window needs this time.
     pub fn send(&mut self, now: SimTime, message: MessageId) {
         if self.window.is_some()
             && let Some(state) = self.undelivered.get_mut(&message)
         {
-            state.sent.get_or_insert(now);
+            state.first_sent_at.get_or_insert(now);
         }
     }
 
+    /// Records that a copy was refused for the reason `refusal`, or lost if that is `None`.
     pub fn fail(&mut self, now: SimTime, message: MessageId, refusal: Option<&'static str>) {
         let Some(state) = self.undelivered.get_mut(&message) else { return };
         state.refusal = refusal.or(state.refusal);
@@ -101,19 +123,22 @@ impl Messages {
         }
     }
 
+    /// Records a delivery. Returns the latency in nanoseconds if it is the message's first.
     pub fn deliver(&mut self, now: SimTime, message: MessageId, class: Option<&'static str>) -> Option<u64> {
         let state = self.undelivered.remove(&message)?;
-        self.set_backlog(now, self.backlog - u64::from(!state.has_failed));
-        if !state.has_failed {
+        let was_in_backlog = !state.has_failed;
+        self.set_backlog(now, self.backlog - u64::from(was_in_backlog));
+        if was_in_backlog {
             self.settled.push(Settled { message, is_delivered: true });
         }
-        let latency_ns = now.0 - state.offered.0;
+        let latency_ns = now.0 - state.offered_at.0;
         self.series.deliver(now, latency_ns, class);
         self.completed += u64::from(self.is_measured(now));
-        if self.is_measured(state.offered) {
+        if self.is_measured(state.offered_at) {
             self.delivered += 1;
             if self.window.is_some() {
-                self.latency.record(latency_ns, now.0 - state.sent.unwrap_or(state.offered).0);
+                let sent_at = state.first_sent_at.unwrap_or(state.offered_at);
+                self.latency.record(latency_ns, now.0 - sent_at.0);
             }
         }
         Some(latency_ns)
@@ -122,17 +147,18 @@ impl Messages {
     /// The metrics of a run that ended at `end`, which is inside the window if the run was stopped early.
     pub fn figures(mut self, end: SimTime) -> Vec<(&'static str, Figure)> {
         let mut refusals = BTreeMap::new();
-        let measured = self.undelivered.values().filter(|state| self.is_measured(state.offered));
+        let measured = self.undelivered.values().filter(|state| self.is_measured(state.offered_at));
         for reason in measured.filter_map(|state| state.refusal) {
             *refusals.entry(reason).or_default() += 1;
         }
         let window = self.window.clone().or(self.activity).unwrap_or_default();
+        let window_us = window.end.min(end).as_us().saturating_sub(window.start.as_us());
         let throughput = [
             ("offered", self.offered),
             ("delivered", self.delivered),
             ("refused", refusals.values().sum()),
             ("completed", self.completed),
-            ("window-us", window.end.min(end).as_us().saturating_sub(window.start.as_us())),
+            ("window-us", window_us),
         ];
         let backlog = [("at-start", self.backlog_at_start), ("at-end", self.backlog_at_end)];
         let mut figures = vec![
@@ -149,7 +175,7 @@ impl Messages {
             figures.push((STEADY_LATENCY, Figure::new("Latency after the warm-up", "messages", latency)));
         }
         for state in self.undelivered.values() {
-            self.series.never_delivered(state.offered, state.shortfall());
+            self.series.never_delivered(state.offered_at, state.cause());
         }
         figures.extend(self.series.figures());
         figures

@@ -2,6 +2,10 @@
 //!
 //! A protection's [`Instrument`] translates its events into calls on [`Metrics`]. The results are added to
 //! [`Outcome::figures`]. Measuring records no events, so it does not affect fingerprints.
+//!
+//! The measurement window is the time after the warm-up of steady traffic. Without steady traffic, it lasts
+//! from the first message to the last. A time series has one value for each slice, a fixed interval of
+//! simulated time.
 
 mod capacity;
 mod gauge;
@@ -75,7 +79,9 @@ pub struct Metrics {
     slices: Slices,
     messages: Messages,
     gauges: ByName<Readings>,
+    /// A [`SETTING`] metric for each limit that differs from production.
     settings: ByName<Figure>,
+    /// Set if the instrument has requested the [`FOOTPRINT`].
     memory_per_record: Option<u64>,
 }
 
@@ -90,7 +96,8 @@ impl Metrics {
         self.messages.deliver(self.now, message, None)
     }
 
-    /// Declares a class of messages. Time series list the classes in this order.
+    /// Declares a class of messages, a kind of traffic with its own time series. Time series list the classes
+    /// in this order.
     pub fn declare_class(&mut self, class: &'static str) {
         self.messages.series.declare_class(class);
     }
@@ -162,6 +169,7 @@ pub(crate) struct Meter {
 }
 
 impl Meter {
+    /// `window` is the measurement window, if the plan has steady traffic.
     pub fn new(mut instrument: Box<dyn Instrument>, plan: &Plan, window: Option<Range<SimTime>>) -> Self {
         let slices = Slices::of(plan);
         let mut metrics = Metrics {
@@ -185,6 +193,7 @@ impl Meter {
             Event::FrameSent { message: Some(message), .. } => metrics.messages.send(now, message),
             Event::NotSent { message, cause, .. }
             | Event::FrameLost { message: Some(message), cause, .. } => {
+                // A full lane is a capacity limit, so it counts as a refusal.
                 if cause == LossCause::LANE_FULL {
                     metrics.refused(message, cause.id());
                 } else {
@@ -192,7 +201,10 @@ impl Meter {
                 }
             }
             Event::Died { node, .. } => {
-                metrics.gauges.values_mut().for_each(|gauge| gauge.update(now, node, |_| 0))
+                // A crash resets the node's reading of every gauge.
+                for readings in metrics.gauges.values_mut() {
+                    readings.update(now, node, |_| 0);
+                }
             }
             _ => {}
         }
@@ -213,6 +225,7 @@ impl Meter {
         // Do not overwrite a third-party protection's metric with the same id.
         common.retain(|id, _| !outcome.figures.contains_key(id));
         gauge::add_figures(gauges, &mut common);
+        // A width of 0 means that the protection has not chosen one for time series of its own.
         if outcome.slice_ns == 0 {
             outcome.slice_ns = slices.width_ns();
         } else if outcome.slice_ns != slices.width_ns() {
@@ -241,6 +254,7 @@ fn remove_time_series(figures: &mut ByName<Figure>) {
 
 /// A table with one row, whose cells keep their maximum when seeds are combined.
 pub(crate) fn maxima(columns: &'static [&'static str], values: &[u64]) -> Shape {
+    // Of `Limit` cells with equal limits, the one with the highest use is kept.
     let cells = values.iter().map(|value| Cell::Limit(LimitUse { most: *value, limit: 0 }));
     Shape::Table { columns, rows: [(0, cells.collect())].into() }
 }

@@ -1,4 +1,7 @@
-//! Throughput and latency over simulated time.
+//! Builds the time series of throughput and latency, which reports draw as charts.
+//!
+//! Each series is a vector with one value for each of the run's [`Slices`] of simulated time. A protection
+//! can divide its messages into classes, which then get series of their own.
 
 use super::slices::Slices;
 use super::{LATENCY_OVER_TIME, THROUGHPUT_OVER_TIME};
@@ -7,19 +10,20 @@ use crate::units::SimTime;
 
 /// Why a message was never delivered.
 #[derive(Clone, Copy)]
-pub(super) enum Shortfall {
+pub(super) enum UndeliveredCause {
     Refused,
     Lost,
     InFlight,
 }
 
+/// The number of deliveries and their longest latency, in each slice.
 #[derive(Default)]
-struct Deliveries {
+struct DeliverySeries {
     count: Vec<u64>,
     longest_ns: Vec<u64>,
 }
 
-impl Deliveries {
+impl DeliverySeries {
     fn record(&mut self, slices: Slices, now: SimTime, latency_ns: u64) {
         *slices.entry(&mut self.count, now) += 1;
         slices.raise(&mut self.longest_ns, now, latency_ns);
@@ -31,12 +35,12 @@ impl Deliveries {
 pub(super) struct MessageSeries {
     slices: Slices,
     offered: Vec<u64>,
-    /// Indexed by [`Shortfall`], and counted at the time of the offer.
+    /// One series for each [`UndeliveredCause`]. A message is counted at the time of the offer.
     undelivered: [Vec<u64>; 3],
-    delivered: Deliveries,
-    /// Latencies of days add up to more than 64 bits.
+    delivered: DeliverySeries,
+    /// The sum of the latencies in each slice, for the mean. Latencies of days add up to more than 64 bits.
     total_latency_ns: Vec<u128>,
-    classes: ByName<Deliveries>,
+    classes: ByName<DeliverySeries>,
 }
 
 impl MessageSeries {
@@ -61,12 +65,15 @@ impl MessageSeries {
         }
     }
 
-    pub fn never_delivered(&mut self, offered: SimTime, shortfall: Shortfall) {
-        *self.slices.entry(&mut self.undelivered[shortfall as usize], offered) += 1;
+    /// Counts a message that is still undelivered at the end of the run.
+    pub fn never_delivered(&mut self, offered_at: SimTime, cause: UndeliveredCause) {
+        *self.slices.entry(&mut self.undelivered[cause as usize], offered_at) += 1;
     }
 
+    /// Builds the metrics over all messages, and those by class if there are classes.
     pub fn figures(self) -> Vec<(&'static str, Figure)> {
         let totals = self.total_latency_ns.iter().zip(&self.delivered.count);
+        // A slice without deliveries gets a mean of 0.
         let mean_ns = totals.map(|(total_ns, count)| (total_ns / u128::from(*count).max(1)) as u64).collect();
         let latency = ByName::from_iter([("mean", mean_ns), ("maximum", self.delivered.longest_ns)]);
         let [refused, lost, in_flight] = self.undelivered;
@@ -90,6 +97,7 @@ impl MessageSeries {
             counts.insert(class, deliveries.count);
             longest.insert(class, deliveries.longest_ns);
         }
+        // The offered messages of all classes, for comparison with the deliveries.
         counts.insert("intended", self.offered);
         figures.push(("traffic", Figure::new("Deliveries of each class", "messages", Shape::Rates(counts))));
         let longest = Figure::new("Longest latency of each class", "nanoseconds", Shape::Longest(longest));

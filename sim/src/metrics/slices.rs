@@ -1,4 +1,7 @@
 //! Divides simulated time into the slices that all time series of a run share.
+//!
+//! A time series is a vector with one value for each slice. All slices have the same width, which is chosen
+//! from the plan so that the number of slices stays bounded.
 
 use crate::plan::Plan;
 use crate::units::SimTime;
@@ -16,6 +19,10 @@ const PLANNED_SLICES: u64 = MAX_SLICES as u64 / 4;
 
 const MIN_WIDTH_NS: u64 = 1_000;
 
+/// How many powers of ten the round widths span. The widest is about 16 years.
+const WIDTH_DECADES: u32 = 15;
+
+/// Maps times to slices.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Slices {
     width_ns: u64,
@@ -28,22 +35,27 @@ impl Default for Slices {
 }
 
 impl Slices {
+    /// The slices for a run of `plan`.
     pub fn of(plan: &Plan) -> Self {
         Self::covering(SimTime::from_us(plan.quiesce_us), SimTime::from_us(plan.end_us))
     }
 
-    /// The width is a round number, so that a round rate gives the same count in every slice.
-    fn covering(quiesce: SimTime, end: SimTime) -> Self {
-        let least_ns = quiesce.0.div_ceil(SLICES_WITH_FAULTS).max(end.0.div_ceil(PLANNED_SLICES));
-        let mut round =
-            (0..15).flat_map(|power| [1, 2, 5].map(|factor| factor * MIN_WIDTH_NS * 10_u64.pow(power)));
-        Self { width_ns: round.find(|width_ns| *width_ns >= least_ns).unwrap_or(least_ns) }
+    /// Chooses the narrowest width that keeps to both limits on the number of slices. It is a round number
+    /// (1, 2 or 5 times a power of ten), so that a round rate gives the same count in every slice.
+    fn covering(faults_end: SimTime, run_end: SimTime) -> Self {
+        let min_for_faults_ns = faults_end.0.div_ceil(SLICES_WITH_FAULTS);
+        let min_for_run_ns = run_end.0.div_ceil(PLANNED_SLICES);
+        let min_width_ns = min_for_faults_ns.max(min_for_run_ns);
+        let decades_ns = (0..WIDTH_DECADES).map(|power| MIN_WIDTH_NS * 10_u64.pow(power));
+        let mut round_widths_ns = decades_ns.flat_map(|decade_ns| [decade_ns, 2 * decade_ns, 5 * decade_ns]);
+        Self { width_ns: round_widths_ns.find(|width_ns| *width_ns >= min_width_ns).unwrap_or(min_width_ns) }
     }
 
     pub const fn width_ns(self) -> u64 {
         self.width_ns
     }
 
+    /// The index of the slice that contains `at`.
     #[inline]
     pub fn index(self, at: SimTime) -> usize {
         (at.0 / self.width_ns).min(MAX_SLICES as u64 - 1) as usize
@@ -71,24 +83,30 @@ impl Slices {
 mod tests {
     use super::*;
 
-    const SECOND: u64 = 1_000_000_000;
+    const SECOND_NS: u64 = 1_000_000_000;
 
     #[test]
     fn the_width_follows_the_period_with_faults_unless_the_run_is_far_longer() {
-        let width_ms = |quiesce_s, end_s| {
-            Slices::covering(SimTime(quiesce_s * SECOND), SimTime(end_s * SECOND)).width_ns / 1_000_000
+        let width_ms = |faults_end_s, end_s| {
+            Slices::covering(SimTime(faults_end_s * SECOND_NS), SimTime(end_s * SECOND_NS)).width_ns
+                / 1_000_000
         };
+        // 12 s of faults fit exactly into 240 slices of 50 ms, and 13 s need the next round width.
         assert_eq!([width_ms(12, 17), width_ms(12, 90), width_ms(13, 17)], [50, 50, 100]);
+        // A run of 1,800 s needs at least 938 ms to fit into `PLANNED_SLICES`.
         assert_eq!(width_ms(12, 1_800), 1_000);
     }
 
     #[test]
     fn the_last_slice_holds_everything_later() {
-        let slices = Slices::covering(SimTime(12 * SECOND), SimTime(17 * SECOND));
+        // The slices are 50 ms wide, so the last two times are beyond the last slice.
+        let slices = Slices::covering(SimTime(12 * SECOND_NS), SimTime(17 * SECOND_NS));
         let mut series = Vec::new();
-        for at_ns in [0, 49_999_999, 50_000_000, 1_000 * SECOND, u64::MAX] {
+        for at_ns in [0, 49_999_999, 50_000_000, 1_000 * SECOND_NS, u64::MAX] {
             *slices.entry(&mut series, SimTime(at_ns)) += 1;
         }
-        assert_eq!((series.len(), &series[..3], series.last()), (MAX_SLICES, &[2, 1, 0][..], Some(&2)));
+        assert_eq!(series.len(), MAX_SLICES);
+        assert_eq!(series[..3], [2, 1, 0]);
+        assert_eq!(series.last(), Some(&2));
     }
 }

@@ -1,7 +1,9 @@
-//! The attacks and faults that a pass can leave untested, and how to enable each.
+//! Finds the attacks and faults that a passing run left untested, for the `not tested` line of reports.
 //!
-//! A run counts how often each [`Topic`] really reached the program. The counts are metrics, so reports add them up over seeds,
-//! and [`Tested::untested`] lists the topics that no seed tried.
+//! A [`Topic`] is one kind of attack or fault, and a remedy is the advice on how to enable it. A run counts
+//! how often each topic really reached the program. It also marks topics as unavailable if the program, or
+//! the way in which it is run, rules them out. The counts are metrics, so reports add them up over seeds, and
+//! [`Tested::untested`] lists the topics that no seed tried.
 
 mod remedy;
 
@@ -19,18 +21,19 @@ const TRIED: &str = "tried";
 /// The id of the metric that counts the runs in which a topic could not be tried.
 const UNAVAILABLE: &str = "unavailable";
 
-/// The id of the metric that counts runs by the most new packets that a receiver decided between a packet and its replay.
+/// The id of the metric that counts runs by their greatest replay distance. The distance of a replay is the
+/// number of new packets that its receiver accepted or refused between the original and the replay.
 const REPLAY_DISTANCE: &str = "replay-distance";
 
 /// The highest value of `attacks.long_run_messages`.
 pub(crate) const MAX_LONG_RUN_MESSAGES: u32 = 50_000;
 
-/// A replay belongs to a long run if its receiver has decided this many new packets since the original.
+/// The replay distance from which a replay counts as [`Topic::LongRuns`].
 pub(crate) const LONG_RUN_MESSAGES: u64 = 1_000;
 
 /// Declares [`Topic`] from a table of `Variant = id, description;`.
 macro_rules! topics {
-    ($($topic:ident = $id:literal, $what:literal;)*) => {
+    ($($topic:ident = $id:literal, $description:literal;)*) => {
         /// An attack or a fault.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         pub(crate) enum Topic {
@@ -48,9 +51,10 @@ macro_rules! topics {
                 }
             }
 
+            /// A noun phrase for the `not tested` line.
             const fn description(self) -> &'static str {
                 match self {
-                    $(Self::$topic => $what,)*
+                    $(Self::$topic => $description,)*
                 }
             }
         }
@@ -90,7 +94,8 @@ topics! {
 }
 
 impl Topic {
-    /// Whether runs count it. The others are limits of a topic that was tried, and are listed only if they apply.
+    /// Whether runs count how often it was tried. The other topics are caveats, such as a clock that is not
+    /// simulated, and are listed only if they apply.
     const fn is_counted(self) -> bool {
         !matches!(
             self,
@@ -124,25 +129,30 @@ pub struct Untested {
 
 /// Joins topics into the text of the `not tested` line. Topics with the same remedy share one mention of it.
 pub fn sentence(topics: &[Untested]) -> String {
+    // Each remedy with the descriptions of its topics, in order of first appearance.
     let mut groups: Vec<(&str, Vec<&str>)> = Vec::new();
     for topic in topics {
         match groups.iter_mut().find(|(remedy, _)| *remedy == topic.remedy) {
-            Some((_, group)) => group.push(&topic.what),
+            Some((_, descriptions)) => descriptions.push(&topic.what),
             None => groups.push((&topic.remedy, vec![topic.what.as_str()])),
         }
     }
-    let parts: Vec<String> =
-        groups.iter().map(|(remedy, group)| format!("{} ({remedy})", group.join(", "))).collect();
+    let parts: Vec<String> = groups
+        .iter()
+        .map(|(remedy, descriptions)| format!("{} ({remedy})", descriptions.join(", ")))
+        .collect();
     parts.join("; ")
 }
 
 /// The counts of one or more runs. They are empty if the protection does not count topics.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tested {
-    /// Has every topic that applies to this kind of program.
+    /// How often each topic reached the program. Every counted topic that applies to this kind of program has
+    /// an entry, even if it is 0, so the keys also show what kind of program it is.
     tried: BTreeMap<Topic, u64>,
+    /// The number of runs in which each topic was ruled out.
     unavailable: BTreeMap<Topic, u64>,
-    /// The most new packets that a receiver decided between accepting a packet and deciding its replay.
+    /// The greatest distance of any replay. See [`REPLAY_DISTANCE`].
     #[serde(default)]
     replay_distance: Option<u32>,
 }
@@ -160,27 +170,29 @@ impl Tested {
         Self { tried, unavailable: BTreeMap::new(), replay_distance: None }
     }
 
+    /// Whether the program runs in another process. Only such programs have the topic `CpuTime`.
     fn is_external(&self) -> bool {
         self.tried.contains_key(&Topic::CpuTime)
     }
 
+    /// Whether the nodes share a server. Only then does the topic `Races` apply.
     fn has_server(&self) -> bool {
         self.tried.contains_key(&Topic::Races)
     }
 
-    /// Reads the counts back. `figure` looks up a metric of one run, or of the total of several.
-    pub fn from_figures<'f>(figure: impl Fn(&str) -> Option<&'f Figure>) -> Self {
-        let read = |id| {
-            let Some(Figure { shape: Shape::Counts(counts), .. }) = figure(id) else {
+    /// Reads the counts back. `find_figure` looks up a metric of one run, or of the total of several.
+    pub fn from_figures<'f>(find_figure: impl Fn(&str) -> Option<&'f Figure>) -> Self {
+        let read_counts = |id| {
+            let Some(Figure { shape: Shape::Counts(counts), .. }) = find_figure(id) else {
                 return BTreeMap::new();
             };
             Topic::ALL.iter().filter_map(|topic| Some((*topic, *counts.get(topic.id())?))).collect()
         };
-        let replay_distance = match figure(REPLAY_DISTANCE) {
+        let replay_distance = match find_figure(REPLAY_DISTANCE) {
             Some(Figure { shape: Shape::Sizes(runs), .. }) => runs.keys().max().copied(),
             _ => None,
         };
-        Self { tried: read(TRIED), unavailable: read(UNAVAILABLE), replay_distance }
+        Self { tried: read_counts(TRIED), unavailable: read_counts(UNAVAILABLE), replay_distance }
     }
 
     /// Adds the counts of more runs.
@@ -195,25 +207,33 @@ impl Tested {
 
     /// Lists the topics that were not tried, with remedies for this caller.
     pub fn untested(&self, caller: Caller) -> Vec<Untested> {
-        let is_swept = |topic: &&Topic| caller == Caller::Sweep && **topic == Topic::Sweep;
-        let describe = |topic: &Topic| {
-            let is_available = !self.unavailable.contains_key(topic);
-            let remedy = match (topic, self.replay_distance) {
-                (Topic::LongerRuns, Some(distance)) => {
-                    remedy::longer_run(distance, caller, self.is_external())
-                }
-                (Topic::Sweep, _) if is_available && self.has_server() => {
-                    remedy::SWEEP_WITH_SERVER.to_owned()
-                }
-                _ => remedy::of(*topic, caller, self.is_external(), is_available),
-            };
-            Untested { id: topic.id(), what: self.describe(*topic), remedy }
-        };
-        Topic::ALL.iter().filter(|topic| self.is_untried(**topic) && !is_swept(topic)).map(describe).collect()
+        let mut untested = Vec::new();
+        for &topic in Topic::ALL {
+            // A sweep is itself the test of this topic.
+            let is_tested_by_caller = caller == Caller::Sweep && topic == Topic::Sweep;
+            if self.is_untried(topic) && !is_tested_by_caller {
+                let remedy = self.remedy(topic, caller);
+                untested.push(Untested { id: topic.id(), what: self.describe(topic), remedy });
+            }
+        }
+        untested
+    }
+
+    fn remedy(&self, topic: Topic, caller: Caller) -> String {
+        let is_available = !self.unavailable.contains_key(&topic);
+        match (topic, self.replay_distance) {
+            (Topic::LongerRuns, Some(distance)) => {
+                remedy::for_longer_run(distance, caller, self.is_external())
+            }
+            _ if !is_available => remedy::for_unavailable_topic(topic, self.is_external()).to_owned(),
+            (Topic::Sweep, _) if self.has_server() => remedy::SWEEP_WITH_SERVER.to_owned(),
+            _ => remedy::for_available_topic(topic, caller, self.is_external()),
+        }
     }
 
     fn is_untried(&self, topic: Topic) -> bool {
         match topic {
+            // Once long runs were tried, still longer ones are what remains untested.
             Topic::LongerRuns => self.tried.get(&Topic::LongRuns).is_some_and(|count| *count > 0),
             _ if topic.is_counted() => self.tried.get(&topic) == Some(&0),
             _ => self.unavailable.contains_key(&topic),
@@ -229,26 +249,30 @@ impl Tested {
         }
     }
 
-    /// Notes a replay that its receiver decided this many new packets after the original.
+    /// Records the distance of a replay.
     pub(crate) fn replayed_after(&mut self, distance: u64) {
-        self.replay_distance = self.replay_distance.max(Some(distance.try_into().unwrap_or(u32::MAX)));
+        let distance = u32::try_from(distance).unwrap_or(u32::MAX);
+        self.replay_distance = self.replay_distance.max(Some(distance));
     }
 
+    /// Records that an attack or a fault reached the program.
     pub(crate) fn count(&mut self, topic: Topic) {
         *self.tried.entry(topic).or_default() += 1;
     }
 
+    /// Marks a topic as unavailable in this run.
     pub(crate) fn rule_out(&mut self, topic: Topic) {
         self.unavailable.insert(topic, 1);
     }
 
+    /// Stores the counts as metrics of `outcome`.
     pub(crate) fn add_to(self, outcome: &mut Outcome) {
         for (id, title, unit, counts) in [
             (TRIED, "Attacks and faults that reached the program", "times", self.tried),
             (UNAVAILABLE, "Attacks and faults that were ruled out", "runs", self.unavailable),
         ] {
             let counts = Shape::Counts(counts.iter().map(|(topic, count)| (topic.id(), *count)).collect());
-            // A program's own metric may have the same id.
+            // Do not overwrite a program's own metric with the same id.
             outcome.figures.entry(id).or_insert(Figure::new(title, unit, counts));
         }
         if let Some(distance) = self.replay_distance {

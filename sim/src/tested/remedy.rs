@@ -1,4 +1,9 @@
-//! How to enable an attack or a fault, in the terms of the interface that the user has.
+//! Writes the remedies of the `not tested` line: how to enable a [`Topic`], an attack or a fault that no run
+//! tried.
+//!
+//! A remedy uses the interface that the user has, such as `--set` flags or `SimTest` calls. It also depends
+//! on whether the program is external (run by `groundhog exec` in another process) or implements `Program` in
+//! Rust.
 
 use super::{MAX_LONG_RUN_MESSAGES, Topic};
 
@@ -14,13 +19,15 @@ pub enum Caller {
     Test,
 }
 
+/// The remedy for [`Topic::Sweep`] if the nodes share a server.
 pub(super) const SWEEP_WITH_SERVER: &str =
     "groundhog sweep exec-sweep --allow-sampling --server COMMAND -- COMMAND";
 
+/// Scenario keys with their values.
 type Settings = &'static [(&'static str, &'static str)];
 
-/// The keys that enable a topic.
-const fn settings(topic: Topic) -> Settings {
+/// The settings that enable a topic. Empty if no setting does.
+const fn enabling_settings(topic: Topic) -> Settings {
     match topic {
         Topic::Replays => &[("attacks.final_replays", "100")],
         Topic::Durability => {
@@ -56,18 +63,19 @@ const fn settings(topic: Topic) -> Settings {
     }
 }
 
-fn set(settings: &[(&str, &str)], caller: Caller) -> String {
-    let spell = |(key, value): &(&str, &str)| match caller {
+/// Formats settings as the flags or method calls that the caller would write.
+fn format_settings(settings: &[(&str, &str)], caller: Caller) -> String {
+    let format_one = |(key, value): &(&str, &str)| match caller {
         Caller::Test if value.parse::<i64>().is_ok() => format!(".set({key:?}, {value})"),
         Caller::Test => format!(".set({key:?}, {value:?})"),
         Caller::Command | Caller::Sweep => format!("--set {key}={value}"),
     };
     let separator = if caller == Caller::Test { "" } else { " " };
-    settings.iter().map(spell).collect::<Vec<_>>().join(separator)
+    settings.iter().map(format_one).collect::<Vec<_>>().join(separator)
 }
 
-/// What makes a topic possible that the program, or the way in which it is run, has ruled out.
-const fn precondition(topic: Topic, is_external: bool) -> &'static str {
+/// The remedy for a topic that the program, or the way in which it is run, has ruled out.
+pub(super) const fn for_unavailable_topic(topic: Topic, is_external: bool) -> &'static str {
     match (topic, is_external) {
         (Topic::Forgeries, true) => r#"declare "authenticates":true"#,
         (Topic::Retries, true) => r#"declare "retries":true"#,
@@ -80,28 +88,28 @@ const fn precondition(topic: Topic, is_external: bool) -> &'static str {
         (Topic::OutsideServer, _) => "start it with --server",
         (Topic::RealClock, _) => "remove --real-clock; needs 64-bit Linux with glibc",
         (Topic::IgnoredClock, _) => "take the time from at_ms",
+        // The remaining topics are ruled out only if file operations are not traced.
         _ => "remove --no-trace",
     }
 }
 
-/// How to replay packets after about twice as many newer messages as `distance`.
-pub(super) fn longer_run(distance: u32, caller: Caller, is_external: bool) -> String {
+/// The remedy for [`Topic::LongerRuns`]. Replays were tried after at most `distance` newer messages, so it
+/// suggests about twice as many.
+pub(super) fn for_longer_run(distance: u32, caller: Caller, is_external: bool) -> String {
     if distance >= MAX_LONG_RUN_MESSAGES {
         return "not supported".to_owned();
     }
     let messages = (distance * 2).next_multiple_of(1_000).min(MAX_LONG_RUN_MESSAGES).to_string();
     // The default scenarios of an external program have long runs already.
-    let enabling = if is_external { &[] } else { settings(Topic::LongRuns) };
+    let enabling = if is_external { &[] } else { enabling_settings(Topic::LongRuns) };
     let mut keys: Vec<(&str, &str)> = enabling.to_vec();
     keys.push(("attacks.long_run_messages", &messages));
-    set(&keys, caller)
+    format_settings(&keys, caller)
 }
 
-pub(super) fn of(topic: Topic, caller: Caller, is_external: bool, is_available: bool) -> String {
-    if !is_available {
-        return precondition(topic, is_external).to_owned();
-    }
-    let keys = set(settings(topic), caller);
+/// The remedy for a topic that nothing rules out, but that no run tried.
+pub(super) fn for_available_topic(topic: Topic, caller: Caller, is_external: bool) -> String {
+    let keys = format_settings(enabling_settings(topic), caller);
     match topic {
         // These need too many packets for a sweep.
         Topic::LongRuns

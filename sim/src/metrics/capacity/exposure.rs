@@ -1,5 +1,12 @@
-//! Counts the faults and bursts that overlapped with the measured traffic. The plan lists the candidates, and
-//! events decide whether each one met any traffic.
+//! Counts the faults, bursts and attacks that affected the steady traffic during the measured time.
+//!
+//! `groundhog size` uses the counts to reject a trial whose faults all missed the traffic. The plan lists the
+//! candidates, and each of their kinds starts with a count of 0. Events then show which candidates *met*
+//! traffic:
+//!
+//! - A fault meets traffic if a measured message uses its node or link while it is in effect. It counts once.
+//! - A burst, a flood or a replay counts once for each of its messages or frames.
+//! - A clock error counts once for each steady message whose sender and receiver disagree about the time.
 
 use crate::figures::{Figure, Shape};
 use crate::ledger::event::Event;
@@ -11,6 +18,7 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+// Names of counts in the metric. Other faults are counted under the kind in their description.
 const CRASH: &str = "crash";
 const BURST: &str = "burst";
 const FLOOD: &str = "flood";
@@ -33,42 +41,51 @@ impl Site {
 }
 
 struct PlannedFault {
-    kind: &'static str,
+    /// The name under which it is counted.
+    count_name: &'static str,
     site: Site,
     fault_kind: FaultKind,
     /// Whether its `FaultEnded` event also ends its effect. A clock step outlasts the event, and a crash
     /// lasts until the node is ready.
     ends_with_event: bool,
-    has_met: bool,
+    has_met_traffic: bool,
 }
 
 impl PlannedFault {
-    /// Whether it affects a frame from `sender`, or a message that has no channel yet.
+    /// Whether it affects traffic from `sender` at its site. `channel` is the channel of a frame on a link,
+    /// and `None` for a message that has only been offered.
     fn affects(&self, sender: NodeId, channel: Option<u8>) -> bool {
+        // A fault of a node affects all of its traffic.
         let FaultKind::Link { from, one_way, fault, .. } = self.fault_kind else { return true };
         let is_hit = match fault {
             LinkFault::StallChannel { channel: stalled } | LinkFault::StallReceiver { channel: stalled } => {
                 channel == Some(stalled)
             }
+            // These can keep a message from being sent at all. The others affect only frames.
             LinkFault::Partition | LinkFault::DropConnection => true,
             _ => channel.is_some(),
         };
-        is_hit && (!one_way || from == sender)
+        let covers_direction = !one_way || from == sender;
+        is_hit && covers_direction
     }
 }
 
 pub(super) struct Exposure {
+    /// The measured time.
     window: Range<SimTime>,
+    /// The node that receives all steady traffic.
     receiver: NodeId,
+    /// The actions that send the steady traffic. Other messages belong to bursts.
     steady_actions: BTreeSet<ActionId>,
+    /// The nodes that have a flood action.
     flooders: BTreeSet<NodeId>,
     /// The kinds of clock error that each node has from the start.
     clock_errors: BTreeSet<(NodeId, &'static str)>,
     faults: BTreeMap<FaultId, PlannedFault>,
     /// The faults in effect that have not met traffic yet.
-    waiting: BTreeMap<Site, Vec<FaultId>>,
+    pending_faults: BTreeMap<Site, Vec<FaultId>>,
     /// Counts of everything but the plan's faults, by kind.
-    met: BTreeMap<&'static str, u64>,
+    counts: BTreeMap<&'static str, u64>,
 }
 
 impl Exposure {
@@ -80,22 +97,25 @@ impl Exposure {
             flooders: BTreeSet::new(),
             clock_errors: BTreeSet::new(),
             faults: BTreeMap::new(),
-            waiting: BTreeMap::new(),
-            met: BTreeMap::new(),
+            pending_faults: BTreeMap::new(),
+            counts: BTreeMap::new(),
         };
-        exposure.list_actions(plan);
-        exposure.list_faults(plan);
+        exposure.register_actions(plan);
+        exposure.register_faults(plan);
         exposure
     }
 
-    fn list_actions(&mut self, plan: &Plan) {
+    /// Finds the steady traffic, and starts a count for each kind of burst or attack in the plan.
+    fn register_actions(&mut self, plan: &Plan) {
         for action in plan.actions.iter().filter(|action| action.at_us < plan.quiesce_us) {
+            // An action's options are a traffic schedule, unless the protection gives them its own meaning.
+            let is_steady = !plan.protection.reads_options(&action.act) && schedule_of(action).is_some();
+            if is_steady {
+                self.receiver = NodeId(action.act.number("to") as u16);
+                self.steady_actions.insert(action.id);
+                continue;
+            }
             let kind = match action.act.fields().get("do").and_then(Value::as_str) {
-                _ if !plan.protection.reads_options(&action.act) && schedule_of(action).is_some() => {
-                    self.receiver = NodeId(action.act.number("to") as u16);
-                    self.steady_actions.insert(action.id);
-                    continue;
-                }
                 Some("send") => BURST,
                 Some("replay") => REPLAY,
                 Some("flood") => {
@@ -104,118 +124,141 @@ impl Exposure {
                 }
                 _ => continue,
             };
-            self.met.insert(kind, 0);
+            self.counts.insert(kind, 0);
         }
     }
 
-    fn list_faults(&mut self, plan: &Plan) {
+    /// Records the nodes' initial clock errors and the plan's faults.
+    fn register_faults(&mut self, plan: &Plan) {
         for node in &plan.nodes {
             let is_skewed = node.clock.offset_ms != 0 || node.clock.drift_ppm != 0;
-            for (kind, has_error) in [(SKEW, is_skewed), (WRONG_AT_BOOT, node.clock.wrong_at_boot_ms != 0)] {
+            let is_wrong_at_boot = node.clock.wrong_at_boot_ms != 0;
+            for (kind, has_error) in [(SKEW, is_skewed), (WRONG_AT_BOOT, is_wrong_at_boot)] {
                 if has_error {
                     self.clock_errors.insert((node.id, kind));
-                    self.met.insert(kind, 0);
+                    self.counts.insert(kind, 0);
                 }
             }
         }
         for fault in &plan.faults {
-            let told = plan.describe_fault(fault);
+            let description = plan.describe_fault(fault);
             let site = match fault.kind {
                 FaultKind::Link { from, to, .. } => Site::link(from, to),
                 _ => Site::Node(fault.kind.nodes()[0]),
             };
-            let kind = if matches!(fault.kind, FaultKind::Crash { .. }) { CRASH } else { told.kind };
+            let count_name =
+                if matches!(fault.kind, FaultKind::Crash { .. }) { CRASH } else { description.kind };
             let fault_kind = fault.kind.clone();
             self.faults.insert(
                 fault.id,
-                PlannedFault { kind, site, fault_kind, ends_with_event: told.lasts, has_met: false },
+                PlannedFault {
+                    count_name,
+                    site,
+                    fault_kind,
+                    ends_with_event: description.lasts,
+                    has_met_traffic: false,
+                },
             );
         }
     }
 
+    /// Reads one event. `clocks_differ` returns whether the wall clocks of two nodes show different times
+    /// now.
     pub fn event(&mut self, now: SimTime, event: &Event<'_>, clocks_differ: &dyn Fn(NodeId, NodeId) -> bool) {
         let is_measured = self.window.contains(&now);
         match *event {
             Event::FaultBegan { fault } => {
-                self.waiting.entry(self.faults[&fault].site).or_default().push(fault)
+                let site = self.faults[&fault].site;
+                self.pending_faults.entry(site).or_default().push(fault);
             }
             Event::FaultEnded { fault } if self.faults[&fault].ends_with_event => {
-                // A disk fault may have hit the work for messages that arrived before it began.
                 let planned = self.faults.get_mut(&fault).expect("only planned faults end");
-                let is_at_receiver = planned.site == Site::Node(self.receiver);
-                planned.has_met |=
-                    is_measured && is_at_receiver && matches!(planned.fault_kind, FaultKind::Disk { .. });
-                self.waiting.entry(self.faults[&fault].site).or_default().retain(|other| *other != fault);
+                let is_receiver_disk_fault = planned.site == Site::Node(self.receiver)
+                    && matches!(planned.fault_kind, FaultKind::Disk { .. });
+                // A disk fault may have hit the work for messages that arrived before it began.
+                if is_measured && is_receiver_disk_fault {
+                    planned.has_met_traffic = true;
+                }
+                self.pending_faults.entry(planned.site).or_default().retain(|other| *other != fault);
             }
+            // A crash is in effect until its node is ready again.
             Event::Ready { node, .. } => {
-                if let Some(waiting) = self.waiting.get_mut(&Site::Node(node)) {
-                    waiting.retain(|fault| self.faults[fault].kind != CRASH);
+                if let Some(pending) = self.pending_faults.get_mut(&Site::Node(node)) {
+                    pending.retain(|fault| self.faults[fault].count_name != CRASH);
                 }
             }
             Event::Intended { message, node, to, .. } if is_measured && to == self.receiver => {
                 if self.steady_actions.contains(&message.action) {
-                    self.compare_clocks(node, clocks_differ);
+                    self.count_clock_errors(node, clocks_differ);
                 } else {
-                    self.count(BURST);
+                    self.count_if_planned(BURST);
                 }
                 for site in [Site::Node(node), Site::Node(to), Site::link(node, to)] {
-                    self.meet(site, node, None);
+                    self.mark_faults_met(site, node, None);
                 }
             }
             Event::FrameSent { message, copy, from, to, channel, .. } => {
-                // What a flood leaves in the tables also affects later traffic.
-                if message.is_none() && now < self.window.end && self.flooders.contains(&from) {
-                    self.count(FLOOD);
+                // A flood counts even before the measured time, because the table entries that it leaves
+                // affect later traffic.
+                let is_flood = message.is_none() && self.flooders.contains(&from);
+                if is_flood && now < self.window.end {
+                    self.count_if_planned(FLOOD);
                 }
+                // The receiver's own frames, such as acknowledgements, are part of the traffic.
+                let is_traffic = message.is_some() || from == self.receiver;
                 if is_measured && copy == REPLAYED {
-                    self.count(REPLAY);
-                } else if is_measured && (message.is_some() || from == self.receiver) {
-                    self.meet(Site::link(from, to), from, Some(channel));
-                    self.meet(Site::Node(from), from, None);
-                    self.meet(Site::Node(to), from, None);
+                    self.count_if_planned(REPLAY);
+                } else if is_measured && is_traffic {
+                    self.mark_faults_met(Site::link(from, to), from, Some(channel));
+                    self.mark_faults_met(Site::Node(from), from, None);
+                    self.mark_faults_met(Site::Node(to), from, None);
                 }
             }
+            // A crash also meets the messages that were already in flight.
             Event::FrameLost { message: Some(_), cause: LossCause::RECEIVER_CRASH, .. } if is_measured => {
-                self.meet(Site::Node(self.receiver), self.receiver, None);
+                self.mark_faults_met(Site::Node(self.receiver), self.receiver, None);
             }
             _ => {}
         }
     }
 
-    fn count(&mut self, kind: &'static str) {
-        if let Some(count) = self.met.get_mut(kind) {
+    /// Increments the count of `kind`, unless the plan has nothing of that kind.
+    fn count_if_planned(&mut self, kind: &'static str) {
+        if let Some(count) = self.counts.get_mut(kind) {
             *count += 1;
         }
     }
 
-    /// A clock error matters only if the two ends of a message disagree.
-    fn compare_clocks(&mut self, sender: NodeId, clocks_differ: &dyn Fn(NodeId, NodeId) -> bool) {
+    /// Counts the clock errors that affect a message from `sender`. An error matters only if the clocks of
+    /// the sender and the receiver disagree.
+    fn count_clock_errors(&mut self, sender: NodeId, clocks_differ: &dyn Fn(NodeId, NodeId) -> bool) {
         for kind in [SKEW, WRONG_AT_BOOT] {
             let has_error =
                 [sender, self.receiver].iter().any(|node| self.clock_errors.contains(&(*node, kind)));
             if has_error && clocks_differ(sender, self.receiver) {
-                self.count(kind);
+                self.count_if_planned(kind);
             }
         }
     }
 
-    /// Marks the waiting faults at `site` that affect this traffic as met.
-    fn meet(&mut self, site: Site, sender: NodeId, channel: Option<u8>) {
-        let Some(waiting) = self.waiting.get_mut(&site) else { return };
-        waiting.retain(|id| {
+    /// Marks the pending faults at `site` that affect this traffic. See [`PlannedFault::affects`] for the
+    /// parameters.
+    fn mark_faults_met(&mut self, site: Site, sender: NodeId, channel: Option<u8>) {
+        let Some(pending) = self.pending_faults.get_mut(&site) else { return };
+        pending.retain(|id| {
             let fault = self.faults.get_mut(id).expect("only planned faults begin");
-            fault.has_met |= fault.affects(sender, channel);
-            !fault.has_met
+            fault.has_met_traffic |= fault.affects(sender, channel);
+            !fault.has_met_traffic
         });
     }
 
-    /// Builds the metric. A disk fault in `idle` hit no operation, so it does not count even if its node had
-    /// traffic.
-    pub fn figure(mut self, idle: &BTreeSet<FaultId>) -> Figure {
+    /// Builds the metric. A disk fault in `idle_faults` hit no operation, so it does not count even if its
+    /// node had traffic.
+    pub fn figure(mut self, idle_faults: &BTreeSet<FaultId>) -> Figure {
         for (id, fault) in &self.faults {
-            let has_met = fault.has_met && !idle.contains(id);
-            *self.met.entry(fault.kind).or_default() += u64::from(has_met);
+            let has_met_traffic = fault.has_met_traffic && !idle_faults.contains(id);
+            *self.counts.entry(fault.count_name).or_default() += u64::from(has_met_traffic);
         }
-        Figure::new("Faults and bursts that met the traffic", "times", Shape::Counts(self.met))
+        Figure::new("Faults and bursts that met the traffic", "times", Shape::Counts(self.counts))
     }
 }

@@ -1,5 +1,9 @@
 //! Metrics for capacity planning: recovery time, utilisation, overload, and whether faults overlapped with
 //! the traffic.
+//!
+//! The world passes its events and the use of its disks and cores to one [`CapacityMeter`]. Recovery time is
+//! measured in every run. The other metrics need steady traffic, and cover the measured time after its
+//! warm-up.
 
 mod exposure;
 mod restarts;
@@ -23,7 +27,8 @@ pub const RECOVERY: &str = "recovery";
 /// Gauges of the busiest node or link, in percent of the measured time. Only runs with `[traffic]` have them.
 pub const UTILISATION: [&str; 3] = ["disk-utilisation", "cpu-utilisation", "link-utilisation"];
 
-/// For each kind of fault or burst in a plan with `[traffic]`, how many met the measured traffic. The count may be zero.
+/// For each kind of fault or burst in a plan with `[traffic]`, how many affected the measured traffic. The
+/// count may be zero.
 #[doc(hidden)]
 pub const MET_TRAFFIC: &str = "groundhog-met-traffic";
 
@@ -38,11 +43,14 @@ pub const QUARTERS: [&str; 4] = ["first", "second", "third", "fourth"];
 /// Reads the events of a run. It records none, so it does not affect the fingerprint.
 pub(crate) struct CapacityMeter {
     restarts: Restarts,
+    /// `None` if the plan has no steady traffic.
     steady: Option<Box<SteadyMeters>>,
 }
 
 struct SteadyMeters {
+    /// Counts the faults and bursts that affected the traffic.
     exposure: Exposure,
+    /// Finds the lowest backlogs, which show overload.
     troughs: Troughs,
     utilisation: Utilisation,
 }
@@ -66,12 +74,12 @@ impl CapacityMeter {
         steady.exposure.event(now, event, &clocks_differ);
         match *event {
             Event::Intended { .. } => steady.troughs.offer(now),
-            Event::FrameSent { from, to, bytes, .. } => steady.utilisation.send(now, (from, to), bytes),
+            Event::FrameSent { from, to, bytes, .. } => steady.utilisation.use_link(now, from, to, bytes),
             _ => {}
         }
     }
 
-    /// Records that a message has left the backlog.
+    /// Records that a message has left the backlog, by its first delivery, refusal or loss.
     pub fn settle(&mut self, now: SimTime) {
         if let Some(steady) = &mut self.steady {
             steady.troughs.settle(now);
@@ -92,21 +100,24 @@ impl CapacityMeter {
         }
     }
 
-    /// Adds the metrics to `figures`. `idle` holds the disk faults that hit no operation.
+    /// Adds the metrics to `figures`. `idle_faults` holds the disk faults that hit no operation.
     pub fn finish(
         &mut self,
         plan: &Plan,
         end: SimTime,
-        idle: &BTreeSet<FaultId>,
+        idle_faults: &BTreeSet<FaultId>,
         figures: &mut ByName<Figure>,
     ) {
-        let mut all = Vec::from_iter(self.restarts.figure(end).map(|figure| (RECOVERY, figure)));
-        if let Some(steady) = self.steady.take() {
-            all.extend(steady.utilisation.figures(plan));
-            all.push((BACKLOG_TROUGHS, steady.troughs.figure()));
-            all.push((MET_TRAFFIC, steady.exposure.figure(idle)));
+        let mut new_figures = Vec::new();
+        if let Some(figure) = self.restarts.figure(end) {
+            new_figures.push((RECOVERY, figure));
         }
-        for (id, figure) in all {
+        if let Some(steady) = self.steady.take() {
+            new_figures.extend(steady.utilisation.figures(plan));
+            new_figures.push((BACKLOG_TROUGHS, steady.troughs.figure()));
+            new_figures.push((MET_TRAFFIC, steady.exposure.figure(idle_faults)));
+        }
+        for (id, figure) in new_figures {
             // Do not overwrite a third-party protection's metric with the same id.
             figures.entry(id).or_insert(figure);
         }

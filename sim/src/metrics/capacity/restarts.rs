@@ -1,4 +1,5 @@
-//! The time from a restart until the node serves again.
+//! Measures the `recovery` metric: the number of restarts, and the longest time from one until its node is
+//! ready.
 
 use crate::figures::{Cell, Figure, Shape};
 use crate::ledger::event::Event;
@@ -9,8 +10,9 @@ const NOTE: &str = "From a restart until the node is ready. The downtime before 
 
 #[derive(Default)]
 pub(super) struct Restarts {
-    /// Nodes that are not ready yet, with their first restart. A failed or interrupted start does not reset it.
-    starting: BTreeMap<NodeId, SimTime>,
+    /// When each node that is not ready yet first restarted. A failed or interrupted start does not reset the
+    /// time.
+    starting_since: BTreeMap<NodeId, SimTime>,
     count: u64,
     longest_ns: u64,
 }
@@ -19,12 +21,13 @@ impl Restarts {
     #[inline]
     pub fn event(&mut self, now: SimTime, event: &Event<'_>) {
         match *event {
+            // Every boot but the first is a restart.
             Event::Booted { node, life, .. } if life > Life(0) => {
                 self.count += 1;
-                self.starting.entry(node).or_insert(now);
+                self.starting_since.entry(node).or_insert(now);
             }
             Event::Ready { node, .. } => {
-                if let Some(since) = self.starting.remove(&node) {
+                if let Some(since) = self.starting_since.remove(&node) {
                     self.longest_ns = self.longest_ns.max(now.0 - since.0);
                 }
             }
@@ -32,14 +35,15 @@ impl Restarts {
         }
     }
 
-    /// `None` if no node restarted. A node that never became ready counts until `end`.
+    /// Builds the metric, or returns `None` if no node restarted. A node that never became ready counts until
+    /// `end`.
     pub fn figure(&self, end: SimTime) -> Option<Figure> {
         if self.count == 0 {
             return None;
         }
-        let unfinished_ns = self.starting.values().map(|since| end.0 - since.0);
-        let ns = unfinished_ns.fold(self.longest_ns, u64::max);
-        let rows = [(0, vec![Cell::Count(self.count), Cell::Longest { ns }])].into();
+        let unfinished_ns = self.starting_since.values().map(|since| end.0 - since.0);
+        let longest_ns = unfinished_ns.fold(self.longest_ns, u64::max);
+        let rows = [(0, vec![Cell::Count(self.count), Cell::Longest { ns: longest_ns }])].into();
         let table = Shape::Table { columns: &["restarts", "longest"], rows };
         Some(Figure { note: NOTE, ..Figure::new("Recovery time", "", table) })
     }

@@ -1,4 +1,8 @@
-//! The lowest backlog in each quarter of the measured time. Bursts raise the peaks, but only overload raises the troughs.
+//! Finds the trough, the lowest backlog, in each quarter of the measured time.
+//!
+//! The backlog is the number of offered messages that are not yet delivered, refused or lost. Bursts raise
+//! its peaks, but only overload raises its troughs, so `groundhog size` fails a trial whose troughs keep
+//! rising.
 
 use super::QUARTERS;
 use crate::figures::{Figure, Shape};
@@ -6,42 +10,49 @@ use crate::units::SimTime;
 use std::ops::Range;
 
 pub(super) struct Troughs {
+    /// The measured time.
     window: Range<SimTime>,
     backlog: u64,
     /// When the backlog last changed.
-    since: SimTime,
+    changed_at: SimTime,
     lowest: [u64; QUARTERS.len()],
 }
 
 impl Troughs {
     pub const fn new(window: Range<SimTime>) -> Self {
-        Self { window, backlog: 0, since: SimTime(0), lowest: [u64::MAX; QUARTERS.len()] }
+        Self { window, backlog: 0, changed_at: SimTime(0), lowest: [u64::MAX; QUARTERS.len()] }
     }
 
+    /// Adds a message to the backlog.
     pub fn offer(&mut self, now: SimTime) {
-        self.advance(now);
+        self.record_backlog_until(now);
         self.backlog += 1;
     }
 
+    /// Removes a message from the backlog.
     pub fn settle(&mut self, now: SimTime) {
-        self.advance(now);
+        self.record_backlog_until(now);
         self.backlog = self.backlog.saturating_sub(1);
     }
 
-    /// Notes the current backlog in every quarter that it has lasted into.
-    fn advance(&mut self, now: SimTime) {
+    /// Applies the backlog, which was constant from its last change until `now`, to each quarter in that
+    /// interval.
+    fn record_backlog_until(&mut self, now: SimTime) {
         let quarter_ns = (self.window.end.0 - self.window.start.0) / QUARTERS.len() as u64;
         for (index, lowest) in (0..).zip(&mut self.lowest) {
             let start_ns = self.window.start.0 + index * quarter_ns;
-            if self.since.0 <= start_ns + quarter_ns && start_ns <= now.0 {
+            let end_ns = start_ns + quarter_ns;
+            let overlaps_quarter = self.changed_at.0 <= end_ns && start_ns <= now.0;
+            if overlaps_quarter {
                 *lowest = self.backlog.min(*lowest);
             }
         }
-        self.since = now;
+        self.changed_at = now;
     }
 
     pub fn figure(mut self) -> Figure {
-        self.advance(SimTime(u64::MAX));
+        // The final backlog applies to all remaining quarters.
+        self.record_backlog_until(SimTime(u64::MAX));
         let counts = QUARTERS.into_iter().zip(self.lowest).collect();
         Figure::new("Lowest backlog, by quarter", "messages", Shape::Counts(counts))
     }

@@ -1,4 +1,6 @@
-//! How much of the measured time the disks, processors and links are busy.
+//! Measures how much of the measured time the disks, processors and links are busy.
+//!
+//! The metrics report the busiest of each kind, so that `groundhog size` can name the bottleneck.
 
 use super::UTILISATION;
 use crate::figures::{Figure, LimitUse, Shape};
@@ -14,32 +16,53 @@ const NS_PER_S: u128 = 1_000_000_000;
 struct NodeUse {
     /// The time with at least one disk operation in service, as `iostat` counts it.
     disk_ns: u64,
+    /// When the operations counted so far end. Overlapping time is not counted again.
     disk_busy_until: SimTime,
-    /// Summed over the cores.
+    /// The busy time, summed over the cores.
     core_ns: u64,
 }
 
+/// The use of one direction of a link.
+#[derive(Clone, Copy)]
+struct LinkUse {
+    bandwidth_bytes_per_s: u64,
+    sent_bytes: u64,
+}
+
+impl LinkUse {
+    /// The time that the link needs to transmit the bytes sent.
+    fn busy_ns(&self) -> u128 {
+        u128::from(self.sent_bytes) * NS_PER_S / u128::from(self.bandwidth_bytes_per_s)
+    }
+}
+
 pub(super) struct Utilisation {
+    /// The measured time.
     window: Range<SimTime>,
     nodes: Vec<NodeUse>,
-    /// The bandwidth and the bytes sent, for each direction of the links whose bandwidth is limited.
-    links: BTreeMap<(NodeId, NodeId), (u64, u64)>,
+    /// The links whose bandwidth is limited, by sender and receiver.
+    links: BTreeMap<(NodeId, NodeId), LinkUse>,
 }
 
 impl Utilisation {
     pub fn new(plan: &Plan, window: Range<SimTime>) -> Self {
         let mut links = BTreeMap::new();
         for link in plan.links.iter().filter(|link| link.bandwidth_bytes_per_s > 0) {
-            links.insert((link.a, link.b), (link.bandwidth_bytes_per_s, 0));
-            links.insert((link.b, link.a), (link.bandwidth_bytes_per_s, 0));
+            let unused = LinkUse { bandwidth_bytes_per_s: link.bandwidth_bytes_per_s, sent_bytes: 0 };
+            links.insert((link.a, link.b), unused);
+            links.insert((link.b, link.a), unused);
         }
         Self { window, nodes: vec![NodeUse::default(); plan.nodes.len()], links }
     }
 
+    /// The length of the part of `time` that is inside the measured time.
     fn measured_ns(&self, time: Range<SimTime>) -> u64 {
-        time.end.min(self.window.end).0.saturating_sub(time.start.max(self.window.start).0)
+        let start = time.start.max(self.window.start);
+        let end = time.end.min(self.window.end);
+        end.0.saturating_sub(start.0)
     }
 
+    /// Records a disk operation. Calls must be in order of `time.start`.
     pub fn use_disk(&mut self, node: NodeId, time: Range<SimTime>) {
         let busy_until = self.nodes[node.index()].disk_busy_until;
         let added_ns = self.measured_ns(time.start.max(busy_until)..time.end);
@@ -54,32 +77,40 @@ impl Utilisation {
         used.core_ns = used.core_ns.saturating_add(added_ns);
     }
 
-    pub fn send(&mut self, now: SimTime, direction: (NodeId, NodeId), bytes: u32) {
+    pub fn use_link(&mut self, now: SimTime, from: NodeId, to: NodeId, bytes: u32) {
         if self.window.contains(&now)
-            && let Some((_, sent)) = self.links.get_mut(&direction)
+            && let Some(link) = self.links.get_mut(&(from, to))
         {
-            *sent += u64::from(bytes);
+            link.sent_bytes += u64::from(bytes);
         }
     }
 
     /// The utilisation of the busiest disk, CPU and link, in percent rounded up.
     pub fn figures(&self, plan: &Plan) -> Vec<(&'static str, Figure)> {
         let window_ns = u128::from(self.window.end.0 - self.window.start.0);
-        let percent =
-            |busy_ns: u128| (busy_ns * u128::from(PERCENT)).div_ceil(window_ns).min(PERCENT.into()) as u64;
-        let disks = self.nodes.iter().map(|used| percent(used.disk_ns.into()));
-        let cores = self.nodes.iter().zip(&plan.nodes);
-        let cores = cores.map(|(used, node)| percent((used.core_ns / u64::from(node.cores)).into()));
-        let links = self
-            .links
-            .values()
-            .map(|(bandwidth, sent)| percent(u128::from(*sent) * NS_PER_S / u128::from(*bandwidth)));
-        let busiest =
-            [("busiest disk", disks.max()), ("busiest CPU", cores.max()), ("busiest link", links.max())];
-        let figure = |(id, (title, most)): (&'static str, (&'static str, Option<u64>))| {
-            let used = LimitUse { most: most?, limit: PERCENT };
-            Some((id, Figure::new(title, "percent", Shape::Limit { used, over_time: Vec::new() })))
+        let percent = |busy_ns: u128| {
+            let percent = (busy_ns * u128::from(PERCENT)).div_ceil(window_ns);
+            percent.min(u128::from(PERCENT)) as u64
         };
-        UTILISATION.into_iter().zip(busiest).filter_map(figure).collect()
+        let disk_percents = self.nodes.iter().map(|used| percent(used.disk_ns.into()));
+        let cpu_percents = self.nodes.iter().zip(&plan.nodes).map(|(used, node)| {
+            let ns_per_core = used.core_ns / u64::from(node.cores);
+            percent(ns_per_core.into())
+        });
+        let link_percents = self.links.values().map(|link| percent(link.busy_ns()));
+
+        let [disk_id, cpu_id, link_id] = UTILISATION;
+        let mut figures = Vec::new();
+        for (id, title, highest_percent) in [
+            (disk_id, "busiest disk", disk_percents.max()),
+            (cpu_id, "busiest CPU", cpu_percents.max()),
+            (link_id, "busiest link", link_percents.max()),
+        ] {
+            // There is no link metric if no link has a bandwidth limit.
+            let Some(most) = highest_percent else { continue };
+            let used = LimitUse { most, limit: PERCENT };
+            figures.push((id, Figure::new(title, "percent", Shape::Limit { used, over_time: Vec::new() })));
+        }
+        figures
     }
 }
