@@ -1,4 +1,5 @@
-//! The released names of renamed methods.
+//! Keeps the released names of renamed methods compiling. Each method here is deprecated, and only forwards
+//! to the method that its note names.
 
 use crate::ledger::Ledger;
 use crate::plan::{Death, Dice, Draft, Entry, Fault, FaultDescription, Plan, When};
@@ -95,8 +96,8 @@ impl Nondeterminism {
 #[doc(hidden)]
 impl Found<'_> {
     #[deprecated(note = "use `violation`")]
-    pub fn broken(&mut self, node: impl Into<Option<NodeId>>, saw: String) {
-        self.violation(node, saw);
+    pub fn broken(&mut self, node: impl Into<Option<NodeId>>, description: String) {
+        self.violation(node, description);
     }
 }
 
@@ -104,7 +105,7 @@ impl Found<'_> {
 #[doc(hidden)]
 impl crate::protections::streams::monitor::Found {
     #[deprecated(note = "use `violation`")]
-    pub fn broken(&mut self, node: impl Into<Option<NodeId>>, saw: impl Into<Option<String>>) {
-        self.violation(node, saw);
+    pub fn broken(&mut self, node: impl Into<Option<NodeId>>, description: impl Into<Option<String>>) {
+        self.violation(node, description);
     }
 }

@@ -1,4 +1,13 @@
-//! Compatibility with releases 84f2efc, 90409bd and 7f357194.
+//! Keeps the code and the plans of releases 0.1.0, 0.1.1 and 0.1.2 working. New code should not use these
+//! items.
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `methods` | Deprecated methods that forward to their new names |
+//! | `modules`, `paths` | Old paths of modules and items that have moved |
+//! | `renamed` | Old names of items that were renamed in place |
+//! | `plan_format_1` | The migration of plans that 0.1.0 wrote |
+//! | `streams_model`, `text` | Released functions that have since been replaced |
 
 mod methods;
 #[doc(hidden)]

@@ -1,5 +1,8 @@
-//! The module paths of releases 90409bd and 7f357194. The contents of each module here are re-exported from the module of the same
-//! name.
+//! Keeps the module paths of releases 0.1.1 and 0.1.2 compiling.
+//!
+//! Each module here is named after a real module, which re-exports its contents. For example, `crate::ledger`
+//! re-exports `ledger` below, so the old path `ledger::doer` still resolves to `ledger::actor`. In every
+//! `x as y`, `x` is the current name and `y` is the released one.
 
 pub mod ledger {
     pub use crate::ledger::{actor as doer, observer as onlooker};
@@ -8,7 +11,8 @@ pub mod ledger {
 #[cfg(feature = "streams")]
 pub use crate::protections::streams::ring;
 
-// The release also exported the ring without the `streams` feature.
+// The ring was also exported without the `streams` feature. Its parent module does not exist in such a build,
+// so its source is compiled here.
 #[cfg(not(feature = "streams"))]
 #[path = "../protections/streams/ring/mod.rs"]
 pub mod ring;

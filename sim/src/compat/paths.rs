@@ -1,8 +1,11 @@
-//! Former paths of items that were moved or renamed. The contents of each module here are re-exported from the module
-//! of the same name.
+//! Keeps the released paths of moved items compiling.
 //!
-//! An item that kept its name is re-exported. A type alias would be ambiguous for a client that glob-imports both
-//! paths, and does not allow importing an enum's variants.
+//! Each module here is named after a real module, which re-exports its contents; `root` is the crate root.
+//! For example, `crate::plan` re-exports `plan` below, so the old path `plan::Burst` still resolves. In every
+//! `x as y`, `x` is the current name and `y` is the released one.
+//!
+//! An item that kept its name is re-exported, not aliased. A type alias would be ambiguous for a client that
+//! glob-imports both paths, and does not allow importing an enum's variants.
 
 pub mod root {
     #[deprecated(note = "use `invariants` and `streams::invariants`")]

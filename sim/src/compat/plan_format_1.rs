@@ -1,5 +1,8 @@
 //! Migrates the JSON of a format 1 plan to format 2.
 //!
+//! Format 2 renames three fields, stores an enum's fields beside its tag instead of nesting them, and lets
+//! two disk faults affect more operations.
+//!
 //! Anything that does not have the expected shape is left unchanged, so that the format 2 reader reports it.
 
 use serde_json::{Map, Value, json};
@@ -8,15 +11,18 @@ type Object = Map<String, Value>;
 
 /// Migrates a plan in place if it has format 1. Returns whether it did.
 pub fn migrate(plan: &mut Value) -> bool {
-    let is_format_1 = plan["format"] == 1;
-    let (true, Some(plan)) = (is_format_1, plan.as_object_mut()) else { return false };
+    if plan["format"] != 1 {
+        return false;
+    }
+    let Some(plan) = plan.as_object_mut() else { return false };
     plan["format"] = 2.into();
     plan.entry("protection").or_insert("streams".into());
     for (old, new) in [("flaws", "bugs"), ("engines", "config"), ("limits", "deviations")] {
         rename(plan, old, new);
     }
-    for action in objects(plan, "actions") {
+    for action in objects_in(plan, "actions") {
         if let Some(mail) = action.get_mut("do").and_then(|act| act.get_mut("mail")) {
+            // A mail action nests a second enum, which gets the tag `act`.
             *mail = json!({ "act": mail.take() });
             inline_variant(action, "do");
             inline_variant(action, "act");
@@ -24,7 +30,7 @@ pub fn migrate(plan: &mut Value) -> bool {
             inline_variant(action, "do");
         }
     }
-    for fault in objects(plan, "faults") {
+    for fault in objects_in(plan, "faults") {
         if let Some(trigger) = fault.get_mut("at") {
             untag_trigger(trigger);
         }
@@ -34,10 +40,12 @@ pub fn migrate(plan: &mut Value) -> bool {
     true
 }
 
-fn objects<'a>(plan: &'a mut Object, list: &str) -> impl Iterator<Item = &'a mut Object> {
+/// The objects in the plan's array field `list`.
+fn objects_in<'a>(plan: &'a mut Object, list: &str) -> impl Iterator<Item = &'a mut Object> {
     plan.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten().filter_map(Value::as_object_mut)
 }
 
+/// Renames a field, unless the new name is already taken.
 fn rename(object: &mut Object, old: &str, new: &str) {
     if !object.contains_key(new)
         && let Some(value) = object.shift_remove(old)
@@ -46,15 +54,16 @@ fn rename(object: &mut Object, old: &str, new: &str) {
     }
 }
 
-/// Splits `{"name": {fields}}`.
-fn variant(value: &Value) -> Option<(String, Object)> {
-    let (name, fields) = value.as_object().filter(|object| object.len() == 1)?.iter().next()?;
+/// Splits `{"name": {fields}}` into the variant's name and its fields.
+fn split_variant(value: &Value) -> Option<(String, Object)> {
+    let single_entry = value.as_object().filter(|object| object.len() == 1)?;
+    let (name, fields) = single_entry.iter().next()?;
     Some((name.clone(), fields.as_object()?.clone()))
 }
 
-/// Turns `"do": {"send": {"to": 1}}` into `"do": "send", "to": 1`.
+/// Turns `"do": {"send": {"to": 1}}` into `"do": "send", "to": 1`, unless that would overwrite a field.
 fn inline_variant(object: &mut Object, tag: &str) {
-    if let Some((name, fields)) = object.get(tag).and_then(variant)
+    if let Some((name, fields)) = object.get(tag).and_then(split_variant)
         && !fields.keys().any(|field| object.contains_key(field))
     {
         object[tag] = name.into();
@@ -62,9 +71,9 @@ fn inline_variant(object: &mut Object, tag: &str) {
     }
 }
 
-/// Format 2 identifies the kind of trigger by its fields.
+/// Turns `{"poll": {fields}}` into `{fields}`, because format 2 identifies the kind of trigger by its fields.
 fn untag_trigger(trigger: &mut Value) {
-    let Some((name, mut fields)) = variant(trigger) else { return };
+    let Some((name, mut fields)) = split_variant(trigger) else { return };
     match name.as_str() {
         "time" => rename(&mut fields, "us", "time_us"),
         "operation" | "step" | "poll" => {}
@@ -73,21 +82,23 @@ fn untag_trigger(trigger: &mut Value) {
     *trigger = fields.into();
 }
 
-/// Two disk faults affect more operations in format 2. That would change which operation `skip` and `count` select.
+/// Limits an `error` or `no-space` fault to the operations that it affected in format 1. Both affect more in
+/// format 2, which would change the operations that `skip` and `count` select.
 fn restrict_disk_operations(fault: &mut Object) {
-    let affected: &[&str] = match fault.get("fault").and_then(Value::as_str) {
+    let affected_in_format_1: &[&str] = match fault.get("fault").and_then(Value::as_str) {
         Some("error") => &["create", "open", "write", "read", "rename", "remove", "list"],
         Some("no-space") => &["create", "write", "flush", "rename"],
         _ => return,
     };
     let Some(Value::Array(operations)) = fault.get_mut("operations") else { return };
     if operations.is_empty() {
-        operations.extend(affected.iter().copied().map(Value::from));
+        operations.extend(affected_in_format_1.iter().copied().map(Value::from));
     }
     let newly_affected = ["length", "create-directory", "lock-directory", "remove-directory"];
     operations.retain(|operation| !newly_affected.iter().any(|name| operation == name));
     if operations.is_empty() {
-        // The fault had no effect. An empty list means all operations, so name one that neither fault affects.
+        // The fault had no effect. An empty list means all operations, so name one that neither fault
+        // affects.
         operations.push("flush-directory".into());
     }
 }

@@ -1,8 +1,11 @@
-//! The released names of items that were renamed in place. The contents of each module here are re-exported from the
-//! module that it is named after.
+//! Keeps the released names of renamed items compiling. In every `x as y`, `x` is the current name and `y` is
+//! the released one.
 //!
-//! Types are re-exported rather than aliased, because a type alias cannot construct a tuple struct or import the
-//! variants of an enum.
+//! Each module here is named after a real module, which re-exports its contents; `root` is the crate root.
+//! For example, `crate::random` re-exports `random` below, so the old name `random::Draws` still resolves.
+//!
+//! Types are re-exported rather than aliased, because a type alias cannot construct a tuple struct or import
+//! the variants of an enum.
 
 pub mod root {
     pub use crate::random as draw;

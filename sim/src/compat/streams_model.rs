@@ -1,5 +1,8 @@
-//! Released methods that apply an operator's changes to a store to the models of streams. The simulator no
-//! longer needs them, because its models reload what each open has read.
+//! Released methods that update two reference models of streams when a *store act* happens. A store act is a
+//! fault that edits a node's store, for example by removing a record.
+//!
+//! The simulator no longer calls these methods, because its models reload what a node really read when it
+//! opened its store. They remain for code written against a release.
 
 use crate::protections::streams::event::{Event, World};
 use crate::protections::streams::model::interning::Interner;
@@ -9,18 +12,22 @@ use crate::protections::streams::model::store_acts::{StoreActs, StoreChange};
 use groundhog_engine::streams::key::Table;
 
 impl ReferenceCustody {
-    /// Reads one event: arrivals, answers, mail, and what an act removes from a store.
-    pub fn event(&mut self, event: &Event<'_>, numbers: &Interner, acts: &StoreActs) {
-        self.observe(event, numbers);
+    /// Updates the model with one event: an arrival, an answer, a mail event, or the start of a store act.
+    pub fn event(&mut self, event: &Event<'_>, interner: &Interner, store_acts: &StoreActs) {
+        self.observe(event, interner);
         let Event::World(World::FaultBegan { fault }) = event else { return };
-        let Some(touch) = acts.get(fault) else { return };
-        for (_, delivery) in self.deliveries_mut(touch.node) {
-            let stream = numbers.key(delivery.stream);
-            let is_forgotten = touch.forgets(touch.node, stream, Table::Receiver);
-            let is_damaged = touch.changes_records() && touch.names(stream, Table::Receiver);
-            if is_forgotten && !touch.while_it_runs {
-                delivery.restore(false);
-            } else if is_forgotten || is_damaged && delivery.memory == RecordState::Kept {
+        let Some(change) = store_acts.get(fault) else { return };
+        for (_, delivery) in self.deliveries_mut(change.node) {
+            let stream = interner.key(delivery.stream);
+            let is_forgotten = change.forgets(change.node, stream, Table::Receiver);
+            let is_damaged = change.changes_records() && change.names(stream, Table::Receiver);
+            if is_forgotten && !change.while_it_runs {
+                // The node is stopped, so it restarts without the record.
+                let is_in_custody = false;
+                delivery.restore(is_in_custody);
+            } else if is_forgotten || (is_damaged && delivery.memory == RecordState::Kept) {
+                // A running node may write the record again, and a damaged record may still hold the
+                // delivery.
                 delivery.memory = RecordState::Unsure;
             }
         }
@@ -28,10 +35,12 @@ impl ReferenceCustody {
 }
 
 impl ReferenceSlots {
-    /// Makes the charges of the records that an act changes uncertain.
-    pub fn touched(&mut self, touch: &StoreChange, numbers: &Interner) {
-        for (record, stream) in numbers.receiver_records(touch.node) {
-            if touch.is_of_all() || touch.changes_records() && touch.names(stream, Table::Receiver) {
+    /// For each receiver record that a store act removes or edits, marks it as uncertain whether the record's
+    /// stream still occupies a slot.
+    pub fn touched(&mut self, change: &StoreChange, interner: &Interner) {
+        let removes_all_records = change.is_of_all();
+        for (record, stream) in interner.receiver_records(change.node) {
+            if removes_all_records || (change.changes_records() && change.names(stream, Table::Receiver)) {
                 self.doubt(record);
             }
         }

@@ -1,4 +1,4 @@
-//! Released functions that take text apart.
+//! Released text helpers: converting a name to kebab case, and removing the prefix of an event line.
 
 /// Converts a variant's name to kebab case, as in plans and event listings: `FlushDirectory` becomes
 /// `flush-directory`. The simulator's own enums have an `id` method instead.
@@ -13,8 +13,9 @@ pub fn kebab(variant: impl std::fmt::Debug) -> String {
     words
 }
 
-/// Strips the time and node from a line, for callers that show them separately. The determinism check needs this because
-/// it also reads the events of released executables, which send only whole lines.
+/// Strips the time and node from an event line of the form `SECONDS s NODE TEXT`, for callers that show them
+/// separately. The determinism check needs this because it also reads the events of released executables,
+/// which send only whole lines.
 pub fn without_time_and_place(line: &str) -> &str {
     let after_time = line.split_once(" s ").map_or(line, |(_, rest)| rest);
     // The node, which may be empty, ends at the first space.

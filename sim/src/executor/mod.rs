@@ -1,7 +1,8 @@
 //! The task executor. Nothing outside this module names madsim.
 //!
-//! With `--cfg madsim` tasks run on madsim, which also intercepts the standard library's clocks, entropy and threads.
-//! Without the flag they run on a seeded queue that polls them in the same order and intercepts nothing.
+//! With `--cfg madsim` tasks run on madsim, which also intercepts the standard library's clocks, entropy and
+//! threads. Without the flag they run on a seeded queue that polls them in the same order and intercepts
+//! nothing.
 
 #[cfg(madsim)]
 mod on_madsim;

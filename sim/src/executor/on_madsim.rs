@@ -1,4 +1,5 @@
-//! The executor of builds with `--cfg madsim`.
+//! The executor of builds with `--cfg madsim`: a thin wrapper around the madsim crate's deterministic
+//! runtime. `portable.rs` has the same interface for all other builds.
 
 pub use madsim::runtime::{Handle, NodeHandle};
 pub use madsim::task::NodeId;
@@ -24,6 +25,7 @@ impl Runtime {
     }
 }
 
+/// Creates a node, which is a group of tasks that are killed together.
 pub fn add_node(handle: &Handle) -> NodeId {
     handle.create_node().build().id()
 }
@@ -34,15 +36,18 @@ pub fn restart(handle: &Handle, node: NodeId) -> NodeHandle {
     handle.get_node(node).expect("the node was created with the world")
 }
 
+/// Starts a detached task on the node.
 pub fn spawn(node: &NodeHandle, task: impl Future<Output = ()> + Send + 'static) {
     drop(node.spawn(task));
 }
 
-/// madsim keeps an entry for each finished task until it is asked to count them.
+/// Frees the memory of finished tasks. madsim keeps an entry for each finished task until it is asked to
+/// count them.
 pub fn prune() {
     Handle::current().metrics().num_tasks();
 }
 
+/// Yields to the executor until it has dropped the tasks of killed nodes.
 pub async fn drop_killed_tasks() {
     // The first round drops the futures, and the second drops the tasks that their destructors woke.
     for _ in 0..2 {
@@ -53,7 +58,8 @@ pub async fn drop_killed_tasks() {
 /// Keeps `Instant` and `SystemTime` at true simulated time.
 pub struct StdClocks {
     time: TimeHandle,
-    start: Duration,
+    /// madsim's elapsed time at the start of the run.
+    elapsed_at_start: Duration,
 }
 
 impl StdClocks {
@@ -61,11 +67,13 @@ impl StdClocks {
     pub fn starting_at(start: SystemTime) -> Self {
         let time = TimeHandle::current();
         time.advance(start.duration_since(time.now_time()).unwrap_or_default());
-        Self { start: time.elapsed(), time }
+        Self { elapsed_at_start: time.elapsed(), time }
     }
 
-    /// madsim adds up to 100 ns for each poll. Advancing to an absolute time keeps that error from accumulating.
+    /// madsim adds up to 100 ns for each poll. Advancing to an absolute time keeps that error from
+    /// accumulating.
     pub fn advance_to(&self, since_start: Duration) {
-        self.time.advance((self.start + since_start).saturating_sub(self.time.elapsed()));
+        let target = self.elapsed_at_start + since_start;
+        self.time.advance(target.saturating_sub(self.time.elapsed()));
     }
 }

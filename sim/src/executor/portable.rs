@@ -1,7 +1,8 @@
 //! The executor of builds without `--cfg madsim`: a seeded run queue.
 //!
-//! It consumes random numbers at the same points as madsim, so that both builds give a plan the same fingerprint. The
-//! generator and the version of `rand` are therefore part of the contract. CI compares all golden fingerprints.
+//! It consumes random numbers at the same points as madsim, so that both builds give a plan the same
+//! fingerprint. The generator and the version of `rand` are therefore part of the contract. CI compares all
+//! golden fingerprints.
 
 use async_task::Runnable;
 use futures_util::FutureExt;
@@ -16,19 +17,25 @@ use std::time::{Duration, SystemTime};
 pub const NAME: &str = "portable";
 
 /// madsim samples its start date from this range of seconds.
-const START_DATE_DRAW: Range<u64> = 0..31_536_000;
+const START_DATE_RANGE_S: Range<u64> = 0..31_536_000;
 
 /// madsim samples the duration of each poll from this range of nanoseconds.
-const POLL_TIME_DRAW: Range<u64> = 50..100;
+const POLL_TIME_RANGE_NS: Range<u64> = 50..100;
 
-/// Tasks that are ready to be polled, each with the boot that owns it.
-type RunQueue = Mutex<Vec<(Runnable, Arc<Mutex<Boot>>)>>;
+type RunQueue = Mutex<Vec<ReadyTask>>;
+
+/// A task that is ready to be polled.
+struct ReadyTask {
+    runnable: Runnable,
+    /// The boot that owns the task.
+    boot: Arc<Mutex<Boot>>,
+}
 
 /// The tasks of one boot of a node.
 #[derive(Default)]
 struct Boot {
     is_killed: bool,
-    spawned: u64,
+    next_task_number: u64,
     /// Unfinished tasks in spawn order, which is the order in which a kill queues them to be dropped.
     wakers: BTreeMap<u64, Waker>,
 }
@@ -52,11 +59,13 @@ impl Runtime {
         Handle { queue: Arc::downgrade(&self.queue), nodes: Arc::default() }
     }
 
-    /// Runs tasks until none is ready. The driver must have finished by then.
+    /// Polls ready tasks in random order until none is left. `driver`, the main task of the simulation, must
+    /// have finished by then.
     pub fn block_on<F: Future + 'static>(&self, driver: F) -> F::Output {
         let mut random = Xoshiro256PlusPlus::seed_from_u64(self.schedule_seed);
-        random.gen_range(START_DATE_DRAW);
-        let (runnable, result) = async_task::spawn_local(driver, self.handle().new_boot().scheduler());
+        // The value is unused. Sampling it keeps the generator in step with madsim.
+        random.gen_range(START_DATE_RANGE_S);
+        let (runnable, join_handle) = async_task::spawn_local(driver, self.handle().new_boot().scheduler());
         runnable.schedule();
         loop {
             let mut queue = lock(&self.queue);
@@ -64,7 +73,7 @@ impl Runtime {
                 break;
             }
             let index = random.gen_range(0..queue.len());
-            let (runnable, boot) = queue.swap_remove(index);
+            let ReadyTask { runnable, boot } = queue.swap_remove(index);
             drop(queue);
             let is_killed = lock(&boot).is_killed;
             if is_killed {
@@ -72,9 +81,10 @@ impl Runtime {
             } else {
                 runnable.run();
             }
-            random.gen_range(POLL_TIME_DRAW);
+            // Also sampled only to keep in step with madsim.
+            random.gen_range(POLL_TIME_RANGE_NS);
         }
-        result.now_or_never().expect("the driver is woken whenever no other task is ready")
+        join_handle.now_or_never().expect("the driver is woken whenever no other task is ready")
     }
 }
 
@@ -86,6 +96,7 @@ pub struct NodeId(usize);
 #[derive(Clone)]
 pub struct Handle {
     queue: Weak<RunQueue>,
+    /// The current boot of each node, indexed by [`NodeId`].
     nodes: Arc<Mutex<Vec<NodeHandle>>>,
 }
 
@@ -94,7 +105,8 @@ impl Handle {
         NodeHandle { queue: self.queue.clone(), boot: Arc::default() }
     }
 
-    /// Queues the node's tasks to be dropped. Their destructors must not run here, because the caller holds the world.
+    /// Queues the node's tasks to be dropped. Their destructors must not run here, because the caller has
+    /// exclusive access to the simulated world.
     pub(crate) fn kill(&self, node: NodeId) {
         let nodes = lock(&self.nodes);
         let mut boot = lock(&nodes[node.0].boot);
@@ -113,15 +125,17 @@ pub struct NodeHandle {
 }
 
 impl NodeHandle {
+    /// Returns the callback that puts a woken task of this boot on the run queue.
     fn scheduler(self) -> impl Fn(Runnable) + Send + Sync {
         move |runnable| {
             if let Some(queue) = self.queue.upgrade() {
-                lock(&queue).push((runnable, Arc::clone(&self.boot)));
+                lock(&queue).push(ReadyTask { runnable, boot: Arc::clone(&self.boot) });
             }
         }
     }
 }
 
+/// Creates a node, which is a group of tasks that are killed together.
 pub fn add_node(handle: &Handle) -> NodeId {
     let mut nodes = lock(&handle.nodes);
     nodes.push(handle.new_boot());
@@ -131,27 +145,28 @@ pub fn add_node(handle: &Handle) -> NodeId {
 /// Kills the node's tasks and returns a handle for the tasks of its next boot.
 pub fn restart(handle: &Handle, node: NodeId) -> NodeHandle {
     handle.kill(node);
-    let next = handle.new_boot();
-    lock(&handle.nodes)[node.0] = next.clone();
-    next
+    let next_boot = handle.new_boot();
+    lock(&handle.nodes)[node.0] = next_boot.clone();
+    next_boot
 }
 
+/// Starts a detached task, and keeps its waker until it finishes, so that a kill can queue it to be dropped.
 pub fn spawn(node: &NodeHandle, task: impl Future<Output = ()> + Send + 'static) {
     let mut boot = lock(&node.boot);
-    let number = boot.spawned;
-    boot.spawned += 1;
+    let number = boot.next_task_number;
+    boot.next_task_number += 1;
     let owner = Arc::clone(&node.boot);
-    let tracked = async move {
+    let tracked_task = async move {
         task.await;
         lock(&owner).wakers.remove(&number);
     };
-    let (runnable, result) = async_task::spawn(tracked, node.clone().scheduler());
+    let (runnable, join_handle) = async_task::spawn(tracked_task, node.clone().scheduler());
     if !boot.is_killed {
         boot.wakers.insert(number, runnable.waker());
     }
     drop(boot);
     runnable.schedule();
-    result.detach();
+    join_handle.detach();
 }
 
 /// Finished tasks remove themselves, so there is nothing to prune.

@@ -1,4 +1,7 @@
 //! Records of settings that a plan does not apply as requested.
+//!
+//! For example, generation shortens a fault that does not fit into the run. The output lists each such change
+//! under `adjusted`, so that a passing run is not mistaken for a test of the requested value.
 
 use super::Plan;
 use serde::{Deserialize, Serialize};
@@ -28,46 +31,55 @@ impl Adjustment {
         Self { key: key.to_owned(), requested, applied, times: 1, remedy: remedy.to_owned() }
     }
 
-    /// Adds this to a list that has one entry for each remedy and key. The result does not depend on the order of calls.
-    pub fn merge_into(self, all: &mut Vec<Self>) {
-        let size = |one: &Self| {
-            (one.requested.abs_diff(one.applied.unwrap_or(0)), one.requested, Reverse(one.applied))
-        };
-        match all.binary_search_by(|one| (&one.remedy, &one.key).cmp(&(&self.remedy, &self.key))) {
-            Err(index) => all.insert(index, self),
+    /// Adds this to `adjustments`, which has one entry for each remedy and key, sorted by them. An entry
+    /// keeps its largest change. The result does not depend on the order of calls.
+    pub fn merge_into(self, adjustments: &mut Vec<Self>) {
+        match adjustments
+            .binary_search_by(|entry| (&entry.remedy, &entry.key).cmp(&(&self.remedy, &self.key)))
+        {
+            Err(index) => adjustments.insert(index, self),
             Ok(index) => {
-                let known = &mut all[index];
-                known.times = known.times.saturating_add(self.times);
-                if size(&self) > size(known) {
-                    known.requested = self.requested;
-                    known.applied = self.applied;
+                let existing = &mut adjustments[index];
+                existing.times = existing.times.saturating_add(self.times);
+                if self.rank() > existing.rank() {
+                    existing.requested = self.requested;
+                    existing.applied = self.applied;
                 }
             }
         }
     }
+
+    /// Orders adjustments by the size of their change. The two values themselves break ties.
+    fn rank(&self) -> (u64, i64, Reverse<Option<i64>>) {
+        let change = self.requested.abs_diff(self.applied.unwrap_or(0));
+        (change, self.requested, Reverse(self.applied))
+    }
 }
 
 impl Plan {
-    /// The settings that generation changed or left unused, and the repeated actions that `end_us` cuts short.
+    /// The settings that generation changed or left unused, and the repeated actions that `end_us` cuts
+    /// short.
     pub fn adjustments(&self) -> Vec<Adjustment> {
-        let mut all = self.own.adjustments.to_vec();
+        let mut adjustments = self.own.adjustments.to_vec();
         // The shrinker ends a minimal case early on purpose.
-        if self.shows.is_some() {
-            return all;
+        let is_minimal_case = self.shows.is_some();
+        if is_minimal_case {
+            return adjustments;
         }
         for action in &self.actions {
-            let Ok(Series { count, every_us }) = action.act.read() else { continue };
-            let Some(intervals) = self.end_us.saturating_sub(action.at_us).checked_div(every_us) else {
-                continue;
-            };
-            if intervals + 1 < u64::from(count) {
+            let Ok(RepeatedAction { count, every_us }) = action.act.read() else { continue };
+            let remaining_us = self.end_us.saturating_sub(action.at_us);
+            let Some(intervals) = remaining_us.checked_div(every_us) else { continue };
+            // The first repetition is at the start of the first interval.
+            let fitting_count = intervals + 1;
+            if fitting_count < u64::from(count) {
                 let remedy =
                     "the run ends first; lower every_us, or raise end_us up to its limit of 100 days";
-                let applied = Some((intervals + 1).cast_signed());
-                Adjustment::new("actions.count", count.into(), applied, remedy).merge_into(&mut all);
+                let applied = Some(fitting_count.cast_signed());
+                Adjustment::new("actions.count", count.into(), applied, remedy).merge_into(&mut adjustments);
             }
         }
-        all
+        adjustments
     }
 
     /// Drops the record of changed settings. This does not change the run.
@@ -76,9 +88,9 @@ impl Plan {
     }
 }
 
-/// The conventional fields of a repeated action.
+/// The fields that, by convention, an action of any protection has if it repeats.
 #[derive(Deserialize)]
-struct Series {
+struct RepeatedAction {
     count: u32,
     every_us: u64,
 }
@@ -89,12 +101,13 @@ mod tests {
 
     #[test]
     fn merging_keeps_the_largest_change_in_any_order() {
+        // Each pair is (requested, applied). The change from -50 to -5 is the largest.
         for changes in [[(10, 9), (-50, -5), (7, 0)], [(7, 0), (10, 9), (-50, -5)]] {
-            let mut all = Vec::new();
+            let mut merged = Vec::new();
             for (requested, applied) in changes {
-                Adjustment::new("key", requested, Some(applied), "remedy").merge_into(&mut all);
+                Adjustment::new("key", requested, Some(applied), "remedy").merge_into(&mut merged);
             }
-            assert_eq!(all, [Adjustment { times: 3, ..Adjustment::new("key", -50, Some(-5), "remedy") }]);
+            assert_eq!(merged, [Adjustment { times: 3, ..Adjustment::new("key", -50, Some(-5), "remedy") }]);
         }
     }
 }

@@ -29,13 +29,18 @@ pub(crate) const MAX_RUN_US: u64 = 100 * 86_400 * 1_000_000;
 /// The longest that one frame or one disk operation takes without a fault, in microseconds: a minute.
 pub(crate) const MAX_WAIT_US: u64 = 60_000_000;
 
+/// [`MAX_WAIT_US`] in nanoseconds.
+pub(super) const MAX_WAIT_NS: u64 = MAX_WAIT_US * 1_000;
+
+const BYTE_ORDER_MARK: char = '\u{feff}';
+
 /// The error message for a share above 1,000.
 pub(crate) const SHARE_TOO_HIGH: &str = "a value in thousandths is above 1,000";
 
 impl PlanError {
     /// Creates an error from a location in the plan and a description.
-    pub fn wrong(place: impl Display, what: impl Display) -> Self {
-        Self(format!("{place}: {what}"))
+    pub fn wrong(location: impl Display, problem: impl Display) -> Self {
+        Self(format!("{location}: {problem}"))
     }
 }
 
@@ -45,18 +50,30 @@ impl From<serde_json::Error> for PlanError {
     }
 }
 
-/// Returns the error `what` at the location `place`, unless `holds` is true.
-pub(crate) fn ensure(holds: bool, place: impl Display, what: impl Display) -> Result<(), PlanError> {
-    if holds { Ok(()) } else { Err(PlanError::wrong(place, what)) }
+/// Returns an error that reports `problem` at `location`, unless `is_valid` is true.
+pub(crate) fn ensure(is_valid: bool, location: impl Display, problem: impl Display) -> Result<(), PlanError> {
+    if is_valid { Ok(()) } else { Err(PlanError::wrong(location, problem)) }
 }
 
-/// Checks that `value` is in `least..=most`.
-pub(crate) fn within(place: impl Display, value: u64, least: u64, most: u64) -> Result<(), PlanError> {
-    let holds = (least..=most).contains(&value);
-    ensure(holds, place, format_args!("{value} is not between {least} and {most}"))
+/// Checks that `value` is in `min..=max`.
+pub(crate) fn within(location: impl Display, value: u64, min: u64, max: u64) -> Result<(), PlanError> {
+    let is_valid = (min..=max).contains(&value);
+    ensure(is_valid, location, format_args!("{value} is not between {min} and {max}"))
 }
 
-/// Whether the plan must be edited as a JSON value before it can be deserialized.
+/// Checks a crash's list of the disk changes that survive it.
+fn check_survivors(survivors: &Survivors, location: Arguments<'_>) -> Result<(), PlanError> {
+    let Survivors { of: change_count, kept } = survivors;
+    let problem = format_args!("more than {MAX_SURVIVORS} changes of one disk");
+    ensure(*change_count <= MAX_SURVIVORS, location, problem)?;
+    let in_order = kept.is_sorted_by(|index, next| index < next);
+    ensure(in_order, location, "the changes in `kept` are not in order, or one is listed twice")?;
+    let problem = format_args!("an index in `kept` is not below the number of changes, {change_count}");
+    ensure(kept.last().is_none_or(|last| last < change_count), location, problem)
+}
+
+/// Whether the plan must be edited as a JSON value before it can be deserialized: it has the old format, or a
+/// tool has rounded one of its seeds.
 fn needs_rewriting(outline: &serde_json::Value) -> bool {
     outline["format"] == 1 || super::exact_seeds::restore(&mut outline.clone()) == Ok(true)
 }
@@ -67,7 +84,9 @@ impl Plan {
     /// # Errors
     /// If the text is not a plan in a supported format, or the plan is invalid.
     pub fn from_json_of(text: &str, protections: &[Protected]) -> Result<Self, PlanError> {
-        let text = text.trim_start_matches('\u{feff}');
+        let text = text.trim_start_matches(BYTE_ORDER_MARK);
+        // The outline is the plan without its actions and faults, which take much memory as JSON values. It
+        // is enough for the checks below, unless the whole plan must be rewritten.
         let mut value = match super::outline::read(text)? {
             Some(outline) if !needs_rewriting(&outline) => outline,
             _ => serde_json::from_str(text)?,
@@ -79,14 +98,15 @@ impl Plan {
             ensure(format.is_u64(), "format", format_args!("expected a plain integer, found {format}"))?;
         }
         // A summary also has a `format`, but unlike a plan it has a `kind`.
-        let Some(found) = value["format"].as_u64().filter(|_| value["kind"].is_null()) else {
-            let why = "this is not a plan; `groundhog run --out DIR` writes one, as plan.json";
-            return Err(PlanError(why.to_owned()));
+        let plan_format = if value["kind"].is_null() { value["format"].as_u64() } else { None };
+        let Some(plan_format) = plan_format else {
+            let message = "this is not a plan; `groundhog run --out DIR` writes one, as plan.json";
+            return Err(PlanError(message.to_owned()));
         };
-        if found != u64::from(FORMAT) {
-            let by = value["groundhog"].as_str().unwrap_or("unknown");
+        if plan_format != u64::from(FORMAT) {
+            let writer_version = value["groundhog"].as_str().unwrap_or("unknown");
             return Err(PlanError(format!(
-                "the plan has format {found}, but this build reads format {FORMAT} and format 1; the plan was written by groundhog {by}"
+                "the plan has format {plan_format}, but this build reads format {FORMAT} and format 1; the plan was written by groundhog {writer_version}"
             )));
         }
         let was_rounded = super::exact_seeds::restore(&mut value)?;
@@ -96,8 +116,9 @@ impl Plan {
             // Read again from the text, so that errors carry line and column.
             serde_json::from_str(text)?
         };
-        let known = protections.iter().find(|of| **of == plan.protection);
-        plan.protection = known.copied().unwrap_or(plan.protection);
+        if let Some(supplied) = protections.iter().find(|candidate| **candidate == plan.protection) {
+            plan.protection = *supplied;
+        }
         plan.check()?;
         Ok(plan)
     }
@@ -108,35 +129,20 @@ impl Plan {
     /// The first problem found.
     pub fn check(&self) -> Result<(), PlanError> {
         let format = self.format;
-        let nodes = self.nodes.len();
-        let protection = self.protection.id();
+        let node_count = self.nodes.len();
         ensure(format == FORMAT, "plan", format_args!("this build does not read format {format}"))?;
-        let what = format_args!("it has {nodes} nodes, but 1 to {MAX_NODES} are allowed");
-        let fits = nodes <= MAX_NODES || nodes <= MAX_NODES + traffic::extra_nodes(self);
-        ensure(nodes > 0 && fits, "plan", what)?;
+        let problem = format_args!("it has {node_count} nodes, but 1 to {MAX_NODES} are allowed");
+        // Counting the nodes that steady traffic adds parses the actions, so do it only if necessary.
+        let is_within_limit = node_count <= MAX_NODES || node_count <= MAX_NODES + traffic::extra_nodes(self);
+        ensure(node_count > 0 && is_within_limit, "plan", problem)?;
         ensure(self.quiesce_us <= self.end_us, "plan", "quiesce_us comes after end_us")?;
         ensure(self.actions.len() <= MAX_ACTIONS, "plan", format_args!("more than {MAX_ACTIONS} actions"))?;
         ensure(self.faults.len() <= MAX_FAULTS, "plan", format_args!("more than {MAX_FAULTS} faults"))?;
-        let vocabulary = self.protection.vocabulary();
-        vocabulary.bugs(&self.bugs).map_err(|what| PlanError::wrong("plan", what))?;
-        for kind in self.swarm.keys() {
-            let mut known = vocabulary.keys().filter_map(|key| key.kind.as_ref());
-            let what = format_args!("unknown variant `{kind}`, which is not a kind of fault");
-            ensure(known.any(|known| known.id == kind), "swarm", what)?;
-        }
-        if let Some(shown) = &self.shows {
-            let is_known = vocabulary.all_invariants().iter().any(|about| about.id == shown);
-            ensure(is_known, "shows", format_args!("`{shown}` is not an invariant of {protection}"))?;
-        }
-        for id in self.deviations.keys() {
-            let is_known = vocabulary.deviations.iter().any(|deviation| deviation.id == id);
-            let what = format_args!("`{id}` is not a tolerated deviation of {protection}");
-            ensure(is_known, "deviations", what)?;
-        }
+        self.check_ids()?;
         for (node, number) in self.nodes.iter().zip(0..) {
-            let place = format_args!("node {number}");
-            ensure(node.id == NodeId(number), place, format_args!("its id is {}", node.id.0))?;
-            ensure(node.cores > 0, place, "it has no cores")?;
+            let location = format_args!("node {number}");
+            ensure(node.id == NodeId(number), location, format_args!("its id is {}", node.id.0))?;
+            ensure(node.cores > 0, location, "it has no cores")?;
         }
         self.check_ranges()?;
         self.check_links()?;
@@ -144,6 +150,29 @@ impl Plan {
         self.check_faults()?;
         self.protection.check(self)?;
         traffic::check(self)
+    }
+
+    /// Checks that the protection declares every bug, kind of fault, invariant and deviation that the plan
+    /// names.
+    fn check_ids(&self) -> Result<(), PlanError> {
+        let protection = self.protection.id();
+        let vocabulary = self.protection.vocabulary();
+        vocabulary.bugs(&self.bugs).map_err(|problem| PlanError::wrong("plan", problem))?;
+        for kind in self.swarm.keys() {
+            let mut declared_kinds = vocabulary.keys().filter_map(|key| key.kind.as_ref());
+            let problem = format_args!("unknown variant `{kind}`, which is not a kind of fault");
+            ensure(declared_kinds.any(|declared| declared.id == kind), "swarm", problem)?;
+        }
+        if let Some(violated_id) = &self.shows {
+            let is_known = vocabulary.all_invariants().iter().any(|invariant| invariant.id == violated_id);
+            ensure(is_known, "shows", format_args!("`{violated_id}` is not an invariant of {protection}"))?;
+        }
+        for id in self.deviations.keys() {
+            let is_known = vocabulary.deviations.iter().any(|deviation| deviation.id == id);
+            let problem = format_args!("`{id}` is not a tolerated deviation of {protection}");
+            ensure(is_known, "deviations", problem)?;
+        }
+        Ok(())
     }
 
     /// Rejects duplicate bugs, and values so extreme that a violation under them would not indicate a bug in
@@ -154,22 +183,22 @@ impl Plan {
         within("end_us", self.end_us, 1, MAX_RUN_US)?;
         let latency = &self.profile.disk_latency;
         for ns in [latency.metadata_ns, latency.transfer_ns, latency.flush_ns, latency.flush_directory_ns] {
-            within("profile.disk_latency", ns, 0, MAX_WAIT_US * 1_000)?;
+            within("profile.disk_latency", ns, 0, MAX_WAIT_NS)?;
         }
         self.crash_model().check()?;
         if let Some(model) = self.disk_model() {
             model.check(latency)?;
         }
         for link in &self.links {
-            let place = format_args!("link {} - {}", link.a, link.b);
-            within(place, link.latency_us, 0, MAX_WAIT_US)?;
-            within(place, link.jitter_us, 0, MAX_WAIT_US)?;
+            let location = format_args!("link {} - {}", link.a, link.b);
+            within(location, link.latency_us, 0, MAX_WAIT_US)?;
+            within(location, link.jitter_us, 0, MAX_WAIT_US)?;
         }
         for NodePlan { id, clock, .. } in &self.nodes {
-            let place = format_args!("the clock of {id}");
-            within(place, clock.drift_ppm.unsigned_abs().into(), 0, MAX_DRIFT_PPM.unsigned_abs())?;
-            within(place, clock.offset_ms.unsigned_abs(), 0, MAX_RUN_US)?;
-            within(place, clock.wrong_at_boot_ms.unsigned_abs(), 0, MAX_RUN_US)?;
+            let location = format_args!("the clock of {id}");
+            within(location, clock.drift_ppm.unsigned_abs().into(), 0, MAX_DRIFT_PPM.unsigned_abs())?;
+            within(location, clock.offset_ms.unsigned_abs(), 0, MAX_RUN_US)?;
+            within(location, clock.wrong_at_boot_ms.unsigned_abs(), 0, MAX_RUN_US)?;
         }
         Ok(())
     }
@@ -178,14 +207,14 @@ impl Plan {
         let mut links = BTreeSet::new();
         for (index, link) in self.links.iter().enumerate() {
             let LinkPlan { a, b, number, channels, .. } = *link;
-            let place = format_args!("link {index}");
-            ensure(a <= b, place, "the lower node id must come first")?;
-            self.node_exists(b, place)?;
-            let what = format_args!("{channels} channels, but 1 to 4 are allowed");
-            ensure((1..=4).contains(&channels), place, what)?;
-            ensure(link.loss_per_mille.max(link.duplicate_per_mille) <= 1_000, place, SHARE_TOO_HIGH)?;
-            let what = format_args!("another link between the same nodes has the number {number}");
-            ensure(links.insert((a, b, number)), place, what)?;
+            let location = format_args!("link {index}");
+            ensure(a <= b, location, "the lower node id must come first")?;
+            self.node_exists(b, location)?;
+            let problem = format_args!("{channels} channels, but 1 to 4 are allowed");
+            ensure((1..=4).contains(&channels), location, problem)?;
+            ensure(link.loss_per_mille.max(link.duplicate_per_mille) <= 1_000, location, SHARE_TOO_HIGH)?;
+            let problem = format_args!("another link between the same nodes has the number {number}");
+            ensure(links.insert((a, b, number)), location, problem)?;
         }
         Ok(())
     }
@@ -195,10 +224,10 @@ impl Plan {
         ensure(in_order, "plan", "its actions are not in order of id")?;
         let mut ids = BTreeSet::new();
         for action in &self.actions {
-            let place = format_args!("action {}", action.id.0);
-            ensure(ids.insert(action.id), place, "another action has the same id")?;
-            ensure(action.at_us <= self.end_us, place, "it comes after end_us")?;
-            self.node_exists(action.node, place)?;
+            let location = format_args!("action {}", action.id.0);
+            ensure(ids.insert(action.id), location, "another action has the same id")?;
+            ensure(action.at_us <= self.end_us, location, "it comes after end_us")?;
+            self.node_exists(action.node, location)?;
         }
         Ok(())
     }
@@ -206,75 +235,86 @@ impl Plan {
     fn check_faults(&self) -> Result<(), PlanError> {
         let mut ids = BTreeSet::new();
         for fault in &self.faults {
-            let place = format_args!("fault {}", fault.id.0);
-            ensure(ids.insert(fault.id), place, "another fault has the same id")?;
+            let location = format_args!("fault {}", fault.id.0);
+            ensure(ids.insert(fault.id), location, "another fault has the same id")?;
             let ends_in_time = fault.until_us.is_none_or(|until_us| until_us <= self.quiesce_us);
-            ensure(ends_in_time, place, "it ends after quiesce_us")?;
-            self.check_when(fault, place)?;
+            ensure(ends_in_time, location, "it ends after quiesce_us")?;
+            self.check_fault_start(fault, location)?;
             match &fault.kind {
                 FaultKind::Link { from, to, number, fault, .. } => {
-                    let mut links = self.links_between(*from, *to);
-                    ensure(!links.is_empty(), place, format_args!("{from} and {to} are not linked"))?;
-                    if let Some(number) = number {
-                        links.retain(|link| link.number == *number);
-                        let what = format_args!("no link between {from} and {to} has the number {number}");
-                        ensure(!links.is_empty(), place, what)?;
-                    }
-                    if let LinkFault::Loss { per_mille } | LinkFault::Duplicate { per_mille } = fault {
-                        ensure(*per_mille <= 1_000, place, SHARE_TOO_HIGH)?;
-                    }
-                    if let LinkFault::StallChannel { channel } | LinkFault::StallReceiver { channel } = fault
-                    {
-                        let channels = links.iter().map(|link| link.channels).min().unwrap_or(0);
-                        let what = format_args!(
-                            "the link has {channels} channels, counted from 0, and no channel {channel}"
-                        );
-                        ensure(*channel < channels, place, what)?;
-                    }
+                    self.check_link_fault(*from, *to, *number, *fault, location)?;
                 }
+                // The protection validates its own kinds of fault.
                 FaultKind::Own(_) => {}
-                kind => kind.nodes().into_iter().try_for_each(|node| self.node_exists(node, place))?,
+                kind => kind.nodes().into_iter().try_for_each(|node| self.node_exists(node, location))?,
             }
-            if let FaultKind::Crash { survivors: Some(Survivors { of, kept }), .. } = &fault.kind {
-                let what = format_args!("more than {MAX_SURVIVORS} changes of one disk");
-                ensure(*of <= MAX_SURVIVORS, place, what)?;
-                let in_order = kept.is_sorted_by(|one, next| one < next);
-                ensure(in_order, place, "the changes in `kept` are not in order, or one is listed twice")?;
-                let what = format_args!("an index in `kept` is not below the number of changes, {of}");
-                ensure(kept.last().is_none_or(|last| last < of), place, what)?;
+            if let FaultKind::Crash { survivors: Some(survivors), .. } = &fault.kind {
+                check_survivors(survivors, location)?;
             }
             if let FaultKind::SlowProcessor { factor, .. }
             | FaultKind::Disk { fault: DiskFault::Slow { factor }, .. } = &fault.kind
             {
-                let what = format_args!("the factor is {factor}, but must be at least 2");
-                ensure(*factor >= 2, place, what)?;
+                let problem = format_args!("the factor is {factor}, but must be at least 2");
+                ensure(*factor >= 2, location, problem)?;
             }
         }
         Ok(())
     }
 
-    fn check_when(&self, fault: &Fault, place: Arguments<'_>) -> Result<(), PlanError> {
+    /// Checks a fault of the links between two nodes, or only of the link with this `number` if one is given.
+    fn check_link_fault(
+        &self,
+        from: NodeId,
+        to: NodeId,
+        number: Option<u8>,
+        fault: LinkFault,
+        location: Arguments<'_>,
+    ) -> Result<(), PlanError> {
+        let mut links = self.links_between(from, to);
+        ensure(!links.is_empty(), location, format_args!("{from} and {to} are not linked"))?;
+        if let Some(number) = number {
+            links.retain(|link| link.number == number);
+            let problem = format_args!("no link between {from} and {to} has the number {number}");
+            ensure(!links.is_empty(), location, problem)?;
+        }
+        if let LinkFault::Loss { per_mille } | LinkFault::Duplicate { per_mille } = fault {
+            ensure(per_mille <= 1_000, location, SHARE_TOO_HIGH)?;
+        }
+        if let LinkFault::StallChannel { channel } | LinkFault::StallReceiver { channel } = fault {
+            let channels = links.iter().map(|link| link.channels).min().unwrap_or(0);
+            let problem =
+                format_args!("the link has {channels} channels, counted from 0, and no channel {channel}");
+            ensure(channel < channels, location, problem)?;
+        }
+        Ok(())
+    }
+
+    /// Checks the fault's start, which is its field `at`.
+    fn check_fault_start(&self, fault: &Fault, location: Arguments<'_>) -> Result<(), PlanError> {
         match fault.at {
             When::Time { us } => {
-                let until = fault.until_us.unwrap_or(self.quiesce_us);
-                return ensure(us <= until, place, "it begins after it ends, or after quiesce_us");
+                let until_us = fault.until_us.unwrap_or(self.quiesce_us);
+                return ensure(us <= until_us, location, "it begins after it ends, or after quiesce_us");
             }
-            When::Step { count, .. } => ensure(count > 0, place, "steps are counted from 1")?,
+            When::Step { count, .. } => ensure(count > 0, location, "steps are counted from 1")?,
             When::Operation { node, .. } => {
                 if let FaultKind::Crash { node: crashed, .. } = fault.kind {
-                    let what =
+                    let problem =
                         format_args!("an operation of {node} can only crash {node} itself, not {crashed}");
-                    ensure(crashed == node, place, what)?;
+                    ensure(crashed == node, location, problem)?;
                 }
             }
             When::Poll { .. } => {}
         }
-        fault.at.life().map_or(Ok(()), |(node, _)| self.node_exists(node, place))
+        match fault.at.life() {
+            Some((node, _boot)) => self.node_exists(node, location),
+            None => Ok(()),
+        }
     }
 
     /// Checks that there is a node of this id.
-    pub(crate) fn node_exists(&self, node: NodeId, place: impl Display) -> Result<(), PlanError> {
-        ensure(node.index() < self.nodes.len(), place, format_args!("there is no {node}"))
+    pub(crate) fn node_exists(&self, node: NodeId, location: impl Display) -> Result<(), PlanError> {
+        ensure(node.index() < self.nodes.len(), location, format_args!("there is no {node}"))
     }
 
     /// The links between two nodes, whether they are listed or created on demand.
@@ -283,6 +323,7 @@ impl Plan {
         let ends = (one.min(other), one.max(other));
         let mut links: Vec<_> = self.links.iter().filter(|link| (link.a, link.b) == ends).cloned().collect();
         if links.is_empty() {
+            // The protection may create a link on demand.
             links.extend(self.protection.link(self, ends.0, ends.1));
         }
         links

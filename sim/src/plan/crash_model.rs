@@ -1,4 +1,7 @@
-//! The optional crash rules of a plan. Every generated plan has them. A plan without them runs as it did before they existed.
+//! The optional crash rules of a plan, which its JSON holds in `groundhog_crashes`: what a crash leaves on
+//! disk, what is replayed afterwards, and the triggers that delay a crash until its node reaches some point.
+//!
+//! Every generated plan has the rules. A plan without them runs as it did before they existed.
 
 use super::check::{ensure, within};
 use super::{Fault, FaultKind, Phase, Plan, PlanError, Table, When, is_default};
@@ -11,14 +14,17 @@ use std::sync::Arc;
 /// The limit of [`CrashModel::recent_replays`].
 pub(crate) const MAX_RECENT_REPLAYS: u32 = 1_000;
 
+/// The crash rules. Each is off by default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct CrashModel {
-    /// A power failure picks one version of each sector and file length. Otherwise it decides each write independently.
+    /// A power failure picks one version of each sector and file length. Otherwise it decides each write
+    /// independently.
     pub sector_versions: bool,
     /// An interrupted write leaves a prefix of whole pages. Otherwise it leaves any subset of its sectors.
     pub page_prefixes: bool,
-    /// On `ordered`, an fsync commits name changes only if its file has changed. Otherwise every fsync does.
+    /// On the `ordered` disk profile, an fsync commits name changes only if its file has changed. Otherwise
+    /// every fsync does.
     pub fsync_needs_change: bool,
     /// A timed crash that finds its node down strikes when the node is next ready. Otherwise it is dropped.
     pub waits_for_restart: bool,
@@ -30,15 +36,19 @@ pub(crate) struct CrashModel {
 
 /// Makes a timed crash wait, from its time until its `until_us`, for its node to reach a point.
 ///
-/// A crash without `until_us` has no trigger, so an entry that outlives its fault does not capture a new one with that id.
+/// A crash without `until_us` has no trigger, so an entry that outlives its fault does not capture a new one
+/// with that id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Trigger {
+    /// The crash that waits.
     pub fault: FaultId,
+    /// The point that it waits for.
     pub on: Point,
-    /// Which occurrence, from 1.
+    /// The occurrence of that point at which the crash strikes, counted from 1.
     pub count: u32,
-    /// Restricts the wait to the recovery from this other crash, at the end of which the crash strikes anyway.
+    /// Restricts the wait to the recovery from this other crash, at the end of which the crash strikes
+    /// anyway.
     #[serde(default, skip_serializing_if = "is_default")]
     pub after: Option<FaultId>,
 }
@@ -49,12 +59,11 @@ pub(crate) struct Trigger {
 pub(crate) enum Point {
     /// Operations that change or flush the disk.
     Operation(Phase),
-    /// The same, but consecutive operations of one kind count once, so that many writes do not hide one rename.
+    /// The same, but consecutive operations of one kind count once, so that many writes do not hide one
+    /// rename.
     OperationKind(Phase),
-    Step {
-        step: Step,
-        table: Option<Table>,
-    },
+    /// Steps of a commit or an open that the engine reports. With `table`, only those that touch it.
+    Step { step: Step, table: Option<Table> },
     /// Polls of the node's tasks while it is ready.
     Poll,
 }
@@ -62,7 +71,9 @@ pub(crate) enum Point {
 impl Fault {
     /// Whether this is a crash with a start time and a deadline.
     pub(crate) const fn can_have_trigger(&self) -> bool {
-        matches!((&self.kind, self.at, self.until_us), (FaultKind::Crash { .. }, When::Time { .. }, Some(_)))
+        matches!(self.kind, FaultKind::Crash { .. })
+            && matches!(self.at, When::Time { .. })
+            && self.until_us.is_some()
     }
 }
 
@@ -89,14 +100,14 @@ impl CrashModel {
     }
 
     pub(super) fn check(&self) -> Result<(), PlanError> {
-        let place = format_args!("groundhog_crashes, recent_replays");
-        within(place, self.recent_replays.into(), 0, MAX_RECENT_REPLAYS.into())?;
-        let mut faults = BTreeSet::new();
+        let location = format_args!("groundhog_crashes, recent_replays");
+        within(location, self.recent_replays.into(), 0, MAX_RECENT_REPLAYS.into())?;
+        let mut triggered_faults = BTreeSet::new();
         for trigger in &self.triggers {
-            let place = format_args!("the trigger of fault {}", trigger.fault.0);
-            ensure(trigger.count > 0, place, "`count` must be at least 1")?;
-            ensure(trigger.after != Some(trigger.fault), place, "`after` must name another fault")?;
-            ensure(faults.insert(trigger.fault), place, "a fault can have only one trigger")?;
+            let location = format_args!("the trigger of fault {}", trigger.fault.0);
+            ensure(trigger.count > 0, location, "`count` must be at least 1")?;
+            ensure(trigger.after != Some(trigger.fault), location, "`after` must name another fault")?;
+            ensure(triggered_faults.insert(trigger.fault), location, "a fault can have only one trigger")?;
         }
         Ok(())
     }
@@ -105,7 +116,7 @@ impl CrashModel {
 impl Plan {
     /// The crash rules, all of which are off if the plan has none.
     pub(crate) fn crash_model(&self) -> &CrashModel {
-        static NONE: CrashModel = CrashModel {
+        static ALL_OFF: CrashModel = CrashModel {
             sector_versions: false,
             page_prefixes: false,
             fsync_needs_change: false,
@@ -113,7 +124,7 @@ impl Plan {
             recent_replays: 0,
             triggers: Vec::new(),
         };
-        self.own.crash_model.as_deref().unwrap_or(&NONE)
+        self.own.crash_model.as_deref().unwrap_or(&ALL_OFF)
     }
 
     /// Edits the crash rules, if the plan has them.
@@ -123,7 +134,8 @@ impl Plan {
         }
     }
 
-    /// The trigger of a crash. Its `after` is `None` if that crash is no longer in the plan.
+    /// The trigger of a crash. Its `after` is cleared if the earlier crash that it names is no longer in the
+    /// plan.
     pub(crate) fn trigger(&self, fault: &Fault) -> Option<Trigger> {
         if !fault.can_have_trigger() {
             return None;
@@ -145,8 +157,13 @@ impl Plan {
     pub(crate) fn renumber_faults(&mut self) {
         self.drop_unused_triggers();
         let old_ids: Vec<FaultId> = self.faults.iter().map(|fault| fault.id).collect();
-        let new_id = |old| (0..).map(FaultId).zip(&old_ids).find(|(_, id)| **id == old).map(|(new, _)| new);
+        let new_id = |old_id: FaultId| {
+            let index = old_ids.iter().position(|id| *id == old_id)?;
+            Some(FaultId(index as u32))
+        };
         self.change_crash_model(|model| model.renumber(new_id));
-        self.faults.iter_mut().zip(0..).for_each(|(fault, id)| fault.id = FaultId(id));
+        for (fault, index) in self.faults.iter_mut().zip(0..) {
+            fault.id = FaultId(index);
+        }
     }
 }

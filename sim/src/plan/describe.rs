@@ -2,10 +2,13 @@
 
 use super::crash_model::{Point, Trigger};
 use super::{Action, ClockFault, Fault, FaultKind, NodePlan, Phase, Plan, Table, When};
-use crate::units::NodeId;
+use crate::units::{Life, NodeId};
 use crate::words::{nth, time};
 
-/// The parts of a fault's description.
+/// The parts of a fault's description, from which two texts are built:
+///
+/// - a label, `{kind}{detail}, {whom}`, such as `slow processor x4, node 3`;
+/// - a sentence, `{what} TIME{more}`, such as `power failure at node 0 at 2 ms, down 50 ms`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FaultDescription {
     /// The id under which it is counted, such as `power-failure`.
@@ -35,7 +38,8 @@ impl FaultDescription {
 }
 
 impl Plan {
-    /// Describes the plan: clock errors, then actions and then faults in order of time. Faults without a time come last.
+    /// Describes the plan: clock errors, then actions and then faults in order of time. Faults without a time
+    /// come last.
     pub fn sentences(&self) -> Vec<String> {
         self.sentences_with(|_| String::new())
     }
@@ -45,15 +49,15 @@ impl Plan {
     pub fn sentences_with(&self, suffix: impl Fn(&Action) -> String) -> Vec<String> {
         let mut actions: Vec<_> = self.actions.iter().collect();
         actions.sort_by_key(|action| (action.at_us, action.id));
-        let act = |action: &&Action| {
-            let what = self.protection.told(action.node, &action.act);
-            format!("at {} {what}{}", time(action.at_us), suffix(action))
-        };
-        let clocks = self.initial_clock_faults().into_iter().map(|fault| fault.what);
+        let action_sentences = actions.into_iter().map(|action| {
+            let description = self.protection.told(action.node, &action.act);
+            format!("at {} {description}{}", time(action.at_us), suffix(action))
+        });
+        let clock_sentences = self.initial_clock_faults().into_iter().map(|fault| fault.what);
         let mut faults: Vec<_> = self.faults.iter().collect();
         faults.sort_by_key(|fault| if let When::Time { us } = fault.at { us } else { u64::MAX });
-        let faults = faults.into_iter().map(|fault| self.sentence(fault));
-        clocks.chain(actions.iter().map(act)).chain(faults).collect()
+        let fault_sentences = faults.into_iter().map(|fault| self.fault_sentence(fault));
+        clock_sentences.chain(action_sentences).chain(fault_sentences).collect()
     }
 
     /// The clock faults that are properties of nodes, and therefore not in [`Plan::faults`].
@@ -62,84 +66,89 @@ impl Plan {
         let mut faults = Vec::new();
         for &NodePlan { id, clock, .. } in &self.nodes {
             if clock.offset_ms != 0 {
-                let what = format!("the wall clock of {id} starts {:+} ms off", clock.offset_ms);
-                faults.push(FaultDescription::lasting("clock-offset", id, what));
+                let sentence = format!("the wall clock of {id} starts {:+} ms off", clock.offset_ms);
+                faults.push(FaultDescription::lasting("clock-offset", id, sentence));
             }
             if clock.drift_ppm != 0 {
-                let what = format!("the clocks of {id} always run {:+} ppm off", clock.drift_ppm);
-                faults.push(FaultDescription::lasting("clock-rate", id, what));
+                let sentence = format!("the clocks of {id} always run {:+} ppm off", clock.drift_ppm);
+                faults.push(FaultDescription::lasting("clock-rate", id, sentence));
             }
             if clock.wrong_at_boot_ms != 0 && clock.corrected_after_us != 0 {
-                let lasts = time(clock.corrected_after_us);
-                let what = format!(
-                    "the wall clock of {id} is {:+} ms off for {lasts} after each boot",
+                let duration = time(clock.corrected_after_us);
+                let sentence = format!(
+                    "the wall clock of {id} is {:+} ms off for {duration} after each boot",
                     clock.wrong_at_boot_ms
                 );
-                faults.push(FaultDescription::lasting("clock-wrong-at-boot", id, what));
+                faults.push(FaultDescription::lasting("clock-wrong-at-boot", id, sentence));
             }
         }
         faults
     }
 
-    fn sentence(&self, fault: &Fault) -> String {
-        let FaultDescription { what, more, lasts, .. } = self.describe_fault(fault);
-        let until = || format!(", until {}", time(fault.until_us.unwrap_or(self.quiesce_us)));
-        let waits_for_boot =
-            matches!(fault.kind, FaultKind::Clock { fault: ClockFault::BehindAtBoot { .. }, .. });
-        let when = match fault.at {
-            When::Time { us } if lasts => format!("from {}", time(us)),
-            When::Time { us } if waits_for_boot => format!("after {}", time(us)),
-            When::Time { us } => match self.trigger(fault).zip(fault.until_us) {
-                Some((trigger, deadline_us)) => describe_trigger(trigger, us, deadline_us),
-                None => format!("at {}", time(us)),
-            },
-            When::Operation { life, operation, phase, .. } => {
-                format!(
-                    "{} disk operation {operation}{}",
-                    describe_phase(phase),
-                    describe_incarnation(life.0)
-                )
-            }
-            When::Step { life, step, table, count, .. } => {
-                let table = describe_table(table);
-                format!(
-                    "at its {} step {}{table}{}",
-                    nth(count.into()),
-                    step.id(),
-                    describe_incarnation(life.0)
-                )
-            }
-            When::Poll { life, poll, .. } => format!("at poll {poll}{}", describe_incarnation(life.0)),
-        };
+    /// The sentence of one fault: its effect, its start, and its end or the replays that follow it.
+    fn fault_sentence(&self, fault: &Fault) -> String {
+        let FaultDescription { what: effect, more: details, lasts: has_duration, .. } =
+            self.describe_fault(fault);
+        let start = self.describe_start(fault, has_duration);
         let replays = self.crash_model().recent_replays;
-        let ending = if lasts {
-            until()
+        let ending = if has_duration {
+            format!(", until {}", time(fault.until_us.unwrap_or(self.quiesce_us)))
         } else if replays > 0 && matches!(fault.kind, FaultKind::Crash { .. }) {
             let messages = if replays == 1 { "message".to_owned() } else { format!("{replays} messages") };
             format!(", then a replay of the last {messages} that it accepted")
         } else {
             String::new()
         };
-        format!("{what} {when}{more}{ending}")
+        format!("{effect} {start}{details}{ending}")
+    }
+
+    /// A phrase for the start of a fault, such as `from 2 ms` or `at poll 7 after its 1st restart`.
+    fn describe_start(&self, fault: &Fault, has_duration: bool) -> String {
+        let waits_for_boot =
+            matches!(fault.kind, FaultKind::Clock { fault: ClockFault::BehindAtBoot { .. }, .. });
+        match fault.at {
+            When::Time { us } if has_duration => format!("from {}", time(us)),
+            When::Time { us } if waits_for_boot => format!("after {}", time(us)),
+            When::Time { us } => match (self.trigger(fault), fault.until_us) {
+                (Some(trigger), Some(deadline_us)) => describe_trigger(trigger, us, deadline_us),
+                _ => format!("at {}", time(us)),
+            },
+            When::Operation { life: boot, operation, phase, .. } => {
+                format!("{} disk operation {operation}{}", describe_phase(phase), describe_boot(boot))
+            }
+            When::Step { life: boot, step, table, count, .. } => {
+                let table = describe_table(table);
+                format!("at its {} step {}{table}{}", nth(count.into()), step.id(), describe_boot(boot))
+            }
+            When::Poll { life: boot, poll, .. } => format!("at poll {poll}{}", describe_boot(boot)),
+        }
     }
 }
 
-fn describe_incarnation(life: u32) -> String {
-    if life == 0 { String::new() } else { format!(" after its {} restart", nth(life.into())) }
+/// Empty for a node's first boot, which has the number 0.
+fn describe_boot(boot: Life) -> String {
+    let restarts = boot.0;
+    if restarts == 0 { String::new() } else { format!(" after its {} restart", nth(restarts.into())) }
 }
 
-fn describe_trigger(Trigger { on, count, after, .. }: Trigger, start_us: u64, deadline_us: u64) -> String {
-    let nth = nth(count.into());
-    let point = match on {
-        Point::Operation(phase) => format!("{} its {nth} disk update", describe_phase(phase)),
+/// A phrase for a crash that waits for its trigger from `start_us`, and strikes at `deadline_us` at the
+/// latest.
+fn describe_trigger(trigger: Trigger, start_us: u64, deadline_us: u64) -> String {
+    let ordinal = nth(trigger.count.into());
+    let point = match trigger.on {
+        Point::Operation(phase) => format!("{} its {ordinal} disk update", describe_phase(phase)),
         Point::OperationKind(phase) => {
-            format!("{} its {nth} switch to another kind of disk update", describe_phase(phase))
+            format!("{} its {ordinal} switch to another kind of disk update", describe_phase(phase))
         }
-        Point::Step { step, table } => format!("at its {nth} step {}{}", step.id(), describe_table(table)),
-        Point::Poll => format!("at its {nth} poll"),
+        Point::Step { step, table } => {
+            format!("at its {ordinal} step {}{}", step.id(), describe_table(table))
+        }
+        Point::Poll => format!("at its {ordinal} poll"),
     };
-    match after {
-        Some(earlier) => format!("{point} in the recovery from fault {} (or else at its end)", earlier.0),
+    match trigger.after {
+        Some(earlier_crash) => {
+            format!("{point} in the recovery from fault {} (or else at its end)", earlier_crash.0)
+        }
         None => format!("{point} after {} (or else at {})", time(start_us), time(deadline_us)),
     }
 }

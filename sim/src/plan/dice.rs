@@ -12,18 +12,19 @@ use sha2::{Digest, Sha256};
 #[derive(Debug)]
 pub struct Dice {
     rng: ChaCha8Rng,
-    /// With steady traffic: when and where the fault or burst of this stream strikes.
+    /// Each fault or burst is generated from its own stream. In a scenario with steady traffic, this holds
+    /// the time and target that were chosen for it in advance.
     pub(crate) aim: Option<Aim>,
 }
 
 impl Dice {
-    /// Creates the stream for one seed and purpose. `place` is an index that distinguishes streams of the
+    /// Creates the stream for one seed and purpose. `index` distinguishes streams of the
     /// same purpose.
-    pub fn new(seed: u64, purpose: &str, place: u64) -> Self {
+    pub fn new(seed: u64, purpose: &str, index: u64) -> Self {
         let key = Sha256::new()
             .chain_update(b"groundhog plan\0")
             .chain_update(seed.to_le_bytes())
-            .chain_update(place.to_le_bytes())
+            .chain_update(index.to_le_bytes())
             .chain_update(purpose.as_bytes())
             .finalize();
         Self { rng: ChaCha8Rng::from_seed(key.into()), aim: None }
@@ -40,11 +41,12 @@ impl Dice {
     /// If `bound` is 0.
     pub fn below(&mut self, bound: u64) -> u64 {
         assert!(bound > 0, "the bound must be positive");
-        // Reject the lowest `skip` of the 2^64 values, to avoid modulo bias.
-        let skip = bound.wrapping_neg() % bound;
+        // This is 2^64 mod `bound`. Rejecting that many values leaves a multiple of `bound`, which avoids
+        // modulo bias.
+        let rejected_below = bound.wrapping_neg() % bound;
         loop {
             let bits = self.bits();
-            if bits >= skip {
+            if bits >= rejected_below {
                 return bits % bound;
             }
         }
@@ -58,6 +60,7 @@ impl Dice {
         assert!(min <= max, "no integer lies between {min} and {max}");
         match (max - min).checked_add(1) {
             Some(span) => min + self.below(span),
+            // The range covers every `u64`.
             None => self.bits(),
         }
     }
@@ -72,23 +75,23 @@ impl Dice {
         if items.is_empty() { None } else { Some(&items[self.below(items.len() as u64) as usize]) }
     }
 
-    /// One of `items` by weight.
+    /// Picks a value from `(value, weight)` pairs, with a probability proportional to its weight.
     ///
     /// # Panics
     /// If the weights sum to 0.
     pub fn weighted<T: Copy>(&mut self, items: &[(T, u32)]) -> T {
         let total = items.iter().map(|(_, weight)| u64::from(*weight)).sum();
-        let mut left = self.below(total);
+        let mut remaining = self.below(total);
         for (item, weight) in items {
-            match left.checked_sub(u64::from(*weight)) {
-                Some(rest) => left = rest,
+            match remaining.checked_sub(u64::from(*weight)) {
+                Some(rest) => remaining = rest,
                 None => return *item,
             }
         }
         unreachable!("the draw is below the sum of the weights")
     }
 
-    /// Shuffles `items` uniformly.
+    /// Shuffles `items` uniformly (Fisher-Yates).
     pub fn shuffle<T>(&mut self, items: &mut [T]) {
         for last in (1..items.len()).rev() {
             items.swap(last, self.below(last as u64 + 1) as usize);
@@ -101,9 +104,9 @@ impl Dice {
 pub enum Draw {
     /// A constant.
     Fixed(i64),
-    /// Uniform over an inclusive range.
+    /// Uniform from the first value to the second, both included.
     Between(i64, i64),
-    /// A weighted choice.
+    /// A choice among `(value, weight)` pairs.
     OneOf(Vec<(i64, u32)>),
 }
 
@@ -114,6 +117,7 @@ impl Draw {
         match self {
             Self::Fixed(value) => *value,
             Self::Between(min, max) => {
+                // The difference can exceed `i64::MAX`, but always fits into a `u64`.
                 let span = max.wrapping_sub(*min).cast_unsigned();
                 min.wrapping_add(dice.between(0, span).cast_signed())
             }
@@ -140,31 +144,34 @@ mod tests {
 
     #[test]
     fn a_stream_depends_on_seed_purpose_and_index() {
-        let first = |seed, purpose, place| Dice::new(seed, purpose, place).bits();
-        assert_eq!(first(1, "load", 0), first(1, "load", 0));
-        assert_ne!(first(1, "load", 0), first(2, "load", 0));
-        assert_ne!(first(1, "load", 0), first(1, "clock", 0));
-        assert_ne!(first(1, "load", 0), first(1, "load", 1));
+        let first_bits = |seed, purpose, index| Dice::new(seed, purpose, index).bits();
+        assert_eq!(first_bits(1, "load", 0), first_bits(1, "load", 0));
+        assert_ne!(first_bits(1, "load", 0), first_bits(2, "load", 0));
+        assert_ne!(first_bits(1, "load", 0), first_bits(1, "clock", 0));
+        assert_ne!(first_bits(1, "load", 0), first_bits(1, "load", 1));
     }
 
     #[test]
-    fn draws_stay_within_their_bounds_and_reach_them() {
+    fn samples_stay_within_their_bounds_and_reach_them() {
+        const SAMPLES: usize = 200;
+        const ZERO_WEIGHT_VALUE: i64 = 100;
         let mut dice = Dice::new(3, "test", 0);
-        let draws = [
-            Draw::Fixed(-4),
-            Draw::Between(-2, 2),
-            Draw::Between(i64::MIN, i64::MAX),
-            Draw::OneOf(vec![(9, 1), (7, 3), (100, 0)]),
-        ];
-        for draw in &draws {
+        let constant = Draw::Fixed(-4);
+        let small_range = Draw::Between(-2, 2);
+        let full_range = Draw::Between(i64::MIN, i64::MAX);
+        let choice = Draw::OneOf(vec![(9, 1), (7, 3), (ZERO_WEIGHT_VALUE, 0)]);
+        for draw in [&constant, &small_range, &full_range, &choice] {
             let (min, max) = draw.bounds();
-            assert!((0..200).all(|_| (min..=max).contains(&draw.roll(&mut dice))), "{draw:?}");
+            assert!((0..SAMPLES).all(|_| (min..=max).contains(&draw.roll(&mut dice))), "{draw:?}");
         }
-        let mut seen: Vec<i64> = (0..200).map(|_| draws[1].roll(&mut dice)).collect();
-        seen.sort_unstable();
-        seen.dedup();
-        assert_eq!(seen, [-2, -1, 0, 1, 2]);
-        assert!((0..200).all(|_| draws[3].roll(&mut dice) != 100), "a weight of 0 is never drawn");
+        let mut sampled: Vec<i64> = (0..SAMPLES).map(|_| small_range.roll(&mut dice)).collect();
+        sampled.sort_unstable();
+        sampled.dedup();
+        assert_eq!(sampled, [-2, -1, 0, 1, 2]);
+        assert!(
+            (0..SAMPLES).all(|_| choice.roll(&mut dice) != ZERO_WEIGHT_VALUE),
+            "a weight of 0 is never drawn"
+        );
     }
 
     #[test]

@@ -1,8 +1,10 @@
-//! The optional part of the disk model: queues, merged flushes, latencies, garbage in appends and page eviction.
+//! The optional part of the disk model: queues, merged flushes, latencies, garbage in appends and page
+//! eviction.
 //!
-//! A zero disables a setting. With all of them zero, timing depends on [`DiskLatency`] alone and the plan omits the model.
+//! A zero disables a setting. With all of them zero, timing depends on [`DiskLatency`] alone and the plan
+//! omits the model.
 
-use super::check::{MAX_WAIT_US, ensure, within};
+use super::check::{MAX_WAIT_NS, ensure, within};
 use super::{DiskLatency, Plan, PlanError, is_default};
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroUsize;
@@ -10,27 +12,39 @@ use std::num::NonZeroUsize;
 /// The resolution of a quantile: the median is at half of this.
 pub(crate) const QUANTILES: u64 = 1_000_000;
 
-/// Each field is documented at the scenario key that sets it, in `generator::disk_model`.
+/// The settings of every node's disk. The scenario keys in `generator::disk_model` set them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct DiskModel {
+    /// The number of operations other than flushes that are served at once.
     pub queue_depth: u32,
+    /// The number of flushes that are served at once.
     pub flush_depth: u32,
+    /// Whether all waiting file flushes are served as one, and likewise all waiting directory flushes.
     pub merge_flushes: bool,
+    /// The time that each further flush adds to a merged flush.
     pub merged_flush_ns: u64,
+    /// The time to create a file.
     pub create_ns: u64,
+    /// The time to rename a file.
     pub rename_ns: u64,
+    /// The time to rename a file over an existing one.
     pub replace_ns: u64,
+    /// The time that each created, renamed or removed file adds to the next directory flush.
     #[serde(skip_serializing_if = "is_default")]
     pub flush_name_ns: u64,
+    /// The latency distribution of a file flush.
     #[serde(skip_serializing_if = "is_default")]
     pub flush: Percentiles,
+    /// The latency distribution of a directory flush.
     #[serde(skip_serializing_if = "is_default")]
     pub flush_directory: Percentiles,
+    /// Whether a power failure can leave random bytes in an unflushed append.
     #[serde(skip_serializing_if = "is_default")]
     pub garbage_appends: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub evict_failed_pages: Eviction,
+    /// The number of record files that a store reads or writes at once, if not the engine's default.
     #[serde(skip_serializing_if = "is_default")]
     pub concurrent_files: Option<NonZeroUsize>,
 }
@@ -52,7 +66,8 @@ impl Eviction {
 }
 
 impl DiskModel {
-    /// The number of flushes served at once; 0 is unlimited. Only flushes that wait can merge, so merging implies a limit.
+    /// The number of flushes served at once; 0 is unlimited. Only flushes that wait can merge, so merging
+    /// implies a limit.
     pub fn concurrent_flushes(&self) -> u32 {
         if self.merge_flushes { self.flush_depth.max(1) } else { self.flush_depth }
     }
@@ -65,7 +80,7 @@ impl DiskModel {
             ("replace_ns", self.replace_ns),
             ("flush_name_ns", self.flush_name_ns),
         ] {
-            within(format_args!("disk model, {field}"), ns, 0, MAX_WAIT_US * 1_000)?;
+            within(format_args!("disk model, {field}"), ns, 0, MAX_WAIT_NS)?;
         }
         self.flush.check("flush", latency.flush_ns)?;
         self.flush_directory.check("flush_directory", latency.flush_directory_ns)
@@ -82,36 +97,47 @@ pub(crate) struct Percentiles {
     pub max_ns: u64,
 }
 
+/// One point of a latency distribution.
+struct Percentile {
+    /// Its name in keys and fields, such as `p95`.
+    label: &'static str,
+    /// Out of [`QUANTILES`].
+    quantile: u64,
+    latency_ns: u64,
+}
+
 impl Percentiles {
-    /// The label, quantile and latency of each percentile that is set.
-    fn points(&self) -> impl Iterator<Item = (&'static str, u64, u64)> {
+    /// The percentiles that are set, in ascending order.
+    fn points(&self) -> impl Iterator<Item = Percentile> {
         let points = [
-            ("p50", QUANTILES * 50 / 100, self.p50_ns),
-            ("p95", QUANTILES * 95 / 100, self.p95_ns),
-            ("p99", QUANTILES * 99 / 100, self.p99_ns),
-            ("max", QUANTILES, self.max_ns),
+            Percentile { label: "p50", quantile: QUANTILES * 50 / 100, latency_ns: self.p50_ns },
+            Percentile { label: "p95", quantile: QUANTILES * 95 / 100, latency_ns: self.p95_ns },
+            Percentile { label: "p99", quantile: QUANTILES * 99 / 100, latency_ns: self.p99_ns },
+            Percentile { label: "max", quantile: QUANTILES, latency_ns: self.max_ns },
         ];
-        points.into_iter().filter(|(.., ns)| *ns > 0)
+        points.into_iter().filter(|point| point.latency_ns > 0)
     }
 
     /// The highest latency, or `None` if no percentile is set.
     pub fn highest_ns(&self) -> Option<u64> {
-        self.points().map(|(.., ns)| ns).max()
+        self.points().map(|point| point.latency_ns).max()
     }
 
     /// The latency at a quantile.
     ///
-    /// The reciprocal of the latency is interpolated linearly, which gives a Pareto tail. Interpolating the latency itself
-    /// would let one outlying maximum dominate the mean.
+    /// The reciprocal of the latency is interpolated linearly, which gives a Pareto tail. Interpolating the
+    /// latency itself would let one outlying maximum dominate the mean.
     pub fn latency_ns(&self, minimum_ns: u64, quantile: u64) -> u64 {
         let mut low_quantile = 0;
         let mut low_ns = minimum_ns.max(1);
-        for (_, high_quantile, high_ns) in self.points() {
+        for Percentile { quantile: high_quantile, latency_ns: high_ns, .. } in self.points() {
             if quantile <= high_quantile {
-                let above = u128::from(quantile - low_quantile);
-                let below = u128::from(high_quantile - quantile);
-                let product = u128::from(low_ns) * u128::from(high_ns) * (above + below);
-                let ns = product / (u128::from(high_ns) * below + u128::from(low_ns) * above);
+                // The harmonic mean of the two latencies, each weighted by how close `quantile` is to it.
+                let high_weight = u128::from(quantile - low_quantile);
+                let low_weight = u128::from(high_quantile - quantile);
+                let numerator = u128::from(low_ns) * u128::from(high_ns) * (high_weight + low_weight);
+                let denominator = u128::from(high_ns) * low_weight + u128::from(low_ns) * high_weight;
+                let ns = numerator / denominator;
                 return u64::try_from(ns).expect("the result is between the two percentiles");
             }
             low_quantile = high_quantile;
@@ -120,12 +146,14 @@ impl Percentiles {
         low_ns
     }
 
+    /// Checks that no percentile is too high or below the previous one. `operation` is the name used in
+    /// errors.
     fn check(&self, operation: &str, minimum_ns: u64) -> Result<(), PlanError> {
         let mut previous_key = format!("machines.{operation}_us");
         let mut previous_ns = minimum_ns;
-        for (label, _, ns) in self.points() {
+        for Percentile { label, latency_ns: ns, .. } in self.points() {
             let key = format!("machines.{operation}_{label}_us");
-            within(format_args!("disk model, {operation}.{label}_ns"), ns, 0, MAX_WAIT_US * 1_000)?;
+            within(format_args!("disk model, {operation}.{label}_ns"), ns, 0, MAX_WAIT_NS)?;
             let problem = format!("{key} ({}) is below {previous_key} ({})", ns / 1_000, previous_ns / 1_000);
             ensure(ns >= previous_ns, "disk model", problem)?;
             previous_key = key;

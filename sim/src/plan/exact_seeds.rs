@@ -1,7 +1,8 @@
-//! Keeps 64-bit seeds intact when a plan passes through a tool that stores numbers as doubles, such as jq or Node.
+//! Keeps 64-bit seeds intact when a plan passes through a tool that stores numbers as doubles, such as jq or
+//! Node.
 //!
-//! A plan's text repeats such a seed as a string. The string wins if both round to the same double. Otherwise the
-//! number was edited, and the number wins.
+//! A plan's text repeats such a seed as a string. The string wins if both round to the same double. Otherwise
+//! the number was edited, and the number wins.
 
 use super::PlanError;
 use serde_json::{Map, Value};
@@ -9,6 +10,7 @@ use serde_json::{Map, Value};
 /// Each seed's field, and the field of its string.
 const FIELDS: [(&str, &str); 2] = [("seed", "seed_exact"), ("schedule_seed", "schedule_seed_exact")];
 
+/// A double holds every integer up to this one exactly.
 const MAX_SAFE_INTEGER: u64 = (1 << f64::MANTISSA_DIGITS) - 1;
 
 /// Adds the strings to a serialized plan. `seed` is normally small, and gets one only if it needs it.
@@ -36,8 +38,8 @@ pub(super) fn restore(plan: &mut Value) -> Result<bool, PlanError> {
     for (field, exact_field) in FIELDS {
         let Some(text) = plan.get(exact_field) else { continue };
         let Some(exact) = text.as_str().and_then(|text| text.parse::<u64>().ok()) else {
-            let what = format!("expected an unsigned 64-bit integer in a string, found {text}");
-            return Err(PlanError::wrong(exact_field, what));
+            let problem = format!("expected an unsigned 64-bit integer in a string, found {text}");
+            return Err(PlanError::wrong(exact_field, problem));
         };
         if plan[field] != exact && is_same_double(&plan[field], exact) {
             plan[field] = exact.into();
@@ -47,10 +49,14 @@ pub(super) fn restore(plan: &mut Value) -> Result<bool, PlanError> {
     Ok(is_changed)
 }
 
+/// Whether `number` and `exact` round to the same double.
 fn is_same_double(number: &Value, exact: u64) -> bool {
     // serde_json may parse a number in exponent notation to the neighbouring double.
-    let tolerance = u64::from(number.is_f64());
-    number.as_f64().is_some_and(|double| double.to_bits().abs_diff((exact as f64).to_bits()) <= tolerance)
+    let allowed_distance = u64::from(number.is_f64());
+    let Some(double) = number.as_f64() else { return false };
+    // The bit patterns of neighbouring doubles differ by 1.
+    let distance = double.to_bits().abs_diff((exact as f64).to_bits());
+    distance <= allowed_distance
 }
 
 #[cfg(all(test, feature = "streams"))]
@@ -58,31 +64,45 @@ mod tests {
     use crate::plan::{Crypto, Plan};
     use crate::protections::streams::workload::benchmark_plans;
 
-    const LARGE: u64 = 3_428_755_793_296_536_961;
+    /// A double cannot hold this seed exactly.
+    const LARGE_SEED: u64 = 3_428_755_793_296_536_961;
 
+    /// A valid plan with both seeds set to `seed`.
     fn plan(seed: u64) -> Plan {
-        Plan { seed, schedule_seed: seed, ..benchmark_plans::admissions(9, 1, Crypto::KeyedHash) }
+        let nodes = 9;
+        let messages_per_stream = 1;
+        Plan {
+            seed,
+            schedule_seed: seed,
+            ..benchmark_plans::admissions(nodes, messages_per_stream, Crypto::KeyedHash)
+        }
     }
 
     #[test]
     fn a_rounded_seed_is_restored_and_an_edited_seed_is_kept() {
-        for (written, found, expected) in [
-            (LARGE, "3428755793296537000", LARGE),
-            (LARGE, "3.428755793296537e+18", LARGE),
+        for (original, replacement, expected) in [
+            // Rounded by a tool, so the original is restored.
+            (LARGE_SEED, "3428755793296537000", LARGE_SEED),
+            (LARGE_SEED, "3.428755793296537e+18", LARGE_SEED),
             (u64::MAX, "18446744073709552000", u64::MAX),
-            (LARGE, "3428755793296538000", 3_428_755_793_296_538_000),
-            (LARGE, "5", 5),
+            // Edited to a different double, so the edit is kept.
+            (LARGE_SEED, "3428755793296538000", 3_428_755_793_296_538_000),
+            (LARGE_SEED, "5", 5),
             (5, "6", 6),
         ] {
-            let text =
-                plan(written).to_json().replace(&format!("seed\": {written}"), &format!("seed\": {found}"));
-            assert_eq!(Plan::from_json(&text), Ok(plan(expected)), "{found}");
+            let text = plan(original)
+                .to_json()
+                .replace(&format!("seed\": {original}"), &format!("seed\": {replacement}"));
+            assert_eq!(Plan::from_json(&text), Ok(plan(expected)), "{replacement}");
         }
     }
 
     #[test]
     fn serde_alone_still_reads_the_text_of_a_plan() {
-        assert_eq!(serde_json::from_str::<Plan>(&plan(LARGE).to_json()).expect("it parses"), plan(LARGE));
+        assert_eq!(
+            serde_json::from_str::<Plan>(&plan(LARGE_SEED).to_json()).expect("it parses"),
+            plan(LARGE_SEED)
+        );
     }
 
     #[test]

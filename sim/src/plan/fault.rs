@@ -1,4 +1,6 @@
-//! The faults of a plan: their start, effect and end.
+//! The faults of a plan: their start, effect and end, with their JSON form and their descriptions in words.
+//!
+//! An *incarnation* is one boot of a node, numbered by [`Life`].
 
 mod disk;
 
@@ -207,63 +209,81 @@ impl Plan {
     pub fn describe_fault(&self, fault: &Fault) -> FaultDescription {
         match &fault.kind {
             FaultKind::Crash { node, death, down_us, survivors } => {
-                let mut whom = node.to_string();
-                let mut more = format!(", down {}", time(*down_us));
-                if let Some(survivors) = survivors {
-                    let (kept, of) = (survivors.kept.len(), survivors.of);
-                    whom.push_str(&format!(", keeping {kept} of {of} changes"));
-                    more.push_str(&format!(", {kept} of {of} unflushed changes survive"));
-                }
-                let what = format!("{} at {node}", death.id().replace('-', " "));
-                FaultDescription {
-                    whom,
-                    more,
-                    lasts: false,
-                    ..FaultDescription::lasting(death.id(), *node, what)
-                }
+                describe_crash(*node, *death, *down_us, survivors.as_ref())
             }
             FaultKind::Disk { node, fault, operations, skip, count } => {
-                let (kind, effect, default_operations) = fault.describe();
-                let which = disk::describe_operations(
+                let affected = disk::describe_operations(
                     operations,
-                    default_operations,
+                    fault.describe_default_operations(),
                     (*skip).into(),
                     (*count).into(),
                 );
-                let told =
-                    FaultDescription::lasting(kind, *node, format!("{which} at the disk of {node} {effect}"));
-                let DiskFault::Slow { factor } = fault else { return told };
-                FaultDescription { detail: format!(" x{factor}"), ..told }
+                let effect = fault.describe_effect();
+                let sentence = format!("{affected} at the disk of {node} {effect}");
+                let mut description = FaultDescription::lasting(fault.id(), *node, sentence);
+                if let DiskFault::Slow { factor } = fault {
+                    description.detail = format!(" x{factor}");
+                }
+                description
             }
             FaultKind::Link { from, to, number, one_way, fault } => {
                 let other = if from == to { "itself".to_owned() } else { to.to_string() };
-                let (arrow, mut way) = match *one_way {
-                    true => ("->", format!("from {from} to {other}")),
-                    false => ("<->", format!("between {from} and {other}")),
+                let arrow = if *one_way { "->" } else { "<->" };
+                let mut link_label = format!("node {}{arrow}{}", from.0, to.0);
+                let mut link_phrase = if *one_way {
+                    format!("from {from} to {other}")
+                } else {
+                    format!("between {from} and {other}")
                 };
-                let mut whom = format!("node {}{arrow}{}", from.0, to.0);
                 if let Some(number) = number {
-                    whom.push_str(&format!(", link {number}"));
-                    way = format!("on link {number} {way}");
+                    link_label.push_str(&format!(", link {number}"));
+                    link_phrase = format!("on link {number} {link_phrase}");
                 }
-                let (kind, detail, what) = fault.describe(&way);
-                FaultDescription { detail, whom, ..FaultDescription::lasting(kind, *from, what) }
+                FaultDescription {
+                    detail: fault.label_suffix(),
+                    whom: link_label,
+                    ..FaultDescription::lasting(fault.id(), *from, fault.describe(&link_phrase))
+                }
             }
             FaultKind::Clock { node, fault } => {
-                let (kind, what) = fault.describe(*node);
                 let lasts = !matches!(fault, ClockFault::Step { .. } | ClockFault::BehindAtBoot { .. });
-                FaultDescription { lasts, ..FaultDescription::lasting(kind, *node, what) }
-            }
-            FaultKind::SlowProcessor { node, factor } => {
-                let what = format!("the processors of {node} are {factor} times slower");
                 FaultDescription {
-                    detail: format!(" x{factor}"),
-                    ..FaultDescription::lasting("slow-processor", *node, what)
+                    lasts,
+                    ..FaultDescription::lasting(fault.id(), *node, fault.describe(*node))
                 }
             }
+            FaultKind::SlowProcessor { node, factor } => {
+                let sentence = format!("the processors of {node} are {factor} times slower");
+                FaultDescription {
+                    detail: format!(" x{factor}"),
+                    ..FaultDescription::lasting("slow-processor", *node, sentence)
+                }
+            }
+            // The protection describes its own kinds of fault.
             FaultKind::Own(own) => self.protection.told_fault(self, fault, own),
         }
     }
+}
+
+fn describe_crash(
+    node: NodeId,
+    crash_kind: Death,
+    down_us: u64,
+    survivors: Option<&Survivors>,
+) -> FaultDescription {
+    let sentence = format!("{} at {node}", crash_kind.id().replace('-', " "));
+    let mut description = FaultDescription {
+        more: format!(", down {}", time(down_us)),
+        lasts: false,
+        ..FaultDescription::lasting(crash_kind.id(), node, sentence)
+    };
+    if let Some(survivors) = survivors {
+        let kept = survivors.kept.len();
+        let total = survivors.of;
+        description.whom.push_str(&format!(", keeping {kept} of {total} changes"));
+        description.more.push_str(&format!(", {kept} of {total} unflushed changes survive"));
+    }
+    description
 }
 
 impl Death {
@@ -277,52 +297,75 @@ impl Death {
 }
 
 impl LinkFault {
-    /// Returns the fault's id, the suffix of its label, and its description. `way` is a phrase that names the
-    /// link's ends.
-    fn describe(self, way: &str) -> (&'static str, String, String) {
-        let share = |per_mille| match per_mille {
-            1_000 => format!("every frame {way} is"),
-            per_mille => format!("{per_mille} of 1,000 frames {way} are"),
-        };
-        let detail = match self {
+    /// The id under which this kind of fault is counted.
+    const fn id(self) -> &'static str {
+        match self {
+            Self::Partition => "partition",
+            Self::Loss { .. } => "link-loss",
+            Self::Duplicate { .. } => "duplicates",
+            Self::Delay { .. } => "delay",
+            Self::Bandwidth { .. } => "low-bandwidth",
+            Self::StallChannel { .. } => "stalled-channel",
+            Self::StallReceiver { .. } => "stalled-receiver",
+            Self::DropConnection => "dropped-connection",
+        }
+    }
+
+    /// The fault's parameter, which follows the id in its label.
+    fn label_suffix(self) -> String {
+        match self {
             Self::Partition | Self::DropConnection => String::new(),
             Self::Loss { per_mille } | Self::Duplicate { per_mille } => format!(" {per_mille}/1000"),
             Self::Delay { us } => format!(" {us} us"),
             Self::Bandwidth { bytes_per_s } => format!(" {bytes_per_s} B/s"),
             Self::StallChannel { channel } | Self::StallReceiver { channel } => format!(" {channel}"),
+        }
+    }
+
+    /// Describes the fault's effect. `link` is a phrase such as `from node 1 to node 2`.
+    fn describe(self, link: &str) -> String {
+        let share = |per_mille| match per_mille {
+            1_000 => format!("every frame {link} is"),
+            per_mille => format!("{per_mille} of 1,000 frames {link} are"),
         };
-        let (kind, what) = match self {
-            Self::Partition => ("partition", format!("nothing passes {way}")),
-            Self::Loss { per_mille } => ("link-loss", format!("{} lost", share(per_mille))),
-            Self::Duplicate { per_mille } => ("duplicates", format!("{} delivered twice", share(per_mille))),
-            Self::Delay { us } => ("delay", format!("frames {way} take {} longer", time(us))),
-            Self::Bandwidth { bytes_per_s: most } => {
-                ("low-bandwidth", format!("at most {} bytes a second pass {way}", count(most)))
+        match self {
+            Self::Partition => format!("nothing passes {link}"),
+            Self::Loss { per_mille } => format!("{} lost", share(per_mille)),
+            Self::Duplicate { per_mille } => format!("{} delivered twice", share(per_mille)),
+            Self::Delay { us } => format!("frames {link} take {} longer", time(us)),
+            Self::Bandwidth { bytes_per_s } => {
+                format!("at most {} bytes a second pass {link}", count(bytes_per_s))
             }
-            Self::StallChannel { channel } => {
-                ("stalled-channel", format!("channel {channel} {way} delivers nothing"))
-            }
+            Self::StallChannel { channel } => format!("channel {channel} {link} delivers nothing"),
             Self::StallReceiver { channel } => {
-                let what = format!("the receiver's transport holds what arrives on channel {channel} {way}");
-                ("stalled-receiver", what)
+                format!("the receiver's transport holds what arrives on channel {channel} {link}")
             }
-            Self::DropConnection => ("dropped-connection", format!("the connection {way} is torn down")),
-        };
-        (kind, detail, what)
+            Self::DropConnection => format!("the connection {link} is torn down"),
+        }
     }
 }
 
 impl ClockFault {
-    /// Returns the fault's id and its description.
-    fn describe(self, node: NodeId) -> (&'static str, String) {
+    /// The id under which this kind of fault is counted.
+    const fn id(self) -> &'static str {
         match self {
-            Self::Step { by_ms } => ("clock-step", format!("the wall clock of {node} jumps by {by_ms} ms")),
-            Self::Drift { ppm } => ("clock-drift", format!("the clocks of {node} run {ppm:+} ppm off")),
-            Self::Freeze => ("clock-frozen", format!("the wall clock of {node} is frozen")),
-            Self::Pause => ("machine-paused", format!("the machine of {node} is paused")),
+            Self::Step { .. } => "clock-step",
+            Self::Drift { .. } => "clock-drift",
+            Self::Freeze => "clock-frozen",
+            Self::Pause => "machine-paused",
+            Self::BehindAtBoot { .. } => "clock-behind-at-boot",
+        }
+    }
+
+    /// Describes the fault's effect on `node`.
+    fn describe(self, node: NodeId) -> String {
+        match self {
+            Self::Step { by_ms } => format!("the wall clock of {node} jumps by {by_ms} ms"),
+            Self::Drift { ppm } => format!("the clocks of {node} run {ppm:+} ppm off"),
+            Self::Freeze => format!("the wall clock of {node} is frozen"),
+            Self::Pause => format!("the machine of {node} is paused"),
             Self::BehindAtBoot { by_ms } => {
-                let what = format!("the wall clock of {node} is {by_ms} ms behind at its first boot");
-                ("clock-behind-at-boot", what)
+                format!("the wall clock of {node} is {by_ms} ms behind at its first boot")
             }
         }
     }
@@ -336,13 +379,16 @@ pub(crate) fn check_fault_kind(id: FaultId, fault: &Entry, own_kinds: &[&str]) -
         return Ok(());
     }
     let known = [own_kinds, &BUILT_IN_KINDS].concat().join("`, `");
-    let what = format!("unknown kind `{kind}`, expected one of `{known}`");
-    Err(PlanError::wrong(format_args!("fault {}", id.0), what))
+    let problem = format!("unknown kind `{kind}`, expected one of `{known}`");
+    Err(PlanError::wrong(format_args!("fault {}", id.0), problem))
 }
 
 /// The `kind` values of the built-in faults. Any other value belongs to the protection.
 const BUILT_IN_KINDS: [&str; 5] = ["crash", "disk", "link", "clock", "slow-processor"];
 
+// `#[serde(remote = "Self")]` turns the derived code into the inherent functions `Self::serialize` and
+// `Self::deserialize`. These two impls call them for the built-in kinds, and keep any other kind as plain
+// JSON.
 impl Serialize for FaultKind {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
@@ -356,7 +402,7 @@ impl<'de> Deserialize<'de> for FaultKind {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let entry = Entry::deserialize(deserializer)?;
         let fields = serde_json::Value::Object(entry.fields());
-        if BUILT_IN_KINDS.iter().any(|word| fields["kind"] == *word) {
+        if BUILT_IN_KINDS.iter().any(|kind| fields["kind"] == *kind) {
             return Self::deserialize(fields).map_err(serde::de::Error::custom);
         }
         Ok(Self::Own(entry))
@@ -421,7 +467,8 @@ pub enum ClockFault {
     },
     /// The wall clock is frozen while this lasts, and then steps to where it would have been.
     Freeze,
-    /// The machine is paused while this lasts: the wall clock moves on, the monotonic clock and the node's tasks do not.
+    /// The machine is paused while this lasts: the wall clock moves on, the monotonic clock and the node's
+    /// tasks do not.
     Pause,
     /// At the node's next boot the wall clock is behind by this much (a restored snapshot).
     BehindAtBoot {

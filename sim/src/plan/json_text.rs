@@ -1,11 +1,14 @@
 //! The JSON text of an [`Entry`](super::Entry), with a cache of its deserialized value.
+//!
+//! An entry is a protection-specific object in a plan, such as an action. The shrinker clones, validates and
+//! runs a plan many times, and the cache saves parsing the same entries each time.
 
 use std::any::Any;
 use std::ops::Deref;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::{Arc, OnceLock};
 
-/// What can be cached without changing the auto traits of a plan.
+/// A type that can be cached without making `Plan` lose an auto trait such as `Send`.
 pub(crate) trait Cacheable: Any + Send + Sync + UnwindSafe + RefUnwindSafe {}
 
 impl<T: Any + Send + Sync + UnwindSafe + RefUnwindSafe> Cacheable for T {}
@@ -26,9 +29,12 @@ impl JsonText {
 
     /// Returns the cached value if it is a `T`, and calls `parse` otherwise. Only the first value is cached.
     pub fn cached<T: Cacheable + Clone, E>(&self, parse: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
-        let cached = self.0.value.get().and_then(|value| (&**value as &dyn Any).downcast_ref::<T>());
-        if let Some(value) = cached {
-            return Ok(value.clone());
+        if let Some(boxed) = self.0.value.get() {
+            // Downcast the contents of the box, not the box itself.
+            let contents = &**boxed as &dyn Any;
+            if let Some(value) = contents.downcast_ref::<T>() {
+                return Ok(value.clone());
+            }
         }
         let value = parse()?;
         self.0.value.get_or_init(|| Box::new(value.clone()));
@@ -72,6 +78,7 @@ mod tests {
 
     #[test]
     fn an_entry_can_be_read_as_several_types() {
+        // 300 does not fit into the `u8` of `Counts`, whatever other type has been cached.
         let entry = Entry::of(&json!({"count": 300}));
         assert!(entry.read_cached::<Counts>().is_err());
         assert_eq!(entry.read_cached::<Value>().unwrap()["count"], 300);

@@ -1,11 +1,14 @@
 //! Limits on the number and size of the messages in a plan.
+//!
+//! Only a protection knows which of its actions send messages, so its validation of a plan calls these
+//! checks.
 
 use super::PlanError;
 use super::check::ensure;
 use crate::units::ActionId;
 use crate::words::count;
 
-/// The most messages that a plan may send, including copies.
+/// The most messages that a plan may send, including repeated copies of a message.
 const MAX_MESSAGES: u64 = 100_000_000;
 
 /// The largest message, unless its protection has a lower limit.
@@ -31,6 +34,7 @@ impl MessageTotal {
     }
 }
 
+/// Fails if the messages of an action are too large.
 pub(crate) fn check_message_size(action: ActionId, bytes: u32) -> Result<(), PlanError> {
     let cause = format_args!("`bytes` is {bytes}, but the limit is {MAX_MESSAGE_BYTES}");
     ensure(bytes <= MAX_MESSAGE_BYTES, format_args!("action {}", action.0), cause)

@@ -107,7 +107,7 @@ pub struct Plan {
     /// The links that exist.
     #[doc(hidden)]
     pub links: Vec<LinkPlan>,
-    /// The invariant that it was shrunk for, if any.
+    /// If this is a minimal case, the id of the invariant that it violates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shows: Option<String>,
     /// Present if it is a regression case.
@@ -155,16 +155,15 @@ pub struct Action<A = Entry> {
 #[derive(Clone, PartialEq, Eq)]
 pub struct Entry {
     text: JsonText,
-    /// Set only in [`Plan::own`], and invisible to protections. It is stored here because [`Plan`] cannot gain a field.
+    // The remaining fields belong to the plan, and are stored here because the released `Plan` cannot gain
+    // fields. They are set only in `Plan::own`, and are invisible to protections.
     disk_model: Option<Arc<disk_model::DiskModel>>,
-    /// Stored here for the same reason.
     crash_model: Option<Arc<crash_model::CrashModel>>,
-    /// Stored here for the same reason.
     adjustments: Arc<[Adjustment]>,
 }
 
 impl Entry {
-    /// Serializes a value.
+    /// Creates an entry by serializing a value.
     ///
     /// # Panics
     /// If the value does not serialize to a JSON object.
@@ -179,11 +178,17 @@ impl Entry {
     /// # Errors
     /// If it is not a valid `T`. The error names the field or value.
     pub fn read<T: DeserializeOwned>(&self) -> Result<T, serde_json::Error> {
+        if let Ok(value) = serde_json::from_str(&self.text) {
+            return Ok(value);
+        }
         // Retry from a `Value`, whose errors have no line and column. A position within this entry would not
         // match the plan file.
-        serde_json::from_str(&self.text)
-            .or_else(|_| serde_json::from_value(self.fields().into()))
-            .or_else(|error| self.read_without_options().ok_or(error))
+        match serde_json::from_value(self.fields().into()) {
+            Ok(value) => Ok(value),
+            // `T` may have rejected only the `options` field, which holds settings that were added after its
+            // release.
+            Err(error) => self.read_without_options().ok_or(error),
+        }
     }
 
     /// Like [`read`](Self::read), but parses only once, however often the plan is cloned, checked and run.
@@ -256,7 +261,7 @@ impl<'de> Deserialize<'de> for Entry {
 pub struct Regression {
     /// The date on which it was added, such as 2026-12-17.
     pub added: String,
-    /// What it shows, in a sentence.
+    /// Why it was added, in a sentence.
     pub reason: String,
 }
 
@@ -317,7 +322,8 @@ pub enum DiskProfile {
     Ordered,
 }
 
-/// Disk latencies in nanoseconds: at least `_ns`, and up to `jitter_per_mille` thousandths more.
+/// The base latency of each kind of disk operation, in nanoseconds, and the random jitter that is added to
+/// it.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

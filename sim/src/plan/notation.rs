@@ -5,7 +5,8 @@ use super::disk_model::Eviction;
 use super::generator::disk_model::DISK_MODEL;
 use super::traffic::{ARRIVALS, TRAFFIC};
 
-/// How a key's value is written. [`Key::range`], [`Key::default`] and [`Draw`](super::Draw) always hold integers.
+/// How a key's value is written. [`Key::range`], [`Key::default`] and [`Draw`](super::Draw) always hold
+/// integers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Notation {
@@ -17,9 +18,11 @@ pub enum Notation {
     Words(&'static [&'static str]),
 }
 
-/// The keys of a module whose values are not written as integers. The released [`Key`] cannot gain a field for this.
+/// A table of the keys whose values are not written as integers. It is separate because the released [`Key`]
+/// cannot gain a field.
 pub(crate) type Notations = &'static [(&'static Key, Notation)];
 
+/// The table for the keys that all protections share.
 static NOTATIONS: Notations = &[
     (&TRAFFIC.rate_per_s, Notation::Decimal),
     (&TRAFFIC.sender_rate_per_s, Notation::Decimal),
@@ -31,13 +34,14 @@ impl Notation {
     /// The stored value of a [`Decimal`](Self::Decimal) 1.
     pub const ONE: i64 = 1_000_000;
 
-    /// The notation of a key that `plan` declares or that one of `others` lists.
-    pub(crate) fn of(key: &Key, others: &[Notations]) -> Self {
-        let mut listed = others.iter().copied().flatten().chain(NOTATIONS);
-        // By identity, because a third-party key may have the same path.
+    /// Looks up a key's notation in `extra_tables` and then among the shared keys. The default is an integer.
+    pub(crate) fn of(key: &Key, extra_tables: &[Notations]) -> Self {
+        let mut listed = extra_tables.iter().copied().flatten().chain(NOTATIONS);
+        // Compare addresses, because a third-party key may have the same path.
         match listed.find(|(candidate, _)| std::ptr::eq(*candidate, key)) {
             Some((_, notation)) => *notation,
-            None => super::series::words_of(key).map_or(Self::Integer, Self::Words),
+            // Most sections of faults have their own `target` and `arrivals` keys, which no table lists.
+            None => super::series::allowed_words(key).map_or(Self::Integer, Self::Words),
         }
     }
 
@@ -47,8 +51,9 @@ impl Notation {
             Self::Integer => value.to_string(),
             Self::Decimal => {
                 let sign = if value < 0 { "-" } else { "" };
-                let whole = (value / Self::ONE).abs();
-                let text = format!("{sign}{whole}.{:06}", (value % Self::ONE).abs());
+                let integer_part = (value / Self::ONE).abs();
+                let millionths = (value % Self::ONE).abs();
+                let text = format!("{sign}{integer_part}.{millionths:06}");
                 text.trim_end_matches('0').trim_end_matches('.').to_owned()
             }
             Self::Words(words) => {

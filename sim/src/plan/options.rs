@@ -1,4 +1,9 @@
-//! The `options` field of an entry, which holds settings that the entry's released type has no field for.
+//! Reads and writes the `options` field of an [`Entry`], which is a JSON object in a plan, such as an action.
+//!
+//! The released Rust type of an entry cannot gain fields, so later settings go into a nested object instead.
+//! For example, a send action keeps its traffic schedule there: `{"do": "send", ..., "options": {...}}`. A
+//! type that rejects unknown fields cannot read such an entry, so the options are left out for reading and
+//! put back after an edit.
 
 use super::Entry;
 use serde::Serialize;
@@ -7,7 +12,7 @@ use serde::de::DeserializeOwned;
 const OPTIONS: &str = "options";
 
 impl Entry {
-    /// This entry with the given options.
+    /// Returns a copy of this entry with the given options.
     pub(crate) fn with_options(&self, options: &impl Serialize) -> Self {
         let mut fields = self.fields();
         fields.insert(OPTIONS.to_owned(), Self::of(options).fields().into());
@@ -23,17 +28,16 @@ impl Entry {
         serde_json::from_value(self.fields().remove(OPTIONS).unwrap_or_default())
     }
 
-    /// Copies the options to `changed` if a round trip through `T` has dropped them.
-    pub(super) fn keep_options<T: DeserializeOwned>(&self, changed: Self) -> Self {
-        match self.options::<Self>() {
-            Ok(Some(options)) if serde_json::from_str::<T>(&self.text).is_err() => {
-                changed.with_options(&options)
-            }
-            _ => changed,
-        }
+    /// Returns `edited`, the result of editing this entry as a `T`, with this entry's options if the edit has
+    /// dropped them.
+    pub(super) fn keep_options<T: DeserializeOwned>(&self, edited: Self) -> Self {
+        let Ok(Some(options)) = self.options::<Self>() else { return edited };
+        // If `T` cannot read the whole entry, it was read without the options.
+        let were_dropped = serde_json::from_str::<T>(&self.text).is_err();
+        if were_dropped { edited.with_options(&options) } else { edited }
     }
 
-    /// Deserializes everything but the options.
+    /// Deserializes everything but the options. Returns `None` if there are none, or the rest is not a `T`.
     pub(super) fn read_without_options<T: DeserializeOwned>(&self) -> Option<T> {
         let mut fields = self.fields();
         fields.remove(OPTIONS)?;

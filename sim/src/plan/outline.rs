@@ -1,4 +1,7 @@
-//! Reads a plan without building its lists of actions and faults. As JSON values they take twenty times their text.
+//! Reads the *outline* of a plan: its JSON with the lists of actions and faults left empty.
+//!
+//! As JSON values, these lists take twenty times the memory of their text. The outline lets the plan reader
+//! check the format and the lengths of the lists before it builds them.
 
 use super::PlanError;
 use super::check::{MAX_ACTIONS, MAX_FAULTS, ensure};
@@ -7,25 +10,30 @@ use serde::de::{Error, IgnoredAny, MapAccess, Visitor};
 use serde_json::{Map, Value};
 use std::fmt;
 
-const LIMITS: [(&str, usize); 2] = [("actions", MAX_ACTIONS), ("faults", MAX_FAULTS)];
+/// The name and maximum length of each list that the outline leaves empty.
+const LIST_LIMITS: [(&str, usize); 2] = [("actions", MAX_ACTIONS), ("faults", MAX_FAULTS)];
 
-/// Returns the plan's fields with both lists emptied, or `None` if the text does not have the shape of a plan.
+/// Returns the plan's fields with both lists emptied, or `None` if the text does not have the shape of a
+/// plan.
 ///
 /// # Errors
 /// If a list exceeds its limit.
 pub(super) fn read(text: &str) -> Result<Option<Value>, PlanError> {
-    let mut excess = Ok(());
+    let mut limit_check = Ok(());
     let mut deserializer = serde_json::Deserializer::from_str(text);
-    let fields = deserializer.deserialize_map(Outline { excess: &mut excess }).ok();
-    excess?;
-    Ok(fields.filter(|_| deserializer.end().is_ok()).map(Value::Object))
+    let fields = deserializer.deserialize_map(OutlineVisitor { limit_check: &mut limit_check }).ok();
+    limit_check?;
+    let Some(fields) = fields else { return Ok(None) };
+    let has_trailing_text = deserializer.end().is_err();
+    Ok(if has_trailing_text { None } else { Some(Value::Object(fields)) })
 }
 
-struct Outline<'a> {
-    excess: &'a mut Result<(), PlanError>,
+struct OutlineVisitor<'a> {
+    /// Receives the error of a list that is too long, so that the caller can tell it from a syntax error.
+    limit_check: &'a mut Result<(), PlanError>,
 }
 
-impl<'de> Visitor<'de> for Outline<'_> {
+impl<'de> Visitor<'de> for OutlineVisitor<'_> {
     type Value = Map<String, Value>;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -35,14 +43,15 @@ impl<'de> Visitor<'de> for Outline<'_> {
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
         let mut fields = Map::new();
         while let Some(name) = map.next_key::<String>()? {
-            let Some(&(_, limit)) = LIMITS.iter().find(|(list, _)| *list == name) else {
+            let Some(&(_, limit)) = LIST_LIMITS.iter().find(|(list, _)| *list == name) else {
                 fields.insert(name, map.next_value()?);
                 continue;
             };
             // The elements have size zero, so this allocates nothing.
             let length = map.next_value::<Vec<IgnoredAny>>()?.len();
-            *self.excess = ensure(length <= limit, "plan", format_args!("more than {limit} {name}"));
-            self.excess.as_ref().map_err(A::Error::custom)?;
+            *self.limit_check = ensure(length <= limit, "plan", format_args!("more than {limit} {name}"));
+            // Stop parsing at the first list that is too long.
+            self.limit_check.as_ref().map_err(A::Error::custom)?;
             fields.insert(name, Value::Array(Vec::new()));
         }
         Ok(fields)

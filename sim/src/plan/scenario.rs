@@ -48,11 +48,13 @@ pub struct Section {
     pub keys: &'static [&'static Key],
 }
 
-/// Joins sections of the same name. A released section cannot gain keys, so later keys are declared separately.
+/// Joins sections of the same name. A released section cannot gain keys, so later keys are declared
+/// separately.
 pub(crate) fn merged(sections: impl IntoIterator<Item = Section>) -> Vec<Section> {
     let mut merged: Vec<Section> = Vec::new();
     for section in sections {
         match merged.iter_mut().find(|earlier| earlier.name == section.name) {
+            // The joined list is leaked because a section's keys must be `'static`.
             Some(earlier) => earlier.keys = [earlier.keys, section.keys].concat().leak(),
             None => merged.push(section),
         }
@@ -71,14 +73,14 @@ pub struct Scenario {
     pub protection: Protected,
     /// The number of nodes.
     pub nodes: u32,
-    /// The number of nodes that the counts of bursts, hubs, chords and faults are written for; another number of nodes
-    /// scales them in proportion.
+    /// The number of nodes that the counts of bursts, hubs, chords and faults are written for; another number
+    /// of nodes scales them in proportion.
     pub counts_for: u32,
     /// Signature schemes, with weights.
     pub crypto: Vec<(Crypto, u32)>,
     /// Disk profiles, with weights.
     pub disk: Vec<(DiskProfile, u32)>,
-    /// Values by key path. Other keys have their defaults.
+    /// The value or distribution of each key that the scenario sets, by path. Other keys have their defaults.
     pub draws: BTreeMap<&'static str, Draw>,
     /// When several scenarios are run together, how many of 1,000 seeds this one gets.
     pub seeds_per_thousand: u32,
@@ -116,7 +118,8 @@ impl Scenario {
     #[doc(hidden)]
     pub fn for_nodes(&self, count: u64) -> u64 {
         let scaled = u128::from(count) * u128::from(self.nodes) / u128::from(self.counts_for.max(1));
-        u64::try_from(scaled).unwrap_or(u64::MAX).max(count.min(1))
+        let scaled = u64::try_from(scaled).unwrap_or(u64::MAX);
+        if count == 0 { 0 } else { scaled.max(1) }
     }
 
     /// Samples a key.
@@ -130,10 +133,12 @@ impl Scenario {
     }
 }
 
+// Ranges that many keys share.
 pub(crate) const COUNT: RangeInclusive<i64> = 0..=1_000_000;
 pub(crate) const PER_MILLE: RangeInclusive<i64> = 0..=1_000;
 /// Seven days.
 pub(crate) const TIME_MS: RangeInclusive<i64> = 0..=604_800_000;
+/// Seven days.
 pub(crate) const TIME_US: RangeInclusive<i64> = 0..=604_800_000_000;
 /// The range of the latency of one frame or one disk operation.
 pub(crate) const WAIT_US: RangeInclusive<i64> = 0..=MAX_WAIT_US as i64;
@@ -143,7 +148,8 @@ pub(crate) const SIZE: RangeInclusive<i64> = 0..=i64::MAX;
 ///
 /// The three names are a static that holds the keys, its type, and the section's name in scenario files. A
 /// key that sets the amount of a fault can add `=> "kind" x 4` after its range: swarm testing then disables
-/// it or multiplies it by 4.
+/// it or multiplies it by 4. A description of the kind may follow, and then `with KEY...` if the fault also
+/// needs one of these keys of the same section.
 ///
 /// ```
 /// groundhog_sim::section! {
@@ -160,7 +166,7 @@ pub(crate) const SIZE: RangeInclusive<i64> = 0..=i64::MAX;
 #[macro_export]
 macro_rules! section {
     (
-        #[doc = $about:literal] $list:ident $type:ident $section:ident {
+        #[doc = $about:literal] $static_name:ident $type:ident $section:ident {
             $(
                 #[doc = $key_about:literal]
                 $key:ident = $default:literal, $range:expr
@@ -175,7 +181,7 @@ macro_rules! section {
         }
 
         #[doc = $about]
-        pub static $list: $type = $type {
+        pub static $static_name: $type = $type {
             $( $key: $crate::plan::Key {
                 path: concat!(stringify!($section), ".", stringify!($key)),
                 about: $key_about.trim_ascii(),
@@ -190,12 +196,14 @@ macro_rules! section {
             pub const SECTION: $crate::plan::Section = $crate::plan::Section {
                 name: stringify!($section),
                 about: $about.trim_ascii(),
-                keys: &[$( &$list.$key, )*],
+                keys: &[$( &$static_name.$key, )*],
             };
         }
     };
+    // Internal rules. `@about` is a kind's description, which defaults to that of its key.
     (@about $key_about:literal) => { $key_about.trim_ascii() };
     (@about $key_about:literal $about:literal) => { $about };
+    // `@kind` is the value of `Key::kind`: `None` unless the key has a `=> "kind"` part.
     (@kind $section:ident $key_about:literal,) => { None };
     (@kind $section:ident $key_about:literal, $id:literal $heavy:literal [$($about:literal)?] $($with:ident)*) => {
         Some($crate::plan::Kind {

@@ -1,4 +1,7 @@
 //! Tests of swarm levels and of the keys that declare kinds of fault.
+//!
+//! Under swarm testing, each seed sets each *kind* of fault to off, light or heavy. A key of a fault section
+//! either declares a kind, or is a *detail* that swarm leaves alone, such as a duration.
 
 use super::*;
 use crate::plan::series::keys::SeriesKeys;
@@ -43,7 +46,7 @@ const DETAILS: &[&str] = &[
     "adversaries.party_factor",
     "adversaries.flood_every_us",
     "adversaries.flood_waves",
-    // They bring their own traffic, which swarm does not scale.
+    // Flood episodes bring their own traffic, which swarm does not scale.
     "adversaries.flood_episodes",
     "adversaries.flood_wave_ms",
     "adversaries.flood_relayed_per_mille",
@@ -78,19 +81,23 @@ const FAULT_SECTIONS: [&str; 10] =
 
 #[test]
 fn every_fault_key_is_either_a_kind_or_a_detail() {
+    // The keys that every fault section has (`period_ms`, `target` and `arrivals`) are neither.
     let series_keys =
         Vec::from_iter(SeriesKeys::all().iter().flat_map(|keys| keys.section.keys).map(|key| key.path));
     for key in Streams.vocabulary().keys().filter(|key| !series_keys.contains(&key.path)) {
         let is_fault_key = FAULT_SECTIONS.iter().any(|section| key.path.starts_with(section));
-        let (kind, detail) = (key.kind.is_some(), DETAILS.contains(&key.path));
+        let is_kind = key.kind.is_some();
+        let is_detail = DETAILS.contains(&key.path);
         assert!(
-            !is_fault_key || kind != detail,
+            !is_fault_key || is_kind != is_detail,
             "{}: must be either a swarm kind or a detail of one",
             key.path
         );
     }
-    let gone = DETAILS.iter().find(|detail| !Streams.vocabulary().keys().any(|key| key.path == **detail));
-    assert_eq!(gone, None);
+    // Every listed detail must still be a key.
+    let stale_detail =
+        DETAILS.iter().find(|detail| !Streams.vocabulary().keys().any(|key| key.path == **detail));
+    assert_eq!(stale_detail, None);
 }
 
 fn kinds() -> Vec<&'static Kind> {
@@ -109,19 +116,20 @@ fn every_kind_has_a_unique_id_a_factor_and_a_description() {
 #[test]
 fn levels_occur_in_proportion_to_their_weights() {
     const SEEDS: u64 = 2_000;
-    let whole: u64 = WEIGHTS.iter().map(|(_, weight)| u64::from(*weight)).sum();
+    let total_weight: u64 = WEIGHTS.iter().map(|(_, weight)| u64::from(*weight)).sum();
     for Kind { id: kind, .. } in kinds() {
-        for (wanted, weight) in WEIGHTS {
-            let seeds = (0..SEEDS).filter(|seed| level(*seed, kind) == wanted).count() as u64;
-            let expected = SEEDS * u64::from(weight) / whole;
-            let (least, most) = (expected * 7 / 10, expected * 13 / 10);
-            assert!((least..=most).contains(&seeds), "{kind} {wanted:?}: {seeds} of {SEEDS}");
+        for (level, weight) in WEIGHTS {
+            let seeds = (0..SEEDS).filter(|seed| sample_level(*seed, kind) == level).count() as u64;
+            let expected = SEEDS * u64::from(weight) / total_weight;
+            let within_30_percent = expected * 7 / 10..=expected * 13 / 10;
+            assert!(within_30_percent.contains(&seeds), "{kind} {level:?}: {seeds} of {SEEDS}");
         }
     }
 }
 
 #[test]
 fn an_unused_kind_has_no_level_and_does_not_affect_others() {
+    const SEED: u64 = 4;
     let mut scenario = Scenario {
         name: String::new(),
         about: String::new(),
@@ -135,46 +143,75 @@ fn an_unused_kind_has_no_level_and_does_not_affect_others() {
         deviations: BTreeMap::new(),
         may_rise_percent: BTreeMap::new(),
     };
-    let few = levels(&scenario, 4);
-    assert_eq!(few.keys().collect::<Vec<_>>(), ["unordered-channels"], "this kind is on by default");
+    let default_levels = levels(&scenario, SEED);
+    assert_eq!(
+        default_levels.keys().collect::<Vec<_>>(),
+        ["unordered-channels"],
+        "this kind is on by default"
+    );
+    // Of these three kinds, only partitions need no other key.
     scenario.draws.insert("network.partitions", Draw::Between(0, 2));
     scenario.draws.insert("crashes.in_open_per_mille", Draw::Fixed(300));
     scenario.draws.insert("clocks.offset_ms", Draw::Between(-5, 5));
-    let found = levels(&scenario, 4);
-    assert_eq!(found.keys().collect::<Vec<_>>(), ["unordered-channels", "partitions"]);
-    assert_eq!(found["unordered-channels"], few["unordered-channels"]);
+    let current_levels = levels(&scenario, SEED);
+    assert_eq!(current_levels.keys().collect::<Vec<_>>(), ["unordered-channels", "partitions"]);
+    assert_eq!(current_levels["unordered-channels"], default_levels["unordered-channels"]);
     // A kind that depends on another key appears once that key is set.
     scenario.draws.insert("crashes.in_commit", Draw::Fixed(1));
     scenario.draws.insert("clocks.skewed_per_mille", Draw::Fixed(100));
-    let found = levels(&scenario, 4);
-    assert!(["deaths-in-open", "clock-offsets"].iter().all(|kind| found.contains_key(*kind)));
+    let current_levels = levels(&scenario, SEED);
+    assert!(["deaths-in-open", "clock-offsets"].iter().all(|kind| current_levels.contains_key(*kind)));
+}
+
+/// The intensities off, light and heavy of a kind whose heavy factor is 3.
+fn intensities() -> [Intensity; 3] {
+    [Level::Off, Level::Light, Level::Heavy].map(|level| Intensity { level, heavy_factor: 3 })
 }
 
 #[test]
-fn heavy_is_more_than_light_and_off_is_none_for_every_value() {
-    let of = |level| Intensity { level, heavy: 3 };
-    let [off, light, heavy] = [Level::Off, Level::Light, Level::Heavy].map(of);
-    for value in [0, 1, 2, 300, 999, 1_000, 9_000, 2_000_000] {
-        assert_eq!((off.count(value), light.count(value)), (0, value));
-        assert!(heavy.count(value) >= value.max(1), "{value}");
-        assert!(heavy.count(value) <= value.max(MAX_HEAVY_COUNT), "{value}");
+fn a_heavy_count_is_at_least_the_light_one_and_is_capped() {
+    let [off, light, heavy] = intensities();
+    for count in [0, 1, 2, 300, 999, 1_000, 9_000, 2_000_000] {
+        assert_eq!((off.count(count), light.count(count)), (0, count));
+        assert!(heavy.count(count) >= count.max(1), "{count}");
+        assert!(heavy.count(count) <= count.max(MAX_HEAVY_COUNT), "{count}");
     }
-    for value in [0, 1, 5, 500, 999, 1_000] {
-        for of in [Intensity::share, Intensity::thin_share] {
-            assert_eq!((of(off, value), of(light, value)), (0, value));
-            assert!((value.max(1)..=1_000).contains(&of(heavy, value)), "{value}");
+}
+
+#[test]
+fn a_heavy_share_is_at_least_the_light_one_and_is_capped() {
+    let [off, light, heavy] = intensities();
+    for per_mille in [0, 1, 5, 500, 999, 1_000] {
+        for scale in [Intensity::share, Intensity::thin_share] {
+            assert_eq!((scale(off, per_mille), scale(light, per_mille)), (0, per_mille));
+            assert!((per_mille.max(1)..=1_000).contains(&scale(heavy, per_mille)), "{per_mille}");
         }
-        assert!(heavy.thin_share(value) <= value.max(500));
+        // Heavy does not raise a thin share above one half.
+        assert!(heavy.thin_share(per_mille) <= per_mille.max(500));
     }
-    assert_eq!([off, light, heavy].map(|intensity| intensity.size(-7)), [0, -7, -21]);
-    assert_eq!([1, 2, 3, 100].map(|copies| heavy.copies(copies)), [6, 6, 9, 100]);
-    assert_eq!(
-        [1, 2, 3, 100].map(|copies| (off.copies(copies), light.copies(copies))),
-        [(1, 1), (1, 2), (1, 3), (1, 100)]
-    );
-    assert_eq!([0, 1, 2, 9].map(|every| heavy.every(every)), [4, 1, 2, 3]);
-    assert_eq!(
-        [0, 1, 2, 9].map(|every| (off.every(every), light.every(every))),
-        [(0, 0), (0, 1), (0, 2), (0, 9)]
-    );
+}
+
+#[test]
+fn a_magnitude_keeps_its_sign_when_it_is_scaled() {
+    assert_eq!(intensities().map(|intensity| intensity.size(-7)), [0, -7, -21]);
+}
+
+#[test]
+fn heavy_multiplies_copies_and_off_leaves_one() {
+    let [off, light, heavy] = intensities();
+    let sampled = [1, 2, 3, 100];
+    // Heavy triples at least 2 copies, and stops at 100.
+    assert_eq!(sampled.map(|copies| heavy.copies(copies)), [6, 6, 9, 100]);
+    assert_eq!(sampled.map(|copies| off.copies(copies)), [1, 1, 1, 1]);
+    assert_eq!(sampled.map(|copies| light.copies(copies)), sampled);
+}
+
+#[test]
+fn heavy_shortens_the_interval_of_a_fault_that_affects_every_nth_case() {
+    let [off, light, heavy] = intensities();
+    let sampled = [0, 1, 2, 9];
+    // Heavy turns 0 (never) into 4. It divides any other interval by 3, but does not lower it below 2.
+    assert_eq!(sampled.map(|interval| heavy.every(interval)), [4, 1, 2, 3]);
+    assert_eq!(sampled.map(|interval| off.every(interval)), [0, 0, 0, 0]);
+    assert_eq!(sampled.map(|interval| light.every(interval)), sampled);
 }

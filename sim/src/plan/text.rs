@@ -14,35 +14,35 @@ impl Plan {
         let mut text = String::new();
         let mut value = serde_json::to_value(self).expect("a plan serializes to JSON");
         super::exact_seeds::add(value.as_object_mut().expect("a plan is an object"));
-        write(&mut text, &value, 1);
+        write_value(&mut text, &value, 1);
         text + "\n"
     }
 }
 
-/// Appends a value that is nested at `depth`.
-fn write(text: &mut String, value: &Value, depth: usize) {
-    let (brackets, entries): (_, Vec<(Option<&String>, &Value)>) = match value {
-        Value::Array(items) => (["[", "]"], items.iter().map(|item| (None, item)).collect()),
-        Value::Object(fields) => {
-            (["{", "}"], fields.iter().map(|(name, field)| (Some(name), field)).collect())
-        }
-        single => return text.push_str(&single.to_string()),
+/// Appends a value that is nested at `depth`. The plan itself has depth 1.
+fn write_value(text: &mut String, value: &Value, depth: usize) {
+    // Each entry has its field name, or `None` in an array.
+    let entries: Vec<(Option<&String>, &Value)> = match value {
+        Value::Array(items) => items.iter().map(|item| (None, item)).collect(),
+        Value::Object(fields) => fields.iter().map(|(name, field)| (Some(name), field)).collect(),
+        scalar => return text.push_str(&scalar.to_string()),
     };
+    let (open, close) = if value.is_array() { ('[', ']') } else { ('{', '}') };
     let is_multiline = depth <= MAX_MULTILINE_DEPTH && !entries.is_empty();
-    let line = |depth| if is_multiline { format!("\n{}", "  ".repeat(depth)) } else { String::new() };
-    text.push_str(brackets[0]);
+    let line_break = |depth| if is_multiline { format!("\n{}", "  ".repeat(depth)) } else { String::new() };
+    text.push(open);
     for (index, (name, value)) in entries.into_iter().enumerate() {
         if index > 0 {
             text.push_str(if is_multiline { "," } else { ", " });
         }
-        text.push_str(&line(depth));
+        text.push_str(&line_break(depth));
         if let Some(name) = name {
             text.push_str(&format!("{}: ", Value::from(name.as_str())));
         }
-        write(text, value, depth + 1);
+        write_value(text, value, depth + 1);
     }
-    text.push_str(&line(depth - 1));
-    text.push_str(brackets[1]);
+    text.push_str(&line_break(depth - 1));
+    text.push(close);
 }
 
 #[cfg(all(test, feature = "streams"))]
@@ -53,7 +53,9 @@ mod tests {
 
     #[test]
     fn a_plan_has_one_line_per_item_and_round_trips() {
-        let plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
+        let nodes = 9;
+        let messages_per_stream = 1;
+        let plan = benchmark_plans::admissions(nodes, messages_per_stream, Crypto::KeyedHash);
         let text = plan.to_json();
         assert_eq!(Plan::from_json(&text).expect("the output parses"), plan);
         let lines_with = |word: &str| text.lines().filter(|line| line.contains(word)).count();

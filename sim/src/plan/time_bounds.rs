@@ -1,4 +1,6 @@
 //! Upper estimates of processor and disk time without faults, from a plan's machine profile.
+//!
+//! Protections use them to decide how long a run needs to finish its work, and how late a delivery may be.
 
 use super::disk_model::Percentiles;
 use super::{DiskLatency, Plan, Profile};
@@ -8,22 +10,32 @@ use std::num::NonZero;
 /// How often each byte of a message is hashed, encoded or decoded between its sender and the application.
 const PASSES_OVER_BYTES: u64 = 6;
 
+/// The operations at metadata latency that replace one file: look up, create, rename, and remove the previous
+/// file.
+const METADATA_OPERATIONS_PER_FILE: u64 = 4;
+
+/// A record, and the empty marker file beside it.
+const FILES_PER_RECORD: u64 = 2;
+
 impl Profile {
     /// The time that one core needs for `frames` frames of `bytes` bytes in total, with one signature and
     /// `verifications` verifications each.
     pub(crate) fn work_ns(&self, (frames, verifications): (u64, u64), bytes: u64) -> u64 {
         let costs = &self.costs;
-        let per_frame_ns = costs.verification_ns.saturating_mul(verifications);
-        let per_frame_ns = per_frame_ns.saturating_add(costs.signature_ns);
+        let verifying_ns = costs.verification_ns.saturating_mul(verifications);
+        let per_frame_ns = verifying_ns.saturating_add(costs.signature_ns);
         let per_kib_ns =
             costs.hash_kib_ns.saturating_add(costs.code_kib_ns).saturating_mul(PASSES_OVER_BYTES);
-        frames.saturating_mul(per_frame_ns).saturating_add(bytes.div_ceil(1_024).saturating_mul(per_kib_ns))
+        let frames_ns = frames.saturating_mul(per_frame_ns);
+        let bytes_ns = bytes.div_ceil(1_024).saturating_mul(per_kib_ns);
+        frames_ns.saturating_add(bytes_ns)
     }
 }
 
 impl Plan {
-    /// Latencies of a disk without queues that is at least as slow as this plan's disk, for a node that has up to
-    /// [`CONCURRENT_FILES`] operations in flight. Use it instead of [`Profile::disk_latency`] to bound a duration.
+    /// Latencies of a disk without queues that is at least as slow as this plan's disk, for a node that has
+    /// up to [`CONCURRENT_FILES`] operations in flight. Use it instead of [`Profile::disk_latency`] to bound
+    /// a duration.
     #[doc(hidden)]
     pub fn disk_latency_bound(&self) -> DiskLatency {
         let latency = self.profile.disk_latency;
@@ -31,24 +43,27 @@ impl Plan {
         let in_flight = model.concurrent_files.map_or(CONCURRENT_FILES, NonZero::get) as u64;
         // With fewer files at once, the same number of records takes more rounds.
         let rounds = (CONCURRENT_FILES as u64).div_ceil(in_flight);
-        let turns = |depth: u32| if depth == 0 { rounds } else { rounds * in_flight.div_ceil(depth.into()) };
+        // A queue that serves `depth` operations at once (0 is unlimited) splits each round further.
+        let slowdown =
+            |depth: u32| if depth == 0 { rounds } else { rounds * in_flight.div_ceil(depth.into()) };
         let flush_ns = |percentiles: &Percentiles, minimum_ns: u64| {
-            let alone_ns = percentiles.highest_ns().unwrap_or(minimum_ns);
+            let single_flush_ns = percentiles.highest_ns().unwrap_or(minimum_ns);
             if model.merge_flushes {
-                // It waits for the flush in progress, and is part of the next.
+                // A flush waits for the one in progress and is then merged into the next, so it takes two
+                // flush times.
                 let merged_ns = model.merged_flush_ns.saturating_mul(in_flight);
-                alone_ns.saturating_mul(2).saturating_add(merged_ns).saturating_mul(rounds)
+                single_flush_ns.saturating_mul(2).saturating_add(merged_ns).saturating_mul(rounds)
             } else {
-                alone_ns.saturating_mul(turns(model.flush_depth))
+                single_flush_ns.saturating_mul(slowdown(model.flush_depth))
             }
         };
         let metadata_ns = latency.metadata_ns.max(model.create_ns).max(model.rename_ns).max(model.replace_ns);
         DiskLatency {
             // Each changed name delays one later directory flush.
             metadata_ns: metadata_ns
-                .saturating_mul(turns(model.queue_depth))
+                .saturating_mul(slowdown(model.queue_depth))
                 .saturating_add(model.flush_name_ns),
-            transfer_ns: latency.transfer_ns.saturating_mul(turns(model.queue_depth)),
+            transfer_ns: latency.transfer_ns.saturating_mul(slowdown(model.queue_depth)),
             flush_ns: flush_ns(&model.flush, latency.flush_ns),
             flush_directory_ns: flush_ns(&model.flush_directory, latency.flush_directory_ns),
             jitter_per_mille: latency.jitter_per_mille,
@@ -59,13 +74,13 @@ impl Plan {
     /// created, written, flushed and renamed, its directory is flushed, and the previous file is removed.
     pub(crate) fn record_ns(&self) -> u64 {
         let latency = self.disk_latency_bound();
-        let operations_ns = latency
+        let per_file_ns = latency
             .metadata_ns
-            .saturating_mul(4)
+            .saturating_mul(METADATA_OPERATIONS_PER_FILE)
             .saturating_add(latency.transfer_ns)
             .saturating_add(latency.flush_ns)
             .saturating_add(latency.flush_directory_ns);
-        let jittered_ns = operations_ns.saturating_mul(1_000 + u64::from(latency.jitter_per_mille)) / 1_000;
-        jittered_ns.saturating_mul(2)
+        let jittered_ns = per_file_ns.saturating_mul(1_000 + u64::from(latency.jitter_per_mille)) / 1_000;
+        jittered_ns.saturating_mul(FILES_PER_RECORD)
     }
 }

@@ -107,34 +107,56 @@ pub enum DiskFault {
 }
 
 impl DiskFault {
-    /// Returns the fault's id, a phrase for its effect on an operation, and a phrase for the operations that
-    /// it affects by default.
-    pub(super) fn describe(self) -> (&'static str, String, &'static str) {
-        let (kind, effect, strikes) = match self {
-            DiskFault::Error => ("disk-error", "fails", "operation except flushes"),
-            DiskFault::NoSpace => ("no-space", "finds the disk full", "operation that needs space"),
-            DiskFault::FailedFlush => ("failed-flush", "fails", "flush of a file"),
-            DiskFault::FailedDirectoryFlush { read_only } => {
-                let effect = if read_only { "fails and leaves the file system read-only" } else { "fails" };
-                ("failed-directory-flush", effect, "flush of a directory")
+    /// The id under which this kind of fault is counted.
+    pub(super) const fn id(self) -> &'static str {
+        match self {
+            DiskFault::Error => "disk-error",
+            DiskFault::NoSpace => "no-space",
+            DiskFault::FailedFlush => "failed-flush",
+            DiskFault::FailedDirectoryFlush { .. } => "failed-directory-flush",
+            DiskFault::LyingFlush => "lying-flush",
+            DiskFault::BadSector => "bad-sector",
+            DiskFault::FlippedBit => "flipped-bit",
+            DiskFault::MisdirectedWrite => "misdirected-write",
+            DiskFault::WriteBack => "write-back",
+            DiskFault::Slow { .. } => "slow-disk",
+            DiskFault::Stuck { .. } => "stuck-disk",
+        }
+    }
+
+    /// A phrase for the fault's effect, which completes a sentence such as "each write ...".
+    pub(super) fn describe_effect(self) -> String {
+        let effect = match self {
+            DiskFault::Error
+            | DiskFault::FailedFlush
+            | DiskFault::FailedDirectoryFlush { read_only: false } => "fails",
+            DiskFault::FailedDirectoryFlush { read_only: true } => {
+                "fails and leaves the file system read-only"
             }
-            DiskFault::LyingFlush => ("lying-flush", "reports success and makes nothing durable", "flush"),
-            DiskFault::BadSector => ("bad-sector", "leaves a bad sector", "write"),
-            DiskFault::FlippedBit => ("flipped-bit", "flips a bit", "write"),
-            DiskFault::MisdirectedWrite => ("misdirected-write", "puts a sector into another file", "write"),
-            DiskFault::WriteBack => {
-                ("write-back", "makes the operating system write its cache to the disk", "operation")
-            }
-            DiskFault::Slow { factor } => {
-                return ("slow-disk", format!("is {factor} times slower"), "operation");
-            }
-            DiskFault::Stuck { fails } => (
-                "stuck-disk",
-                if fails { "is stuck, then fails" } else { "is stuck, then succeeds" },
-                "operation",
-            ),
+            DiskFault::NoSpace => "finds the disk full",
+            DiskFault::LyingFlush => "reports success and makes nothing durable",
+            DiskFault::BadSector => "leaves a bad sector",
+            DiskFault::FlippedBit => "flips a bit",
+            DiskFault::MisdirectedWrite => "puts a sector into another file",
+            DiskFault::WriteBack => "makes the operating system write its cache to the disk",
+            DiskFault::Slow { factor } => return format!("is {factor} times slower"),
+            DiskFault::Stuck { fails: true } => "is stuck, then fails",
+            DiskFault::Stuck { fails: false } => "is stuck, then succeeds",
         };
-        (kind, effect.to_owned(), strikes)
+        effect.to_owned()
+    }
+
+    /// A phrase for the operations that the fault affects if the plan does not list any.
+    pub(super) const fn describe_default_operations(self) -> &'static str {
+        match self {
+            DiskFault::Error => "operation except flushes",
+            DiskFault::NoSpace => "operation that needs space",
+            DiskFault::FailedFlush => "flush of a file",
+            DiskFault::FailedDirectoryFlush { .. } => "flush of a directory",
+            DiskFault::LyingFlush => "flush",
+            DiskFault::BadSector | DiskFault::FlippedBit | DiskFault::MisdirectedWrite => "write",
+            DiskFault::WriteBack | DiskFault::Slow { .. } | DiskFault::Stuck { .. } => "operation",
+        }
     }
 
     /// Whether it can affect this kind of operation.
@@ -156,10 +178,16 @@ impl DiskFault {
     }
 }
 
-/// Describes the affected operations. `all` is the phrase to use if `operations` is empty.
-pub(super) fn describe_operations(operations: &[DiskOperation], all: &str, skip: u64, count: u64) -> String {
+/// Describes the affected operations, such as `the 2nd to 4th write`. The fault lets `skip` operations pass
+/// and then affects `count` of them, or all if that is 0. `default_phrase` is used if `operations` is empty.
+pub(super) fn describe_operations(
+    operations: &[DiskOperation],
+    default_phrase: &str,
+    skip: u64,
+    count: u64,
+) -> String {
     let kinds: Vec<String> = operations.iter().map(|operation| operation.id().replace('-', " ")).collect();
-    let kinds = if kinds.is_empty() { all.to_owned() } else { kinds.join(" or ") };
+    let kinds = if kinds.is_empty() { default_phrase.to_owned() } else { kinds.join(" or ") };
     match (skip, count) {
         (0, 0) => format!("each {kinds}"),
         (_, 0) => format!("each {kinds} from the {} on", nth(skip + 1)),

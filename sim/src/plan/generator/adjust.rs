@@ -1,4 +1,8 @@
 //! Records each setting that generation changes or does not use, so that reports can show it.
+//!
+//! Each record is an [`Adjustment`] with a *remedy*: advice on which key to change so that the requested
+//! value applies. Generators call these methods of [`Draft`], the plan under construction, wherever they
+//! limit a value.
 
 use super::{Draft, Span};
 use crate::plan::{Adjustment, Dice, Draw, Key, Scenario};
@@ -12,33 +16,37 @@ pub(crate) const MORE_NODES: &str = "raise nodes";
 
 /// Keys that have an effect only if one of some other keys is above its minimum.
 pub(crate) struct Dependency {
-    /// Key paths. A path that ends with `*` is a prefix.
+    /// The paths of the dependent keys. In both lists, a path that ends with `*` is a prefix.
     pub keys: &'static [&'static str],
+    /// The paths of the keys that enable them.
     pub any_of: &'static [&'static str],
 }
 
-fn matches(patterns: &[&str], key: &Key) -> bool {
+fn matches_any(patterns: &[&str], key: &Key) -> bool {
     patterns.iter().any(|pattern| match pattern.strip_suffix('*') {
         Some(prefix) => key.path.starts_with(prefix),
         None => key.path == *pattern,
     })
 }
 
-fn largest_magnitude(draw: &Draw) -> i64 {
-    let (least, most) = draw.bounds();
-    if least.unsigned_abs() > most.unsigned_abs() { least } else { most }
+/// The value of a distribution that is furthest from zero.
+fn largest_magnitude(distribution: &Draw) -> i64 {
+    let (min, max) = distribution.bounds();
+    if min.unsigned_abs() > max.unsigned_abs() { min } else { max }
 }
 
 impl Draft {
-    /// Reports that `applied` is used instead of the value that the scenario gives for `key`. Does nothing if the two are
-    /// equal or the scenario does not set the key. `remedy` tells the user which key lifts the limit.
+    /// Reports that `applied` is used instead of the value that the scenario gives for `key`. Does nothing if
+    /// the two are equal or the scenario does not set the key. `remedy` tells the user which key lifts the
+    /// limit.
     pub fn adjusted<T: TryInto<i64>>(&self, key: &Key, requested: T, applied: T, remedy: &str) {
         if self.scenario.draws.contains_key(key.path) {
             self.changed(key.path, requested, applied, remedy);
         }
     }
 
-    /// Like [`Draft::adjusted`], but also for a default or for a value that no key sets.
+    /// Like [`Draft::adjusted`], but also for a default or for a value that no key sets. `subject` is the
+    /// path of the key, or the field of the plan.
     pub(crate) fn changed<T: TryInto<i64>>(&self, subject: &str, requested: T, applied: T, remedy: &str) {
         let [requested, applied] = [requested, applied].map(|value| value.try_into().unwrap_or(i64::MAX));
         if requested != applied {
@@ -50,7 +58,7 @@ impl Draft {
         adjustment.merge_into(&mut self.adjustments.lock().unwrap_or_else(PoisonError::into_inner));
     }
 
-    /// Returns `requested` or `limit`, whichever is lower, and reports a cut.
+    /// Returns `requested` or `limit`, whichever is lower, and reports if the value was lowered.
     pub(crate) fn at_most(&self, key: &Key, requested: u64, limit: u64, remedy: &str) -> u64 {
         self.adjusted(key, requested, requested.min(limit), remedy);
         requested.min(limit)
@@ -70,64 +78,76 @@ impl Draft {
 
     /// A span whose duration in milliseconds is sampled from `key`.
     pub(crate) fn span_of(&self, key: &Key, dice: &mut Dice) -> Span {
-        let lasts_ms = self.roll(key, dice);
-        self.reported(key, lasts_ms, self.span(dice, lasts_ms))
+        let duration_ms = self.roll(key, dice);
+        self.reported(key, duration_ms, self.span(dice, duration_ms))
     }
 
-    /// Returns `span`, and reports if it is shorter than `lasts_ms`.
-    pub(crate) fn reported(&self, key: &Key, lasts_ms: u64, span: Span) -> Span {
-        self.adjusted(key, lasts_ms, (span.until_us - span.from_us) / 1_000, LONGER_CHAOS);
+    /// Returns `span` unchanged. If it is shorter than the requested `duration_ms`, reports that under `key`.
+    pub(crate) fn reported(&self, key: &Key, duration_ms: u64, span: Span) -> Span {
+        self.adjusted(key, duration_ms, (span.until_us - span.from_us) / 1_000, LONGER_CHAOS);
         span
     }
 
     /// Reports that these keys have no effect, if the scenario changes them from their defaults.
     pub(crate) fn unused(&self, keys: &[&str], remedy: &str) {
-        for key in self.scenario.protection.vocabulary().keys().filter(|key| matches(keys, key)) {
-            let draw = self.scenario.draw(key);
-            let requested = largest_magnitude(&draw);
-            // A request for none of something is met by leaving it out.
-            if requested != 0 && draw != Draw::Fixed(key.default) {
+        for key in self.scenario.protection.vocabulary().keys().filter(|key| matches_any(keys, key)) {
+            let distribution = self.scenario.draw(key);
+            let requested = largest_magnitude(&distribution);
+            // A key that is set to 0 asks for nothing, so having no effect is what was requested.
+            if requested != 0 && distribution != Draw::Fixed(key.default) {
                 self.record(Adjustment::new(key.path, requested, None, remedy));
             }
         }
     }
 
-    fn requires(&self, keys: &[&str], any_of: &[&str]) {
+    /// Reports `keys` as unused if all the keys in `any_of` are off.
+    fn check_dependency(&self, keys: &[&str], any_of: &[&str]) {
         let vocabulary = self.scenario.protection.vocabulary();
-        let enablers: Vec<&Key> = vocabulary.keys().filter(|key| matches(any_of, key)).collect();
-        let is_off = |key: &&Key| largest_magnitude(&self.scenario.draw(key)) == (*key.range.start()).max(0);
+        let enablers: Vec<&Key> = vocabulary.keys().filter(|key| matches_any(any_of, key)).collect();
+        let is_off = |key: &&Key| {
+            let off_value = (*key.range.start()).max(0);
+            largest_magnitude(&self.scenario.draw(key)) == off_value
+        };
         // One key is enough for a remedy, and the first is the most direct.
-        let first = any_of.iter().find(|path| enablers.iter().any(|key| key.path == **path));
-        if let Some(first) = first
+        let first_enabler = any_of.iter().find(|path| enablers.iter().any(|key| key.path == **path));
+        if let Some(first_enabler) = first_enabler
             && enablers.iter().all(is_off)
         {
-            self.unused(keys, &format!("set {first}"));
+            self.unused(keys, &format!("set {first_enabler}"));
         }
     }
 
     /// Reports keys whose dependencies are not met.
     pub(crate) fn check_dependencies(&self, dependencies: &[Dependency]) {
         for Dependency { keys, any_of } in dependencies {
-            self.requires(keys, any_of);
+            self.check_dependency(keys, any_of);
         }
     }
 
-    /// Reports unmet dependencies that fault kinds declare with their keys.
-    pub(super) fn check_kinds(&self) {
+    /// Reports unmet dependencies that are declared by `with` in a key's `section!` entry.
+    pub(super) fn check_kind_dependencies(&self) {
         for key in self.scenario.protection.vocabulary().keys() {
-            if let Some(kind) = key.kind.as_ref().filter(|kind| !kind.with.is_empty()) {
-                self.requires(&[key.path], kind.with);
+            if let Some(kind) = &key.kind
+                && !kind.with.is_empty()
+            {
+                self.check_dependency(&[key.path], kind.with);
             }
         }
     }
 
-    /// Reports keys that the protection has replaced for this seed.
-    pub(super) fn compare_with(&self, requested: &Scenario) {
+    /// Reports keys that the protection has replaced for this seed. `requested` is the user's original
+    /// scenario.
+    pub(super) fn report_replaced_keys(&self, requested: &Scenario) {
         let protection = requested.protection;
         for key in protection.vocabulary().keys() {
-            if let Some(draw) = requested.draws.get(key.path) {
+            if let Some(distribution) = requested.draws.get(key.path) {
                 let applied = largest_magnitude(&self.scenario.draw(key));
-                self.changed(key.path, largest_magnitude(draw), applied, protection.scenario_remedy());
+                self.changed(
+                    key.path,
+                    largest_magnitude(distribution),
+                    applied,
+                    protection.scenario_remedy(),
+                );
             }
         }
     }

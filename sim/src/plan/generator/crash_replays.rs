@@ -1,4 +1,5 @@
-//! The scenario key for replays after a crash. It extends `[crashes]`, whose public struct cannot gain fields.
+//! The scenario key for replays after a crash. It extends `[crashes]`, whose public struct cannot gain
+//! fields.
 
 use crate::plan::crash_model::MAX_RECENT_REPLAYS;
 

@@ -1,4 +1,8 @@
-//! Decides when crashes start to wait for their triggers. A crash in a commit or at a disk operation needs a node with work ahead.
+//! Chooses the period in which each triggered crash waits for its trigger.
+//!
+//! Such a crash waits from a start time until its node reaches some point, such as a step of a commit, and
+//! strikes at a deadline otherwise. A node reaches these points only while it has messages to handle, so the
+//! start is put into one of the node's bursts. This therefore runs after the workload has been generated.
 
 use super::Draft;
 use crate::plan::crash_model::{Point, Trigger};
@@ -7,77 +11,93 @@ use crate::units::NodeId;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
-/// The fields that the honest traffic of all protections shares. Floods do not count, because the amount of one kind of fault
-/// must not move the faults of another.
+/// The fields of a send action that the honest traffic of all protections shares. Floods are ignored, because
+/// the amount of one kind of fault must not move the faults of another.
 #[derive(Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case")]
-enum Messages {
+enum HonestAction {
     Send { to: NodeId, count: u64, every_us: u64 },
 }
 
-/// The start and the length of each burst, in order of start.
-type Bursts = Vec<(u64, u64)>;
-
-#[derive(Default)]
-struct Work {
-    sent: Bursts,
-    received: Bursts,
+/// The period in which one action sends its messages.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Burst {
+    start_us: u64,
+    length_us: u64,
 }
 
-/// Sets the start and the deadline of each crash that has a trigger. Fault ids are still indices into the draft's faults.
+/// The bursts of one node, in order of start.
+#[derive(Default)]
+struct NodeBursts {
+    sent: Vec<Burst>,
+    received: Vec<Burst>,
+}
+
+/// Sets the start and the deadline of each crash that has a trigger. Fault ids are still indices into the
+/// draft's faults.
 pub(super) fn sample(draft: &mut Draft) {
     if draft.triggers.is_empty() {
         return;
     }
-    let work = work_by_node(draft);
-    let idle = Work::default();
+    let bursts = bursts_by_node(draft);
+    let no_bursts = NodeBursts::default();
     for trigger in draft.triggers.clone() {
         let index = trigger.fault.0 as usize;
         let FaultKind::Crash { node, .. } = draft.faults[index].kind else {
             unreachable!("only a crash has a trigger");
         };
         if trigger.after.is_none() && draft.faults[index].until_us.is_some() {
-            // It is aimed at steady traffic.
+            // With steady traffic, the crash got its start and deadline when it was added.
             continue;
         }
-        let (at, until_us) = if let Some(earlier) = trigger.after {
-            let earlier = &draft.faults[earlier.0 as usize];
+        let (start, deadline_us) = if let Some(earlier_id) = trigger.after {
+            // A crash in the recovery from an earlier crash shares that crash's period.
+            let earlier = &draft.faults[earlier_id.0 as usize];
             (earlier.at, earlier.until_us)
         } else {
             let mut dice = draft.dice("crash-start", trigger.fault.0.into());
-            let us = start_us(trigger, work.get(&node).unwrap_or(&idle), &mut dice);
-            let us = us.min(draft.fault_horizon_us() * 8 / 10);
-            let left_us = draft.fault_horizon_us() - us;
-            (When::Time { us }, Some(us + dice.between(left_us * 3 / 4, left_us * 9 / 10)))
+            let in_burst_us = sample_start_us(trigger, bursts.get(&node).unwrap_or(&no_bursts), &mut dice);
+            // Start within the first 80 % of the time in which a crash may strike, and wait for 75 to 90 % of
+            // the rest.
+            let start_us = in_burst_us.min(draft.fault_horizon_us() * 8 / 10);
+            let remaining_us = draft.fault_horizon_us() - start_us;
+            let max_wait_us = dice.between(remaining_us * 3 / 4, remaining_us * 9 / 10);
+            (When::Time { us: start_us }, Some(start_us + max_wait_us))
         };
-        draft.faults[index].at = at;
-        draft.faults[index].until_us = until_us;
+        draft.faults[index].at = start;
+        draft.faults[index].until_us = deadline_us;
     }
 }
 
-fn work_by_node(draft: &Draft) -> BTreeMap<NodeId, Work> {
-    let mut work: BTreeMap<NodeId, Work> = BTreeMap::new();
+/// Collects the bursts of the fault period, and cuts them off at its end.
+fn bursts_by_node(draft: &Draft) -> BTreeMap<NodeId, NodeBursts> {
+    let mut bursts: BTreeMap<NodeId, NodeBursts> = BTreeMap::new();
     for action in draft.actions.iter().filter(|action| action.at_us < draft.chaos_us) {
-        if let Ok(Messages::Send { to, count, every_us }) = serde_json::from_str(&action.act.text) {
+        if let Ok(HonestAction::Send { to, count, every_us }) = serde_json::from_str(&action.act.text) {
             let length_us = count.saturating_sub(1).saturating_mul(every_us);
-            let burst = (action.at_us, length_us.min(draft.chaos_us - action.at_us));
-            work.entry(action.node).or_default().sent.push(burst);
-            work.entry(to).or_default().received.push(burst);
+            let burst =
+                Burst { start_us: action.at_us, length_us: length_us.min(draft.chaos_us - action.at_us) };
+            bursts.entry(action.node).or_default().sent.push(burst);
+            bursts.entry(to).or_default().received.push(burst);
         }
     }
-    for Work { sent, received } in work.values_mut() {
+    for NodeBursts { sent, received } in bursts.values_mut() {
         sent.sort_unstable();
         received.sort_unstable();
     }
-    work
+    bursts
 }
 
-/// A time in one of the node's earlier bursts, so that the later ones can still reach the trigger.
-fn start_us(trigger: Trigger, work: &Work, dice: &mut Dice) -> u64 {
-    let is_lease = matches!(trigger.on, Point::Step { table: Some(Table::Sender), .. });
-    let bursts = if is_lease || work.received.is_empty() { &work.sent } else { &work.received };
-    // A sender may write only at its first message of a boot, while a receiver keeps writing.
-    let candidates = if is_lease { bursts.len().div_ceil(8) } else { bursts.len().div_ceil(2) };
-    let Some(&(at_us, length_us)) = dice.pick(&bursts[..candidates]) else { return 0 };
-    if is_lease || work.received.is_empty() { at_us } else { at_us + dice.below(length_us / 2 + 1) }
+/// Picks a time in one of the node's earlier bursts, so that the later ones can still reach the trigger.
+/// Returns 0 if the node has no suitable burst.
+fn sample_start_us(trigger: Trigger, node_bursts: &NodeBursts, dice: &mut Dice) -> u64 {
+    let waits_for_sender_commit = matches!(trigger.on, Point::Step { table: Some(Table::Sender), .. });
+    let uses_sent_bursts = waits_for_sender_commit || node_bursts.received.is_empty();
+    let bursts = if uses_sent_bursts { &node_bursts.sent } else { &node_bursts.received };
+    // A sender may write only at its first message of a boot, so start at the beginning of a very early
+    // burst. A receiver keeps writing, so any time in the first half of a burst will do.
+    let early_count =
+        if waits_for_sender_commit { bursts.len().div_ceil(8) } else { bursts.len().div_ceil(2) };
+    let Some(burst) = dice.pick(&bursts[..early_count]) else { return 0 };
+    if uses_sent_bursts { burst.start_us } else { burst.start_us + dice.below(burst.length_us / 2 + 1) }
 }

@@ -1,6 +1,12 @@
-//! Generates crashes: in group commits at the hubs and in the recovery from those, and at disk operations, polls and times.
+//! Generates crashes: at a step of a hub's group commit, in the recovery from such a crash, at a disk
+//! operation, at a poll, and at a random time.
 //!
-//! All but the timed ones wait for a [`Trigger`], whose start `crash_times` sets once the workload is known.
+//! All but the last kind wait for a [`Trigger`]. `crash_times` sets when that wait starts, once the workload
+//! is known. With steady traffic, the time and node of each crash are chosen in advance, and are in
+//! `dice.aim`.
+//!
+//! [`Draft::each_fault`] returns one random stream ([`Dice`]) for each crash of a kind, and [`Draft::roll`]
+//! samples a scenario key. [`Death`] is the kind of crash: a process crash or a power failure.
 
 use super::Draft;
 use super::adjust::LONGER_CHAOS;
@@ -43,46 +49,77 @@ const OPERATIONS_AHEAD: u64 = 8;
 /// A crash strikes one of this many next polls.
 const POLLS_AHEAD: u64 = 40;
 
+/// The least probability of a second crash during the open, after a process crash at a rename.
+const MIN_IN_OPEN_AFTER_RENAME_PER_MILLE: u64 = 700;
+
+/// The share of those second crashes that strike just when the open has written the missing marker.
+const AT_MARKER_PER_MILLE: u64 = 850;
+
 /// The phases of a batch over which crashes are spread.
 const PHASES: [Step; 5] =
     [Step::Gathering, Step::TemporaryFlushed, Step::Renamed, Step::DirectoryFlushed, Step::BeforeRelease];
 
-/// Every combination of crash kind, table and phase of a group commit.
-fn commit_crash_points() -> Vec<(Death, Table, Step)> {
-    let of = |death| [Table::Sender, Table::Receiver].map(|table| PHASES.map(|step| (death, table, step)));
-    [Death::Process, Death::Power].into_iter().flat_map(of).flatten().collect()
+/// The kind of a crash in a group commit, and where in the commit it strikes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct CommitCrash {
+    crash_kind: Death,
+    table: Table,
+    step: Step,
 }
 
-pub(super) fn draw(draft: &mut Draft) {
-    in_commit(draft);
+/// The point that a crash waits for.
+struct Awaited {
+    point: Point,
+    /// The occurrence of the point at which the crash strikes, counted from 1.
+    occurrence: u32,
+}
+
+/// Every combination of crash kind, table and phase of a group commit.
+fn all_commit_crashes() -> Vec<CommitCrash> {
+    let mut crashes = Vec::new();
+    for crash_kind in [Death::Process, Death::Power] {
+        for table in [Table::Sender, Table::Receiver] {
+            crashes.extend(PHASES.map(|step| CommitCrash { crash_kind, table, step }));
+        }
+    }
+    crashes
+}
+
+/// Adds the crashes that the `[crashes]` section asks for.
+pub(super) fn add_faults(draft: &mut Draft) {
+    add_commit_crashes(draft);
     for mut dice in draft.each_fault(&CRASHES.at_operation, "at-operation") {
         let node = draft.busy_node(&mut dice);
-        let point = operation(&mut dice);
-        let death = draft.sample_crash_kind(&mut dice);
-        draft.add_triggered_crash(point, None, node, death, &mut dice);
+        let awaited = sample_operation(&mut dice);
+        let crash_kind = draft.sample_crash_kind(&mut dice);
+        draft.add_triggered_crash(awaited, None, node, crash_kind, &mut dice);
     }
     for mut dice in draft.each_fault(&CRASHES.at_poll, "at-poll") {
         let node = draft.busy_node(&mut dice);
-        let point = (Point::Poll, dice.between(1, POLLS_AHEAD) as u32);
-        let death = draft.sample_crash_kind(&mut dice);
-        draft.add_triggered_crash(point, None, node, death, &mut dice);
+        let awaited = Awaited { point: Point::Poll, occurrence: dice.between(1, POLLS_AHEAD) as u32 };
+        let crash_kind = draft.sample_crash_kind(&mut dice);
+        draft.add_triggered_crash(awaited, None, node, crash_kind, &mut dice);
     }
     for mut dice in draft.each_fault(&CRASHES.at_time, "at-time") {
         let node = draft.busy_node(&mut dice);
-        let us = draft.start_us(&mut dice, draft.chaos_us * 9 / 10 + 1, 0);
-        let death = draft.sample_crash_kind(&mut dice);
-        draft.add_crash(When::Time { us }, node, death, &mut dice);
+        let duration_us = 0;
+        let us = draft.start_us(&mut dice, draft.fault_start_bound_us(), duration_us);
+        let crash_kind = draft.sample_crash_kind(&mut dice);
+        draft.add_crash(When::Time { us }, node, crash_kind, &mut dice);
     }
 }
 
+/// Samples the number of packets that are replayed after each crash.
 pub(super) fn recent_replays(draft: &Draft) -> u32 {
     let key = &CRASH_REPLAYS.recent_replays;
     draft.roll(key, &mut draft.dice(key.path, 0))
 }
 
-/// Reports a down time that no fault uses. Under swarm the crashes of a seed can be off on purpose.
+/// Reports the keys for downtime and replays if no fault uses them. Swarm testing is exempt, because it
+/// switches off the crashes of some seeds on purpose.
 pub(super) fn check_down_time(draft: &Draft) {
-    if !draft.uses_down_time && draft.levels.is_empty() {
+    let is_swarm = !draft.levels.is_empty();
+    if !draft.uses_down_time && !is_swarm {
         draft.unused(
             &[CRASHES.down_us.path, CRASH_REPLAYS.recent_replays.path],
             "the seed has no crash; set crashes.at_time",
@@ -90,71 +127,85 @@ pub(super) fn check_down_time(draft: &Draft) {
     }
 }
 
-fn in_commit(draft: &mut Draft) {
+/// Adds the crashes in group commits, some of them with a second crash while the node reopens its store.
+fn add_commit_crashes(draft: &mut Draft) {
     let in_open_intensity = draft.intensity(&CRASHES.in_open_per_mille);
-    let mut deck = commit_crash_points();
-    draft.dice("deck", 0).shuffle(&mut deck);
+    // Cycling through a shuffled list covers every combination before any repeats.
+    let mut combinations = all_commit_crashes();
+    draft.dice("deck", 0).shuffle(&mut combinations);
     let hubs: Vec<NodeId> = draft.hubs.iter().map(|hub| hub.node).collect();
-    let crashes = draft.each_fault(&CRASHES.in_commit, "in-commit");
-    for ((mut dice, hub), (death, table, step)) in
-        crashes.into_iter().zip(hubs.iter().copied().cycle()).zip(deck.into_iter().cycle())
-    {
+    let assignments = hubs.iter().copied().cycle().zip(combinations.into_iter().cycle());
+    let streams = draft.each_fault(&CRASHES.in_commit, "in-commit");
+    for (mut dice, (hub, combination)) in streams.into_iter().zip(assignments) {
+        let CommitCrash { crash_kind, table, step } = combination;
         let node = dice.aim.and_then(|aim| aim.node).unwrap_or(hub);
-        // A node of the steady traffic writes only one of the two tables.
-        let table = dice.aim.is_none().then_some(table);
-        let point = (Point::Step { step, table }, step_count(step, &mut dice));
-        let crash = draft.add_triggered_crash(point, None, node, death, &mut dice);
-        // The next open writes a marker only for a record that was renamed and never marked. That state is
-        // rare, so usually crash again during the open.
-        let unmarked = death == Death::Process && step == Step::Renamed;
-        let in_open_per_mille = in_open_intensity.share(draft.roll(&CRASHES.in_open_per_mille, &mut dice));
-        let in_open_per_mille = if unmarked { in_open_per_mille.max(700) } else { in_open_per_mille };
+        // A node of the steady traffic writes only one of the two tables, so accept either.
+        let table = if dice.aim.is_some() { None } else { Some(table) };
+        let awaited =
+            Awaited { point: Point::Step { step, table }, occurrence: sample_occurrence(step, &mut dice) };
+        let first_crash = draft.add_triggered_crash(awaited, None, node, crash_kind, &mut dice);
+
+        // A record's marker is an empty file that is created after the record's rename. The next open writes
+        // a marker only if the crash came between the two. That state is rare, so usually crash again during
+        // the open.
+        let leaves_unmarked_record = crash_kind == Death::Process && step == Step::Renamed;
+        let mut in_open_per_mille =
+            in_open_intensity.share(draft.roll(&CRASHES.in_open_per_mille, &mut dice));
+        if leaves_unmarked_record {
+            in_open_per_mille = in_open_per_mille.max(MIN_IN_OPEN_AFTER_RENAME_PER_MILLE);
+        }
         if dice.per_mille(in_open_per_mille) && !in_open_intensity.is_off() {
-            let point = if unmarked && dice.per_mille(850) {
-                (Point::Step { step: Step::OpenMarked, table: None }, 1)
+            let awaited = if leaves_unmarked_record && dice.per_mille(AT_MARKER_PER_MILLE) {
+                Awaited { point: Point::Step { step: Step::OpenMarked, table: None }, occurrence: 1 }
             } else {
-                in_open(&mut dice)
+                sample_point_in_open(&mut dice)
             };
-            let is_power = dice.per_mille(if unmarked { 900 } else { 750 });
-            let death = if is_power { Death::Power } else { Death::Process };
-            draft.add_triggered_crash(point, Some(crash), node, death, &mut dice);
+            let power_per_mille = if leaves_unmarked_record { 900 } else { 750 };
+            let second_kind = if dice.per_mille(power_per_mille) { Death::Power } else { Death::Process };
+            draft.add_triggered_crash(awaited, Some(first_crash), node, second_kind, &mut dice);
         }
     }
 }
 
 /// Samples which occurrence of a step triggers the crash. Early ones are preferred, so that most triggers
 /// fire.
-fn step_count(step: Step, dice: &mut Dice) -> u32 {
+fn sample_occurrence(step: Step, dice: &mut Dice) -> u32 {
+    // Each pair is (occurrence, weight).
     match step {
         Step::Gathering => dice.weighted(&[(1, 3), (2, 3), (3, 2), (4, 1), (6, 1)]),
-        // The first batch of an incarnation often has only one record, so prefer a later temporary file.
+        // The first batch of a boot often has only one record, so prefer a later temporary file.
         Step::TemporaryFlushed => dice.weighted(&[(1, 1), (2, 4), (3, 3), (4, 1), (6, 1)]),
         Step::Renamed => dice.weighted(&[(1, 3), (2, 3), (3, 2), (5, 1)]),
         _ => dice.weighted(&[(1, 5), (2, 3), (3, 1)]),
     }
 }
 
-/// A point in the opening of a store, and which occurrence of it.
-fn in_open(dice: &mut Dice) -> (Point, u32) {
-    let step = |step, count| (Point::Step { step, table: None }, count);
-    match dice.weighted(&[(0, 6), (1, 2), (2, 2), (3, 1), (4, 1)]) {
-        0 => operation(dice),
-        1 => step(Step::OpenDirectoryFlushed, dice.weighted(&[(1, 2), (2, 1), (3, 1)])),
-        2 => step(Step::OpenMarked, dice.weighted(&[(1, 2), (2, 1)])),
-        3 => step(Step::OpenTemporaryRemoved, 1),
-        _ => step(Step::Opened, 1),
-    }
+/// Samples a point that a node reaches while it opens its store.
+fn sample_point_in_open(dice: &mut Dice) -> Awaited {
+    // `None` is a disk operation instead of a step.
+    let weighted_steps = [
+        (None, 6),
+        (Some(Step::OpenDirectoryFlushed), 2),
+        (Some(Step::OpenMarked), 2),
+        (Some(Step::OpenTemporaryRemoved), 1),
+        (Some(Step::Opened), 1),
+    ];
+    let Some(step) = dice.weighted(&weighted_steps) else { return sample_operation(dice) };
+    // Each pair is (occurrence, weight).
+    let occurrence = match step {
+        Step::OpenDirectoryFlushed => dice.weighted(&[(1, 2), (2, 1), (3, 1)]),
+        Step::OpenMarked => dice.weighted(&[(1, 2), (2, 1)]),
+        _ => 1,
+    };
+    Awaited { point: Point::Step { step, table: None }, occurrence }
 }
 
-/// One of the next disk operations. Half of the crashes are spread over operations, and half over their kinds.
-fn operation(dice: &mut Dice) -> (Point, u32) {
-    let phase = phase(dice);
+/// Samples one of the next disk operations. Half of the crashes count every operation, and half count
+/// consecutive operations of one kind once.
+fn sample_operation(dice: &mut Dice) -> Awaited {
+    let phase = *dice.pick(&[Phase::Before, Phase::Partly, Phase::After]).expect("there are three phases");
     let point = if dice.per_mille(500) { Point::Operation(phase) } else { Point::OperationKind(phase) };
-    (point, dice.between(1, OPERATIONS_AHEAD) as u32)
-}
-
-fn phase(dice: &mut Dice) -> Phase {
-    *dice.pick(&[Phase::Before, Phase::Partly, Phase::After]).expect("there are three phases")
+    Awaited { point, occurrence: dice.between(1, OPERATIONS_AHEAD) as u32 }
 }
 
 impl Draft {
@@ -162,37 +213,48 @@ impl Draft {
         if self.chance(&CRASHES.power_per_mille, dice) { Death::Power } else { Death::Process }
     }
 
-    /// Adds a crash with a trigger, and returns its id in the draft.
+    /// Adds a crash with a trigger, and returns its id in the draft. With `earlier_crash`, it strikes during
+    /// the recovery from that crash.
     fn add_triggered_crash(
         &mut self,
-        (on, count): (Point, u32),
-        after: Option<FaultId>,
+        awaited: Awaited,
+        earlier_crash: Option<FaultId>,
         node: NodeId,
-        death: Death,
+        crash_kind: Death,
         dice: &mut Dice,
     ) -> FaultId {
-        self.add_crash(When::Time { us: dice.aim.map_or(0, |aim| aim.at_us) }, node, death, dice);
+        // Without steady traffic, the start and deadline are placeholders that `crash_times` replaces.
+        let start_us = dice.aim.map_or(0, |aim| aim.at_us);
+        self.add_crash(When::Time { us: start_us }, node, crash_kind, dice);
         let crash = self.faults.last_mut().expect("a crash was just added");
         crash.until_us = dice.aim.map(|aim| aim.deadline_us);
         let fault = crash.id;
-        self.triggers.push(Trigger { fault, on, count, after });
+        self.triggers.push(Trigger {
+            fault,
+            on: awaited.point,
+            count: awaited.occurrence,
+            after: earlier_crash,
+        });
         fault
     }
 
     /// Adds a crash, and limits its downtime so that the node is back well before any message must be
     /// delivered.
-    pub fn add_crash(&mut self, at: When, node: NodeId, death: Death, dice: &mut Dice) {
-        let (longest, remedy) = match at {
-            When::Time { us } if self.steady.is_some() || self.restart_margin_us.is_some() => {
-                (self.chaos_us.saturating_sub(us), LONGER_CHAOS)
+    pub fn add_crash(&mut self, at: When, node: NodeId, crash_kind: Death, dice: &mut Dice) {
+        // Steady traffic and `time.fit_faults` both size the fault period to hold the faults.
+        let is_period_fitted = self.steady.is_some() || self.fits_faults();
+        let (max_down_us, remedy) = match at {
+            When::Time { us } if is_period_fitted => (self.chaos_us.saturating_sub(us), LONGER_CHAOS),
+            _ => {
+                // A small part of both the fault period and the fault-free period after it.
+                let settle_us = self.end_us - self.chaos_us;
+                ((self.chaos_us / 10).min(settle_us / 8), "set time.fit_faults to 1")
             }
-            _ => ((self.chaos_us / 10).min((self.end_us - self.chaos_us) / 8), "set time.fit_faults to 1"),
         };
-        let longest = longest.max(1);
-        let down_us =
-            self.at_most(&CRASHES.down_us, self.roll(&CRASHES.down_us, dice), longest, remedy).max(1);
+        let requested_us = self.roll(&CRASHES.down_us, dice);
+        let down_us = self.at_most(&CRASHES.down_us, requested_us, max_down_us.max(1), remedy).max(1);
         self.uses_down_time = true;
-        self.fault(at, None, FaultKind::Crash { node, death, down_us, survivors: None });
+        self.fault(at, None, FaultKind::Crash { node, death: crash_kind, down_us, survivors: None });
     }
 }
 
@@ -202,8 +264,9 @@ mod tests {
 
     #[test]
     fn each_combination_of_kind_table_and_phase_occurs_once() {
-        let points = commit_crash_points();
-        assert_eq!(points.len(), 20);
-        assert!(points.iter().enumerate().all(|(at, point)| !points[..at].contains(point)));
+        let crashes = all_commit_crashes();
+        // 2 kinds of crash, 2 tables and 5 phases.
+        assert_eq!(crashes.len(), 20);
+        assert!(crashes.iter().enumerate().all(|(index, crash)| !crashes[..index].contains(crash)));
     }
 }

@@ -1,4 +1,7 @@
 //! The keys, shared by all protections, that have an effect only together with others.
+//!
+//! If a scenario sets one of the `keys` of a [`Dependency`] but none of its `any_of`, the generator reports
+//! the key as unused. A path that ends with `*` is a prefix.
 
 use super::adjust::Dependency;
 
@@ -6,7 +9,7 @@ use super::adjust::Dependency;
 pub(super) const AT_HUBS: &[&str] =
     &["crashes.in_commit", "disks.failing_batches", "disks.lost_markers", "network.stalled_channels"];
 
-/// The remedy for a key that needs a hub.
+/// The advice that is reported with a key that needs a hub.
 pub(crate) const ADD_HUBS: &str = "set links.hubs, and use no ring";
 
 pub(super) const DEPENDENCIES: &[Dependency] = &[

@@ -52,33 +52,35 @@ crate::section! {
 
 /// Samples the model; `None` if every key has its default.
 pub(super) fn sample(draft: &Draft) -> Option<DiskModel> {
-    let value = |key: &Key| draft.roll::<u32>(key, &mut draft.dice(key.path, 0));
-    let ns = |key| u64::from(value(key)) * 1_000;
+    // Each key has its own random stream, named after its path.
+    let sample_key = |key: &Key| draft.roll::<u32>(key, &mut draft.dice(key.path, 0));
+    let sample_as_ns = |key| u64::from(sample_key(key)) * 1_000;
     let keys = &DISK_MODEL;
     let model = DiskModel {
-        queue_depth: value(&keys.queue_depth),
-        flush_depth: value(&keys.flush_depth),
-        merge_flushes: value(&keys.merge_flushes) == 1,
-        merged_flush_ns: ns(&keys.merged_flush_us),
-        create_ns: ns(&keys.create_us),
-        rename_ns: ns(&keys.rename_us),
-        replace_ns: ns(&keys.replace_us),
-        flush_name_ns: ns(&keys.flush_name_us),
+        queue_depth: sample_key(&keys.queue_depth),
+        flush_depth: sample_key(&keys.flush_depth),
+        merge_flushes: sample_key(&keys.merge_flushes) == 1,
+        merged_flush_ns: sample_as_ns(&keys.merged_flush_us),
+        create_ns: sample_as_ns(&keys.create_us),
+        rename_ns: sample_as_ns(&keys.rename_us),
+        replace_ns: sample_as_ns(&keys.replace_us),
+        flush_name_ns: sample_as_ns(&keys.flush_name_us),
         flush: Percentiles {
-            p50_ns: ns(&keys.flush_p50_us),
-            p95_ns: ns(&keys.flush_p95_us),
-            p99_ns: ns(&keys.flush_p99_us),
-            max_ns: ns(&keys.flush_max_us),
+            p50_ns: sample_as_ns(&keys.flush_p50_us),
+            p95_ns: sample_as_ns(&keys.flush_p95_us),
+            p99_ns: sample_as_ns(&keys.flush_p99_us),
+            max_ns: sample_as_ns(&keys.flush_max_us),
         },
         flush_directory: Percentiles {
-            p50_ns: ns(&keys.flush_directory_p50_us),
-            p95_ns: ns(&keys.flush_directory_p95_us),
-            p99_ns: ns(&keys.flush_directory_p99_us),
-            max_ns: ns(&keys.flush_directory_max_us),
+            p50_ns: sample_as_ns(&keys.flush_directory_p50_us),
+            p95_ns: sample_as_ns(&keys.flush_directory_p95_us),
+            p99_ns: sample_as_ns(&keys.flush_directory_p99_us),
+            max_ns: sample_as_ns(&keys.flush_directory_max_us),
         },
-        garbage_appends: value(&keys.garbage_appends) == 1,
-        evict_failed_pages: Eviction::ALL[value(&keys.evict_failed_pages) as usize],
-        concurrent_files: NonZeroUsize::new(value(&keys.concurrent_files) as usize)
+        garbage_appends: sample_key(&keys.garbage_appends) == 1,
+        evict_failed_pages: Eviction::ALL[sample_key(&keys.evict_failed_pages) as usize],
+        // The engine's default is stored as `None`, so that it does not force a model into the plan.
+        concurrent_files: NonZeroUsize::new(sample_key(&keys.concurrent_files) as usize)
             .filter(|files| files.get() != CONCURRENT_FILES),
     };
     if is_default(&model) { None } else { Some(model) }

@@ -1,4 +1,12 @@
-//! Generates disk faults: single faults, and batches that fail on a slow disk while the next batch gathers.
+//! Generates disk faults: single faults, and two sequences of faults that target group commit.
+//!
+//! A *batch* is the set of state changes (*transitions*) that one group commit makes durable. A *marker* is
+//! an empty file beside a record, which reveals if the record is lost. A *wave* is a time at which many
+//! bursts start at a hub, so faults are placed there to hit a disk that has work.
+//!
+//! [`Draft::each_fault`] returns one random stream ([`Dice`]) for each fault of a kind. With steady traffic,
+//! the fault's time and node are chosen in advance, and are in `dice.aim`. [`Draft::roll`] samples a scenario
+//! key, and [`Draft::reported`] returns a span after reporting if it is shorter than requested.
 
 use super::{Draft, Hub, Span};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS};
@@ -44,117 +52,165 @@ crate::section! {
     }
 }
 
+/// The `count` of a disk fault that affects every operation until it ends.
+const ALL_OPERATIONS: u32 = 0;
+
+/// The share of single faults that start just before a wave at a hub.
+const AT_WAVE_PER_MILLE: u64 = 700;
+
+/// Such a fault starts less than this long before its wave.
+const MAX_LEAD_US: u64 = 2_000;
+
 impl Draft {
     /// Slows a node's disk for `span`.
-    fn slow_disk(&mut self, node: NodeId, span: Span, dice: &mut Dice) {
+    fn add_slow_disk(&mut self, node: NodeId, span: Span, dice: &mut Dice) {
         let fault = DiskFault::Slow { factor: self.roll(&DISKS.slow_factor, dice) };
-        self.fault_within(span, FaultKind::Disk { node, fault, operations: Vec::new(), skip: 0, count: 0 });
+        self.fault_within(
+            span,
+            FaultKind::Disk { node, fault, operations: Vec::new(), skip: 0, count: ALL_OPERATIONS },
+        );
     }
 
     /// Picks a busy node and a span. At a hub, the span usually starts just before a wave.
-    fn disk_target(&self, dice: &mut Dice) -> (NodeId, Span) {
+    fn pick_disk_target(&self, dice: &mut Dice) -> (NodeId, Span) {
         let lasts_ms = self.roll(&DISKS.lasts_ms, dice);
         if dice.aim.is_none()
-            && dice.per_mille(700)
+            && dice.per_mille(AT_WAVE_PER_MILLE)
             && let Some(hub) = dice.pick(&self.hubs)
-            && let Some(wave) = dice.pick(&hub.waves_us)
+            && let Some(wave_us) = dice.pick(&hub.waves_us)
         {
-            let span = self.span_from(wave.saturating_sub(dice.below(2_000)), lasts_ms);
+            let span = self.span_from(wave_us.saturating_sub(dice.below(MAX_LEAD_US)), lasts_ms);
             return (hub.node, self.reported(&DISKS.lasts_ms, lasts_ms, span));
         }
-        (self.busy_node(dice), self.reported(&DISKS.lasts_ms, lasts_ms, self.span(dice, lasts_ms)))
+        let node = self.busy_node(dice);
+        let span = self.span(dice, lasts_ms);
+        (node, self.reported(&DISKS.lasts_ms, lasts_ms, span))
     }
 
-    /// The times at which work begins at a hub, in order. Without waves, these are the actions of the hub and its spokes.
+    /// The times at which work begins at a hub, in order. Without waves, these are the actions of the hub and
+    /// its spokes.
     fn busy_times_us(&self, hub: &Hub) -> Vec<u64> {
         if !hub.waves_us.is_empty() {
             return hub.waves_us.clone();
         }
-        let nearby =
+        let hub_actions =
             self.actions.iter().filter(|action| action.node == hub.node || hub.spokes.contains(&action.node));
         let mut times_us: Vec<u64> =
-            nearby.map(|action| action.at_us).filter(|at_us| *at_us < self.chaos_us).collect();
+            hub_actions.map(|action| action.at_us).filter(|at_us| *at_us < self.chaos_us).collect();
         times_us.sort_unstable();
         times_us
     }
 }
 
-type DiskFaultKind = (&'static Key, &'static str, fn(&mut Dice, NodeId) -> FaultKind);
+/// One kind of single disk fault.
+struct DiskFaultKind {
+    /// The key that sets the number of these faults.
+    count_key: &'static Key,
+    /// The name of their random streams.
+    purpose: &'static str,
+    build: fn(&mut Dice, NodeId) -> FaultKind,
+}
 
-/// Each kind of single disk fault: its key, the purpose of its random stream, and its constructor.
 const DISK_FAULT_KINDS: [DiskFaultKind; 7] = {
     use DiskOperation::{Create, Flush, FlushDirectory, Rename, Write};
     [
-        (&DISKS.errors, "disk-error", |dice, node| {
-            fault_on_one_kind(dice, node, DiskFault::Error, &[Create, Write, Rename])
-        }),
-        (&DISKS.no_space, "no-space", |dice, node| {
-            fault_after_skipping(dice, node, DiskFault::NoSpace, 4, 0)
-        }),
-        (&DISKS.failed_flushes, "failed-flush", |dice, node| {
-            fault_on_one_kind(dice, node, DiskFault::FailedFlush, &[Flush])
-        }),
-        (&DISKS.failed_directory_flushes, "failed-directory-flush", |dice, node| {
-            fault_on_one_kind(
-                dice,
-                node,
-                DiskFault::FailedDirectoryFlush { read_only: false },
-                &[FlushDirectory],
-            )
-        }),
-        (&DISKS.stuck, "stuck", |dice, node| {
-            if dice.aim.is_some() {
-                // A stall that an operator sizes for holds every operation, and fails none.
-                return fault_after_skipping(dice, node, DiskFault::Stuck { fails: false }, 1, 0);
-            }
-            let fails = dice.per_mille(500);
-            fault_after_skipping(dice, node, DiskFault::Stuck { fails }, 6, 1)
-        }),
-        (&DISKS.misdirected, "misdirected-write", |dice, node| {
-            fault_on_one_kind(dice, node, DiskFault::MisdirectedWrite, &[Write])
-        }),
-        (&DISKS.write_backs, "write-back", |dice, node| {
-            fault_after_skipping(dice, node, DiskFault::WriteBack, 12, 1)
-        }),
+        DiskFaultKind {
+            count_key: &DISKS.errors,
+            purpose: "disk-error",
+            build: |dice, node| fault_on_one_kind(dice, node, DiskFault::Error, &[Create, Write, Rename]),
+        },
+        DiskFaultKind {
+            count_key: &DISKS.no_space,
+            purpose: "no-space",
+            build: |dice, node| {
+                let extent = Extent { max_skipped: 3, count: ALL_OPERATIONS };
+                fault_on_any_kind(dice, node, DiskFault::NoSpace, extent)
+            },
+        },
+        DiskFaultKind {
+            count_key: &DISKS.failed_flushes,
+            purpose: "failed-flush",
+            build: |dice, node| fault_on_one_kind(dice, node, DiskFault::FailedFlush, &[Flush]),
+        },
+        DiskFaultKind {
+            count_key: &DISKS.failed_directory_flushes,
+            purpose: "failed-directory-flush",
+            build: |dice, node| {
+                let fault = DiskFault::FailedDirectoryFlush { read_only: false };
+                fault_on_one_kind(dice, node, fault, &[FlushDirectory])
+            },
+        },
+        DiskFaultKind { count_key: &DISKS.stuck, purpose: "stuck", build: stuck_disk },
+        DiskFaultKind {
+            count_key: &DISKS.misdirected,
+            purpose: "misdirected-write",
+            build: |dice, node| fault_on_one_kind(dice, node, DiskFault::MisdirectedWrite, &[Write]),
+        },
+        DiskFaultKind {
+            count_key: &DISKS.write_backs,
+            purpose: "write-back",
+            build: |dice, node| {
+                fault_on_any_kind(dice, node, DiskFault::WriteBack, Extent { max_skipped: 11, count: 1 })
+            },
+        },
     ]
 };
 
-/// Builds a fault that affects a few operations of one kind, picked from `among`.
-fn fault_on_one_kind(dice: &mut Dice, node: NodeId, fault: DiskFault, among: &[DiskOperation]) -> FaultKind {
-    let operations = vec![*dice.pick(among).expect("`among` is not empty")];
-    let skip = dice.below(3) as u32;
-    FaultKind::Disk { node, fault, operations, skip, count: dice.weighted(&[(1, 4), (2, 2), (4, 1)]) }
+fn stuck_disk(dice: &mut Dice, node: NodeId) -> FaultKind {
+    if dice.aim.is_some() {
+        // Steady traffic measures capacity, so model a plain stall: it holds every operation, and fails none.
+        let extent = Extent { max_skipped: 0, count: ALL_OPERATIONS };
+        return fault_on_any_kind(dice, node, DiskFault::Stuck { fails: false }, extent);
+    }
+    let fails = dice.per_mille(500);
+    fault_on_any_kind(dice, node, DiskFault::Stuck { fails }, Extent { max_skipped: 5, count: 1 })
 }
 
-/// Builds a fault that skips fewer than `fewer_than` operations and then affects `count` of them, or all if
-/// `count` is 0.
-fn fault_after_skipping(
+/// Builds a fault that affects a few operations of one kind, picked from `candidates`.
+fn fault_on_one_kind(
     dice: &mut Dice,
     node: NodeId,
     fault: DiskFault,
-    fewer_than: u64,
-    count: u32,
+    candidates: &[DiskOperation],
 ) -> FaultKind {
-    let skip = if dice.aim.is_some() { 0 } else { dice.below(fewer_than) as u32 };
-    FaultKind::Disk { node, fault, operations: Vec::new(), skip, count }
+    let operations = vec![*dice.pick(candidates).expect("`candidates` is not empty")];
+    let skip = dice.below(3) as u32;
+    // Each pair is (count, weight).
+    let count = dice.weighted(&[(1, 4), (2, 2), (4, 1)]);
+    FaultKind::Disk { node, fault, operations, skip, count }
 }
 
-pub(super) fn draw(draft: &mut Draft) {
-    failing_batches(draft);
-    lost_markers(draft);
-    for (key, purpose, fault) in DISK_FAULT_KINDS {
-        for mut dice in draft.each_fault(key, purpose) {
-            let (node, span) = draft.disk_target(&mut dice);
-            draft.fault_within(span, fault(&mut dice, node));
+/// Which of the operations in its span a fault affects.
+struct Extent {
+    /// A random number of operations, up to this many, pass first. With steady traffic, none does.
+    max_skipped: u64,
+    /// The number of affected operations after those, or [`ALL_OPERATIONS`].
+    count: u32,
+}
+
+/// Builds a fault that is not restricted to one kind of operation.
+fn fault_on_any_kind(dice: &mut Dice, node: NodeId, fault: DiskFault, extent: Extent) -> FaultKind {
+    let skip = if dice.aim.is_some() { 0 } else { dice.below(extent.max_skipped + 1) as u32 };
+    FaultKind::Disk { node, fault, operations: Vec::new(), skip, count: extent.count }
+}
+
+/// Adds the faults that the `[disks]` section asks for.
+pub(super) fn add_faults(draft: &mut Draft) {
+    add_failing_batches(draft);
+    add_lost_markers(draft);
+    for DiskFaultKind { count_key, purpose, build } in DISK_FAULT_KINDS {
+        for mut dice in draft.each_fault(count_key, purpose) {
+            let (node, span) = draft.pick_disk_target(&mut dice);
+            draft.fault_within(span, build(&mut dice, node));
         }
     }
     for mut dice in draft.each_fault(&DISKS.slow, "slow-disk") {
-        let (node, span) = draft.disk_target(&mut dice);
-        draft.slow_disk(node, span, &mut dice);
+        let (node, span) = draft.pick_disk_target(&mut dice);
+        draft.add_slow_disk(node, span, &mut dice);
     }
     // A file system that turns read-only, and the restart that ends it.
     for mut dice in draft.each_fault(&DISKS.read_only, "read-only") {
-        let (node, span) = draft.disk_target(&mut dice);
+        let (node, span) = draft.pick_disk_target(&mut dice);
         let fault = DiskFault::FailedDirectoryFlush { read_only: true };
         let operations = vec![DiskOperation::FlushDirectory];
         draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip: 0, count: 1 });
@@ -163,18 +219,19 @@ pub(super) fn draw(draft: &mut Draft) {
     }
 }
 
-/// Slows a hub's disk during a wave, and fails one operation of its first batches.
-fn failing_batches(draft: &mut Draft) {
-    let power = draft.intensity(&DISKS.power_after_failure_per_mille);
+/// Slows a hub's disk during a wave, and fails one operation of its first batches. A power failure may
+/// follow.
+fn add_failing_batches(draft: &mut Draft) {
+    let power_failure_intensity = draft.intensity(&DISKS.power_after_failure_per_mille);
     for mut dice in draft.each_fault(&DISKS.failing_batches, "failing-batch") {
         let Some(hub) = dice.pick(&draft.hubs) else { return };
-        let (node, wave) = match dice.aim {
+        let (node, wave_us) = match dice.aim {
             Some(aim) => (aim.node.unwrap_or(hub.node), aim.at_us),
             None => (hub.node, dice.pick(&draft.busy_times_us(hub)).copied().unwrap_or(0)),
         };
         let lasts_ms = draft.roll(&DISKS.lasts_ms, &mut dice);
-        let span = draft.reported(&DISKS.lasts_ms, lasts_ms, draft.span_from(wave, lasts_ms));
-        draft.slow_disk(node, span, &mut dice);
+        let span = draft.reported(&DISKS.lasts_ms, lasts_ms, draft.span_from(wave_us, lasts_ms));
+        draft.add_slow_disk(node, span, &mut dice);
         let (fault, operation) = *dice
             .pick(&[
                 (DiskFault::FailedFlush, DiskOperation::Flush),
@@ -185,9 +242,11 @@ fn failing_batches(draft: &mut Draft) {
             ])
             .expect("there are five ways to fail");
         let operations = vec![operation];
+        // Each pair is (operations to skip, weight).
         let skip = dice.weighted(&[(0, 3), (1, 2), (2, 1)]);
         draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip, count: 1 });
-        let per_mille = power.share(draft.roll(&DISKS.power_after_failure_per_mille, &mut dice));
+        let per_mille =
+            power_failure_intensity.share(draft.roll(&DISKS.power_after_failure_per_mille, &mut dice));
         if dice.per_mille(per_mille) {
             let us = dice.between(span.from_us, span.until_us);
             draft.add_crash(When::Time { us }, node, Death::Power, &mut dice);
@@ -197,27 +256,31 @@ fn failing_batches(draft: &mut Draft) {
 
 /// Fails a directory flush that would have made markers durable. This happens in a late wave, when most
 /// crashes of the hub are over. Batches succeed again in the next wave, and then power fails.
-fn lost_markers(draft: &mut Draft) {
+fn add_lost_markers(draft: &mut Draft) {
     for mut dice in draft.each_fault(&DISKS.lost_markers, "lost-markers") {
         let Some(hub) = dice.pick(&draft.hubs) else { return };
         let node = hub.node;
         let waves_us = draft.busy_times_us(hub);
-        let waves = waves_us.len() as u64;
-        if waves < 2 {
+        let wave_count = waves_us.len() as u64;
+        if wave_count < 2 {
             draft.unused(
                 &[DISKS.lost_markers.path],
                 "a hub needs two waves of work; raise load.waves or load.bursts",
             );
             continue;
         }
-        let wave = dice.between(waves / 2, waves - 1) as usize;
-        let (from_us, good_us) = (waves_us[wave - 1], waves_us[wave]);
-        let span = Span { from_us, until_us: good_us.clamp(from_us + 1, draft.chaos_us) };
+        // The fault lasts from one wave to the next, which is the first good one.
+        let good_wave = dice.between(wave_count / 2, wave_count - 1) as usize;
+        let from_us = waves_us[good_wave - 1];
+        let good_wave_us = waves_us[good_wave];
+        let span = Span { from_us, until_us: good_wave_us.clamp(from_us + 1, draft.chaos_us) };
         let fault = DiskFault::FailedDirectoryFlush { read_only: false };
         let operations = vec![DiskOperation::FlushDirectory];
+        // Each pair is (flushes to skip, weight).
         let skip = dice.weighted(&[(1, 3), (2, 2), (3, 1)]);
         draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip, count: 1 });
-        let us = good_us.saturating_add(dice.between(10_000, 60_000)).min(draft.chaos_us - 1);
+        let power_failure_delay_us = dice.between(10_000, 60_000);
+        let us = good_wave_us.saturating_add(power_failure_delay_us).min(draft.chaos_us - 1);
         draft.add_crash(When::Time { us }, node, Death::Power, &mut dice);
     }
 }

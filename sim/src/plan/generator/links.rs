@@ -1,4 +1,8 @@
 //! Generates the topology (a ring of neighbours, hubs with spokes, and random links) and the faults of links.
+//!
+//! [`Draft::roll`] samples a scenario key, and [`Draft::each_fault`] returns one random stream ([`Dice`]) for
+//! each fault of a kind. With steady traffic, the fault's time and link are chosen in advance, and are in
+//! `dice.aim`.
 
 use super::adjust::MORE_NODES;
 use super::{Draft, Hub, Span};
@@ -65,49 +69,64 @@ crate::section! {
     }
 }
 
+/// The share of link faults that strike between a hub and one of its spokes.
+const AT_HUB_PER_MILLE: u64 = 850;
+
+/// A channel stalls less than this long after a wave of bursts has started.
+const MAX_STALL_DELAY_US: u64 = 3_000;
+
+/// The ends of a link in the order in which a plan stores them: the lower id first.
+fn sorted_ends(one: NodeId, other: NodeId) -> (NodeId, NodeId) {
+    (one.min(other), one.max(other))
+}
+
 impl Draft {
     /// Links the nodes, and picks the hubs among them.
     pub fn draw_links(&mut self) {
-        self.hubs = self.draw_hubs();
-        let pair = |one: NodeId, other: NodeId| (one.min(other), one.max(other));
-        let nodes = self.scenario.nodes as u16;
-        let mut pairs: BTreeSet<_> =
-            (0..nodes).map(|node| pair(NodeId(node), NodeId((node + 1) % nodes))).collect();
+        self.hubs = self.sample_hubs();
+        let node_count = self.scenario.nodes as u16;
+        let ring = (0..node_count).map(|id| sorted_ends(NodeId(id), NodeId((id + 1) % node_count)));
+        let mut pairs: BTreeSet<_> = ring.collect();
         for hub in &self.hubs {
-            pairs.extend(hub.spokes.iter().map(|spoke| pair(hub.node, *spoke)));
+            pairs.extend(hub.spokes.iter().map(|spoke| sorted_ends(hub.node, *spoke)));
         }
         let mut dice = self.dice("chords", 0);
-        for _ in 0..self.scaled(&LINKS.chords, self.roll(&LINKS.chords, &mut dice)) {
-            let mut node = || NodeId(dice.below(nodes.into()) as u16);
-            let (from, to) = (node(), node());
+        let chord_count = self.scaled(&LINKS.chords, self.roll(&LINKS.chords, &mut dice));
+        for _ in 0..chord_count {
+            let from = NodeId(dice.below(node_count.into()) as u16);
+            let to = NodeId(dice.below(node_count.into()) as u16);
             if from != to {
-                pairs.insert(pair(from, to));
+                pairs.insert(sorted_ends(from, to));
             }
         }
-        self.links = pairs.into_iter().map(|ends| self.link_between(ends)).collect();
+        self.links = pairs.into_iter().map(|ends| self.sample_link(ends)).collect();
     }
 
-    fn draw_hubs(&self) -> Vec<Hub> {
+    /// Picks random nodes as hubs, and random other nodes as the spokes of each.
+    fn sample_hubs(&self) -> Vec<Hub> {
         let mut dice = self.dice("hubs", 0);
         let mut nodes: Vec<NodeId> = (0..self.scenario.nodes as u16).map(NodeId).collect();
         dice.shuffle(&mut nodes);
-        let count = self.scaled(&LINKS.hubs, self.roll(&LINKS.hubs, &mut dice));
-        let count = self.at_most(&LINKS.hubs, count, nodes.len() as u64, MORE_NODES) as usize;
-        let hub = |(node, index): (&NodeId, u64)| {
-            let mut dice = self.dice("hub", index);
-            let spokes = self.roll(&LINKS.spokes, &mut dice);
-            let mut others: Vec<NodeId> = nodes.iter().copied().filter(|other| other != node).collect();
-            dice.shuffle(&mut others);
-            others.truncate(spokes);
-            self.adjusted(&LINKS.spokes, spokes, others.len(), MORE_NODES);
-            Hub { node: *node, spokes: others, waves_us: Vec::new(), dice }
-        };
-        nodes.iter().zip(0..).take(count).map(hub).collect()
+        let requested_hubs = self.scaled(&LINKS.hubs, self.roll(&LINKS.hubs, &mut dice));
+        let hub_count = self.at_most(&LINKS.hubs, requested_hubs, nodes.len() as u64, MORE_NODES) as usize;
+        let mut hubs = Vec::with_capacity(hub_count);
+        for (index, &node) in nodes.iter().take(hub_count).enumerate() {
+            let mut dice = self.dice("hub", index as u64);
+            let requested_spokes: usize = self.roll(&LINKS.spokes, &mut dice);
+            let mut spokes: Vec<NodeId> = nodes.iter().copied().filter(|other| *other != node).collect();
+            dice.shuffle(&mut spokes);
+            spokes.truncate(requested_spokes);
+            self.adjusted(&LINKS.spokes, requested_spokes, spokes.len(), MORE_NODES);
+            hubs.push(Hub { node, spokes, waves_us: Vec::new(), dice });
+        }
+        hubs
     }
 
     /// Samples the properties of the link between two nodes, given with the lower id first.
-    fn link_between(&self, (a, b): (NodeId, NodeId)) -> LinkPlan {
-        let mut dice = self.dice("link", u64::from(a.0) << 16 | u64::from(b.0));
+    fn sample_link(&self, (a, b): (NodeId, NodeId)) -> LinkPlan {
+        // The stream's index holds both 16-bit ids, so a link's properties do not depend on the other links.
+        let stream_index = (u64::from(a.0) << 16) | u64::from(b.0);
+        let mut dice = self.dice("link", stream_index);
         LinkPlan {
             a,
             b,
@@ -128,7 +147,9 @@ impl Draft {
     /// Samples the share of links whose channels deliver in order, per 1,000.
     pub fn ordered_per_mille(&self, dice: &mut Dice) -> u64 {
         let key = &LINKS.ordered_per_mille;
-        1_000 - self.intensity(key).share(1_000 - self.roll::<u64>(key, dice))
+        // The fault that swarm testing scales is the opposite share.
+        let unordered_per_mille = 1_000 - self.roll::<u64>(key, dice);
+        1_000 - self.intensity(key).share(unordered_per_mille)
     }
 
     /// Samples a share per 1,000 that swarm must not raise to all cases, such as frame loss.
@@ -138,19 +159,19 @@ impl Draft {
 
     /// Links two nodes, unless they are linked already.
     pub fn link(&mut self, one: NodeId, other: NodeId) {
-        let ends = (one.min(other), one.max(other));
+        let ends = sorted_ends(one, other);
         if let Err(index) = self.links.binary_search_by_key(&ends, |link| (link.a, link.b)) {
-            self.links.insert(index, self.link_between(ends));
+            self.links.insert(index, self.sample_link(ends));
         }
     }
 
     pub(crate) fn are_linked(&self, one: NodeId, other: NodeId) -> bool {
-        self.links.binary_search_by_key(&(one.min(other), one.max(other)), |link| (link.a, link.b)).is_ok()
+        self.links.binary_search_by_key(&sorted_ends(one, other), |link| (link.a, link.b)).is_ok()
     }
 
     /// The number of channels of the link between two nodes, or 1 if there is no link.
     pub fn channels(&self, (one, other): (NodeId, NodeId)) -> u8 {
-        let ends = (one.min(other), one.max(other));
+        let ends = sorted_ends(one, other);
         self.links.iter().find(|link| (link.a, link.b) == ends).map_or(1, |link| link.channels)
     }
 
@@ -190,7 +211,7 @@ impl Draft {
         if let Some(link) = dice.aim.and_then(|aim| aim.link) {
             return link;
         }
-        if dice.per_mille(850)
+        if dice.per_mille(AT_HUB_PER_MILLE)
             && let Some(hub) = dice.pick(&self.hubs)
             && let Some(spoke) = dice.pick(&hub.spokes)
         {
@@ -198,60 +219,95 @@ impl Draft {
         }
         match dice.pick(&self.links) {
             Some(link) => (link.a, link.b),
+            // The plan lists no links, so prefer a pair of nodes that connect on demand.
             None => dice.pick(&self.near).copied().unwrap_or_else(|| self.pair(dice)),
         }
     }
 }
 
-type LinkFaultKind = (&'static Key, &'static str, fn(&Draft, &mut Dice) -> LinkFault);
+/// One kind of fault that affects a whole link.
+struct LinkFaultKind {
+    /// The key that sets the number of these faults.
+    count_key: &'static Key,
+    /// The name of their random streams.
+    purpose: &'static str,
+    build: fn(&Draft, &mut Dice) -> LinkFault,
+}
 
-/// Each kind of fault that affects a whole link: its key, the purpose of its random stream, and its
-/// constructor.
 const LINK_FAULT_KINDS: [LinkFaultKind; 5] = [
-    (&NETWORK.partitions, "partition", |_, _| LinkFault::Partition),
-    (&NETWORK.losses, "loss", |draft, dice| LinkFault::Loss {
-        per_mille: draft.roll(&NETWORK.loss_per_mille, dice),
-    }),
-    (&NETWORK.duplicates, "duplicate", |draft, dice| LinkFault::Duplicate {
-        per_mille: draft.roll(&NETWORK.duplicate_per_mille, dice),
-    }),
-    (&NETWORK.delays, "delay", |draft, dice| LinkFault::Delay { us: draft.roll(&NETWORK.delay_us, dice) }),
-    (&NETWORK.narrow, "narrow", |draft, dice| LinkFault::Bandwidth {
-        bytes_per_s: draft.roll(&NETWORK.narrow_bytes_per_s, dice),
-    }),
+    LinkFaultKind {
+        count_key: &NETWORK.partitions,
+        purpose: "partition",
+        build: |_, _| LinkFault::Partition,
+    },
+    LinkFaultKind {
+        count_key: &NETWORK.losses,
+        purpose: "loss",
+        build: |draft, dice| LinkFault::Loss { per_mille: draft.roll(&NETWORK.loss_per_mille, dice) },
+    },
+    LinkFaultKind {
+        count_key: &NETWORK.duplicates,
+        purpose: "duplicate",
+        build: |draft, dice| LinkFault::Duplicate {
+            per_mille: draft.roll(&NETWORK.duplicate_per_mille, dice),
+        },
+    },
+    LinkFaultKind {
+        count_key: &NETWORK.delays,
+        purpose: "delay",
+        build: |draft, dice| LinkFault::Delay { us: draft.roll(&NETWORK.delay_us, dice) },
+    },
+    LinkFaultKind {
+        count_key: &NETWORK.narrow,
+        purpose: "narrow",
+        build: |draft, dice| LinkFault::Bandwidth {
+            bytes_per_s: draft.roll(&NETWORK.narrow_bytes_per_s, dice),
+        },
+    },
 ];
 
-/// Adds faults of links.
-pub(super) fn draw(draft: &mut Draft) {
-    for (key, purpose, fault) in LINK_FAULT_KINDS {
-        for mut dice in draft.each_fault(key, purpose) {
+/// Adds the faults that the `[network]` section asks for.
+pub(super) fn add_faults(draft: &mut Draft) {
+    for LinkFaultKind { count_key, purpose, build } in LINK_FAULT_KINDS {
+        for mut dice in draft.each_fault(count_key, purpose) {
             let ends = draft.busy_link(&mut dice);
             let span = draft.span_of(&NETWORK.lasts_ms, &mut dice);
-            // Steady traffic is sized for the worse case, unless the scenario asks for one-way faults.
+            // Steady traffic measures the worse case, a fault in both directions, unless the scenario asks
+            // for one-way faults.
             let may_be_one_way =
                 dice.aim.is_none() || draft.scenario.draws.contains_key(NETWORK.one_way_per_mille.path);
             let one_way = draft.chance(&NETWORK.one_way_per_mille, &mut dice) && may_be_one_way;
-            let fault = fault(draft, &mut dice);
+            let fault = build(draft, &mut dice);
             draft.link_fault(ends, one_way, span, fault);
         }
     }
-    // Channels between a hub and a spoke stall from just before a wave on, so that frames pile up behind them.
+    add_stalled_channels(draft);
+}
+
+/// Stalls channels that carry traffic, so that frames pile up behind them.
+fn add_stalled_channels(draft: &mut Draft) {
+    let one_way = true;
     for mut dice in draft.each_fault(&NETWORK.stalled_channels, "stalled-channel") {
-        if let Some(lane) = dice.aim.and(draft.steady.as_ref()).map(|steady| steady.lane) {
+        // With steady traffic, stall the channel that its lane uses.
+        if dice.aim.is_some()
+            && let Some(steady) = &draft.steady
+        {
             let ends = draft.busy_link(&mut dice);
             let span = draft.span_of(&NETWORK.lasts_ms, &mut dice);
-            let channel = lane % draft.channels(ends);
-            draft.link_fault(ends, true, span, LinkFault::StallChannel { channel });
+            let channel = steady.lane % draft.channels(ends);
+            draft.link_fault(ends, one_way, span, LinkFault::StallChannel { channel });
             continue;
         }
+        // Otherwise stall a channel between a hub and a spoke during a wave, when many bursts start together.
         let lasts_ms = draft.roll(&NETWORK.lasts_ms, &mut dice);
         let Some(hub) = dice.pick(&draft.hubs) else { return };
         let Some(spoke) = dice.pick(&hub.spokes).copied() else { return };
-        let wave = dice.pick(&hub.waves_us).copied().unwrap_or(0);
-        let span = draft.span_from(wave.saturating_add(dice.below(3_000)), lasts_ms);
+        let wave_us = dice.pick(&hub.waves_us).copied().unwrap_or(0);
+        let span = draft.span_from(wave_us.saturating_add(dice.below(MAX_STALL_DELAY_US)), lasts_ms);
+        // Reports an adjustment if the span is shorter than requested.
         let span = draft.reported(&NETWORK.lasts_ms, lasts_ms, span);
         let ends = if dice.per_mille(500) { (hub.node, spoke) } else { (spoke, hub.node) };
         let channel = dice.below(draft.channels(ends).into()) as u8;
-        draft.link_fault(ends, true, span, LinkFault::StallChannel { channel });
+        draft.link_fault(ends, one_way, span, LinkFault::StallChannel { channel });
     }
 }

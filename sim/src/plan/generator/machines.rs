@@ -36,27 +36,28 @@ crate::section! {
     }
 }
 
-pub(super) fn profile(draft: &Draft) -> Profile {
+/// Samples the profile that all nodes share. The number of cores is sampled separately for each node.
+pub(super) fn sample_profile(draft: &Draft) -> Profile {
     let mut dice = draft.dice("machines", 0);
     let disk = dice.weighted(&draft.scenario.disk);
-    let mut roll = |key| draft.roll::<u64>(key, &mut dice);
+    let mut sample = |key| draft.roll::<u64>(key, &mut dice);
     Profile {
         disk,
         disk_latency: DiskLatency {
-            metadata_ns: roll(&MACHINES.metadata_us) * 1_000,
-            transfer_ns: roll(&MACHINES.transfer_us) * 1_000,
-            flush_ns: roll(&MACHINES.flush_us) * 1_000,
-            flush_directory_ns: roll(&MACHINES.flush_directory_us) * 1_000,
+            metadata_ns: sample(&MACHINES.metadata_us) * 1_000,
+            transfer_ns: sample(&MACHINES.transfer_us) * 1_000,
+            flush_ns: sample(&MACHINES.flush_us) * 1_000,
+            flush_directory_ns: sample(&MACHINES.flush_directory_us) * 1_000,
             jitter_per_mille: draft.roll(&MACHINES.disk_jitter_per_mille, &mut draft.dice("jitter", 0)),
         },
         costs: Costs {
-            signature_ns: roll(&MACHINES.signature_ns),
-            verification_ns: roll(&MACHINES.verification_ns),
-            hash_kib_ns: roll(&MACHINES.hash_kib_ns),
-            code_kib_ns: roll(&MACHINES.code_kib_ns),
-            handler_ns: roll(&MACHINES.handler_ns),
+            signature_ns: sample(&MACHINES.signature_ns),
+            verification_ns: sample(&MACHINES.verification_ns),
+            hash_kib_ns: sample(&MACHINES.hash_kib_ns),
+            code_kib_ns: sample(&MACHINES.code_kib_ns),
+            handler_ns: sample(&MACHINES.handler_ns),
         },
-        disk_capacity_bytes: roll(&MACHINES.disk_capacity_bytes),
+        disk_capacity_bytes: sample(&MACHINES.disk_capacity_bytes),
         disk_ignores_case: draft
             .chance(&MACHINES.disk_ignores_case_per_mille, &mut draft.dice("ignores-case", 0)),
     }

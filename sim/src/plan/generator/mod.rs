@@ -4,6 +4,10 @@
 //! The same scenario and seed give the same plan in any process. Everything that a plan refers to exists,
 //! every fault ends by `quiesce_us`, and no two clocks differ by more than a declared tolerance. Every
 //! changed setting is recorded in the plan.
+//!
+//! [`generate`] creates a [`Draft`], lets the protection add its configuration, workload and faults, and then
+//! adds the clocks and machines. The *fault period* is the first `time.chaos_ms` of the run. A [`Dice`] is a
+//! random stream, named by a *purpose* string and an index.
 
 pub(crate) mod adjust;
 pub mod clocks;
@@ -34,6 +38,15 @@ crate::section! {
     }
 }
 
+/// The share of node faults that strike the shared server, if there is one.
+const AT_SERVER_PER_MILLE: u64 = 750;
+
+/// The share of the other node faults that strike a hub.
+const AT_HUB_PER_MILLE: u64 = 700;
+
+/// The index of the random stream from which a count is sampled. The counted items use the indices from 0.
+const COUNT_STREAM_INDEX: u64 = u64::MAX;
+
 /// A plan under construction, with the state that its generators share.
 #[derive(Debug)]
 pub struct Draft {
@@ -63,18 +76,21 @@ pub struct Draft {
     /// The actions. They get their ids at the end, in order of time.
     pub actions: Vec<Action>,
     pub(crate) faults: Vec<Fault>,
+    /// The swarm level of each kind of fault. Empty without swarm testing.
     levels: Levels,
     /// Whether `crashes.down_us` has been applied to anything.
     pub(crate) uses_down_time: bool,
-    /// Behind a lock because values are sampled through shared references.
+    /// The settings that were changed or left unused. Behind a lock because values are sampled through shared
+    /// references.
     adjustments: Mutex<Vec<Adjustment>>,
     /// The triggers of the crashes in `faults`.
     pub(crate) triggers: Vec<Trigger>,
-    /// The traffic that faults and bursts are aimed at.
+    /// The steady traffic, if the scenario has any. Faults and bursts are aimed at it.
     pub(crate) steady: Option<Steady>,
-    /// The node that keeps the state of all others.
+    /// The node that runs a database server for all others, if there is one.
     pub(crate) server: Option<NodeId>,
-    /// With `time.fit_faults`: the time at the end of the period with faults that is kept for the last restart.
+    /// With `time.fit_faults`: the time at the end of the period with faults that is kept for the last
+    /// restart.
     pub(super) restart_margin_us: Option<u64>,
 }
 
@@ -101,9 +117,9 @@ pub struct Span {
 }
 
 impl Draft {
-    /// The random stream for one purpose. `place` is an index that distinguishes streams of the same purpose.
-    pub fn dice(&self, purpose: &str, place: u64) -> Dice {
-        Dice::new(self.seed, purpose, place)
+    /// The random stream for one purpose. `index` distinguishes streams of the same purpose.
+    pub fn dice(&self, purpose: &str, index: u64) -> Dice {
+        Dice::new(self.seed, purpose, index)
     }
 
     /// Samples a key.
@@ -119,17 +135,19 @@ impl Draft {
 
     /// Samples a count, scaled to the number of nodes and, for a rate, to the length of the run.
     pub fn count(&self, key: &Key, purpose: &str) -> u64 {
-        self.per_run(key, self.scaled(key, self.roll(key, &mut self.dice(purpose, u64::MAX))))
+        let sampled = self.roll(key, &mut self.dice(purpose, COUNT_STREAM_INDEX));
+        let scaled_to_nodes = self.scaled(key, sampled);
+        self.per_run(key, scaled_to_nodes)
     }
 
     /// Returns `count` random streams for one purpose.
     pub fn each(&self, count: u64, purpose: &str) -> Vec<Dice> {
-        (0..count).map(|place| self.dice(purpose, place)).collect()
+        (0..count).map(|index| self.dice(purpose, index)).collect()
     }
 
     /// The swarm intensity, in this seed, of the kind of fault that a key controls.
     pub fn intensity(&self, key: &Key) -> Intensity {
-        Intensity::of(&self.levels, key)
+        Intensity::for_key(&self.levels, key)
     }
 
     /// The number of faults of one kind in this seed, after swarm scaling.
@@ -153,30 +171,45 @@ impl Draft {
         self.fault(When::Time { us: span.from_us }, Some(span.until_us), kind);
     }
 
-    /// A span of about `lasts_ms` within the fault period.
-    pub fn span(&self, dice: &mut Dice, lasts_ms: u64) -> Span {
-        let from_us = self.start_us(dice, self.chaos_us * 9 / 10 + 1, lasts_ms.saturating_mul(1_000));
-        self.span_from(from_us, lasts_ms)
+    /// A span of about `duration_ms` within the fault period.
+    pub fn span(&self, dice: &mut Dice, duration_ms: u64) -> Span {
+        let from_us = self.start_us(dice, self.fault_start_bound_us(), duration_ms.saturating_mul(1_000));
+        self.span_from(from_us, duration_ms)
     }
 
-    /// The start of a fault or burst that lasts `lasts_us`: the time that it is aimed at, or a random one before `bound_us`.
-    pub(crate) fn start_us(&self, dice: &mut Dice, bound_us: u64, lasts_us: u64) -> u64 {
-        match dice.aim {
-            Some(aim) => aim.at_us,
-            None if self.restart_margin_us.is_none() => dice.below(bound_us),
-            None => dice.below(bound_us.min(self.fault_horizon_us().saturating_sub(lasts_us).max(1))),
+    /// A fault with a random start begins before this time, which is 90 % into the fault period.
+    fn fault_start_bound_us(&self) -> u64 {
+        self.chaos_us * 9 / 10 + 1
+    }
+
+    /// The start of a fault or burst: the time that it is aimed at under steady traffic, or else a random
+    /// time before `bound_us`.
+    pub(crate) fn start_us(&self, dice: &mut Dice, bound_us: u64, duration_us: u64) -> u64 {
+        if let Some(aim) = dice.aim {
+            return aim.at_us;
         }
+        if !self.fits_faults() {
+            return dice.below(bound_us);
+        }
+        let fitting_bound_us = self.fault_horizon_us().saturating_sub(duration_us).max(1);
+        dice.below(bound_us.min(fitting_bound_us))
     }
 
-    /// A span of about `lasts_ms` from `from_us`, moved or shortened to fit into the fault period.
-    pub fn span_from(&self, from_us: u64, lasts_ms: u64) -> Span {
+    /// Whether `time.fit_faults` is in effect, so that a fault must start early enough to last its full
+    /// duration.
+    fn fits_faults(&self) -> bool {
+        self.restart_margin_us.is_some()
+    }
+
+    /// A span of about `duration_ms` from `from_us`, moved or shortened to fit into the fault period.
+    pub fn span_from(&self, from_us: u64, duration_ms: u64) -> Span {
+        let duration_us = duration_ms.saturating_mul(1_000);
         let mut from_us = from_us.min(self.chaos_us - 1);
-        if self.restart_margin_us.is_some() {
-            from_us =
-                from_us.min(self.fault_horizon_us().saturating_sub(lasts_ms.saturating_mul(1_000).max(1)));
+        if self.fits_faults() {
+            let latest_start_us = self.fault_horizon_us().saturating_sub(duration_us.max(1));
+            from_us = from_us.min(latest_start_us);
         }
-        let until_us =
-            from_us.saturating_add(lasts_ms.saturating_mul(1_000)).clamp(from_us + 1, self.chaos_us);
+        let until_us = from_us.saturating_add(duration_us).clamp(from_us + 1, self.chaos_us);
         Span { from_us, until_us }
     }
 
@@ -186,11 +219,11 @@ impl Draft {
             return node;
         }
         if let Some(server) = self.server
-            && dice.per_mille(750)
+            && dice.per_mille(AT_SERVER_PER_MILLE)
         {
             return server;
         }
-        if dice.per_mille(700)
+        if dice.per_mille(AT_HUB_PER_MILLE)
             && let Some(hub) = dice.pick(&self.hubs)
         {
             return hub.node;
@@ -205,9 +238,9 @@ impl Draft {
         if self.hubs.is_empty() {
             self.unused(dependencies::AT_HUBS, dependencies::ADD_HUBS);
         }
-        crashes::draw(self);
-        disks::draw(self);
-        links::draw(self);
+        crashes::add_faults(self);
+        disks::add_faults(self);
+        links::add_faults(self);
     }
 }
 
@@ -258,29 +291,38 @@ pub(crate) fn with_levels(scenario: &Scenario, seed: u64, levels: impl FnOnce(&S
         server: None,
         restart_margin_us: None,
     };
-    draft.compare_with(requested);
+    draft.report_replaced_keys(requested);
     draft.fit_faults();
+    // The protection adds its configuration, links, actions and faults.
     protection.draw(&mut draft);
     finish(draft)
 }
 
+/// Generates the parts that are the same for every protection, and turns the draft into a plan.
 fn finish(mut draft: Draft) -> Plan {
-    let nodes = clocks::draw(&mut draft);
-    let profile = machines::profile(&draft);
+    let nodes = clocks::generate_nodes(&mut draft);
+    let profile = machines::sample_profile(&draft);
     draft.own.disk_model = disk_model::sample(&draft).map(Into::into);
     crash_times::sample(&mut draft);
     let triggers = std::mem::take(&mut draft.triggers);
     draft.own.crash_model = Some(CrashModel::current(crashes::recent_replays(&draft), triggers).into());
-    draft.check_kinds();
+
+    // Report the keys that had no effect.
+    draft.check_kind_dependencies();
     draft.check_series_keys();
     draft.check_dependencies(dependencies::DEPENDENCIES);
     crashes::check_down_time(&draft);
     draft.own.adjustments = draft.adjustments.into_inner().unwrap_or_else(PoisonError::into_inner).into();
+
+    // Number the actions and sort the faults in order of time.
     let Draft { scenario, seed, levels, mut actions, mut faults, .. } = draft;
     actions.sort_by_key(|action| (action.at_us, action.node));
-    actions.iter_mut().zip(0..).for_each(|(action, id)| action.id = ActionId(id));
+    for (action, index) in actions.iter_mut().zip(0..) {
+        action.id = ActionId(index);
+    }
     faults.sort_by_key(|fault| if let When::Time { us } = fault.at { us } else { 0 });
-    let ceiling = |(id, most): (&String, &u64)| (id.clone(), swarm::ceiling(&scenario, &levels, *most));
+    let scale_ceiling =
+        |(id, ceiling): (&String, &u64)| (id.clone(), swarm::scale_ceiling(&scenario, &levels, *ceiling));
     let mut plan = Plan {
         format: super::FORMAT,
         groundhog: env!("CARGO_PKG_VERSION").to_owned(),
@@ -300,11 +342,12 @@ fn finish(mut draft: Draft) -> Plan {
         faults,
         quiesce_us: draft.chaos_us,
         end_us: draft.end_us,
-        deviations: scenario.deviations.iter().map(ceiling).collect(),
+        deviations: scenario.deviations.iter().map(scale_ceiling).collect(),
         swarm: levels,
         own: draft.own,
     };
     plan.renumber_faults();
-    plan.end_us = plan.end_us.max(plan.protection.at_rest_us(&plan)).min(MAX_RUN_US);
+    let work_finished_us = plan.protection.at_rest_us(&plan);
+    plan.end_us = plan.end_us.max(work_finished_us).min(MAX_RUN_US);
     plan
 }

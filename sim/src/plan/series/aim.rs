@@ -1,12 +1,17 @@
-//! Aims each fault and burst at the steady traffic.
+//! Aims each fault and burst at the steady traffic: it strikes within the measured time, at the measured
+//! nodes.
 //!
-//! The random stream of an occurrence carries its [`Aim`]. The methods of [`Draft`] that pick a node, link or time return the
-//! aim if there is one, so a generator works with and without steady traffic.
+//! A [`Series`] is all the occurrences of one kind of fault or burst. It is *placed* if this module may
+//! choose their times and targets, which is true for most kinds.
+//!
+//! Each occurrence is generated from its own random stream ([`Dice`]), which carries its [`Aim`]. The methods
+//! of [`Draft`] that pick a node, link or time return the aim if there is one, so a generator works with and
+//! without steady traffic.
 
 use super::keys::{SeriesKeys, Target};
 use super::kinds::Subject;
 use super::timing::Timing;
-use super::{Series, target_of};
+use super::{Series, section_target};
 use crate::plan::{Dice, Draft, Key};
 use crate::units::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +27,7 @@ pub(crate) struct Steady {
     pub relays: BTreeMap<NodeId, NodeId>,
     /// The lane that the traffic uses, which selects its channel.
     pub lane: u8,
+    /// When the traffic starts, with its warm-up.
     pub start_us: u64,
     /// The measured time.
     pub window_us: Range<u64>,
@@ -41,139 +47,199 @@ pub(crate) struct Aim {
     pub link: Option<(NodeId, NodeId)>,
 }
 
-type Place = (Option<NodeId>, Option<(NodeId, NodeId)>);
+/// Where one fault or burst strikes. The fields are those of [`Aim`].
+struct Place {
+    node: Option<NodeId>,
+    link: Option<(NodeId, NodeId)>,
+}
+
+impl Place {
+    const RANDOM: Self = Self { node: None, link: None };
+
+    const fn at_node(node: NodeId) -> Self {
+        Self { node: Some(node), link: None }
+    }
+
+    const fn on_link(link: (NodeId, NodeId)) -> Self {
+        Self { node: None, link: Some(link) }
+    }
+}
 
 impl Steady {
+    /// The link on which a sender's messages leave: to its relay, or else to the receiver.
     fn first_link(&self, sender: NodeId) -> (NodeId, NodeId) {
         (sender, self.relays.get(&sender).copied().unwrap_or(self.receiver))
     }
 
+    /// The link on which a sender's messages reach the receiver.
     fn last_link(&self, sender: NodeId) -> (NodeId, NodeId) {
         (self.relays.get(&sender).copied().unwrap_or(sender), self.receiver)
     }
 
-    /// The places that the occurrence with this index strikes at once.
-    fn places(&self, series: &Series<'_>, index: usize) -> Vec<Place> {
+    /// The places that one occurrence strikes at once. If the senders take turns, `turn` selects the sender.
+    fn places(&self, series: &Series<'_>, turn: usize) -> Vec<Place> {
         let senders = match series.target() {
             Target::AllSenders => &self.senders[..],
-            _ => std::slice::from_ref(&self.senders[index % self.senders.len()]),
+            _ => std::slice::from_ref(&self.senders[turn % self.senders.len()]),
         };
-        match (series.kinds.subject, series.target()) {
-            (Subject::Attack | Subject::Unplaced, _) | (_, Target::Any) => vec![(None, None)],
+        match (series.group.subject, series.target()) {
+            (Subject::Attack | Subject::Unplaced, _) | (_, Target::Any) => vec![Place::RANDOM],
             (Subject::Burst, _) => {
-                senders.iter().map(|node| (Some(*node), Some(self.last_link(*node)))).collect()
+                let burst_from =
+                    |sender: &NodeId| Place { node: Some(*sender), link: Some(self.last_link(*sender)) };
+                senders.iter().map(burst_from).collect()
             }
-            (Subject::Node, Target::Auto | Target::Receiver) => vec![(Some(self.receiver), None)],
-            (Subject::Node, _) => senders.iter().map(|node| (Some(*node), None)).collect(),
+            (Subject::Node, Target::Auto | Target::Receiver) => vec![Place::at_node(self.receiver)],
+            (Subject::Node, _) => senders.iter().copied().map(Place::at_node).collect(),
             (Subject::Link, Target::Auto | Target::Receiver) => {
-                let links: BTreeSet<_> = self.senders.iter().map(|node| self.last_link(*node)).collect();
-                links.into_iter().map(|link| (None, Some(link))).collect()
+                // Senders that share a relay share its link, so remove duplicates.
+                let links: BTreeSet<_> = self.senders.iter().map(|sender| self.last_link(*sender)).collect();
+                links.into_iter().map(Place::on_link).collect()
             }
-            (Subject::Link, _) => senders.iter().map(|node| (None, Some(self.first_link(*node)))).collect(),
+            (Subject::Link, _) => {
+                senders.iter().map(|sender| Place::on_link(self.first_link(*sender))).collect()
+            }
         }
     }
 }
 
 impl Draft {
-    /// Converts a sampled count to a number per run, if its section specifies a period.
+    /// Converts a sampled count to a number per run. The count is a rate if its section specifies a period,
+    /// and is returned unchanged otherwise.
     pub(crate) fn per_run(&self, key: &Key, count: u64) -> u64 {
-        let has_period = SeriesKeys::of(key.path)
+        let has_period = SeriesKeys::for_path(key.path)
             .is_some_and(|keys| self.scenario.draws.contains_key(keys.period_ms.path));
-        let series = if has_period { Series::of(&self.scenario, key.path) } else { None };
-        match (series, &self.steady) {
-            (Some(series), Some(Steady { window_us, .. })) if series.is_placed() => {
-                let time_us = window_us.end - window_us.start;
-                let total = series.count_in(count, time_us);
-                // The measured time is a multiple of the rarest rate's interval, but not of every other's.
-                if let Some(applied_ms) = time_us.saturating_mul(count).div_ceil(1_000).checked_div(total) {
-                    let period_ms = series.period_ms().unwrap_or(applied_ms);
-                    if applied_ms * 100 < period_ms * 99 {
-                        let remedy = "the rate was rounded up; raise traffic.duration_ms";
-                        self.adjusted(series.keys.period_ms, period_ms, applied_ms, remedy);
-                    }
-                }
-                total
-            }
-            (Some(series), _) => series.count_in(count, self.chaos_us),
-            (None, _) => count,
+        if !has_period {
+            return count;
+        }
+        let Some(series) = Series::for_path(&self.scenario, key.path) else { return count };
+        match &self.steady {
+            Some(steady) if series.is_placed() => self.count_in_window(&series, count, &steady.window_us),
+            _ => series.count_in(count, self.chaos_us),
         }
     }
 
-    /// The random streams of `count` faults or bursts. With steady traffic, there is one for each place that they strike.
-    pub(crate) fn occurrences(&self, key: &Key, count: u64, purpose: &str) -> Vec<Dice> {
-        let steady = self.steady.as_ref().filter(|_| count > 0);
-        let placed = steady.and_then(|steady| Some((steady, Series::of(&self.scenario, key.path)?)));
-        let Some((steady, series)) = placed.filter(|(_, series)| series.is_placed()) else {
-            return self.each(count, purpose);
+    /// The number of occurrences in the measured time, at `count` per period.
+    ///
+    /// That time is a multiple of the rarest rate's interval, but not of every other's, so the number may be
+    /// rounded up. Reports if that shortens the period by more than 1 %.
+    fn count_in_window(&self, series: &Series<'_>, count: u64, window_us: &Range<u64>) -> u64 {
+        let measured_us = window_us.end - window_us.start;
+        let total = series.count_in(count, measured_us);
+        let Some(applied_period_ms) = measured_us.saturating_mul(count).div_ceil(1_000).checked_div(total)
+        else {
+            return total;
         };
+        let requested_period_ms = series.period_ms().unwrap_or(applied_period_ms);
+        if applied_period_ms * 100 < requested_period_ms * 99 {
+            let remedy = "the rate was rounded up; raise traffic.duration_ms";
+            self.adjusted(series.section_keys.period_ms, requested_period_ms, applied_period_ms, remedy);
+        }
+        total
+    }
+
+    /// The random streams of `count` faults or bursts. With steady traffic, there is one for each place that
+    /// they strike.
+    pub(crate) fn occurrences(&self, key: &Key, count: u64, purpose: &str) -> Vec<Dice> {
+        if count > 0
+            && let Some(steady) = &self.steady
+            && let Some(series) = Series::for_path(&self.scenario, key.path)
+            && series.is_placed()
+        {
+            return self.aimed_occurrences(steady, &series, count, purpose);
+        }
+        // Streams without an aim.
+        self.each(count, purpose)
+    }
+
+    /// Chooses the start and the places of each occurrence, and returns random streams that carry them.
+    fn aimed_occurrences(
+        &self,
+        steady: &Steady,
+        series: &Series<'_>,
+        count: u64,
+        purpose: &str,
+    ) -> Vec<Dice> {
+        let is_rate = series.period_ms().is_some();
         let timing = Timing {
-            rate_from_us: series.period_ms().map(|_| steady.start_us),
+            rate_from_us: if is_rate { Some(steady.start_us) } else { None },
             window_us: steady.window_us.clone(),
             length_us: series.length_us(),
         };
-        let mut dice = self.dice(&format!("times of {}", key.path), 0);
-        let first_sender = dice.below(steady.senders.len() as u64) as usize;
-        let starts = if series.is_poisson() {
-            timing.independent(count, &mut dice)
+        let mut timing_dice = self.dice(&format!("times of {}", series.count_key.path), 0);
+        let first_sender = timing_dice.below(steady.senders.len() as u64) as usize;
+        let starts_us = if series.is_poisson() {
+            timing.independent_starts(count, &mut timing_dice)
         } else {
-            let is_alone = Series::all(&self.scenario).len() == 1;
-            timing.even(count, is_alone.then_some(steady.cycle_us), &mut dice)
+            let is_only_series = Series::all(&self.scenario).len() == 1;
+            timing.even_starts(count, is_only_series.then_some(steady.cycle_us), &mut timing_dice)
         };
-        let mut all = Vec::new();
-        for (index, &at_us) in starts.iter().enumerate() {
-            let next_us = starts
-                .get(index + 1)
-                .map_or(timing.last_start_us(), |next_us| next_us.saturating_sub(timing.length_us));
-            for (node, link) in steady.places(&series, first_sender + index) {
+        let mut streams = Vec::new();
+        for (index, &at_us) in starts_us.iter().enumerate() {
+            // An occurrence should end before the next one starts, and the last one inside the measured time.
+            let latest_start_us = match starts_us.get(index + 1) {
+                Some(next_us) => next_us.saturating_sub(timing.length_us),
+                None => timing.last_start_us(),
+            };
+            for Place { node, link } in steady.places(series, first_sender + index) {
                 // On a ring, the senders have no link to the receiver.
                 let link = link.filter(|(from, to)| self.are_linked(*from, *to));
                 let mut dice = self.dice(purpose, index as u64);
-                dice.aim = Some(Aim { at_us, deadline_us: next_us.max(at_us), node, link });
-                all.push(dice);
+                dice.aim = Some(Aim { at_us, deadline_us: latest_start_us.max(at_us), node, link });
+                streams.push(dice);
             }
         }
-        all
+        streams
     }
 
-    /// Whether a fault that a share of the nodes has from the start applies to `node`. Among the senders the share is exact,
-    /// rounded up. `default` is the target that `auto` selects.
+    /// Whether `node` is among the `per_mille` of nodes that have a permanent fault, such as a skewed clock.
+    ///
+    /// Without steady traffic this is random. With it, the `target` of the key's section decides, and `auto`
+    /// means `auto_target`. Among the senders the share is exact, rounded up.
     pub(crate) fn is_in_share(
         &self,
         key: &Key,
         per_mille: u64,
-        default: Target,
+        auto_target: Target,
         node: NodeId,
         dice: &mut Dice,
     ) -> bool {
         let by_chance = dice.per_mille(per_mille);
         let Some(steady) = &self.steady else { return by_chance };
-        let index = steady.senders.binary_search(&node).ok().map(|index| index as u64);
-        let among = |senders: u64| (senders * per_mille).div_ceil(1_000);
-        let target = target_of(&self.scenario, key.path);
-        match if target == Target::Auto { default } else { target } {
+        let sender_index = steady.senders.binary_search(&node).ok().map(|index| index as u64);
+        let target = match section_target(&self.scenario, key.path) {
+            Target::Auto => auto_target,
+            explicit => explicit,
+        };
+        match target {
             Target::Any => by_chance,
             Target::Auto | Target::Receiver => per_mille > 0 && node == steady.receiver,
-            Target::AllSenders => per_mille > 0 && index.is_some(),
-            Target::Senders => index.is_some_and(|index| among(index + 1) > among(index)),
+            Target::AllSenders => per_mille > 0 && sender_index.is_some(),
+            Target::Senders => {
+                // A sender is affected if counting it raises the number of affected senders.
+                let affected_among_first = |senders: u64| (senders * per_mille).div_ceil(1_000);
+                sender_index
+                    .is_some_and(|index| affected_among_first(index + 1) > affected_among_first(index))
+            }
         }
     }
 
-    /// Reports periods, targets and arrival processes that nothing uses.
+    /// Reports the `period_ms`, `target` and `arrivals` keys that the scenario sets but nothing uses.
     pub(in crate::plan) fn check_series_keys(&self) {
-        let is_given = |key: &&Key| self.scenario.draws.contains_key(key.path);
-        for keys in SeriesKeys::all().iter().filter(|keys| keys.section.keys.iter().any(is_given)) {
-            let mut used = Series::all(&self.scenario);
-            used.retain(|series| std::ptr::eq(series.keys, keys));
+        let is_set = |key: &&Key| self.scenario.draws.contains_key(key.path);
+        for keys in SeriesKeys::all().iter().filter(|keys| keys.section.keys.iter().any(is_set)) {
+            let mut section_series = Series::all(&self.scenario);
+            section_series.retain(|series| std::ptr::eq(series.section_keys, keys));
             let remedy = format!("set a count in [{}]", keys.section.name);
-            if used.is_empty() {
+            if section_series.is_empty() {
                 self.unused(&[keys.period_ms.path], &remedy);
             }
-            let is_placed = used.iter().any(Series::is_placed);
-            let has_place =
-                |series: &Series<'_>| series.is_placed() && series.kinds.subject != Subject::Attack;
-            // Skew has a target but no count.
-            let has_target = used.iter().any(has_place) || keys.section.name == "clocks";
-            for (key, is_used) in [(keys.target, has_target), (keys.arrivals, is_placed)] {
+            let uses_arrivals = section_series.iter().any(Series::is_placed);
+            let needs_target =
+                |series: &Series<'_>| series.is_placed() && series.group.subject != Subject::Attack;
+            // Clock skew uses the target, although it has no count and so is not a series.
+            let uses_target = section_series.iter().any(needs_target) || keys.section.name == "clocks";
+            for (key, is_used) in [(keys.target, uses_target), (keys.arrivals, uses_arrivals)] {
                 let Some(key) = key else { continue };
                 if self.steady.is_none() {
                     self.unused(&[key.path], "set traffic.rate_per_s");

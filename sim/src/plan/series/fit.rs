@@ -1,11 +1,17 @@
 //! Lengthens a run so that its faults and bursts fit into it.
+//!
+//! With steady traffic, the measured time grows until it holds them all ([`fitted_duration_us`]). Without it,
+//! the fault period grows if `time.fit_faults` is set. [`conflict`] rejects a scenario that no run can hold.
+//!
+//! A [`Series`] is all the occurrences of one kind of fault or burst. It is *placed* if, with steady traffic,
+//! its occurrences fall within the measured time.
 
 use super::Series;
 use super::keys::{SeriesKeys, Target};
-use super::kinds::{DOWN, Length, Subject};
+use super::kinds::{DOWNTIME_KEY, DurationPart, Subject};
 use crate::plan::generator::TIME;
 use crate::plan::traffic::{self, TRAFFIC};
-use crate::plan::{Draft, Draw, Scenario, Section};
+use crate::plan::{Draft, Draw, Key, Scenario, Section};
 use crate::words::{count, time};
 
 /// The longest that faults may make a run, in microseconds: 30 days.
@@ -14,10 +20,11 @@ const MAX_FITTED_US: u64 = 30 * 86_400_000_000;
 /// The most faults or bursts of one kind that a rate may produce in a run.
 const MAX_OCCURRENCES: u64 = 20_000;
 
-/// The limit for one kind, counting each affected node or link separately.
+/// The most faults or bursts of one kind in a run, if each affected node or link is counted separately.
 const MAX_STRIKES: u64 = 1_000_000;
 
-/// A measured time that had to be lengthened gets this fraction more, for the aftermath.
+/// A measured time that had to be lengthened gets another 1/8, so that it includes the recovery from the last
+/// fault.
 const AFTERMATH_DIVISOR: u64 = 8;
 
 crate::section! {
@@ -33,48 +40,59 @@ pub(crate) const FIT_SECTION: Section = FitKeys::SECTION;
 impl Series<'_> {
     /// The keys that set how long its faults last. A burst has none.
     fn duration_keys(&self) -> impl Iterator<Item = &'static str> {
-        self.kinds.lengths.iter().filter_map(|length| match *length {
-            Length::Ms(path) | Length::Us(path) => Some(path),
-            Length::Messages(..) => None,
+        self.group.duration.iter().filter_map(|part| match *part {
+            DurationPart::Ms(path) | DurationPart::Us(path) => Some(path),
+            DurationPart::Messages { .. } => None,
         })
     }
 
-    /// The time needed for all occurrences, if no two may overlap at the same node or link.
-    fn needed_us(&self, senders: u64) -> u64 {
-        let takes_turns = match self.kinds.subject {
+    /// The time needed for all occurrences, if no two may overlap at the same node or link. A rate needs time
+    /// for only one.
+    fn needed_us(&self, sender_count: u64) -> u64 {
+        let senders_take_turns = match self.group.subject {
             Subject::Burst => self.target() != Target::AllSenders,
             _ => self.target() == Target::Senders,
         };
-        let places = if takes_turns { senders } else { 1 };
-        if self.period_ms().is_some() || self.max_count() <= places {
+        let max_concurrent = if senders_take_turns { sender_count } else { 1 };
+        if self.period_ms().is_some() || self.max_count() <= max_concurrent {
             return self.length_us();
         }
-        self.length_us().saturating_add(self.length_us().saturating_mul(self.max_count() - 1) / places)
+        let last_start_us = self.length_us().saturating_mul(self.max_count() - 1) / max_concurrent;
+        last_start_us.saturating_add(self.length_us())
     }
 
-    /// The shortest time of at least `time_us` that holds a whole number of a rate's intervals.
-    fn whole_intervals_us(&self, time_us: u64) -> u64 {
+    /// The time between two occurrences at the highest rate, or `None` if the count is not a rate.
+    fn interval_us(&self) -> Option<u64> {
+        self.period_ms().map(|period_ms| period_ms * 1_000 / self.max_count())
+    }
+
+    /// Rounds `time_us` up to a whole number of a rate's intervals. Returns it unchanged if the count is not
+    /// a rate.
+    fn round_up_to_intervals(&self, time_us: u64) -> u64 {
         let period_us = u128::from(self.period_ms().unwrap_or(0)) * 1_000;
-        let whole_us =
-            u128::from(self.count_in(self.max_count(), time_us)) * period_us / u128::from(self.max_count());
-        u64::try_from(whole_us).unwrap_or(u64::MAX).max(time_us)
+        let occurrences = u128::from(self.count_in(self.max_count(), time_us));
+        let rounded_us = occurrences * period_us / u128::from(self.max_count());
+        u64::try_from(rounded_us).unwrap_or(u64::MAX).max(time_us)
     }
 }
 
-fn placed(scenario: &Scenario) -> impl Iterator<Item = Series<'_>> {
+fn placed_series(scenario: &Scenario) -> impl Iterator<Item = Series<'_>> {
     Series::all(scenario).into_iter().filter(Series::is_placed)
 }
 
-fn needed_duration_us(scenario: &Scenario, duration_us: u64) -> u64 {
-    let senders = scenario.draw(&TRAFFIC.senders).bounds().0.unsigned_abs();
-    let mut fitted_us = duration_us;
-    let needed_us = placed(scenario).map(|series| series.needed_us(senders)).max().unwrap_or(0);
-    if needed_us > duration_us {
+/// The measured time, at least `requested_us`, that holds every placed series. It has no upper limit.
+fn needed_duration_us(scenario: &Scenario, requested_us: u64) -> u64 {
+    let (min_senders, _) = scenario.draw(&TRAFFIC.senders).bounds();
+    let min_senders = min_senders.unsigned_abs();
+    let mut fitted_us = requested_us;
+    let needed_us = placed_series(scenario).map(|series| series.needed_us(min_senders)).max().unwrap_or(0);
+    if needed_us > requested_us {
         fitted_us = needed_us.saturating_add(needed_us / AFTERMATH_DIVISOR);
     }
-    let rarest =
-        placed(scenario).max_by_key(|series| series.period_ms().map(|ms| ms * 1_000 / series.max_count()));
-    rarest.map_or(fitted_us, |series| series.whole_intervals_us(fitted_us))
+    // Counts are rounded up, which distorts the rarest rate the most unless the time is a multiple of its
+    // interval.
+    let rarest = placed_series(scenario).max_by_key(Series::interval_us);
+    rarest.map_or(fitted_us, |series| series.round_up_to_intervals(fitted_us))
 }
 
 /// How long steady traffic is measured, if `duration_us` is requested.
@@ -84,55 +102,74 @@ pub fn fitted_duration_us(scenario: &Scenario, duration_us: u64) -> u64 {
 
 /// The longest that one fault or burst lasts.
 pub(crate) fn longest_us(scenario: &Scenario) -> u64 {
-    placed(scenario).map(|series| series.length_us()).max().unwrap_or(0).min(MAX_FITTED_US)
+    placed_series(scenario).map(|series| series.length_us()).max().unwrap_or(0).min(MAX_FITTED_US)
 }
 
-/// Finds faults or bursts that no run can hold. Returns the key at fault and an explanation.
+/// Finds faults or bursts that no run can hold. Returns the path of the offending key and an explanation.
 pub(crate) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
+    // `period_ms`, `target` and `arrivals` must be the same in every seed.
     for key in SeriesKeys::all().iter().flat_map(|keys| keys.section.keys) {
         let (min, max) = scenario.draw(key).bounds();
         if min != max {
             return Some((key.path, "expected a single value, not a distribution".to_owned()));
         }
     }
-    let max = |key| scenario.draw(key).bounds().1.unsigned_abs();
-    let mut time_us = max(&TIME.chaos_ms) * 1_000;
-    let mut places = 1;
+    let max_value = |key: &Key| {
+        let (_, max) = scenario.draw(key).bounds();
+        max.unsigned_abs()
+    };
+    let mut fault_period_us = max_value(&TIME.chaos_ms) * 1_000;
+    let mut sender_count = 1;
     if traffic::is_used(scenario) {
-        let duration_us = needed_duration_us(scenario, max(&TRAFFIC.duration_ms) * 1_000);
-        if duration_us > MAX_FITTED_US {
-            let what = format!(
+        let measured_us = needed_duration_us(scenario, max_value(&TRAFFIC.duration_ms) * 1_000);
+        if measured_us > MAX_FITTED_US {
+            let problem = format!(
                 "the faults and bursts need more than {}: lower their number or duration",
                 time(MAX_FITTED_US)
             );
-            return Some((TRAFFIC.duration_ms.path, what));
+            return Some((TRAFFIC.duration_ms.path, problem));
         }
-        time_us = time_us.max((max(&TRAFFIC.start_ms) + max(&TRAFFIC.warmup_ms)) * 1_000 + duration_us);
-        places = max(&TRAFFIC.senders);
+        let measured_from_us = (max_value(&TRAFFIC.start_ms) + max_value(&TRAFFIC.warmup_ms)) * 1_000;
+        fault_period_us = fault_period_us.max(measured_from_us + measured_us);
+        sender_count = max_value(&TRAFFIC.senders);
     }
-    Series::all(scenario).into_iter().find_map(|series| {
-        let total = series.count_in(series.max_count(), time_us);
-        let strikes_all = series.target() == Target::AllSenders || series.kinds.subject == Subject::Link;
-        let mut limit = MAX_STRIKES / if strikes_all { places } else { 1 };
-        if series.period_ms().is_some() {
-            limit = limit.min(MAX_OCCURRENCES);
-        } else if limit == MAX_STRIKES {
-            return None;
+    for series in Series::all(scenario) {
+        if let Some(problem) = excess_occurrences(&series, fault_period_us, sender_count) {
+            return Some((series.count_key.path, problem));
         }
-        let what = format!(
-            "expected at most {} in a run, found {}: lower it or shorten the run",
-            count(limit),
-            count(total)
-        );
-        (total > limit).then_some((series.key.path, what))
-    })
+    }
+    None
+}
+
+/// Returns an explanation if a series can have more occurrences than a run may hold.
+fn excess_occurrences(series: &Series<'_>, fault_period_us: u64, sender_count: u64) -> Option<String> {
+    let total = series.count_in(series.max_count(), fault_period_us);
+    let can_strike_every_sender =
+        series.target() == Target::AllSenders || series.group.subject == Subject::Link;
+    let strikes_per_occurrence = if can_strike_every_sender { sender_count } else { 1 };
+    let mut limit = MAX_STRIKES / strikes_per_occurrence;
+    if series.period_ms().is_some() {
+        limit = limit.min(MAX_OCCURRENCES);
+    } else if limit == MAX_STRIKES {
+        // A plain count with one strike each is left to the key's range and the plan's own limits.
+        return None;
+    }
+    if total <= limit {
+        return None;
+    }
+    Some(format!(
+        "expected at most {} in a run, found {}: lower it or shorten the run",
+        count(limit),
+        count(total)
+    ))
 }
 
 /// Sets `time.fit_faults` if the user has given the duration of a fault, but not the length of the run.
+/// `is_given` returns whether the user has overridden the key with a path.
 pub fn fit_given_durations(scenario: &mut Scenario, is_given: impl Fn(&str) -> bool) {
     let has_duration = Series::all(scenario).iter().flat_map(Series::duration_keys).any(&is_given);
-    let has_key = super::key_of(scenario, FIT.fit_faults.path).is_some();
-    if has_duration && has_key && !is_given(TIME.chaos_ms.path) && !traffic::is_used(scenario) {
+    let supports_fitting = super::find_key(scenario, FIT.fit_faults.path).is_some();
+    if has_duration && supports_fitting && !is_given(TIME.chaos_ms.path) && !traffic::is_used(scenario) {
         scenario.draws.entry(FIT.fit_faults.path).or_insert(Draw::Fixed(1));
     }
 }
@@ -140,22 +177,26 @@ pub fn fit_given_durations(scenario: &mut Scenario, is_given: impl Fn(&str) -> b
 impl Draft {
     /// Applies `time.fit_faults`. Call it before generating anything.
     pub(in crate::plan) fn fit_faults(&mut self) {
-        if self.roll::<u8>(&FIT.fit_faults, &mut self.dice(FIT.fit_faults.path, 0)) == 0 {
+        let is_enabled = self.roll::<u8>(&FIT.fit_faults, &mut self.dice(FIT.fit_faults.path, 0)) != 0;
+        if !is_enabled {
             return;
         }
         let mut faults = Series::all(&self.scenario);
         faults.retain(|series| series.duration_keys().next().is_some());
         let longest_us = faults.iter().map(Series::length_us).max().unwrap_or(0);
         if longest_us == 0 || traffic::is_used(&self.scenario) {
-            return self
-                .unused(&[FIT.fit_faults.path], "it needs faults with a duration, and no steady traffic");
+            self.unused(&[FIT.fit_faults.path], "it needs faults with a duration, and no steady traffic");
+            return;
         }
-        faults.retain(|series| series.duration_keys().any(|path| path == DOWN));
-        let down_us = faults.first().map_or(0, |series| series.max_of(DOWN));
-        let crashes: u64 = faults.iter().map(Series::max_count).sum();
+        // Keep only the kinds of fault that crash their node.
+        faults.retain(|series| series.duration_keys().any(|path| path == DOWNTIME_KEY));
+        let down_us = faults.first().map_or(0, |series| series.max_value_at(DOWNTIME_KEY));
+        let crash_count: u64 = faults.iter().map(Series::max_count).sum();
+        // A fault starts in the first 90 % of the fault period, so it fits if it needs no more than the last
+        // 10 %.
         if longest_us > self.chaos_us / 10 {
-            // The crashes of one node strike one after the other.
-            let added_us = longest_us.max(down_us.saturating_mul(crashes)).min(MAX_FITTED_US);
+            // The crashes of one node strike one after the other, so their downtimes may add up.
+            let added_us = longest_us.max(down_us.saturating_mul(crash_count)).min(MAX_FITTED_US);
             let remedy = "the run was lengthened to fit its faults";
             self.changed(
                 TIME.chaos_ms.path,
@@ -171,7 +212,8 @@ impl Draft {
         }
     }
 
-    /// The time by which a fault must end or a crash must strike, so that its node restarts before all faults end.
+    /// The time by which a fault must end or a crash must strike, so that its node restarts before all faults
+    /// end.
     pub(crate) fn fault_horizon_us(&self) -> u64 {
         self.chaos_us - self.restart_margin_us.unwrap_or(0)
     }

@@ -1,4 +1,9 @@
-//! The keys that every section of faults and bursts has: a period, a target and an arrival process.
+//! Declares the three keys that a scenario section of faults or bursts has in addition to its own:
+//! `period_ms`, `target` and `arrivals`.
+//!
+//! They apply to every *series* of the section, which means all the occurrences of one kind of fault or
+//! burst. A macro declares them once per section, so that `crashes.period_ms` and `disks.period_ms` are
+//! separate keys.
 
 use crate::plan::scenario::TIME_MS;
 use crate::plan::{Key, Section};
@@ -9,8 +14,9 @@ pub(crate) const TARGETS: &[&str] = &["auto", "receiver", "senders", "all-sender
 /// Which nodes of the steady traffic a fault or burst is aimed at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Target {
-    /// The default of the kind.
+    /// The default for the kind of fault.
     Auto,
+    /// The node that receives the traffic.
     Receiver,
     /// One sender at a time, in turn.
     Senders,
@@ -21,17 +27,21 @@ pub(crate) enum Target {
 }
 
 impl Target {
+    /// Indexed by the value of a `target` key.
     pub const ALL: [Self; 5] = [Self::Auto, Self::Receiver, Self::Senders, Self::AllSenders, Self::Any];
 }
 
 /// The keys of one section. A section whose faults choose their own place and time has only a period.
 pub(crate) struct SeriesKeys {
+    /// A section that lists only these keys, under the name of the section that they extend.
     pub section: Section,
     pub period_ms: &'static Key,
     pub target: Option<&'static Key>,
     pub arrivals: Option<&'static Key>,
 }
 
+/// For each section name, declares a module of that name with the keys, and lists them in the static `ALL`.
+/// An `aimed` section gets all three keys, and an `unaimed` one only `period_ms`.
 macro_rules! series_keys {
     (aimed: $($aimed:ident)*; unaimed: $($unaimed:ident)*;) => {
         $(mod $aimed {
@@ -85,15 +95,15 @@ impl SeriesKeys {
     }
 
     /// The keys of the section that `path` belongs to.
-    pub fn of(path: &str) -> Option<&'static Self> {
+    pub fn for_path(path: &str) -> Option<&'static Self> {
         let name = path.split('.').next()?;
         ALL.iter().find(|keys| keys.section.name == name)
     }
 }
 
-/// `sections`, followed by the keys that extend them.
+/// Returns `sections`, followed by the section of series keys of each one that has such keys.
 pub(crate) fn with_series_keys(sections: &[Section]) -> Vec<Section> {
-    let is_listed = |added: &Section| sections.iter().any(|section| section.name == added.name);
-    let added = ALL.iter().map(|keys| keys.section).filter(is_listed);
-    sections.iter().copied().chain(added).collect()
+    let is_listed = |extension: &Section| sections.iter().any(|section| section.name == extension.name);
+    let extensions = ALL.iter().map(|keys| keys.section).filter(is_listed);
+    sections.iter().copied().chain(extensions).collect()
 }

@@ -1,50 +1,57 @@
-//! Lists every kind of fault and burst that a scenario counts, with its target and duration.
+//! Lists every kind of fault and burst that a scenario counts, with the type of its target and the keys that
+//! set its duration. A kind is identified by the path of the key that counts it, such as `crashes.at_time`.
+//!
+//! The generator uses this table to aim faults at steady traffic, and to make a run long enough for them.
 
-/// The type of target that one occurrence needs.
+/// The type of target that one fault or burst needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Subject {
     Node,
     Link,
     /// Extra messages from a sender to the receiver.
     Burst,
-    /// An attack on the receiver. Only its time is chosen here.
+    /// An attack on the receiver. Only its time is chosen in advance.
     Attack,
-    /// Its generator chooses both place and time.
+    /// Not aimed at steady traffic: its generator chooses both target and time.
     Unplaced,
 }
 
-/// The keys that set one part of an occurrence's duration.
+/// One part of the duration of a fault or burst. Each string is the path of a scenario key.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Length {
+pub(super) enum DurationPart {
+    /// A time in milliseconds.
     Ms(&'static str),
+    /// A time in microseconds.
     Us(&'static str),
-    /// A number of messages, and their interval in microseconds.
-    Messages(&'static str, &'static str),
+    /// A number of messages times their interval in microseconds.
+    Messages { count: &'static str, interval_us: &'static str },
 }
 
 /// Kinds that have the same subject and duration.
-pub(super) struct Kinds {
-    /// The keys that count them.
-    pub counts: &'static [&'static str],
+pub(super) struct KindGroup {
+    /// For each kind, the key that counts it.
+    pub count_keys: &'static [&'static str],
     pub subject: Subject,
-    pub lengths: &'static [Length],
+    /// The parts that add up to the duration. Empty for an instantaneous fault.
+    pub duration: &'static [DurationPart],
 }
 
-/// Flood waves have a default count of 1, and exist only if this key is set.
-pub(super) const FLOOD_WAVES: (&str, &str) = ("adversaries.flood_waves", "adversaries.parties");
+/// The key that counts the waves of a flood. Its default is 1, but there is no flood without
+/// [`FLOOD_PARTIES_KEY`].
+pub(super) const FLOOD_WAVES_KEY: &str = "adversaries.flood_waves";
 
-pub(super) const DOWN: &str = "crashes.down_us";
+/// The key that enables floods.
+pub(super) const FLOOD_PARTIES_KEY: &str = "adversaries.parties";
 
-const fn kinds(counts: &'static [&'static str], subject: Subject, lengths: &'static [Length]) -> Kinds {
-    Kinds { counts, subject, lengths }
-}
+/// The key of the downtime after a crash. It is part of the duration of every fault that restarts its node.
+pub(super) const DOWNTIME_KEY: &str = "crashes.down_us";
 
-pub(super) const KINDS: &[Kinds] = {
-    use Length::{Messages, Ms, Us};
+pub(super) const KIND_GROUPS: &[KindGroup] = {
+    use DurationPart::{Messages, Ms, Us};
     use Subject::{Attack, Burst, Link, Node};
     &[
-        kinds(
-            &[
+        KindGroup {
+            count_keys: &[
                 "crashes.at_time",
                 "crashes.at_operation",
                 "crashes.at_poll",
@@ -52,11 +59,11 @@ pub(super) const KINDS: &[Kinds] = {
                 "clocks.snapshots",
                 "adversaries.put_backs",
             ],
-            Node,
-            &[Us(DOWN)],
-        ),
-        kinds(
-            &[
+            subject: Node,
+            duration: &[Us(DOWNTIME_KEY)],
+        },
+        KindGroup {
+            count_keys: &[
                 "disks.failing_batches",
                 "disks.errors",
                 "disks.no_space",
@@ -67,16 +74,32 @@ pub(super) const KINDS: &[Kinds] = {
                 "disks.write_backs",
                 "disks.misdirected",
             ],
-            Node,
-            &[Ms("disks.lasts_ms")],
-        ),
-        kinds(&["disks.read_only"], Node, &[Ms("disks.lasts_ms"), Us(DOWN)]),
-        kinds(&["stores.bit_rot", "stores.lying_flushes"], Node, &[Ms("stores.lasts_ms"), Us(DOWN)]),
-        kinds(&["stores.put_backs", "clocks.steps"], Node, &[]),
-        kinds(&["clocks.drifts", "clocks.freezes", "clocks.pauses"], Node, &[Ms("clocks.lasts_ms")]),
-        kinds(&["handlers.stalls", "handlers.slow_processors"], Node, &[Ms("handlers.lasts_ms")]),
-        kinds(
-            &[
+            subject: Node,
+            duration: &[Ms("disks.lasts_ms")],
+        },
+        KindGroup {
+            count_keys: &["disks.read_only"],
+            subject: Node,
+            duration: &[Ms("disks.lasts_ms"), Us(DOWNTIME_KEY)],
+        },
+        KindGroup {
+            count_keys: &["stores.bit_rot", "stores.lying_flushes"],
+            subject: Node,
+            duration: &[Ms("stores.lasts_ms"), Us(DOWNTIME_KEY)],
+        },
+        KindGroup { count_keys: &["stores.put_backs", "clocks.steps"], subject: Node, duration: &[] },
+        KindGroup {
+            count_keys: &["clocks.drifts", "clocks.freezes", "clocks.pauses"],
+            subject: Node,
+            duration: &[Ms("clocks.lasts_ms")],
+        },
+        KindGroup {
+            count_keys: &["handlers.stalls", "handlers.slow_processors"],
+            subject: Node,
+            duration: &[Ms("handlers.lasts_ms")],
+        },
+        KindGroup {
+            count_keys: &[
                 "network.partitions",
                 "network.losses",
                 "network.duplicates",
@@ -84,26 +107,49 @@ pub(super) const KINDS: &[Kinds] = {
                 "network.narrow",
                 "network.stalled_channels",
             ],
-            Link,
-            &[Ms("network.lasts_ms")],
-        ),
-        kinds(&["peers.dropped_connections"], Link, &[Ms("peers.dropped_ms")]),
-        kinds(&["adversaries.reconnects"], Link, &[Us("adversaries.away_us")]),
-        kinds(&["load.bursts"], Burst, &[Messages("load.messages", "load.every_us")]),
-        kinds(&["scenes.floods"], Burst, &[Messages("scenes.flood", "scenes.every_us")]),
-        kinds(
-            &["scenes.stalled_classes", "scenes.stalled_channels", "scenes.stalled_receivers"],
-            Burst,
-            &[Ms("scenes.lasts_ms")],
-        ),
-        kinds(
-            &["peers.namespace_bursts"],
-            Burst,
-            &[Messages("peers.namespace_messages", "peers.namespace_every_us")],
-        ),
-        kinds(&["peers.long_bursts"], Burst, &[Messages("peers.long_messages", "peers.long_every_us")]),
-        kinds(
-            &[
+            subject: Link,
+            duration: &[Ms("network.lasts_ms")],
+        },
+        KindGroup {
+            count_keys: &["peers.dropped_connections"],
+            subject: Link,
+            duration: &[Ms("peers.dropped_ms")],
+        },
+        KindGroup {
+            count_keys: &["adversaries.reconnects"],
+            subject: Link,
+            duration: &[Us("adversaries.away_us")],
+        },
+        KindGroup {
+            count_keys: &["load.bursts"],
+            subject: Burst,
+            duration: &[Messages { count: "load.messages", interval_us: "load.every_us" }],
+        },
+        KindGroup {
+            count_keys: &["scenes.floods"],
+            subject: Burst,
+            duration: &[Messages { count: "scenes.flood", interval_us: "scenes.every_us" }],
+        },
+        KindGroup {
+            count_keys: &["scenes.stalled_classes", "scenes.stalled_channels", "scenes.stalled_receivers"],
+            subject: Burst,
+            duration: &[Ms("scenes.lasts_ms")],
+        },
+        KindGroup {
+            count_keys: &["peers.namespace_bursts"],
+            subject: Burst,
+            duration: &[Messages {
+                count: "peers.namespace_messages",
+                interval_us: "peers.namespace_every_us",
+            }],
+        },
+        KindGroup {
+            count_keys: &["peers.long_bursts"],
+            subject: Burst,
+            duration: &[Messages { count: "peers.long_messages", interval_us: "peers.long_every_us" }],
+        },
+        KindGroup {
+            count_keys: &[
                 "peers.hostile_frames",
                 "peers.hostile_batches",
                 "peers.hostile_chunks",
@@ -115,13 +161,21 @@ pub(super) const KINDS: &[Kinds] = {
                 "peers.hostile_sequences",
                 "peers.hostile_envelopes",
             ],
-            Burst,
-            &[Messages("peers.hostile_messages", "peers.hostile_every_us")],
-        ),
-        kinds(&[FLOOD_WAVES.0], Attack, &[Messages("adversaries.flood_keys", "adversaries.flood_every_us")]),
-        kinds(&["load.replays", "adversaries.replays"], Attack, &[]),
+            subject: Burst,
+            duration: &[Messages { count: "peers.hostile_messages", interval_us: "peers.hostile_every_us" }],
+        },
+        KindGroup {
+            count_keys: &[FLOOD_WAVES_KEY],
+            subject: Attack,
+            duration: &[Messages {
+                count: "adversaries.flood_keys",
+                interval_us: "adversaries.flood_every_us",
+            }],
+        },
+        KindGroup { count_keys: &["load.replays", "adversaries.replays"], subject: Attack, duration: &[] },
     ]
 };
 
-/// Any other key that counts faults, such as `store.records_removed`.
-pub(super) const OTHERS: Kinds = kinds(&[], Subject::Unplaced, &[]);
+/// The group of any other key that counts faults, such as `store.records_removed`.
+pub(super) const UNLISTED_KINDS: KindGroup =
+    KindGroup { count_keys: &[], subject: Subject::Unplaced, duration: &[] };

@@ -1,7 +1,11 @@
-//! Faults and bursts as series: how many there are, and when and where each one strikes.
+//! Decides how many faults and bursts there are, and when and where each one strikes.
 //!
-//! Without steady traffic they are scattered over the whole network, to find bugs. With it they are part of a capacity
-//! question, so each falls within the measured time and is aimed at the measured nodes.
+//! A *series* is all the occurrences of one kind of fault or burst in a scenario, such as its timed crashes.
+//! One key sets their count, which is a rate if the section also sets `period_ms`.
+//!
+//! Without steady traffic, the occurrences are scattered over the whole network, to find bugs. With it they
+//! are part of a capacity question, so they are *placed*: each falls within the measured time and is aimed at
+//! the measured nodes.
 
 mod aim;
 mod fit;
@@ -16,54 +20,71 @@ pub use fit::{fit_given_durations, fitted_duration_us};
 use super::scenario::COUNT;
 use super::{Key, Scenario};
 use keys::{SeriesKeys, TARGETS, Target};
-use kinds::{FLOOD_WAVES, KINDS, Kinds, Length, OTHERS, Subject};
+use kinds::{
+    DurationPart, FLOOD_PARTIES_KEY, FLOOD_WAVES_KEY, KIND_GROUPS, KindGroup, Subject, UNLISTED_KINDS,
+};
+
+/// The stored value of an `arrivals` key that is set to `poisson`.
+const POISSON_ARRIVALS: u64 = 1;
 
 /// One kind of fault or burst in a scenario.
 #[derive(Clone, Copy)]
 pub struct Series<'a> {
     scenario: &'a Scenario,
-    key: &'static Key,
-    keys: &'static SeriesKeys,
-    kinds: &'static Kinds,
+    /// The key that sets the number of occurrences.
+    count_key: &'static Key,
+    /// The `period_ms`, `target` and `arrivals` keys of its section.
+    section_keys: &'static SeriesKeys,
+    /// The type of its target, and the keys that set its duration.
+    group: &'static KindGroup,
 }
 
 impl<'a> Series<'a> {
     /// The series that can occur in any seed of the scenario.
     pub fn all(scenario: &'a Scenario) -> Vec<Self> {
-        let all = scenario.protection.vocabulary().keys().filter_map(|key| Self::new(scenario, key));
-        all.filter(|series| series.max_count() > 0).collect()
+        let candidates = scenario.protection.vocabulary().keys().filter_map(|key| Self::new(scenario, key));
+        candidates.filter(|series| series.max_count() > 0).collect()
     }
 
+    /// The series that `key` counts, or `None` if it does not count faults or bursts.
     fn new(scenario: &'a Scenario, key: &'static Key) -> Option<Self> {
-        let keys = SeriesKeys::of(key.path)?;
-        let listed = KINDS.iter().find(|kinds| kinds.counts.contains(&key.path));
+        let section_keys = SeriesKeys::for_path(key.path)?;
+        // A key counts faults if swarm testing scales it and it has the range of a count. `[load]` is the
+        // workload.
         let counts_faults = key.kind.is_some() && key.range == COUNT && !key.path.starts_with("load.");
-        let kinds = listed.or(counts_faults.then_some(&OTHERS))?;
-        Some(Self { scenario, key, keys, kinds })
+        let group = match KIND_GROUPS.iter().find(|group| group.count_keys.contains(&key.path)) {
+            Some(listed) => listed,
+            None if counts_faults => &UNLISTED_KINDS,
+            None => return None,
+        };
+        Some(Self { scenario, count_key: key, section_keys, group })
     }
 
-    fn of(scenario: &'a Scenario, path: &str) -> Option<Self> {
-        Self::new(scenario, key_of(scenario, path)?)
+    /// Like [`Self::new`], for the key with this path.
+    fn for_path(scenario: &'a Scenario, path: &str) -> Option<Self> {
+        Self::new(scenario, find_key(scenario, path)?)
     }
 
     /// The key that sets the number of occurrences.
     pub const fn key(&self) -> &'static Key {
-        self.key
+        self.count_key
     }
 
     /// The period that its count refers to, or `None` if the count is per run.
     pub fn period_ms(&self) -> Option<u64> {
-        Some(self.max(self.keys.period_ms)).filter(|ms| *ms > 0)
+        let period_ms = self.max_value(self.section_keys.period_ms);
+        if period_ms > 0 { Some(period_ms) } else { None }
     }
 
-    /// Whether, under steady traffic, the occurrences fall in the measured time and are aimed at the measured nodes.
+    /// Whether, under steady traffic, the occurrences fall in the measured time and are aimed at the measured
+    /// nodes.
     pub fn is_placed(&self) -> bool {
-        self.kinds.subject != Subject::Unplaced
+        self.group.subject != Subject::Unplaced
     }
 
     /// Whether the occurrences are independent instead of evenly spaced.
     pub fn is_poisson(&self) -> bool {
-        self.keys.arrivals.is_some_and(|key| self.max(key) == 1)
+        self.section_keys.arrivals.is_some_and(|key| self.max_value(key) == POISSON_ARRIVALS)
     }
 
     /// Whether the affected node or link is chosen at random.
@@ -73,7 +94,7 @@ impl<'a> Series<'a> {
 
     /// Describes the affected nodes or links under steady traffic.
     pub fn describe_target(&self) -> &'static str {
-        match (self.kinds.subject, self.target()) {
+        match (self.group.subject, self.target()) {
             (Subject::Unplaced, _) => "at places of its own",
             (Subject::Attack, _) => "against the receiver",
             (_, Target::Any) => "anywhere",
@@ -89,22 +110,27 @@ impl<'a> Series<'a> {
     }
 
     fn target(&self) -> Target {
-        target_of(self.scenario, self.key.path)
+        section_target(self.scenario, self.count_key.path)
     }
 
-    fn max(&self, key: &Key) -> u64 {
-        self.scenario.draw(key).bounds().1.max(0).cast_unsigned()
+    /// The highest value that a key can have in any seed, but at least 0.
+    fn max_value(&self, key: &Key) -> u64 {
+        let (_, max) = self.scenario.draw(key).bounds();
+        max.max(0).cast_unsigned()
     }
 
-    fn max_of(&self, path: &str) -> u64 {
-        key_of(self.scenario, path).map_or(0, |key| self.max(key))
+    /// Like [`Self::max_value`], for the key with this path. Returns 0 if the protection has no such key.
+    fn max_value_at(&self, path: &str) -> u64 {
+        find_key(self.scenario, path).map_or(0, |key| self.max_value(key))
     }
 
+    /// The highest count in any seed, scaled to the number of nodes. Flood waves are not scaled, and occur
+    /// only if there are flooding parties.
     fn max_count(&self) -> u64 {
-        if self.key.path != FLOOD_WAVES.0 {
-            self.scenario.for_nodes(self.max(self.key))
-        } else if self.max_of(FLOOD_WAVES.1) > 0 {
-            self.max(self.key)
+        if self.count_key.path != FLOOD_WAVES_KEY {
+            self.scenario.for_nodes(self.max_value(self.count_key))
+        } else if self.max_value_at(FLOOD_PARTIES_KEY) > 0 {
+            self.max_value(self.count_key)
         } else {
             0
         }
@@ -112,12 +138,14 @@ impl<'a> Series<'a> {
 
     /// The longest that one occurrence lasts.
     pub fn length_us(&self) -> u64 {
-        let part_us = |length: &Length| match *length {
-            Length::Ms(path) => self.max_of(path) * 1_000,
-            Length::Us(path) => self.max_of(path),
-            Length::Messages(count, every_us) => self.max_of(count).saturating_mul(self.max_of(every_us)),
+        let part_us = |part: &DurationPart| match *part {
+            DurationPart::Ms(path) => self.max_value_at(path) * 1_000,
+            DurationPart::Us(path) => self.max_value_at(path),
+            DurationPart::Messages { count, interval_us } => {
+                self.max_value_at(count).saturating_mul(self.max_value_at(interval_us))
+            }
         };
-        self.kinds.lengths.iter().map(part_us).fold(0, u64::saturating_add)
+        self.group.duration.iter().map(part_us).fold(0, u64::saturating_add)
     }
 
     /// The number of occurrences in `time_us`, given the sampled count. A rate is rounded up.
@@ -130,22 +158,33 @@ impl<'a> Series<'a> {
 
 /// Whether a key belongs to a section of faults or bursts.
 pub fn is_fault_key(path: &str) -> bool {
-    SeriesKeys::of(path).is_some()
+    SeriesKeys::for_path(path).is_some()
 }
 
 /// The target of the section that `path` belongs to.
-fn target_of(scenario: &Scenario, path: &str) -> Target {
-    let key = SeriesKeys::of(path).and_then(|keys| keys.target);
-    key.map_or(Target::Any, |key| Target::ALL[scenario.draw(key).bounds().1 as usize])
+fn section_target(scenario: &Scenario, path: &str) -> Target {
+    let Some(target_key) = SeriesKeys::for_path(path).and_then(|keys| keys.target) else {
+        return Target::Any;
+    };
+    // A `target` key must have a single value, so both bounds are equal.
+    let (_, index) = scenario.draw(target_key).bounds();
+    Target::ALL[index as usize]
 }
 
-fn key_of(scenario: &Scenario, path: &str) -> Option<&'static Key> {
+fn find_key(scenario: &Scenario, path: &str) -> Option<&'static Key> {
     scenario.protection.vocabulary().keys().find(|key| key.path == path)
 }
 
 /// The allowed values of a `target` or `arrivals` key, or `None` for any other key.
-pub(super) fn words_of(key: &Key) -> Option<&'static [&'static str]> {
-    let keys = SeriesKeys::of(key.path)?;
-    let is = |other: Option<&Key>| other.is_some_and(|other| std::ptr::eq(other, key));
-    if is(keys.target) { Some(TARGETS) } else { is(keys.arrivals).then_some(super::traffic::ARRIVALS) }
+pub(super) fn allowed_words(key: &Key) -> Option<&'static [&'static str]> {
+    let keys = SeriesKeys::for_path(key.path)?;
+    // Compare addresses, because a third-party key may have the same path.
+    let is_same_key = |other: Option<&Key>| other.is_some_and(|other| std::ptr::eq(other, key));
+    if is_same_key(keys.target) {
+        Some(TARGETS)
+    } else if is_same_key(keys.arrivals) {
+        Some(super::traffic::ARRIVALS)
+    } else {
+        None
+    }
 }

@@ -1,10 +1,14 @@
 //! Validates the traffic schedules in a plan.
+//!
+//! A sender of steady traffic has one send action, whose `options` field holds a [`Schedule`] of its
+//! messages.
 
 use super::TRAFFIC;
 use super::schedule::{Arrivals, Schedule};
 use crate::plan::check::{ensure, within};
 use crate::plan::{Action, Plan, PlanError};
 
+/// The action's schedule, or `None` if it has no options or they are not a schedule.
 pub(crate) fn schedule_of(action: &Action) -> Option<Schedule> {
     action.act.options().ok().flatten()
 }
@@ -12,27 +16,31 @@ pub(crate) fn schedule_of(action: &Action) -> Option<Schedule> {
 /// How many nodes a plan may have beyond the limit of a scenario: each sender, and a relay for it.
 pub(crate) fn extra_nodes(plan: &Plan) -> usize {
     let max_senders = *TRAFFIC.senders.range.end() as usize;
-    2 * plan.actions.iter().filter_map(schedule_of).take(max_senders).count()
+    let senders = plan.actions.iter().filter_map(schedule_of).take(max_senders).count();
+    2 * senders
 }
 
 /// Validates the schedules of a plan whose protection has accepted it.
 pub(crate) fn check(plan: &Plan) -> Result<(), PlanError> {
-    // The actions of a protection without metrics may use `options` for something else.
-    if plan.protection.instrument(plan).is_none() {
+    // Steady traffic needs metrics. A protection without them may use `options` for something else.
+    let has_metrics = plan.protection.instrument(plan).is_some();
+    if !has_metrics {
         return Ok(());
     }
+    // The protection has already validated the options that it reads itself.
     for action in plan.actions.iter().filter(|action| !plan.protection.reads_options(&action.act)) {
-        let place = format_args!("options of action {}", action.id.0);
-        let schedule = action.act.options::<Schedule>().map_err(|error| PlanError::wrong(place, error))?;
+        let location = format_args!("options of action {}", action.id.0);
+        let schedule = action.act.options::<Schedule>().map_err(|error| PlanError::wrong(location, error))?;
         let Some(schedule) = schedule else { continue };
         let count = action.act.number("count");
-        ensure(count > 0, place, "only an action with a `count` can have a schedule")?;
-        ensure(schedule.duration_us > 0, place, "`duration_us` must be at least 1")?;
+        ensure(count > 0, location, "only an action with a `count` can have a schedule")?;
+        ensure(schedule.duration_us > 0, location, "`duration_us` must be at least 1")?;
         let end_us = action.at_us.saturating_add(schedule.length_us());
-        ensure(end_us <= plan.end_us, place, "the traffic ends after end_us")?;
+        ensure(end_us <= plan.end_us, location, "the traffic ends after end_us")?;
         if schedule.arrivals == Arrivals::ClosedLoop {
-            let max = TRAFFIC.in_flight.range.end().unsigned_abs();
-            within(format_args!("count of action {}", action.id.0), count, 1, max)?;
+            // In a closed loop, `count` is the number of messages in flight.
+            let max_in_flight = TRAFFIC.in_flight.range.end().unsigned_abs();
+            within(format_args!("count of action {}", action.id.0), count, 1, max_in_flight)?;
         }
     }
     Ok(())

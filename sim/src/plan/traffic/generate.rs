@@ -1,4 +1,9 @@
 //! Turns the `[traffic]` keys into sender nodes and their schedules.
+//!
+//! A protection calls [`Traffic::sample`] and then [`Traffic::add_senders`] while it generates a plan.
+//! [`conflict`] validates the keys beforehand. Rates are stored in millionths of a message per second
+//! ([`Notation::ONE`] is one message per second). In a *closed loop*, a fixed number of messages is in
+//! flight, and there is no rate.
 
 use super::schedule::{Arrivals, Schedule};
 use super::{AMOUNT_KEYS, MAX_MESSAGES, TRAFFIC};
@@ -17,8 +22,10 @@ const NS_PER_S: u128 = 1_000_000_000;
 #[derive(Debug)]
 pub struct Traffic {
     senders: u64,
+    /// The number of messages in flight from all senders in a closed loop, or 0 for a rate.
     in_flight: u64,
     start_us: u64,
+    /// The template from which each sender's schedule is derived.
     schedule: Schedule,
 }
 
@@ -32,7 +39,7 @@ pub struct Sender {
     pub to: NodeId,
     /// The time of the action.
     pub at_us: u64,
-    /// The action's `count`.
+    /// The action's `count`: the number of messages in total, or in flight in a closed loop.
     pub count: u32,
     /// Mean time between two messages.
     pub every_us: u64,
@@ -49,31 +56,37 @@ impl Sender {
 }
 
 impl Traffic {
-    /// Samples the keys, and extends the fault period to cover the traffic. Call it before generating anything else.
-    /// Returns `None` if the scenario has no traffic.
+    /// Samples the keys, and extends the fault period to cover the traffic. Call it before generating
+    /// anything else. Returns `None` if the scenario has no traffic.
     pub fn sample(draft: &mut Draft) -> Option<Self> {
-        if !has_section(&draft.scenario) {
+        if !has_traffic_section(&draft.scenario) {
             return None;
         }
         draft.check_dependencies(&[Dependency { keys: &["traffic.*"], any_of: &AMOUNT_KEYS }]);
         if !is_used(&draft.scenario) {
             return None;
         }
-        let value = |key: &Key| draft.roll::<u64>(key, &mut draft.dice(key.path, 0));
-        let senders = value(&TRAFFIC.senders);
-        let in_flight = value(&TRAFFIC.in_flight);
-        let rate = value(&TRAFFIC.rate_per_s) + senders * value(&TRAFFIC.sender_rate_per_s);
-        let arrivals = match value(&TRAFFIC.arrivals) {
-            _ if in_flight > 0 => Arrivals::ClosedLoop,
-            _ if rate == 0 => return None,
-            0 => Arrivals::Constant,
-            _ => Arrivals::Poisson,
+        // Each key has its own random stream, named after its path.
+        let sample_key = |key: &Key| draft.roll::<u64>(key, &mut draft.dice(key.path, 0));
+        let senders = sample_key(&TRAFFIC.senders);
+        let in_flight = sample_key(&TRAFFIC.in_flight);
+        let total_rate = sample_key(&TRAFFIC.rate_per_s) + senders * sample_key(&TRAFFIC.sender_rate_per_s);
+        let is_poisson = sample_key(&TRAFFIC.arrivals) != 0;
+        let arrivals = if in_flight > 0 {
+            Arrivals::ClosedLoop
+        } else if total_rate == 0 {
+            return None;
+        } else if is_poisson {
+            Arrivals::Poisson
+        } else {
+            Arrivals::Constant
         };
-        let interval_ns = match rate {
+        // The mean time between two messages of one sender, which has an equal part of the total rate.
+        let interval_ns = match total_rate {
             0 => 0,
-            _ => (u128::from(senders) * NS_PER_S * Notation::ONE as u128).div_ceil(rate.into()),
+            _ => (u128::from(senders) * NS_PER_S * Notation::ONE as u128).div_ceil(total_rate.into()),
         };
-        let requested_ms = value(&TRAFFIC.duration_ms);
+        let requested_ms = sample_key(&TRAFFIC.duration_ms);
         let duration_us = series::fitted_duration_us(&draft.scenario, requested_ms * 1_000);
         let remedy = "the measured time was lengthened to fit its faults and bursts";
         draft.changed(TRAFFIC.duration_ms.path, requested_ms, duration_us / 1_000, remedy);
@@ -81,38 +94,41 @@ impl Traffic {
             arrivals,
             interval_ns: u64::try_from(interval_ns).unwrap_or(u64::MAX),
             phase_ns: 0,
-            jitter_us: value(&TRAFFIC.jitter_us),
-            warmup_us: value(&TRAFFIC.warmup_ms) * 1_000,
+            jitter_us: sample_key(&TRAFFIC.jitter_us),
+            warmup_us: sample_key(&TRAFFIC.warmup_ms) * 1_000,
             duration_us,
             salt: 0,
         };
-        let start_us = value(&TRAFFIC.start_ms) * 1_000;
+        let start_us = sample_key(&TRAFFIC.start_ms) * 1_000;
         draft.extend_chaos(start_us + schedule.length_us() + series::longest_us(&draft.scenario));
         Some(Self { senders, in_flight, start_us, schedule })
     }
 
     /// Adds a node for each sender that has something to send. The caller links it to the receiver.
     pub fn add_senders(&self, draft: &mut Draft) -> Vec<Sender> {
-        let to = draft.hubs.first().map_or(NodeId(0), |hub| hub.node);
+        let receiver = draft.hubs.first().map_or(NodeId(0), |hub| hub.node);
         let mut dice = draft.dice(TRAFFIC.bytes.path, 0);
         let mut senders = Vec::new();
         for index in 0..self.senders {
             let mut schedule = Schedule { salt: index, ..self.schedule };
             if schedule.arrivals == Arrivals::Constant {
+                // Stagger the senders, so that their messages together are evenly spaced.
                 schedule.phase_ns = schedule.interval_ns / self.senders * index;
             }
             let count = if schedule.arrivals == Arrivals::ClosedLoop {
-                (self.in_flight / self.senders) as u32 + u32::from(index < self.in_flight % self.senders)
+                // Divide the messages evenly. The first senders take one each of the remainder.
+                let takes_extra = index < self.in_flight % self.senders;
+                (self.in_flight / self.senders) as u32 + u32::from(takes_extra)
             } else {
-                let times = schedule.send_times(draft.seed).take(u32::MAX as usize);
-                times.take_while(|ns| ns / 1_000 < schedule.length_us()).count() as u32
+                let times_ns = schedule.send_times(draft.seed).take(u32::MAX as usize);
+                times_ns.take_while(|time_ns| time_ns / 1_000 < schedule.length_us()).count() as u32
             };
             if count == 0 {
                 continue;
             }
             senders.push(Sender {
                 node: draft.add_node(),
-                to,
+                to: receiver,
                 at_us: self.start_us,
                 count,
                 every_us: (schedule.interval_ns / 1_000).min(schedule.length_us() / u64::from(count)),
@@ -127,13 +143,15 @@ impl Traffic {
         };
         draft.adjusted(&TRAFFIC.senders, self.senders, senders.len() as u64, remedy);
         if !senders.is_empty() {
-            draft.steady = Some(self.steady(to, &senders));
+            draft.steady = Some(self.steady(receiver, &senders));
         }
         senders
     }
 
+    /// Describes the traffic for the generators that aim faults and bursts at it.
     fn steady(&self, receiver: NodeId, senders: &[Sender]) -> Steady {
-        // Whole seconds matter too, because ids and timestamps expire by them.
+        // A cycle is a whole number of send intervals. It lasts at least a second, because ids and timestamps
+        // expire in whole seconds.
         let cycle_us = US_PER_S.next_multiple_of((self.schedule.interval_ns / 1_000).max(1));
         Steady {
             receiver,
@@ -161,6 +179,7 @@ impl Draft {
     pub(crate) fn add_node(&mut self) -> NodeId {
         let index = self.scenario.nodes as usize + self.more.len();
         let node = NodeId(index as u16);
+        // An extra node that is listed under its own id copies no other node.
         self.more.push(node);
         node
     }
@@ -176,15 +195,17 @@ impl Draft {
 
 /// Whether a scenario specifies an amount of steady traffic.
 pub fn is_used(scenario: &Scenario) -> bool {
-    AMOUNT_KEYS.iter().any(|key| scenario.draws.contains_key(key)) && has_section(scenario)
+    AMOUNT_KEYS.iter().any(|key| scenario.draws.contains_key(key)) && has_traffic_section(scenario)
 }
 
-/// Compares by identity, because a third-party protection may have its own section of this name.
-fn has_section(scenario: &Scenario) -> bool {
+/// Whether the protection has the built-in `[traffic]` section. Compares addresses, because a third-party
+/// protection may have its own section of this name.
+fn has_traffic_section(scenario: &Scenario) -> bool {
     scenario.protection.vocabulary().keys().any(|key| std::ptr::eq(key, &TRAFFIC.rate_per_s))
 }
 
-/// Finds keys of traffic, faults and bursts that cannot be used together. Returns the key at fault and an explanation.
+/// Finds keys of traffic, faults and bursts that cannot be used together. Returns the path of the offending
+/// key and an explanation.
 pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     if let Some(conflict) = series::conflict(scenario) {
         return Some(conflict);
@@ -192,34 +213,45 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     if !is_used(scenario) {
         return None;
     }
-    let max = |key: &Key| u128::from(scenario.draw(key).bounds().1.unsigned_abs());
-    let amounts = [&TRAFFIC.rate_per_s, &TRAFFIC.sender_rate_per_s, &TRAFFIC.in_flight];
-    let mut used = amounts.into_iter().filter(|key| max(key) > 0);
-    let amount = used.next()?.path;
-    if let Some(second) = used.next() {
-        return Some((second.path, format!("cannot be combined with {amount}: set one of them to 0")));
+    let max_value = |key: &Key| {
+        let (_, max) = scenario.draw(key).bounds();
+        u128::from(max.unsigned_abs())
+    };
+
+    // Only one key may set the amount of traffic.
+    let amount_keys = [&TRAFFIC.rate_per_s, &TRAFFIC.sender_rate_per_s, &TRAFFIC.in_flight];
+    let mut used_amount_keys = amount_keys.into_iter().filter(|key| max_value(key) > 0);
+    let amount_path = used_amount_keys.next()?.path;
+    if let Some(second) = used_amount_keys.next() {
+        return Some((second.path, format!("cannot be combined with {amount_path}: set one of them to 0")));
     }
-    if max(&TRAFFIC.in_flight) > 0 {
-        let unused = [&TRAFFIC.arrivals, &TRAFFIC.jitter_us].into_iter().find(|key| max(key) > 0)?;
+
+    // A closed loop conflicts only with the keys that shape a rate.
+    if max_value(&TRAFFIC.in_flight) > 0 {
+        let rate_key = [&TRAFFIC.arrivals, &TRAFFIC.jitter_us].into_iter().find(|key| max_value(key) > 0)?;
+        let default = Notation::of(rate_key, &[]).format(0);
         return Some((
-            unused.path,
-            format!("applies to a rate, not to {amount}: set it to {}", Notation::of(unused, &[]).format(0)),
+            rate_key.path,
+            format!("applies to a rate, not to {amount_path}: set it to {default}"),
         ));
     }
-    let rate = max(&TRAFFIC.rate_per_s) + max(&TRAFFIC.senders) * max(&TRAFFIC.sender_rate_per_s);
-    let requested_us = max(&TRAFFIC.duration_ms) as u64 * 1_000;
+
+    // A rate must not produce too many messages.
+    let total_rate =
+        max_value(&TRAFFIC.rate_per_s) + max_value(&TRAFFIC.senders) * max_value(&TRAFFIC.sender_rate_per_s);
+    let requested_us = max_value(&TRAFFIC.duration_ms) as u64 * 1_000;
     let duration_us = series::fitted_duration_us(scenario, requested_us);
-    let length_ms = max(&TRAFFIC.warmup_ms) + u128::from(duration_us / 1_000);
-    let messages = u64::try_from(rate * length_ms / 1_000 / Notation::ONE as u128).unwrap_or(u64::MAX);
+    let length_ms = max_value(&TRAFFIC.warmup_ms) + u128::from(duration_us / 1_000);
+    let messages = u64::try_from(total_rate * length_ms / 1_000 / Notation::ONE as u128).unwrap_or(u64::MAX);
     if messages <= MAX_MESSAGES {
         return None;
     }
-    let what =
+    let problem =
         format!("expected at most {} messages in a run, found {}", count(MAX_MESSAGES), count(messages));
-    let length = if duration_us > requested_us {
+    let cause_of_length = if duration_us > requested_us {
         "the period or duration of the faults"
     } else {
         "traffic.duration_ms"
     };
-    Some((amount, format!("{what}: lower the rate or {length}")))
+    Some((amount_path, format!("{problem}: lower the rate or {cause_of_length}")))
 }

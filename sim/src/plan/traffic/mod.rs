@@ -1,7 +1,8 @@
 //! Steady load: the `[traffic]` section of a scenario.
 //!
-//! A plan has one ordinary send action per sender, whatever the number of messages. The action's `options` describe when its
-//! messages are due, and the world schedules them, so a protection only sends one message each time the action is due.
+//! A plan has one ordinary send action per sender, whatever the number of messages. The action's `options`
+//! describe when its messages are due, and the world schedules them, so a protection only sends one message
+//! each time the action is due.
 //!
 //! Every [`Program`](crate::program::Program) has the section. A direct implementation of
 //! [`Protection`](crate::protection::Protection) lists [`SECTION`] in its vocabulary, provides an

@@ -1,4 +1,5 @@
-//! When the messages of one sender are due. Uses integer arithmetic only, so that every platform agrees.
+//! Computes when the messages of one sender of steady traffic are due. Uses integer arithmetic only, so that
+//! every platform gets the same times.
 
 use crate::random::{Purpose, RandomSource};
 use serde::{Deserialize, Serialize};
@@ -7,9 +8,12 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Arrivals {
+    /// Evenly spaced messages.
     Constant,
+    /// Independent messages, with exponentially distributed gaps.
     Poisson,
-    /// The action's `count` is the number of messages in flight, not the total.
+    /// A message is sent when an earlier one has finished. The action's `count` is the number of messages in
+    /// flight, not the total.
     ClosedLoop,
 }
 
@@ -22,10 +26,14 @@ pub(crate) struct Schedule {
     pub interval_ns: u64,
     /// Offset of the first message, which interleaves constant-rate senders.
     pub phase_ns: u64,
+    /// The maximum random delay of each send.
     pub jitter_us: u64,
+    /// How long the traffic runs before it is measured.
     pub warmup_us: u64,
+    /// How long it is measured after that.
     pub duration_us: u64,
-    /// Selects the random numbers. Unlike node and action ids, it is not renumbered by the shrinker.
+    /// Gives each sender its own random numbers. Unlike node and action ids, it is not renumbered by the
+    /// shrinker.
     pub salt: u64,
 }
 
@@ -38,21 +46,23 @@ impl Schedule {
     pub fn send_times(self, seed: u64) -> SendTimes {
         SendTimes {
             schedule: self,
-            draws: RandomSource::new(seed),
-            ordinal: 0,
+            random_source: RandomSource::new(seed),
+            next_index: 0,
             nominal_ns: self.phase_ns,
             last_ns: 0,
         }
     }
 }
 
-/// The send times of an open loop in nanoseconds, ascending and endless.
+/// The send times of a constant or Poisson schedule in nanoseconds, ascending and endless.
 pub(crate) struct SendTimes {
     schedule: Schedule,
-    draws: RandomSource,
-    ordinal: u64,
+    random_source: RandomSource,
+    /// The index of the next message.
+    next_index: u64,
     /// The last send time without its jitter.
     nominal_ns: u64,
+    /// The last send time. Jitter never moves a message before it.
     last_ns: u64,
 }
 
@@ -61,14 +71,15 @@ impl Iterator for SendTimes {
 
     fn next(&mut self) -> Option<u64> {
         let Schedule { arrivals, interval_ns, jitter_us, salt, .. } = self.schedule;
-        let random = self.draws.identity([salt, self.ordinal]);
+        // The random values of a message depend only on the seed, the salt and its index.
+        let random = self.random_source.identity([salt, self.next_index]);
         let gap_ns = match arrivals {
             Arrivals::Poisson => exponential(interval_ns, random.draw(Purpose::Generate).bits()),
-            _ if self.ordinal == 0 => 0,
-            _ => interval_ns,
+            Arrivals::Constant | Arrivals::ClosedLoop if self.next_index == 0 => 0,
+            Arrivals::Constant | Arrivals::ClosedLoop => interval_ns,
         };
         let jitter_ns = random.draw(Purpose::Latency).between(0, jitter_us.saturating_mul(1_000));
-        self.ordinal += 1;
+        self.next_index += 1;
         self.nominal_ns = self.nominal_ns.saturating_add(gap_ns);
         self.last_ns = self.last_ns.max(self.nominal_ns.saturating_add(jitter_ns));
         Some(self.last_ns)
@@ -81,20 +92,33 @@ const PRECISION: u32 = 24;
 /// The natural logarithm of 2, with [`PRECISION`] fractional bits.
 const LN_2: u128 = 11_629_080;
 
+/// Fractional bits of the mantissa in [`log2_fraction`]. With 31, its square still fits into a `u64`.
+const MANTISSA_PRECISION: u32 = 31;
+
+/// The fractional part of `log2(value)`, with [`PRECISION`] bits. `value` must not be 0.
+fn log2_fraction(value: u64) -> u64 {
+    // Scale the value by a power of two into [1, 2), which changes only the integer part of its logarithm.
+    let normalized = value << value.leading_zeros();
+    let mut mantissa = normalized >> (u64::BITS - 1 - MANTISSA_PRECISION);
+    let mut fraction = 0;
+    for _ in 0..PRECISION {
+        // Squaring doubles the logarithm. If the square is 2 or more, the next bit is 1 and the square is
+        // halved.
+        mantissa = (mantissa * mantissa) >> MANTISSA_PRECISION;
+        let next_bit = mantissa >> (MANTISSA_PRECISION + 1);
+        mantissa >>= next_bit;
+        fraction = (fraction << 1) | next_bit;
+    }
+    fraction
+}
+
 /// Maps uniform bits to an exponential distribution: `-mean * ln(bits / 2^64)`.
 pub(crate) fn exponential(mean: u64, bits: u64) -> u64 {
     let bits = bits.max(1);
-    let zeros = bits.leading_zeros();
-    // The mantissa is in [1, 2) with 31 fractional bits. Each squaring yields one bit of its binary logarithm.
-    let mut mantissa = (bits << zeros) >> 32;
-    let mut fraction = 0;
-    for _ in 0..PRECISION {
-        mantissa = (mantissa * mantissa) >> 31;
-        let bit = mantissa >> 32;
-        mantissa >>= bit;
-        fraction = fraction << 1 | bit;
-    }
-    let negative_log2 = (u64::from(zeros + 1) << PRECISION) - fraction;
+    // The integer part of log2(bits) is 63 - leading zeros, so -log2(bits / 2^64) is leading zeros + 1 -
+    // fraction.
+    let negative_log2 = (u64::from(bits.leading_zeros() + 1) << PRECISION) - log2_fraction(bits);
+    // ln(x) = log2(x) * ln(2). The shift removes the fractional bits of both factors.
     let sample = (u128::from(mean) * u128::from(negative_log2) * LN_2) >> (2 * PRECISION);
     u64::try_from(sample).unwrap_or(u64::MAX)
 }
