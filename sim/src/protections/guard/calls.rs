@@ -1,7 +1,12 @@
 //! Wraps the guard's public interface and shows each call and its result to the invariants.
+//!
+//! Each call is passed to [`Peer::observe`] as one or more [`Step`]s, which the reference model compares with
+//! its own prediction. The message that the guard is working on is also published as the node's state, so
+//! that an invariant can tell which call a report of the engine belongs to.
 
+use crate::invariants::View;
 use crate::program::Peer;
-use crate::units::MessageId;
+use crate::units::{MessageId, NodeId};
 use futures_util::poll;
 use groundhog_engine::guard::conduct::Standing;
 use groundhog_engine::guard::envelope::Envelope;
@@ -19,12 +24,14 @@ use std::sync::{Arc, Mutex};
 
 const NEVER_POISONED: &str = "the lock is only held to copy a value";
 
+/// The result of receiving a message. [`Place`] is whether an accepted sequence is a new highest one or a
+/// late one.
 pub(super) type Verdict = Result<Place, Refused>;
 
 /// What the simulator knows about an envelope, independently of the guard.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Provenance {
-    /// `None` for a probe.
+    /// The workload's message, or `None` for a probe.
     pub message: Option<MessageId>,
     pub signer: Did,
     /// Whether it was changed in a way that its signature must reveal.
@@ -36,11 +43,21 @@ pub(super) struct Provenance {
 pub(super) struct Call {
     pub provenance: Provenance,
     pub sequence: Sequence,
+    /// The sender's timestamp.
     pub stamped: WallMs,
     pub connection: Connection,
+    /// When the call began, on the receiver's monotonic clock.
     pub started: MonotonicNs,
     /// The most signatures that the node makes or verifies before it can judge this message.
-    pub signatures_due: u64,
+    pub max_signature_operations: u64,
+}
+
+impl Call {
+    /// The call that `node` polled last, which [`ObservedGuard`] publishes as the node's state.
+    pub fn current(view: &dyn View, node: NodeId) -> Option<Self> {
+        let published_state = view.asked(node)?;
+        *published_state.downcast_ref::<Option<Self>>()?
+    }
 }
 
 impl fmt::Display for Call {
@@ -52,33 +69,30 @@ impl fmt::Display for Call {
     }
 }
 
-/// A step of a call, as an observation. A `ticket` pairs a call with its result.
+/// A step of a call, as the invariants observe it. A `call_id` pairs a call to [`Guard::issue`] with its
+/// result.
 pub(super) enum Step {
+    /// A call to [`Guard::receive`] or [`Guard::judge`] has returned.
     Decided(Call, Verdict),
-    /// A call to [`Guard::issue`] begins or resumes.
-    Issuing {
-        ticket: u64,
-        count: u64,
-    },
-    Issued {
-        ticket: u64,
-        result: Result<Issued, IssueError>,
-    },
+    /// A call to [`Guard::issue`] for `count` sequences begins or resumes.
+    Issuing { call_id: u64, count: u64 },
+    /// A call to [`Guard::issue`] has returned.
+    Issued { call_id: u64, result: Result<Issued, IssueError> },
     /// [`Guard::clean_up`] has made its changes in memory.
     CleanedUp,
-    Rated {
-        peer: Did,
-        standing: Standing,
-    },
+    /// [`Guard::standing`] has returned the reputation of `peer`.
+    StandingRead { peer: Did, standing: Standing },
 }
 
+/// A guard whose calls are visible to the invariants.
 pub(super) struct ObservedGuard {
     peer: Peer,
     guard: Guard,
+    /// The call that was polled last.
     current_call: Arc<Mutex<Option<Call>>>,
     /// The tasks that may be using or waiting for a processor.
     busy_tasks: AtomicU64,
-    next_ticket: AtomicU64,
+    next_call_id: AtomicU64,
 }
 
 impl ObservedGuard {
@@ -86,13 +100,14 @@ impl ObservedGuard {
     pub fn start(peer: &Peer, guard: Guard) -> Self {
         let current_call = Arc::new(Mutex::new(None));
         let published = Arc::clone(&current_call);
+        // Invariants read the closure's result with `Call::current`.
         peer.ready_to_say(move || *published.lock().expect(NEVER_POISONED));
         Self {
             peer: peer.clone(),
             guard,
             current_call,
             busy_tasks: AtomicU64::new(0),
-            next_ticket: AtomicU64::new(0),
+            next_call_id: AtomicU64::new(0),
         }
     }
 
@@ -103,6 +118,7 @@ impl ObservedGuard {
         self.busy_tasks.fetch_sub(1, Ordering::Relaxed);
     }
 
+    /// Verifies and judges an envelope.
     pub async fn receive(
         &self,
         envelope: &Envelope,
@@ -111,9 +127,9 @@ impl ObservedGuard {
     ) -> Verdict {
         let Envelope { sequence, stamped, .. } = *envelope;
         let started = self.peer.host().monotonic_now();
-        let signatures_due = self.busy_tasks.fetch_add(1, Ordering::Relaxed) + 1;
-        let call = Call { provenance, sequence, stamped, connection, started, signatures_due };
-        let verdict = self.decide(call, self.guard.receive(envelope, connection)).await;
+        let max_signature_operations = self.busy_tasks.fetch_add(1, Ordering::Relaxed) + 1;
+        let call = Call { provenance, sequence, stamped, connection, started, max_signature_operations };
+        let verdict = self.await_verdict(call, self.guard.receive(envelope, connection)).await;
         self.busy_tasks.fetch_sub(1, Ordering::Relaxed);
         verdict
     }
@@ -127,39 +143,41 @@ impl ObservedGuard {
             stamped,
             connection: Connection { peer: from, shown },
             started: self.peer.host().monotonic_now(),
-            signatures_due: 0,
+            max_signature_operations: 0,
         };
-        self.decide(call, self.guard.judge(message)).await
+        self.await_verdict(call, self.guard.judge(message)).await
     }
 
     /// Awaits the verdict, and publishes `call` at each poll, because the guard's reports do not distinguish
     /// concurrent copies of a message.
-    async fn decide(&self, call: Call, verdict: impl Future<Output = Verdict>) -> Verdict {
+    async fn await_verdict(&self, call: Call, verdict: impl Future<Output = Verdict>) -> Verdict {
         let mut verdict = pin!(verdict);
-        let verdict = poll_fn(|task| {
+        let verdict = poll_fn(|context| {
             *self.current_call.lock().expect(NEVER_POISONED) = Some(call);
-            verdict.as_mut().poll(task)
+            verdict.as_mut().poll(context)
         })
         .await;
         self.peer.observe(&Step::Decided(call, verdict.clone()));
         verdict
     }
 
+    /// Asks the guard for the node's next `count` sequences.
     pub async fn issue(&self, count: NonZeroU64) -> Result<Issued, IssueError> {
-        let ticket = self.next_ticket.fetch_add(1, Ordering::Relaxed);
+        let call_id = self.next_call_id.fetch_add(1, Ordering::Relaxed);
         let mut issue = pin!(self.guard.issue(count));
-        let result = poll_fn(|task| {
-            self.peer.observe(&Step::Issuing { ticket, count: count.get() });
-            issue.as_mut().poll(task)
+        let result = poll_fn(|context| {
+            self.peer.observe(&Step::Issuing { call_id, count: count.get() });
+            issue.as_mut().poll(context)
         })
         .await;
-        self.peer.observe(&Step::Issued { ticket, result: result.clone() });
+        self.peer.observe(&Step::Issued { call_id, result: result.clone() });
         result
     }
 
     /// Runs a cleanup. Its result is ignored, because the reference model already follows the batch.
     pub async fn clean_up(&self) {
         let mut cleanup = pin!(self.guard.clean_up());
+        // The first poll changes the guard's memory. The rest of the call only waits for the disk.
         let is_pending = poll!(&mut cleanup).is_pending();
         self.peer.observe(&Step::CleanedUp);
         if is_pending {
@@ -167,7 +185,8 @@ impl ObservedGuard {
         }
     }
 
-    pub fn rate(&self, peer: Did) {
-        self.peer.observe(&Step::Rated { peer, standing: self.guard.standing(&peer) });
+    /// Reads the reputation of `peer`, so that `guard/standing` checks it.
+    pub fn observe_standing(&self, peer: Did) {
+        self.peer.observe(&Step::StandingRead { peer, standing: self.guard.standing(&peer) });
     }
 }

@@ -1,4 +1,8 @@
 //! Fills a new node's store with peer records as other releases could have left them.
+//!
+//! This implements the key `guard.inherited_peers`. The records include several spellings of one peer,
+//! truncated values and unknown versions, which the guard must merge, quarantine or block when it first
+//! opens.
 
 use super::format::{LEASE_KEY, storage_keys};
 use super::{Config, probes};
@@ -17,24 +21,30 @@ pub(super) const MAX_SEQUENCE: u64 = 20;
 /// Generates a record's version, regime and highest sequence, or no record.
 fn generate_value(random: u64) -> Option<Bytes> {
     const CHOICES: u64 = 32;
+    const LEGACY: u8 = 0;
+    const CURRENT: u8 = 1;
+    const UNPROVEN: u8 = 0;
+    const DURABLE: u8 = 1;
+    const MIGRATING: u8 = 2;
+    const UNKNOWN: u8 = 9;
+    // The remainder selects the kind of record, and the quotient its highest sequence.
     let highest = (random / CHOICES % (MAX_SEQUENCE + 1)) as u8;
     let value = match random % CHOICES {
-        // The three regimes: unproven, durable and migrating.
-        0..10 => vec![1, 0, highest],
-        10..16 => vec![1, 1, highest],
-        16..18 => vec![1, 2, highest],
-        // The legacy version, and a truncated value.
-        18..20 => vec![0, 0, highest],
-        20..22 => vec![1, 0],
-        // An unknown version, and an unknown regime.
-        22 => vec![9, 0, highest],
-        23 => vec![1, 9, highest],
+        0..10 => vec![CURRENT, UNPROVEN, highest],
+        10..16 => vec![CURRENT, DURABLE, highest],
+        16..18 => vec![CURRENT, MIGRATING, highest],
+        18..20 => vec![LEGACY, UNPROVEN, highest],
+        // A truncated value.
+        20..22 => vec![CURRENT, UNPROVEN],
+        22 => vec![UNKNOWN, UNPROVEN, highest],
+        23 => vec![CURRENT, UNKNOWN, highest],
         _ => return None,
     };
     Some(value.into())
 }
 
-/// Writes the records before the guard first opens. An error is a reason for [`Peer::gives_up`].
+/// Writes the records before the guard first opens. An error is the reason with which the node exits; see
+/// [`Peer::gives_up`].
 pub(super) async fn write_records(node: &Peer, config: &Config) -> Result<(), &'static str> {
     let peers = (0..config.inherited_peers).map(NodeId).filter(|peer| config.inherits(node.id(), *peer));
     let keys = peers.flat_map(|peer| storage_keys(node.account_of(peer)));
@@ -47,17 +57,18 @@ pub(super) async fn write_records(node: &Peer, config: &Config) -> Result<(), &'
     if config.is_probed(node.id()) {
         records.extend(probes::inherited_records(node));
     }
-    let put = |record: Record| {
+    let to_put = |record: Record| {
         let table = if *record.storage_key == *LEASE_KEY { Table::Sender } else { Table::Receiver };
         Put { name: record_name(&record.storage_key), table, record }
     };
-    let puts: Vec<Put> = records.into_iter().map(put).collect();
+    let puts: Vec<Put> = records.into_iter().map(to_put).collect();
     if puts.is_empty() {
         return Ok(());
     }
     let opened = FileStore::open(node.host(), DiskPath::new(DATA_DIRECTORY), StoreConfig::default()).await;
     let (mut store, _) = opened.map_err(|error| error.id())?;
-    store.write_batch(store.next_batch(), &puts, &[]).await.map_err(|_| "not-durable")?;
+    let removals = &[];
+    store.write_batch(store.next_batch(), &puts, removals).await.map_err(|_| "not-durable")?;
     store.finish_batch().await;
     store.close();
     Ok(())

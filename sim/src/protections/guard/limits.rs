@@ -1,4 +1,4 @@
-//! The keys for the guard's limits.
+//! The scenario keys for the guard's limits, and how their values are passed to the engine.
 
 use super::probes::PROBES;
 use crate::plan::{Key, Scenario};
@@ -42,77 +42,86 @@ pub(super) struct GuardLimits {
     pub serial_flush: u8,
 }
 
-/// The specified values. They do not come from the engine, so that the invariants notice a change there.
+/// The documented defaults. They do not come from the engine, so that the invariants notice a change there.
 impl Default for GuardLimits {
     fn default() -> Self {
-        let specified = |key: &Key| key.default.unsigned_abs();
+        let default_of = |key: &Key| key.default.unsigned_abs();
         Self {
-            max_peers: specified(&LIMITS.max_peers) as usize,
-            max_dormant_peers: specified(&LIMITS.max_dormant_peers) as usize,
-            max_age_ms: specified(&LIMITS.max_age_ms),
-            max_skew_ms: specified(&LIMITS.max_skew_ms),
-            max_peer_age_ms: specified(&LIMITS.max_peer_age_ms),
-            lease_length: NonZeroU64::new(specified(&LIMITS.lease_length)).expect("the range starts at 1"),
+            max_peers: default_of(&LIMITS.max_peers) as usize,
+            max_dormant_peers: default_of(&LIMITS.max_dormant_peers) as usize,
+            max_age_ms: default_of(&LIMITS.max_age_ms),
+            max_skew_ms: default_of(&LIMITS.max_skew_ms),
+            max_peer_age_ms: default_of(&LIMITS.max_peer_age_ms),
+            lease_length: NonZeroU64::new(default_of(&LIMITS.lease_length)).expect("the range starts at 1"),
             serial_flush: 0,
         }
     }
 }
 
 impl GuardLimits {
-    /// How long it takes until everything accepted so far is stale. The invariants do not rely on the engine for this.
+    /// How long it takes until everything accepted so far is stale. The invariants do not rely on the engine
+    /// for this.
     pub const fn quarantine_ns(self) -> u64 {
+        // A message is still fresh at exactly its maximum age, hence the extra millisecond.
         (self.max_age_ms + self.max_skew_ms + 1) * 1_000_000
     }
 
     /// Sets only the limits that the plan changes, so that the engine's own defaults are tested.
     pub fn override_limits(self, limits: &mut Limits) {
-        let specified = Self::default();
-        if self.max_peers != specified.max_peers {
+        let defaults = Self::default();
+        if self.max_peers != defaults.max_peers {
             limits.max_peers = self.max_peers;
         }
-        if self.max_age_ms != specified.max_age_ms {
+        if self.max_age_ms != defaults.max_age_ms {
             limits.max_age_ms = self.max_age_ms;
         }
-        if self.max_skew_ms != specified.max_skew_ms {
+        if self.max_skew_ms != defaults.max_skew_ms {
             limits.max_skew_ms = self.max_skew_ms;
         }
-        if self.max_peer_age_ms != specified.max_peer_age_ms {
+        if self.max_peer_age_ms != defaults.max_peer_age_ms {
             limits.max_peer_age_ms = self.max_peer_age_ms;
         }
     }
 
     /// Opens a guard. The limits that are not part of `config` are also set only if the plan changes them.
     pub async fn open(self, host: &Host, root: DiskPath, config: GuardConfig) -> Result<Guard, OpenError> {
-        let specified = Self::default();
-        let guard = if self.max_dormant_peers == specified.max_dormant_peers {
+        let defaults = Self::default();
+        let guard = if self.max_dormant_peers == defaults.max_dormant_peers {
             Guard::open(host, root, config).await?
         } else {
             Guard::open_with_dormant_limit(host, root, config, self.max_dormant_peers).await?
         };
-        if self.lease_length == specified.lease_length {
+        if self.lease_length == defaults.lease_length {
             return Ok(guard);
         }
         Ok(guard.with_lease_length(self.lease_length))
     }
 
-    pub const fn engine(self) -> Limits {
+    /// The limits that are part of the engine's configuration.
+    pub const fn engine_limits(self) -> Limits {
         let Self { max_peers, max_age_ms, max_skew_ms, max_peer_age_ms, .. } = self;
         Limits { max_age_ms, max_skew_ms, max_peer_age_ms, max_peers }
     }
 }
 
 /// Rejects a scenario that can generate limits with which a guard refuses to open, or cannot finish its work.
-pub(super) fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
+/// Returns the path of the key at fault and an explanation.
+pub(super) fn find_conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
+    // `draw` returns the distribution of a key, and `bounds` its lowest and highest value.
+    let lowest = |key: &Key| scenario.draw(key).bounds().0.unsigned_abs();
+    let highest = |key: &Key| scenario.draw(key).bounds().1.unsigned_abs();
     let may_be_set = |key: &Key| scenario.draw(key).bounds().1 == 1;
     if may_be_set(&LIMITS.serial_flush) && may_be_set(&PROBES.probe_floods) {
         let remedy = "a flood needs shared commits: set guard.probe_floods to 0";
         return Some((LIMITS.serial_flush.path, remedy.to_owned()));
     }
-    let worst = Limits {
-        max_age_ms: scenario.draw(&LIMITS.max_age_ms).bounds().1.unsigned_abs(),
-        max_skew_ms: scenario.draw(&LIMITS.max_skew_ms).bounds().1.unsigned_abs(),
-        max_peer_age_ms: scenario.draw(&LIMITS.max_peer_age_ms).bounds().0.unsigned_abs(),
+    // The peer age must exceed the sum of the other two limits.
+    let worst_case = Limits {
+        max_age_ms: highest(&LIMITS.max_age_ms),
+        max_skew_ms: highest(&LIMITS.max_skew_ms),
+        max_peer_age_ms: lowest(&LIMITS.max_peer_age_ms),
         ..Limits::DEFAULT
     };
-    Some((LIMITS.max_peer_age_ms.path, worst.check().err()?.to_string()))
+    let error = worst_case.check().err()?;
+    Some((LIMITS.max_peer_age_ms.path, error.to_string()))
 }

@@ -1,4 +1,5 @@
-//! The guard's gauges, limits and lease counts.
+//! Measures a guard run from the engine's reports: the peak number of peers that a node remembers, and the
+//! use of leases. It also lists the configured limits for the report.
 
 use super::limits::{GuardLimits, LIMITS};
 use crate::figures::ByName;
@@ -14,16 +15,24 @@ use groundhog_engine::store::name::record_name;
 const PEERS: Gauge = Gauge::new("peers", "remembered peers", "peers");
 
 /// The memory of a peer whose filter of recent sequence numbers is full.
-const MEMORY_PER_PEER: u64 = 36 * 1_024;
+const MEMORY_PER_PEER_BYTES: u64 = 36 * 1_024;
+
+/// A new peer, and the batch that writes its first record.
+struct StagedPeer {
+    batch: BatchNumber,
+    record: RecordName,
+}
 
 pub(super) struct GuardInstrument {
     limits: GuardLimits,
+    /// A node has only one counter, so the key that distinguishes its counters is `()`.
     leases: Leases<()>,
+    /// The records of the peers that each node remembers.
     peers: BTreeMap<NodeId, BTreeSet<RecordName>>,
-    /// New peers whose first record is not durable yet, with the batch that writes it. A failed batch undoes them.
-    staged: BTreeMap<NodeId, Vec<(BatchNumber, RecordName)>>,
+    /// Each node's new peers whose first record is not durable yet. A failed batch undoes them.
+    staged: BTreeMap<NodeId, Vec<StagedPeer>>,
     /// Caches the hash of each peer's key.
-    records: BTreeMap<Did, RecordName>,
+    record_names: BTreeMap<Did, RecordName>,
 }
 
 impl GuardInstrument {
@@ -33,20 +42,22 @@ impl GuardInstrument {
             leases: Leases::new(),
             peers: BTreeMap::new(),
             staged: BTreeMap::new(),
-            records: BTreeMap::new(),
+            record_names: BTreeMap::new(),
         }
     }
 
-    fn reported(&mut self, node: NodeId, report: &GuardEvent, metrics: &mut Metrics) {
+    fn on_report(&mut self, node: NodeId, report: &GuardEvent, metrics: &mut Metrics) {
         let peers = self.peers.entry(node).or_default();
         match *report {
+            // In a report, `staged` is the batch that writes the change, if it needs a write.
             GuardEvent::Reserved { first, last, staged, .. } => {
-                self.leases.reserve((node, ()), first.0..=last.0, staged.is_some(), metrics);
+                let is_written = staged.is_some();
+                self.leases.reserve((node, ()), first.0..=last.0, is_written, metrics);
             }
             GuardEvent::Judged { from, staged: Some(batch), .. } => {
-                let record = *self.records.entry(from).or_insert_with(|| record_name(&peer_key(&from)));
+                let record = *self.record_names.entry(from).or_insert_with(|| record_name(&peer_key(&from)));
                 if peers.insert(record) {
-                    self.staged.entry(node).or_default().push((batch, record));
+                    self.staged.entry(node).or_default().push(StagedPeer { batch, record });
                 }
             }
             GuardEvent::Restored { record, .. } => _ = peers.insert(record),
@@ -59,10 +70,10 @@ impl GuardInstrument {
 
 impl Instrument for GuardInstrument {
     fn begin(&mut self, metrics: &mut Metrics) {
-        let engine = self.limits.engine();
+        let engine = self.limits.engine_limits();
         metrics.declare(PEERS, engine.max_peers as u64);
         metrics.declare(LEASE, self.limits.lease_length.get());
-        metrics.measure_store(MEMORY_PER_PEER);
+        metrics.measure_store(MEMORY_PER_PEER_BYTES);
         metrics.limit(&LIMITS.max_peers, engine.max_peers as u64);
         metrics.limit(&LIMITS.max_dormant_peers, self.limits.max_dormant_peers as u64);
         metrics.limit(&LIMITS.max_age_ms, engine.max_age_ms);
@@ -79,17 +90,17 @@ impl Instrument for GuardInstrument {
                 self.staged.remove(&node);
             }
             Event::Commit { node, event: CommitEvent::BatchDurable { batch, .. }, .. } => {
-                self.staged.entry(node).or_default().retain(|(staged, _)| *staged != batch);
+                self.staged.entry(node).or_default().retain(|peer| peer.batch != batch);
             }
             Event::Commit { node, event: CommitEvent::BatchFailed { .. }, .. } => {
-                for (_, record) in self.staged.remove(&node).unwrap_or_default() {
+                for StagedPeer { record, .. } in self.staged.remove(&node).unwrap_or_default() {
                     self.peers.entry(node).or_default().remove(&record);
                 }
             }
             _ => {}
         }
         if let Some((node, report)) = event.reported() {
-            self.reported(node, report, metrics);
+            self.on_report(node, report, metrics);
         }
     }
 

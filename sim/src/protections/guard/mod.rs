@@ -1,5 +1,9 @@
 //! Simulates the guard. Nodes number and sign their messages, and refuse those that they have accepted
 //! before.
+//!
+//! This file declares the scenario keys and implements `Program`. `node` is the code that each node runs,
+//! `probes` adds edge-case calls, and `invariants` checks the results. `docs/guard.md` describes the
+//! protection.
 
 mod calls;
 mod format;
@@ -75,17 +79,20 @@ struct Config {
 }
 
 impl Config {
-    /// Whether a node runs the legacy release in this incarnation.
+    /// Whether a node runs the legacy release, which keeps its counter only in memory, in the boot `life`.
     fn is_legacy(&self, node: NodeId, life: Life) -> bool {
-        life.0 < u32::from(node.0) % (self.earlier_lives + 1)
+        // This depends on the node, so that the nodes upgrade after different numbers of boots.
+        let legacy_boots = u32::from(node.0) % (self.earlier_lives + 1);
+        life.0 < legacy_boots
     }
 
     fn record_version(&self, node: NodeId, life: Life) -> u32 {
         if self.is_legacy(node, life) { LEGACY_VERSION } else { CURRENT_VERSION }
     }
 
+    /// How an attacker changes this copy of a message, if at all.
     fn tampering(&self, message: MessageId, copy: u32) -> Option<Tampering> {
-        Tampering::of(message, copy, self.tampered_every)
+        Tampering::for_copy(message, copy, self.tampered_every)
     }
 
     /// Whether `node` may start with records of `peer`.
@@ -93,6 +100,7 @@ impl Config {
         peer != node && peer.0 < self.inherited_peers
     }
 
+    /// Whether `node` makes probes to its own guard.
     fn is_probed(&self, node: NodeId) -> bool {
         node == PROBER && (self.probes > 0 || self.probe_floods == 1)
     }
@@ -103,11 +111,13 @@ impl Config {
         probed + usize::from(self.inherited_peers)
     }
 
-    /// The most messages that a node verifies for each one of the workload, counting the probes that can precede it.
+    /// The most messages that a node verifies for each one of the workload, counting the probes that can
+    /// precede it.
     const fn load_factor(&self) -> u64 {
         if self.probes > 0 || self.probe_floods == 1 { 1 + probes::MAX_CONCURRENT } else { 1 }
     }
 
+    /// Whether nodes use invalid limits in the boot `life`, so that their guards must refuse to open.
     fn is_misconfigured(&self, life: Life) -> bool {
         self.misconfigured_boot == 1 && life == Life(0)
     }
@@ -136,21 +146,24 @@ impl Program for Guard {
         &["stale", "future", "replay", "floor", "quarantined", "full", "unsupported", "unproven"];
     const LEASE_KEY: Option<&'static str> = Some(format::LEASE_KEY);
 
-    /// Waiting messages share a commit, so each one waits for at most two records at its sender and two at
-    /// its receiver: the one in flight and its own.
+    /// An upper bound on the time to finish `messages` messages. Waiting messages share a commit, so each one
+    /// waits for at most two records at its sender and two at its receiver: the one in flight and its own.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
+        const RECORDS_PER_MESSAGE: u64 = 4;
         let config: Config = plan.config.read_validated();
-        let records = 4 + u64::from(config.probe_floods) * probes::FLOOD_RECORDS;
+        let records = RECORDS_PER_MESSAGE + u64::from(config.probe_floods) * probes::FLOOD_RECORDS;
         let copies_ms = u64::from(config.copies - 1) * config.again_ms;
         work_ms(plan, messages.saturating_mul(config.load_factor()), records).saturating_add(copies_ms)
     }
 
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
-        limits::conflict(scenario)
+        limits::find_conflict(scenario)
     }
 
+    /// The keys that have no effect in `scenario`, each with the change that would give it one.
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
         let mut unused = Vec::new();
+        // `draw` returns the distribution of a key, and `bounds` its lowest and highest value.
         if scenario.draw(&GUARD.copies).bounds() == (1, 1) {
             unused.push((GUARD.again_ms.path, "raise guard.copies"));
         }
@@ -165,11 +178,11 @@ impl Program for Guard {
     }
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
-        Box::pin(node::live(peer))
+        Box::pin(node::run(peer))
     }
 
     fn altered(&self, packet: &Bytes) -> Bytes {
-        node::respelled(packet)
+        node::respell_sender(packet)
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -1,4 +1,6 @@
-//! One incarnation of a node. It signs and sends messages, and passes arriving ones to its guard.
+//! The code that a node runs during one boot. It signs and sends the workload's messages, and passes arriving
+//! ones to its guard. It records an [`Observed`] event for each, so that the invariants need not trust the
+//! engine.
 
 use super::calls::{ObservedGuard, Provenance};
 use super::format::LEGACY_VERSION;
@@ -40,6 +42,7 @@ groundhog_engine::events! {
 }
 
 impl Observation for Observed {
+    /// The node and the boot in which the event happened.
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         match *self {
             Self::Signed { node, life, .. } | Self::Arrived { node, life, .. } => (Some(node), Some(life)),
@@ -48,6 +51,7 @@ impl Observation for Observed {
 }
 
 impl Reported for Observed {
+    /// Writes the event's text in the timeline.
     fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
         match *self {
             Self::Signed { message, sequence, stamped, .. } => {
@@ -60,13 +64,15 @@ impl Reported for Observed {
     }
 }
 
-/// A wall time, shown in seconds since the true start of the run so that it can be compared with the time of an event.
+/// A wall time, shown in seconds since the true start of the run so that it can be compared with the time of
+/// an event.
 struct ClockReading(WallMs);
 
 impl fmt::Display for ClockReading {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let sign = if self.0.0 < EPOCH_MS { "-" } else { "" };
-        let ms = self.0.0.abs_diff(EPOCH_MS);
+        let Self(WallMs(wall_ms)) = *self;
+        let sign = if wall_ms < EPOCH_MS { "-" } else { "" };
+        let ms = wall_ms.abs_diff(EPOCH_MS);
         write!(out, "{sign}{}.{:03} s", ms / 1_000, ms % 1_000)
     }
 }
@@ -78,7 +84,8 @@ fn guard_config(peer: &Peer, settings: &Config) -> GuardConfig {
     let mut config = GuardConfig::new(NETWORK, peer.account_of(peer.id()));
     config.bugs = peer.bugs();
     if settings.limits.serial_flush == 1 {
-        // The engine has this behaviour only as an injected bug. As a setting, the invariants allow for its delays.
+        // The engine has this behaviour only as an injected bug. As a setting, the invariants allow for its
+        // delays.
         config.bugs = config.bugs.with(Bug::OneFlushAtATime);
     }
     if peer.crypto() != Crypto::Ed25519 {
@@ -94,7 +101,9 @@ fn guard_config(peer: &Peer, settings: &Config) -> GuardConfig {
     config
 }
 
-pub(super) async fn live(peer: Peer) {
+/// Opens the guard, and then starts a task for each message to send and each arriving packet. If the guard
+/// does not open, the process exits and restarts.
+pub(super) async fn run(peer: Peer) {
     let settings: Config = peer.config();
     if peer.life() == Life(0)
         && let Err(reason) = inherited::write_records(&peer, &settings).await
@@ -104,13 +113,13 @@ pub(super) async fn live(peer: Peer) {
     let config = guard_config(&peer, &settings);
     let guard = match settings.limits.open(peer.host(), DiskPath::new(DATA_DIRECTORY), config).await {
         Ok(guard) => Arc::new(ObservedGuard::start(&peer, guard)),
-        Err(error) => return peer.gives_up(reason(&error)),
+        Err(error) => return peer.gives_up(exit_reason(&error)),
     };
     if settings.is_probed(peer.id()) {
         peer.start("prober", probes::run(peer.clone(), settings, Arc::clone(&guard)));
     }
-    let in_memory = settings.is_legacy(peer.id(), peer.life()).then(AtomicU64::default);
-    let node = Arc::new(Node { config: settings, keys: peer.key_pair(), guard, in_memory, peer });
+    let legacy_counter = settings.is_legacy(peer.id(), peer.life()).then(AtomicU64::default);
+    let node = Arc::new(Node { config: settings, keys: peer.key_pair(), guard, legacy_counter, peer });
     loop {
         match node.peer.next().await {
             Work::Send(message) => node.peer.start("sender", Arc::clone(&node).send(message)),
@@ -119,7 +128,7 @@ pub(super) async fn live(peer: Peer) {
     }
 }
 
-const fn reason(error: &OpenError) -> &'static str {
+const fn exit_reason(error: &OpenError) -> &'static str {
     match error {
         OpenError::Limits(_) => "peer-age-too-short",
         OpenError::Store(error) => error.id(),
@@ -133,18 +142,22 @@ struct Node {
     keys: KeyPair,
     guard: Arc<ObservedGuard>,
     /// The last sequence issued, if the node runs the legacy release, which keeps its counter only in memory.
-    in_memory: Option<AtomicU64>,
+    legacy_counter: Option<AtomicU64>,
 }
 
 impl Node {
+    /// Numbers and signs a message, and sends the configured number of copies. Sends nothing if no sequence
+    /// is available.
     async fn send(self: Arc<Self>, mut message: Message) {
         let Ok(sequence) = self.next_sequence().await else { return self.peer.withhold(&message) };
         let host = self.peer.host();
         self.guard.charge_signature().await;
         let stamped = host.wall_now();
-        let content = (1, vec![0; message.bytes as usize].into());
+        let kind = 1;
+        let content = (kind, vec![0; message.bytes as usize].into());
         let signed = Envelope::sign(&self.keys, (sequence, stamped), content, NETWORK, self.peer.crypto());
-        let (node, life) = (self.peer.id(), self.peer.life());
+        let node = self.peer.id();
+        let life = self.peer.life();
         self.peer.see(&Observed::Signed { message: message.id, node, life, sequence, stamped });
         let bytes = signed.encode();
         for copy in 0..self.config.copies {
@@ -157,31 +170,36 @@ impl Node {
     }
 
     async fn next_sequence(&self) -> Result<Sequence, IssueError> {
-        match &self.in_memory {
+        match &self.legacy_counter {
             Some(last) => Ok(Sequence(last.fetch_add(1, Ordering::SeqCst) + 1)),
             None => Ok(self.guard.issue(NonZeroU64::MIN).await?.first),
         }
     }
 
+    /// Applies an attacker's tampering, if any, and then acts on the packet or refuses it as the guard
+    /// decides.
     async fn receive(self: Arc<Self>, packet: Packet) {
         let message = packet.id();
         let copy = packet.copy;
         let now = self.peer.host().wall_now();
-        let (node, life) = (self.peer.id(), self.peer.life());
+        let node = self.peer.id();
+        let life = self.peer.life();
         self.peer.see(&Observed::Arrived { message, node, life, copy, now });
         let mut envelope = Envelope::decode(&packet.bytes).expect("nodes send only well-formed packets");
         let signer = Did::parse(&envelope.from).expect("nodes send their own name");
-        let shown = self.config.checks_counters(node, life).then(|| {
+        // The kind of counter that the sender declares on its connection, if this node checks it.
+        let declared_counter = self.config.checks_counters(node, life).then(|| {
             let is_legacy = self.config.is_legacy(packet.from, packet.from_life);
             if is_legacy { Shown::Unproven } else { Shown::Durable }
         });
-        let mut connection = Connection { peer: self.peer.account_of(packet.from), shown };
+        let mut connection = Connection { peer: self.peer.account_of(packet.from), shown: declared_counter };
         let tampering = self.config.tampering(message, copy);
         if let Some(tampering) = tampering {
             tampering.apply(&mut envelope, &mut connection, self.peer.account_of(node));
         }
         let sequence = envelope.sequence;
-        let name = |whose: Whose<'_>| format!("{}#{sequence}", signer.named(whose));
+        // Logs refer to a message by its signer and sequence.
+        let name = |names: Whose<'_>| format!("{}#{sequence}", signer.named(names));
         self.peer.alias(message, AliasKind::Sequence(sequence.0), name);
         let is_forged = tampering.is_some_and(|tampering| tampering != Tampering::Loopback);
         let provenance = Provenance { message: Some(message), signer, is_forged };
@@ -201,8 +219,8 @@ impl Node {
 const NAME_BYTES: usize = 42;
 
 /// The same envelope under another spelling of its sender's name, which no signature covers.
-pub(super) fn respelled(bytes: &Bytes) -> Bytes {
+pub(super) fn respell_sender(bytes: &Bytes) -> Bytes {
     let mut bytes = bytes.to_vec();
-    bytes[2..NAME_BYTES].make_ascii_uppercase();
+    bytes["0x".len()..NAME_BYTES].make_ascii_uppercase();
     bytes.into()
 }

@@ -21,14 +21,20 @@ impl Tampering {
     const ALL: [Self; 6] =
         [Self::Sequence, Self::Timestamp, Self::Kind, Self::Payload, Self::Sender, Self::Loopback];
 
-    /// Depends only on the packet's identity, so that nodes and invariants agree without an event.
-    pub fn of(message: MessageId, copy: u32, tampered_every: u32) -> Option<Self> {
-        if copy != REPLAYED || message.ordinal.checked_rem(tampered_every) != Some(0) {
+    /// How an attacker changes this copy of a message, if at all. Replays of every `tampered_every`th message
+    /// are changed, each in the next way of [`Self::ALL`]; 0 disables this.
+    ///
+    /// The result depends only on the packet's identity, so that nodes and invariants agree without an event.
+    pub fn for_copy(message: MessageId, copy: u32, tampered_every: u32) -> Option<Self> {
+        let is_selected = tampered_every > 0 && message.ordinal.is_multiple_of(tampered_every);
+        if copy != REPLAYED || !is_selected {
             return None;
         }
-        Some(Self::ALL[(message.ordinal / tampered_every) as usize % Self::ALL.len()])
+        let index = (message.ordinal / tampered_every) as usize % Self::ALL.len();
+        Some(Self::ALL[index])
     }
 
+    /// Changes the envelope, or the connection on which `receiver` gets it.
     pub fn apply(self, envelope: &mut Envelope, connection: &mut Connection, receiver: Did) {
         match self {
             Self::Sequence => envelope.sequence.0 += 1,

@@ -1,36 +1,49 @@
-//! Checks `guard/acted-once`.
+//! Checks `guard/acted-once`: a node accepts each message at most once, and never its own.
+//!
+//! A second acceptance is tolerated in two cases. Either a fault lost the record that covered the message, or
+//! the wall clock lost so much time that the message was still fresh after the guard had forgotten its
+//! sender.
 
 use super::coverage::count_coverage;
-use super::model::{Acceptance, Decision, History};
+use super::history::{Acceptance, Decision, History};
 use super::shared_history::SharedHistory;
 use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
 
 /// Checks that no message is acted on twice, and counts the coverage points.
 #[derive(Debug, Default)]
-pub(super) struct ActedOnce(pub SharedHistory);
+pub(super) struct ActedOnce {
+    pub history: SharedHistory,
+}
 
 impl ActedOnce {
-    /// Whether the message looks fresh again only because the wall clock lost time, after the guard had remembered it
-    /// for as long as it must.
-    fn is_fresh_again(&self, decision: &Decision, first: Acceptance, found: &Found<'_>) -> bool {
-        let config = self.0.config;
-        let clocks = found.view.clock_span(decision.node, first.arrived_at, found.at);
-        let elapsed_ns = found.at.0 - first.arrived_at.0;
+    /// Whether the message looks fresh again only because the wall clock lost time, after the guard had
+    /// remembered it for as long as it must.
+    fn is_fresh_again(&self, decision: &Decision, earlier: Acceptance, found: &Found<'_>) -> bool {
+        let config = self.history.config;
+        let clocks = found.view.clock_span(decision.node, earlier.arrived_at, found.at);
+        let elapsed_ns = found.at.0 - earlier.arrived_at.0;
         // The guard measures its waits on the monotonic clock.
         let monotonic_ns = clocks.most_elapsed_ns(elapsed_ns);
+        // How far the wall clock can have fallen behind the monotonic clock.
         let lost_ns = clocks.lost_ms.saturating_mul(1_000_000).saturating_add(monotonic_ns - elapsed_ns);
-        let forgets_after_wait = decision.damaged_at > Some(first.at)
+        // After damage or an upgrade, only a quarantine protects the earlier messages. Otherwise the guard
+        // keeps their sequences until the sender expires as idle.
+        let forgets_after_quarantine = decision.damaged_at > Some(earlier.at)
             || config.earlier_lives > 0
-            || config.inherits(decision.node, decision.signed.by);
-        let remembered_ns = if forgets_after_wait {
+            || config.inherits(decision.node, decision.signed.sender);
+        let remembered_ns = if forgets_after_quarantine {
             config.limits.quarantine_ns()
         } else {
             config.limits.max_peer_age_ms * 1_000_000
         };
         let is_fresh = decision.arrived_ms <= decision.signed.stamped_ms + config.limits.max_age_ms
             || decision.was_clock_set;
-        is_fresh && monotonic_ns >= remembered_ns && lost_ns > remembered_ns - config.limits.quarantine_ns()
+        let may_have_forgotten = monotonic_ns >= remembered_ns;
+        // The guard remembers a message for this much longer than it is fresh, so a smaller loss excuses
+        // nothing.
+        let safety_margin_ns = remembered_ns - config.limits.quarantine_ns();
+        is_fresh && may_have_forgotten && lost_ns > safety_margin_ns
     }
 }
 
@@ -41,28 +54,31 @@ impl Judge for ActedOnce {
     const STATES: &'static str = "A node acts on each message from another node at most once, across crashes and restarts, and never on its own messages.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.0.begin(plan);
+        self.history.begin(plan);
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        let Some(decision) = self.0.event(event, found) else { return };
+        let Some(decision) = self.history.event(event, found) else { return };
         count_coverage(&decision, found);
         found.checked();
-        let Decision { node, life, record, message, signed, refused: None, .. } = decision else { return };
-        if signed.by == node {
+        let Decision { node, life, record, message, signed, refusal: None, .. } = decision else { return };
+        if signed.sender == node {
             let did = format!("acted on message {message}, which is its own");
             return found.violated(ViolationSubject::message(node, message), did);
         }
-        let Some(first) = decision.before else { return };
-        let semantics = self.0.config.record_version(node, life);
-        // A guard reads its store only when it starts.
-        if life > first.life && record.has_lost(found.view, first.life, signed.sequence, semantics) {
+        let Some(earlier) = decision.previous_acceptance else { return };
+        let record_version = self.history.config.record_version(node, life);
+        // A guard reads its store only when it starts, so a lost record matters only after a restart.
+        if life > earlier.life && record.has_lost(found.view, earlier.life, signed.sequence, record_version) {
             found.tolerated("acted-again-after-rollback");
-        } else if self.is_fresh_again(&decision, first, found) {
+        } else if self.is_fresh_again(&decision, earlier, found) {
             found.tolerated("acted-again-after-clock-step");
         } else {
-            let did = format!("acted on message {message} again (first t={})", first.at);
-            found.violated(record.subject(found.view, first.arrived_at).with_clocks(first.arrived_at), did);
+            let did = format!("acted on message {message} again (first t={})", earlier.at);
+            found.violated(
+                record.subject(found.view, earlier.arrived_at).with_clocks(earlier.arrived_at),
+                did,
+            );
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Checks `guard/blames-nobody`.
+//! Checks `guard/blames-nobody`: a node penalises a peer only for an envelope that was really forged.
 
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
@@ -7,7 +7,9 @@ use crate::protections::guard::tampering::Tampering;
 
 /// Checks that a peer is penalised only for a forged envelope.
 #[derive(Debug, Default)]
-pub(super) struct BlamesNobody(Config);
+pub(super) struct BlamesNobody {
+    config: Config,
+}
 
 impl Judge for BlamesNobody {
     const ID: &'static str = "guard/blames-nobody";
@@ -16,17 +18,20 @@ impl Judge for BlamesNobody {
     const STATES: &'static str = "A peer is never penalised for a third party's replay, a slow network, or the receiver's own disk or clock.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.0 = plan.config.read_validated();
+        self.config = plan.config.read_validated();
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        // Each refusal is an opportunity to blame a peer, so it counts as a case.
         if let Some(NodeEvent::Refused { .. }) = event.seen::<NodeEvent>() {
             found.checked();
         }
-        if let Some(NodeEvent::Blamed { message, node, copy, what, .. }) = event.seen::<NodeEvent>()
-            && matches!(self.0.tampering(message, copy), None | Some(Tampering::Loopback))
+        // A loopback replay leaves the envelope intact, so it is no forgery either.
+        if let Some(NodeEvent::Blamed { message, node, copy, what: misconduct, .. }) =
+            event.seen::<NodeEvent>()
+            && matches!(self.config.tampering(message, copy), None | Some(Tampering::Loopback))
         {
-            let did = format!("blamed an honest peer for {what}, because of message {message}");
+            let did = format!("blamed an honest peer for {misconduct}, because of message {message}");
             found.violated(ViolationSubject::message(node, message), did);
         }
     }

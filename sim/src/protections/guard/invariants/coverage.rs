@@ -1,32 +1,38 @@
-//! The guard's coverage points.
+//! The guard's coverage points: rare states that the listed scenarios must reach in a minimum share of their
+//! seeds.
 
-use super::model::Decision;
+use super::history::Decision;
 use crate::program::prelude::*;
 
+const COPY_AFTER_RESTART: &str = "guard/copy-after-restart";
+const ACCEPTED_AFTER_FAILURE: &str = "guard/accepted-after-failure";
+const QUARANTINED: &str = "guard/made-to-wait";
+const ACCEPTED_AFTER_UPGRADE: &str = "guard/served-after-change";
+// The reference model counts these two.
 pub(super) const DEFAULT_TABLE_FULL: &str = "guard/default-table-full";
 pub(super) const ROOM_BESIDE_DORMANT: &str = "guard/room-beside-dormant";
 
 pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
     Point {
-        id: "guard/copy-after-restart",
+        id: COPY_AFTER_RESTART,
         says: "A replay of a message accepted before a restart was refused by the floor.",
         scenarios: &["restart-rejoin"],
         per_thousand_seeds: 500,
     },
     Point {
-        id: "guard/accepted-after-failure",
+        id: ACCEPTED_AFTER_FAILURE,
         says: "A message was accepted on retry after a write failure at its receiver.",
         scenarios: &["lossy-flush"],
         per_thousand_seeds: 500,
     },
     Point {
-        id: "guard/made-to-wait",
+        id: QUARANTINED,
         says: "A peer was quarantined because its record was damaged.",
         scenarios: &["corrupt-row"],
         per_thousand_seeds: 300,
     },
     Point {
-        id: "guard/served-after-change",
+        id: ACCEPTED_AFTER_UPGRADE,
         says: "An upgraded node was accepted after its quarantine.",
         scenarios: &["upgrade-order"],
         per_thousand_seeds: 300,
@@ -47,12 +53,14 @@ pub(in crate::protections::guard) const COVERAGE: &[Point] = &[
 
 /// Counts the coverage point that a decision reaches, if any.
 pub(super) fn count_coverage(decision: &Decision, found: &mut Found<'_>) {
-    let index = match decision.refused {
-        Some("floor") if decision.before.is_some() => 0,
-        None if !decision.is_first && decision.before.is_none() && decision.disk_failed => 1,
-        Some("quarantined") => 2,
-        None if decision.may_wait && decision.signed.counter_of.is_none() => 3,
+    let was_accepted = decision.previous_acceptance.is_some();
+    let has_durable_counter = decision.signed.legacy_boot.is_none();
+    let point = match decision.refusal {
+        Some("floor") if was_accepted => COPY_AFTER_RESTART,
+        None if !decision.is_only_copy && !was_accepted && decision.disk_failed => ACCEPTED_AFTER_FAILURE,
+        Some("quarantined") => QUARANTINED,
+        None if decision.may_be_in_upgrade_quarantine && has_durable_counter => ACCEPTED_AFTER_UPGRADE,
         _ => return,
     };
-    found.reached(COVERAGE[index].id);
+    found.reached(point);
 }

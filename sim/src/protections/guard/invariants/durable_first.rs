@@ -1,4 +1,8 @@
 //! Checks `guard/durable-first` against every disk state that a power failure could leave.
+//!
+//! When a node signs a sequence, its lease must cover it in all those states. When a node accepts a sequence,
+//! its record of the sender must. Otherwise a power failure could make it reuse the sequence or accept it
+//! again.
 
 use super::records::{GuardRecord, peer_record_names};
 use crate::invariants::RecordImage;
@@ -9,25 +13,40 @@ use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::units::WallMs;
 use rustc_hash::FxHashMap;
 
+#[derive(Clone, Copy, Debug)]
+struct SignedMessage {
+    sender: NodeId,
+    sequence: u64,
+    /// The timestamp in the message, from the sender's wall clock.
+    stamped: WallMs,
+    /// The true time of the signature.
+    signed_at: SimTime,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct DurableFirst {
+    /// The name of each node's record in its peers' stores, by node index.
     record_names: Vec<RecordName>,
     config: Config,
-    /// The sender, the sequence, the timestamp and the true time of each signature.
-    signed: FxHashMap<MessageId, (NodeId, u64, WallMs, SimTime)>,
+    signed: FxHashMap<MessageId, SignedMessage>,
 }
 
 impl DurableFirst {
-    /// Whether a power failure could leave the record without the sequence, although no fault has undermined a version with it.
+    /// Whether a power failure now could leave the record without the sequence. Also counts the case. It is
+    /// skipped, and the result is false, if an unavoidable fault has destroyed a version that covered the
+    /// sequence.
     fn is_at_risk(&self, found: &mut Found<'_>, record: GuardRecord, life: Life, sequence: u64) -> bool {
-        let semantics = self.config.record_version(record.node, life);
-        let is_intact = |image: &RecordImage| record.holds(image, sequence, semantics) == Some(true);
-        let covers = |image: &RecordImage| *image == RecordImage::Torn || is_intact(image);
-        if found.view.surviving_images(record.node, record.name).iter().all(covers) {
+        let record_version = self.config.record_version(record.node, life);
+        let covers_sequence =
+            |image: &RecordImage| record.covers(image, sequence, record_version) == Some(true);
+        // A torn record is safe too: the guard then quarantines the peer, or does not send.
+        let is_safe = |image: &RecordImage| *image == RecordImage::Torn || covers_sequence(image);
+        if found.view.surviving_images(record.node, record.name).iter().all(is_safe) {
             found.checked();
             return false;
         }
-        let is_excused = record.effects(found.view, life).iter().any(|effect| effect.destroyed(is_intact));
+        let is_excused =
+            record.effects(found.view, life).iter().any(|effect| effect.destroyed(covers_sequence));
         found.checked_if(!is_excused)
     }
 }
@@ -45,7 +64,8 @@ impl Judge for DurableFirst {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Some(Observed::Signed { message, node, life, sequence, stamped }) = event.seen::<Observed>() {
-            self.signed.insert(message, (node, sequence.0, stamped, found.at));
+            let signed = SignedMessage { sender: node, sequence: sequence.0, stamped, signed_at: found.at };
+            self.signed.insert(message, signed);
             let lease = GuardRecord::lease(node);
             if !self.config.is_legacy(node, life) && self.is_at_risk(found, lease, life, sequence.0) {
                 let did = format!("signed #{sequence}, which it could use again after a power failure");
@@ -53,15 +73,16 @@ impl Judge for DurableFirst {
             }
         }
         let Some(NodeEvent::Acted { message, node, life, .. }) = event.seen::<NodeEvent>() else { return };
-        let (by, sequence, stamped, signed_at) = self.signed[&message];
-        // The commit took so long that the same batch may have dropped the number, which is stale now.
+        let SignedMessage { sender, sequence, stamped, signed_at } = self.signed[&message];
+        // If the commit took so long that the message is stale now, the same batch may have dropped its
+        // sequence.
         let stale_after = WallMs(stamped.0 + self.config.limits.max_age_ms);
         if found.view.wall_clock(node, found.at).is_some_and(|now| now > stale_after) {
             return found.skipped();
         }
-        let record = GuardRecord::of_peer(node, by, self.record_names[by.index()]);
+        let record = GuardRecord::of_peer(node, sender, self.record_names[sender.index()]);
         if self.is_at_risk(found, record, life, sequence) {
-            let did = format!("acted on #{sequence} of {by} before its record was durable");
+            let did = format!("acted on #{sequence} of {sender} before its record was durable");
             found.violated(record.subject(found.view, signed_at), did);
         }
     }

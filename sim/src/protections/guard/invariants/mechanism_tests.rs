@@ -1,4 +1,7 @@
 //! Passing and violating histories for the invariants that read the engine's reports.
+//!
+//! A history is a list of [`Step`]s at one receiver with one peer. A *transition* is one numbered step of the
+//! guard's state; here, each verdict is the transition whose number is its index in the history.
 
 use super::tests::plan;
 use super::{CommitCost, Standings, Verdicts};
@@ -24,10 +27,14 @@ const RECEIVER: NodeId = NodeId(1);
 const HOUR_NS: u64 = 3_600_000_000_000;
 const ADVANCE: Decision = Decision::Accepted(Place::Advance);
 const LATE: Decision = Decision::Accepted(Place::Late);
+const FAIL: Step = Fail { digest: 1 };
 const REPLAY: Decision = Decision::Refused { reason: "replay" };
 
 /// A node with an empty disk.
-struct FakeNode(Option<Call>);
+struct FakeNode {
+    /// The state that the node publishes to the invariants.
+    current_call: Option<Call>,
+}
 
 impl View for FakeNode {
     fn surviving_generations(&self, _: NodeId, _: RecordName, _: &mut Vec<Option<u64>>) {}
@@ -47,7 +54,7 @@ impl View for FakeNode {
         StoreUse::default()
     }
     fn asked(&self, _: NodeId) -> Option<Box<dyn Any>> {
-        Some(Box::new(self.0))
+        Some(Box::new(self.current_call))
     }
     fn monotonic_clock(&self, _: NodeId, now: SimTime) -> Option<MonotonicNs> {
         Some(MonotonicNs(now.0))
@@ -56,13 +63,22 @@ impl View for FakeNode {
 
 #[derive(Clone, Copy)]
 enum Step {
+    /// The guard judges the peer's message with this sequence.
     Verdict(u64, Decision),
+    /// The write of a batch with the peer's record begins.
     CloseBatch,
+    /// The batch becomes durable.
     Durable,
-    /// The batch fails, with this state digest.
-    Fail(u8),
-    Release(u64),
+    /// The batch fails. `digest` fills the hash of the guard's state after the rollback.
+    Fail {
+        digest: u8,
+    },
+    /// The result of a transition is returned to its caller.
+    Release {
+        transition: u64,
+    },
     WaitNs(u64),
+    /// The guard penalises the peer, and reports this standing.
     Penalty(Standing),
     Flush(DiskOperation),
     /// A call ends as `not-durable`.
@@ -70,7 +86,8 @@ enum Step {
 }
 use Step::{CloseBatch, Durable, Fail, Flush, NotDurable, Penalty, Release, Verdict, WaitNs};
 
-struct History {
+/// Turns steps into events for one invariant, and collects its violations.
+struct Harness {
     invariant: Box<dyn Invariant>,
     node: FakeNode,
     sender: Did,
@@ -78,7 +95,7 @@ struct History {
     violations: Vec<Violation>,
 }
 
-impl History {
+impl Harness {
     fn event(&mut self, event: &Event<'_>) {
         self.invariant.event(self.now, event, &self.node, &mut self.violations);
     }
@@ -98,21 +115,22 @@ impl History {
         match step {
             Verdict(sequence, decision) => {
                 let sequence = Sequence(sequence);
-                self.node.0 = Some(Call {
+                self.node.current_call = Some(Call {
                     provenance: Provenance { message: None, signer: peer, is_forged: false },
                     sequence,
                     stamped: WallMs(0),
                     connection: Connection { peer, shown: None },
                     started: MonotonicNs(0),
-                    signatures_due: 0,
+                    max_signature_operations: 0,
                 });
                 self.report(&GuardEvent::Judged { transition, from: peer, sequence, decision, staged: None });
             }
             CloseBatch => {
-                self.commit(CommitEvent::BatchClosed { batch, transitions: 1, records: &[(record, Some(3))] })
+                let length = Some(3);
+                self.commit(CommitEvent::BatchClosed { batch, transitions: 1, records: &[(record, length)] })
             }
             Durable => self.commit(CommitEvent::BatchDurable { batch }),
-            Fail(digest) => {
+            Fail { digest } => {
                 self.event(&Event::DiskAnswered {
                     node: RECEIVER,
                     life: Life(0),
@@ -124,8 +142,8 @@ impl History {
                 });
                 self.commit(CommitEvent::BatchFailed { batch, undone: 1, state_digest: [digest; 32] });
             }
-            Release(index) => self.commit(CommitEvent::Released {
-                transition: TransitionNumber(index),
+            Release { transition: number } => self.commit(CommitEvent::Released {
+                transition: TransitionNumber(number),
                 depends: &[(record, batch)],
             }),
             Flush(operation) => self.event(&Event::DiskAnswered {
@@ -150,27 +168,29 @@ impl History {
     }
 }
 
-/// The text of all violations. Each verdict's transition number is its index in `steps`.
+/// Boots a guard with an empty store, applies `steps`, and returns the text of all violations of `judge`.
 fn violations(judge: impl Judge, steps: &[Step]) -> String {
     let plan = plan();
-    let mut history = History {
+    let mut harness = Harness {
         invariant: judged(judge),
-        node: FakeNode(None),
+        node: FakeNode { current_call: None },
         sender: account(plan.seed, NodeId(0)),
         now: SimTime(0),
         violations: Vec::new(),
     };
-    history.invariant.begin(&plan);
-    history.event(&Event::Booted { node: RECEIVER, life: Life(0), wall: WallMs(0) });
-    history.commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(1) });
-    history.event(&Event::Ready { node: RECEIVER, life: Life(0) });
+    harness.invariant.begin(&plan);
+    harness.event(&Event::Booted { node: RECEIVER, life: Life(0), wall: WallMs(0) });
+    harness.commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(1) });
+    harness.event(&Event::Ready { node: RECEIVER, life: Life(0) });
     for (index, step) in (0..).zip(steps) {
-        history.step(TransitionNumber(index), *step);
+        harness.step(TransitionNumber(index), *step);
     }
-    history.violations.into_iter().map(|violation| violation.saw).collect()
+    harness.violations.into_iter().map(|violation| violation.saw).collect()
 }
 
-/// Both histories continue while the acceptance of sequence 5 is being written.
+/// Asserts that `guard/verdict` accepts the steps `passing`, and reports `violating` with a text that
+/// contains `expected`. Both follow a common prefix, in which sequence 5 is accepted and the write of its
+/// batch begins.
 #[track_caller]
 fn assert_distinguishes(passing: &[Step], violating: &[Step], expected: &str) {
     let run = |steps: &[Step]| {
@@ -189,37 +209,48 @@ fn a_verdict_follows_from_the_accepted_sequences() {
 #[test]
 fn a_refusal_waits_for_the_write_that_justifies_it() {
     let refusal = Verdict(5, REPLAY);
-    assert_distinguishes(&[refusal, Durable, Release(2)], &[refusal, Release(2)], "before its batch");
+    // The refusal follows the two steps of the common prefix.
+    let release = Release { transition: 2 };
+    assert_distinguishes(&[refusal, Durable, release], &[refusal, release], "before its batch");
 }
 
 #[test]
 fn a_failed_batch_is_undone_exactly() {
+    // The failure undoes the acceptance, so sequence 5 is new again, and a second failure must restore the
+    // same state.
     let retry = Verdict(5, ADVANCE);
-    let passing = [Fail(1), retry, CloseBatch, Fail(1)];
-    assert_distinguishes(&passing, &[Fail(1), Verdict(5, REPLAY)], "expects \"accepted\"");
-    assert_distinguishes(&passing, &[Fail(1), retry, CloseBatch, Fail(2)], "two different states");
+    let passing = [FAIL, retry, CloseBatch, FAIL];
+    assert_distinguishes(&passing, &[FAIL, Verdict(5, REPLAY)], "expects \"accepted\"");
+    assert_distinguishes(&passing, &[FAIL, retry, CloseBatch, Fail { digest: 2 }], "two different states");
 }
 
 #[test]
 fn a_late_message_is_not_written() {
-    let written = |verdict| [Durable, verdict, CloseBatch];
-    assert_distinguishes(&written(Verdict(6, ADVANCE)), &written(Verdict(4, LATE)), "had not changed");
+    let followed_by_batch = |verdict| [Durable, verdict, CloseBatch];
+    assert_distinguishes(
+        &followed_by_batch(Verdict(6, ADVANCE)),
+        &followed_by_batch(Verdict(4, LATE)),
+        "had not changed",
+    );
 }
 
 #[test]
 fn an_idle_peer_expires_after_exactly_its_maximum_age() {
+    // The maximum age is one hour. A verdict at that time must first report the peer as expired.
     let kept_for = |ns| [Durable, WaitNs(ns), Verdict(6, ADVANCE)];
     assert_distinguishes(&kept_for(HOUR_NS - 1), &kept_for(HOUR_NS), "idle peers");
 }
 
 #[test]
 fn a_third_penalty_quarantines_unless_the_first_has_worn_off() {
+    // Two penalties leave 50 points. A third stays at the threshold of 50 only after 25 points are regained,
+    // at one per hour.
     let good = Penalty(Standing::Good);
-    let third =
+    let third_penalty_after =
         |after_ns, penalty| violations(Standings::default(), &[good, good, WaitNs(after_ns), penalty]);
-    assert_eq!(third(25 * HOUR_NS, good), "");
-    assert_eq!(third(25 * HOUR_NS - 1, Penalty(Standing::Quarantined)), "");
-    assert!(third(25 * HOUR_NS - 1, good).ends_with("as good instead of quarantined"));
+    assert_eq!(third_penalty_after(25 * HOUR_NS, good), "");
+    assert_eq!(third_penalty_after(25 * HOUR_NS - 1, Penalty(Standing::Quarantined)), "");
+    assert!(third_penalty_after(25 * HOUR_NS - 1, good).ends_with("as good instead of quarantined"));
 }
 
 #[test]
@@ -229,22 +260,24 @@ fn a_new_sequence_is_a_replay_only_if_the_filter_matches_it() {
 
 #[test]
 fn each_call_that_fails_was_rolled_back() {
-    assert_distinguishes(&[Fail(1), NotDurable], &[Fail(1), NotDurable, NotDurable], "no batch of it");
+    // The failed batch holds one call, so it explains only one failure.
+    assert_distinguishes(&[FAIL, NotDurable], &[FAIL, NotDurable, NotDurable], "no batch of it");
 }
 
 #[test]
 fn a_batch_pays_for_one_flush_of_each_record_and_of_the_directory() {
     let file = Flush(DiskOperation::Flush);
     let directory = Flush(DiskOperation::FlushDirectory);
-    let cost = |steps: &[Step]| violations(CommitCost::default(), steps);
-    assert_eq!(cost(&[CloseBatch, file, directory]), "");
-    assert!(cost(&[CloseBatch, file, file]).contains("more files"));
-    assert!(cost(&[CloseBatch, directory, directory]).contains("more than once per batch"));
+    let cost_violations = |steps: &[Step]| violations(CommitCost::default(), steps);
+    assert_eq!(cost_violations(&[CloseBatch, file, directory]), "");
+    assert!(cost_violations(&[CloseBatch, file, file]).contains("more files"));
+    assert!(cost_violations(&[CloseBatch, directory, directory]).contains("more than once per batch"));
 }
 
 #[test]
 fn a_verified_message_is_judged_at_once() {
-    let after = |ns| violations(CommitCost::default(), &[WaitNs(ns), Verdict(5, ADVANCE)]);
-    assert_eq!(after(0), "");
-    assert!(after(1).contains("before judging it"));
+    // The node has no signature to verify, so nothing excuses any delay.
+    let judged_after = |ns| violations(CommitCost::default(), &[WaitNs(ns), Verdict(5, ADVANCE)]);
+    assert_eq!(judged_after(0), "");
+    assert!(judged_after(1).contains("before judging it"));
 }

@@ -1,14 +1,14 @@
-//! Lists the guard's invariants, injected bugs and tolerated deviations. Only `reference`, `standing` and `cost` read
-//! the engine's reports; the other checkers read observed events and the disk.
+//! Lists the guard's invariants, injected bugs and tolerated deviations. Only `reference`, `standing` and
+//! `commit_cost` read the engine's reports; the other checkers read observed events and the disk.
 
 mod acted_once;
 mod blames_nobody;
-mod cost;
+mod commit_cost;
 mod coverage;
 mod durable_first;
+mod history;
 #[cfg(test)]
 mod mechanism_tests;
-mod model;
 mod new_numbers;
 mod records;
 mod reference;
@@ -24,7 +24,7 @@ pub(super) use coverage::COVERAGE;
 use crate::program::prelude::*;
 use acted_once::ActedOnce;
 use blames_nobody::BlamesNobody;
-use cost::CommitCost;
+use commit_cost::CommitCost;
 use durable_first::DurableFirst;
 use new_numbers::NewNumbers;
 use reference::Verdicts;
@@ -75,8 +75,8 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
 pub(super) fn all() -> Vec<Box<dyn Invariant>> {
     let history = SharedHistory::default();
     vec![
-        judged(ActedOnce(history.clone())),
-        judged(TrueRefusal(history.clone())),
+        judged(ActedOnce { history: history.clone() }),
+        judged(TrueRefusal { history: history.clone() }),
         judged(NewNumbers::default()),
         judged(DurableFirst::default()),
         judged(BlamesNobody::default()),

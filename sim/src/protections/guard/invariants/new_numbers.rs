@@ -1,4 +1,5 @@
-//! Checks `guard/new-numbers`.
+//! Checks `guard/new-numbers`: a node with a durable counter signs each sequence only once. Reuse after a
+//! restart is tolerated if a fault lost the version of the lease that covered the sequence.
 
 use super::records::GuardRecord;
 use crate::ledger::mask::{EventMask, event_kinds};
@@ -7,11 +8,18 @@ use crate::protections::guard::format::CURRENT_VERSION;
 use crate::protections::guard::{Config, Observed};
 use rustc_hash::FxHashMap;
 
+/// The boot in which a sequence was signed, and the time.
+#[derive(Debug)]
+struct SequenceUse {
+    life: Life,
+    at: SimTime,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct NewNumbers {
     config: Config,
     /// The latest use of each sequence of each node.
-    used: FxHashMap<(NodeId, u64), (Life, SimTime)>,
+    used: FxHashMap<(NodeId, u64), SequenceUse>,
 }
 
 impl Judge for NewNumbers {
@@ -26,16 +34,21 @@ impl Judge for NewNumbers {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        if let Some(Observed::Signed { message, node, life, sequence, .. }) = event.seen::<Observed>()
-            && found.checked_if(!self.config.is_legacy(node, life))
-            && let Some((used_in, used_at)) = self.used.insert((node, sequence.0), (life, found.at))
-        {
-            let lease = GuardRecord::lease(node);
-            if life > used_in && lease.has_lost(found.view, used_in, sequence.0, CURRENT_VERSION) {
-                return found.tolerated("number-used-again");
-            }
-            let did = format!("signed message {message} as #{sequence}, which it had used before");
-            found.violated(lease.subject(found.view, used_at), did);
+        let Some(Observed::Signed { message, node, life, sequence, .. }) = event.seen::<Observed>() else {
+            return;
+        };
+        // The legacy release restarts its counter at each boot by design.
+        let has_durable_counter = !self.config.is_legacy(node, life);
+        if !found.checked_if(has_durable_counter) {
+            return;
         }
+        let current_use = SequenceUse { life, at: found.at };
+        let Some(earlier) = self.used.insert((node, sequence.0), current_use) else { return };
+        let lease = GuardRecord::lease(node);
+        if life > earlier.life && lease.has_lost(found.view, earlier.life, sequence.0, CURRENT_VERSION) {
+            return found.tolerated("number-used-again");
+        }
+        let did = format!("signed message {message} as #{sequence}, which it had used before");
+        found.violated(lease.subject(found.view, earlier.at), did);
     }
 }

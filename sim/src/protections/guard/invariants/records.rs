@@ -1,4 +1,9 @@
 //! The records of a guard's store, and what faults did to them.
+//!
+//! The invariants use [`GuardRecord`] to decide whether a fault excuses a violation, and to explain those
+//! that remain. An *image* is one possible content of a record on disk. An *effect* is the simulator's note
+//! of what one fault did to one file. A record's *marker* is a second file, which lets the store notice that
+//! the record is missing.
 
 use crate::accounts::account;
 use crate::invariants::{Effect, EffectKind, FileId, RecordImage, View};
@@ -37,23 +42,13 @@ impl GuardRecord {
         Self { node, name, peer: Some(peer) }
     }
 
-    /// Whether `image` covers the sequence. `None` if a guard with the record version `semantics` cannot use it.
-    pub fn holds(&self, image: &RecordImage, sequence: u64, semantics: u32) -> Option<bool> {
+    /// Whether `image` covers the sequence. `None` if a guard that writes `record_version` cannot use it.
+    pub fn covers(&self, image: &RecordImage, sequence: u64, record_version: u32) -> Option<bool> {
         match image {
             RecordImage::Absent => Some(false),
             RecordImage::Torn => None,
-            RecordImage::Whole { value, .. } => match (self.peer, &decode(value)[..]) {
-                (None, &[version, end])
-                    if [LEGACY_VERSION, CURRENT_VERSION].map(u64::from).contains(&version) =>
-                {
-                    Some(end >= sequence)
-                }
-                (Some(_), &[version, regime @ 0..=2, highest]) if version == u64::from(semantics) => {
-                    // A migration drops the number, but makes the peer wait until the message is stale.
-                    Some(highest >= sequence || regime == regime_tag(Regime::Migrates))
-                }
-                _ => None,
-            },
+            RecordImage::Whole { value, .. } if self.peer.is_none() => lease_covers(&decode(value), sequence),
+            RecordImage::Whole { value, .. } => peer_record_covers(&decode(value), sequence, record_version),
         }
     }
 
@@ -63,9 +58,9 @@ impl GuardRecord {
     }
 
     /// Whether a fault has destroyed a version that protected the sequence, and left none that does.
-    pub fn has_lost(&self, view: &dyn View, since: Life, sequence: u64, semantics: u32) -> bool {
-        // A record that a guard cannot use makes the peer wait, or forbids the node to send.
-        let protects = |image: &RecordImage| self.holds(image, sequence, semantics) != Some(false);
+    pub fn has_lost(&self, view: &dyn View, since: Life, sequence: u64, record_version: u32) -> bool {
+        // An unusable record protects too: it blocks the peer, or keeps the node from sending.
+        let protects = |image: &RecordImage| self.covers(image, sequence, record_version) != Some(false);
         self.effects(view, since).iter().any(|effect| effect.destroyed(protects))
     }
 
@@ -81,19 +76,38 @@ impl GuardRecord {
             effects.retain(|effect| effect.at >= since);
             effects
         };
-        let on_file = |file| recent(view.effects_on(self.node, file, Life(0)));
+        let effects_on_file = |file| recent(view.effects_on(self.node, file, Life(0)));
         let mut failed_writes = recent(view.effects(self.node, Life(0)));
         failed_writes.retain(|effect| {
             matches!(effect.kind, EffectKind::Failed(_))
                 && FileName::parse(effect.path.name()) == FileName::Temporary(self.name)
         });
         ViolationSubject::new(self.node, self.to_string())
-            .with_file(&self.to_string(), &on_file(FileId::Record(self.name)))
+            .with_file(&self.to_string(), &effects_on_file(FileId::Record(self.name)))
             .with_file(&format!("a new version of {self}"), &failed_writes)
-            .with_file(&format!("the marker of {self}"), &on_file(FileId::Marker(self.name)))
-            .with_file(&format!("the directory that holds {self}"), &on_file(FileId::Store))
+            .with_file(&format!("the marker of {self}"), &effects_on_file(FileId::Marker(self.name)))
+            .with_file(&format!("the directory that holds {self}"), &effects_on_file(FileId::Store))
             .with_crash(since)
     }
+}
+
+/// [`GuardRecord::covers`] for the fields of a lease.
+fn lease_covers(fields: &[u64], sequence: u64) -> Option<bool> {
+    let &[version, end] = fields else { return None };
+    let is_supported = version == u64::from(LEGACY_VERSION) || version == u64::from(CURRENT_VERSION);
+    is_supported.then_some(end >= sequence)
+}
+
+/// [`GuardRecord::covers`] for the fields of a peer's record.
+fn peer_record_covers(fields: &[u64], sequence: u64, record_version: u32) -> Option<bool> {
+    let &[version, regime, highest] = fields else { return None };
+    let migrating = regime_tag(Regime::Migrates);
+    let is_known_regime = regime <= migrating;
+    if version != u64::from(record_version) || !is_known_regime {
+        return None;
+    }
+    // A migration drops the highest sequence, but quarantines the peer until the message is stale.
+    Some(highest >= sequence || regime == migrating)
 }
 
 impl fmt::Display for GuardRecord {

@@ -1,6 +1,6 @@
 //! Lets several invariants share one [`History`].
 
-use super::model::{Decision, History};
+use super::history::{Decision, History};
 use crate::program::prelude::*;
 use crate::protections::guard::Config;
 use std::sync::{Arc, Mutex};
@@ -8,9 +8,11 @@ use std::sync::{Arc, Mutex};
 const NEVER_POISONED: &str = "a panic in an invariant ends the run";
 
 #[derive(Debug, Default)]
-struct Latest {
+struct SharedState {
     history: History,
-    events: u64,
+    /// The number of events that `history` has recorded.
+    events_applied: u64,
+    /// The decision in the last of those events, if any.
     decision: Option<Decision>,
 }
 
@@ -19,28 +21,30 @@ struct Latest {
 #[derive(Clone, Debug, Default)]
 pub(super) struct SharedHistory {
     pub config: Config,
-    events: u64,
-    latest: Arc<Mutex<Latest>>,
+    /// The number of events that this handle has been given.
+    events_read: u64,
+    shared: Arc<Mutex<SharedState>>,
 }
 
 impl SharedHistory {
     pub fn begin(&mut self, plan: &Plan) {
         self.config = plan.config.read_validated();
-        *self.latest.lock().expect(NEVER_POISONED) =
-            Latest { history: History::new(plan), ..Latest::default() };
+        *self.shared.lock().expect(NEVER_POISONED) =
+            SharedState { history: History::new(plan), ..SharedState::default() };
     }
 
+    /// Returns the decision in this event, if any. All handles must read an event before any reads the next.
     pub fn event(&mut self, event: &Event<'_>, found: &Found<'_>) -> Option<Decision> {
         // Successful disk operations are frequent and do not affect the history.
         if let Event::DiskAnswered { error: None, .. } = event {
             return None;
         }
-        self.events += 1;
-        let mut latest = self.latest.lock().expect(NEVER_POISONED);
-        if latest.events < self.events {
-            latest.events = self.events;
-            latest.decision = latest.history.event(found.at, event, found.view);
+        self.events_read += 1;
+        let mut shared = self.shared.lock().expect(NEVER_POISONED);
+        if shared.events_applied < self.events_read {
+            shared.events_applied = self.events_read;
+            shared.decision = shared.history.event(found.at, event, found.view);
         }
-        latest.decision
+        shared.decision
     }
 }

@@ -1,4 +1,8 @@
-//! Checks `guard/standing`.
+//! Checks `guard/standing` with a model of peer reputation.
+//!
+//! A peer's *standing* is good, quarantined or banned. It follows from a score, which falls with each invalid
+//! signature and recovers at a constant rate. The model therefore measures scores in time: one point is one
+//! hour of recovery.
 
 use crate::invariants::InvariantKind;
 use crate::ledger::mask::{EventMask, event_kinds};
@@ -9,38 +13,45 @@ use groundhog_engine::guard::events::GuardEvent;
 use groundhog_engine::identity::Did;
 use std::any::Any;
 
-/// A peer has up to 100 points and regains one per hour.
+/// The time in which a peer regains one point.
 const POINT_NS: u64 = 3_600_000_000_000;
+const MAX_POINTS: u64 = 100;
+/// The cost of one invalid signature.
 const PENALTY_POINTS: u64 = 25;
-const QUARANTINED_BELOW: u64 = 50;
-const RELEASED_AT: u64 = 60;
+const QUARANTINED_BELOW_POINTS: u64 = 50;
+const RELEASED_AT_POINTS: u64 = 60;
+/// The number of peers whose reputation a guard keeps.
 const MAX_PEERS: usize = 4_096;
 
 #[derive(Default)]
 struct Reputation {
     /// When the peer has all its points again, by the monotonic clock.
     recovered_at_ns: u64,
+    /// The standing after the last penalty.
     standing: Standing,
 }
 
 impl Reputation {
+    /// The peer's points, multiplied by [`POINT_NS`].
     fn score_ns(&self, now_ns: u64) -> u64 {
-        (100 * POINT_NS).saturating_sub(self.recovered_at_ns.saturating_sub(now_ns))
+        let until_recovered_ns = self.recovered_at_ns.saturating_sub(now_ns);
+        (MAX_POINTS * POINT_NS).saturating_sub(until_recovered_ns)
     }
 
     fn standing(&self, now_ns: u64) -> Standing {
         match self.standing {
-            Standing::Quarantined if self.score_ns(now_ns) >= RELEASED_AT * POINT_NS => Standing::Good,
+            Standing::Quarantined if self.score_ns(now_ns) >= RELEASED_AT_POINTS * POINT_NS => Standing::Good,
             standing => standing,
         }
     }
 
+    /// Applies one penalty, and returns the new standing.
     fn penalise(&mut self, now_ns: u64) -> Standing {
         self.standing = self.standing(now_ns);
         self.recovered_at_ns = self.recovered_at_ns.max(now_ns).saturating_add(PENALTY_POINTS * POINT_NS);
         if self.standing == Standing::Banned || self.score_ns(now_ns) == 0 {
             self.standing = Standing::Banned;
-        } else if self.score_ns(now_ns) < QUARANTINED_BELOW * POINT_NS {
+        } else if self.score_ns(now_ns) < QUARANTINED_BELOW_POINTS * POINT_NS {
             self.standing = Standing::Quarantined;
         }
         self.standing
@@ -49,7 +60,10 @@ impl Reputation {
 
 /// Compares each reported standing with the peer's history of penalties.
 #[derive(Default)]
-pub(super) struct Standings(BTreeMap<NodeId, BTreeMap<Did, Reputation>>);
+pub(super) struct Standings {
+    /// The penalised peers of each node. A guard keeps them only in memory, so a crash clears them.
+    reputations: BTreeMap<NodeId, BTreeMap<Did, Reputation>>,
+}
 
 impl Judge for Standings {
     const ID: &'static str = "guard/standing";
@@ -60,33 +74,36 @@ impl Judge for Standings {
     const COUNTS_CASES: bool = true;
     const EVENT_KINDS: EventMask = event_kinds![Died, Engine];
 
+    /// Checks the standing that the engine reports with each penalty.
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Event::Died { node, .. } = event {
-            self.0.remove(node);
+            self.reputations.remove(node);
         }
         let Some((node, &GuardEvent::Scored { peer, standing, .. })) = event.reported() else { return };
         let Some(now) = found.view.monotonic_clock(node, found.at) else { return found.skipped() };
-        let peers = self.0.entry(node).or_default();
+        let peers = self.reputations.entry(node).or_default();
         if peers.len() == MAX_PEERS && !peers.contains_key(&peer) {
-            let mildest =
-                peers.iter().min_by_key(|(_, known)| (known.standing(now.0), known.recovered_at_ns));
-            let mildest = *mildest.expect("the table is full").0;
-            peers.remove(&mildest);
+            let (&least_penalised, _) = peers
+                .iter()
+                .min_by_key(|(_, reputation)| (reputation.standing(now.0), reputation.recovered_at_ns))
+                .expect("the table is full");
+            peers.remove(&least_penalised);
         }
         let expected = peers.entry(peer).or_default().penalise(now.0);
-        compare(node, peer, standing, expected, found);
+        check_standing(node, peer, standing, expected, found);
     }
 
+    /// Checks a standing that a probe has read.
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
-        let Some(&Step::Rated { peer, standing }) = value.downcast_ref() else { return };
+        let Some(&Step::StandingRead { peer, standing }) = value.downcast_ref() else { return };
         let Some(now) = found.view.monotonic_clock(node, found.at) else { return found.skipped() };
-        let reputation = self.0.get(&node).and_then(|peers| peers.get(&peer));
+        let reputation = self.reputations.get(&node).and_then(|peers| peers.get(&peer));
         let expected = reputation.map_or(Standing::Good, |reputation| reputation.standing(now.0));
-        compare(node, peer, standing, expected, found);
+        check_standing(node, peer, standing, expected, found);
     }
 }
 
-fn compare(node: NodeId, peer: Did, standing: Standing, expected: Standing, found: &mut Found<'_>) {
+fn check_standing(node: NodeId, peer: Did, standing: Standing, expected: Standing, found: &mut Found<'_>) {
     found.checked();
     if standing != expected {
         let did = format!("rated peer {} as {} instead of {}", peer.short(), standing.id(), expected.id());

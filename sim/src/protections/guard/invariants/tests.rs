@@ -1,4 +1,7 @@
 //! Passing and violating histories for the invariants that read observed events.
+//!
+//! A history is a list of [`Step`]s between one sender and one receiver. The tests turn it into events and
+//! pass them to every invariant, with a fake view of the disks.
 
 use super::all;
 use crate::invariants::{
@@ -24,18 +27,24 @@ const RECEIVER: NodeId = NodeId(1);
 
 /// Disks on which every record covers sequences up to [`COVERED`]. The effect, if any, applies to every
 /// record.
-struct Disks(Option<Effect>);
+struct FakeDisks {
+    effect: Option<Effect>,
+}
 
 const COVERED: u64 = 50;
 
+/// The timestamp of every message.
+const SIGNED_AT_MS: u64 = 1_000_000;
+
 /// A peer's record with this highest sequence.
-fn version(highest: u64) -> FileVersion {
+fn record_up_to(highest: u64) -> FileVersion {
     let record =
         Record { storage_key: "peer".into(), value: encode(SEMANTICS, Regime::Unproven, Sequence(highest)) };
     FileVersion::Content(frame::encode(BatchNumber(1), BatchNumber(0), &record))
 }
 
-fn effect(cause: EffectCause, lost: FileVersion, left: FileVersion) -> Option<Effect> {
+/// The effect of a fault that replaced the version `lost` of a record by `left`.
+fn rollback(cause: EffectCause, lost: FileVersion, left: FileVersion) -> Option<Effect> {
     Some(Effect {
         number: 1,
         at: SimTime(0),
@@ -50,16 +59,14 @@ fn effect(cause: EffectCause, lost: FileVersion, left: FileVersion) -> Option<Ef
     })
 }
 
-impl View for Disks {
+impl View for FakeDisks {
     fn effects_on(&self, _: NodeId, _: FileId<'_>, _: Life) -> Vec<Effect> {
-        self.0.iter().cloned().collect()
+        self.effect.iter().cloned().collect()
     }
     fn loaded_record(&self, _: NodeId, name: RecordName) -> LoadedRecord {
-        LoadedRecord::new(
-            name,
-            self.0.as_ref().map_or(RecordImage::Absent, |effect| effect.left.record()),
-            false,
-        )
+        let image = self.effect.as_ref().map_or(RecordImage::Absent, |effect| effect.left.record());
+        let is_misfiled = false;
+        LoadedRecord::new(name, image, is_misfiled)
     }
     fn surviving_generations(&self, _: NodeId, _: RecordName, _: &mut Vec<Option<u64>>) {}
     fn surviving_images(&self, _: NodeId, record: RecordName) -> Vec<RecordImage> {
@@ -91,21 +98,39 @@ impl View for Disks {
 #[derive(Clone, Copy)]
 enum Step {
     /// The sender signs a message with this sequence.
-    Signs(u32, u64),
+    Signs {
+        message: u32,
+        sequence: u64,
+    },
     /// A copy of the message arrives at once and is accepted.
     Accepts(u32),
-    /// A copy arrives this many seconds after it was signed, and is refused for this reason.
-    Refuses(u32, u64, &'static str),
+    /// A copy arrives `age_s` seconds after it was signed, and is refused.
+    Refuses {
+        message: u32,
+        age_s: u64,
+        reason: &'static str,
+    },
     /// The sender receives its own message and acts on it.
     ActsOnOwn(u32),
+    /// The receiver blames a peer for the message.
     Blames(u32),
     /// The receiver crashes and boots again.
     Restarts,
+    /// A flush fails at the receiver.
     DiskFails,
-    /// This many seconds pass.
-    Passes(u64),
+    SecondsPass(u64),
 }
-use Step::{Accepts, ActsOnOwn, Blames, DiskFails, Passes, Refuses, Restarts, Signs};
+use Step::{Accepts, ActsOnOwn, Blames, DiskFails, Refuses, Restarts, SecondsPass, Signs};
+
+/// The sender signs a message whose sequence equals its ordinal.
+const fn signs(message: u32) -> Step {
+    Signs { message, sequence: message as u64 }
+}
+
+/// A copy of the message arrives at once and is refused.
+const fn refuses(message: u32, reason: &'static str) -> Step {
+    Refuses { message, age_s: 0, reason }
+}
 
 /// A plan with two nodes.
 pub(super) fn plan() -> Plan {
@@ -125,10 +150,19 @@ pub(super) fn plan() -> Plan {
     generate(&scenario, 0)
 }
 
-/// Runs all invariants over a history, and returns the ids of the violated invariants and the tolerated
-/// deviations.
-fn check_history(effect: Option<Effect>, steps: &[Step]) -> (Vec<&'static str>, Vec<&'static str>) {
-    let view = Disks(effect);
+#[derive(Debug, PartialEq)]
+struct Findings {
+    /// The ids of the violated invariants.
+    violated: Vec<&'static str>,
+    /// The ids of the tolerated deviations.
+    tolerated: Vec<&'static str>,
+}
+
+const NO_FAULT: Option<Effect> = None;
+
+/// Runs all invariants over a history, on disks whose records have suffered `effect`.
+fn check_history(effect: Option<Effect>, steps: &[Step]) -> Findings {
+    let view = FakeDisks { effect };
     let plan = plan();
     let mut violations = Vec::new();
     let mut tolerated = BTreeMap::new();
@@ -139,18 +173,19 @@ fn check_history(effect: Option<Effect>, steps: &[Step]) -> (Vec<&'static str>, 
         let mut emit = |now: SimTime, event: &Event<'_>| invariant.event(now, event, &view, &mut violations);
         emit(now, &Event::Ready { node: RECEIVER, life: Life(0) });
         for step in steps {
+            // Steps are 1 ms apart.
             now = now.plus_ns(1_000_000);
             let life = Life(incarnation);
             let copy = 0;
             let id = |ordinal| MessageId { action: ActionId(0), ordinal };
-            let mut see = |seen: &dyn Observation| emit(now, &Event::Seen { event: seen });
-            let wall = |after_s: u64| WallMs(1_000_000 + after_s * 1_000);
-            let arrived = |message, node, after_s| Observed::Arrived {
+            let mut observe = |seen: &dyn Observation| emit(now, &Event::Seen { event: seen });
+            let wall_clock_at = |age_s: u64| WallMs(SIGNED_AT_MS + age_s * 1_000);
+            let arrived = |message, node, age_s| Observed::Arrived {
                 message: id(message),
                 node,
                 life,
                 copy,
-                now: wall(after_s),
+                now: wall_clock_at(age_s),
             };
             let acted = |message, node| NodeEvent::Acted {
                 message: id(message),
@@ -161,31 +196,37 @@ fn check_history(effect: Option<Effect>, steps: &[Step]) -> (Vec<&'static str>, 
                 sent_ns: 0,
             };
             match *step {
-                Signs(message, sequence) => {
-                    let (message, sequence) = (id(message), Sequence(sequence));
-                    see(&Observed::Signed {
-                        message,
+                Signs { message, sequence } => {
+                    observe(&Observed::Signed {
+                        message: id(message),
                         node: SENDER,
                         life: Life(0),
-                        sequence,
-                        stamped: wall(0),
+                        sequence: Sequence(sequence),
+                        stamped: wall_clock_at(0),
                     });
                 }
                 Accepts(message) => {
-                    see(&arrived(message, RECEIVER, 0));
-                    see(&acted(message, RECEIVER));
+                    observe(&arrived(message, RECEIVER, 0));
+                    observe(&acted(message, RECEIVER));
                 }
-                Refuses(message, after_s, why) => {
-                    see(&arrived(message, RECEIVER, after_s));
+                Refuses { message, age_s, reason: why } => {
+                    observe(&arrived(message, RECEIVER, age_s));
                     let message = id(message);
-                    see(&NodeEvent::Refused { message, node: RECEIVER, life, copy, in_order: false, why });
+                    observe(&NodeEvent::Refused {
+                        message,
+                        node: RECEIVER,
+                        life,
+                        copy,
+                        in_order: false,
+                        why,
+                    });
                 }
                 ActsOnOwn(message) => {
-                    see(&arrived(message, SENDER, 0));
-                    see(&acted(message, SENDER));
+                    observe(&arrived(message, SENDER, 0));
+                    observe(&acted(message, SENDER));
                 }
                 Blames(message) => {
-                    see(&NodeEvent::Blamed {
+                    observe(&NodeEvent::Blamed {
                         message: id(message),
                         node: RECEIVER,
                         life,
@@ -194,10 +235,17 @@ fn check_history(effect: Option<Effect>, steps: &[Step]) -> (Vec<&'static str>, 
                     });
                 }
                 Restarts => {
-                    let (death, during) = (Death::Process, None);
+                    let death = Death::Process;
                     emit(
                         now,
-                        &Event::Died { node: RECEIVER, life, death, gathering: false, fault: None, during },
+                        &Event::Died {
+                            node: RECEIVER,
+                            life,
+                            death,
+                            gathering: false,
+                            fault: None,
+                            during: None,
+                        },
                     );
                     incarnation += 1;
                     emit(now, &Event::Ready { node: RECEIVER, life: Life(incarnation) });
@@ -214,106 +262,163 @@ fn check_history(effect: Option<Effect>, steps: &[Step]) -> (Vec<&'static str>, 
                         injected: true,
                     },
                 ),
-                Passes(seconds) => now = now.plus_ns(seconds * 1_000_000_000),
+                SecondsPass(seconds) => now = now.plus_ns(seconds * 1_000_000_000),
             }
         }
         invariant.end(now, &view, &mut violations);
         invariant.deviations(&mut tolerated);
     }
-    (violations.iter().map(|violation| violation.invariant).collect(), tolerated.into_keys().collect())
+    Findings {
+        violated: violations.iter().map(|violation| violation.invariant).collect(),
+        tolerated: tolerated.into_keys().collect(),
+    }
 }
 
-const TEN: Step = Signs(10, 10);
-const ELEVEN: Step = Signs(11, 11);
-const REFUSAL: &str = "guard/true-refusal";
+#[track_caller]
+fn assert_violates(invariant: &'static str, steps: &[Step]) {
+    assert!(check_history(NO_FAULT, steps).violated.contains(&invariant), "{invariant} holds");
+}
+
+#[track_caller]
+fn assert_satisfies(invariant: &'static str, steps: &[Step]) {
+    assert!(!check_history(NO_FAULT, steps).violated.contains(&invariant), "{invariant} is violated");
+}
+
+const ACTED_ONCE: &str = "guard/acted-once";
+const TRUE_REFUSAL: &str = "guard/true-refusal";
 
 #[test]
-fn each_invariant_rejects_its_violating_history_and_accepts_its_passing_one() {
-    let quarantined = |of| Refuses(of, 0, "quarantined");
-    for (invariant, wrong, right) in [
-        (
-            "guard/acted-once",
-            vec![TEN, Accepts(10), Accepts(10)],
-            vec![TEN, ELEVEN, Accepts(10), Accepts(11)],
-        ),
-        ("guard/acted-once", vec![TEN, Accepts(10), Restarts, Accepts(10)], vec![TEN, Restarts, Accepts(10)]),
-        ("guard/acted-once", vec![TEN, ActsOnOwn(10)], vec![TEN, Accepts(10)]),
-        ("guard/new-numbers", vec![TEN, Signs(11, 10)], vec![TEN, ELEVEN]),
-        ("guard/durable-first", vec![Signs(51, 51)], vec![Signs(50, 50)]),
-        ("guard/durable-first", vec![Signs(51, 51), Accepts(51)], vec![TEN, Accepts(10)]),
-        ("guard/blames-nobody", vec![TEN, Blames(10)], vec![TEN, Accepts(10)]),
-        (
-            "guard/wait-ends",
-            vec![TEN, Restarts, Passes(601), quarantined(10)],
-            vec![TEN, Restarts, Passes(599), quarantined(10)],
-        ),
-        (REFUSAL, vec![TEN, Refuses(10, 0, "replay")], vec![TEN, Accepts(10), Refuses(10, 0, "replay")]),
-        (
-            REFUSAL,
-            vec![TEN, DiskFails, Refuses(10, 0, "not-durable"), Refuses(10, 0, "replay")],
-            vec![TEN, DiskFails, Refuses(10, 0, "not-durable"), Accepts(10)],
-        ),
-        (
-            REFUSAL,
-            vec![TEN, Refuses(10, 0, "not-durable")],
-            vec![TEN, DiskFails, Refuses(10, 0, "not-durable")],
-        ),
-        (
-            REFUSAL,
-            vec![TEN, ELEVEN, Accepts(10), Restarts, Refuses(11, 0, "floor")],
-            vec![TEN, ELEVEN, Accepts(10), Restarts, Refuses(10, 0, "floor"), Accepts(11)],
-        ),
-        (REFUSAL, vec![Signs(0, 0), Refuses(0, 0, "floor")], vec![TEN, Accepts(10)]),
-        (REFUSAL, vec![TEN, Refuses(10, 290, "stale")], vec![TEN, Refuses(10, 301, "stale")]),
-        (REFUSAL, vec![TEN, quarantined(10)], vec![TEN]),
-    ] {
-        assert!(check_history(None, &wrong).0.contains(&invariant), "{invariant} holds");
-        let violations = check_history(None, &right).0;
-        assert!(!violations.contains(&invariant), "{invariant} is violated");
-    }
+fn a_message_is_accepted_at_most_once_and_never_by_its_sender() {
+    assert_violates(ACTED_ONCE, &[signs(10), Accepts(10), Accepts(10)]);
+    assert_satisfies(ACTED_ONCE, &[signs(10), signs(11), Accepts(10), Accepts(11)]);
+
+    assert_violates(ACTED_ONCE, &[signs(10), Accepts(10), Restarts, Accepts(10)]);
+    assert_satisfies(ACTED_ONCE, &[signs(10), Restarts, Accepts(10)]);
+
+    assert_violates(ACTED_ONCE, &[signs(10), ActsOnOwn(10)]);
+    assert_satisfies(ACTED_ONCE, &[signs(10), Accepts(10)]);
+}
+
+#[test]
+fn a_sequence_is_signed_only_once() {
+    let invariant = "guard/new-numbers";
+    assert_violates(invariant, &[signs(10), Signs { message: 11, sequence: 10 }]);
+    assert_satisfies(invariant, &[signs(10), signs(11)]);
+}
+
+#[test]
+fn a_sequence_is_signed_or_accepted_only_if_the_disk_covers_it() {
+    let invariant = "guard/durable-first";
+    let last_covered = COVERED as u32;
+    let uncovered = last_covered + 1;
+    assert_violates(invariant, &[signs(uncovered)]);
+    assert_satisfies(invariant, &[signs(last_covered)]);
+
+    assert_violates(invariant, &[signs(uncovered), Accepts(uncovered)]);
+    assert_satisfies(invariant, &[signs(10), Accepts(10)]);
+}
+
+#[test]
+fn an_intact_message_is_no_reason_to_blame_a_peer() {
+    let invariant = "guard/blames-nobody";
+    assert_violates(invariant, &[signs(10), Blames(10)]);
+    assert_satisfies(invariant, &[signs(10), Accepts(10)]);
+}
+
+#[test]
+fn a_quarantine_ends_after_ten_minutes() {
+    let invariant = "guard/wait-ends";
+    let quarantined_after = |seconds| [signs(10), Restarts, SecondsPass(seconds), refuses(10, "quarantined")];
+    assert_violates(invariant, &quarantined_after(601));
+    assert_satisfies(invariant, &quarantined_after(599));
+}
+
+#[test]
+fn a_refusal_needs_a_true_reason() {
+    // A replay must have been accepted before, and a failed write is no acceptance.
+    assert_violates(TRUE_REFUSAL, &[signs(10), refuses(10, "replay")]);
+    assert_satisfies(TRUE_REFUSAL, &[signs(10), Accepts(10), refuses(10, "replay")]);
+    let not_durable = refuses(10, "not-durable");
+    assert_violates(TRUE_REFUSAL, &[signs(10), DiskFails, not_durable, refuses(10, "replay")]);
+    assert_satisfies(TRUE_REFUSAL, &[signs(10), DiskFails, not_durable, Accepts(10)]);
+
+    // `not-durable` needs a disk error.
+    assert_violates(TRUE_REFUSAL, &[signs(10), not_durable]);
+    assert_satisfies(TRUE_REFUSAL, &[signs(10), DiskFails, not_durable]);
+
+    // After the restart the floor is 10, so it excludes 10 but not 11.
+    assert_violates(TRUE_REFUSAL, &[signs(10), signs(11), Accepts(10), Restarts, refuses(11, "floor")]);
+    assert_satisfies(
+        TRUE_REFUSAL,
+        &[signs(10), signs(11), Accepts(10), Restarts, refuses(10, "floor"), Accepts(11)],
+    );
+
+    // The floor must not exclude a sender's first message, even if its sequence is 0.
+    assert_violates(TRUE_REFUSAL, &[signs(0), refuses(0, "floor")]);
+    assert_satisfies(TRUE_REFUSAL, &[signs(10), Accepts(10)]);
+
+    // The maximum age is 300 s.
+    let stale_at = |age_s| [signs(10), Refuses { message: 10, age_s, reason: "stale" }];
+    assert_violates(TRUE_REFUSAL, &stale_at(290));
+    assert_satisfies(TRUE_REFUSAL, &stale_at(301));
+
+    // A quarantine needs a damaged record or an upgrade.
+    assert_violates(TRUE_REFUSAL, &[signs(10), refuses(10, "quarantined")]);
+    assert_satisfies(TRUE_REFUSAL, &[signs(10)]);
 }
 
 #[test]
 fn unavoidable_deviations_are_tolerated_and_counted() {
-    let late = [TEN, ELEVEN, Accepts(11)];
+    // Message 11 overtakes message 10.
+    let overtaking = [signs(10), signs(11), Accepts(11)];
     for (deviation, fault, steps) in [
         (
             "acted-again-after-rollback",
-            effect(EffectCause::LyingFlush, version(10), version(9)),
-            vec![TEN, Accepts(10), Restarts, Accepts(10)],
+            rollback(EffectCause::LyingFlush, record_up_to(10), record_up_to(9)),
+            vec![signs(10), Accepts(10), Restarts, Accepts(10)],
         ),
-        ("refused-late-after-restart", None, [&late[..], &[Restarts, Refuses(10, 0, "floor")]].concat()),
-        ("taken-for-copy", None, [&late[..], &[Refuses(10, 0, "replay")]].concat()),
+        (
+            "refused-late-after-restart",
+            NO_FAULT,
+            [&overtaking[..], &[Restarts, refuses(10, "floor")]].concat(),
+        ),
+        ("taken-for-copy", NO_FAULT, [&overtaking[..], &[refuses(10, "replay")]].concat()),
     ] {
-        assert_eq!(check_history(fault, &steps), (vec![], vec![deviation]));
+        assert_eq!(check_history(fault, &steps), Findings { violated: vec![], tolerated: vec![deviation] });
     }
 }
 
 #[test]
 fn a_second_acceptance_is_excused_only_if_an_unavoidable_fault_lost_the_record() {
     use EffectCause::{Backup, FlippedBit, PowerFailure};
-    let after_restart = [TEN, Accepts(10), Restarts, Accepts(10)];
+    let after_restart = [signs(10), Accepts(10), Restarts, Accepts(10)];
     for (effect, steps) in [
-        (effect(Backup, version(11), version(10)), &after_restart[..]),
-        (effect(Backup, version(9), version(8)), &after_restart),
-        (effect(PowerFailure, version(10), version(9)), &after_restart),
-        (effect(FlippedBit, version(10), FileVersion::Unreadable), &after_restart),
-        (effect(Backup, version(10), version(9)), &[TEN, Accepts(10), Accepts(10)]),
+        // The version that is left still covers sequence 10.
+        (rollback(Backup, record_up_to(11), record_up_to(10)), &after_restart[..]),
+        // The lost version did not cover it.
+        (rollback(Backup, record_up_to(9), record_up_to(8)), &after_restart),
+        // A correct guard loses nothing to a power failure.
+        (rollback(PowerFailure, record_up_to(10), record_up_to(9)), &after_restart),
+        // An unreadable record must quarantine the sender.
+        (rollback(FlippedBit, record_up_to(10), FileVersion::Unreadable), &after_restart),
+        // Without a restart, the guard still has the sequence in memory.
+        (rollback(Backup, record_up_to(10), record_up_to(9)), &[signs(10), Accepts(10), Accepts(10)]),
     ] {
-        assert_eq!(check_history(effect.clone(), steps).0, ["guard/acted-once"], "{effect:?}");
+        assert_eq!(check_history(effect.clone(), steps).violated, [ACTED_ONCE], "{effect:?}");
     }
 }
 
 #[test]
 fn a_quarantine_needs_a_boot_that_read_the_record_damaged() {
-    let after_restart = [TEN, ELEVEN, Accepts(10), Restarts, Refuses(11, 0, "quarantined")];
-    let damage = |cause| effect(cause, version(10), FileVersion::Unreadable);
-    assert!(check_history(damage(EffectCause::BadSector), &after_restart).0.is_empty());
-    assert_eq!(check_history(damage(EffectCause::PowerFailure), &after_restart).0, [REFUSAL]);
-    assert_eq!(
-        check_history(effect(EffectCause::Backup, version(10), version(9)), &after_restart).0,
-        [REFUSAL]
-    );
-    let while_running = [TEN, ELEVEN, Accepts(10), Refuses(11, 0, "quarantined")];
-    assert_eq!(check_history(damage(EffectCause::BadSector), &while_running).0, [REFUSAL]);
+    let after_restart = [signs(10), signs(11), Accepts(10), Restarts, refuses(11, "quarantined")];
+    let damage = |cause| rollback(cause, record_up_to(10), FileVersion::Unreadable);
+    assert!(check_history(damage(EffectCause::BadSector), &after_restart).violated.is_empty());
+    // A power failure cannot damage the record of a correct guard.
+    assert_eq!(check_history(damage(EffectCause::PowerFailure), &after_restart).violated, [TRUE_REFUSAL]);
+    // An older version is not damaged.
+    let older_version = rollback(EffectCause::Backup, record_up_to(10), record_up_to(9));
+    assert_eq!(check_history(older_version, &after_restart).violated, [TRUE_REFUSAL]);
+    // A running guard does not read its records.
+    let while_running = [signs(10), signs(11), Accepts(10), refuses(11, "quarantined")];
+    assert_eq!(check_history(damage(EffectCause::BadSector), &while_running).violated, [TRUE_REFUSAL]);
 }

@@ -1,6 +1,11 @@
-//! Checks `guard/true-refusal`.
+//! Checks `guard/true-refusal`: the observed history justifies the reason that a guard gives for each
+//! refusal.
+//!
+//! The `match` in [`TrueRefusal`]'s `event` has the rule for each reason. Some false refusals cannot be
+//! avoided, and count as tolerated deviations. Refusals that depend on state which the history lacks are left
+//! to `guard/verdict`.
 
-use super::model::{Decision, FILTER_CAPACITY, History};
+use super::history::{Decision, FILTER_CAPACITY, History};
 use super::records::GuardRecord;
 use super::shared_history::SharedHistory;
 use crate::ledger::mask::EventMask;
@@ -8,17 +13,20 @@ use crate::program::prelude::*;
 use crate::protections::guard::format::CURRENT_VERSION;
 use crate::protections::guard::inherited;
 
-/// How long a guard may hold a message before it judges its age, beyond the delays that its load and its clock explain.
+/// How long a guard may hold a message before it judges its age, beyond the delays that its load and its
+/// clock explain.
 const SLACK_MS: u64 = 1_000;
 
 #[derive(Debug, Default)]
-pub(super) struct TrueRefusal(pub SharedHistory);
+pub(super) struct TrueRefusal {
+    pub history: SharedHistory,
+}
 
 impl TrueRefusal {
     /// Whether load, pauses or clock changes explain a `stale` refusal. False if the guard itself held the
     /// message back.
     fn is_age_explained(&self, decision: &Decision, found: &Found<'_>) -> bool {
-        let limits = self.0.config.limits;
+        let limits = self.history.config.limits;
         let clocks = found.view.clock_span(decision.node, decision.arrived_at, found.at);
         // With serial flushes, a message is judged only when its turn comes.
         let queued_ns = if limits.serial_flush == 1 {
@@ -33,9 +41,9 @@ impl TrueRefusal {
     /// Whether inherited records, probes or an eviction could justify a refusal. Such refusals are left to
     /// `guard/verdict`.
     fn needs_reference_model(&self, decision: &Decision) -> bool {
-        let config = &self.0.config;
-        let inherits = config.inherits(decision.node, decision.signed.by);
-        match decision.refused {
+        let config = &self.history.config;
+        let inherits = config.inherits(decision.node, decision.signed.sender);
+        match decision.refusal {
             Some("full") => config.inherited_peers > 0 || config.is_probed(decision.node),
             Some("floor") => inherits && decision.signed.sequence <= inherited::MAX_SEQUENCE,
             Some("quarantined") if decision.may_be_evicted => true,
@@ -52,57 +60,66 @@ impl Judge for TrueRefusal {
     const STATES: &'static str = "Every refusal is justified: a replay was accepted before, a stale message is too old, and the floor after a restart does not exceed the highest sequence received.";
 
     fn begin(&mut self, plan: &Plan) {
-        self.0.begin(plan);
+        self.history.begin(plan);
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        let Some(decision) = self.0.event(event, found) else { return };
-        let Some(why) = decision.refused else { return };
+        let Some(decision) = self.history.event(event, found) else { return };
+        let Some(reason) = decision.refusal else { return };
         if !found.checked_if(!self.needs_reference_model(&decision)) {
             return;
         }
-        let Decision { node, message, signed, arrived_ms, before, highest_before, .. } = decision;
+        let Decision { node, message, signed, arrived_ms, previous_acceptance, highest_before_boot, .. } =
+            decision;
         let now_ms = found.view.wall_clock(node, found.at).map_or(arrived_ms, |wall| wall.0);
-        let is_late = decision.is_overtaken;
-        let limits = self.0.config.limits;
-        let is_number_reused = || {
-            let lease = GuardRecord::lease(signed.by);
-            signed.counter_of.is_none()
+        // An overtaken message is looked up in the Bloom filter. After a false positive, its copies get one
+        // too.
+        let may_be_false_positive = !decision.is_accepted_or_pending
+            && decision.is_overtaken
+            && (decision.is_only_copy || decision.was_refused_as_replay);
+        // A rotation of the filter can raise the floor above a sequence that enough others have overtaken.
+        let may_have_left_filter = decision.accepted_since_overtaken >= FILTER_CAPACITY;
+        let limits = self.history.config.limits;
+        // The sender may have reused the sequence if a fault lost its lease.
+        let is_sequence_reused = || {
+            let lease = GuardRecord::lease(signed.sender);
+            signed.legacy_boot.is_none()
                 && lease.has_lost(found.view, Life(0), signed.sequence, CURRENT_VERSION)
         };
-        let is_true = match why {
+        let is_justified = match reason {
             "full" => decision.other_senders >= limits.max_peers,
-            "own" => signed.by == node,
+            "own" => signed.sender == node,
             "stale" => {
                 now_ms > signed.stamped_ms + limits.max_age_ms && self.is_age_explained(&decision, found)
             }
             "future" => signed.stamped_ms > now_ms + limits.max_skew_ms,
-            "replay" | "floor" if before.is_some() => true,
-            "replay" | "floor" if is_number_reused() => return found.tolerated("number-used-again"),
+            "replay" | "floor" if previous_acceptance.is_some() => true,
+            "replay" | "floor" if is_sequence_reused() => return found.tolerated("number-used-again"),
             "replay" | "floor" if decision.overlaps_other_counter => {
                 return found.tolerated("counted-from-one-again");
             }
-            "replay"
-                if !decision.is_known && is_late && (decision.is_first || decision.was_refused_as_replay) =>
-            {
+            "replay" if may_be_false_positive => {
                 return found.tolerated("taken-for-copy");
             }
-            "replay" => decision.is_known,
-            "floor" if highest_before >= Some(signed.sequence) => {
+            "replay" => decision.is_accepted_or_pending,
+            // A restart sets the floor to the highest sequence, which also excludes late messages below it.
+            "floor" if highest_before_boot >= Some(signed.sequence) => {
                 return found.tolerated("refused-late-after-restart");
             }
-            "floor" if decision.newer >= FILTER_CAPACITY && decision.is_known => true,
-            "floor" if decision.newer >= FILTER_CAPACITY => return found.tolerated("taken-for-copy"),
+            "floor" if may_have_left_filter && decision.is_accepted_or_pending => true,
+            "floor" if may_have_left_filter => return found.tolerated("taken-for-copy"),
             "not-durable" => decision.disk_failed,
-            "quarantined" => decision.damaged_at == Some(decision.ready) || decision.may_wait,
+            "quarantined" => {
+                decision.damaged_at == Some(decision.ready_at) || decision.may_be_in_upgrade_quarantine
+            }
             // An attacker's connection does not show the sender's kind of counter.
             "unproven" => decision.is_replayed,
             _ => false,
         };
-        if is_true {
+        if is_justified {
             return;
         }
-        let evidence = match (why, highest_before) {
+        let evidence = match (reason, highest_before_boot) {
             ("replay", _) => "the message was never accepted".to_owned(),
             ("floor", Some(highest)) => {
                 format!("the highest sequence received before this boot was {highest}")
@@ -110,9 +127,12 @@ impl Judge for TrueRefusal {
             ("floor", None) => "nothing from that sender arrived before this boot".to_owned(),
             _ => "nothing that was observed justifies that reason".to_owned(),
         };
-        let (by, sequence) = (signed.by, signed.sequence);
-        let did = format!("refused message {message} (sequence {sequence} of {by}) as {why}, but {evidence}");
-        let subject = match why {
+        let sender = signed.sender;
+        let sequence = signed.sequence;
+        let did = format!(
+            "refused message {message} (sequence {sequence} of {sender}) as {reason}, but {evidence}"
+        );
+        let subject = match reason {
             "stale" | "future" => ViolationSubject::message(node, message).with_clocks(decision.arrived_at),
             _ => decision.record.subject(found.view, SimTime(0)),
         };

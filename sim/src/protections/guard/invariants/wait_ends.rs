@@ -1,21 +1,42 @@
 //! Checks `guard/wait-ends`, and measures the outage after each boot.
+//!
+//! The invariant requires that a quarantine ends on time, allowing for the receiver's drift and pauses. An
+//! *outage* is the period from a receiver's boot until it accepts a sender whose new messages it has been
+//! refusing. Outages only feed a table in the report.
 
-use super::model::{Decision, History};
+use super::history::{Decision, History};
 use super::shared_history::SharedHistory;
 use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
 
+/// A receiver and a sender, in that order.
+type Pair = (NodeId, NodeId);
+
+/// An outage that has not ended yet.
+#[derive(Debug)]
+struct Outage {
+    /// The number of new messages that were refused.
+    refused_messages: u64,
+    /// When the receiver became ready.
+    since: SimTime,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum OutageEnd {
+    SenderAccepted,
+    /// The receiver crashed, or the run ended.
+    Interrupted,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct WaitEnds {
     history: SharedHistory,
-    /// The current incarnation number of each node.
-    incarnations: BTreeMap<NodeId, u64>,
-    /// For each receiver and sender with no acceptance since the receiver's boot: the number of new messages
-    /// refused, and when the receiver became ready.
-    refused: BTreeMap<(NodeId, NodeId), (u64, SimTime)>,
-    /// For each receiver and sender, one more than the last incarnation number in which a message was
-    /// accepted.
-    served: BTreeMap<(NodeId, NodeId), u64>,
+    /// The current boot number of each node.
+    boots: BTreeMap<NodeId, u64>,
+    outages: BTreeMap<Pair, Outage>,
+    /// The receiver's last boot in which it accepted a message of the sender.
+    last_accepting_boot: BTreeMap<Pair, u64>,
+    /// The report's table, by boot number.
     rows: BTreeMap<u64, Vec<Cell>>,
 }
 
@@ -24,34 +45,50 @@ impl WaitEnds {
         Self { history, ..Self::default() }
     }
 
-    fn count(&mut self, at: SimTime, decision: &Decision) {
-        let Decision { node, signed, refused, is_first, ready, .. } = *decision;
-        let life = self.incarnations.get(&node).copied().unwrap_or_default();
-        let pair = (node, signed.by);
-        if !is_first || node == signed.by || self.served.get(&pair) == Some(&(life + 1)) {
+    fn current_boot(&self, node: NodeId) -> u64 {
+        self.boots.get(&node).copied().unwrap_or_default()
+    }
+
+    /// Starts, extends or ends an outage. Only new messages count, up to the boot's first acceptance of the
+    /// sender.
+    fn track_outage(&mut self, at: SimTime, decision: &Decision) {
+        let Decision { node, signed, refusal, is_only_copy, ready_at, .. } = *decision;
+        let boot = self.current_boot(node);
+        let pair = (node, signed.sender);
+        if !is_only_copy || node == signed.sender || self.last_accepting_boot.get(&pair) == Some(&boot) {
             return;
         }
-        if refused.is_none() {
-            self.served.insert(pair, life + 1);
-            self.record_outage(pair, at, true);
+        if refusal.is_none() {
+            self.last_accepting_boot.insert(pair, boot);
+            self.end_outage(pair, at, OutageEnd::SenderAccepted);
         } else if !decision.is_replayed {
-            self.refused.entry(pair).or_insert((0, ready)).0 += 1;
+            let outage = self.outages.entry(pair).or_insert(Outage { refused_messages: 0, since: ready_at });
+            outage.refused_messages += 1;
         }
     }
 
-    /// Adds an outage to the table. It ends when the receiver accepts the sender (`is_served`) or the
-    /// incarnation ends.
-    fn record_outage(&mut self, pair: (NodeId, NodeId), at: SimTime, is_served: bool) {
-        let (refused, since) = self.refused.remove(&pair).unwrap_or((0, at));
-        let life = self.incarnations.get(&pair.0).copied().unwrap_or_default();
-        let took_ns = if is_served { at.0 - since.0 } else { 0 };
-        let row = [Cell::Count(is_served.into()), Cell::Count(refused), Cell::Longest { ns: took_ns }];
-        add_row(&mut self.rows, life, row.to_vec());
+    /// Adds an outage to the table. A sender that was never refused counts as an outage of length zero.
+    fn end_outage(&mut self, pair: Pair, at: SimTime, end: OutageEnd) {
+        let (receiver, _) = pair;
+        let outage = self.outages.remove(&pair).unwrap_or(Outage { refused_messages: 0, since: at });
+        let boot = self.current_boot(receiver);
+        let is_accepted = end == OutageEnd::SenderAccepted;
+        let length_ns = if is_accepted { at.0 - outage.since.0 } else { 0 };
+        let row = [
+            Cell::Count(is_accepted.into()),
+            Cell::Count(outage.refused_messages),
+            Cell::Longest { ns: length_ns },
+        ];
+        add_row(&mut self.rows, boot, row.to_vec());
     }
 
-    fn end_waits(&mut self, at: SimTime, includes: impl Fn(NodeId) -> bool) {
-        let waiting: Vec<_> = self.refused.keys().copied().filter(|(node, _)| includes(*node)).collect();
-        waiting.into_iter().for_each(|pair| self.record_outage(pair, at, false));
+    /// Ends the outages of the selected receivers.
+    fn interrupt_outages(&mut self, at: SimTime, is_selected: impl Fn(NodeId) -> bool) {
+        let pairs: Vec<_> =
+            self.outages.keys().copied().filter(|(receiver, _)| is_selected(*receiver)).collect();
+        for pair in pairs {
+            self.end_outage(pair, at, OutageEnd::Interrupted);
+        }
     }
 }
 
@@ -68,29 +105,34 @@ impl Judge for WaitEnds {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let at = found.at;
         if let Event::Died { node, .. } = *event {
-            self.end_waits(at, |receiver| receiver == node);
-            *self.incarnations.entry(node).or_default() += 1;
+            self.interrupt_outages(at, |receiver| receiver == node);
+            *self.boots.entry(node).or_default() += 1;
         }
         let Some(decision) = self.history.event(event, found) else { return };
-        self.count(at, &decision);
-        let Decision { node, signed, refused, is_replayed, waits_since, .. } = decision;
-        let waits = matches!(refused, Some("quarantined" | "unsupported")) && !is_replayed;
+        self.track_outage(at, &decision);
+        let Decision { node, signed, refusal, is_replayed, quarantined_since, .. } = decision;
+        let is_blocked = matches!(refusal, Some("quarantined" | "unsupported")) && !is_replayed;
         // Measure up to the arrival, because a slow disk can delay the refusal.
-        let waited_ns = decision.arrived_at.0.saturating_sub(waits_since.0);
+        let waited_ns = decision.arrived_at.0.saturating_sub(quarantined_since.0);
+        // An inherited record can really be unsupported, and an evicted sender starts a new quarantine at an
+        // unknown time.
         let may_be_permanent =
-            refused == Some("unsupported") && self.history.config.inherits(node, signed.by);
-        if !waits || !found.checked_if(!may_be_permanent && !decision.may_be_evicted) {
+            refusal == Some("unsupported") && self.history.config.inherits(node, signed.sender);
+        if !is_blocked || !found.checked_if(!may_be_permanent && !decision.may_be_evicted) {
             return;
         }
-        let clocks = found.view.clock_span(node, waits_since, at);
+        let clocks = found.view.clock_span(node, quarantined_since, at);
         if waited_ns > clocks.longest_ns(self.history.config.limits.quarantine_ns()) {
-            let did = format!("still quarantines {} after {} s", signed.by, waited_ns / 1_000_000_000);
-            found.violated(decision.record.subject(found.view, SimTime(0)).with_clocks(waits_since), did);
+            let did = format!("still quarantines {} after {} s", signed.sender, waited_ns / 1_000_000_000);
+            found.violated(
+                decision.record.subject(found.view, SimTime(0)).with_clocks(quarantined_since),
+                did,
+            );
         }
     }
 
     fn end(&mut self, found: &mut Found<'_>) {
-        self.end_waits(found.at, |_| true);
+        self.interrupt_outages(found.at, |_| true);
     }
 
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {

@@ -1,4 +1,6 @@
-//! Sends just enough messages to exceed a guard's default capacities.
+//! Probes that send just enough messages to exceed a guard's default capacities: its Bloom filters, its peer
+//! table and its reputation table. They run if `guard.probe_floods` is 1, and the invariants check every
+//! verdict.
 
 use crate::program::Peer;
 use crate::protections::guard::calls::{ObservedGuard, Provenance};
@@ -11,33 +13,38 @@ use groundhog_engine::guard::{Connection, Message};
 use groundhog_engine::identity::Did;
 use groundhog_engine::units::Sequence;
 
-/// More than the default table holds.
+/// More peers than the default table of 4,096 holds.
 pub(super) const PEERS: u32 = 4_098;
 
 /// One more than the number of peers whose reputation is kept.
 const OFFENDERS: u32 = 4_097;
 
-/// Enough to rotate the filter twice, which first raises the floor.
-const SEQUENCES: u64 = 16_004;
+/// Enough messages to rotate the filter of 8,000 sequences twice. The second rotation is the first to raise
+/// the floor.
+const FILTER_MESSAGES: u64 = 16_004;
 
-/// The start, the floor, the middle of the older filter, and its end.
-const LANDMARKS: [u64; 4] = [MARGIN, 16_000, 24_000, 32_000];
+/// Sequences at which verdicts can change once the filters are filled: the first sequences, the floor, and
+/// the middle and the end of the older filter. Only even sequences fill them, so each filter spans 16,000.
+const BOUNDARIES: [u64; 4] = [MARGIN, 16_000, 24_000, 32_000];
 
-/// How far from each landmark the sequences are tried.
+/// How far on each side of a boundary the sequences are tried.
 const MARGIN: u64 = 8;
 
 /// Messages that are delivered at once, and so share a batch.
-const CHUNK: usize = 1_000;
+const MESSAGES_PER_BATCH: usize = 1_000;
 
-/// Uses only even sequences at first, so that late ones remain on both sides of the floor.
+/// Fills one sender's filters, and then tries the sequences around each boundary. Uses only even sequences at
+/// first, so that unused ones remain on both sides of the floor.
 pub(super) async fn fill_filters(node: &Peer, guard: &ObservedGuard) {
+    // This sender is not one of those that fill the peer table.
     let sender = Did(numbered_id(PEERS));
-    let even = (1..=SEQUENCES).map(|half| 2 * half);
-    let edges = LANDMARKS.into_iter().flat_map(|sequence| sequence - MARGIN..=sequence + MARGIN);
-    let messages = even.chain(edges).map(|sequence| (sender, sequence)).collect();
+    let even = (1..=FILTER_MESSAGES).map(|half| 2 * half);
+    let near_boundaries = BOUNDARIES.into_iter().flat_map(|sequence| sequence - MARGIN..=sequence + MARGIN);
+    let messages = even.chain(near_boundaries).map(|sequence| (sender, sequence)).collect();
     deliver(node, guard, messages).await;
 }
 
+/// Sends sequence 1 from each of [`PEERS`] senders.
 pub(super) async fn fill_peer_table(node: &Peer, guard: &ObservedGuard) {
     let mut messages: Vec<_> = (0..PEERS).map(|number| (Did(numbered_id(number)), 1)).collect();
     // A full table still serves the peers that it has.
@@ -45,15 +52,17 @@ pub(super) async fn fill_peer_table(node: &Peer, guard: &ObservedGuard) {
     deliver(node, guard, messages).await;
 }
 
-/// Each offender sends one forgery, and the last one displaces the first. Two more forgeries then quarantine the second
-/// offender, but not the first.
+/// Each offender sends one forgery, and the last one displaces the first. Two more forgeries then quarantine
+/// the second offender, but not the first.
 pub(super) async fn fill_reputations(node: &Peer, guard: &ObservedGuard) {
     let header = (Sequence(1), node.host().wall_now());
-    let mut forgery = Envelope::sign(&node.key_pair(), header, (0, Bytes::new()), NETWORK, node.crypto());
+    let kind_and_payload = (0, Bytes::new());
+    let mut forgery = Envelope::sign(&node.key_pair(), header, kind_and_payload, NETWORK, node.crypto());
     // A name that does not match the key is refused without the cost of a real verification.
     let signer = Did(numbered_id(OFFENDERS));
     forgery.from = signer.to_string().into();
-    for offender in (0..OFFENDERS).chain([1, 1, 0, 0]) {
+    let repeat_offenders = [1, 1, 0, 0];
+    for offender in (0..OFFENDERS).chain(repeat_offenders) {
         let connection = Connection { peer: Did(numbered_id(offender)), shown: None };
         // The invariants check the verdict.
         let _ =
@@ -61,8 +70,9 @@ pub(super) async fn fill_reputations(node: &Peer, guard: &ObservedGuard) {
     }
 }
 
+/// Passes messages, each a sender and a sequence, to the guard without signatures.
 async fn deliver(node: &Peer, guard: &ObservedGuard, messages: Vec<(Did, u64)>) {
-    for chunk in messages.chunks(CHUNK) {
+    for chunk in messages.chunks(MESSAGES_PER_BATCH) {
         let stamped = node.host().wall_now();
         let mut verdicts = Vec::new();
         for &(from, sequence) in chunk {

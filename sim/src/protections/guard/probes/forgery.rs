@@ -10,24 +10,31 @@ use groundhog_engine::identity::signing::{
     Crypto, KeyPair, PublicKey, Purpose, Signature, Statement, sha256,
 };
 
+/// A kind of forgery. Each variant that ends in `Bit` flips one bit of that field.
 #[derive(Clone, Copy, Debug)]
 enum Forgery {
     SequenceBit,
     TimestampBit,
+    /// The sequence and the timestamp are exchanged.
     SwappedNumbers,
     KindBit,
     PayloadBit,
+    /// The payload is one byte shorter or longer.
     PayloadLength,
     SignatureBit,
     KeyBit,
     NameBit,
+    /// The sender's name lacks its prefix, is too short or too long, or is empty.
     MalformedName,
     /// Correctly signed with another key, under the victim's name.
     Impersonation,
     /// A key of small order, for which a lenient Ed25519 check accepts one signature on every message.
     WeakKey,
+    /// Correctly signed, but for another network.
     OtherNetwork,
+    /// Correctly signed, but with the other signature scheme.
     OtherScheme,
+    /// Correctly signed, but as something other than an envelope.
     OtherPurpose,
 }
 
@@ -52,7 +59,8 @@ const FORGERIES: [Forgery; 15] = [
 /// Applies a random forgery to an envelope that `keys` has signed.
 pub(super) fn forge(dice: &mut Dice, envelope: &mut Envelope, keys: &KeyPair, crypto: Crypto) {
     let forgery = match one_of(dice, &FORGERIES) {
-        // These would change nothing. Comparing the result instead would hide a field that the signature omits.
+        // In these two cases the forgery would change nothing, so use another. They are listed explicitly:
+        // asking whether the result still verifies would hide a field that the signature fails to cover.
         Forgery::SwappedNumbers if envelope.sequence.0 == envelope.stamped.0 => Forgery::SignatureBit,
         Forgery::PayloadBit if envelope.payload.is_empty() => Forgery::SignatureBit,
         forgery => forgery,
@@ -82,7 +90,7 @@ impl Forgery {
             Self::PayloadBit => flip_bit(dice, &mut payload),
             Self::PayloadLength => {
                 let length = one_of(dice, &[payload.len().saturating_sub(1), payload.len() + 1]);
-                // An empty payload cannot be shortened.
+                // An empty payload cannot be shortened, so damage the signature instead.
                 if length == payload.len() {
                     flip_bit(dice, &mut envelope.signature.0);
                 }
@@ -98,8 +106,9 @@ impl Forgery {
             Self::MalformedName => {
                 let name = envelope.from.to_string();
                 let too_long = format!("{name}00");
-                envelope.from =
-                    one_of(dice, &[&name[2..], &name[..name.len() - 2], &too_long[..], ""]).into();
+                let without_prefix = &name["0x".len()..];
+                let too_short = &name[..name.len() - 2];
+                envelope.from = one_of(dice, &[without_prefix, too_short, &too_long[..], ""]).into();
             }
             Self::Impersonation => {
                 let impostor = derive_key(&[b"groundhog guard impostor"]);
@@ -107,6 +116,8 @@ impl Forgery {
                 envelope.signature = sign(&impostor, NETWORK, crypto).signature;
             }
             Self::WeakKey => {
+                // A 1 followed by zeros encodes the curve's neutral point. It serves as the key and as the
+                // first half of the signature.
                 envelope.key = PublicKey([0; 32]);
                 envelope.key.0[0] = 1;
                 envelope.from = envelope.key.did().to_string().into();
@@ -114,6 +125,7 @@ impl Forgery {
                 envelope.signature.0[0] = 1;
             }
             Self::OtherNetwork => {
+                // Flip one of the 32 bits of the network's id.
                 let network = NetworkId(NETWORK.0 ^ (1 << dice.below(32)));
                 envelope.signature = sign(keys, network, crypto).signature;
             }

@@ -1,4 +1,12 @@
-//! Calls a node's guard on behalf of senders that are not in the network. See [`crate::protections::probes`].
+//! Probes of the guard: direct calls with edge-case input, on behalf of senders that are not in the network.
+//! See [`crate::protections::probes`].
+//!
+//! Each probe pauses, and then delivers messages, issues sequences, runs a cleanup or reads reputations. The
+//! prober only chooses input; the invariants check the results. A *relay* is an imaginary peer whose
+//! connection carries the messages of other senders, and which is therefore penalised for the forgeries among
+//! them.
+//!
+//! In a `match` on `dice.below(N)`, the width of an arm's range is its probability out of N.
 
 mod flood;
 mod forgery;
@@ -45,11 +53,13 @@ pub(super) const FLOOD_RECORDS: u64 = flood::PEERS as u64 + 1;
 /// soon be banned.
 const PROBES_PER_RELAY: u32 = 25;
 
-/// The number of former relays whose recovery is followed.
-const RATED_RELAYS: u32 = 32;
+/// The number of former relays whose reputation is still read, to check that it recovers.
+const OBSERVED_RELAYS: u32 = 32;
 
+const MILLISECOND_NS: u64 = 1_000_000;
 const HOUR_MS: u64 = 3_600_000;
 
+/// Runs the floods, if enabled, and then the configured number of probes.
 pub(super) async fn run(peer: Peer, config: Config, guard: Arc<ObservedGuard>) {
     if config.probe_floods == 1 {
         flood::fill_filters(&peer, &guard).await;
@@ -72,13 +82,16 @@ pub(super) async fn run(peer: Peer, config: Config, guard: Arc<ObservedGuard>) {
     }
 }
 
-/// Counts down, because the peers of a flood count up.
+/// The name of a relay. Relays take ids from the top, because the peers of a flood take them from 0.
 fn relay_name(number: u32) -> Did {
     Did(numbered_id(u32::MAX - number))
 }
 
+/// The arguments of one call.
 enum Input {
+    /// For `Guard::receive`, which verifies the signature.
     Signed(Box<Envelope>, Connection, Provenance),
+    /// For `Guard::judge`, which assumes that the message is authentic.
     Verified(Message),
 }
 
@@ -88,8 +101,11 @@ struct Prober {
     dice: Dice,
     senders: Vec<Sender>,
     limits: GuardLimits,
+    /// Whether connections declare the kind of their sender's counter.
     asks_for_counter: bool,
+    /// The number of the current relay.
     relay: u32,
+    /// The last sequence that the guard has issued to the prober.
     last_issued: Option<u64>,
 }
 
@@ -101,27 +117,30 @@ impl Prober {
             0..2 => self.issue().await,
             2 => self.guard.clean_up().await,
             3..5 => {
-                for relay in self.relay.saturating_sub(RATED_RELAYS)..=self.relay {
-                    self.guard.rate(relay_name(relay));
+                for relay in self.relay.saturating_sub(OBSERVED_RELAYS)..=self.relay {
+                    self.guard.observe_standing(relay_name(relay));
                 }
             }
             _ => {
-                if let Some(end) = self.deliver(sender).await
+                // Sometimes try again 1 ms before the sender's quarantine ends, and exactly when it ends.
+                if let Some(quarantine_end) = self.deliver(sender).await
                     && self.dice.per_mille(200)
                 {
-                    self.sleep_until(MonotonicNs(end.0 - 1_000_000)).await;
+                    self.sleep_until(MonotonicNs(quarantine_end.0 - MILLISECOND_NS)).await;
                     self.deliver(sender).await;
-                    self.sleep_until(end).await;
+                    self.sleep_until(quarantine_end).await;
                     self.deliver(sender).await;
                 }
             }
         }
     }
 
+    /// Sometimes sleeps before a probe. Here and below, `sender` is an index into `self.senders`.
     async fn pause(&mut self, sender: usize) {
         let expiry =
             self.senders[sender].accepted_at.plus(Duration::from_millis(self.limits.max_peer_age_ms));
         let pause_ms = match self.dice.below(100) {
+            // Until the sender expires as idle, or 1 ns earlier.
             0..4 => {
                 let instant = MonotonicNs(expiry.0 - self.dice.below(2));
                 return self.sleep_until(instant).await;
@@ -140,6 +159,7 @@ impl Prober {
         host.sleep(instant.since(host.monotonic_now())).await;
     }
 
+    /// Asks for a number of sequences that is small, near the length of a lease, or one more than remain.
     async fn issue(&mut self) {
         let lease = self.limits.lease_length.get();
         let one_too_many = self.last_issued.map_or(1, |last| (u64::MAX - last).saturating_add(1));
@@ -152,51 +172,64 @@ impl Prober {
     /// Delivers a few messages at once. Returns the end of the sender's quarantine, if the guard names one.
     async fn deliver(&mut self, sender: usize) -> Option<MonotonicNs> {
         let count = one_of(&mut self.dice, &[1, 1, 2, MAX_CONCURRENT]);
-        let (sequences, inputs): (Vec<u64>, Vec<Input>) = (0..count).map(|_| self.input(sender)).unzip();
+        let (sequences, inputs): (Vec<u64>, Vec<Input>) =
+            (0..count).map(|_| self.generate_input(sender)).unzip();
         let now = self.peer.host().monotonic_now();
-        let verdicts = join_all(inputs.into_iter().map(|input| call(&self.guard, input))).await;
+        let verdicts = join_all(inputs.into_iter().map(|input| call_guard(&self.guard, input))).await;
         let mut quarantine_end = None;
         for (sequence, verdict) in sequences.into_iter().zip(verdicts) {
-            self.senders[sender].learn(sequence, &verdict, now);
-            if let Err(Refused { reason: Refusal::Quarantined { left_ms: left_ms @ 1.. }, .. }) = verdict {
+            self.senders[sender].record_verdict(sequence, &verdict, now);
+            if let Err(Refused { reason: Refusal::Quarantined { left_ms }, .. }) = verdict
+                && left_ms > 0
+            {
                 quarantine_end = Some(now.plus(Duration::from_millis(left_ms)));
             }
         }
         quarantine_end
     }
 
-    fn input(&mut self, sender: usize) -> (u64, Input) {
+    /// Generates a message of `sender`, and returns its sequence and the arguments that deliver it.
+    fn generate_input(&mut self, sender: usize) -> (u64, Input) {
         let sequence = Sequence(self.senders[sender].next_sequence(&mut self.dice));
-        let stamped = self.timestamp();
+        let stamped = self.generate_timestamp();
         let Sender { name, is_durable, .. } = self.senders[sender];
+        // A sender occasionally declares the other kind of counter, which is a downgrade or an upgrade.
         let is_shown_durable = self.dice.per_mille(if is_durable { 900 } else { 5 });
         let shown = if is_shown_durable { Shown::Durable } else { Shown::Unproven };
         let message =
             Message { from: name, sequence, stamped, shown: self.asks_for_counter.then_some(shown) };
         let input = match self.senders[sender].keys.clone() {
-            Some(keys) => self.signed(&keys, message),
+            Some(keys) => self.sign(&keys, message),
             None => Input::Verified(message),
         };
         (sequence.0, input)
     }
 
-    fn timestamp(&mut self) -> WallMs {
+    /// Usually the current time. Otherwise a time at a freshness limit, just past it, or extreme.
+    fn generate_timestamp(&mut self) -> WallMs {
         let now = self.peer.host().wall_now().0;
-        let past_limit = self.dice.below(2);
-        let wrapped = 1 << one_of(&mut self.dice, &[31, 32, 63]);
+        let past_limit_ms = self.dice.below(2);
+        // An offset that would vanish or change its sign in a narrower or signed integer.
+        let wraparound_ms = 1 << one_of(&mut self.dice, &[31, 32, 63]);
         WallMs(match self.dice.below(20) {
-            0..2 => now.saturating_sub(self.limits.max_age_ms + past_limit),
-            2..4 => now + self.limits.max_skew_ms + past_limit,
-            4 => one_of(&mut self.dice, &[0, u64::MAX, now + wrapped, now.saturating_sub(wrapped)]),
+            0..2 => now.saturating_sub(self.limits.max_age_ms + past_limit_ms),
+            2..4 => now + self.limits.max_skew_ms + past_limit_ms,
+            4 => {
+                one_of(&mut self.dice, &[0, u64::MAX, now + wraparound_ms, now.saturating_sub(wraparound_ms)])
+            }
             _ => now,
         })
     }
 
-    fn signed(&mut self, keys: &KeyPair, message: Message) -> Input {
+    /// Signs a message, varies the spelling of its sender, sometimes forges it, and chooses its connection.
+    fn sign(&mut self, keys: &KeyPair, message: Message) -> Input {
         let Message { from: signer, sequence, stamped, shown } = message;
         let dice = &mut self.dice;
-        let payload = vec![dice.bits() as u8; one_of(dice, &[0, 1, 33, 65, 1_000])];
-        let content = (dice.bits() as u8, payload.into());
+        let fill_byte = dice.bits() as u8;
+        let payload_length = one_of(dice, &[0, 1, 33, 65, 1_000]);
+        let payload = vec![fill_byte; payload_length];
+        let kind = dice.bits() as u8;
+        let content = (kind, payload.into());
         let crypto = self.peer.crypto();
         let mut envelope = Envelope::sign(keys, (sequence, stamped), content, NETWORK, crypto);
         let upper_case_digits = one_of(dice, &[0, 0, 7, 40]);
@@ -205,7 +238,8 @@ impl Prober {
         if is_forged {
             forgery::forge(dice, &mut envelope, keys, crypto);
         }
-        let peer = match dice.below(20) {
+        let connected_peer = match dice.below(20) {
+            // A connection from the node to itself.
             0 => self.peer.account_of(self.peer.id()),
             1..4 => relay_name(self.relay),
             4..16 if is_forged => relay_name(self.relay),
@@ -213,13 +247,13 @@ impl Prober {
         };
         Input::Signed(
             Box::new(envelope),
-            Connection { peer, shown },
+            Connection { peer: connected_peer, shown },
             Provenance { message: None, signer, is_forged },
         )
     }
 }
 
-async fn call(guard: &ObservedGuard, input: Input) -> Verdict {
+async fn call_guard(guard: &ObservedGuard, input: Input) -> Verdict {
     match input {
         Input::Signed(envelope, connection, provenance) => {
             guard.receive(&envelope, connection, provenance).await

@@ -1,4 +1,6 @@
 //! The senders that a prober imitates, their sequences, and their inherited records.
+//!
+//! In a `match` on `dice.below(N)`, the width of an arm's range is its probability out of N.
 
 use crate::accounts::derive_key;
 use crate::plan::Dice;
@@ -15,18 +17,22 @@ use groundhog_engine::units::MonotonicNs;
 
 const SIGNING_SENDERS: u8 = 4;
 
-/// The signing senders, and two names without keys with two lookalikes each.
+/// The most senders that a guard can learn from probes: the signing senders, and two names without keys (a
+/// fixed one and the node's own) with two lookalikes each.
 pub(in crate::protections::guard) const MAX_SENDERS: usize = SIGNING_SENDERS as usize + 2 * 3;
 
+/// An imaginary peer on whose behalf probes are made.
 pub(super) struct Sender {
     pub name: Did,
     /// `None` if no key has this name. Its messages skip the signature check.
     pub keys: Option<KeyPair>,
     /// Whether its connections usually advertise a durable counter.
     pub is_durable: bool,
+    /// When its last message was accepted, or else when the probes began.
     pub accepted_at: MonotonicNs,
-    /// A guess at the guard's state, which only steers the choice of sequences.
+    /// A guess at the highest sequence that the guard has accepted. It only steers the choice of sequences.
     highest: u64,
+    /// The sequence of its last accepted message.
     last_accepted: u64,
 }
 
@@ -59,33 +65,32 @@ pub(super) fn all(node: &Peer) -> Vec<Sender> {
     let signing = signing_keys().chain([node.key_pair()]).map(|keys| (keys.public().did(), Some(keys)));
     let keyless = keyless_names().chain(lookalikes(own_name)).chain([own_name]).map(|name| (name, None));
     let accepted_at = node.host().monotonic_now();
-    let sender = |(index, (name, keys))| Sender {
-        name,
-        keys,
-        is_durable: index % 2 == 0,
-        accepted_at,
-        highest: 0,
-        last_accepted: 0,
-    };
-    signing.chain(keyless).enumerate().map(sender).collect()
+    let mut senders = Vec::new();
+    for (index, (name, keys)) in signing.chain(keyless).enumerate() {
+        let is_durable = index % 2 == 0;
+        senders.push(Sender { name, keys, is_durable, accepted_at, highest: 0, last_accepted: 0 });
+    }
+    senders
 }
 
 impl Sender {
+    /// Generates a sequence: usually a new one, and otherwise an extreme one, a replay or a late one.
     pub fn next_sequence(&self, dice: &mut Dice) -> u64 {
         // Adding or subtracting this gives the same number after a narrowing cast.
-        let wrap = 1 << one_of(dice, &[8, 16, 32]);
+        let wraparound = 1 << one_of(dice, &[8, 16, 32]);
         match dice.below(40) {
             0 => 0,
             1..3 => near_width(dice, u64::BITS),
-            3..5 => self.last_accepted.wrapping_add(wrap),
-            5..8 => self.last_accepted.saturating_sub(wrap),
+            3..5 => self.last_accepted.wrapping_add(wraparound),
+            5..8 => self.last_accepted.saturating_sub(wraparound),
             8..12 => self.last_accepted,
             12..20 => self.highest.saturating_sub(dice.below(6)),
             _ => self.highest.wrapping_add(one_of(dice, &[1, 1, 2, 4])),
         }
     }
 
-    pub fn learn(&mut self, sequence: u64, verdict: &Verdict, now: MonotonicNs) {
+    /// Updates the guesses from the guard's verdict on `sequence`.
+    pub fn record_verdict(&mut self, sequence: u64, verdict: &Verdict, now: MonotonicNs) {
         match verdict.as_ref().map_err(|refused| &refused.reason) {
             Ok(place) => {
                 if *place == Place::Advance {
@@ -100,21 +105,33 @@ impl Sender {
     }
 }
 
-/// A lease that ends near an integer width, and records whose fields are next to valid values or equal to them after a
-/// narrowing cast.
+/// Generates the records with which the probed node's store starts: a lease that ends near an integer width,
+/// and peer records whose fields are valid, next to valid values, or equal to them after a narrowing cast.
 pub(in crate::protections::guard) fn inherited_records(node: &Peer) -> Vec<Record> {
+    const LEGACY: u64 = format::LEGACY_VERSION as u64;
+    const CURRENT: u64 = format::CURRENT_VERSION as u64;
+    const REGIMES: u64 = 3;
     let dice = &mut probes::dice(node, "inherited records");
-    let lease = [dice.below(2), near_width(dice, u64::BITS - 1)];
+    let lease_version = dice.below(CURRENT + 1);
+    let lease_end = near_width(dice, u64::BITS - 1);
+    let lease = [lease_version, lease_end];
     let mut records = vec![Record { storage_key: LEASE_KEY.into(), value: format::encode(&lease) }];
     for storage_key in sender_names().flat_map(storage_keys) {
         let highest = near_width(dice, u64::BITS);
-        let regime = dice.below(3);
+        let regime = dice.below(REGIMES);
         let integers = match dice.below(24) {
-            0..6 => vec![1, regime, highest],
-            6 => vec![0, regime, highest],
-            7 => vec![1, regime, highest, 0],
+            0..6 => vec![CURRENT, regime, highest],
+            6 => vec![LEGACY, regime, highest],
+            // One field too many.
+            7 => vec![CURRENT, regime, highest, 0],
+            // Too few fields.
             8 => vec![1; dice.below(3) as usize],
-            9 => one_of(dice, &[[2, regime, highest], [257, regime, highest], [1, 3, highest]]).into(),
+            9 => {
+                let next_version = [CURRENT + 1, regime, highest];
+                let current_if_cast_to_u8 = [CURRENT + 256, regime, highest];
+                let unknown_regime = [CURRENT, REGIMES, highest];
+                one_of(dice, &[next_version, current_if_cast_to_u8, unknown_regime]).into()
+            }
             _ => continue,
         };
         records.push(Record { storage_key, value: format::encode(&integers) });

@@ -1,8 +1,9 @@
 //! Checks what a guard's batches write, when its results are released, and what a failed batch restores.
 //!
-//! A *transition* is one numbered step of the guard's state, such as judging a message or reserving sequences. Its changes
-//! are gathered into a batch. The batch is *closed* when its write begins, and is then in flight until it becomes durable or
-//! fails. A transition's reply is *released* when it is returned to the caller.
+//! A *transition* is one numbered step of the guard's state, such as judging a message or reserving
+//! sequences. Its changes are gathered into a batch. The batch is *closed* when its write begins, and is then
+//! in flight until it becomes durable or fails. A transition's reply is *released* when it is returned to the
+//! caller.
 
 use super::Mismatch;
 use super::tables::{Summary, Tables};
@@ -17,57 +18,66 @@ const BATCH_LIMIT: usize = 65_536;
 #[derive(Clone, Copy)]
 pub(super) enum Reply {
     Verdict(Decision),
-    Sequence { lease_end: u64 },
+    /// Sequences from a lease that ends at `lease_end`.
+    Sequence {
+        lease_end: u64,
+    },
 }
 
-struct Unreleased {
+/// A reply that has been computed but not released.
+struct PendingReply {
     reply: Reply,
     /// The stored record from which it was computed.
-    source: Option<RecordName>,
-    /// Whether a write was pending when it was computed. If so, it must not be released until that write is durable.
+    source_record: Option<RecordName>,
+    /// Whether a write was pending when it was computed. If so, it must not be released until that write is
+    /// durable.
     must_wait: bool,
 }
 
 /// The state after a failed batch was rolled back.
 struct Rollback {
     digest: [u8; 32],
+    /// The value of [`Tables::committed_changes`], which shows whether anything was committed between two
+    /// rollbacks.
     committed_changes: u64,
     summary: Summary,
 }
 
+/// The model of one guard's group commit.
 #[derive(Default)]
 pub(super) struct Commits {
     /// The replies that are not released yet, by transition number.
-    unreleased: BTreeMap<u64, Unreleased>,
-    /// The last transition that waits for the batch in flight.
+    unreleased: BTreeMap<u64, PendingReply>,
+    /// The last transition that waits for the batch in flight, or `None` if no batch is in flight.
     in_flight_through: Option<u64>,
     /// The last transition whose batch is durable.
     durable_through: Option<u64>,
     in_flight_records: Vec<RecordName>,
     /// Records of failed batches, which may be written again without a change.
-    in_doubt: BTreeSet<RecordName>,
+    uncertain_records: BTreeSet<RecordName>,
     last_rollback: Option<Rollback>,
     /// Replies that were rolled back, and that their callers have not received yet.
-    owed_failures: usize,
+    undelivered_failures: usize,
 }
 
 impl Commits {
     /// Registers the reply of the current transition.
-    pub fn hold(&mut self, tables: &Tables, reply: Reply, source: Option<RecordName>) {
-        // If nothing has changed since the batch in flight closed, this reply needs no later batch. It waits for that one.
+    pub fn register_reply(&mut self, tables: &Tables, reply: Reply, source_record: Option<RecordName>) {
+        // If nothing has changed since the batch in flight closed, this reply needs no later batch. It waits
+        // for that one.
         if let Some(last) = &mut self.in_flight_through
             && tables.dirty.is_empty()
         {
             *last = tables.transition;
         }
         let must_wait = self.in_flight_through.is_some() || !tables.dirty.is_empty();
-        self.unreleased.insert(tables.transition, Unreleased { reply, source, must_wait });
+        self.unreleased.insert(tables.transition, PendingReply { reply, source_record, must_wait });
     }
 
     /// Checks that a closed batch writes or removes exactly the changed records.
     ///
-    /// `records` gives the length of each record that is written, or `None` for one that is removed. `lease_record` holds
-    /// the node's own sequence lease, and must never be removed.
+    /// `records` gives the length of each record that is written, or `None` for one that is removed.
+    /// `lease_record` holds the node's own sequence lease, and must never be removed.
     pub fn on_batch_closed(
         &mut self,
         tables: &mut Tables,
@@ -78,19 +88,22 @@ impl Commits {
         self.in_flight_records.clear();
         tables.dirty.sort_unstable();
         for &(name, length) in records {
+            let is_written = length.is_some();
             self.in_flight_records.push(name);
             if tables.dirty.binary_search(&name).is_ok() {
-                if length.is_some() != (name == lease_record || tables.peers.contains_key(&name)) {
-                    let did = if length.is_some() { "kept the obsolete" } else { "removed the live" };
+                let must_exist = name == lease_record || tables.peers.contains_key(&name);
+                if is_written != must_exist {
+                    let did = if is_written { "kept the obsolete" } else { "removed the live" };
                     return Err(format!("{did} record {}", name.short()));
                 }
-            } else if !self.in_doubt.contains(&name) {
+            } else if !self.uncertain_records.contains(&name) {
                 return Err(format!("wrote record {}, which had not changed", name.short()));
             }
-            if length.is_none() {
-                // A removed record has no version on disk, so the engine omits it from a reply's dependencies.
-                for result in self.unreleased.values_mut() {
-                    result.source.take_if(|source| *source == name);
+            if !is_written {
+                // A removed record has no version on disk, so the engine omits it from a reply's
+                // dependencies.
+                for pending in self.unreleased.values_mut() {
+                    pending.source_record.take_if(|source_record| *source_record == name);
                 }
             }
         }
@@ -103,7 +116,7 @@ impl Commits {
 
     /// Commits the transitions that waited for the batch in flight.
     pub fn on_batch_durable(&mut self, tables: &mut Tables) {
-        self.in_doubt.clear();
+        self.uncertain_records.clear();
         if let Some(last) = self.in_flight_through.take() {
             self.durable_through = Some(last);
             tables.commit_through(last);
@@ -115,9 +128,9 @@ impl Commits {
     pub fn on_batch_failed(&mut self, tables: &mut Tables, digest: [u8; 32]) -> Result<(), Mismatch> {
         tables.roll_back();
         self.in_flight_through = None;
-        self.in_doubt.extend(&self.in_flight_records);
-        let is_lost = |transition: &u64, _: &mut Unreleased| Some(*transition) > self.durable_through;
-        self.owed_failures += self.unreleased.extract_if(.., is_lost).count();
+        self.uncertain_records.extend(&self.in_flight_records);
+        let is_lost = |transition: &u64, _: &mut PendingReply| Some(*transition) > self.durable_through;
+        self.undelivered_failures += self.unreleased.extract_if(.., is_lost).count();
         let current =
             Rollback { digest, committed_changes: tables.committed_changes, summary: tables.summary() };
         if let Some(previous) = &self.last_rollback {
@@ -133,38 +146,38 @@ impl Commits {
     }
 
     /// Checks that a call which ends as `not-durable` was rolled back, or found the batch full.
-    pub fn failure_returned(&mut self) -> Result<(), Mismatch> {
-        if self.owed_failures > 0 {
-            self.owed_failures -= 1;
+    pub fn on_failure_returned(&mut self) -> Result<(), Mismatch> {
+        if self.undelivered_failures > 0 {
+            self.undelivered_failures -= 1;
         } else if self.unreleased.len() < BATCH_LIMIT {
             return Err("failed a call as not-durable although no batch of it had failed".to_owned());
         }
         Ok(())
     }
 
-    /// Checks that a reply is not released too early, and that `depends` lists the record that it was computed from.
-    /// Returns the reply that the caller must get, if one was registered and not rolled back.
+    /// Checks that a reply is not released too early, and that `depends` lists the record that it was
+    /// computed from. Returns the reply that the caller must get, if one was registered and not rolled back.
     pub fn on_released(
         &mut self,
         tables: &mut Tables,
         transition: u64,
         depends: &[(RecordName, BatchNumber)],
     ) -> Result<Option<Reply>, Mismatch> {
-        let Some(result) = self.unreleased.remove(&transition) else { return Ok(None) };
-        if result.must_wait && Some(transition) > self.durable_through {
+        let Some(pending) = self.unreleased.remove(&transition) else { return Ok(None) };
+        if pending.must_wait && Some(transition) > self.durable_through {
             return Err(format!(
                 "released the result of transition {transition} before its batch was durable"
             ));
         }
-        if let Some(source) = result.source
-            && depends.iter().all(|(name, _)| *name != source)
+        if let Some(source_record) = pending.source_record
+            && depends.iter().all(|(name, _)| *name != source_record)
         {
             return Err(format!(
                 "released the result of transition {transition} without its dependency on record {}",
-                source.short()
+                source_record.short()
             ));
         }
         tables.commit_through(transition);
-        Ok(Some(result.reply))
+        Ok(Some(pending.reply))
     }
 }

@@ -1,7 +1,10 @@
 //! Checks `guard/verdict` with a reference model that shares no logic with the engine.
 //!
-//! The model takes its inputs from the disk, the clocks and the node's calls. The engine's reports give the order of
-//! the transitions and the results to compare.
+//! The model takes its inputs from the disk, the clocks and the node's calls. The engine's reports give the
+//! order of its state changes and the results to compare.
+//!
+//! This file routes each node's events to the model of its current [`Phase`]: `restore` while the guard opens
+//! its store, and `running` afterwards. After a mismatch, the node is not checked again until its next boot.
 
 mod commits;
 mod filter;
@@ -38,6 +41,7 @@ use std::fmt::Display;
 /// A difference from the model, as a phrase that follows the node's name.
 type Mismatch = String;
 
+/// Returns a mismatch unless the values are equal. `did` is the phrase before them, such as `reserved`.
 fn expect_equal<T: PartialEq>(
     did: impl Display,
     actual: T,
@@ -50,17 +54,26 @@ fn expect_equal<T: PartialEq>(
     Err(format!("{did} {}; the model expects {}", describe(actual), describe(expected)))
 }
 
+#[derive(Clone, Copy)]
+struct KnownPeer {
+    node: NodeId,
+    /// Its canonical record.
+    record: RecordName,
+}
+
+/// The names of the records that a store can hold. They are the same at every node.
 struct RecordNames {
     /// The record of a node's lease.
-    own: RecordName,
-    peers: FxHashMap<Did, (NodeId, RecordName)>,
+    lease: RecordName,
+    /// The nodes of the network, and those of which a store can inherit records.
+    peers: FxHashMap<Did, KnownPeer>,
     /// Maps the record of each spelling of a peer to its canonical record.
     canonical: FxHashMap<RecordName, RecordName>,
 }
 
 impl Default for RecordNames {
     fn default() -> Self {
-        Self { own: record_name(LEASE_KEY), peers: FxHashMap::default(), canonical: FxHashMap::default() }
+        Self { lease: record_name(LEASE_KEY), peers: FxHashMap::default(), canonical: FxHashMap::default() }
     }
 }
 
@@ -68,28 +81,29 @@ impl RecordNames {
     /// Registers the spellings of a peer, and returns its canonical record.
     fn add_spellings(&mut self, peer: Did) -> RecordName {
         let records: Vec<_> = storage_keys(peer).iter().map(|key| record_name(key)).collect();
-        self.canonical.extend(records.iter().map(|record| (*record, records[0])));
-        records[0]
+        let canonical = records[0];
+        self.canonical.extend(records.iter().map(|record| (*record, canonical)));
+        canonical
     }
 
     /// The canonical record of a node, or of a sender of probes.
     fn record_of(&self, peer: Did) -> RecordName {
-        self.peers.get(&peer).map_or_else(|| record_name(&canonical_key(peer)), |(_, record)| *record)
+        self.peers.get(&peer).map_or_else(|| record_name(&canonical_key(peer)), |known| known.record)
     }
 
     /// The record that a report is about.
-    fn of(&self, report: &GuardEvent) -> Option<RecordName> {
+    fn record_in_report(&self, report: &GuardEvent) -> Option<RecordName> {
         match report {
             GuardEvent::Judged { from: peer, .. } | GuardEvent::Dropped { peer, .. } => {
-                Some(self.peers.get(peer)?.1)
+                Some(self.peers.get(peer)?.record)
             }
-            GuardEvent::Reserved { .. } => Some(self.own),
+            GuardEvent::Reserved { .. } => Some(self.lease),
             _ => None,
         }
     }
 }
 
-/// A mismatch, and the record that it concerns if there is one.
+/// The record that a mismatch concerns, if there is one, and the mismatch.
 type Finding = (Option<RecordName>, Mismatch);
 
 /// The inputs of one node at the time of an event.
@@ -110,39 +124,44 @@ impl Context<'_> {
         self.view.monotonic_clock(self.node, self.at).map_or(0, |now| now.0)
     }
 
-    /// The record with this name as the subject of a mismatch, or the whole store if no known record is concerned.
+    /// The record with this name as the subject of a mismatch, or the whole store if no known record is
+    /// concerned.
     fn subject(&self, name: Option<RecordName>) -> ViolationSubject {
-        let peer = self.names.peers.values().find(|(_, record)| Some(*record) == name);
+        let peer = self.names.peers.values().find(|known| Some(known.record) == name);
         let record = match peer {
-            Some(&(peer, name)) => GuardRecord::of_peer(self.node, peer, name),
-            None if name == Some(self.names.own) => GuardRecord::lease(self.node),
+            Some(known) => GuardRecord::of_peer(self.node, known.node, known.record),
+            None if name == Some(self.names.lease) => GuardRecord::lease(self.node),
             None => return stored_state(self.view, self.node),
         };
         record.subject(self.view, SimTime(0))
     }
 
-    fn subject_of(&self, step: &Step) -> ViolationSubject {
+    /// What a mismatch in this step of a call is about.
+    fn subject_of_step(&self, step: &Step) -> ViolationSubject {
         match step {
             Step::Decided(call, _) => match call.provenance.message {
                 Some(message) => ViolationSubject::message(self.node, message),
                 None => self.subject(None),
             },
-            Step::Issuing { .. } | Step::Issued { .. } => self.subject(Some(self.names.own)),
-            Step::CleanedUp | Step::Rated { .. } => self.subject(None),
+            Step::Issuing { .. } | Step::Issued { .. } => self.subject(Some(self.names.lease)),
+            Step::CleanedUp | Step::StandingRead { .. } => self.subject(None),
         }
     }
 
-    fn call(&self) -> Result<Call, Mismatch> {
-        let call = self.view.asked(self.node).and_then(|state| *state.downcast_ref::<Option<Call>>()?);
+    /// The message that the node's guard is working on.
+    fn current_call(&self) -> Result<Call, Mismatch> {
+        let call = Call::current(self.view, self.node);
         call.ok_or_else(|| "reported a verdict without having received a message".to_owned())
     }
 }
 
+/// The model of one node.
 #[derive(Default)]
 enum Phase {
     /// The node has not booted, or has differed from the model since its last boot.
     #[default]
     Unknown,
+    /// The guard is opening its store.
     Starting(Startup),
     Running(Box<RunningGuard>),
 }
@@ -151,9 +170,10 @@ impl Phase {
     fn event(&mut self, event: &Event<'_>, context: &Context<'_>) -> Result<(), Finding> {
         match (&mut *self, *event) {
             (Self::Running(guard), Event::Commit { life, event, .. }) => {
-                guard.commit(event, life, context).map_err(|mismatch| (None, mismatch))?;
+                guard.on_commit_event(event, life, context).map_err(|mismatch| (None, mismatch))?;
             }
-            // The cleanup after a failed batch removes files that may not exist, which does not explain the failure.
+            // The cleanup after a failed batch removes files that may not exist, which does not explain the
+            // failure.
             (
                 _,
                 Event::DiskAnswered {
@@ -167,11 +187,13 @@ impl Phase {
             }
             (Self::Running(guard), _) => {
                 if let Some((_, report)) = event.reported() {
-                    guard.report(report, context).map_err(|mismatch| (context.names.of(report), mismatch))?;
+                    guard
+                        .on_report(report, context)
+                        .map_err(|mismatch| (context.names.record_in_report(report), mismatch))?;
                 }
             }
             (Self::Starting(startup), Event::Commit { life, event: CommitEvent::Opened { .. }, .. }) => {
-                *self = Self::opened(std::mem::take(startup), life, context)?;
+                *self = Self::finish_startup(std::mem::take(startup), life, context)?;
             }
             (Self::Starting(startup), _) => {
                 if let Some((_, &GuardEvent::Restored { record, floor, regime, hold, .. })) = event.reported()
@@ -184,7 +206,8 @@ impl Phase {
         Ok(())
     }
 
-    fn opened(startup: Startup, life: Life, context: &Context<'_>) -> Result<Self, Finding> {
+    /// Checks what the guard has restored, and returns the model of the open guard.
+    fn finish_startup(startup: Startup, life: Life, context: &Context<'_>) -> Result<Self, Finding> {
         let config = context.config;
         if config.is_misconfigured(life) {
             return Err((
@@ -197,7 +220,7 @@ impl Phase {
         let tables = startup
             .finish(loaded, context.names, version, config.limits, context.monotonic_ns())
             .map_err(|(record, mismatch)| (Some(record), mismatch))?;
-        let lease = context.view.loaded_record(context.node, context.names.own);
+        let lease = context.view.loaded_record(context.node, context.names.lease);
         let is_lease_unread = lease.damage.iter().any(|effect| effect.kind == EffectKind::Unreadable);
         Ok(Self::Running(Box::new(RunningGuard::new(tables, is_lease_unread))))
     }
@@ -208,21 +231,22 @@ impl Phase {
 pub(super) struct Verdicts {
     config: Config,
     names: RecordNames,
-    nodes: Vec<Phase>,
+    /// By node index.
+    phases: Vec<Phase>,
 }
 
 impl Verdicts {
-    /// Applies `step` to the model of a node, and reports a mismatch.
-    fn advance(
+    /// Applies `update` to the model of a node, and reports a mismatch.
+    fn update_model(
         &mut self,
         node: NodeId,
         found: &mut Found<'_>,
-        step: impl FnOnce(&mut Phase, &Context<'_>) -> Result<(), (ViolationSubject, Mismatch)>,
+        update: impl FnOnce(&mut Phase, &Context<'_>) -> Result<(), (ViolationSubject, Mismatch)>,
     ) {
         let context =
             Context { node, at: found.at, view: found.view, config: &self.config, names: &self.names };
-        let phase = &mut self.nodes[node.index()];
-        if let Err((subject, mismatch)) = step(phase, &context) {
+        let phase = &mut self.phases[node.index()];
+        if let Err((subject, mismatch)) = update(phase, &context) {
             *phase = Phase::Unknown;
             found.violated(subject, mismatch);
         }
@@ -238,11 +262,13 @@ impl Judge for Verdicts {
 
     fn begin(&mut self, plan: &Plan) {
         self.config = plan.config.read_validated();
-        self.nodes.resize_with(plan.nodes.len(), Phase::default);
-        for node in (0..self.config.inherited_peers.max(plan.nodes.len() as u16)).map(NodeId) {
+        self.phases.resize_with(plan.nodes.len(), Phase::default);
+        // Inherited records can be of nodes beyond those in the network.
+        let named_nodes = self.config.inherited_peers.max(plan.nodes.len() as u16);
+        for node in (0..named_nodes).map(NodeId) {
             let did = account(plan.seed, node);
             let record = self.names.add_spellings(did);
-            self.names.peers.insert(did, (node, record));
+            self.names.peers.insert(did, KnownPeer { node, record });
         }
         if self.config.is_probed(PROBER) {
             for sender in probes::sender_names() {
@@ -253,9 +279,9 @@ impl Judge for Verdicts {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         match *event {
-            Event::Booted { node, .. } => self.nodes[node.index()] = Phase::Starting(Startup::default()),
+            Event::Booted { node, .. } => self.phases[node.index()] = Phase::Starting(Startup::default()),
             Event::DiskAnswered { node, .. } | Event::Commit { node, .. } | Event::Engine { node, .. } => {
-                self.advance(node, found, |phase, context| {
+                self.update_model(node, found, |phase, context| {
                     phase
                         .event(event, context)
                         .map_err(|(record, mismatch)| (context.subject(record), mismatch))
@@ -267,23 +293,24 @@ impl Judge for Verdicts {
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
         let Some(step) = value.downcast_ref::<Step>() else { return };
+        // Count the verdict as a case, and the coverage points that it reaches.
         if let Step::Decided(_, verdict) = step {
             if let Err(Refused { reason: Refusal::Full { peers }, .. }) = verdict
                 && *peers == GuardLimits::default().max_peers
             {
                 found.reached(DEFAULT_TABLE_FULL);
             }
-            if let Phase::Running(guard) = &self.nodes[node.index()]
+            if let Phase::Running(guard) = &self.phases[node.index()]
                 && verdict.is_ok()
                 && guard.exceeds_peer_limit()
             {
                 found.reached(ROOM_BESIDE_DORMANT);
             }
-            found.checked_if(matches!(self.nodes[node.index()], Phase::Running(_)));
+            found.checked_if(matches!(self.phases[node.index()], Phase::Running(_)));
         }
-        self.advance(node, found, |phase, context| {
+        self.update_model(node, found, |phase, context| {
             let Phase::Running(guard) = phase else { return Ok(()) };
-            guard.step(step, context).map_err(|mismatch| (context.subject_of(step), mismatch))
+            guard.on_step(step, context).map_err(|mismatch| (context.subject_of_step(step), mismatch))
         });
     }
 }

@@ -1,7 +1,10 @@
-//! The model of one peer. It keeps the exact accepted sequences, where the engine has Bloom filters.
+//! The reference model of what a guard knows about one peer, and the verdict that follows from it.
+//!
+//! It keeps the exact accepted sequences, where the engine has two Bloom filters: the current one and the one
+//! before the last rotation. Insertions can be undone, because a failed batch rolls the guard back.
 
 use super::filter;
-use crate::protections::guard::invariants::model::FILTER_CAPACITY;
+use crate::protections::guard::invariants::history::FILTER_CAPACITY;
 use crate::protections::guard::limits::GuardLimits;
 use groundhog_engine::guard::regime::{Regime, Shown};
 use groundhog_engine::host::observe::RecordName;
@@ -9,9 +12,13 @@ use groundhog_engine::host::observe::RecordName;
 /// What the specification requires for an authentic, fresh message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ruling {
+    /// Accept it as the peer's new highest sequence.
     Advance,
+    /// Accept it as a reordered message below the highest sequence.
     Late,
+    /// Refuse it and start a quarantine, because the peer has just declared a durable counter.
     Migrate,
+    /// Refuse it for this reason.
     Refuse(&'static str),
 }
 
@@ -21,6 +28,7 @@ pub(super) struct PeerStatus {
     pub regime: Regime,
     pub quarantined_until_ns: u64,
     pub idle_since_ns: u64,
+    /// Whether it is blocked by a record of an unknown version or regime.
     pub is_unsupported: bool,
     /// Whether only its regime is kept, so that it does not count against the limit on peers.
     pub is_dormant: bool,
@@ -33,13 +41,14 @@ pub(super) struct PeerStatus {
 #[derive(Default)]
 pub(super) struct PeerModel {
     pub status: PeerStatus,
+    /// The highest sequence in its record at startup, or 0.
     restored_floor: u64,
     /// The sequences accepted since the restore, in ascending order.
     accepted: Vec<u64>,
     /// The same sequences, in the order of acceptance.
-    history: Vec<u64>,
+    acceptance_order: Vec<u64>,
     /// The highest sequence at each rotation of the filter.
-    rotations: Vec<u64>,
+    highest_at_rotations: Vec<u64>,
 }
 
 impl PeerModel {
@@ -53,10 +62,12 @@ impl PeerModel {
 
     /// Two filters are kept, so the floor covers everything before the last rotation but one.
     pub fn floor(&self) -> u64 {
-        self.rotations.iter().nth_back(1).copied().unwrap_or(self.restored_floor)
+        self.highest_at_rotations.iter().nth_back(1).copied().unwrap_or(self.restored_floor)
     }
 
-    pub fn rule(&self, sequence: u64, advertised: Option<Shown>, now_ns: u64) -> Ruling {
+    /// The ruling on a sequence. `advertised` is the kind of counter that the peer declares on its
+    /// connection, or `None` if the guard does not check it. The first rule that applies wins.
+    pub fn expected_ruling(&self, sequence: u64, advertised: Option<Shown>, now_ns: u64) -> Ruling {
         let is_proven = self.status.regime != Regime::Unproven;
         match advertised {
             _ if self.status.is_unsupported => Ruling::Refuse("unsupported"),
@@ -72,10 +83,13 @@ impl PeerModel {
 
     /// Whether the filters mistake a sequence that was never accepted for one that was.
     pub fn is_false_positive(&self, sequence: u64) -> bool {
-        let mut filters = self.history.chunks(FILTER_CAPACITY).rev();
-        let mut next_matches = || filters.next().is_some_and(|inserted| filter::matches(inserted, sequence));
+        let mut newest_first = self.acceptance_order.chunks(FILTER_CAPACITY).rev();
+        let current_filter = newest_first.next();
+        let older_filter = newest_first.next();
+        let is_match = |inserted: &[u64]| filter::may_contain(inserted, sequence);
         // The older filter holds nothing above the highest sequence at its rotation.
-        next_matches() || (Some(&sequence) <= self.rotations.last() && next_matches())
+        let is_in_older_range = self.highest_at_rotations.last().is_some_and(|highest| sequence <= *highest);
+        current_filter.is_some_and(is_match) || (is_in_older_range && older_filter.is_some_and(is_match))
     }
 
     /// Whether a cleanup removes the peer or makes it dormant.
@@ -93,20 +107,21 @@ impl PeerModel {
         self.accepted.partition_point(|accepted| *accepted < sequence)
     }
 
+    /// Records an accepted sequence, and first rotates the filter if it is full.
     pub fn insert(&mut self, sequence: u64) {
         if self.is_filter_full() {
-            self.rotations.push(self.highest());
+            self.highest_at_rotations.push(self.highest());
         }
-        self.history.push(sequence);
+        self.acceptance_order.push(sequence);
         self.accepted.insert(self.index_of(sequence), sequence);
     }
 
     /// Reverts the latest insertion.
-    pub fn remove(&mut self, sequence: u64) {
-        self.history.pop();
+    pub fn undo_insert(&mut self, sequence: u64) {
+        self.acceptance_order.pop();
         self.accepted.remove(self.index_of(sequence));
         if self.is_filter_full() {
-            self.rotations.pop();
+            self.highest_at_rotations.pop();
         }
     }
 }

@@ -1,4 +1,8 @@
 //! Derives the state with which a guard must start from its disk, without the engine's decoder.
+//!
+//! While the guard opens, [`Startup`] collects the peers that it reports as restored. [`Startup::finish`]
+//! then decodes the records that the boot read, merges those of each peer, compares the results, and returns
+//! the model's initial tables.
 
 use super::peer::{PeerModel, PeerStatus};
 use super::tables::{Lease, Tables};
@@ -13,10 +17,12 @@ use groundhog_engine::host::observe::RecordName;
 
 const LEGACY_VERSION: u64 = format::LEGACY_VERSION as u64;
 
+/// The state with which a guard starts for one peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct RestoredPeer {
     pub floor: u64,
     pub regime: Regime,
+    /// Whether and why its messages are blocked.
     pub hold: Hold,
 }
 
@@ -40,29 +46,36 @@ fn describe_restored(peer: Option<RestoredPeer>) -> String {
 pub(super) struct Startup {
     /// The integers in each record, or `None` if it is damaged or missing.
     records: BTreeMap<RecordName, Option<Vec<u64>>>,
+    /// The peers that the engine has reported as restored, by record.
     pub reported: BTreeMap<RecordName, RestoredPeer>,
 }
 
-/// Merges the records of one peer. None of them may weaken another.
+/// Merges the records of one peer, each given as its integers or as `None` if it is damaged. `version` is the
+/// record version of the running release. No record may weaken the protection that another one gives.
 fn merge<'a>(records: impl Iterator<Item = Option<&'a [u64]>>, version: u64) -> RestoredPeer {
+    // Indexed by `format::regime_tag`: unproven, durable, migrating.
     let mut highest_by_regime = [None; 3];
     let mut is_history_lost = false;
     let mut is_unsupported = false;
     for record in records {
         match *record.unwrap_or_default() {
-            [stored, regime, sequence] if stored == version => {
+            [stored_version, regime, sequence] if stored_version == version => {
                 match highest_by_regime.get_mut(regime as usize) {
                     Some(highest) => *highest = Some(sequence).max(*highest),
                     None => is_unsupported = true,
                 }
             }
-            [stored, ..] if stored != version && stored != LEGACY_VERSION => is_unsupported = true,
+            [stored_version, ..] if stored_version != version && stored_version != LEGACY_VERSION => {
+                is_unsupported = true
+            }
+            // Damaged, malformed, or left by the legacy release.
             _ => is_history_lost = true,
         }
     }
     let (regime, floor) = match highest_by_regime {
         [unproven, None, None] => (Regime::Unproven, unproven),
         [None, durable, None] => (Regime::Durable, durable),
+        // A migration was under way, or the records disagree. The old counter's sequences set no floor.
         [_, durable, migrating] => (Regime::Migrates, durable.max(migrating)),
     };
     let hold = if is_unsupported {
@@ -76,7 +89,8 @@ fn merge<'a>(records: impl Iterator<Item = Option<&'a [u64]>>, version: u64) -> 
 }
 
 impl Startup {
-    /// Builds the tables from the records that the boot has read, and checks that the guard has restored the same peers.
+    /// Builds the tables from the records that the boot has read, and checks that the guard has restored the
+    /// same peers.
     pub fn finish(
         mut self,
         loaded: Vec<LoadedRecord>,
@@ -92,17 +106,26 @@ impl Startup {
             _ => (record.name, None),
         };
         self.records = loaded.into_iter().map(decode).collect();
-        let lease_end = match self.records.remove(&names.own).as_ref().map(Option::as_deref) {
+        let lease_end = match self.records.remove(&names.lease) {
+            // A node without a lease has issued nothing yet.
             None => Some(0),
-            Some(Some(&[stored, end])) if stored == version || stored == LEGACY_VERSION => Some(end),
-            Some(_) => None,
+            Some(integers) => match integers.as_deref() {
+                Some(&[stored_version, end])
+                    if stored_version == version || stored_version == LEGACY_VERSION =>
+                {
+                    Some(end)
+                }
+                // The lease is unusable, so the node cannot send.
+                _ => None,
+            },
         };
         let mut peers = BTreeMap::new();
         for (name, mut records) in self.records_by_peer(names) {
             let expected = merge(records.iter().map(|record| self.records[record].as_deref()), version);
-            let what = format_args!("restored record {}", name.short());
-            expect_equal(what, self.reported.remove(&name), Some(expected), describe_restored)
+            let did = format_args!("restored record {}", name.short());
+            expect_equal(did, self.reported.remove(&name), Some(expected), describe_restored)
                 .map_err(|mismatch| (name, mismatch))?;
+            // The remaining records are those under other spellings.
             records.retain(|record| *record != name);
             let quarantine_ns = if expected.hold == Hold::Quarantine { limits.quarantine_ns() } else { 0 };
             let status = PeerStatus {
@@ -121,9 +144,11 @@ impl Startup {
                 format!("restored a peer from record {}; the model expects no such peer", name.short());
             return Err((*name, mismatch));
         }
+        // The node may have used any sequence of its lease before the crash.
         Ok(Tables::new(limits, peers, lease_end.map(|end| Lease { used: end, end }), now_ns))
     }
 
+    /// Groups the records by the canonical record of their peer.
     fn records_by_peer(&self, names: &RecordNames) -> BTreeMap<RecordName, Vec<RecordName>> {
         let mut by_peer: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (name, content) in &self.records {

@@ -1,4 +1,11 @@
 //! Compares an open guard's reports, and the decisions of its node, with the model.
+//!
+//! [`RunningGuard`] has three inputs: the engine's reports, the events of its group commit, and the steps of
+//! calls as their callers saw them. For each, it predicts the result from [`Tables`], returns a mismatch if
+//! the guard differs, and updates the model.
+//!
+//! A *transition* is one numbered step of the guard's state, such as judging a message or reserving
+//! sequences. Its result is *released* when it is returned to the caller, usually once its batch is durable.
 
 use super::commits::{Commits, Reply};
 use super::peer::Ruling;
@@ -21,36 +28,45 @@ use std::ops::RangeInclusive;
 /// The result of a call to issue sequences, with the id of its error.
 type Reservation = Result<RangeInclusive<u64>, &'static str>;
 
+/// A call that asks the guard for `count` sequences.
+#[derive(Clone, Copy)]
+struct IssueCall {
+    call_id: u64,
+    count: u64,
+}
+
+/// The model of a guard that has opened its store.
 pub(super) struct RunningGuard {
     tables: Tables,
     commits: Commits,
-    /// The latest batch, unless it has failed.
-    stored: Option<StoredRecords>,
-    /// The expected results of the calls to issue sequences that have not returned, by ticket.
+    /// What the latest batch must leave on the disk, unless it has failed.
+    latest_batch: Option<StoredRecords>,
+    /// The expected results of the calls to issue sequences that have not returned, by call id.
     reservations: BTreeMap<u64, Reservation>,
-    /// The ticket and count of the call to issue sequences that is running.
-    issuing: Option<(u64, u64)>,
+    /// The call to issue sequences that was polled last.
+    current_issue_call: Option<IssueCall>,
     /// Whether the boot failed to read the lease, so that calls read it again.
     is_lease_unread: bool,
     /// The end of the latest lease that a caller has seen become durable.
     durable_lease_end: u64,
-    /// A reservation within that lease, whose release must be the next commit event.
+    /// The transition of a reservation within that lease. It needs no write, so its release must be the next
+    /// commit event.
     immediate_release: Option<u64>,
     /// The peers that the current transition has reported as expired.
-    expired: Vec<RecordName>,
+    expired_peers: Vec<RecordName>,
     /// The verdict that the node is about to apply.
-    returned: Option<Decision>,
-    /// The peer that must be penalised before that.
-    offender: Option<Did>,
+    released_verdict: Option<Decision>,
+    /// The peer that has delivered a forgery, and must be penalised before the verdict is returned.
+    unpenalised_forger: Option<Did>,
     /// Whether a disk operation has failed since the last batch closed.
     pub has_disk_error: bool,
 }
 
-/// The reason for refusing a message before the peer table is consulted.
-fn screen(call: &Call, context: &Context<'_>) -> Option<&'static str> {
+/// The reason for refusing a message before the peer table is consulted, if there is one.
+fn early_refusal(call: &Call, context: &Context<'_>) -> Option<&'static str> {
     let limits = &context.config.limits;
     let now_ms = context.wall_ms();
-    let is_own = |name: Did| context.names.peers.get(&name).is_some_and(|(node, _)| *node == context.node);
+    let is_own = |name: Did| context.names.peers.get(&name).is_some_and(|peer| peer.node == context.node);
     match call.provenance {
         _ if is_own(call.connection.peer) => Some("own"),
         Provenance { is_forged: true, .. } => Some("invalid-signature"),
@@ -94,16 +110,16 @@ impl RunningGuard {
     pub fn new(tables: Tables, is_lease_unread: bool) -> Self {
         Self {
             is_lease_unread,
-            issuing: None,
+            current_issue_call: None,
             durable_lease_end: tables.lease.map_or(0, |lease| lease.end),
             tables,
             commits: Commits::default(),
-            stored: None,
+            latest_batch: None,
             reservations: BTreeMap::new(),
             immediate_release: None,
-            expired: Vec::new(),
-            returned: None,
-            offender: None,
+            expired_peers: Vec::new(),
+            released_verdict: None,
+            unpenalised_forger: None,
             has_disk_error: false,
         }
     }
@@ -112,24 +128,25 @@ impl RunningGuard {
         self.tables.exceeds_peer_limit()
     }
 
-    pub fn report(&mut self, report: &GuardEvent, context: &Context<'_>) -> Result<(), Mismatch> {
+    /// Compares a report of the engine with the model.
+    pub fn on_report(&mut self, report: &GuardEvent, context: &Context<'_>) -> Result<(), Mismatch> {
         match *report {
             GuardEvent::Forgotten { transition, record, .. } => {
                 self.tables.transition = transition.0;
-                self.expired.push(record);
+                self.expired_peers.push(record);
             }
             GuardEvent::Judged { transition, decision, .. } => {
                 self.tables.transition = transition.0;
-                self.judged(decision, context)?;
+                self.check_verdict(decision, context)?;
             }
-            GuardEvent::Dropped { reason, .. } => self.dropped(reason, context)?,
+            GuardEvent::Dropped { reason, .. } => self.check_dropped(reason, context)?,
             GuardEvent::Reserved { transition, first, last, lease, .. } => {
                 self.tables.transition = transition.0;
-                self.resume_after_read(context)?;
-                self.reserved([first.0, last.0, lease.0], context.names.own)?;
+                self.predict_after_lease_read(context)?;
+                self.check_reservation([first.0, last.0, lease.0], context.names.lease)?;
             }
             GuardEvent::Scored { peer, .. } => {
-                if self.offender.take() != Some(peer) {
+                if self.unpenalised_forger.take() != Some(peer) {
                     return Err(format!("penalised peer {} without an invalid signature", peer.short()));
                 }
             }
@@ -138,43 +155,46 @@ impl RunningGuard {
         Ok(())
     }
 
-    fn dropped(&mut self, reason: &'static str, context: &Context<'_>) -> Result<(), Mismatch> {
+    /// Checks a refusal that did not come from the peer table: an early refusal, or a failed batch.
+    fn check_dropped(&mut self, reason: &'static str, context: &Context<'_>) -> Result<(), Mismatch> {
         let actual = Decision::Refused { reason };
-        self.returned = Some(actual);
+        self.released_verdict = Some(actual);
         if reason == "not-durable" {
-            return self.commits.failure_returned();
+            return self.commits.on_failure_returned();
         }
-        let call = context.call()?;
+        let call = context.current_call()?;
         if reason == "invalid-signature" {
-            self.offender = Some(call.connection.peer);
+            self.unpenalised_forger = Some(call.connection.peer);
         }
-        match screen(&call, context) {
+        match early_refusal(&call, context) {
             Some(expected) if expected == reason => Ok(()),
             Some(reason) => Err(wrong_verdict(&call, actual, Decision::Refused { reason })),
             None => Err(wrong_verdict(&call, actual, "authentic and fresh")),
         }
     }
 
-    fn judged(&mut self, actual: Decision, context: &Context<'_>) -> Result<(), Mismatch> {
-        let call = context.call()?;
-        if let Some(reason) = screen(&call, context) {
+    /// Checks a verdict that came from the peer table, and applies it to the model.
+    fn check_verdict(&mut self, actual: Decision, context: &Context<'_>) -> Result<(), Mismatch> {
+        let call = context.current_call()?;
+        if let Some(reason) = early_refusal(&call, context) {
             return Err(wrong_verdict(&call, actual, Decision::Refused { reason }));
         }
         let now_ns = context.monotonic_ns();
-        let expired = self.tables.clean_up_if_due(now_ns);
-        self.check_expired(expired)?;
+        let expired_peers = self.tables.clean_up_if_due(now_ns);
+        self.check_expired(expired_peers)?;
 
         let signer = call.provenance.signer;
         let name = context.names.record_of(signer);
+        // A relay's connection proves nothing about the signer's counter.
         let advertised = match call.connection.shown {
             Some(_) if call.connection.peer != signer => Some(Shown::Unproven),
-            direct => direct,
+            declared => declared,
         };
         let is_false_positive = || {
             actual == Decision::Refused { reason: "replay" }
                 && self.tables.peers[&name].is_false_positive(call.sequence.0)
         };
-        let expected = match self.tables.rule(name, call.sequence.0, advertised, now_ns) {
+        let expected = match self.tables.expected_ruling(name, call.sequence.0, advertised, now_ns) {
             Ruling::Late if is_false_positive() => actual,
             Ruling::Late => Decision::Accepted(Place::Late),
             Ruling::Advance => Decision::Accepted(Place::Advance),
@@ -191,28 +211,30 @@ impl RunningGuard {
             self.tables.accept(name, call.sequence.0, advertised, now_ns);
         }
         let has_record = self.tables.peers.get(&name).is_some_and(|peer| peer.status.has_record);
-        self.commits.hold(&self.tables, Reply::Verdict(expected), has_record.then_some(name));
+        self.commits.register_reply(&self.tables, Reply::Verdict(expected), has_record.then_some(name));
         Ok(())
     }
 
+    /// Checks that the engine has reported exactly the `expected` peers as expired.
     fn check_expired(&mut self, expected: Vec<RecordName>) -> Result<(), Mismatch> {
         expect_equal(
             "expired the idle peers in",
-            std::mem::take(&mut self.expired),
+            std::mem::take(&mut self.expired_peers),
             expected,
             describe_records,
         )
     }
 
-    /// Predicts the result of a call that had to read the lease first. The first such call takes it from the disk.
-    fn resume_after_read(&mut self, context: &Context<'_>) -> Result<(), Mismatch> {
-        let Some((ticket, count)) = self.issuing else { return Ok(()) };
+    /// Predicts the result of a call that had to read the lease first. The first such call takes it from the
+    /// disk.
+    fn predict_after_lease_read(&mut self, context: &Context<'_>) -> Result<(), Mismatch> {
+        let Some(IssueCall { call_id, count }) = self.current_issue_call else { return Ok(()) };
         if !self.is_lease_unread {
             return Ok(());
         }
         if self.tables.lease.is_none() {
             let RecordImage::Whole { value, .. } =
-                context.view.visible_image(context.node, context.names.own)
+                context.view.visible_image(context.node, context.names.lease)
             else {
                 return Err("reserved a sequence although its lease is still unreadable".to_owned());
             };
@@ -223,12 +245,14 @@ impl RunningGuard {
             // A failed batch does not make the guard forget what it has read.
             self.tables.committed_changes += 1;
         }
-        self.reservations.insert(ticket, self.tables.next_sequences(count));
+        self.reservations.insert(call_id, self.tables.next_sequences(count));
         Ok(())
     }
 
-    fn reserved(&mut self, actual: [u64; 3], record: RecordName) -> Result<(), Mismatch> {
-        let sequences = match self.issuing.and_then(|(ticket, _)| self.reservations.get(&ticket)) {
+    /// Checks a reservation, and applies it to the model. `actual` holds the reported first sequence, last
+    /// sequence and end of the lease.
+    fn check_reservation(&mut self, actual: [u64; 3], record: RecordName) -> Result<(), Mismatch> {
+        let sequences = match self.current_issue_call.and_then(|call| self.reservations.get(&call.call_id)) {
             Some(Ok(sequences)) => sequences,
             Some(Err(reason)) => {
                 return Err(format!("reserved a sequence although its lease is {reason}"));
@@ -239,14 +263,15 @@ impl RunningGuard {
         let describe = |[first, last, end]: [u64; 3]| format!("#{first} to #{last} in a lease up to #{end}");
         expect_equal("reserved", actual, [*sequences.start(), *sequences.end(), lease_end], describe)?;
         if *sequences.end() > self.durable_lease_end {
-            self.commits.hold(&self.tables, Reply::Sequence { lease_end }, Some(record));
+            self.commits.register_reply(&self.tables, Reply::Sequence { lease_end }, Some(record));
         } else {
             self.immediate_release.get_or_insert(self.tables.transition);
         }
         Ok(())
     }
 
-    pub fn commit(
+    /// Checks an event of the group commit in the boot `life`.
+    pub fn on_commit_event(
         &mut self,
         event: CommitEvent<'_>,
         life: Life,
@@ -260,31 +285,32 @@ impl RunningGuard {
         let tables = &mut self.tables;
         match event {
             CommitEvent::BatchClosed { records, .. } => {
-                if let Some(previous) = &self.stored
+                // A disk error can have kept the previous batch from deleting its files.
+                if let Some(previous) = &self.latest_batch
                     && !self.has_disk_error
                 {
                     previous.check_removed(context)?;
                 }
                 self.has_disk_error = false;
-                self.commits.on_batch_closed(tables, records, context.names.own)?;
-                self.stored = Some(StoredRecords::of_batch(records, tables, life, context));
+                self.commits.on_batch_closed(tables, records, context.names.lease)?;
+                self.latest_batch = Some(StoredRecords::of_batch(records, tables, life, context));
             }
             CommitEvent::BatchFailed { batch, .. } if !self.has_disk_error => {
                 return Err(format!("failed batch {} without a disk error", batch.0));
             }
             CommitEvent::BatchDurable { .. } => {
                 self.commits.on_batch_durable(tables);
-                if let Some(stored) = &self.stored {
+                if let Some(stored) = &self.latest_batch {
                     stored.check_values(context)?;
                 }
             }
             CommitEvent::BatchFailed { state_digest, .. } => {
-                self.stored = None;
+                self.latest_batch = None;
                 self.commits.on_batch_failed(tables, state_digest)?;
             }
             CommitEvent::Released { transition, depends } => {
                 match self.commits.on_released(tables, transition.0, depends)? {
-                    Some(Reply::Verdict(verdict)) => self.returned = Some(verdict),
+                    Some(Reply::Verdict(verdict)) => self.released_verdict = Some(verdict),
                     Some(Reply::Sequence { lease_end }) => {
                         self.durable_lease_end = self.durable_lease_end.max(lease_end);
                     }
@@ -297,30 +323,31 @@ impl RunningGuard {
     }
 
     /// Compares a step of a call, as its caller saw it, with the model.
-    pub fn step(&mut self, step: &Step, context: &Context<'_>) -> Result<(), Mismatch> {
+    pub fn on_step(&mut self, step: &Step, context: &Context<'_>) -> Result<(), Mismatch> {
         match step {
-            Step::Decided(call, verdict) => self.decided(call, verdict),
-            Step::Issuing { ticket, count } => {
-                self.issuing = Some((*ticket, *count));
-                self.reservations.entry(*ticket).or_insert_with(|| self.tables.next_sequences(*count));
+            Step::Decided(call, verdict) => self.check_returned_verdict(call, verdict),
+            Step::Issuing { call_id, count } => {
+                self.current_issue_call = Some(IssueCall { call_id: *call_id, count: *count });
+                self.reservations.entry(*call_id).or_insert_with(|| self.tables.next_sequences(*count));
                 Ok(())
             }
-            Step::Issued { ticket, result } => self.issued(*ticket, result),
+            Step::Issued { call_id, result } => self.check_issued(*call_id, result),
             Step::CleanedUp => {
-                let expired = self.tables.clean_up(context.monotonic_ns());
-                self.check_expired(expired)
+                let expired_peers = self.tables.clean_up(context.monotonic_ns());
+                self.check_expired(expired_peers)
             }
-            Step::Rated { .. } => Ok(()),
+            Step::StandingRead { .. } => Ok(()),
         }
     }
 
-    fn issued(&mut self, ticket: u64, result: &Result<Issued, IssueError>) -> Result<(), Mismatch> {
-        let expected = self.reservations.remove(&ticket).expect("a call returns once, after it began");
+    /// Checks that a call to issue sequences returns what the model predicted.
+    fn check_issued(&mut self, call_id: u64, result: &Result<Issued, IssueError>) -> Result<(), Mismatch> {
+        let expected = self.reservations.remove(&call_id).expect("a call returns once, after it began");
         let actual = match result {
             Ok(issued) => Ok(issued.first.0..=issued.last.0),
             // A call that reserves nothing still waits for the pending batch, and fails with it.
             Err(IssueError::NotDurable(_)) if expected.is_err() => return Ok(()),
-            Err(IssueError::NotDurable(_)) => return self.commits.failure_returned(),
+            Err(IssueError::NotDurable(_)) => return self.commits.on_failure_returned(),
             // The lease that the call has read is unknown, because it reserved nothing.
             Err(IssueError::Exhausted { .. }) if self.is_lease_unread && expected.is_err() => return Ok(()),
             Err(error) => Err(error.id()),
@@ -329,17 +356,22 @@ impl RunningGuard {
     }
 
     /// Checks that the verdict which reached the caller is the one that the guard reported.
-    fn decided(&mut self, call: &Call, verdict: &Verdict) -> Result<(), Mismatch> {
-        if let Some(peer) = self.offender {
+    fn check_returned_verdict(&mut self, call: &Call, verdict: &Verdict) -> Result<(), Mismatch> {
+        if let Some(peer) = self.unpenalised_forger {
             return Err(format!("did not penalise peer {} for an invalid signature", peer.short()));
         }
-        let expected =
-            self.returned.take().ok_or_else(|| format!("decided {call} without a released verdict"))?;
+        let expected = self
+            .released_verdict
+            .take()
+            .ok_or_else(|| format!("decided {call} without a released verdict"))?;
         let actual = match verdict {
             Ok(place) => Decision::Accepted(*place),
             Err(refused) => Decision::Refused { reason: refused.reason.id() },
         };
         expect_equal(format_args!("treated {call} as"), actual, expected, |decision| decision.to_string())?;
-        verdict.as_ref().err().map_or(Ok(()), |refused| check_refusal(call, refused))
+        match verdict {
+            Ok(_) => Ok(()),
+            Err(refused) => check_refusal(call, refused),
+        }
     }
 }

@@ -1,4 +1,7 @@
 //! Compares the disk with the model after each batch.
+//!
+//! When a batch's write begins, [`StoredRecords`] takes the expected value of each record from the model. It
+//! later reads the records back, and ignores those that a fault has touched during the current boot.
 
 use super::tables::Tables;
 use super::{Context, Mismatch};
@@ -9,12 +12,15 @@ use groundhog_engine::host::observe::RecordName;
 
 /// What the latest batch must leave on the disk.
 pub(super) struct StoredRecords {
+    /// The boot that writes the batch.
     life: Life,
+    /// The integers that each written record must hold.
     values: Vec<(RecordName, Vec<u64>)>,
     removed: Vec<RecordName>,
 }
 
 impl StoredRecords {
+    /// `records` gives the length of each record that the batch writes, or `None` for one that it removes.
     pub fn of_batch(
         records: &[(RecordName, Option<u32>)],
         tables: &Tables,
@@ -29,7 +35,7 @@ impl StoredRecords {
             } else if let Some(peer) = tables.peers.get(&name) {
                 stored.values.push((name, vec![version, regime_tag(peer.status.regime), peer.highest()]));
             } else if let Some(lease) = tables.lease
-                && name == context.names.own
+                && name == context.names.lease
             {
                 stored.values.push((name, vec![version, lease.end]));
             }
@@ -37,10 +43,10 @@ impl StoredRecords {
         stored
     }
 
-    /// Call this when the batch is durable.
+    /// Checks the written records. Call this when the batch is durable.
     pub fn check_values(&self, context: &Context<'_>) -> Result<(), Mismatch> {
         for (name, expected) in &self.values {
-            if let Some(actual) = read(*name, context)
+            if let Some(actual) = read_integers(*name, context)
                 && actual != *expected
                 && !self.has_fault_effect(*name, context)
             {
@@ -53,11 +59,13 @@ impl StoredRecords {
         Ok(())
     }
 
-    /// Files are deleted after their batch is durable, so call this when the next one closes.
+    /// Checks that the removed records are gone. Files are deleted after their batch is durable, so call this
+    /// when the write of the next batch begins.
     pub fn check_removed(&self, context: &Context<'_>) -> Result<(), Mismatch> {
-        let is_left =
-            |name: &&RecordName| read(**name, context).is_some() && !self.has_fault_effect(**name, context);
-        match self.removed.iter().find(is_left) {
+        let is_still_stored = |name: &&RecordName| {
+            read_integers(**name, context).is_some() && !self.has_fault_effect(**name, context)
+        };
+        match self.removed.iter().find(is_still_stored) {
             Some(name) => Err(format!("left the removed record {} on its disk", name.short())),
             None => Ok(()),
         }
@@ -68,7 +76,8 @@ impl StoredRecords {
     }
 }
 
-fn read(name: RecordName, context: &Context<'_>) -> Option<Vec<u64>> {
+/// The integers in a record as the node would read it now, or `None` if it is absent or torn.
+fn read_integers(name: RecordName, context: &Context<'_>) -> Option<Vec<u64>> {
     match context.view.visible_image(context.node, name) {
         RecordImage::Whole { value, .. } => Some(decode(&value)),
         RecordImage::Absent | RecordImage::Torn => None,

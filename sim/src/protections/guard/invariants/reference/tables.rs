@@ -1,4 +1,8 @@
 //! The model of a guard's peer table and lease, with a journal of the changes that are not durable yet.
+//!
+//! Each change is attributed to a *transition*, one numbered step of the guard's state. When a batch becomes
+//! durable, the journal entries of its transitions are dropped. When it fails, all remaining entries are
+//! undone in reverse.
 
 use super::peer::{PeerModel, PeerStatus, Ruling};
 use crate::protections::guard::limits::GuardLimits;
@@ -11,15 +15,20 @@ const CLEANUP_INTERVAL_NS: u64 = 60_000_000_000;
 
 #[derive(Clone, Copy)]
 pub(super) struct Lease {
+    /// The last sequence that may have been issued.
     pub used: u64,
+    /// The last sequence that the lease covers.
     pub end: u64,
 }
 
 /// A change, with the state before it.
 enum Change {
-    Replaced(RecordName, Option<PeerModel>),
-    Accepted(RecordName, PeerStatus, u64),
-    Extended(Lease),
+    /// A peer's entry was created or replaced.
+    Replaced { name: RecordName, previous: Option<PeerModel> },
+    /// A peer's sequence was accepted.
+    Accepted { name: RecordName, previous: PeerStatus, sequence: u64 },
+    /// The lease was extended.
+    Extended { previous: Lease },
 }
 
 /// The end of the lease and each peer's highest sequence.
@@ -27,8 +36,9 @@ pub(super) type Summary = (Option<u64>, Vec<(RecordName, u64)>);
 
 pub(super) struct Tables {
     limits: GuardLimits,
+    /// The active and dormant peers, by their canonical record.
     pub peers: BTreeMap<RecordName, PeerModel>,
-    /// `None` if the node's own record is unreadable.
+    /// `None` if the node's lease is unreadable.
     pub lease: Option<Lease>,
     /// The records that the next batch must write or remove, possibly repeated.
     pub dirty: Vec<RecordName>,
@@ -37,26 +47,30 @@ pub(super) struct Tables {
     /// The number of changes that can no longer be rolled back.
     pub committed_changes: u64,
     cleaned_at_ns: u64,
+    /// The changes that can still be rolled back, oldest first, each with its transition.
     journal: VecDeque<(u64, Change)>,
 }
 
 impl Tables {
+    /// Creates the tables of a guard that has just restored `peers`.
     pub fn new(
         limits: GuardLimits,
         mut peers: BTreeMap<RecordName, PeerModel>,
         lease: Option<Lease>,
         now_ns: u64,
     ) -> Self {
-        let mut room = limits.max_dormant_peers;
+        // A record with a declared counter but no sequence is that of a dormant peer. Such peers start as
+        // dormant up to the limit, those with a proven regime first.
+        let mut free_dormant_slots = limits.max_dormant_peers;
         for regime in [Regime::Durable, Regime::Migrates] {
             for peer in peers.values_mut() {
-                if room > 0
+                if free_dormant_slots > 0
                     && peer.status.regime == regime
                     && peer.highest() == 0
                     && !peer.status.is_unsupported
                 {
                     peer.status.is_dormant = true;
-                    room -= 1;
+                    free_dormant_slots -= 1;
                 }
             }
         }
@@ -80,13 +94,15 @@ impl Tables {
         self.clean_up(now_ns)
     }
 
+    /// Expires idle peers, evicts the dormant ones beyond their limit, and returns both. An expired peer
+    /// becomes dormant if it has declared a durable counter, and is removed otherwise.
     pub fn clean_up(&mut self, now_ns: u64) -> Vec<RecordName> {
         self.cleaned_at_ns = now_ns;
         let expired = self.peers.iter().filter(|(_, peer)| peer.is_expired(now_ns, &self.limits));
         let mut expired: Vec<_> = expired.map(|(name, _)| *name).collect();
         for &name in &expired {
             self.discard_sequences(name, now_ns);
-            let status = self.write(name);
+            let status = self.mark_dirty(name);
             status.is_dormant = true;
             if status.regime == Regime::Unproven {
                 self.peers.remove(&name);
@@ -94,33 +110,35 @@ impl Tables {
         }
         for name in self.dormant_beyond_limit(now_ns) {
             self.discard_sequences(name, now_ns);
-            self.write(name);
+            self.mark_dirty(name);
             self.peers.remove(&name);
             expired.push(name);
         }
         expired
     }
 
-    /// Peers that never proved their regime go first, and then those that have been idle longest.
+    /// The dormant peers to evict. Peers that never proved their regime go first, and then those that have
+    /// been idle longest. Quarantined peers stay.
     fn dormant_beyond_limit(&self, now_ns: u64) -> Vec<RecordName> {
         let mut candidates = Vec::new();
         for (name, PeerModel { status, .. }) in &self.peers {
             if status.is_dormant && now_ns >= status.quarantined_until_ns {
-                candidates.push((status.regime == Regime::Durable, status.idle_since_ns, *name));
+                let is_proven = status.regime == Regime::Durable;
+                candidates.push((is_proven, status.idle_since_ns, *name));
             }
         }
         candidates.sort_unstable();
-        let excess = self.dormant_peers().saturating_sub(self.limits.max_dormant_peers);
+        let excess = self.dormant_count().saturating_sub(self.limits.max_dormant_peers);
         candidates.into_iter().take(excess).map(|(_, _, name)| name).collect()
     }
 
-    fn dormant_peers(&self) -> usize {
+    fn dormant_count(&self) -> usize {
         self.peers.values().filter(|peer| peer.status.is_dormant).count()
     }
 
     fn is_full(&self) -> bool {
         let limit = self.limits.max_peers;
-        self.peers.len() >= limit && self.peers.len() - self.dormant_peers() >= limit
+        self.peers.len() >= limit && self.peers.len() - self.dormant_count() >= limit
     }
 
     /// Whether the table holds more peers than its limit, which only dormant ones allow.
@@ -128,31 +146,42 @@ impl Tables {
         self.peers.len() > self.limits.max_peers
     }
 
-    pub fn rule(&self, name: RecordName, sequence: u64, advertised: Option<Shown>, now_ns: u64) -> Ruling {
+    /// The ruling on a sequence of the peer `name`, including the limit on peers. `advertised` is the kind of
+    /// counter that the peer declares, or `None` if the guard does not check it.
+    pub fn expected_ruling(
+        &self,
+        name: RecordName,
+        sequence: u64,
+        advertised: Option<Shown>,
+        now_ns: u64,
+    ) -> Ruling {
         match self.peers.get(&name) {
-            Some(peer) => match peer.rule(sequence, advertised, now_ns) {
+            Some(peer) => match peer.expected_ruling(sequence, advertised, now_ns) {
                 Ruling::Advance if peer.status.is_dormant && self.is_full() => Ruling::Refuse("full"),
                 ruling => ruling,
             },
-            None if !self.is_full() => PeerModel::default().rule(sequence, advertised, now_ns),
+            None if !self.is_full() => PeerModel::default().expected_ruling(sequence, advertised, now_ns),
             None => Ruling::Refuse("full"),
         }
     }
 
+    /// Starts the quarantine of a peer that has declared a durable counter.
     pub fn migrate(&mut self, name: RecordName, now_ns: u64) {
         let quarantine_ns = self.limits.quarantine_ns();
         self.discard_sequences(name, now_ns);
-        let status = self.write(name);
+        let status = self.mark_dirty(name);
         status.regime = Regime::Migrates;
         status.quarantined_until_ns = now_ns + quarantine_ns;
     }
 
+    /// Records an accepted sequence. Only a new highest one has to be written.
     pub fn accept(&mut self, name: RecordName, sequence: u64, advertised: Option<Shown>, now_ns: u64) {
         let peer = self.peers.entry(name).or_insert_with(|| {
-            self.journal.push_back((self.transition, Change::Replaced(name, None)));
+            self.journal.push_back((self.transition, Change::Replaced { name, previous: None }));
             PeerModel::default()
         });
-        self.journal.push_back((self.transition, Change::Accepted(name, peer.status.clone(), sequence)));
+        let change = Change::Accepted { name, previous: peer.status.clone(), sequence };
+        self.journal.push_back((self.transition, change));
         peer.insert(sequence);
         peer.status.idle_since_ns = now_ns;
         peer.status.is_dormant = false;
@@ -161,7 +190,7 @@ impl Tables {
             Some(Shown::Unproven) | None => Regime::Unproven,
         };
         if sequence == peer.highest() {
-            self.write(name);
+            self.mark_dirty(name);
         }
     }
 
@@ -177,7 +206,7 @@ impl Tables {
     pub fn reserve(&mut self, record: RecordName, sequences: &RangeInclusive<u64>) -> u64 {
         let lease = self.lease.as_mut().expect("the sequences came from a lease");
         if *sequences.end() > lease.end {
-            self.journal.push_back((self.transition, Change::Extended(*lease)));
+            self.journal.push_back((self.transition, Change::Extended { previous: *lease }));
             self.dirty.push(record);
             lease.end = lease.used.saturating_add(self.limits.lease_length.get()).max(*sequences.end());
         }
@@ -185,17 +214,18 @@ impl Tables {
         lease.end
     }
 
+    /// Replaces a peer by one with the same status and no sequences, or creates it.
     fn discard_sequences(&mut self, name: RecordName, now_ns: u64) {
         let status = match self.peers.get(&name) {
             Some(peer) => peer.status.clone(),
             None => PeerStatus { idle_since_ns: now_ns, ..PeerStatus::default() },
         };
-        let before = self.peers.insert(name, PeerModel::new(status, 0));
-        self.journal.push_back((self.transition, Change::Replaced(name, before)));
+        let previous = self.peers.insert(name, PeerModel::new(status, 0));
+        self.journal.push_back((self.transition, Change::Replaced { name, previous }));
     }
 
     /// Adds all records of a peer to the next batch. Its previous status must be in the journal.
-    fn write(&mut self, name: RecordName) -> &mut PeerStatus {
+    fn mark_dirty(&mut self, name: RecordName) -> &mut PeerStatus {
         let status = &mut self.peers.get_mut(&name).expect("the peer was just changed").status;
         self.dirty.push(name);
         self.dirty.append(&mut status.aliases);
@@ -203,6 +233,7 @@ impl Tables {
         status
     }
 
+    /// Makes the changes of all transitions up to `last` permanent.
     pub fn commit_through(&mut self, last: u64) {
         while self.journal.front().is_some_and(|(transition, _)| *transition <= last) {
             self.journal.pop_front();
@@ -210,18 +241,19 @@ impl Tables {
         }
     }
 
+    /// Undoes all changes that are not permanent.
     pub fn roll_back(&mut self) {
         self.dirty.clear();
         while let Some((_, change)) = self.journal.pop_back() {
             match change {
-                Change::Replaced(name, Some(peer)) => _ = self.peers.insert(name, peer),
-                Change::Replaced(name, None) => _ = self.peers.remove(&name),
-                Change::Accepted(name, status, sequence) => {
+                Change::Replaced { name, previous: Some(peer) } => _ = self.peers.insert(name, peer),
+                Change::Replaced { name, previous: None } => _ = self.peers.remove(&name),
+                Change::Accepted { name, previous, sequence } => {
                     let peer = self.peers.get_mut(&name).expect("later changes are already reverted");
-                    peer.status = status;
-                    peer.remove(sequence);
+                    peer.status = previous;
+                    peer.undo_insert(sequence);
                 }
-                Change::Extended(lease) => self.lease = Some(lease),
+                Change::Extended { previous } => self.lease = Some(previous),
             }
         }
     }

@@ -1,4 +1,7 @@
-//! Checks `guard/commit-cost`.
+//! Checks `guard/commit-cost`: a guard shares its commits between messages and makes no needless flush.
+//!
+//! A message may wait for a processor before it is judged, but not for the disk. Each batch earns its node an
+//! allowance of flushes when its write begins, and each flush uses up one.
 
 use crate::invariants::InvariantKind;
 use crate::plan::DiskOperation;
@@ -31,9 +34,10 @@ pub(super) struct CommitCost {
 }
 
 impl CommitCost {
-    fn flushed(&mut self, node: NodeId, life: Life, operation: DiskOperation, found: &mut Found<'_>) {
+    /// If `operation` is a flush, deducts it from the node's allowance.
+    fn check_flush(&mut self, node: NodeId, life: Life, operation: DiskOperation, found: &mut Found<'_>) {
         let Some(allowance) = self.allowances.get_mut(&(node, life)) else { return };
-        let (left, excess) = match operation {
+        let (remaining, excess) = match operation {
             DiskOperation::Flush => (&mut allowance.files, "more files than its batches have records"),
             DiskOperation::FlushDirectory => {
                 (&mut allowance.directories, "a directory more than once per batch")
@@ -41,23 +45,25 @@ impl CommitCost {
             _ => return,
         };
         found.checked();
-        if *left == 0 {
+        if *remaining == 0 {
             found.violated(
                 ViolationSubject::new(node, format!("the store of {node}")),
                 format!("flushed {excess}"),
             );
         }
-        *left = left.saturating_sub(1);
+        *remaining = remaining.saturating_sub(1);
     }
 
-    fn judged(&self, node: NodeId, found: &mut Found<'_>) {
-        let call = found.view.asked(node).and_then(|state| *state.downcast_ref::<Option<Call>>()?);
-        let (Some(call), Some(now)) = (call, found.view.monotonic_clock(node, found.at)) else { return };
+    /// Checks that processor time and pauses explain how long the message that was just judged has waited.
+    fn check_verdict_delay(&self, node: NodeId, found: &mut Found<'_>) {
+        let Some(call) = Call::current(found.view, node) else { return };
+        let Some(now) = found.view.monotonic_clock(node, found.at) else { return };
+        // With serial flushes, messages are meant to wait for each other.
         if !found.checked_if(self.config.limits.serial_flush == 0) {
             return;
         }
         let waited_ns = now.0 - call.started.0;
-        let processor_ns = call.signatures_due * self.signature_ns * MAX_CLOCK_RATE;
+        let processor_ns = call.max_signature_operations * self.signature_ns * MAX_CLOCK_RATE;
         let paused_ns = || found.view.clock_span(node, SimTime(0), found.at).paused_ns * MAX_CLOCK_RATE;
         if waited_ns > processor_ns && waited_ns > processor_ns + paused_ns() {
             let did = format!(
@@ -77,7 +83,9 @@ impl Judge for CommitCost {
 
     fn begin(&mut self, plan: &Plan) {
         self.config = plan.config.read_validated();
-        self.signature_ns = plan.profile.work_ns((1, 1), packet_bytes(plan));
+        let frames = 1;
+        let verifications = 1;
+        self.signature_ns = plan.profile.work_ns((frames, verifications), packet_bytes(plan));
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -85,14 +93,18 @@ impl Judge for CommitCost {
             Event::Ready { node, life } => _ = self.allowances.insert((node, life), Allowance::default()),
             Event::Commit { node, life, event: CommitEvent::BatchClosed { records, .. } } => {
                 if let Some(allowance) = self.allowances.get_mut(&(node, life)) {
-                    allowance.files += records.iter().filter(|(_, length)| length.is_some()).count() as u64;
+                    // A record without a length is removed, which needs no flush of a file.
+                    let written = records.iter().filter(|(_, length)| length.is_some());
+                    allowance.files += written.count() as u64;
                     allowance.directories += 1;
                 }
             }
-            Event::DiskAnswered { node, life, operation, .. } => self.flushed(node, life, operation, found),
+            Event::DiskAnswered { node, life, operation, .. } => {
+                self.check_flush(node, life, operation, found)
+            }
             _ => {
                 if let Some((node, GuardEvent::Judged { .. })) = event.reported() {
-                    self.judged(node, found);
+                    self.check_verdict_delay(node, found);
                 }
             }
         }

@@ -1,4 +1,13 @@
 //! Pairs every decision of a node with the observed history before it.
+//!
+//! [`History`] follows each signature, arrival, crash and fault, without reading the engine's reports. When a
+//! node accepts or refuses a message, it returns a [`Decision`] with the facts that `guard/acted-once`,
+//! `guard/true-refusal` and `guard/wait-ends` need. It cannot see inside the guard, so many of these facts
+//! are bounds or possibilities.
+//!
+//! A sender has one durable counter, and a separate in-memory counter for each boot in which it runs the
+//! *legacy* release. An *upgrade quarantine* is the one that follows a change from that release to the
+//! current one, at the sender or at the receiver.
 
 use super::records::{GuardRecord, peer_record_names};
 use crate::invariants::{ClockSpan, View};
@@ -22,7 +31,7 @@ pub(super) struct Decision {
     pub record: GuardRecord,
     pub message: MessageId,
     /// The refusal reason, or `None` if the message was accepted.
-    pub refused: Option<&'static str>,
+    pub refusal: Option<&'static str>,
     /// The message's sender, sequence and timestamp.
     pub signed: Signed,
     /// The receiver's wall clock when the latest copy arrived.
@@ -38,22 +47,22 @@ pub(super) struct Decision {
     /// The number of other senders that the receiver may remember.
     pub other_senders: usize,
     /// When the receiver's current incarnation became ready.
-    pub ready: SimTime,
+    pub ready_at: SimTime,
     /// The receiver's previous acceptance of this message, if any.
-    pub before: Option<Acceptance>,
+    pub previous_acceptance: Option<Acceptance>,
     /// Whether this incarnation has accepted the message, or has another copy that is still undecided.
-    pub is_known: bool,
+    pub is_accepted_or_pending: bool,
     /// Whether this is the only copy that has arrived at the receiver so far.
-    pub is_first: bool,
+    pub is_only_copy: bool,
     /// Whether this copy is an attacker's replay.
     pub is_replayed: bool,
     /// The highest sequence from the same counter that reached earlier incarnations of the receiver.
-    pub highest_before: Option<u64>,
+    pub highest_before_boot: Option<u64>,
     /// Whether a higher number has been accepted, or has arrived and its verdict is not released yet.
     pub is_overtaken: bool,
     /// The number of sequences from the same counter that this boot may have accepted since this one was
     /// overtaken. They include lower sequences.
-    pub newer: usize,
+    pub accepted_since_overtaken: usize,
     /// Whether a disk operation has failed in the receiver's current incarnation.
     pub disk_failed: bool,
     /// The ready time of the latest boot that found `record` damaged by a fault.
@@ -61,13 +70,13 @@ pub(super) struct Decision {
     /// Whether the receiver must compare the sequence with an earlier or later counter of the sender that has
     /// already reached it.
     pub overlaps_other_counter: bool,
-    /// Whether a change of release may have quarantined the sender until all previously accepted messages are
-    /// stale.
-    pub may_wait: bool,
-    /// Whether the receiver may have had more dormant peers than it keeps, and so may treat the sender as new.
+    /// Whether an upgrade may have quarantined the sender until all previously accepted messages are stale.
+    pub may_be_in_upgrade_quarantine: bool,
+    /// Whether the receiver may have had more dormant peers than it keeps, and so may treat the sender as
+    /// new.
     pub may_be_evicted: bool,
     /// The latest time at which the sender's quarantine can have begun.
-    pub waits_since: SimTime,
+    pub quarantined_since: SimTime,
 }
 
 /// A node's acceptance of a message.
@@ -82,11 +91,11 @@ pub struct Acceptance {
 /// The sender, sequence and timestamp of a signed message.
 #[derive(Clone, Copy, Debug)]
 pub struct Signed {
-    pub by: NodeId,
+    pub sender: NodeId,
     pub sequence: u64,
     pub stamped_ms: u64,
     /// The incarnation whose in-memory counter issued the sequence, or `None` for the durable counter.
-    pub counter_of: Option<Life>,
+    pub legacy_boot: Option<Life>,
 }
 
 /// The observed history of all nodes.
@@ -96,34 +105,39 @@ pub struct History {
     signed: FxHashMap<MessageId, Signed>,
     receivers: FxHashMap<NodeId, Receiver>,
     /// An upper bound on the processor time for one message.
-    work_ns: u64,
+    message_work_ns: u64,
     record_names: Vec<RecordName>,
 }
 
+/// A sender, and the [`Signed::legacy_boot`] that selects one of its counters.
+type CounterId = (NodeId, Option<Life>);
+
+/// The history of one node as a receiver.
 #[derive(Debug, Default)]
 struct Receiver {
-    ready: SimTime,
+    ready_at: SimTime,
     life: Life,
     /// When one core would finish all work that has arrived so far.
     busy_until: SimTime,
+    /// When the wall clock was last set.
     clock_set_at: Option<SimTime>,
     disk_failed: bool,
     /// The sequences received from each counter of each sender.
-    counters: BTreeMap<(NodeId, Option<Life>), Sequences>,
-    /// The senders that have shown a durable counter to this incarnation.
-    durable_since: BTreeMap<NodeId, MigrationWait>,
-    /// When each sender was first accepted after its quarantine for a change of release.
-    wait_ended: BTreeMap<NodeId, SimTime>,
+    counters: BTreeMap<CounterId, Sequences>,
+    /// The quarantine of each sender that has declared a durable counter to this boot.
+    migrations: BTreeMap<NodeId, MigrationQuarantine>,
+    /// When each sender was first accepted after its upgrade quarantine.
+    quarantine_ended_at: BTreeMap<NodeId, SimTime>,
     /// See [`Decision::damaged_at`].
     damaged_at: BTreeMap<NodeId, SimTime>,
     messages: FxHashMap<MessageId, Copies>,
     /// For each sender, its arrivals that were not refused because the table was full.
-    senders: BTreeMap<NodeId, u64>,
+    arrivals_by_sender: BTreeMap<NodeId, u64>,
 }
 
 /// The quarantine of a sender that has moved to a durable counter.
 #[derive(Debug)]
-struct MigrationWait {
+struct MigrationQuarantine {
     /// The latest time at which it can have begun.
     since: SimTime,
     /// Whether the quarantine from the receiver's boot may still have been running, so that this one can
@@ -134,8 +148,10 @@ struct MigrationWait {
 /// The sequences that one receiver has seen from one counter.
 #[derive(Debug, Default)]
 struct Sequences {
-    /// The highest sequence that arrived while the receiver ran the legacy release, and the current release.
-    highest_by_release: [Option<u64>; 2],
+    /// The highest sequence that arrived while the receiver ran the legacy release.
+    highest_under_legacy: Option<u64>,
+    /// The highest sequence that arrived while the receiver ran the current release.
+    highest_under_current: Option<u64>,
     /// The highest sequence that arrived before the receiver's last crash.
     highest_before_boot: Option<u64>,
     highest_accepted: Option<u64>,
@@ -145,9 +161,10 @@ struct Sequences {
     running_highest: Vec<u64>,
 }
 
-/// The copies of one message at one receiver.
+/// The copies of one message at one receiver. Fields without a comment are as in [`Decision`].
 #[derive(Debug, Default)]
 struct Copies {
+    /// The number of copies that have arrived, in any boot.
     arrived: u32,
     arrived_at: SimTime,
     busy_ns: u64,
@@ -155,17 +172,22 @@ struct Copies {
     arrived_ms: u64,
     /// The number of copies that have arrived and have no verdict yet.
     undecided: u32,
+    /// Whether the current boot has accepted a copy.
     is_accepted: bool,
-    acted: Option<Acceptance>,
+    /// The latest acceptance, in any boot.
+    last_acceptance: Option<Acceptance>,
 }
 
 impl History {
     /// Creates the empty history of a run.
     pub fn new(plan: &Plan) -> Self {
         let config: Config = plan.config.read_validated();
+        let frames = 1;
+        let verifications = 1;
         Self {
             config,
-            work_ns: plan.profile.work_ns((1, 1), packet_bytes(plan)) * config.load_factor(),
+            message_work_ns: plan.profile.work_ns((frames, verifications), packet_bytes(plan))
+                * config.load_factor(),
             record_names: peer_record_names(plan),
             ..Self::default()
         }
@@ -179,14 +201,15 @@ impl History {
         match *event {
             Event::Ready { node, life } => {
                 let receiver = self.receivers.entry(node).or_default();
-                receiver.note_damage(node, &self.record_names, at, view);
-                receiver.ready = at;
+                receiver.record_damage(node, &self.record_names, at, view);
+                receiver.ready_at = at;
                 receiver.life = life;
             }
             Event::Died { node, .. } => self.receivers.entry(node).or_default().record_crash(),
             Event::ClockSet { node, .. } => self.receivers.entry(node).or_default().clock_set_at = Some(at),
+            // The workload asks the node to send a message, which costs it a signature.
             Event::Intended { node, .. } => {
-                self.receivers.entry(node).or_default().add_work(at, self.work_ns)
+                self.receivers.entry(node).or_default().add_work(at, self.message_work_ns)
             }
             Event::DiskAnswered { node, error: Some(_), .. } => {
                 self.receivers.entry(node).or_default().disk_failed = true;
@@ -195,23 +218,24 @@ impl History {
         }
         match event.seen::<Observed>() {
             Some(Observed::Signed { message, node, life, sequence, stamped }) => {
-                let counter_of = self.config.is_legacy(node, life).then_some(life);
-                let signed = Signed { by: node, sequence: sequence.0, stamped_ms: stamped.0, counter_of };
+                let legacy_boot = self.config.is_legacy(node, life).then_some(life);
+                let signed =
+                    Signed { sender: node, sequence: sequence.0, stamped_ms: stamped.0, legacy_boot };
                 self.signed.insert(message, signed);
             }
             Some(Observed::Arrived { message, node, life, copy, now }) => {
                 let signed = self.signed[&message];
                 let is_legacy = self.config.is_legacy(node, life);
                 let receiver = self.receivers.entry(node).or_default();
-                receiver.add_work(at, self.work_ns);
+                receiver.add_work(at, self.message_work_ns);
                 if self.config.tampering(message, copy).is_none() {
                     receiver.record_arrival(message, &signed, at, now.0, is_legacy);
                 }
             }
             None => {}
         }
-        let seen = event.seen::<NodeEvent>()?;
-        let refused = match seen {
+        let node_event = event.seen::<NodeEvent>()?;
+        let refusal = match node_event {
             NodeEvent::Acted { .. } => None,
             // A tampered copy must be refused, and leaves no trace.
             NodeEvent::Refused { message, copy, .. } if self.config.tampering(message, copy).is_some() => {
@@ -220,117 +244,149 @@ impl History {
             NodeEvent::Refused { why, .. } => Some(why),
             _ => return None,
         };
-        Some(self.decided(at, &seen, refused, view))
+        Some(self.record_decision(at, &node_event, refusal, view))
     }
 
     /// Builds the decision from the history so far, and then adds it to the history.
-    fn decided(
+    fn record_decision(
         &mut self,
         at: SimTime,
-        seen: &NodeEvent,
-        refused: Option<&'static str>,
+        node_event: &NodeEvent,
+        refusal: Option<&'static str>,
         view: &dyn View,
     ) -> Decision {
-        let (message, node, life, copy) = seen.subjects();
+        let (message, node, life, copy) = node_event.subjects();
         let signed = self.signed[&message];
         let config = self.config;
         let receiver = self.receivers.entry(node).or_default();
         let is_legacy = config.is_legacy(node, receiver.life);
         let checks_counters = config.checks_counters(node, receiver.life);
-        let may_change_release = checks_counters || (config.earlier_lives > 0 && !is_legacy);
+        let is_replayed = copy == REPLAYED;
+        // An attacker's connection never declares a durable counter.
+        let declares_durable = signed.legacy_boot.is_none() && !is_replayed;
+
+        // Could an upgrade or an eviction affect the verdict?
+        let may_have_upgrades = checks_counters || (config.earlier_lives > 0 && !is_legacy);
         let arrived_at = receiver.messages.get(&message).map_or(at, |copies| copies.arrived_at);
-        // A wait can end within a batch, whose verdicts are reported in any order.
-        let arrived_after_wait =
-            receiver.wait_ended.get(&signed.by).is_some_and(|ended| *ended <= arrived_at);
-        let may_wait = may_change_release && !arrived_after_wait;
-        let possible_peers = receiver.senders.len() + config.unobserved_peers(node);
+        // A quarantine can end within a batch, whose verdicts are reported in any order, so compare arrivals.
+        let arrived_after_quarantine =
+            receiver.quarantine_ended_at.get(&signed.sender).is_some_and(|ended| *ended <= arrived_at);
+        let may_be_in_upgrade_quarantine = may_have_upgrades && !arrived_after_quarantine;
+        let possible_peers = receiver.arrivals_by_sender.len() + config.unobserved_peers(node);
         let may_be_evicted = checks_counters && possible_peers > config.limits.max_dormant_peers;
-        // An attacker's connection does not show a durable counter, so the sender's old sequences apply until
-        // its quarantine ends.
-        let separates_counters = checks_counters && !(copy == REPLAYED && (may_wait || may_be_evicted));
+        // A replay declares no durable counter, so the sender's old sequences apply to it until the
+        // quarantine ends.
+        let may_meet_old_sequences = is_replayed && (may_be_in_upgrade_quarantine || may_be_evicted);
+        let separates_counters = checks_counters && !may_meet_old_sequences;
         let overlaps_other_counter = receiver.overlaps_other_counter(&signed, is_legacy, separates_counters);
-        // These refusals leave the sender's record unchanged, so they start no wait.
-        let reached_record = !matches!(refused, Some("stale" | "future" | "full" | "not-durable"));
-        let shows_durable =
-            checks_counters && reached_record && signed.counter_of.is_none() && copy != REPLAYED;
-        if shows_durable && receiver.durable_since.get(&signed.by).is_none_or(|wait| wait.may_restart) {
-            let clocks = view.clock_span(node, receiver.ready, at);
-            receiver.record_durable_counter(signed.by, arrived_at, at, config.limits.quarantine_ns(), clocks);
+
+        // When can the sender's quarantine have begun? These refusals leave its record unchanged, so they
+        // start none.
+        let reached_record = !matches!(refusal, Some("stale" | "future" | "full" | "not-durable"));
+        let may_start_quarantine = checks_counters && reached_record && declares_durable;
+        if may_start_quarantine
+            && receiver.migrations.get(&signed.sender).is_none_or(|quarantine| quarantine.may_restart)
+        {
+            let clocks = view.clock_span(node, receiver.ready_at, at);
+            receiver.record_durable_counter(
+                signed.sender,
+                arrived_at,
+                at,
+                config.limits.quarantine_ns(),
+                clocks,
+            );
         }
-        let waits_since = match receiver.durable_since.get(&signed.by) {
-            Some(wait) => wait.since,
-            None => receiver.ready,
+        let quarantined_since = match receiver.migrations.get(&signed.sender) {
+            Some(quarantine) => quarantine.since,
+            None => receiver.ready_at,
         };
-        let sequences = receiver.counters.entry((signed.by, signed.counter_of)).or_default();
+
+        let sequences = receiver.counters.entry((signed.sender, signed.legacy_boot)).or_default();
         let copies = receiver.messages.entry(message).or_default();
         copies.undecided = copies.undecided.saturating_sub(1);
-        let overtaken_at = sequences.running_highest.partition_point(|highest| *highest < signed.sequence);
-        let newer = (sequences.running_highest.len() - overtaken_at).min(sequences.maybe_accepted.len());
-        let is_overtaken = sequences.highest_accepted > Some(signed.sequence)
-            || sequences.running_highest[overtaken_at..]
-                .iter()
-                .any(|highest| *highest > signed.sequence && sequences.maybe_accepted.contains(highest));
         let decision = Decision {
             node,
             life,
-            record: GuardRecord::of_peer(node, signed.by, self.record_names[signed.by.index()]),
+            record: GuardRecord::of_peer(node, signed.sender, self.record_names[signed.sender.index()]),
             message,
-            refused,
+            refusal,
             signed,
             arrived_ms: copies.arrived_ms,
             arrived_at: copies.arrived_at,
             busy_ns: copies.busy_ns,
             was_clock_set: receiver.clock_set_at >= Some(copies.arrived_at),
             was_refused_as_replay: copies.was_refused_as_replay,
-            other_senders: receiver.senders.len().saturating_sub(1),
-            ready: receiver.ready,
-            before: copies.acted,
-            is_known: copies.is_accepted || copies.undecided > 0,
-            is_first: copies.arrived == 1,
-            is_replayed: copy == REPLAYED,
-            highest_before: sequences.highest_before_boot,
-            is_overtaken,
-            newer,
+            other_senders: receiver.arrivals_by_sender.len().saturating_sub(1),
+            ready_at: receiver.ready_at,
+            previous_acceptance: copies.last_acceptance,
+            is_accepted_or_pending: copies.is_accepted || copies.undecided > 0,
+            is_only_copy: copies.arrived == 1,
+            is_replayed,
+            highest_before_boot: sequences.highest_before_boot,
+            is_overtaken: sequences.is_overtaken(signed.sequence),
+            accepted_since_overtaken: sequences.count_since_overtaken(signed.sequence),
             disk_failed: receiver.disk_failed,
-            damaged_at: receiver.damaged_at.get(&signed.by).copied(),
+            damaged_at: receiver.damaged_at.get(&signed.sender).copied(),
             overlaps_other_counter,
-            may_wait,
+            may_be_in_upgrade_quarantine,
             may_be_evicted,
-            waits_since,
+            quarantined_since,
         };
-        // Duplicates can arrive before the first copy is decided.
+
+        // Add the decision to the history. Duplicates can arrive before the first copy is decided.
         let is_first_decided = copies.arrived == copies.undecided + 1;
-        copies.was_refused_as_replay |= refused == Some("replay") && is_first_decided;
-        if refused.is_some() && !decision.is_known {
+        copies.was_refused_as_replay |= refusal == Some("replay") && is_first_decided;
+        if refusal.is_some() && !decision.is_accepted_or_pending {
             sequences.maybe_accepted.remove(&signed.sequence);
         }
-        if refused.is_none() {
-            let is_shown = signed.counter_of.is_none() && copy != REPLAYED;
-            if !is_legacy && (is_shown || !checks_counters) {
-                receiver.wait_ended.entry(signed.by).or_insert(at);
+        if refusal.is_none() {
+            if !is_legacy && (declares_durable || !checks_counters) {
+                receiver.quarantine_ended_at.entry(signed.sender).or_insert(at);
             }
             sequences.highest_accepted = sequences.highest_accepted.max(Some(signed.sequence));
             copies.is_accepted = true;
-            copies.acted = Some(Acceptance { at, life, arrived_at: copies.arrived_at });
+            copies.last_acceptance = Some(Acceptance { at, life, arrived_at: copies.arrived_at });
         }
-        if refused == Some("full")
-            && let Some(arrivals @ 2..) = receiver.senders.remove(&signed.by)
+        // This arrival took no entry in the table. Forget the sender unless it has other arrivals.
+        if refusal == Some("full")
+            && let Some(arrivals) = receiver.arrivals_by_sender.remove(&signed.sender)
+            && arrivals > 1
         {
-            receiver.senders.insert(signed.by, arrivals - 1);
+            receiver.arrivals_by_sender.insert(signed.sender, arrivals - 1);
         }
         decision
+    }
+}
+
+impl Sequences {
+    /// The part of `running_highest` from the first arrival of `sequence` or a higher one.
+    fn running_highest_from(&self, sequence: u64) -> &[u64] {
+        let start = self.running_highest.partition_point(|highest| *highest < sequence);
+        &self.running_highest[start..]
+    }
+
+    /// See [`Decision::is_overtaken`].
+    fn is_overtaken(&self, sequence: u64) -> bool {
+        let may_overtake = |highest: &u64| *highest > sequence && self.maybe_accepted.contains(highest);
+        self.highest_accepted > Some(sequence) || self.running_highest_from(sequence).iter().any(may_overtake)
+    }
+
+    /// See [`Decision::accepted_since_overtaken`].
+    fn count_since_overtaken(&self, sequence: u64) -> usize {
+        self.running_highest_from(sequence).len().min(self.maybe_accepted.len())
     }
 }
 
 impl Receiver {
     /// Records the damage that faults have done to the peer records since the previous boot that became
     /// ready.
-    fn note_damage(&mut self, node: NodeId, record_names: &[RecordName], now: SimTime, view: &dyn View) {
-        for &peer in self.senders.keys() {
+    fn record_damage(&mut self, node: NodeId, record_names: &[RecordName], now: SimTime, view: &dyn View) {
+        for &peer in self.arrivals_by_sender.keys() {
             let record = GuardRecord::of_peer(node, peer, record_names[peer.index()]);
-            if self.damaged_at.get(&peer) == Some(&self.ready) || record.has_fault_effect(view, self.life) {
-                // The record may no longer show that the peer has served its wait.
-                self.wait_ended.remove(&peer);
+            let was_damaged_at_previous_boot = self.damaged_at.get(&peer) == Some(&self.ready_at);
+            if was_damaged_at_previous_boot || record.has_fault_effect(view, self.life) {
+                // The record may no longer show that the peer has completed its quarantine.
+                self.quarantine_ended_at.remove(&peer);
                 if view.loaded_record(node, record.name).is_bad() {
                     self.damaged_at.insert(peer, now);
                 }
@@ -338,6 +394,7 @@ impl Receiver {
         }
     }
 
+    /// Records that a copy has arrived. `now_ms` is the receiver's wall clock, and `is_legacy` its release.
     fn record_arrival(
         &mut self,
         message: MessageId,
@@ -346,13 +403,17 @@ impl Receiver {
         now_ms: u64,
         is_legacy: bool,
     ) {
-        let sequences = self.counters.entry((signed.by, signed.counter_of)).or_default();
+        let sequences = self.counters.entry((signed.sender, signed.legacy_boot)).or_default();
         if sequences.maybe_accepted.insert(signed.sequence) {
             let highest = sequences.running_highest.last().copied().unwrap_or(0);
             sequences.running_highest.push(highest.max(signed.sequence));
         }
-        let arrived = &mut sequences.highest_by_release[usize::from(!is_legacy)];
-        *arrived = (*arrived).max(Some(signed.sequence));
+        let highest_arrived = if is_legacy {
+            &mut sequences.highest_under_legacy
+        } else {
+            &mut sequences.highest_under_current
+        };
+        *highest_arrived = (*highest_arrived).max(Some(signed.sequence));
         let copies = self.messages.entry(message).or_default();
         copies.arrived += 1;
         copies.undecided += 1;
@@ -361,52 +422,53 @@ impl Receiver {
         if copies.undecided == 1 {
             copies.arrived_at = at;
         }
-        *self.senders.entry(signed.by).or_default() += 1;
+        *self.arrivals_by_sender.entry(signed.sender).or_default() += 1;
     }
 
     /// Records that a sender has shown a durable counter. If a legacy record has quarantined it at boot, the
     /// guard notices the counter only after that quarantine, and then starts a second one.
     fn record_durable_counter(
         &mut self,
-        by: NodeId,
+        sender: NodeId,
         arrived_at: SimTime,
         decided_at: SimTime,
         quarantine_ns: u64,
         clocks: ClockSpan,
     ) {
-        let may_restart = arrived_at <= self.ready.plus_ns(clocks.longest_ns(quarantine_ns));
-        let may_have_waited = decided_at >= self.ready.plus_ns(clocks.shortest_ns(quarantine_ns));
-        if may_have_waited || !self.durable_since.contains_key(&by) {
-            self.durable_since.insert(by, MigrationWait { since: decided_at, may_restart });
+        let may_restart = arrived_at <= self.ready_at.plus_ns(clocks.longest_ns(quarantine_ns));
+        let may_have_waited = decided_at >= self.ready_at.plus_ns(clocks.shortest_ns(quarantine_ns));
+        if may_have_waited || !self.migrations.contains_key(&sender) {
+            self.migrations.insert(sender, MigrationQuarantine { since: decided_at, may_restart });
         }
     }
 
     /// Adds the processor time for one message to the node's backlog.
-    fn add_work(&mut self, at: SimTime, work_ns: u64) {
-        self.busy_until = self.busy_until.max(at).plus_ns(work_ns);
+    fn add_work(&mut self, at: SimTime, message_work_ns: u64) {
+        self.busy_until = self.busy_until.max(at).plus_ns(message_work_ns);
     }
 
     /// Whether another counter of the sender has reached this sequence. If `separates_counters`, only
-    /// counters of the same kind count. Arrivals under the receiver's other release are ignored, because an
-    /// upgrade discards them.
+    /// counters of the same kind (in-memory or durable) count. `is_legacy` is the receiver's release.
+    /// Arrivals under its other release are ignored, because an upgrade discards them.
     fn overlaps_other_counter(&self, signed: &Signed, is_legacy: bool, separates_counters: bool) -> bool {
-        let of_sender = self.counters.range((signed.by, None)..=(signed.by, Some(Life(u32::MAX))));
-        let mut others = of_sender.filter(|((_, counter_of), _)| *counter_of != signed.counter_of);
-        let is_mixed = |counter_of: Option<Life>| {
-            !separates_counters || counter_of.is_some() == signed.counter_of.is_some()
-        };
-        others.any(|((_, counter_of), sequences)| {
-            is_mixed(*counter_of)
-                && sequences.highest_by_release[usize::from(!is_legacy)] >= Some(signed.sequence)
+        let counters_of_sender = (signed.sender, None)..=(signed.sender, Some(Life(u32::MAX)));
+        self.counters.range(counters_of_sender).any(|(&(_, legacy_boot), sequences)| {
+            let is_other_counter = legacy_boot != signed.legacy_boot;
+            let is_same_kind = legacy_boot.is_some() == signed.legacy_boot.is_some();
+            let is_compared = is_same_kind || !separates_counters;
+            let highest =
+                if is_legacy { sequences.highest_under_legacy } else { sequences.highest_under_current };
+            is_other_counter && is_compared && highest >= Some(signed.sequence)
         })
     }
 
+    /// Forgets what the guard kept only in memory.
     fn record_crash(&mut self) {
         self.disk_failed = false;
-        self.durable_since.clear();
+        self.migrations.clear();
         for sequences in self.counters.values_mut() {
             sequences.highest_before_boot =
-                sequences.highest_by_release[0].max(sequences.highest_by_release[1]);
+                sequences.highest_under_legacy.max(sequences.highest_under_current);
             sequences.highest_accepted = None;
             sequences.maybe_accepted.clear();
             sequences.running_highest.clear();
