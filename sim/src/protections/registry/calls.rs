@@ -1,4 +1,8 @@
 //! Calls `Registry::submit` and shows its inputs and results to the invariants.
+//!
+//! [`submit`] wraps the caller's authentication and handler to see when they run and what they return. It
+//! passes a [`Call`] to [`Peer::observe`] when the registry decides, and another when the handler ends. The
+//! reference model compares each with its own prediction.
 
 use crate::program::Peer;
 use futures_util::future::{AbortHandle, Abortable, pending};
@@ -6,20 +10,22 @@ use groundhog_engine::registry::{Certificate, Message, Registry, Rejection};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+/// The result of a submission or of its handler.
 pub(super) type Verdict = Result<(), Rejection<()>>;
 
 /// Identifies one of a node's registries.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct RegistryId {
-    /// Whether it releases rejected ids.
-    pub releases: bool,
+    /// Whether it releases the ids of rejected messages.
+    pub releases_rejected: bool,
     /// `None` if it serves the workload, with the limits of the plan.
     pub probed: Option<ProbedRegistry>,
 }
 
-/// A registry that only gets probes. Its limits have the same meaning as the keys.
+/// A registry that only gets probes. Its limits have the same meaning as the scenario keys of the same names.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ProbedRegistry {
+    /// Distinguishes the probed registries of one boot.
     pub number: u32,
     pub max_entries: i64,
     pub max_lifetime_s: u32,
@@ -39,7 +45,8 @@ pub(super) struct Call {
 pub(super) enum Step {
     /// The registry started the handler (`Ok`) or refused the message.
     Decided(Admission, Verdict),
-    /// The submission ended after its handler had started. Both results are `None` if it was cancelled.
+    /// The submission ended after its handler had started. `handler` is the handler's result, and `returned`
+    /// is what the registry returned to its caller. Both are `None` if the submission was cancelled.
     Ended { handler: Option<Verdict>, returned: Option<Verdict> },
 }
 
@@ -55,14 +62,17 @@ pub(super) struct Admission {
 pub(super) enum Authentication {
     NotRun,
     Failed,
+    /// The message is authentic, and has this certificate.
     Passed(Option<Certificate>),
 }
 
+/// The node's wall clock in whole seconds.
 pub(super) fn wall_s(peer: &Peer) -> u64 {
     peer.host().wall_now().0 / 1_000
 }
 
-/// Submits a message. If `handle` returns `None`, the submission is cancelled in its handler and returns `None` as well.
+/// Submits a message. If `handle` returns `None`, the submission is cancelled in its handler and returns
+/// `None` as well.
 pub(super) async fn submit(
     peer: &Peer,
     registry: &Registry,
@@ -74,6 +84,7 @@ pub(super) async fn submit(
     let now_ns = || peer.host().monotonic_now().0;
     let submitted_ns = now_ns();
     let submitted_s = wall_s(peer);
+    // The two callbacks below record their running time and their results here.
     let in_callbacks_ns = AtomicU64::new(0);
     let authentication = OnceLock::new();
     let handler_result = OnceLock::new();
@@ -81,7 +92,7 @@ pub(super) async fn submit(
         let delay_ns = now_ns() - submitted_ns - in_callbacks_ns.load(Ordering::Relaxed);
         peer.observe(&Call { registry: id, message, step, stored_ids: registry.stored_ids(), delay_ns });
     };
-    let decided = |verdict| {
+    let observe_decision = |verdict| {
         let authentication = authentication.get().copied().unwrap_or(Authentication::NotRun);
         observe(Step::Decided(Admission { submitted_s, decided_s: wall_s(peer), authentication }, verdict));
     };
@@ -92,9 +103,9 @@ pub(super) async fn submit(
         authentication.get_or_init(|| result.map_or(Authentication::Failed, Authentication::Passed));
         result
     };
-    let (cancellation, registration) = AbortHandle::new_pair();
+    let (cancellation, abort_registration) = AbortHandle::new_pair();
     let handle = async {
-        decided(Ok(()));
+        observe_decision(Ok(()));
         let began_ns = now_ns();
         let result = handle.await;
         in_callbacks_ns.fetch_add(now_ns() - began_ns, Ordering::Relaxed);
@@ -103,15 +114,18 @@ pub(super) async fn submit(
             Some(Err(Rejection::Panicked)) => std::panic::resume_unwind(Box::new("the application panics")),
             Some(Err(_)) => Err(()),
             None => {
+                // Never finish, so that the submission is dropped while its handler runs.
                 cancellation.abort();
                 pending().await
             }
         }
     };
-    let returned = Abortable::new(registry.submit(message, authenticate, handle), registration).await.ok();
+    let returned =
+        Abortable::new(registry.submit(message, authenticate, handle), abort_registration).await.ok();
     match handler_result.get() {
         Some(handler) => observe(Step::Ended { handler: handler.clone(), returned: returned.clone() }),
-        None => decided(returned.clone().expect("only a running handler is cancelled")),
+        // The handler never ran, so the registry has refused the message.
+        None => observe_decision(returned.clone().expect("only a running handler is cancelled")),
     }
     returned
 }

@@ -1,5 +1,9 @@
 //! Simulates the registry. Each node is a server with one registry, and a client of the nodes that it is
 //! linked to.
+//!
+//! This file declares the scenario keys and implements `Program`. `node` is the code that each node runs,
+//! `probes` adds edge-case calls, and `invariants` checks the results. `docs/registry.md` describes the
+//! protection.
 
 mod calls;
 mod invariants;
@@ -102,7 +106,7 @@ impl Config {
     }
 
     /// The maximum number of ids in a registry.
-    fn entries(&self) -> usize {
+    fn entry_limit(&self) -> usize {
         match self.max_entries {
             ..0 => 0,
             0 => SPECIFIED_ENTRIES,
@@ -111,12 +115,13 @@ impl Config {
     }
 
     /// How far ahead messages may expire, in seconds.
-    const fn lifetime_s(&self) -> u64 {
-        (if self.max_lifetime_s == 0 { SPECIFIED_LIFETIME_S } else { self.max_lifetime_s }) as u64
+    const fn lifetime_limit_s(&self) -> u64 {
+        let limit_s = if self.max_lifetime_s == 0 { SPECIFIED_LIFETIME_S } else { self.max_lifetime_s };
+        limit_s as u64
     }
 
     /// One entry for each of a node's registries: whether it releases the ids of rejected messages.
-    const fn registries(&self) -> &'static [bool] {
+    const fn release_policies(&self) -> &'static [bool] {
         match self.when_rejected {
             0 => &[false],
             1 => &[true],
@@ -145,16 +150,21 @@ impl Program for Registry {
         invariants::all()
     }
 
+    /// An upper bound on the time to finish the messages. They run concurrently, so their number is
+    /// irrelevant.
     fn work_ms(&self, plan: &Plan, _: u64) -> u64 {
         let Config { tries, again_ms, authentication_ms, handler_ms, late_copies, valid_for_s, .. } =
             plan.config.read_validated();
         let late_copies_ms =
             if late_copies == 0 { 0 } else { valid_for_s * 1_000 + late_copies * LATE_COPY_INTERVAL_MS };
-        tries.saturating_mul(again_ms).max(late_copies_ms).saturating_add(authentication_ms + handler_ms)
+        let last_submission_ms = tries.saturating_mul(again_ms).max(late_copies_ms);
+        last_submission_ms.saturating_add(authentication_ms + handler_ms)
     }
 
+    /// The keys that have no effect in `scenario`, each with the change that would give it one.
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
         let mut unused = Vec::new();
+        // `draw` returns the distribution of a key, and `bounds` its lowest and highest value.
         if scenario.draw(&REGISTRY.tries).bounds() == (1, 1) {
             unused.push((REGISTRY.again_ms.path, "raise registry.tries"));
         }
@@ -165,9 +175,10 @@ impl Program for Registry {
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
-        Some(Box::new(metrics::RegistryInstrument(plan.config.read_validated())))
+        Some(Box::new(metrics::RegistryInstrument { config: plan.config.read_validated() }))
     }
 
+    /// The code that a node runs during one boot.
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let config: Config = peer.config();

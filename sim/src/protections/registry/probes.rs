@@ -1,4 +1,7 @@
 //! Submits edge-case messages to registries with edge-case limits. See [`crate::protections::probes`].
+//!
+//! The prober only chooses input; the reference model checks the results. In a `match` on `dice.below(N)`,
+//! the width of an arm's range is its probability out of N.
 
 use super::calls::{self, ProbedRegistry, RegistryId, Verdict, wall_s};
 use super::{Config, SPECIFIED_ENTRIES, SPECIFIED_LIFETIME_S};
@@ -24,21 +27,31 @@ crate::section! {
 const PROBES_PER_REGISTRY: u32 = 60;
 
 /// One registry in this many has the engine's default configuration.
-const DEFAULT_EVERY: u32 = 3;
+const DEFAULT_CONFIG_EVERY: u32 = 3;
 
 /// The prober waits for an expiry only if it is this near.
 const MAX_WAIT_MS: u64 = 2_000_000;
 
+/// The value of `releases_rejected` for the default policy.
+const KEEPS_REJECTED: bool = false;
+
+// The numbers of the two special registries. The others count up from 0.
+const FLOODED_REGISTRY: u32 = u32::MAX;
+const SIGNER_LIMIT_REGISTRY: u32 = u32::MAX - 1;
+
+/// Makes the configured number of random probes, spread over several registries, and then the two fixed
+/// tests.
 pub(super) async fn run(peer: Peer, config: Config) {
     let mut dice = probes::dice(&peer, "registry probes");
     for number in 0..config.probes.div_ceil(PROBES_PER_REGISTRY) {
-        let target = if number % DEFAULT_EVERY == 0 {
+        let target = if number % DEFAULT_CONFIG_EVERY == 0 {
             Target::with_defaults(&peer, number)
         } else {
             Target::with_random_limits(&peer, number, &mut dice)
         };
         let mut prober = Prober { target, dice: &mut dice, messages: Vec::new(), certificates: Vec::new() };
-        for _ in 0..PROBES_PER_REGISTRY.min(config.probes - number * PROBES_PER_REGISTRY) {
+        let remaining_probes = config.probes - number * PROBES_PER_REGISTRY;
+        for _ in 0..PROBES_PER_REGISTRY.min(remaining_probes) {
             prober.probe().await;
         }
     }
@@ -46,22 +59,29 @@ pub(super) async fn run(peer: Peer, config: Config) {
         replace_signers(&peer).await;
     }
     if config.probe_floods == 1 {
-        flood(Target::with_defaults(&peer, u32::MAX)).await;
+        flood(Target::with_defaults(&peer, FLOODED_REGISTRY)).await;
     }
 }
 
-/// Submits messages of three signers to a registry that remembers two, and then an older certificate of each. Only the
-/// first signer's may be accepted.
+/// Submits messages of three signers to a registry that remembers two, and then an older certificate of each.
+/// Only the first signer's may be accepted, because that signer has been forgotten.
 async fn replace_signers(peer: &Peer) {
+    const NEWER: u64 = 5;
+    const OLDER: u64 = 4;
     let max_entries = 2;
-    let probed = ProbedRegistry { number: u32::MAX - 1, max_entries, ..ProbedRegistry::default() };
-    let target =
-        Target::new(peer, probed, false, RegistryConfig { max_entries, ..RegistryConfig::default() });
-    for (index, (signer, number)) in (0..).zip([(0, 5), (1, 5), (2, 5), (1, 4), (2, 4), (0, 4)]) {
+    let probed = ProbedRegistry { number: SIGNER_LIMIT_REGISTRY, max_entries, ..ProbedRegistry::default() };
+    let target = Target::new(
+        peer,
+        probed,
+        KEEPS_REJECTED,
+        RegistryConfig { max_entries, ..RegistryConfig::default() },
+    );
+    let signers_and_certificates = [(0, NEWER), (1, NEWER), (2, NEWER), (1, OLDER), (2, OLDER), (0, OLDER)];
+    for (index, (signer, number)) in (0..).zip(signers_and_certificates) {
         let message =
             Message { id: MessageId(numbered_id(index)), expires_at_s: saturating_u32(wall_s(peer)) };
         let certificate = Certificate { signer: numbered_id(signer), number };
-        target.submit(message, async { Ok(Some(certificate)) }, async { Some(Ok(())) }).await;
+        target.submit_acceptable(message, Some(certificate)).await;
         // The id expires, so that the next message finds room.
         peer.host().sleep(Duration::from_secs(2)).await;
     }
@@ -73,9 +93,11 @@ async fn flood(target: Target) {
     let too_many = SPECIFIED_ENTRIES as u32 + 1;
     let submit = async |number, expires_at_s| {
         let message = Message { id: MessageId(numbered_id(number)), expires_at_s };
-        target.submit(message, async { Ok(None) }, async { Some(Ok(())) }).await;
+        let certificate = None;
+        target.submit_acceptable(message, certificate).await;
     };
     let expires_at_s = saturating_u32(wall_s(&target.peer) + lifetime_s);
+    // The final 0 is a duplicate, which must be refused as such although the registry is full.
     for number in (0..too_many).chain([0]) {
         submit(number, expires_at_s).await;
     }
@@ -92,6 +114,7 @@ fn saturating_u32(seconds: u64) -> u32 {
 struct Target {
     peer: Peer,
     id: RegistryId,
+    /// How far ahead its messages may expire.
     lifetime_s: u64,
     registry: Registry,
 }
@@ -99,25 +122,26 @@ struct Target {
 impl Target {
     fn with_defaults(peer: &Peer, number: u32) -> Self {
         let probed = ProbedRegistry { number, ..ProbedRegistry::default() };
-        Self::new(peer, probed, false, RegistryConfig::default())
+        Self::new(peer, probed, KEEPS_REJECTED, RegistryConfig::default())
     }
 
     fn with_random_limits(peer: &Peer, number: u32, dice: &mut Dice) -> Self {
+        // Negative limits, the default, and values that change in a narrower integer.
         let extreme = one_of(dice, &[i64::MIN, -2, 0, 1 << 16, 1 << 32, (1 << 32) + 1, i64::MAX]);
         let max_entries = one_of(dice, &[1, 2, 5, extreme, extreme]);
         let max_lifetime_s = one_of(dice, &[0, 1, 3, (1 << 16) + 1, u32::MAX]);
-        let releases = dice.per_mille(500);
-        let when_rejected = if releases { WhenRejected::Release } else { WhenRejected::Keep };
+        let releases_rejected = dice.per_mille(500);
+        let when_rejected = if releases_rejected { WhenRejected::Release } else { WhenRejected::Keep };
         let config =
             RegistryConfig { max_entries, max_lifetime_s, when_rejected, ..RegistryConfig::default() };
-        Self::new(peer, ProbedRegistry { number, max_entries, max_lifetime_s }, releases, config)
+        Self::new(peer, ProbedRegistry { number, max_entries, max_lifetime_s }, releases_rejected, config)
     }
 
-    fn new(peer: &Peer, probed: ProbedRegistry, releases: bool, config: RegistryConfig) -> Self {
+    fn new(peer: &Peer, probed: ProbedRegistry, releases_rejected: bool, config: RegistryConfig) -> Self {
         Self {
             peer: peer.clone(),
-            id: RegistryId { releases, probed: Some(probed) },
-            lifetime_s: Config::default().with_limits_of(probed).lifetime_s(),
+            id: RegistryId { releases_rejected, probed: Some(probed) },
+            lifetime_s: Config::default().with_limits_of(probed).lifetime_limit_s(),
             registry: Registry::new(&probe_host(peer), RegistryConfig { bugs: peer.bugs(), ..config }),
         }
     }
@@ -131,7 +155,13 @@ impl Target {
         calls::submit(&self.peer, &self.registry, self.id, message, authenticate, handle).await;
     }
 
-    async fn after<T>(&self, delay_ms: u64, result: T) -> T {
+    /// Submits a message that passes authentication and that the handler accepts.
+    async fn submit_acceptable(&self, message: Message, certificate: Option<Certificate>) {
+        self.submit(message, async { Ok(certificate) }, async { Some(Ok(())) }).await;
+    }
+
+    /// Returns `result` after a delay.
+    async fn delayed<T>(&self, delay_ms: u64, result: T) -> T {
         if delay_ms > 0 {
             self.peer.host().sleep(Duration::from_millis(delay_ms)).await;
         }
@@ -148,15 +178,19 @@ struct Prober<'a> {
 }
 
 impl Prober<'_> {
+    /// Starts one submission with a random message, authentication result and handler result. It runs
+    /// concurrently with later ones.
     async fn probe(&mut self) {
-        let message = self.message();
+        let message = self.generate_message();
         self.pause(message).await;
         let authentication = match self.dice.below(10) {
             0 => Err(()),
+            // Authentic, without a certificate.
             1..4 => Ok(None),
-            _ => Ok(Some(self.certificate())),
+            _ => Ok(Some(self.generate_certificate())),
         };
-        let result = match self.dice.below(10) {
+        let handler_result = match self.dice.below(10) {
+            // The submission is cancelled in its handler.
             0 => None,
             1 => Some(Err(Rejection::Panicked)),
             2..4 => Some(Err(Rejection::Rejected(()))),
@@ -166,13 +200,13 @@ impl Prober<'_> {
         let handler_ms = one_of(self.dice, &[0, 0, 1, 1_000, 5_000, MAX_WAIT_MS]);
         let connection = self.target.clone();
         self.target.peer.start("probe", async move {
-            let authenticate = connection.after(authentication_ms, authentication);
-            connection.submit(message, authenticate, connection.after(handler_ms, result)).await;
+            let authenticate = connection.delayed(authentication_ms, authentication);
+            connection.submit(message, authenticate, connection.delayed(handler_ms, handler_result)).await;
         });
     }
 
     /// An earlier message, or one whose id differs from an earlier one in a single bit.
-    fn message(&mut self) -> Message {
+    fn generate_message(&mut self) -> Message {
         let recent = &self.messages[self.messages.len().saturating_sub(4)..];
         let mut id = self.dice.pick(recent).map_or(MessageId([0; 32]), |earlier| earlier.id);
         if self.dice.per_mille(600) {
@@ -183,7 +217,9 @@ impl Prober<'_> {
         }
         let now_s = wall_s(&self.target.peer);
         let expires_at_s = match self.dice.below(10) {
+            // Already expired, or extremely far away.
             0 => one_of(self.dice, &[0, now_s.saturating_sub(1), now_s ^ (1 << 31), u32::MAX.into()]),
+            // At the longest allowed lifetime, or one second beyond it.
             1..4 => now_s + self.target.lifetime_s + self.dice.below(2),
             _ => now_s + self.dice.below(4),
         };
@@ -193,7 +229,7 @@ impl Prober<'_> {
     }
 
     /// Differs from an earlier certificate in one bit of its signer, or in its number.
-    fn certificate(&mut self) -> Certificate {
+    fn generate_certificate(&mut self) -> Certificate {
         let recent = &self.certificates[self.certificates.len().saturating_sub(3)..];
         let mut certificate =
             self.dice.pick(recent).copied().unwrap_or(Certificate { signer: [0; 32], number: 1 });
@@ -211,7 +247,8 @@ impl Prober<'_> {
         certificate
     }
 
-    /// Often waits for the first or the last millisecond of the message's last second, or for the one after it.
+    /// Often waits for the first or the last millisecond of the message's last second, or for the one after
+    /// it.
     async fn pause(&mut self, message: Message) {
         let edge_ms = u64::from(message.expires_at_s) * 1_000 + one_of(self.dice, &[0, 999, 1_000]);
         let until_edge_ms = edge_ms.saturating_sub(self.target.peer.host().wall_now().0);
@@ -220,6 +257,6 @@ impl Prober<'_> {
             0..6 => self.dice.below(300),
             _ => 0,
         };
-        self.target.after(pause_ms, ()).await;
+        self.target.delayed(pause_ms, ()).await;
     }
 }

@@ -1,6 +1,10 @@
 //! Checks `registry/matches-model` with a reference model of the rules in `docs/registry.md`.
 //!
-//! The model predicts exactly one verdict for each submission, even after a clock step, so it tolerates no deviation.
+//! The model predicts exactly one verdict for each submission, even after a clock step, so it tolerates no
+//! deviation.
+//!
+//! Each [`Call`] that a node observes is passed to the [`RegistryModel`] of its registry, which repeats the
+//! registry's steps and compares the results.
 
 use crate::invariants::InvariantKind;
 use crate::program::prelude::*;
@@ -14,6 +18,7 @@ use std::any::Any;
 #[cfg(test)]
 mod tests;
 
+// The coverage points that the model counts.
 pub const EXPIRED_ON_ARRIVAL: &str = "registry/expired-on-arrival";
 pub const EXPIRED_IN_AUTHENTICATION: &str = "registry/expired-in-authentication";
 pub const TOO_FAR_AHEAD: &str = "registry/too-far-ahead";
@@ -68,9 +73,11 @@ impl Judge for MatchesModel {
             Ok(None) => {}
             Err(difference) => {
                 model.has_diverged = true;
-                let which = if call.registry.probed.is_some() { "a probed" } else { "the" };
-                found
-                    .violated(ViolationSubject::new(node, format!("{which} registry of {node}")), difference);
+                let article = if call.registry.probed.is_some() { "a probed" } else { "the" };
+                found.violated(
+                    ViolationSubject::new(node, format!("{article} registry of {node}")),
+                    difference,
+                );
             }
         }
     }
@@ -79,9 +86,18 @@ impl Judge for MatchesModel {
 /// The coverage point that a call reached, or how it differs from the model.
 type Comparison = Result<Option<&'static str>, String>;
 
+/// What a registry remembers about one signer.
+#[derive(Clone, Copy)]
+struct NewestCertificate {
+    number: u64,
+    /// The latest expiry of the signer's reserved messages.
+    until_s: u32,
+}
+
+/// The expected state of one registry.
 #[derive(Default)]
 struct RegistryModel {
-    /// The ids that count against the limit, each with its expiry, which the id determines.
+    /// The ids that count against the limit, ordered by their expiry in seconds. An id determines its expiry.
     reserved: BTreeSet<(u32, engine::MessageId)>,
     /// Reserved ids whose handlers are running.
     running: FxHashSet<engine::MessageId>,
@@ -89,13 +105,15 @@ struct RegistryModel {
     overdue: FxHashSet<engine::MessageId>,
     /// The ids that have expired during the current call.
     expired: Vec<engine::MessageId>,
-    /// Each signer's newest certificate number, and the latest expiry of its reserved messages.
-    newest_certificates: BTreeMap<[u8; 32], (u64, u32)>,
+    /// By the signer's key.
+    newest_certificates: BTreeMap<[u8; 32], NewestCertificate>,
     /// After the first difference, the model no longer describes the registry.
     has_diverged: bool,
 }
 
 impl RegistryModel {
+    /// Applies one step of a submission, and compares it with the model. `reported_expired` holds the ids
+    /// that the engine has reported as expired during this step.
     fn check(
         &mut self,
         config: &Config,
@@ -110,13 +128,13 @@ impl RegistryModel {
             ));
         }
         let point = match step {
-            Step::Decided(admission, verdict) => self.decide(config, message, *admission, verdict)?,
+            Step::Decided(admission, verdict) => self.check_decision(config, message, *admission, verdict)?,
             Step::Ended { handler, returned } => {
                 if let (Some(expected), Some(returned)) = (handler, returned) {
-                    compare(message, returned, expected)?;
+                    compare_verdicts(message, returned, expected)?;
                 }
                 self.running.remove(&id);
-                if registry.releases && matches!(handler, Some(Err(_))) {
+                if registry.releases_rejected && matches!(handler, Some(Err(_))) {
                     self.reserved.remove(&(message.expires_at_s, id));
                 }
                 if self.overdue.remove(&id) {
@@ -126,10 +144,10 @@ impl RegistryModel {
                 }
             }
         };
-        let expected = self.reserved.len() + self.overdue.len();
-        if stored_ids != expected {
+        let expected_ids = self.reserved.len() + self.overdue.len();
+        if stored_ids != expected_ids {
             return Err(format!(
-                "has an id table of size {stored_ids} after message {id}; the model expects {expected}"
+                "has an id table of size {stored_ids} after message {id}; the model expects {expected_ids}"
             ));
         }
         let mut expired = std::mem::take(&mut self.expired);
@@ -141,7 +159,9 @@ impl RegistryModel {
         Ok(point)
     }
 
-    fn decide(
+    /// Predicts whether the registry starts the handler or refuses the message, and compares that with
+    /// `verdict`.
+    fn check_decision(
         &mut self,
         config: &Config,
         message: Message,
@@ -150,7 +170,7 @@ impl RegistryModel {
     ) -> Comparison {
         let Admission { submitted_s, decided_s, authentication } = admission;
         let id = message.id;
-        let on_arrival = lifetime(config, message, submitted_s);
+        let on_arrival = check_lifetime(config, message, submitted_s);
         let expected = match (on_arrival, authentication) {
             (Err(refusal), Authentication::NotRun) => Err(refusal.into()),
             (Err(refusal), _) => {
@@ -169,11 +189,12 @@ impl RegistryModel {
                 self.reserve(config, message, certificate, decided_s).map_err(Rejection::from)
             }
         };
-        compare(message, verdict, &expected)?;
+        compare_verdicts(message, verdict, &expected)?;
         Ok(match expected.map_err(|refusal| refusal.id()) {
             Err("expired") if on_arrival.is_ok() => Some(EXPIRED_IN_AUTHENTICATION),
             Err("expired") => Some(EXPIRED_ON_ARRIVAL),
             Err("too-far") => Some(TOO_FAR_AHEAD),
+            // A limit of 0 selects the default size.
             Err("full") if config.max_entries == 0 => Some(DEFAULT_FULL),
             Err("invalid") => Some(FORGERY_REFUSED),
             Err("old-certificate") => Some(CERTIFICATE_SUPERSEDED),
@@ -181,6 +202,8 @@ impl RegistryModel {
         })
     }
 
+    /// Does what the registry does under its lock: removes expired ids, and then reserves the id or refuses
+    /// it.
     fn reserve(
         &mut self,
         config: &Config,
@@ -188,6 +211,7 @@ impl RegistryModel {
         certificate: Option<Certificate>,
         now_s: u64,
     ) -> Result<(), NotReserved> {
+        // The smallest entry that is still valid. All entries before it have expired.
         let first_valid = (u32::try_from(now_s).unwrap_or(u32::MAX), engine::MessageId([0; 32]));
         for (_, expired) in self.reserved.extract_if(..first_valid, |_| true) {
             self.expired.push(expired);
@@ -195,20 +219,20 @@ impl RegistryModel {
                 self.overdue.insert(expired);
             }
         }
-        lifetime(config, message, now_s)?;
+        check_lifetime(config, message, now_s)?;
         let Message { id, expires_at_s } = message;
         if self.reserved.contains(&(expires_at_s, id)) || self.overdue.contains(&id) {
             Err(NotReserved::AlreadyReceived { id })
-        } else if self.reserved.len() == config.entries() {
-            Err(NotReserved::Full { entries: config.entries() })
+        } else if self.reserved.len() == config.entry_limit() {
+            Err(NotReserved::Full { entries: config.entry_limit() })
         } else if let Some(Certificate { signer, number }) = certificate
-            && let Some(&(newest, _)) = self.newest_certificates.get(&signer)
+            && let Some(&NewestCertificate { number: newest, .. }) = self.newest_certificates.get(&signer)
             && newest > number
         {
             Err(NotReserved::OldCertificate { number, newest })
         } else {
             if let Some(certificate) = certificate {
-                self.remember(certificate, expires_at_s, config.entries());
+                self.remember_certificate(certificate, expires_at_s, config.entry_limit());
             }
             self.reserved.insert((expires_at_s, id));
             self.running.insert(id);
@@ -216,30 +240,40 @@ impl RegistryModel {
         }
     }
 
-    /// Beyond `limit` signers, forgets the other signer whose messages expire first.
-    fn remember(&mut self, Certificate { signer, number }: Certificate, expires_at_s: u32, limit: usize) {
-        let before = self.newest_certificates.remove(&signer);
+    /// Records a signer's newest certificate. Beyond `limit` signers, forgets the other signer whose messages
+    /// expire first.
+    fn remember_certificate(
+        &mut self,
+        Certificate { signer, number }: Certificate,
+        expires_at_s: u32,
+        limit: usize,
+    ) {
+        let previous = self.newest_certificates.remove(&signer);
         if self.newest_certificates.len() == limit {
-            let signers = self.newest_certificates.iter().map(|(signer, (_, until_s))| (*until_s, *signer));
+            let signers = self.newest_certificates.iter().map(|(signer, newest)| (newest.until_s, *signer));
             let (_, evicted) = signers.min().expect("a registry that reserves has room for one id");
             self.newest_certificates.remove(&evicted);
         }
-        let until_s = before.map_or(expires_at_s, |(_, until_s)| until_s.max(expires_at_s));
-        self.newest_certificates.insert(signer, (number, until_s));
+        let until_s = previous.map_or(expires_at_s, |newest| newest.until_s.max(expires_at_s));
+        self.newest_certificates.insert(signer, NewestCertificate { number, until_s });
     }
 }
 
-fn lifetime(config: &Config, Message { expires_at_s, .. }: Message, now_s: u64) -> Result<(), NotReserved> {
+fn check_lifetime(
+    config: &Config,
+    Message { expires_at_s, .. }: Message,
+    now_s: u64,
+) -> Result<(), NotReserved> {
     match u64::from(expires_at_s).checked_sub(now_s) {
         None => Err(NotReserved::Expired { expires_at_s, now_s }),
-        Some(remaining_s) if remaining_s <= config.lifetime_s() => Ok(()),
+        Some(remaining_s) if remaining_s <= config.lifetime_limit_s() => Ok(()),
         Some(_) => {
-            Err(NotReserved::TooFarAhead { expires_at_s, now_s, longest_s: config.lifetime_s() as u32 })
+            Err(NotReserved::TooFarAhead { expires_at_s, now_s, longest_s: config.lifetime_limit_s() as u32 })
         }
     }
 }
 
-fn compare(message: Message, actual: &Verdict, expected: &Verdict) -> Result<(), String> {
+fn compare_verdicts(message: Message, actual: &Verdict, expected: &Verdict) -> Result<(), String> {
     if actual == expected {
         return Ok(());
     }

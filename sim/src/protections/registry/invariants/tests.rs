@@ -1,4 +1,7 @@
 //! Passing and violating histories for each invariant of the registry.
+//!
+//! A history is a list of [`Step`]s at one server. Messages are identified by their ordinals, and all have
+//! the same author and expiry.
 
 use super::{BUGS, all};
 use crate::ledger::event::{Event, Observation};
@@ -9,6 +12,7 @@ use crate::units::{ActionId, Life, MessageId, NodeId, SimTime};
 use crate::world::disk::Disk;
 use crate::world::view::DiskView;
 use groundhog_engine::host::disk::DiskPath;
+use groundhog_engine::registry::WhenRejected::{self, Keep, Release};
 use groundhog_engine::registry::bugs;
 use std::collections::BTreeMap;
 
@@ -34,9 +38,22 @@ struct Submission {
 
 /// All messages expire at this second.
 const EXPIRES_AT_S: u32 = 110;
+const LAST_VALID_S: u64 = EXPIRES_AT_S as u64;
+const EXPIRED_S: u64 = LAST_VALID_S + 1;
 
+const CERTIFICATE: u64 = 5;
+const AUTHOR: NodeId = NodeId(0);
+const SERVER: NodeId = NodeId(1);
+
+/// Message 0 reaches the handler.
+const FIRST: Step = Submits(handled(0));
+const SECOND: Step = Submits(handled(1));
+const FIRST_ACCEPTED: Step = Answers(0, "accept");
+const FIRST_REJECTED: Step = Answers(0, "rejected");
+
+/// A valid submission of the message, which reaches the handler in the server's first boot.
 const fn handled(message: u32) -> Submission {
-    Submission { message, life: 0, now_s: 100, certificate: 5, authentic: true, refused: None }
+    Submission { message, life: 0, now_s: 100, certificate: CERTIFICATE, authentic: true, refused: None }
 }
 
 const fn refused(message: u32, why: &'static str) -> Step {
@@ -63,26 +80,42 @@ fn plan() -> Plan {
     )
 }
 
-/// Runs all invariants over a history, and returns the ids of the violated invariants and the tolerated
-/// deviations.
-fn check_history(plan: &Plan, releases: bool, steps: &[Step]) -> (Vec<&'static str>, Vec<&'static str>) {
+struct Findings {
+    /// The ids of the violated invariants.
+    violated: Vec<&'static str>,
+    /// The ids of the tolerated deviations.
+    tolerated: Vec<&'static str>,
+}
+
+/// Runs all invariants over a history of a registry with this policy for the ids of rejected messages.
+fn check_history(policy: WhenRejected, steps: &[Step]) -> Findings {
+    let plan = plan();
+    let releases = matches!(policy, Release);
     let disks = Vec::<Disk>::new();
     let root = DiskPath::root();
     let view = DiskView::new(&disks, &[], &root);
     let mut violations = Vec::new();
     let mut tolerated = BTreeMap::new();
     for mut invariant in all() {
-        invariant.begin(plan);
-        let mut see = |at, seen: &dyn Observation| {
-            invariant.event(SimTime::from_us(at), &Event::Seen { event: seen }, &view, &mut violations);
+        invariant.begin(&plan);
+        let mut observe = |at_us, observation: &dyn Observation| {
+            invariant.event(
+                SimTime::from_us(at_us),
+                &Event::Seen { event: observation },
+                &view,
+                &mut violations,
+            );
         };
         let id = |ordinal| MessageId { action: ActionId(0), ordinal };
-        for (step, at) in steps.iter().zip(1..) {
+        let node = SERVER;
+        let copy = 0;
+        for (step, at_us) in steps.iter().zip(1..) {
             match *step {
                 Submits(Submission { message, life, now_s, certificate, authentic, refused }) => {
-                    let (message, node, life, copy) = (id(message), NodeId(1), Life(life), 0);
-                    see(
-                        at,
+                    let message = id(message);
+                    let life = Life(life);
+                    observe(
+                        at_us,
                         &Observed::Checked {
                             node,
                             life,
@@ -90,13 +123,13 @@ fn check_history(plan: &Plan, releases: bool, steps: &[Step]) -> (Vec<&'static s
                             releases,
                             expires_at_s: EXPIRES_AT_S,
                             now_s,
-                            author: NodeId(0),
+                            author: AUTHOR,
                             certificate,
                             authentic,
                         },
                     );
-                    see(
-                        at,
+                    observe(
+                        at_us,
                         &match refused {
                             None => {
                                 NodeEvent::Acted { message, node, life, copy, intended_ns: 0, sent_ns: 0 }
@@ -108,105 +141,111 @@ fn check_history(plan: &Plan, releases: bool, steps: &[Step]) -> (Vec<&'static s
                     );
                 }
                 Answers(message, answer) => {
-                    let (node, life) = (NodeId(1), Life(0));
-                    see(at, &Observed::Answered { message: id(message), node, life, releases, answer });
+                    let life = Life(0);
+                    observe(
+                        at_us,
+                        &Observed::Answered { message: id(message), node, life, releases, answer },
+                    );
                 }
             }
         }
+        // The run ends after an hour, when every answer is overdue.
         invariant.end(SimTime::from_us(3_600_000_000), &view, &mut violations);
         invariant.deviations(&mut tolerated);
     }
-    (violations.iter().map(|violation| violation.invariant).collect(), tolerated.into_keys().collect())
+    Findings {
+        violated: violations.iter().map(|violation| violation.invariant).collect(),
+        tolerated: tolerated.into_keys().collect(),
+    }
+}
+
+#[track_caller]
+fn assert_violates(invariant: &'static str, policy: WhenRejected, steps: &[Step]) {
+    assert!(check_history(policy, steps).violated.contains(&invariant), "{invariant} holds");
+}
+
+#[track_caller]
+fn assert_satisfies(invariant: &'static str, policy: WhenRejected, steps: &[Step]) {
+    assert!(!check_history(policy, steps).violated.contains(&invariant), "{invariant} is violated");
 }
 
 #[test]
-fn each_invariant_rejects_its_violating_history_and_accepts_its_passing_one() {
-    let plan = plan();
-    let first = Submits(handled(0));
-    let at = |now_s| Submission { now_s, ..handled(0) };
-    let accepted = Answers(0, "accept");
-    for (invariant, releases, wrong, right) in [
-        ("registry/handled-once", false, vec![first, accepted, first], vec![first, Submits(handled(1))]),
-        ("registry/handled-once", true, vec![first, first], vec![first, Answers(0, "rejected"), first]),
-        ("registry/valid", false, vec![Submits(at(111))], vec![Submits(at(110))]),
-        ("registry/valid", false, vec![Submits(Submission { authentic: false, ..handled(0) })], vec![first]),
-        (
-            "registry/limit",
-            false,
-            vec![first, Submits(handled(1)), Submits(handled(2))],
-            vec![
-                first,
-                Submits(handled(1)),
-                refused(2, "full"),
-                Submits(Submission { now_s: 111, ..handled(3) }),
-            ],
-        ),
-        (
-            "registry/true-refusal",
-            false,
-            vec![refused(0, "already-received")],
-            vec![first, refused(0, "already-received")],
-        ),
-        (
-            "registry/true-refusal",
-            false,
-            vec![first, refused(1, "full")],
-            vec![first, Submits(handled(1)), refused(2, "full")],
-        ),
-        (
-            "registry/true-refusal",
-            false,
-            vec![first, Submits(handled(1)), refused(0, "full")],
-            vec![first, Submits(handled(1)), refused(0, "already-received")],
-        ),
-        (
-            "registry/true-refusal",
-            false,
-            vec![refused(0, "expired")],
-            vec![Submits(Submission { refused: Some("expired"), ..at(111) })],
-        ),
-        (
-            "registry/true-refusal",
-            false,
-            vec![first, refused(1, "old-certificate")],
-            vec![
-                first,
-                Submits(Submission { certificate: 4, refused: Some("old-certificate"), ..handled(1) }),
-            ],
-        ),
-        ("registry/one-answer", false, vec![first], vec![first, accepted]),
-        (
-            "registry/one-answer",
-            false,
-            vec![first, accepted, accepted],
-            vec![refused(0, "invalid"), Answers(0, "invalid")],
-        ),
-    ] {
-        assert!(check_history(&plan, releases, &wrong).0.contains(&invariant), "{invariant} holds");
-        assert!(!check_history(&plan, releases, &right).0.contains(&invariant), "{invariant} is violated");
-    }
+fn a_message_is_handled_again_only_after_its_id_was_released() {
+    let invariant = "registry/handled-once";
+    assert_violates(invariant, Keep, &[FIRST, FIRST_ACCEPTED, FIRST]);
+    assert_satisfies(invariant, Keep, &[FIRST, SECOND]);
+
+    assert_violates(invariant, Release, &[FIRST, FIRST]);
+    assert_satisfies(invariant, Release, &[FIRST, FIRST_REJECTED, FIRST]);
+}
+
+#[test]
+fn only_unexpired_authentic_messages_are_handled() {
+    let invariant = "registry/valid";
+    let handled_at = |now_s| Submits(Submission { now_s, ..handled(0) });
+    assert_violates(invariant, Keep, &[handled_at(EXPIRED_S)]);
+    assert_satisfies(invariant, Keep, &[handled_at(LAST_VALID_S)]);
+
+    assert_violates(invariant, Keep, &[Submits(Submission { authentic: false, ..handled(0) })]);
+    assert_satisfies(invariant, Keep, &[FIRST]);
+}
+
+#[test]
+fn a_full_registry_handles_another_message_only_after_its_ids_expire() {
+    let invariant = "registry/limit";
+    assert_violates(invariant, Keep, &[FIRST, SECOND, Submits(handled(2))]);
+    let handled_after_expiry = Submits(Submission { now_s: EXPIRED_S, ..handled(3) });
+    assert_satisfies(invariant, Keep, &[FIRST, SECOND, refused(2, "full"), handled_after_expiry]);
+}
+
+#[test]
+fn a_refusal_needs_a_true_reason() {
+    let invariant = "registry/true-refusal";
+    assert_violates(invariant, Keep, &[refused(0, "already-received")]);
+    assert_satisfies(invariant, Keep, &[FIRST, refused(0, "already-received")]);
+
+    // The registry is full with two ids, not with one.
+    assert_violates(invariant, Keep, &[FIRST, refused(1, "full")]);
+    assert_satisfies(invariant, Keep, &[FIRST, SECOND, refused(2, "full")]);
+
+    // A duplicate is refused as such even if the registry is full.
+    assert_violates(invariant, Keep, &[FIRST, SECOND, refused(0, "full")]);
+    assert_satisfies(invariant, Keep, &[FIRST, SECOND, refused(0, "already-received")]);
+
+    assert_violates(invariant, Keep, &[refused(0, "expired")]);
+    let expired = Submission { now_s: EXPIRED_S, refused: Some("expired"), ..handled(0) };
+    assert_satisfies(invariant, Keep, &[Submits(expired)]);
+
+    assert_violates(invariant, Keep, &[FIRST, refused(1, "old-certificate")]);
+    let outdated =
+        Submission { certificate: CERTIFICATE - 1, refused: Some("old-certificate"), ..handled(1) };
+    assert_satisfies(invariant, Keep, &[FIRST, Submits(outdated)]);
+}
+
+#[test]
+fn a_submission_gets_exactly_one_answer() {
+    let invariant = "registry/one-answer";
+    assert_violates(invariant, Keep, &[FIRST]);
+    assert_satisfies(invariant, Keep, &[FIRST, FIRST_ACCEPTED]);
+
+    assert_violates(invariant, Keep, &[FIRST, FIRST_ACCEPTED, FIRST_ACCEPTED]);
+    assert_satisfies(invariant, Keep, &[refused(0, "invalid"), Answers(0, "invalid")]);
 }
 
 #[test]
 fn handling_again_after_a_restart_clock_step_or_release_is_tolerated() {
-    let plan = plan();
-    let first = Submits(handled(0));
-    for (deviation, releases, steps) in [
-        (
-            "handled-again-after-restart",
-            false,
-            [first, Answers(0, "accept"), Submits(Submission { life: 1, ..handled(0) })],
-        ),
-        ("handled-again-after-rejection", true, [first, Answers(0, "rejected"), first]),
+    let first_after_restart = Submits(Submission { life: 1, ..handled(0) });
+    // The clock passes the expiry. The step after this one shows the earlier time again.
+    let clock_ahead = Submits(Submission { now_s: EXPIRED_S, refused: Some("expired"), ..handled(1) });
+    for (deviation, policy, steps) in [
+        ("handled-again-after-restart", Keep, vec![FIRST, FIRST_ACCEPTED, first_after_restart]),
+        ("handled-again-after-rejection", Release, vec![FIRST, FIRST_REJECTED, FIRST]),
+        ("handled-again-after-clock-step", Keep, vec![FIRST, FIRST_ACCEPTED, clock_ahead, FIRST]),
     ] {
-        let (violations, tolerated) = check_history(&plan, releases, &steps);
-        assert!(!violations.contains(&"registry/handled-once"), "{deviation}");
-        assert_eq!(tolerated, [deviation]);
+        let findings = check_history(policy, &steps);
+        assert!(!findings.violated.contains(&"registry/handled-once"), "{deviation}");
+        assert_eq!(findings.tolerated, [deviation]);
     }
-    let ahead = Submits(Submission { now_s: 111, refused: Some("expired"), ..handled(1) });
-    let (violations, tolerated) = check_history(&plan, false, &[first, Answers(0, "accept"), ahead, first]);
-    assert!(!violations.contains(&"registry/handled-once"));
-    assert_eq!(tolerated, ["handled-again-after-clock-step"]);
 }
 
 #[test]

@@ -1,7 +1,9 @@
 //! The client side of a node. It signs and submits messages, and retries after temporary refusals.
+//!
+//! A server can have two registries, one that keeps the ids of rejected messages and one that releases them.
+//! The client submits each message to both, and `releases_rejected` identifies the one concerned.
 
-use super::server::id_word;
-use super::submission::Submission;
+use super::submission::{IdWord, Submission};
 use crate::program::{Message, Peer};
 use crate::protections::registry::{Config, LATE_COPY_INTERVAL_MS};
 use groundhog_engine::host::Work;
@@ -16,27 +18,29 @@ pub(crate) struct Client {
     config: Config,
     keys: KeyPair,
     /// The number of the next message.
-    signed: AtomicU64,
-    /// Messages with a final answer, by message number and target registry.
+    next_number: AtomicU64,
+    /// The submissions that have a final answer, as the message number and `releases_rejected`.
     settled: Mutex<BTreeSet<(u64, bool)>>,
 }
 
 impl Client {
     pub fn new(peer: &Peer, config: Config) -> Self {
-        let signed = AtomicU64::new(Submission::first_number(peer.id(), peer.life()));
-        Self { peer: peer.clone(), config, keys: peer.key_pair(), signed, settled: Mutex::default() }
+        let next_number = AtomicU64::new(Submission::first_number(peer.id(), peer.life()));
+        Self { peer: peer.clone(), config, keys: peer.key_pair(), next_number, settled: Mutex::default() }
     }
 
     /// Reads the servers' answers, and records the final ones.
     pub async fn read_answers(self: Arc<Self>) {
         loop {
+            // An answer is a control message: the message number, one byte for the registry, and the verdict
+            // as text.
             let answer = self.peer.next_told().await.bytes;
             let (number, answer) =
                 answer.split_first_chunk().expect("an answer starts with a message number");
-            let (releases, answer) = answer.split_first().expect("an answer names its registry");
+            let (releases_rejected, answer) = answer.split_first().expect("an answer names its registry");
             // A message refused as `full` or `rejected` may be accepted later. Every other answer is final.
             if !matches!(answer, b"full" | b"rejected") {
-                let message = (u64::from_be_bytes(*number), *releases == 1);
+                let message = (u64::from_be_bytes(*number), *releases_rejected == 1);
                 self.settled.lock().expect("no task panics while holding the lock").insert(message);
             }
         }
@@ -44,13 +48,21 @@ impl Client {
 
     /// Submits a workload message to each registry of its server.
     pub fn start_submissions(self: &Arc<Self>, message: Message) {
-        let number = self.signed.fetch_add(1, Ordering::Relaxed);
-        for releases in self.config.registries() {
-            self.peer.start("client", Arc::clone(self).submit(message, number, *releases));
+        let number = self.next_number.fetch_add(1, Ordering::Relaxed);
+        for releases_rejected in self.config.release_policies() {
+            self.peer.start("client", Arc::clone(self).submit(message, number, *releases_rejected));
         }
     }
 
-    async fn submit(self: Arc<Self>, message: Message, number: u64, releases: bool) {
+    fn is_settled(&self, number: u64, releases_rejected: bool) -> bool {
+        self.settled
+            .lock()
+            .expect("no task panics while holding the lock")
+            .contains(&(number, releases_rejected))
+    }
+
+    /// Signs a message and submits it to one registry, until the answer is final or the tries are used up.
+    async fn submit(self: Arc<Self>, message: Message, number: u64, releases_rejected: bool) {
         let Config { valid_for_s, certificate_messages, tries, again_ms, late_copies, .. } = self.config;
         let host = self.peer.host();
         let expires_at_s = host.wall_now().0 / 1_000 + valid_for_s;
@@ -58,27 +70,24 @@ impl Client {
         let crypto = self.peer.crypto();
         let certificate = number / certificate_messages;
         let signed = Submission::sign(crypto, &self.keys, number, expires_at_s as u32, certificate);
-        let signed = Submission { releases, ..signed };
-        if id_word(&signed, 0) % 1_000 < self.config.forged_per_mille {
+        let signed = Submission { releases_rejected, ..signed };
+        // Sometimes a forged copy goes first. It must not reserve the real message's id.
+        if signed.id_word(IdWord::Forgery) % 1_000 < self.config.forged_per_mille {
             let forged = Submission { signature: Signature([0; 64]), ..signed };
             self.peer.send(&message, forged.encode(message.bytes));
         }
-        for tried in 0..tries {
-            if tried > 0 {
+        for attempt in 0..tries {
+            if attempt > 0 {
                 host.sleep(Duration::from_millis(again_ms)).await;
             }
-            if self
-                .settled
-                .lock()
-                .expect("no task panics while holding the lock")
-                .contains(&(number, releases))
-            {
+            if self.is_settled(number, releases_rejected) {
                 break;
             }
             for connection in 0..self.config.connections {
                 self.peer.send(&message, Submission { connection, ..signed }.encode(message.bytes));
             }
         }
+        // Send duplicates from the message's last valid second on, to race with its expiry.
         for copy in 0..late_copies {
             let due_ms =
                 (expires_at_s * 1_000 + copy * LATE_COPY_INTERVAL_MS).saturating_sub(host.wall_now().0);

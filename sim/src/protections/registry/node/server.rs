@@ -1,7 +1,11 @@
 //! The server side of a node: its registries, which all connections share, and the application that handles
 //! messages.
+//!
+//! A server has up to two registries, one that keeps the ids of rejected messages and one that releases them;
+//! `releases_rejected` identifies the one concerned. The application's delays and rejections are
+//! pseudo-random, and derive from the message's id.
 
-use super::submission::Submission;
+use super::submission::{IdWord, Submission};
 use crate::ledger::alias::AliasKind;
 use crate::ledger::event::{MessageSuffix, Observation};
 use crate::program::{Packet, Peer};
@@ -41,6 +45,7 @@ groundhog_engine::events! {
 }
 
 impl Observation for Observed {
+    /// The node and the boot in which the event happened.
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         match *self {
             Self::Checked { node, life, .. } | Self::Answered { node, life, .. } => (Some(node), Some(life)),
@@ -49,12 +54,13 @@ impl Observation for Observed {
 }
 
 impl Reported for Observed {
+    /// Writes the event's text in the timeline.
     fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
         match *self {
             Self::Checked { id, expires_at_s, now_s, author, authentic, .. } => {
-                let whose = if authentic { "of" } else { "forged in the name of" };
+                let attribution = if authentic { "of" } else { "forged in the name of" };
                 let left_s = i128::from(expires_at_s) - i128::from(now_s);
-                write!(out, "{id} {whose} n{}, ", author.0)?;
+                write!(out, "{id} {attribution} n{}, ", author.0)?;
                 match left_s {
                     ..0 => write!(out, "expired {} s ago", -left_s),
                     0 => out.write_str("in its last second"),
@@ -68,16 +74,22 @@ impl Reported for Observed {
     }
 }
 
-/// Identifies a client connection: the peer, the network connection, and the client's logical connection
-/// within it.
-type Connection = (NodeId, u32, u64);
+/// Identifies a client's connection to one registry.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct ConnectionId {
+    client: NodeId,
+    network_connection: u32,
+    /// One network connection carries several logical ones.
+    logical_connection: u64,
+    releases_rejected: bool,
+}
 
 pub(crate) struct Server {
     application: Application,
     /// The registries, by whether they release the ids of rejected messages.
     registries: BTreeMap<bool, Registry>,
     /// Each connection has a clone of its registry.
-    connections: BTreeMap<(Connection, bool), Arc<Registry>>,
+    connections: BTreeMap<ConnectionId, Arc<Registry>>,
 }
 
 /// The application that authenticates, handles and answers submissions.
@@ -86,55 +98,58 @@ struct Application {
     peer: Peer,
     config: Config,
     /// The number of handler runs for each message and registry.
-    handled: Arc<Mutex<BTreeMap<(MessageId, bool), u64>>>,
-}
-
-/// One of four pseudo-random words taken from the message's id, so it is the same at every node.
-pub(crate) fn id_word(submission: &Submission, index: usize) -> u64 {
-    u64::from_be_bytes(submission.message().id.0.as_chunks().0[index])
+    handler_runs: Arc<Mutex<BTreeMap<(MessageId, bool), u64>>>,
 }
 
 impl Server {
     pub fn new(peer: &Peer, config: Config) -> Self {
         let Config { max_entries, max_lifetime_s, .. } = config;
-        let registry = |releases: &bool| {
-            let when_rejected = if *releases { WhenRejected::Release } else { WhenRejected::Keep };
+        let mut registries = BTreeMap::new();
+        for &releases_rejected in config.release_policies() {
+            let when_rejected = if releases_rejected { WhenRejected::Release } else { WhenRejected::Keep };
             let config = RegistryConfig { max_entries, max_lifetime_s, when_rejected, bugs: peer.bugs() };
-            (*releases, Registry::new(peer.host(), config))
-        };
-        let registries = config.registries().iter().map(registry).collect();
-        let application = Application { peer: peer.clone(), config, handled: Arc::default() };
+            registries.insert(releases_rejected, Registry::new(peer.host(), config));
+        }
+        let application = Application { peer: peer.clone(), config, handler_runs: Arc::default() };
         Self { application, registries, connections: BTreeMap::new() }
     }
 
     /// Starts a task that processes an arrived packet concurrently with all others.
     pub fn receive(&mut self, packet: Packet) {
         let submission = Submission::decode(&packet.bytes).expect("nodes send only well-formed packets");
-        let releases = submission.releases;
-        let connection = (packet.from, packet.connection, submission.connection);
-        let registry = self.connections.entry((connection, releases));
-        let registry = registry.or_insert_with(|| Arc::new(self.registries[&releases].clone()));
+        let releases_rejected = submission.releases_rejected;
+        let connection = ConnectionId {
+            client: packet.from,
+            network_connection: packet.connection,
+            logical_connection: submission.connection,
+            releases_rejected,
+        };
+        let clone_registry = || Arc::new(self.registries[&releases_rejected].clone());
+        let registry = self.connections.entry(connection).or_insert_with(clone_registry);
         let answer = self.application.clone().answer(submission, Arc::clone(registry), packet);
         self.application.peer.start("server", answer);
     }
 }
 
 impl Application {
+    /// Passes a submission through the registry, and sends the result to the client.
     async fn answer(self, submission: Submission, registry: Arc<Registry>, packet: Packet) {
         let from = packet.from;
         let workload_id = packet.id();
+        // The handler takes the packet to act on it. If it is still here afterwards, it was refused.
         let packet = Mutex::new(Some(packet));
         let take_packet = || packet.lock().expect("no task panics while holding the lock").take();
         let message = submission.message();
+        // Logs refer to the message by its id in the registry.
         self.peer.alias(workload_id, AliasKind::WireId, |_| message.id.to_string());
         let authenticate = async { self.authenticate(&submission).await.map(Some) };
         let handle = async {
             self.record_check(&submission, message.id);
             self.peer.act(take_packet().expect("a handler runs once"));
             let result = self.handle(&submission).await;
-            if self.cancels(&submission) { None } else { Some(result) }
+            if self.should_cancel(&submission) { None } else { Some(result) }
         };
-        let id = RegistryId { releases: submission.releases, probed: None };
+        let id = RegistryId { releases_rejected: submission.releases_rejected, probed: None };
         let returned = calls::submit(&self.peer, &registry, id, message, authenticate, handle).await;
         let answer = match &returned {
             Some(Ok(())) => "accept",
@@ -145,25 +160,29 @@ impl Application {
             self.record_check(&submission, message.id);
             self.peer.refuse(packet, answer);
         }
-        let (node, life, releases) = (self.peer.id(), self.peer.life(), submission.releases);
+        let node = self.peer.id();
+        let life = self.peer.life();
+        let releases = submission.releases_rejected;
         self.peer.see(&Observed::Answered { message: workload_id, node, life, releases, answer });
         let number = submission.number.to_be_bytes();
-        self.peer.tell(from, [&number[..], &[releases.into()], answer.as_bytes()].concat().into());
+        // The answer travels as a control message, which the client reads in `read_answers`.
+        let encoded_answer = [&number[..], &[releases.into()], answer.as_bytes()].concat();
+        self.peer.tell(from, encoded_answer.into());
     }
 
-    fn cancels(&self, submission: &Submission) -> bool {
+    fn should_cancel(&self, submission: &Submission) -> bool {
         let per_mille = self.config.cancelled_per_mille;
         per_mille > 0 && self.peer.random(submission.number) % 1_000 < per_mille
     }
 
     /// Records the facts that the invariants need to check the decision about a submission.
     fn record_check(&self, submission: &Submission, id: MessageId) {
-        let Submission { expires_at_s, certificate, releases, .. } = *submission;
+        let Submission { expires_at_s, certificate, releases_rejected, .. } = *submission;
         self.peer.see(&Observed::Checked {
             node: self.peer.id(),
             life: self.peer.life(),
             id,
-            releases,
+            releases: releases_rejected,
             expires_at_s,
             now_s: wall_s(&self.peer),
             author: submission.author(),
@@ -175,7 +194,8 @@ impl Application {
     async fn authenticate(&self, submission: &Submission) -> Result<Certificate, ()> {
         let host = self.peer.host();
         host.charge(Work { verifications: 1, ..Work::default() }).await;
-        host.sleep(Duration::from_millis(id_word(submission, 1) % (self.config.authentication_ms + 1))).await;
+        let delay_ms = submission.id_word(IdWord::AuthenticationTime) % (self.config.authentication_ms + 1);
+        host.sleep(Duration::from_millis(delay_ms)).await;
         let certificate = Certificate { signer: submission.key.0, number: submission.certificate };
         let is_authentic = submission.is_authentic(self.peer.crypto());
         if is_authentic { Ok(certificate) } else { Err(()) }
@@ -184,22 +204,29 @@ impl Application {
     /// The handler. It sleeps, and rejects some messages on their first one or two runs.
     async fn handle(&self, submission: &Submission) -> Verdict {
         let Config { handler_ms, rejected_per_mille, panics_per_mille, .. } = self.config;
-        self.peer.host().sleep(Duration::from_millis(id_word(submission, 2) % (handler_ms + 1))).await;
-        let random = id_word(submission, 3);
-        let rejects = if random % 1_000 < rejected_per_mille { 1 + random / 1_000 % 2 } else { 0 };
-        let message = (submission.message().id, submission.releases);
-        let before = {
-            let mut handled = self.handled.lock().expect("no task panics while holding the lock");
-            let handled = handled.entry(message).or_default();
-            *handled += 1;
-            *handled - 1
-        };
-        if before >= rejects {
+        let delay_ms = submission.id_word(IdWord::HandlerTime) % (handler_ms + 1);
+        self.peer.host().sleep(Duration::from_millis(delay_ms)).await;
+        // Separate parts of this word decide whether to reject, how often, and whether to panic.
+        let random = submission.id_word(IdWord::Rejection);
+        let is_rejected = random % 1_000 < rejected_per_mille;
+        let rejections = if is_rejected { 1 + random / 1_000 % 2 } else { 0 };
+        let panics = random / 2_000 % 1_000 < panics_per_mille;
+        let earlier_runs = self.count_handler_run(submission);
+        if earlier_runs >= rejections {
             return Ok(());
         }
-        if random / 2_000 % 1_000 < panics_per_mille {
+        if panics {
             return Err(Rejection::Panicked);
         }
         Err(Rejection::Rejected(()))
+    }
+
+    /// Counts a run of the handler, and returns the number of earlier ones for the same message and registry.
+    fn count_handler_run(&self, submission: &Submission) -> u64 {
+        let key = (submission.message().id, submission.releases_rejected);
+        let mut handler_runs = self.handler_runs.lock().expect("no task panics while holding the lock");
+        let runs = handler_runs.entry(key).or_default();
+        *runs += 1;
+        *runs - 1
     }
 }

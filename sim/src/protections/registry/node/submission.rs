@@ -24,29 +24,52 @@ pub(crate) struct Submission {
     /// The client connection that carries this copy.
     pub connection: u64,
     /// Whether it is for the registry that releases the ids of rejected messages.
-    pub releases: bool,
+    pub releases_rejected: bool,
+}
+
+/// A message number holds its author in the top 16 bits, the author's boot in the next 16, and a counter
+/// below.
+const AUTHOR_SHIFT: u32 = 48;
+const BOOT_SHIFT: u32 = 32;
+
+/// The four 64-bit words of a message's id, named after the random choice that each one makes.
+#[derive(Clone, Copy)]
+pub(super) enum IdWord {
+    Forgery = 0,
+    AuthenticationTime = 1,
+    HandlerTime = 2,
+    Rejection = 3,
 }
 
 impl Submission {
     /// Signs a message.
     pub fn sign(crypto: Crypto, keys: &KeyPair, number: u64, expires_at_s: u32, certificate: u64) -> Self {
-        let (key, signature) = (*keys.public(), Signature([0; 64]));
-        let unsigned =
-            Self { key, number, expires_at_s, certificate, signature, connection: 0, releases: false };
+        let key = *keys.public();
+        let signature = Signature([0; 64]);
+        let unsigned = Self {
+            key,
+            number,
+            expires_at_s,
+            certificate,
+            signature,
+            connection: 0,
+            releases_rejected: false,
+        };
         Self { signature: keys.sign(crypto, &unsigned.statement()), ..unsigned }
     }
 
     /// The first message number of an incarnation, which is above all numbers of the node's earlier
     /// incarnations.
     pub fn first_number(author: NodeId, life: Life) -> u64 {
-        u64::from(author.0) << 48 | u64::from(life.0) << 32
+        (u64::from(author.0) << AUTHOR_SHIFT) | (u64::from(life.0) << BOOT_SHIFT)
     }
 
     /// The node that the message number belongs to.
     pub const fn author(&self) -> NodeId {
-        NodeId((self.number >> 48) as u16)
+        NodeId((self.number >> AUTHOR_SHIFT) as u16)
     }
 
+    /// What the author signs: the id, the expiry and the certificate number.
     fn statement(&self) -> Statement {
         let numbers = [self.expires_at_s.into(), self.certificate];
         Statement::new(Purpose::Envelope, NetworkId(0), &self.message().id.0, numbers)
@@ -66,10 +89,23 @@ impl Submission {
         }
     }
 
-    /// Encodes the submission with `data_bytes` of padding as its payload.
+    /// A pseudo-random word taken from the message's id, so it is the same at every node.
+    pub(super) fn id_word(&self, word: IdWord) -> u64 {
+        let id = self.message().id;
+        let (words, _) = id.0.as_chunks();
+        u64::from_be_bytes(words[word as usize])
+    }
+
+    /// Encodes the key, the signature, the five other fields as big-endian 64-bit words, and `data_bytes` of
+    /// zeros as the payload.
     pub fn encode(&self, data_bytes: u32) -> Bytes {
-        let words =
-            [self.number, self.expires_at_s.into(), self.certificate, self.connection, self.releases.into()];
+        let words = [
+            self.number,
+            self.expires_at_s.into(),
+            self.certificate,
+            self.connection,
+            self.releases_rejected.into(),
+        ];
         let mut bytes =
             [&self.key.0[..], &self.signature.0, words.map(u64::to_be_bytes).as_flattened()].concat();
         bytes.resize(bytes.len() + data_bytes as usize, 0);
@@ -80,8 +116,9 @@ impl Submission {
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (key, rest) = bytes.split_first_chunk()?;
         let (signature, rest) = rest.split_first_chunk()?;
-        let words = rest.as_chunks().0.first_chunk::<5>()?.map(u64::from_be_bytes);
-        let [number, expires_at_s, certificate, connection, releases] = words;
+        let (words, _) = rest.as_chunks();
+        let words = words.first_chunk::<5>()?.map(u64::from_be_bytes);
+        let [number, expires_at_s, certificate, connection, releases_rejected] = words;
         Some(Self {
             key: PublicKey(*key),
             number,
@@ -89,7 +126,7 @@ impl Submission {
             certificate,
             signature: Signature(*signature),
             connection,
-            releases: releases == 1,
+            releases_rejected: releases_rejected == 1,
         })
     }
 }

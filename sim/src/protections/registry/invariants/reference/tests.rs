@@ -1,40 +1,57 @@
 //! Passing and violating call histories for the registry's reference model.
+//!
+//! The registry under test holds two ids, allows a lifetime of 50 s, and releases rejected ids.
 
 use super::*;
 
-/// Message `n` expires at second `n`.
-fn call(n: u8, step: Step, stored_ids: usize) -> Call {
-    let message = Message { id: engine::MessageId([n; 32]), expires_at_s: n.into() };
-    Call { registry: RegistryId { releases: true, probed: None }, message, step, stored_ids, delay_ns: 0 }
+/// The certificate number of the messages that [`admitted_at`] admits.
+const CERTIFICATE: u64 = 5;
+
+/// A step of the message that expires at second `expiry_s`, which also serves as its id. Afterwards, the
+/// registry claims to hold `stored_ids` ids.
+fn call(expiry_s: u8, step: Step, StoredIds(stored_ids): StoredIds) -> Call {
+    let message = Message { id: message_id(expiry_s), expires_at_s: expiry_s.into() };
+    let registry = RegistryId { releases_rejected: true, probed: None };
+    Call { registry, message, step, stored_ids, delay_ns: 0 }
 }
 
-fn signed(number: u64) -> Authentication {
-    Authentication::Passed(Some(Certificate { signer: [0; 32], number }))
+/// Labels the last argument of [`call`].
+struct StoredIds(usize);
+
+fn message_id(expiry_s: u8) -> engine::MessageId {
+    engine::MessageId([expiry_s; 32])
 }
 
-fn decided(now_s: u64, authentication: Authentication, refusal: Option<NotReserved>) -> Step {
+fn signed_with(certificate: u64) -> Authentication {
+    Authentication::Passed(Some(Certificate { signer: [0; 32], number: certificate }))
+}
+
+/// The registry refuses the message at second `now_s`, or starts its handler if `refusal` is `None`.
+fn decided_at(now_s: u64, authentication: Authentication, refusal: Option<NotReserved>) -> Step {
     let admission = Admission { submitted_s: now_s, decided_s: now_s, authentication };
     Step::Decided(admission, refusal.map_or(Ok(()), |refusal| Err(refusal.into())))
 }
 
-fn admitted(now_s: u64) -> Step {
-    decided(now_s, signed(5), None)
+fn admitted_at(now_s: u64) -> Step {
+    decided_at(now_s, signed_with(CERTIFICATE), None)
 }
 
+/// The handler ends with `result`, or is cancelled if that is `None`.
 fn ended(result: Option<Verdict>) -> Step {
     Step::Ended { handler: result.clone(), returned: result }
 }
 
-/// Checks `last`, during which the engine reports the messages `expired`.
+/// Applies `history`, and then checks `last`, during which the engine reports the messages `expired`.
 fn check_after(history: &[Call], last: Call, expired: &[u8]) -> Comparison {
     let config = Config { max_entries: 2, max_lifetime_s: 50, ..Config::default() };
     let mut model = RegistryModel::default();
     for call in history {
         model.check(&config, call, Vec::new()).unwrap();
     }
-    model.check(&config, &last, expired.iter().map(|&n| engine::MessageId([n; 32])).collect())
+    model.check(&config, &last, expired.iter().copied().map(message_id).collect())
 }
 
+/// Asserts that after `history` the model accepts the call `right` and rejects the call `wrong`.
 #[track_caller]
 fn assert_expects(history: &[Call], right: Call, wrong: Call) {
     check_after(history, right, &[]).unwrap();
@@ -43,42 +60,60 @@ fn assert_expects(history: &[Call], right: Call, wrong: Call) {
 
 #[test]
 fn the_lifetime_is_checked_before_authentication() {
-    let expired = |authentication| {
-        call(10, decided(11, authentication, Some(NotReserved::Expired { expires_at_s: 10, now_s: 11 })), 0)
+    // A message that has expired on arrival must be refused without being authenticated.
+    let refused_as_expired = |authentication| {
+        let refusal = NotReserved::Expired { expires_at_s: 10, now_s: 11 };
+        call(10, decided_at(11, authentication, Some(refusal)), StoredIds(0))
     };
-    assert_expects(&[], expired(Authentication::NotRun), expired(signed(5)));
-    assert_expects(&[], call(10, admitted(10), 1), call(10, admitted(11), 1));
-    assert_expects(&[], call(50, admitted(0), 1), call(51, admitted(0), 1));
+    assert_expects(
+        &[],
+        refused_as_expired(Authentication::NotRun),
+        refused_as_expired(signed_with(CERTIFICATE)),
+    );
+    // A message is valid in its last second, but not in the next.
+    assert_expects(&[], call(10, admitted_at(10), StoredIds(1)), call(10, admitted_at(11), StoredIds(1)));
+    // It may expire 50 s ahead, but not 51 s.
+    assert_expects(&[], call(50, admitted_at(0), StoredIds(1)), call(51, admitted_at(0), StoredIds(1)));
 }
 
 #[test]
 fn an_expired_id_is_reported_and_stored_only_while_its_handler_runs() {
-    let history = [call(10, admitted(0), 1), call(10, ended(Some(Ok(()))), 1)];
-    let next = |stored_ids| call(20, admitted(11), stored_ids);
-    check_after(&history, next(1), &[10]).unwrap();
-    check_after(&history, next(1), &[]).unwrap_err();
-    check_after(&history, next(2), &[10]).unwrap_err();
-    check_after(&history[..1], next(2), &[10]).unwrap();
-    check_after(&history[..1], next(1), &[10]).unwrap_err();
+    let finished = [call(10, admitted_at(0), StoredIds(1)), call(10, ended(Some(Ok(()))), StoredIds(1))];
+    // The next message arrives one second after message 10 has expired.
+    let next = |stored_ids| call(20, admitted_at(11), stored_ids);
+    // If the handler has ended, id 10 must be reported and removed.
+    check_after(&finished, next(StoredIds(1)), &[10]).unwrap();
+    check_after(&finished, next(StoredIds(1)), &[]).unwrap_err();
+    check_after(&finished, next(StoredIds(2)), &[10]).unwrap_err();
+    // If the handler still runs, the id must stay in memory.
+    let still_running = &finished[..1];
+    check_after(still_running, next(StoredIds(2)), &[10]).unwrap();
+    check_after(still_running, next(StoredIds(1)), &[10]).unwrap_err();
 }
 
 #[test]
 fn a_rejection_releases_the_id_but_a_cancellation_does_not() {
+    let running = [call(10, admitted_at(0), StoredIds(1))];
     let panicked = ended(Some(Err(Rejection::Panicked)));
-    assert_expects(&[call(10, admitted(0), 1)], call(10, panicked, 0), call(10, ended(None), 0));
+    let cancelled = ended(None);
+    assert_expects(&running, call(10, panicked, StoredIds(0)), call(10, cancelled, StoredIds(0)));
 }
 
 #[test]
 fn capacity_is_checked_before_the_certificate() {
-    let history = [call(10, admitted(0), 1), call(11, admitted(0), 2)];
-    let outdated = |refusal, stored_ids| call(12, decided(0, signed(4), refusal), stored_ids);
-    let old = Some(NotReserved::OldCertificate { number: 4, newest: 5 });
-    assert_expects(&history[..1], outdated(old, 1), outdated(None, 2));
-    assert_expects(&history, outdated(Some(NotReserved::Full { entries: 2 }), 2), outdated(old, 2));
+    let full = [call(10, admitted_at(0), StoredIds(1)), call(11, admitted_at(0), StoredIds(2))];
+    let with_room = &full[..1];
+    let older = CERTIFICATE - 1;
+    let outdated = |refusal, stored_ids| call(12, decided_at(0, signed_with(older), refusal), stored_ids);
+    let as_old = Some(NotReserved::OldCertificate { number: older, newest: CERTIFICATE });
+    let as_full = Some(NotReserved::Full { entries: 2 });
+    assert_expects(with_room, outdated(as_old, StoredIds(1)), outdated(None, StoredIds(2)));
+    assert_expects(&full, outdated(as_full, StoredIds(2)), outdated(as_old, StoredIds(2)));
 }
 
 #[test]
 fn a_submission_waits_for_no_other() {
-    let second = || call(11, admitted(0), 2);
-    assert_expects(&[call(10, admitted(0), 1)], second(), Call { delay_ns: 1, ..second() });
+    let first = call(10, admitted_at(0), StoredIds(1));
+    let second = || call(11, admitted_at(0), StoredIds(2));
+    assert_expects(&[first], second(), Call { delay_ns: 1, ..second() });
 }

@@ -1,4 +1,7 @@
 //! Pairs every decision of a registry with the history before it.
+//!
+//! The history follows what the servers were seen to do, without reading the engine's reports. Whenever a
+//! server handles or refuses a message, it yields a [`Decision`] with the facts that the invariants need.
 
 use crate::program::prelude::*;
 use crate::protections::registry::Config;
@@ -13,28 +16,29 @@ pub struct Decision {
     pub life: Life,
     pub message: MessageId,
     /// The refusal reason, or `None` if the handler started.
-    pub refused: Option<&'static str>,
+    pub refusal: Option<&'static str>,
     pub expires_at_s: u64,
     /// The node's wall clock, in seconds.
     pub now_s: u64,
     /// Whether its author signed it.
     pub authentic: bool,
     pub author: NodeId,
+    /// The number of the message's certificate.
     pub certificate: u64,
     /// The author's newest certificate among the messages that this incarnation has handled.
-    pub newest: Option<u64>,
+    pub newest_certificate: Option<u64>,
     /// The previous handling of this message by the same registry, in any incarnation.
-    pub before: Option<Handled>,
+    pub previous_handling: Option<Handled>,
     /// Whether this incarnation has already refused the message as `full`.
-    pub found_full: bool,
+    pub was_refused_as_full: bool,
     /// The number of other ids that the registry must hold.
-    pub held: usize,
+    pub other_held_ids: usize,
     /// The highest wall clock reading at any decision of this incarnation, in seconds.
-    pub latest_s: u64,
+    pub highest_clock_s: u64,
     /// The maximum number of ids in the registry.
-    pub entries: usize,
+    pub entry_limit: usize,
     /// How far ahead messages may expire, in seconds.
-    pub lifetime_s: u64,
+    pub lifetime_limit_s: u64,
 }
 
 /// A message whose handler has begun.
@@ -43,12 +47,12 @@ pub struct Handled {
     pub at: SimTime,
     pub life: Life,
     expires_at_s: u32,
-    pub state: State,
+    pub state: IdState,
 }
 
 /// The state of a handled message's id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum State {
+pub enum IdState {
     /// The handler is running.
     Running,
     /// The handler has ended, and the id stays reserved.
@@ -60,22 +64,24 @@ pub enum State {
 impl Decision {
     /// Whether the node's clock has shown a later time before.
     pub const fn clock_went_back(&self) -> bool {
-        self.latest_s > self.now_s
+        self.highest_clock_s > self.now_s
     }
 
-    /// Whether the message had expired by the node's clock before, so that the registry may have forgotten it.
-    pub const fn was_forgotten(&self) -> bool {
-        self.latest_s > self.expires_at_s
+    /// Whether the message had expired by the node's clock before, so that the registry may have forgotten
+    /// it.
+    pub const fn may_be_forgotten(&self) -> bool {
+        self.highest_clock_s > self.expires_at_s
     }
 
     /// Whether this incarnation has reserved the message's id and not released it.
-    pub fn is_known(&self) -> bool {
-        self.before.is_some_and(|before| before.life == self.life && before.state != State::Free)
+    pub fn is_reserved(&self) -> bool {
+        self.previous_handling
+            .is_some_and(|earlier| earlier.life == self.life && earlier.state != IdState::Free)
     }
 }
 
-/// One invariant's handle to a shared [`History`]. The first handle to read an event applies it, so any subset of the
-/// invariants can be selected.
+/// One invariant's handle to a shared [`History`]. The first handle to read an event applies it, so any
+/// subset of the invariants can be selected.
 #[derive(Clone, Debug, Default)]
 pub struct SharedHistory {
     history: Arc<Mutex<History>>,
@@ -99,9 +105,9 @@ impl SharedHistory {
         let mut history = self.lock();
         if history.events_applied < self.events_read {
             history.events_applied = self.events_read;
-            history.latest = history.apply(at, event);
+            history.latest_decision = history.apply(at, event);
         }
-        history.latest
+        history.latest_decision
     }
 }
 
@@ -111,23 +117,33 @@ impl SharedHistory {
 struct History {
     events_applied: u64,
     /// The decision in the last event.
-    latest: Option<Decision>,
+    latest_decision: Option<Decision>,
     config: Config,
-    registries: BTreeMap<(NodeId, bool), RegistryHistory>,
+    registries: BTreeMap<RegistryKey, RegistryHistory>,
     /// The `Checked` event that precedes the next decision.
     checked: Option<Observed>,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct RegistryKey {
+    node: NodeId,
+    /// Whether the registry releases the ids of rejected messages.
+    releases: bool,
+}
+
+/// The history of one registry. Only `handled` survives a restart.
 #[derive(Debug, Default)]
 struct RegistryHistory {
     life: Life,
-    latest_s: u64,
+    highest_clock_s: u64,
+    /// The latest handling of each message.
     handled: FxHashMap<MessageId, Handled>,
-    /// The reserved ids, in order of expiry.
-    held: BTreeSet<(u32, MessageId)>,
+    /// The reserved ids, each after its expiry in seconds, so that they are ordered by expiry.
+    held_ids: BTreeSet<(u32, MessageId)>,
     /// Messages that were refused because the registry was full.
-    found_full: FxHashSet<MessageId>,
-    newest: BTreeMap<NodeId, u64>,
+    refused_as_full: FxHashSet<MessageId>,
+    /// The newest certificate number of each author.
+    newest_certificates: BTreeMap<NodeId, u64>,
 }
 
 impl History {
@@ -136,32 +152,35 @@ impl History {
             match observed {
                 Checked { .. } => self.checked = Some(observed),
                 Answered { message, node, releases, answer, .. } => {
-                    self.answered((node, releases), message, answer);
+                    self.record_answer(RegistryKey { node, releases }, message, answer);
                 }
             }
             return None;
         }
-        let (message, refused) = match event.seen::<NodeEvent>()? {
+        let (message, refusal) = match event.seen::<NodeEvent>()? {
             NodeEvent::Acted { message, .. } => (message, None),
             NodeEvent::Refused { message, why, .. } => (message, Some(why)),
             _ => return None,
         };
         let checked = self.checked.take().expect("a `Checked` event precedes each decision");
-        Some(self.decided(at, message, refused, checked))
+        Some(self.record_decision(at, message, refusal, checked))
     }
 
-    fn decided(
+    /// Builds the decision from the history so far, and then adds it to the history.
+    fn record_decision(
         &mut self,
         at: SimTime,
         message: MessageId,
-        refused: Option<&'static str>,
-        seen: Observed,
+        refusal: Option<&'static str>,
+        checked: Observed,
     ) -> Decision {
-        let Checked { node, life, releases, expires_at_s, now_s, author, certificate, authentic, .. } = seen
+        let Checked { node, life, releases, expires_at_s, now_s, author, certificate, authentic, .. } =
+            checked
         else {
             unreachable!("only `Checked` events are stored")
         };
-        let history = self.registries.entry((node, releases)).or_default();
+        let history = self.registries.entry(RegistryKey { node, releases }).or_default();
+        // A restart empties the registry.
         if history.life != life {
             *history = RegistryHistory {
                 life,
@@ -169,51 +188,56 @@ impl History {
                 ..RegistryHistory::default()
             };
         }
-        history.latest_s = history.latest_s.max(now_s);
-        while history.held.first().is_some_and(|(until_s, _)| u64::from(*until_s) < history.latest_s) {
-            history.held.pop_first();
+        history.highest_clock_s = history.highest_clock_s.max(now_s);
+        // Drop the ids that have expired by the highest clock reading so far.
+        while history
+            .held_ids
+            .first()
+            .is_some_and(|(expiry_s, _)| u64::from(*expiry_s) < history.highest_clock_s)
+        {
+            history.held_ids.pop_first();
         }
-        let is_held = history.held.contains(&(expires_at_s, message));
+        let is_held = history.held_ids.contains(&(expires_at_s, message));
         let decision = Decision {
             node,
             life,
             message,
-            refused,
+            refusal,
             expires_at_s: expires_at_s.into(),
             now_s,
             authentic,
             author,
             certificate,
-            newest: history.newest.get(&author).copied(),
-            before: history.handled.get(&message).copied(),
-            found_full: history.found_full.contains(&message),
-            held: history.held.len() - usize::from(is_held),
-            latest_s: history.latest_s,
-            entries: self.config.entries(),
-            lifetime_s: self.config.lifetime_s(),
+            newest_certificate: history.newest_certificates.get(&author).copied(),
+            previous_handling: history.handled.get(&message).copied(),
+            was_refused_as_full: history.refused_as_full.contains(&message),
+            other_held_ids: history.held_ids.len() - usize::from(is_held),
+            highest_clock_s: history.highest_clock_s,
+            entry_limit: self.config.entry_limit(),
+            lifetime_limit_s: self.config.lifetime_limit_s(),
         };
-        if refused.is_none() {
-            history.handled.insert(message, Handled { at, life, expires_at_s, state: State::Running });
-            history.held.insert((expires_at_s, message));
-            let newest = history.newest.entry(author).or_default();
-            *newest = certificate.max(*newest);
-        } else if refused == Some("full") {
-            history.found_full.insert(message);
+        if refusal.is_none() {
+            history.handled.insert(message, Handled { at, life, expires_at_s, state: IdState::Running });
+            history.held_ids.insert((expires_at_s, message));
+            let newest_certificate = history.newest_certificates.entry(author).or_default();
+            *newest_certificate = certificate.max(*newest_certificate);
+        } else if refusal == Some("full") {
+            history.refused_as_full.insert(message);
         }
         decision
     }
 
     /// Updates the state of an id when its handler ends. Answers that are refusals change nothing.
-    fn answered(&mut self, registry: (NodeId, bool), message: MessageId, answer: &str) {
+    fn record_answer(&mut self, registry: RegistryKey, message: MessageId, answer: &str) {
         let Some(history) = self.registries.get_mut(&registry) else { return };
         let Some(handled) = history.handled.get_mut(&message) else { return };
         match answer {
-            "accept" | "cancelled" => handled.state = State::Reserved,
-            "rejected" if registry.1 => {
-                handled.state = State::Free;
-                history.held.remove(&(handled.expires_at_s, message));
+            "accept" | "cancelled" => handled.state = IdState::Reserved,
+            "rejected" if registry.releases => {
+                handled.state = IdState::Free;
+                history.held_ids.remove(&(handled.expires_at_s, message));
             }
-            "rejected" => handled.state = State::Reserved,
+            "rejected" => handled.state = IdState::Reserved,
             _ => {}
         }
     }

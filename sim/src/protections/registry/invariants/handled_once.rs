@@ -1,0 +1,49 @@
+//! Checks `registry/handled-once`.
+//!
+//! A second handling is tolerated if the registry no longer had to hold the id: after a restart, after it
+//! released the id of a rejected message, or after its clock passed the expiry and was set back.
+
+use super::coverage::count_coverage;
+use super::history::{Decision, IdState, SharedHistory};
+use crate::program::prelude::*;
+
+/// Checks that no message is handled twice, and counts the coverage points.
+#[derive(Debug, Default)]
+pub(super) struct HandledOnce {
+    pub history: SharedHistory,
+}
+
+impl Judge for HandledOnce {
+    const ID: &'static str = "registry/handled-once";
+    const COUNTS_CASES: bool = true;
+    const STATES: &'static str =
+        "At most one delivery of a valid message reaches the handler, across all connections.";
+
+    fn begin(&mut self, plan: &Plan) {
+        self.history.begin(plan);
+    }
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        let Some(decision) = self.history.event(found.at, event) else { return };
+        count_coverage(&decision, found);
+        found.checked();
+        if decision.refusal.is_some() {
+            return;
+        }
+        let Some(earlier) = decision.previous_handling else { return };
+        let is_valid_again = decision.may_be_forgotten() && decision.now_s <= decision.expires_at_s;
+        match earlier.state {
+            _ if earlier.life != decision.life => found.tolerated("handled-again-after-restart"),
+            IdState::Free => found.tolerated("handled-again-after-rejection"),
+            IdState::Reserved if is_valid_again => found.tolerated("handled-again-after-clock-step"),
+            IdState::Running | IdState::Reserved => {
+                let Decision { node, message, .. } = decision;
+                let first_at = earlier.at;
+                let meanwhile =
+                    if earlier.state == IdState::Running { ", whose handler was still running" } else { "" };
+                let did = format!("handled message {message} again (first t={first_at}){meanwhile}");
+                found.violated(ViolationSubject::message(node, message).with_clocks(first_at), did);
+            }
+        }
+    }
+}

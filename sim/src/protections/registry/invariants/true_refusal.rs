@@ -1,0 +1,51 @@
+//! Checks `registry/true-refusal`: the observed history justifies the reason that a server gives for each
+//! refusal.
+
+use super::history::{Decision, SharedHistory};
+use crate::program::prelude::*;
+
+/// Checks that the reason for each refusal is true.
+#[derive(Debug, Default)]
+pub(super) struct TrueRefusal {
+    pub history: SharedHistory,
+}
+
+impl Judge for TrueRefusal {
+    const ID: &'static str = "registry/true-refusal";
+    const COUNTS_CASES: bool = true;
+    const STATES: &'static str = "Every refusal is justified: a duplicate was handled before, and a full registry is at its limit. Forged and refused messages never cause the refusal of another.";
+
+    fn begin(&mut self, plan: &Plan) {
+        self.history.begin(plan);
+    }
+
+    fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
+        let Some(decision) = self.history.event(found.at, event) else { return };
+        let Some(reason) = decision.refusal else { return };
+        let Decision { node, message, expires_at_s, now_s, other_held_ids, entry_limit, .. } = decision;
+        // An id that the registry forgot before its clock went back counts as new.
+        let is_reserved = decision.is_reserved() && !decision.may_be_forgotten();
+        if reason == "full" && !is_reserved && other_held_ids < entry_limit && decision.clock_went_back() {
+            // The registry may still hold ids that had expired before the clock went back.
+            return found.skipped();
+        }
+        found.checked();
+        let is_justified = match reason {
+            "expired" => now_s > expires_at_s,
+            "too-far" => expires_at_s > now_s + decision.lifetime_limit_s,
+            "invalid" => !decision.authentic,
+            "already-received" => decision.is_reserved(),
+            // The registry looks for a duplicate first, so these two reasons apply only to new ids.
+            "full" => !is_reserved && other_held_ids >= entry_limit,
+            "old-certificate" => !is_reserved && decision.newest_certificate > Some(decision.certificate),
+            _ => false,
+        };
+        if !is_justified {
+            let evidence = if is_reserved { "it has handled it before" } else { "it has never handled it" };
+            let did = format!(
+                "refused message {message} as {reason}: {evidence}, and holds {other_held_ids} of {entry_limit} other ids"
+            );
+            found.violated(ViolationSubject::message(node, message), did);
+        }
+    }
+}
