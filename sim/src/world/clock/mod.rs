@@ -1,12 +1,13 @@
 //! A node's wall clock and monotonic clock, as functions of true simulated time.
 //!
-//! The monotonic clock starts when the machine boots and never goes back. [`Clock::monotonic_reaches`] is its
-//! exact inverse. A process crash keeps both clocks.
+//! A [`Clock`] stores its state as of its last change, and extrapolates from there. The monotonic clock
+//! starts when the machine boots and never goes back. [`Clock::monotonic_reaches`] is its exact inverse. A
+//! process crash keeps both clocks.
 //!
-//! Quiescence never steps the wall clock back. A clock that is behind steps forward to true time, and one
-//! that is ahead runs at half speed until true time catches up.
+//! Quiescence, the moment at which all faults end, never steps the wall clock back. A clock that is behind
+//! steps forward to true time, and one that is ahead runs at half speed until true time catches up.
 //!
-//! All arithmetic is in integers. The unit is a millionth of a nanosecond, in which a drift in parts per
+//! All arithmetic is in integers. The *unit* is a millionth of a nanosecond, in which a drift in parts per
 //! million is exact.
 
 #[cfg(test)]
@@ -81,7 +82,7 @@ pub struct Clock {
 impl Clock {
     /// Creates the clocks of a machine that has not booted yet, at true time zero.
     pub fn new(plan: ClockPlan) -> Self {
-        Self { plan, error: clamp(i128::from(plan.offset_ms) * UNITS_PER_MS), ..Self::default() }
+        Self { plan, error: clamp_to_century(i128::from(plan.offset_ms) * UNITS_PER_MS), ..Self::default() }
     }
 
     /// Reads the wall clock, which never shows a time before 1970.
@@ -108,39 +109,46 @@ impl Clock {
         if rate == 0 {
             return None;
         }
-        let missing = (i128::from(at.0) * UNITS_PER_NS - self.monotonic).max(0);
-        let true_ns = i128::from(self.anchor.0) + (missing + rate - 1) / rate;
+        let missing_units = (i128::from(at.0) * UNITS_PER_NS - self.monotonic).max(0);
+        // Round up, so that the clock has reached the reading by then.
+        let missing_ns = (missing_units + rate - 1) / rate;
+        let true_ns = i128::from(self.anchor.0) + missing_ns;
         let reached = u64::try_from(true_ns).unwrap_or(u64::MAX).min(CENTURY_NS);
         Some(SimTime(reached).max(now))
     }
 
-    /// Starts an incarnation. `after` is how the previous one ended. A process crash keeps both clocks.
-    /// Otherwise the machine boots: its monotonic clock restarts at zero and its wall clock may be wrong.
-    pub fn boot(&mut self, now: SimTime, after: Option<Death>) -> ClockChange {
-        if after == Some(Death::Process) {
+    /// Starts the clocks for a boot of the node. `previous_crash` is `None` for the first boot.
+    ///
+    /// A process crash keeps both clocks. Otherwise the machine boots: its monotonic clock restarts at zero
+    /// and its wall clock may be wrong.
+    pub fn boot(&mut self, now: SimTime, previous_crash: Option<Death>) -> ClockChange {
+        if previous_crash == Some(Death::Process) {
             return ClockChange::default();
         }
-        let change = self.change(now, |clock| {
+        let change = self.apply_change(now, |clock| {
             clock.monotonic = 0;
+            // Undo an uncorrected error of the previous boot, so that errors do not add up.
             if let Some(boot_error) = clock.boot_error.take() {
-                clock.shift(-boot_error.by_units);
+                clock.step_wall_clock(-boot_error.by_units);
             }
             if clock.quiesced {
                 return;
             }
-            let mut behind = 0;
+            // Each `BehindAtBoot` fault sets the clock back once, at the first boot after it began.
+            let mut behind_units = 0;
             for active in clock.faults.iter_mut().filter(|active| !active.applied) {
                 if let ClockFault::BehindAtBoot { by_ms } = active.fault {
                     active.applied = true;
-                    behind += i128::from(by_ms) * UNITS_PER_MS;
+                    behind_units += i128::from(by_ms) * UNITS_PER_MS;
                 }
             }
-            clock.shift(-behind);
+            clock.step_wall_clock(-behind_units);
+            // The plan's own error applies at every boot, until it is corrected.
             let ClockPlan { corrected_after_us, wrong_at_boot_ms, .. } = clock.plan;
             if corrected_after_us != 0 && wrong_at_boot_ms != 0 {
-                let by_units = clamp(i128::from(wrong_at_boot_ms) * UNITS_PER_MS);
+                let by_units = clamp_to_century(i128::from(wrong_at_boot_ms) * UNITS_PER_MS);
                 let correct_at = now.plus_ns(SimTime::from_us(corrected_after_us).0);
-                clock.shift(by_units);
+                clock.step_wall_clock(by_units);
                 clock.boot_error = Some(BootError { by_units, correct_at });
             }
         });
@@ -149,9 +157,9 @@ impl Clock {
 
     /// Corrects the error that the boot introduced, if the correction is due.
     pub fn correct(&mut self, now: SimTime) -> ClockChange {
-        self.change(now, |clock| {
+        self.apply_change(now, |clock| {
             if let Some(boot_error) = clock.boot_error.take_if(|boot_error| boot_error.correct_at <= now) {
-                clock.shift(-boot_error.by_units);
+                clock.step_wall_clock(-boot_error.by_units);
             }
         })
     }
@@ -162,9 +170,9 @@ impl Clock {
     /// If called after quiescence.
     pub fn begin_fault(&mut self, now: SimTime, id: FaultId, fault: ClockFault) -> ClockChange {
         assert!(!self.quiesced, "no fault follows quiescence");
-        self.change(now, |clock| {
+        self.apply_change(now, |clock| {
             if let ClockFault::Step { by_ms } = fault {
-                return clock.shift(i128::from(by_ms) * UNITS_PER_MS);
+                return clock.step_wall_clock(i128::from(by_ms) * UNITS_PER_MS);
             }
             if fault == ClockFault::Freeze && clock.frozen.is_none() {
                 clock.frozen = Some(clock.wall_units(now));
@@ -176,11 +184,13 @@ impl Clock {
     /// Ends a fault, if it is active. A clock that was frozen or set back at boot steps to the time that it
     /// would show without the fault.
     pub fn end_fault(&mut self, now: SimTime, id: FaultId) -> ClockChange {
-        self.change(now, |clock| {
+        self.apply_change(now, |clock| {
             let Some(index) = clock.faults.iter().position(|active| active.id == id) else { return };
             let ended = clock.faults.remove(index);
-            if let (ClockFault::BehindAtBoot { by_ms }, true) = (ended.fault, ended.applied) {
-                clock.shift(i128::from(by_ms) * UNITS_PER_MS);
+            if let ClockFault::BehindAtBoot { by_ms } = ended.fault
+                && ended.applied
+            {
+                clock.step_wall_clock(i128::from(by_ms) * UNITS_PER_MS);
             }
             if !clock.has_fault(|fault| matches!(fault, ClockFault::Freeze)) {
                 clock.frozen = None;
@@ -192,7 +202,7 @@ impl Clock {
     /// plan's drift affects only the monotonic clock.
     pub fn quiesce(&mut self, now: SimTime) -> ClockChange {
         let before = self.wall_now(now);
-        let change = self.change(now, |clock| {
+        let change = self.apply_change(now, |clock| {
             clock.faults.clear();
             clock.frozen = None;
             clock.boot_error = None;
@@ -208,10 +218,10 @@ impl Clock {
     }
 
     /// Advances the anchor to `now`, calls `apply`, and reports how the clocks changed.
-    fn change(&mut self, now: SimTime, apply: impl FnOnce(&mut Self)) -> ClockChange {
-        let wall = self.wall_now(now);
-        let rate = self.monotonic_rate();
-        let monotonic = self.monotonic_now(now);
+    fn apply_change(&mut self, now: SimTime, apply: impl FnOnce(&mut Self)) -> ClockChange {
+        let old_wall = self.wall_now(now);
+        let old_rate = self.monotonic_rate();
+        let old_monotonic = self.monotonic_now(now);
         let error = self.error_at(now);
         let monotonic_units = self.monotonic_units(now);
         assert!(now >= self.anchor, "true time never goes back");
@@ -219,15 +229,16 @@ impl Clock {
         self.error = error;
         self.monotonic = monotonic_units;
         apply(self);
-        let after = self.wall_now(now);
-        let monotonic_changed = rate != self.monotonic_rate() || monotonic != self.monotonic_now(now);
-        ClockChange { set: (wall != after).then_some((wall, after)), monotonic_changed, correct_at: None }
+        let new_wall = self.wall_now(now);
+        let wall_step = (old_wall != new_wall).then_some((old_wall, new_wall));
+        let monotonic_changed = old_rate != self.monotonic_rate() || old_monotonic != self.monotonic_now(now);
+        ClockChange { set: wall_step, monotonic_changed, correct_at: None }
     }
 
     /// Steps the wall clock, frozen or not.
-    fn shift(&mut self, by_units: i128) {
-        self.error = clamp(self.error.saturating_add(by_units));
-        self.frozen = self.frozen.map(|at| at.saturating_add(by_units));
+    fn step_wall_clock(&mut self, by_units: i128) {
+        self.error = clamp_to_century(self.error.saturating_add(by_units));
+        self.frozen = self.frozen.map(|reading| reading.saturating_add(by_units));
     }
 
     /// The oscillator's drift: that of the plan plus that of all active faults.
@@ -258,7 +269,7 @@ impl Clock {
         if self.quiesced {
             (self.error + i128::from(SLEW_PPM) * elapsed_ns).max(0)
         } else {
-            clamp(self.error + i128::from(self.drift_ppm()) * elapsed_ns)
+            clamp_to_century(self.error + i128::from(self.drift_ppm()) * elapsed_ns)
         }
     }
 
@@ -278,10 +289,11 @@ impl Clock {
     }
 }
 
+/// True time, in units since the Unix epoch.
 const fn true_units(now: SimTime) -> i128 {
     EPOCH_MS as i128 * UNITS_PER_MS + now.0 as i128 * UNITS_PER_NS
 }
 
-fn clamp(units: i128) -> i128 {
+fn clamp_to_century(units: i128) -> i128 {
     units.clamp(-CENTURY_UNITS, CENTURY_UNITS)
 }

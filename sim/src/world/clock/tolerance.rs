@@ -1,6 +1,9 @@
 //! Bounds the difference between a plan's wall clocks. Generators use the bound to stay within the clock
 //! tolerance, and invariants to learn whether a plan does.
 //!
+//! Changes whose times the plan fixes are replayed on real [`Clock`]s. Faults that wait for a trigger, and
+//! reboots, can happen at any time, so their worst case is added to each clock as [`Slack`].
+//!
 //! No run of the plan exceeds the bound. It is exact up to rounding if every clock fault has a start time and
 //! no machine reboots with a wrong clock.
 
@@ -8,18 +11,22 @@ use super::{Clock, ClockChange, UNITS_PER_NS};
 use crate::plan::{ClockFault, Death, Fault, FaultKind, NodePlan, When};
 use crate::units::SimTime;
 
+const NS_PER_MS: i128 = 1_000_000;
+const MILLION: i128 = 1_000_000;
+
 /// The maximum difference between any two wall clocks, in nanoseconds, regardless of when untimed faults
-/// strike and machines boot. After quiescence the clocks only converge.
+/// strike and machines boot. `quiesce` is when all faults end, after which the clocks only converge.
 pub fn spread(nodes: &[NodePlan], faults: &[Fault], quiesce: SimTime) -> u128 {
-    let slack: Vec<Slack> = nodes.iter().map(|node| Slack::of(node, faults, quiesce)).collect();
+    let slack: Vec<Slack> = nodes.iter().map(|node| Slack::for_node(node, faults, quiesce)).collect();
     let mut clocks: Vec<Clock> = nodes.iter().map(|node| Clock::new(node.clock)).collect();
     let mut widest = 0;
     // Between two changes every error is linear in time, so the spread is widest at one end.
-    for simultaneous in timeline(nodes, faults, quiesce).chunk_by(|first, second| first.0 == second.0) {
-        let at = simultaneous[0].0;
+    for simultaneous in timed_changes(nodes, faults, quiesce).chunk_by(|first, second| first.at == second.at)
+    {
+        let at = simultaneous[0].at;
         widest = widest.max(max_difference(&clocks, &slack, at));
-        for (_, node, change) in simultaneous {
-            let _ = change(&mut clocks[*node], at);
+        for change in simultaneous {
+            let _ = (change.apply)(&mut clocks[change.node_index], at);
         }
         widest = widest.max(max_difference(&clocks, &slack, at));
     }
@@ -35,34 +42,47 @@ fn max_difference(clocks: &[Clock], slack: &[Slack], at: SimTime) -> u128 {
     units.unsigned_abs().div_ceil(UNITS_PER_NS.unsigned_abs())
 }
 
-/// A change to a clock: its time, the node's index, and the function that applies it.
-type Change<'a> = (SimTime, usize, Box<dyn Fn(&mut Clock, SimTime) -> ClockChange + 'a>);
+type ApplyChange<'a> = Box<dyn Fn(&mut Clock, SimTime) -> ClockChange + 'a>;
+
+/// A change to one node's clock at a known time.
+struct TimedChange<'a> {
+    at: SimTime,
+    node_index: usize,
+    apply: ApplyChange<'a>,
+}
 
 /// The clock changes before quiescence whose times the plan fixes, in order.
-fn timeline<'a>(nodes: &[NodePlan], faults: &'a [Fault], quiesce: SimTime) -> Vec<Change<'a>> {
-    let mut changes: Vec<Change<'a>> = Vec::new();
-    for (node, plan) in nodes.iter().enumerate() {
-        changes.push((SimTime(0), node, Box::new(|clock, at| clock.boot(at, None))));
+fn timed_changes<'a>(nodes: &[NodePlan], faults: &'a [Fault], quiesce: SimTime) -> Vec<TimedChange<'a>> {
+    let mut changes: Vec<TimedChange<'a>> = Vec::new();
+    // Each node's first boot, and the correction of a clock that is wrong at boot.
+    for (node_index, plan) in nodes.iter().enumerate() {
+        let apply: ApplyChange<'a> = Box::new(|clock, at| clock.boot(at, None));
+        changes.push(TimedChange { at: SimTime(0), node_index, apply });
         if plan.clock.corrected_after_us > 0 && plan.clock.wrong_at_boot_ms != 0 {
-            changes.push((SimTime::from_us(plan.clock.corrected_after_us), node, Box::new(Clock::correct)));
+            let at = SimTime::from_us(plan.clock.corrected_after_us);
+            changes.push(TimedChange { at, node_index, apply: Box::new(Clock::correct) });
         }
     }
+    // The start and end of each timed clock fault.
     for fault in faults {
         let (When::Time { us }, FaultKind::Clock { node, fault: kind }) = (fault.at, &fault.kind) else {
             continue;
         };
-        if node.index() < nodes.len() {
-            let (begin, node) = (SimTime::from_us(us), node.index());
-            changes.push((begin, node, Box::new(move |clock, at| clock.begin_fault(at, fault.id, *kind))));
+        let node_index = node.index();
+        if node_index < nodes.len() {
+            let begin = SimTime::from_us(us);
+            let apply: ApplyChange<'a> = Box::new(move |clock, at| clock.begin_fault(at, fault.id, *kind));
+            changes.push(TimedChange { at: begin, node_index, apply });
             if let Some(until_us) = fault.until_us {
                 let end = SimTime::from_us(until_us).max(begin);
-                changes.push((end, node, Box::new(move |clock, at| clock.end_fault(at, fault.id))));
+                let apply: ApplyChange<'a> = Box::new(move |clock, at| clock.end_fault(at, fault.id));
+                changes.push(TimedChange { at: end, node_index, apply });
             }
         }
     }
-    changes.retain(|(at, ..)| *at < quiesce);
+    changes.retain(|change| change.at < quiesce);
     // The sort is stable, so simultaneous changes keep the plan's order.
-    changes.sort_by_key(|(at, ..)| *at);
+    changes.sort_by_key(|change| change.at);
     changes
 }
 
@@ -73,14 +93,14 @@ struct Slack {
 }
 
 impl Slack {
-    fn of(node: &NodePlan, faults: &[Fault], quiesce: SimTime) -> Self {
+    fn for_node(node: &NodePlan, faults: &[Fault], quiesce: SimTime) -> Self {
         let mut slack = Self { behind_ns: 0, ahead_ns: 0 };
         let run_ns = i128::from(quiesce.0);
         let reboots = faults.iter().any(|fault| {
             matches!(&fault.kind, FaultKind::Crash { node: target, death: Death::Power, .. } if *target == node.id)
         });
         if reboots && node.clock.corrected_after_us > 0 {
-            slack.add(i128::from(node.clock.wrong_at_boot_ms) * 1_000_000);
+            slack.add(i128::from(node.clock.wrong_at_boot_ms) * NS_PER_MS);
         }
         for fault in faults {
             let FaultKind::Clock { node: target, fault: kind } = &fault.kind else { continue };
@@ -89,11 +109,11 @@ impl Slack {
             }
             let timed = matches!(fault.at, When::Time { .. });
             match *kind {
-                ClockFault::BehindAtBoot { by_ms } if reboots => slack.add(-i128::from(by_ms) * 1_000_000),
-                ClockFault::Step { by_ms } if !timed => slack.add(i128::from(by_ms) * 1_000_000),
-                // Rounded away from zero.
+                ClockFault::BehindAtBoot { by_ms } if reboots => slack.add(-i128::from(by_ms) * NS_PER_MS),
+                ClockFault::Step { by_ms } if !timed => slack.add(i128::from(by_ms) * NS_PER_MS),
+                // At worst it drifts for the whole run. The result is rounded away from zero.
                 ClockFault::Drift { ppm } if !timed => {
-                    let ns = (run_ns * i128::from(ppm.unsigned_abs()) + 999_999) / 1_000_000;
+                    let ns = (run_ns * i128::from(ppm.unsigned_abs()) + MILLION - 1) / MILLION;
                     slack.add(if ppm < 0 { -ns } else { ns });
                 }
                 ClockFault::Freeze if !timed => slack.add(-run_ns),
@@ -103,6 +123,7 @@ impl Slack {
         slack
     }
 
+    /// Adds a possible error: ahead if `ns` is positive, and behind if it is negative.
     fn add(&mut self, ns: i128) {
         if ns < 0 { self.behind_ns -= ns } else { self.ahead_ns += ns }
     }

@@ -1,8 +1,8 @@
 //! Opens and closes connections. A connection is open while both ends are ready, until either end crashes or
 //! closes it, or a fault drops it.
 //!
-//! Each frame in flight on a closed connection is lost exactly once. The next connection has a new
-//! generation.
+//! A link carries at most one connection at a time. Each connection between two nodes has a new *generation*
+//! number. Each frame in flight on a closed connection is lost exactly once.
 
 use super::Network;
 use super::frame::{Frame, LinkGeneration};
@@ -52,7 +52,7 @@ impl Link {
     }
 
     /// Whether a fault prevents a connection.
-    fn is_torn_down(&self) -> bool {
+    fn has_drop_fault(&self) -> bool {
         self.faults.iter().any(|active| active.fault == LinkFault::DropConnection)
     }
 }
@@ -65,37 +65,39 @@ impl Network {
     pub fn ready(&mut self, node: NodeId) -> Vec<Connection> {
         assert!(!self.ready[node.index()], "{node} is ready already");
         self.ready[node.index()] = true;
-        let links = self.peers[node.index()].clone();
-        links.into_iter().filter_map(|(_, index)| self.connect_automatically(node, index)).collect()
+        let peer_links = self.peers[node.index()].clone();
+        peer_links.into_iter().filter_map(|link| self.connect_automatically(node, link.index)).collect()
     }
 
     /// Connects all linked nodes that are ready and not connected, unless a fault prevents it. Returns one
     /// end of each new connection, and the connection as that end sees it.
     pub fn connect_ready(&mut self) -> Vec<(NodeId, Connection)> {
         let links = 0..u32::try_from(self.links.len()).expect("links are bounded by the plan");
-        let made = links.filter_map(|index| {
-            let node = self.links[index as usize].plan.a;
-            Some((node, self.connect_automatically(node, index)?))
+        let opened = links.filter_map(|link_index| {
+            let node = self.links[link_index as usize].plan.a;
+            Some((node, self.connect_automatically(node, link_index)?))
         });
-        made.collect()
+        opened.collect()
     }
 
     /// Like [`Network::connect_over`], but skips links that connect only on demand.
-    fn connect_automatically(&mut self, node: NodeId, index: u32) -> Option<Connection> {
-        if self.links[index as usize].on_demand { None } else { self.connect_over(node, index) }
+    fn connect_automatically(&mut self, node: NodeId, link_index: u32) -> Option<Connection> {
+        if self.links[link_index as usize].on_demand { None } else { self.connect_over(node, link_index) }
     }
 
     /// Opens a connection over a link, if both ends are ready, it has none, and no fault prevents it.
-    fn connect_over(&mut self, node: NodeId, index: u32) -> Option<Connection> {
-        let link = &self.links[index as usize];
+    fn connect_over(&mut self, node: NodeId, link_index: u32) -> Option<Connection> {
+        let link = &self.links[link_index as usize];
         let LinkPlan { a, b, .. } = link.plan;
-        if link.up || link.is_torn_down() || !self.ready[a.index()] || !self.ready[b.index()] {
+        if link.up || link.has_drop_fault() || !self.ready[a.index()] || !self.ready[b.index()] {
             return None;
         }
-        let last = self.between(a, b).map(|(_, link)| link.generation.0).max();
-        let link = &mut self.links[index as usize];
+        let last_generation = self.links_between(a, b).map(|(_, link)| link.generation.0).max().unwrap_or(0);
+        let link = &mut self.links[link_index as usize];
         link.up = true;
-        link.generation = LinkGeneration(last.unwrap_or(0) + if link.is_loop() { 2 } else { 1 });
+        // A loopback connection uses two generations, one for each end.
+        let increment = if link.is_loop() { 2 } else { 1 };
+        link.generation = LinkGeneration(last_generation + increment);
         Some(link.seen_by(node))
     }
 
@@ -103,29 +105,38 @@ impl Network {
     /// the node was not ready.
     pub fn disconnect_crashed(&mut self, node: NodeId) -> Closed {
         let mut closed = Closed::default();
-        if !std::mem::replace(&mut self.ready[node.index()], false) {
+        let was_ready = std::mem::replace(&mut self.ready[node.index()], false);
+        if !was_ready {
             return closed;
         }
         let cause = |frame: &Frame| match frame.sent.from == node {
             true => LossCause::SENDER_CRASH,
             false => LossCause::RECEIVER_CRASH,
         };
-        for (_, index) in self.peers[node.index()].clone() {
-            self.close(index, node, &mut closed, cause);
+        for link in self.peers[node.index()].clone() {
+            self.close(link.index, node, &mut closed, cause);
         }
         closed.lost.sort_unstable_by_key(|(frame, _)| frame.number);
         closed
     }
 
     /// Closes a link's connection, if it is open. `node` is one of its ends.
-    fn close(&mut self, index: u32, node: NodeId, closed: &mut Closed, cause: impl Fn(&Frame) -> LossCause) {
-        let link = &mut self.links[index as usize];
-        if !std::mem::replace(&mut link.up, false) {
+    fn close(
+        &mut self,
+        link_index: u32,
+        node: NodeId,
+        closed: &mut Closed,
+        cause: impl Fn(&Frame) -> LossCause,
+    ) {
+        let link = &mut self.links[link_index as usize];
+        let was_up = std::mem::replace(&mut link.up, false);
+        if !was_up {
             return;
         }
         closed.connections.push(link.seen_by(node));
         for direction in &mut link.directions {
             direction.busy_until = SimTime(0);
+            // Duplicates are discarded without counting as lost, because their originals were delivered.
             while let Some(slot) = direction.duplicates.front().copied() {
                 self.frames.remove(&mut direction.duplicates, slot);
             }
@@ -143,10 +154,10 @@ impl Network {
     /// Closes a connection between running nodes. Returns the frames that were in flight or held, in send
     /// order, or `None` if it was already closed.
     pub fn disconnect(&mut self, node: NodeId, connection: &Connection) -> Option<Vec<(Frame, LossCause)>> {
-        let index = self.connected_link(node, connection.peer, connection.generation)?;
+        let link_index = self.connected_link(node, connection.peer, connection.generation)?;
         let mut closed = Closed::default();
         let cause = self.disconnection_cause(node, connection.peer);
-        self.close(index, node, &mut closed, |_| cause);
+        self.close(link_index, node, &mut closed, |_| cause);
         closed.lost.sort_unstable_by_key(|(frame, _)| frame.number);
         Some(closed.lost)
     }
@@ -154,8 +165,8 @@ impl Network {
     /// Connects two nodes over the first link that has no connection and can have one. Returns the connection
     /// as `node` sees it.
     pub fn connect(&mut self, node: NodeId, peer: NodeId) -> Option<Connection> {
-        let links: Vec<u32> = self.between(node, peer).map(|(index, _)| index).collect();
-        links.into_iter().find_map(|index| self.connect_over(node, index))
+        let links: Vec<u32> = self.links_between(node, peer).map(|(link_index, _)| link_index).collect();
+        links.into_iter().find_map(|link_index| self.connect_over(node, link_index))
     }
 
     /// Adds a link that connects only on request, unless the two nodes are already linked.
@@ -170,12 +181,12 @@ impl Network {
 
     /// Why a message is lost if there is no connection from one node to another.
     pub fn disconnection_cause(&self, from: NodeId, to: NodeId) -> LossCause {
-        let mut directions = self.between(from, to).flat_map(|(_, link)| &link.directions);
+        let mut directions = self.links_between(from, to).flat_map(|(_, link)| &link.directions);
         if !self.ready[from.index()] {
             LossCause::NOT_READY
         } else if !self.ready[to.index()] {
             LossCause::RECEIVER_NOT_READY
-        } else if directions.any(|direction| direction.effective.partition) {
+        } else if directions.any(|direction| direction.conditions.partition) {
             LossCause::PARTITION
         } else {
             LossCause::CONNECTION_CLOSED
@@ -183,16 +194,17 @@ impl Network {
     }
 
     /// Whether a fault cuts either direction of a link between two nodes, or keeps them from being connected.
-    pub fn is_cut(&self, one: NodeId, other: NodeId) -> bool {
-        self.faults_at[one.index()] > 0
-            && self.faults_at[other.index()] > 0
-            && self.between(one, other).any(|(_, link)| {
-                link.is_torn_down() || link.directions.iter().any(|direction| direction.effective.partition)
-            })
+    pub fn is_cut(&self, node: NodeId, peer: NodeId) -> bool {
+        if self.fault_counts[node.index()] == 0 || self.fault_counts[peer.index()] == 0 {
+            return false;
+        }
+        self.links_between(node, peer).any(|(_, link)| {
+            link.has_drop_fault() || link.directions.iter().any(|direction| direction.conditions.partition)
+        })
     }
 
     /// The open connections between two nodes, as `from` sees them, in order of link number.
     pub fn connections(&self, from: NodeId, to: NodeId) -> impl Iterator<Item = Connection> + '_ {
-        self.between(from, to).filter(|(_, link)| link.up).map(move |(_, link)| link.seen_by(from))
+        self.links_between(from, to).filter(|(_, link)| link.up).map(move |(_, link)| link.seen_by(from))
     }
 }

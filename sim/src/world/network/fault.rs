@@ -1,11 +1,12 @@
-//! Starts and ends link faults. Simultaneous faults combine, and none remains after quiescence.
+//! Starts and ends link faults. Simultaneous faults combine, and none remains after quiescence, when all
+//! faults end. A link's two directions are indexed by *side*, 0 or 1.
 //!
 //! When a fault ends, the frames that it slowed or held are rescheduled, never for later than before. A
 //! backlog therefore cannot prolong the fault.
 
 use super::Network;
 use super::frame::{Frame, Frames, Scheduled};
-use super::link::{ActiveFault, Conditions, Direction, MAX_CHANNELS};
+use super::link::{ActiveFault, Conditions, Direction, Link, MAX_CHANNELS};
 use crate::plan::LinkFault;
 use crate::units::{FaultId, NodeId, SimTime};
 
@@ -23,23 +24,25 @@ impl Network {
         one_way: bool,
         fault: LinkFault,
     ) {
-        let links = self.between(from, to);
-        let named = links.filter(|(_, link)| number.is_none_or(|number| number == link.plan.number));
-        let links: Vec<u32> = named.map(|(index, _)| index).collect();
+        let links = self.links_between(from, to);
+        let selected = links.filter(|(_, link)| number.is_none_or(|number| number == link.plan.number));
+        let links: Vec<u32> = selected.map(|(index, _)| index).collect();
         assert!(!links.is_empty(), "a valid plan has faults only on existing links");
         for index in &links {
             let link = &mut self.links[*index as usize];
-            let mut touches = [true; 2];
-            touches[1 - link.side(from, link.generation)] = !one_way;
-            link.faults.push(ActiveFault { id, touches, fault });
+            let reverse_side = 1 - link.side(from, link.generation);
+            let mut affects_side = [true; 2];
+            affects_side[reverse_side] = !one_way;
+            link.faults.push(ActiveFault { id, affects_side, fault });
             for end in [link.plan.a, link.plan.b] {
-                self.faults_at[end.index()] += 1;
+                self.fault_counts[end.index()] += 1;
             }
             for side in [0, 1] {
-                link.directions[side].effective = link.effective(side);
+                link.directions[side].conditions = link.compute_conditions(side);
             }
         }
-        assert!(self.faults.insert(id, links).is_none(), "a fault begins once");
+        let previous = self.faults.insert(id, links);
+        assert!(previous.is_none(), "a fault begins once");
     }
 
     /// Ends a fault, if it is active. Returns new delivery times for the frames that it held or slowed, which
@@ -47,22 +50,23 @@ impl Network {
     pub fn end_fault(&mut self, now: SimTime, id: FaultId) -> Vec<Scheduled> {
         let mut scheduled = Vec::new();
         for index in self.faults.remove(&id).unwrap_or_default() {
-            let (link, frames) = (&mut self.links[index as usize], &mut self.frames);
+            let link = &mut self.links[index as usize];
+            let frames = &mut self.frames;
             link.faults.retain(|active| active.id != id);
             for end in [link.plan.a, link.plan.b] {
-                self.faults_at[end.index()] -= 1;
+                self.fault_counts[end.index()] -= 1;
             }
             // Recompute both directions from the remaining faults, and reschedule frames that now arrive
             // earlier.
             for side in [0, 1] {
-                let effective = link.effective(side);
+                let conditions = link.compute_conditions(side);
                 let direction = &mut link.directions[side];
-                let before = std::mem::replace(&mut direction.effective, effective);
-                if before.stalled != effective.stalled {
+                let before = std::mem::replace(&mut direction.conditions, conditions);
+                if before.stalled != conditions.stalled {
                     scheduled.extend(release_held(direction, frames, now));
                 }
-                if before.delay_ns != effective.delay_ns
-                    || before.bandwidth_bytes_per_s != effective.bandwidth_bytes_per_s
+                if before.delay_ns != conditions.delay_ns
+                    || before.bandwidth_bytes_per_s != conditions.bandwidth_bytes_per_s
                 {
                     scheduled.extend(reschedule_in_flight(direction, frames, link.plan.ordered, now));
                 }
@@ -74,31 +78,33 @@ impl Network {
     /// Whether a fault stalls the receiver of a frame that its transport has already accepted.
     pub fn is_receiver_stalled(&self, frame: &Frame) -> bool {
         let direction = &self.links[frame.link as usize].directions[frame.side];
-        direction.effective.receiver_stalled >> frame.sent.channel & 1 == 1
+        direction.conditions.stalls_receiver(frame.sent.channel)
     }
 
     /// Whether a fault affects all channels of a link between two nodes.
-    pub(in crate::world) fn is_impaired(&self, one: NodeId, other: NodeId) -> bool {
-        let is_stall =
+    pub(in crate::world) fn is_impaired(&self, node: NodeId, peer: NodeId) -> bool {
+        if self.fault_counts[node.index()] == 0 {
+            return false;
+        }
+        let affects_one_channel =
             |fault| matches!(fault, LinkFault::StallChannel { .. } | LinkFault::StallReceiver { .. });
-        self.faults_at[one.index()] > 0
-            && self
-                .between(one, other)
-                .flat_map(|(_, link)| &link.faults)
-                .any(|active| !is_stall(active.fault))
+        let mut faults = self.links_between(node, peer).flat_map(|(_, link)| &link.faults);
+        faults.any(|active| !affects_one_channel(active.fault))
     }
 
     /// Whether no fault is active and no frame is held.
     pub fn is_healed(&self) -> bool {
-        self.faults.is_empty()
-            && self.links.iter().all(|link| {
-                let base = Conditions::of_plan(&link.plan);
-                link.faults.is_empty()
-                    && link.directions.iter().all(|direction| {
-                        direction.effective == base
-                            && direction.slots().all(|slot| !self.frames.at(slot).held)
-                    })
-            })
+        self.faults.is_empty() && self.links.iter().all(|link| self.is_link_healed(link))
+    }
+
+    fn is_link_healed(&self, link: &Link) -> bool {
+        let planned = Conditions::from_plan(&link.plan);
+        let holds_frames = |direction: &Direction| direction.slots().any(|slot| self.frames.at(slot).held);
+        link.faults.is_empty()
+            && link
+                .directions
+                .iter()
+                .all(|direction| direction.conditions == planned && !holds_frames(direction))
     }
 }
 
@@ -107,7 +113,7 @@ fn release_held(direction: &Direction, frames: &mut Frames, now: SimTime) -> Vec
     let mut scheduled = Vec::new();
     for slot in direction.slots() {
         let transit = frames.at_mut(slot);
-        if transit.held && !direction.effective.stalls(transit.frame.sent.channel) {
+        if transit.held && !direction.conditions.stalls(transit.frame.sent.channel) {
             transit.held = false;
             transit.deliver_at = now;
             scheduled.push(Scheduled { handle: frames.restamp(slot), deliver_at: now });
@@ -124,31 +130,37 @@ fn reschedule_in_flight(
     ordered: bool,
     now: SimTime,
 ) -> Vec<Scheduled> {
-    let effective = direction.effective;
+    let conditions = direction.conditions;
     let mut scheduled = Vec::new();
     let mut slots: Vec<u32> = direction.channels.iter().flat_map(|channel| &channel.chain).copied().collect();
     slots.sort_unstable_by_key(|slot| frames.at(*slot).frame.number);
     let mut busy_until = now;
-    let mut last = [SimTime(0); MAX_CHANNELS as usize];
+    let mut last_delivery_by_channel = [SimTime(0); MAX_CHANNELS as usize];
     for slot in slots {
         let transit = frames.at_mut(slot);
+        // A frame that has not left the sender yet queues again, in send order, at the current bandwidth.
         if transit.transmitted_at > now {
-            let cost_ns = effective.transmission_ns(transit.frame.sent.bytes.len());
+            let cost_ns = conditions.transmission_ns(transit.frame.sent.bytes.len());
             transit.transmitted_at = transit.transmitted_at.min(busy_until.plus_ns(cost_ns));
             busy_until = transit.transmitted_at;
         }
-        let due = transit.transmitted_at.plus_ns(transit.latency_ns).plus_ns(effective.delay_ns).max(now);
-        let last = &mut last[usize::from(transit.frame.sent.channel)];
-        let due = due.min(transit.deliver_at).max(if ordered { *last } else { SimTime(0) });
-        *last = due;
+        let recomputed =
+            transit.transmitted_at.plus_ns(transit.latency_ns).plus_ns(conditions.delay_ns).max(now);
+        let mut due = recomputed.min(transit.deliver_at);
+        let last_delivery = &mut last_delivery_by_channel[usize::from(transit.frame.sent.channel)];
+        if ordered {
+            // It must not overtake the previous frame of its channel.
+            due = due.max(*last_delivery);
+        }
+        *last_delivery = due;
         if !transit.held && due < transit.deliver_at {
             transit.deliver_at = due;
             scheduled.push(Scheduled { handle: frames.restamp(slot), deliver_at: due });
         }
     }
     direction.busy_until = direction.busy_until.min(busy_until);
-    for (channel, last) in direction.channels.iter_mut().zip(last) {
-        channel.last_deliver_at = last;
+    for (channel, last_delivery) in direction.channels.iter_mut().zip(last_delivery_by_channel) {
+        channel.last_deliver_at = last_delivery;
     }
     scheduled
 }

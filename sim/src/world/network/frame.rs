@@ -1,7 +1,9 @@
 //! Frames, and the slab that holds those in flight.
 //!
-//! Each frame in flight is in exactly one [`Chain`], in send order, and is removed once. Its handle becomes
-//! stale when it is removed or rescheduled.
+//! Each frame in flight is in exactly one [`Chain`], in send order, and is removed once. The event queue
+//! refers to it by a [`FrameHandle`]: its slot in the slab, and a *stamp* that changes when the frame is
+//! rescheduled. Queue entries therefore need no cancelling: the handle of a removed or rescheduled frame is
+//! simply stale.
 
 use crate::random::Identity;
 pub use crate::units::REPLAYED;
@@ -21,7 +23,8 @@ pub struct LinkGeneration(pub u32);
 impl LinkGeneration {
     /// The generation by which the other end knows the connection.
     pub(super) const fn at_other_end(self, is_loop: bool) -> Self {
-        Self(self.0 ^ is_loop as u32)
+        // On a loopback link, flipping the lowest bit switches between the even number and the next one.
+        if is_loop { Self(self.0 ^ 1) } else { self }
     }
 }
 
@@ -35,7 +38,7 @@ pub struct Outgoing {
     pub from: NodeId,
     /// The receiving end.
     pub to: NodeId,
-    /// The lane that it travels on.
+    /// The lane that it travels on: the queue of one class of traffic within a connection.
     pub lane: Lane,
     /// The index of the connection's channel.
     pub channel: u8,
@@ -61,13 +64,16 @@ pub struct Frame {
     pub number: FrameNumber,
     /// The frame as it was sent.
     pub sent: Outgoing,
+    /// The index of its link in the network.
     pub(super) link: u32,
-    /// The direction of the link.
+    /// The direction of the link: 0 or 1.
     pub(super) side: usize,
+    /// The key for its random values on this link.
     pub(super) identity: Identity,
 }
 
-/// What a receiver needs to return credit or a delivery notice. It is small and outlives the frame.
+/// What a receiver needs to send a signal back about a frame: flow-control credit or a delivery notice. It is
+/// small and outlives the frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReturnPath {
     /// The end that sent the frame, to which a signal returns.
@@ -127,55 +133,63 @@ pub(super) struct Transit {
     /// Whether this is the second delivery of the frame.
     pub duplicate: bool,
     /// Whether a second delivery follows this one.
-    pub twice: bool,
+    pub will_duplicate: bool,
 }
 
 /// The slots of the frames in one channel and direction, in send order.
 pub(super) type Chain = VecDeque<u32>;
 
+#[derive(Debug)]
+struct StampedTransit {
+    transit: Transit,
+    /// The stamp of the frame's current handle.
+    stamp: u32,
+}
+
 /// All frames in flight. Slots are reused, so a run stops allocating once it has warmed up.
 #[derive(Debug)]
 pub(super) struct Frames {
-    /// Each frame, with the stamp of its current handle.
-    slab: Slab<(Transit, u32)>,
-    stamps: u32,
+    slab: Slab<StampedTransit>,
+    last_stamp: u32,
 }
 
 impl Frames {
     pub const fn new() -> Self {
-        Self { slab: Slab::new(), stamps: 0 }
+        Self { slab: Slab::new(), last_stamp: 0 }
     }
 
+    /// Stores a frame and appends it to `chain`.
     #[inline]
     pub fn push(&mut self, chain: &mut Chain, transit: Transit) -> FrameHandle {
         let stamp = self.next_stamp();
-        let slot = self.slab.insert((transit, stamp));
+        let slot = self.slab.insert(StampedTransit { transit, stamp });
         chain.push_back(slot);
         FrameHandle { slot, stamp }
     }
 
     fn next_stamp(&mut self) -> u32 {
-        self.stamps = self.stamps.wrapping_add(1);
-        self.stamps
+        self.last_stamp = self.last_stamp.wrapping_add(1);
+        self.last_stamp
     }
 
+    /// The frame's slot, or `None` if the handle is stale.
     pub fn find(&self, handle: FrameHandle) -> Option<u32> {
-        let (_, stamp) = self.slab.get(handle.slot)?;
-        (*stamp == handle.stamp).then_some(handle.slot)
+        let stored = self.slab.get(handle.slot)?;
+        (stored.stamp == handle.stamp).then_some(handle.slot)
     }
 
     pub fn at(&self, slot: u32) -> &Transit {
-        &self.slab[slot].0
+        &self.slab[slot].transit
     }
 
     pub fn at_mut(&mut self, slot: u32) -> &mut Transit {
-        &mut self.slab[slot].0
+        &mut self.slab[slot].transit
     }
 
     /// Returns a new handle to the frame, and makes all earlier ones stale.
     pub fn restamp(&mut self, slot: u32) -> FrameHandle {
         let stamp = self.next_stamp();
-        self.slab[slot].1 = stamp;
+        self.slab[slot].stamp = stamp;
         FrameHandle { slot, stamp }
     }
 
@@ -186,6 +200,6 @@ impl Frames {
             let position = chain.iter().position(|other| *other == slot).expect("the frame is in its chain");
             chain.remove(position);
         }
-        self.slab.remove(slot).0
+        self.slab.remove(slot).transit
     }
 }

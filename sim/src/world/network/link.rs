@@ -1,4 +1,9 @@
-//! The state of one link: its two directions, its channels and its active faults.
+//! The state of one link between the nodes `a` and `b`: its two directions, its channels and its active
+//! faults.
+//!
+//! A direction is indexed by its *side*: 0 for `a -> b`, and 1 for `b -> a`. A *loopback* link connects a
+//! node to itself. Its two ends are told apart by their connection generations, which are even for side 0 and
+//! odd for side 1.
 
 use super::frame::{Chain, LinkGeneration};
 use crate::plan::{LinkFault, LinkPlan};
@@ -24,7 +29,7 @@ pub(super) struct Conditions {
 }
 
 impl Conditions {
-    pub fn of_plan(plan: &LinkPlan) -> Self {
+    pub fn from_plan(plan: &LinkPlan) -> Self {
         let LinkPlan { loss_per_mille, duplicate_per_mille, bandwidth_bytes_per_s, .. } = *plan;
         Self { loss_per_mille, duplicate_per_mille, bandwidth_bytes_per_s, ..Self::default() }
     }
@@ -35,9 +40,11 @@ impl Conditions {
     fn with(mut self, fault: &LinkFault) -> Self {
         match *fault {
             LinkFault::Partition => self.partition = true,
-            LinkFault::Loss { per_mille } => self.loss_per_mille = either(self.loss_per_mille, per_mille),
+            LinkFault::Loss { per_mille } => {
+                self.loss_per_mille = combined_per_mille(self.loss_per_mille, per_mille)
+            }
             LinkFault::Duplicate { per_mille } => {
-                self.duplicate_per_mille = either(self.duplicate_per_mille, per_mille);
+                self.duplicate_per_mille = combined_per_mille(self.duplicate_per_mille, per_mille);
             }
             LinkFault::Delay { us } => {
                 self.delay_ns = self.delay_ns.saturating_add(SimTime::from_us(us).0);
@@ -57,8 +64,14 @@ impl Conditions {
         self
     }
 
+    /// Whether the channel holds its frames.
     pub const fn stalls(&self, channel: u8) -> bool {
-        self.stalled >> channel & 1 == 1
+        self.stalled & (1 << channel) != 0
+    }
+
+    /// Whether the channel's receiver is stalled.
+    pub const fn stalls_receiver(&self, channel: u8) -> bool {
+        self.receiver_stalled & (1 << channel) != 0
     }
 
     /// Time that `bytes` take to leave the sender, rounded up.
@@ -73,7 +86,7 @@ impl Conditions {
 }
 
 /// The probability that at least one of two independent events occurs, in thousandths, rounded up.
-fn either(a: u16, b: u16) -> u16 {
+fn combined_per_mille(a: u16, b: u16) -> u16 {
     let (a, b) = (u32::from(a.min(1_000)), u32::from(b.min(1_000)));
     let neither = (1_000 - a) * (1_000 - b) / 1_000;
     u16::try_from(1_000 - neither).expect("at most 1,000")
@@ -83,12 +96,14 @@ fn either(a: u16, b: u16) -> u16 {
 pub(super) struct Channel {
     /// The latest scheduled delivery, if the channel is ordered.
     pub last_deliver_at: SimTime,
+    /// Its frames in flight or held.
     pub chain: Chain,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Direction {
-    pub effective: Conditions,
+    /// The conditions under the active faults.
+    pub conditions: Conditions,
     /// When the last queued byte leaves the sender.
     pub busy_until: SimTime,
     pub channels: [Channel; MAX_CHANNELS as usize],
@@ -104,7 +119,7 @@ impl Direction {
     }
 
     /// The number of frames in flight or held, without duplicates.
-    pub fn length(&self) -> usize {
+    pub fn frame_count(&self) -> usize {
         self.channels.iter().map(|channel| channel.chain.len()).sum()
     }
 }
@@ -112,8 +127,8 @@ impl Direction {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ActiveFault {
     pub id: FaultId,
-    /// Which directions it touches, by side.
-    pub touches: [bool; 2],
+    /// Which directions it affects, by side.
+    pub affects_side: [bool; 2],
     pub fault: LinkFault,
 }
 
@@ -122,6 +137,7 @@ pub(super) struct Link {
     pub plan: LinkPlan,
     /// The generation of the current or latest connection, as its first end knows it. 0 before the first.
     pub generation: LinkGeneration,
+    /// Whether it has an open connection.
     pub up: bool,
     /// Whether it connects only on request, rather than whenever both ends are ready.
     pub on_demand: bool,
@@ -132,8 +148,8 @@ pub(super) struct Link {
 
 impl Link {
     pub fn new(plan: LinkPlan) -> Self {
-        let effective = Conditions::of_plan(&plan);
-        let directions = [(); 2].map(|()| Direction { effective, ..Direction::default() });
+        let conditions = Conditions::from_plan(&plan);
+        let directions = [(); 2].map(|()| Direction { conditions, ..Direction::default() });
         Self { plan, generation: LinkGeneration(0), up: false, on_demand: false, directions, faults: vec![] }
     }
 
@@ -144,20 +160,24 @@ impl Link {
 
     /// Whether the connection that either end knows by this generation is open.
     pub fn is_open(&self, generation: LinkGeneration) -> bool {
-        self.up && [generation, generation.at_other_end(self.is_loop())].contains(&self.generation)
+        self.up
+            && (self.generation == generation || self.generation == generation.at_other_end(self.is_loop()))
     }
 
     /// The index of the direction in which `from` sends. On a loopback link, `generation` identifies the end.
     pub fn side(&self, from: NodeId, generation: LinkGeneration) -> usize {
         assert!(from == self.plan.a || from == self.plan.b);
-        usize::from(if self.is_loop() { generation.0 & 1 == 1 } else { from == self.plan.b })
+        let is_second_end = if self.is_loop() { generation.0 & 1 == 1 } else { from == self.plan.b };
+        usize::from(is_second_end)
     }
 
     /// The key for a frame's random values on this link. It extends the sender's key to distinguish parallel
     /// links, and the two directions of a loopback link.
-    pub fn identity(&self, of_frame: Identity, side: usize) -> Identity {
-        let way = u64::from(self.plan.number) << 1 | u64::from(self.is_loop() && side == 1);
-        if way == 0 { of_frame } else { of_frame.with(way) }
+    pub fn identity(&self, frame_identity: Identity, side: usize) -> Identity {
+        let is_loopback_return = self.is_loop() && side == 1;
+        let path = u64::from(self.plan.number) << 1 | u64::from(is_loopback_return);
+        // The first link uses the sender's key unchanged.
+        if path == 0 { frame_identity } else { frame_identity.with(path) }
     }
 
     pub const fn latency_ns(&self) -> u64 {
@@ -174,9 +194,9 @@ impl Link {
     }
 
     /// The conditions in one direction under the active faults.
-    pub fn effective(&self, side: usize) -> Conditions {
-        let touching = self.faults.iter().filter(|active| active.touches[side]);
-        touching.fold(Conditions::of_plan(&self.plan), |effective, active| effective.with(&active.fault))
+    pub fn compute_conditions(&self, side: usize) -> Conditions {
+        let faults = self.faults.iter().filter(|active| active.affects_side[side]);
+        faults.fold(Conditions::from_plan(&self.plan), |conditions, active| conditions.with(&active.fault))
     }
 }
 
@@ -188,9 +208,9 @@ mod tests {
     fn probabilities_combine_as_independent_events() {
         let table = [(0, 0, 0), (0, 1_000, 1_000), (1_000, 1_000, 1_000), (500, 500, 750), (100, 0, 100)];
         for (a, b, together) in table {
-            assert_eq!(either(a, b), together);
-            assert_eq!(either(b, a), together);
+            assert_eq!(combined_per_mille(a, b), together);
+            assert_eq!(combined_per_mille(b, a), together);
         }
-        assert_eq!(either(u16::MAX, 3), 1_000);
+        assert_eq!(combined_per_mille(u16::MAX, 3), 1_000);
     }
 }

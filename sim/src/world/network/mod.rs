@@ -87,34 +87,45 @@ pub enum Delivery {
     Gone,
 }
 
+/// An entry in a node's list of links.
+#[derive(Clone, Debug)]
+struct PeerLink {
+    peer: NodeId,
+    /// Its number among the links to that peer.
+    number: u8,
+    /// Its index in [`Network::links`].
+    index: u32,
+}
+
 /// All links and all frames in flight.
 #[derive(Debug)]
 pub struct Network {
-    draws: RandomSource,
+    random: RandomSource,
     links: Vec<Link>,
     /// For each node, its links in order of peers and numbers.
-    peers: Vec<Vec<((NodeId, u8), u32)>>,
+    peers: Vec<Vec<PeerLink>>,
+    /// Whether each node has finished starting and can be connected.
     ready: Vec<bool>,
     frames: Frames,
-    next_number: u64,
+    next_frame_number: u64,
     /// The links that each fault touches.
     faults: BTreeMap<FaultId, Vec<u32>>,
     /// For each node, the number of active faults on its links. It saves looking at links that cannot be cut.
-    faults_at: Vec<u32>,
+    fault_counts: Vec<u32>,
 }
 
 impl Network {
     /// Creates the network of a plan with `nodes` nodes. None is ready or connected yet.
     pub fn new(seed: u64, nodes: usize, plan: &[LinkPlan]) -> Self {
         let mut network = Self {
-            draws: RandomSource::new(seed),
+            random: RandomSource::new(seed),
             links: Vec::with_capacity(plan.len()),
             peers: vec![Vec::new(); nodes],
             ready: vec![false; nodes],
             frames: Frames::new(),
-            next_number: 0,
+            next_frame_number: 0,
             faults: BTreeMap::new(),
-            faults_at: vec![0; nodes],
+            fault_counts: vec![0; nodes],
         };
         plan.iter().for_each(|link| network.add(Link::new(link.clone())));
         network
@@ -127,8 +138,10 @@ impl Network {
         for (node, peer) in [(a, b), (b, a)] {
             let links = &mut self.peers[node.index()];
             // A loopback link is listed once, not once per end.
-            if let Err(position) = links.binary_search_by_key(&(peer, number), |(link, _)| *link) {
-                links.insert(position, ((peer, number), index));
+            if let Err(position) =
+                links.binary_search_by_key(&(peer, number), |link| (link.peer, link.number))
+            {
+                links.insert(position, PeerLink { peer, number, index });
             }
         }
         self.links.push(link);
@@ -140,21 +153,21 @@ impl Network {
     }
 
     /// Whether there is a link between two nodes.
-    pub fn are_linked(&self, one: NodeId, other: NodeId) -> bool {
-        self.between(one, other).next().is_some()
+    pub fn are_linked(&self, node: NodeId, peer: NodeId) -> bool {
+        self.links_between(node, peer).next().is_some()
     }
 
     /// The links between two nodes in order of number, each with its index in `links`.
-    fn between(&self, one: NodeId, other: NodeId) -> impl Iterator<Item = (u32, &Link)> + '_ {
-        let links = &self.peers[one.index()];
-        let first = links.partition_point(|((peer, _), _)| *peer < other);
-        let links = links[first..].iter().take_while(move |((peer, _), _)| *peer == other);
-        links.map(|(_, index)| (*index, &self.links[*index as usize]))
+    fn links_between(&self, node: NodeId, peer: NodeId) -> impl Iterator<Item = (u32, &Link)> + '_ {
+        let links = &self.peers[node.index()];
+        let first = links.partition_point(|link| link.peer < peer);
+        let links = links[first..].iter().take_while(move |link| link.peer == peer);
+        links.map(|link| (link.index, &self.links[link.index as usize]))
     }
 
     /// The index of the link with the open connection that `node` knows by this generation.
     fn connected_link(&self, node: NodeId, peer: NodeId, generation: LinkGeneration) -> Option<u32> {
-        self.between(node, peer).find(|(_, link)| link.is_open(generation)).map(|(index, _)| index)
+        self.links_between(node, peer).find(|(_, link)| link.is_open(generation)).map(|(index, _)| index)
     }
 
     /// Sends a frame. Returns its number, and whether it is in flight or lost.
@@ -162,8 +175,8 @@ impl Network {
     /// # Panics
     /// If the connection is open but has no such channel.
     pub fn send(&mut self, now: SimTime, outgoing: Outgoing) -> (FrameNumber, Sent) {
-        let number = FrameNumber(self.next_number);
-        self.next_number += 1;
+        let number = FrameNumber(self.next_frame_number);
+        self.next_frame_number += 1;
         let lost = |cause, given_up_at| (number, Sent::Lost { cause, given_up_at });
         let Some(index) = self.connected_link(outgoing.from, outgoing.to, outgoing.generation) else {
             return lost(self.disconnection_cause(outgoing.from, outgoing.to), now);
@@ -172,37 +185,47 @@ impl Network {
         assert!(outgoing.channel < link.plan.channels, "the connection has this channel");
         let side = link.side(outgoing.from, outgoing.generation);
         let round_trip_ns = link.round_trip_ns();
-        let identity = link.identity(self.draws.identity(outgoing.identity), side);
+        let identity = link.identity(self.random.identity(outgoing.identity), side);
         let base_ns = link.latency_ns();
         let jitter_ns = link.jitter_ns();
         let ordered = link.plan.ordered;
         let direction = &mut link.directions[side];
-        let effective = direction.effective;
-        if effective.partition {
+        let conditions = direction.conditions;
+        if conditions.partition {
             return lost(LossCause::PARTITION, now.plus_ns(round_trip_ns));
         }
-        if direction.length() >= MAX_FRAMES_PER_DIRECTION as usize {
+        if direction.frame_count() >= MAX_FRAMES_PER_DIRECTION as usize {
             return lost(LossCause::LANE_FULL, now.plus_ns(round_trip_ns));
         }
+        // Frames leave one after the other. A frame uses bandwidth even if it is then lost.
         let transmitted_at =
-            direction.busy_until.max(now).plus_ns(effective.transmission_ns(outgoing.bytes.len()));
+            direction.busy_until.max(now).plus_ns(conditions.transmission_ns(outgoing.bytes.len()));
         direction.busy_until = transmitted_at;
-        if identity.draw(Purpose::Loss).chance_per_mille(effective.loss_per_mille) {
+        if identity.draw(Purpose::Loss).chance_per_mille(conditions.loss_per_mille) {
+            // Bound the wait, so that a backlog at low bandwidth cannot delay giving up indefinitely.
             let left_at = transmitted_at.min(now.plus_ns(RETRY_NS));
             return lost(LossCause::LINK_LOSS, left_at.plus_ns(round_trip_ns));
         }
         let jitter = identity.draw(Purpose::Latency).below(jitter_ns.saturating_add(1));
         let latency_ns = base_ns.saturating_add(jitter);
         let channel = &mut direction.channels[usize::from(outgoing.channel)];
-        let mut deliver_at = transmitted_at.plus_ns(latency_ns).plus_ns(effective.delay_ns);
+        let mut deliver_at = transmitted_at.plus_ns(latency_ns).plus_ns(conditions.delay_ns);
         if ordered {
             deliver_at = deliver_at.max(channel.last_deliver_at);
             channel.last_deliver_at = deliver_at;
         }
-        let twice = identity.draw(Purpose::Duplicate).chance_per_mille(effective.duplicate_per_mille);
+        let will_duplicate =
+            identity.draw(Purpose::Duplicate).chance_per_mille(conditions.duplicate_per_mille);
         let frame = Frame { number, sent: outgoing, link: index, side, identity };
-        let transit =
-            Transit { frame, transmitted_at, latency_ns, deliver_at, held: false, duplicate: false, twice };
+        let transit = Transit {
+            frame,
+            transmitted_at,
+            latency_ns,
+            deliver_at,
+            held: false,
+            duplicate: false,
+            will_duplicate,
+        };
         let handle = self.frames.push(&mut channel.chain, transit);
         (number, Sent::InFlight { scheduled: Scheduled { handle, deliver_at }, latency_ns })
     }
@@ -215,7 +238,8 @@ impl Network {
         let Some(slot) = self.frames.find(handle) else { return Delivery::Gone };
         let transit = self.frames.at(slot);
         assert!(transit.deliver_at <= now, "no frame arrives early");
-        let (duplicate, number, side) = (transit.duplicate, transit.frame.number, transit.frame.side);
+        let duplicate = transit.duplicate;
+        let Frame { number, side, .. } = transit.frame;
         let channel = transit.frame.sent.channel;
         let link = &mut self.links[transit.frame.link as usize];
         assert!(link.up, "a frame never outlives its connection");
@@ -224,11 +248,11 @@ impl Network {
         let one_way_ns = link.latency_ns();
         let round_trip_ns = link.round_trip_ns();
         let direction = &mut link.directions[side];
-        if direction.effective.stalls(channel) {
+        if direction.conditions.stalls(channel) {
             self.frames.at_mut(slot).held = true;
             return Delivery::Held;
         }
-        let Direction { effective, channels, duplicates, .. } = direction;
+        let Direction { conditions, channels, duplicates, .. } = direction;
         let chain = if duplicate { &mut *duplicates } else { &mut channels[usize::from(channel)].chain };
         let head = *chain.front().expect("the frame is in its chain");
         if ordered && !duplicate && head != slot {
@@ -237,20 +261,22 @@ impl Network {
             return Delivery::Postponed(earlier.deliver_at.max(now));
         }
         let mut transit = self.frames.remove(chain, slot);
-        if effective.partition {
+        if conditions.partition {
             if duplicate {
                 return Delivery::Gone;
             }
             let given_up_at = now.plus_ns(one_way_ns);
             return Delivery::Lost { frame: transit.frame, cause: LossCause::PARTITION, given_up_at };
         }
-        let again = transit.twice.then(|| {
-            let later =
+        let again = transit.will_duplicate.then(|| {
+            let delay_ns =
                 transit.frame.identity.draw(Purpose::DuplicateLatency).below(round_trip_ns.saturating_add(1));
-            let deliver_at = now.plus_ns(1 + later);
-            let second = Transit { deliver_at, duplicate: true, twice: false, ..transit.clone() };
+            // The duplicate arrives strictly after the original.
+            let deliver_at = now.plus_ns(1 + delay_ns);
+            let second = Transit { deliver_at, duplicate: true, will_duplicate: false, ..transit.clone() };
             Scheduled { handle: self.frames.push(duplicates, second), deliver_at }
         });
+        // From here on, the frame names its connection as the receiver knows it.
         let generation = &mut transit.frame.sent.generation;
         *generation = generation.at_other_end(is_loop);
         Delivery::Delivered { frame: transit.frame, duplicate, again }

@@ -1,5 +1,8 @@
 //! Signals between transports: delivery notices, receive credit, and the news that a connection has closed.
 //!
+//! The first two travel back from a frame's receiver to its sender. They implement flow control for a *lane*,
+//! the queue of one class of traffic on a connection, whose *window* limits its frames in flight.
+//!
 //! A signal is never lost while its connection is open, because the transport retransmits it. It arrives at
 //! most one retry after a fault ends. Otherwise a partition would starve a lane permanently.
 
@@ -67,17 +70,19 @@ impl Network {
     pub fn signal(&self, now: SimTime, kind: SignalKind, path: &ReturnPath) -> Option<(Signal, SimTime)> {
         let link = self.link_of(path)?;
         let signal = Signal { kind, path: *path, sent_at: now };
-        Some((signal, arrival_time(link, &signal, 0)))
+        // Delay faults are applied when the signal is due.
+        let delay_ns = 0;
+        Some((signal, arrival_time(link, &signal, delay_ns)))
     }
 
     /// Attempts to deliver a signal that is due. Signals are subject to latency and to the active delay
     /// faults of their direction, but use no bandwidth.
     pub fn signal_arrives(&self, now: SimTime, signal: &Signal) -> SignalArrival {
         let Some(link) = self.link_of(&signal.path) else { return SignalArrival::Gone };
-        let effective = link.directions[signal.path.side].effective;
-        let arrival_time = arrival_time(link, signal, effective.delay_ns);
+        let conditions = link.directions[signal.path.side].conditions;
+        let arrival_time = arrival_time(link, signal, conditions.delay_ns);
         let retry_at = now.plus_ns(RETRY_NS);
-        if effective.partition {
+        if conditions.partition {
             SignalArrival::Retry(retry_at)
         } else if now < arrival_time {
             SignalArrival::Retry(arrival_time.min(retry_at))
@@ -88,24 +93,36 @@ impl Network {
 
     /// The path's link, if its connection is still open.
     fn link_of(&self, path: &ReturnPath) -> Option<&Link> {
-        Some(&self.links[path.link as usize]).filter(|link| link.is_open(path.generation))
+        let link = &self.links[path.link as usize];
+        link.is_open(path.generation).then_some(link)
     }
 
     /// When to check again whether a node has noticed that its peer closed a connection, or `None` if it has.
-    /// It notices when the peer's notification arrives. If the link is partitioned or the peer is `mute`, it
+    /// It notices when the peer's notification arrives. If the link is partitioned or the peer is silent, it
     /// notices after [`IDLE_TIMEOUT_NS`].
-    pub fn notices_later(&self, now: SimTime, unnoticed: &UnnoticedClose, mute: bool) -> Option<SimTime> {
+    pub fn notices_later(
+        &self,
+        now: SimTime,
+        unnoticed: &UnnoticedClose,
+        is_peer_silent: bool,
+    ) -> Option<SimTime> {
         let UnnoticedClose { node, connection, closed_at, .. } = *unnoticed;
-        let mut links = self.between(node, connection.peer);
+        let mut links = self.links_between(node, connection.peer);
         let (_, link) = links.find(|(_, link)| link.plan.number == connection.number)?;
-        let inbound = &link.directions[1 - link.side(node, connection.generation)].effective;
+        let inbound_side = 1 - link.side(node, connection.generation);
+        let inbound = &link.directions[inbound_side].conditions;
+        // Check at least once per retry interval, because a fault can end at any time.
         let retry_at = now.plus_ns(RETRY_NS);
-        let notified_at = closed_at.plus_ns(link.latency_ns()).plus_ns(inbound.delay_ns).min(retry_at);
-        let check_at = if inbound.partition || mute { retry_at } else { notified_at };
-        Some(check_at.min(closed_at.plus_ns(IDLE_TIMEOUT_NS))).filter(|check_at| *check_at > now)
+        let notified_at = closed_at.plus_ns(link.latency_ns()).plus_ns(inbound.delay_ns);
+        let timeout_at = closed_at.plus_ns(IDLE_TIMEOUT_NS);
+        let is_unreachable = inbound.partition || is_peer_silent;
+        let noticed_at = if is_unreachable { timeout_at } else { notified_at.min(timeout_at) };
+        let check_at = noticed_at.min(retry_at);
+        (check_at > now).then_some(check_at)
     }
 }
 
+/// When a signal arrives, after the link's latency, its jitter and `delay_ns`.
 fn arrival_time(link: &Link, signal: &Signal, delay_ns: u64) -> SimTime {
     let purpose = match signal.kind {
         SignalKind::Credit => Purpose::CreditLatency,

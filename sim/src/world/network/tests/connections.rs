@@ -1,4 +1,7 @@
 //! Tests of parallel connections, loopback connections, and how a peer notices a close.
+//!
+//! A plain link has 10 ms of latency. The last argument of `send` and `send_over` is the frame's sequence
+//! number.
 
 use super::*;
 use crate::units::Life;
@@ -13,44 +16,46 @@ impl Run {
     fn connections(&self, from: u16, to: u16) -> Vec<Connection> {
         self.network.connections(node(from), node(to)).collect()
     }
-
-    fn tear_down(&mut self, fault: u32, number: Option<u8>) {
-        let ends = (node(0), node(1));
-        self.network.begin_fault(FaultId(fault), ends, number, false, LinkFault::DropConnection);
-    }
 }
 
 #[test]
 fn parallel_connections_have_independent_latencies_and_ordering() {
-    let mut run = Run::new(2, &two_links(&LinkPlan { jitter_us: 20_000, ..plain(0, 1) }));
-    let [one, other] = run.connections(0, 1)[..] else { panic!("two connections") };
-    assert_eq!((one.number, other.number, one.generation == other.generation), (0, 1, false));
-    let mut alike = 0;
+    let mut run = Run::with_nodes(2, &two_links(&LinkPlan { jitter_us: 20_000, ..plain_link(0, 1) }));
+    let [first, second] = run.connections(0, 1)[..] else { panic!("two connections") };
+    assert_eq!((first.number, second.number, first.generation == second.generation), (0, 1, false));
+    let mut equal_latencies = 0;
     for sequence in 0..100 {
-        let latency = [one, other].map(|by| match run.send_over(at_ms(sequence), 0, by, 0, sequence) {
-            Sent::InFlight { latency_ns, .. } => latency_ns,
-            Sent::Lost { .. } => panic!("nothing is lost here"),
+        let latency = [first, second].map(|connection| {
+            match run.send_over(at_ms(sequence), FORWARD, connection, sequence) {
+                Sent::InFlight { latency_ns, .. } => latency_ns,
+                Sent::Lost { .. } => panic!("nothing is lost here"),
+            }
         });
-        alike += u32::from(latency[0] == latency[1]);
+        equal_latencies += u32::from(latency[0] == latency[1]);
     }
-    assert_eq!(alike, 0);
+    assert_eq!(equal_latencies, 0);
     run.finish();
-    let by = |connection: Connection| {
+    let sequences_over = |connection: Connection| {
         let arrivals =
-            run.arrivals.iter().filter(move |at| at.frame.sent.generation == connection.generation);
+            run.arrivals.iter().filter(move |arrival| arrival.frame.sent.generation == connection.generation);
         arrivals.map(|arrival| sequence_of(&arrival.frame.sent)).collect::<Vec<_>>()
     };
-    assert!(by(one).is_sorted() && by(other).is_sorted() && !run.sequences().is_sorted());
-    assert_eq!((by(one).len(), by(other).len()), (100, 100));
+    assert!(
+        sequences_over(first).is_sorted()
+            && sequences_over(second).is_sorted()
+            && !run.sequences().is_sorted()
+    );
+    assert_eq!((sequences_over(first).len(), sequences_over(second).len()), (100, 100));
 }
 
 #[test]
 fn adding_a_link_does_not_change_the_random_values_of_the_first() {
-    let link = LinkPlan { jitter_us: 20_000, loss_per_mille: 100, duplicate_per_mille: 100, ..plain(0, 1) };
+    let link =
+        LinkPlan { jitter_us: 20_000, loss_per_mille: 100, duplicate_per_mille: 100, ..plain_link(0, 1) };
     let arrivals = |links: &[LinkPlan]| {
-        let mut run = Run::new(2, links);
+        let mut run = Run::with_nodes(2, links);
         for sequence in 0..100 {
-            run.send(at_ms(sequence), 0, 1, 0, sequence);
+            run.send(at_ms(sequence), FORWARD, sequence);
         }
         run.finish();
         run.arrivals
@@ -60,91 +65,111 @@ fn adding_a_link_does_not_change_the_random_values_of_the_first() {
 
 #[test]
 fn a_loopback_connection_has_two_distinct_ends() {
-    let mut run = Run::new(2, &[LinkPlan { jitter_us: 20_000, ..plain(1, 1) }, plain(0, 1)]);
-    let [one] = run.connections(1, 1)[..] else { panic!("one connection") };
-    let (itself, other) = one.other_end(node(1));
-    assert_eq!((itself, other.other_end(itself)), (node(1), (node(1), one)));
-    let latencies = [one, other].map(|by| match run.send_over(SimTime(0), 1, by, 0, 7) {
-        Sent::InFlight { latency_ns, .. } => latency_ns,
-        Sent::Lost { .. } => panic!("nothing is lost here"),
-    });
+    let mut run = Run::with_nodes(2, &[LinkPlan { jitter_us: 20_000, ..plain_link(1, 1) }, plain_link(0, 1)]);
+    let loopback = Route::new(1, 1);
+    let [first] = run.connections(1, 1)[..] else { panic!("one connection") };
+    let (itself, second) = first.other_end(node(1));
+    assert_eq!((itself, second.other_end(itself)), (node(1), (node(1), first)));
+    // Send the same sequence number from each end.
+    let latencies =
+        [first, second].map(|connection| match run.send_over(SimTime(0), loopback, connection, 7) {
+            Sent::InFlight { latency_ns, .. } => latency_ns,
+            Sent::Lost { .. } => panic!("nothing is lost here"),
+        });
     assert_ne!(latencies[0], latencies[1], "the two directions have independent latencies");
     run.finish();
-    let mut came_by: Vec<_> = run.arrivals.iter().map(|arrival| arrival.frame.sent.generation).collect();
-    came_by.sort_unstable();
-    assert_eq!(came_by, [one.generation, other.generation], "each end has what the other sent");
-    run.begin(0, 1, 1, true, LinkFault::Partition);
-    run.send_over(at_ms(50), 1, one, 0, 8);
-    run.send_over(at_ms(50), 1, other, 0, 9);
-    run.send_over(at_ms(50), 1, other, 0, 10);
+    let mut arrival_generations: Vec<_> =
+        run.arrivals.iter().map(|arrival| arrival.frame.sent.generation).collect();
+    arrival_generations.sort_unstable();
+    assert_eq!(
+        arrival_generations,
+        [first.generation, second.generation],
+        "each end has what the other sent"
+    );
+    // Partition the direction in which the first end sends.
+    run.begin_fault(FaultId(0), OneWay { from: 1, to: 1 }, LinkFault::Partition);
+    run.send_over(at_ms(50), loopback, first, 8);
+    run.send_over(at_ms(50), loopback, second, 9);
+    run.send_over(at_ms(50), loopback, second, 10);
     assert_eq!(run.lost.len(), 1, "a one-way fault spares the other direction");
+    // A crash closes both of the node's links, and loses the two frames still in flight.
     assert_eq!(run.disconnect_crashed(1).connections.len(), 2);
     assert_eq!(run.lost.len(), 3);
-    let again = run.network.ready(node(1))[1];
-    assert!(again.generation > other.generation, "generations are never reused");
+    let reopened = run.network.ready(node(1))[1];
+    assert!(reopened.generation > second.generation, "generations are never reused");
 }
 
 #[test]
 fn a_fault_affects_the_numbered_link_or_all_links_between_two_nodes() {
-    for (number, lost) in [(Some(0), vec![0, 2]), (Some(1), vec![1, 3]), (None, vec![0, 1, 2, 3])] {
-        let mut run = Run::new(2, &two_links(&plain(0, 1)));
-        let ends = (node(1), node(0));
-        run.network.begin_fault(FaultId(3), ends, number, false, LinkFault::Partition);
-        for (sequence, by) in (0..).zip(run.connections(0, 1).into_iter().cycle().take(4)) {
-            run.send_over(SimTime(0), 0, by, 0, sequence);
+    for (number, expected_lost) in [(Some(0), vec![0, 2]), (Some(1), vec![1, 3]), (None, vec![0, 1, 2, 3])] {
+        let mut run = Run::with_nodes(2, &two_links(&plain_link(0, 1)));
+        run.begin_fault_on_link(FaultId(3), BothWays(1, 0), number, LinkFault::Partition);
+        // Frames 0 and 2 take link 0, and frames 1 and 3 take link 1.
+        for (sequence, connection) in (0..).zip(run.connections(0, 1).into_iter().cycle().take(4)) {
+            run.send_over(SimTime(0), FORWARD, connection, sequence);
         }
-        assert_eq!(run.lost.iter().map(|(frame, _)| frame.0).collect::<Vec<_>>(), lost);
-        run.end(at_ms(1), 3);
+        assert_eq!(run.lost.iter().map(|(frame, _)| frame.0).collect::<Vec<_>>(), expected_lost);
+        run.end_fault(at_ms(1), FaultId(3));
         assert!(run.network.is_healed());
     }
 }
 
 #[test]
 fn a_dropped_connection_reopens_with_a_new_generation_when_the_fault_ends() {
-    let mut run = Run::new(2, &two_links(&plain(0, 1)));
+    let mut run = Run::with_nodes(2, &two_links(&plain_link(0, 1)));
     let [first, second] = run.connections(0, 1)[..] else { panic!("two connections") };
-    run.send_over(SimTime(0), 0, first, 0, 0);
-    run.send_over(SimTime(0), 0, second, 0, 1);
-    run.tear_down(7, Some(0));
+    run.send_over(SimTime(0), FORWARD, first, 0);
+    run.send_over(SimTime(0), FORWARD, second, 1);
+    // Drop the connection of link 0, with one frame in flight on each link. Only its own frame is lost.
+    run.begin_fault_on_link(FaultId(7), BothWays(0, 1), Some(first.number), LinkFault::DropConnection);
     let lost = run.network.disconnect(node(0), &first).expect("the connection is open");
     assert_eq!(lost.iter().map(|(frame, _)| frame.number.0).collect::<Vec<_>>(), [0]);
     assert!(run.network.disconnect(node(0), &first).is_none(), "the connection is already closed");
     assert_eq!((run.connections(0, 1), run.network.connect_ready().len()), (vec![second], 0));
+    // While the fault lasts, a restart reconnects only link 1. Link 0 follows when the fault ends.
     run.disconnect_crashed(1);
-    let [other] = run.network.ready(node(1))[..] else { panic!("a restart does not bring the first back") };
-    run.end(SimTime(0), 7);
-    let [(_, again)] = run.network.connect_ready()[..] else { panic!("the first link reconnects") };
-    assert_eq!((other.number, again.number), (1, 0));
-    assert!(second.generation < other.generation && other.generation < again.generation);
+    let [after_restart] = run.network.ready(node(1))[..] else {
+        panic!("a restart does not bring the first back")
+    };
+    run.end_fault(SimTime(0), FaultId(7));
+    let [(_, reopened)] = run.network.connect_ready()[..] else { panic!("the first link reconnects") };
+    assert_eq!((after_restart.number, reopened.number), (1, 0));
+    assert!(second.generation < after_restart.generation && after_restart.generation < reopened.generation);
     assert!(run.network.connect_ready().is_empty(), "both connections are open");
 }
 
 #[test]
 fn a_peer_notices_a_close_by_notification_or_idle_timeout() {
     // The time at which a node notices that its peer closed at time 0, with `fault` active until `ends_at`.
-    let noticed_at = |fault: Option<LinkFault>, ends_at: SimTime, mute: bool| {
-        let mut run = Run::new(2, &[plain(0, 1)]);
+    let noticed_at = |fault: Option<LinkFault>, ends_at: SimTime, is_peer_silent: bool| {
+        let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
         let [connection] = run.connections(1, 0)[..] else { panic!("one connection") };
         if let Some(fault) = fault {
-            run.begin(0, 0, 1, true, fault);
+            run.begin_fault(FaultId(0), OneWay { from: 0, to: 1 }, fault);
         }
         let unnoticed = UnnoticedClose { node: node(1), life: Life(0), connection, closed_at: SimTime(0) };
         let mut now = SimTime(0);
-        while let Some(later) = run.network.notices_later(now, &unnoticed, mute) {
+        while let Some(later) = run.network.notices_later(now, &unnoticed, is_peer_silent) {
             assert!(later > now);
             now = later;
             if now >= ends_at {
-                run.end(now, 0);
+                run.end_fault(now, FaultId(0));
             }
         }
         now
     };
-    let (half, never) = (at_ms(500), SimTime(u64::MAX));
-    assert_eq!(noticed_at(None, never, false), at_ms(10));
-    assert_eq!(noticed_at(Some(LinkFault::Delay { us: 50_000 }), never, false), at_ms(60));
+    const PEER_NOTIFIES: bool = false;
+    const PEER_SILENT: bool = true;
+    let fault_end = at_ms(500);
+    let never = SimTime(u64::MAX);
+    // The notification takes the link's latency plus any delay.
+    assert_eq!(noticed_at(None, never, PEER_NOTIFIES), at_ms(10));
+    assert_eq!(noticed_at(Some(LinkFault::Delay { us: 50_000 }), never, PEER_NOTIFIES), at_ms(60));
+    // If a fault blocks it, it arrives within one retry of the fault's end, or else the idle timeout expires.
     for fault in [LinkFault::Partition, LinkFault::Delay { us: 3_600_000_000 }] {
-        assert!((half..=half.plus_ns(RETRY_NS)).contains(&noticed_at(Some(fault), half, false)), "{fault:?}");
-        assert_eq!(noticed_at(Some(fault), never, false), SimTime(IDLE_TIMEOUT_NS));
+        let within_one_retry = fault_end..=fault_end.plus_ns(RETRY_NS);
+        assert!(within_one_retry.contains(&noticed_at(Some(fault), fault_end, PEER_NOTIFIES)), "{fault:?}");
+        assert_eq!(noticed_at(Some(fault), never, PEER_NOTIFIES), SimTime(IDLE_TIMEOUT_NS));
     }
-    assert_eq!(noticed_at(None, never, true), SimTime(IDLE_TIMEOUT_NS));
+    assert_eq!(noticed_at(None, never, PEER_SILENT), SimTime(IDLE_TIMEOUT_NS));
 }

@@ -1,11 +1,15 @@
 //! Tests of delivery without faults, and of opening and closing connections.
+//!
+//! A plain link has 10 ms of latency and four ordered channels, and each frame has 1,000 bytes. `FORWARD`
+//! leads from node 0 to node 1. The last argument of `send` is the frame's sequence number, and `arrived`
+//! lists `(sequence, arrival time in ms)`.
 
 use super::*;
 
 #[test]
 fn a_frame_takes_its_latency_and_arrives_whole() {
-    let mut run = Run::new(2, &[plain(0, 1)]);
-    run.send(at_ms(5), 0, 1, 2, 3);
+    let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
+    run.send(at_ms(5), FORWARD.on_lane(2), 3);
     run.finish();
     let [arrival] = &run.arrivals[..] else { panic!("one arrival") };
     assert_eq!((arrival.at, arrival.duplicate), (at_ms(15), false));
@@ -16,9 +20,9 @@ fn a_frame_takes_its_latency_and_arrives_whole() {
 #[test]
 fn an_ordered_channel_keeps_order_under_jitter_and_an_unordered_one_does_not() {
     for ordered in [true, false] {
-        let mut run = Run::new(2, &[LinkPlan { jitter_us: 20_000, ordered, ..plain(0, 1) }]);
+        let mut run = Run::with_nodes(2, &[LinkPlan { jitter_us: 20_000, ordered, ..plain_link(0, 1) }]);
         for sequence in 0..100 {
-            run.send(at_ms(sequence), 0, 1, 0, sequence);
+            run.send(at_ms(sequence), FORWARD, sequence);
         }
         run.finish();
         let sequences = run.sequences();
@@ -29,58 +33,63 @@ fn an_ordered_channel_keeps_order_under_jitter_and_an_unordered_one_does_not() {
 
 #[test]
 fn channels_do_not_wait_for_each_other() {
-    let mut run = Run::new(2, &[LinkPlan { jitter_us: 20_000, ..plain(0, 1) }]);
+    let mut run = Run::with_nodes(2, &[LinkPlan { jitter_us: 20_000, ..plain_link(0, 1) }]);
     for sequence in 0..100 {
-        run.send(at_ms(sequence / 4), 0, 1, (sequence % 4) as u8, sequence);
+        run.send(at_ms(sequence / 4), FORWARD.on_lane((sequence % 4) as u8), sequence);
     }
     run.finish();
     assert!(!run.sequences().is_sorted());
     for lane in 0..4 {
-        let of_class = run.arrivals.iter().filter(|arrival| arrival.frame.sent.lane == Lane(lane));
-        assert!(of_class.map(|arrival| arrival.frame.number).is_sorted());
+        let lane_arrivals = run.arrivals.iter().filter(|arrival| arrival.frame.sent.lane == Lane(lane));
+        assert!(lane_arrivals.map(|arrival| arrival.frame.number).is_sorted());
     }
 }
 
 #[test]
 fn jitter_stays_within_its_bound_and_is_used() {
-    let mut run = Run::new(2, &[LinkPlan { jitter_us: 2_000, ordered: false, ..plain(0, 1) }]);
-    let mut drawn = Vec::new();
+    let mut run = Run::with_nodes(2, &[LinkPlan { jitter_us: 2_000, ordered: false, ..plain_link(0, 1) }]);
+    let mut latencies_ns = Vec::new();
     for sequence in 0..500 {
-        let Sent::InFlight { latency_ns, scheduled, .. } = run.send(SimTime(0), 0, 1, 0, sequence) else {
+        let Sent::InFlight { latency_ns, scheduled, .. } = run.send(SimTime(0), FORWARD, sequence) else {
             panic!("nothing is lost here")
         };
         assert_eq!(scheduled.deliver_at, SimTime(latency_ns));
-        drawn.push(latency_ns);
+        latencies_ns.push(latency_ns);
     }
-    drawn.sort_unstable();
-    drawn.dedup();
-    assert!(drawn.len() > 490);
-    assert!(drawn[0] >= 10 * MS && drawn[0] < 10 * MS + 100_000);
-    assert!(drawn.last().is_some_and(|most| (12 * MS - 100_000..=12 * MS).contains(most)));
+    latencies_ns.sort_unstable();
+    latencies_ns.dedup();
+    // Nearly all 500 latencies differ, and they come within 0.1 ms of both ends of the range from 10 to 12
+    // ms.
+    assert!(latencies_ns.len() > 490);
+    assert!(latencies_ns[0] >= 10 * MS && latencies_ns[0] < 10 * MS + 100_000);
+    assert!(latencies_ns.last().is_some_and(|highest| (12 * MS - 100_000..=12 * MS).contains(highest)));
 }
 
 #[test]
 fn bandwidth_sends_one_frame_after_the_other_in_each_direction() {
     // 1,000 bytes at 100,000 bytes a second: 10 ms each.
-    let mut run = Run::new(2, &[LinkPlan { bandwidth_bytes_per_s: 100_000, ..plain(0, 1) }]);
+    let mut run = Run::with_nodes(2, &[LinkPlan { bandwidth_bytes_per_s: 100_000, ..plain_link(0, 1) }]);
     for sequence in 0..3 {
-        run.send(SimTime(0), 0, 1, sequence as u8, sequence);
+        run.send(SimTime(0), FORWARD.on_lane(sequence as u8), sequence);
     }
-    run.send(SimTime(0), 1, 0, 0, 9);
-    run.send(at_ms(100), 0, 1, 0, 4);
+    run.send(SimTime(0), BACKWARD, 9);
+    run.send(at_ms(100), FORWARD, 4);
     run.finish();
+    // The first three queue although their lanes differ. Frame 9 goes the other way, and frame 4 finds the
+    // link idle.
     assert_eq!(run.arrived(), [(0, 20), (9, 20), (1, 30), (2, 40), (4, 120)]);
 }
 
 #[test]
 fn loss_and_duplication_occur_at_the_rates_in_the_plan() {
-    let link = LinkPlan { loss_per_mille: 200, duplicate_per_mille: 100, ..plain(0, 1) };
-    let mut run = Run::new(2, &[link]);
+    let link = LinkPlan { loss_per_mille: 200, duplicate_per_mille: 100, ..plain_link(0, 1) };
+    let mut run = Run::with_nodes(2, &[link]);
     for sequence in 0..2_000 {
-        run.send(SimTime(sequence), 0, 1, 0, sequence);
+        run.send(SimTime(sequence), FORWARD, sequence);
     }
     run.finish();
     let duplicates = run.arrivals.iter().filter(|arrival| arrival.duplicate).count();
+    // Expect 20% of 2,000 frames to be lost, and 10% of the other 1,600 to be duplicated.
     assert!(run.lost.len().abs_diff(400) < 80, "{}", run.lost.len());
     assert!(duplicates.abs_diff(160) < 50, "{duplicates}");
     assert_eq!(run.arrivals.len(), 2_000 - run.lost.len() + duplicates);
@@ -89,29 +98,34 @@ fn loss_and_duplication_occur_at_the_rates_in_the_plan() {
 
 #[test]
 fn nothing_passes_without_a_link_or_a_live_connection() {
-    let mut run = Run::new(3, &[plain(0, 1)]);
-    let lost = |sent, expected| matches!(sent, Sent::Lost { cause, .. } if cause == expected);
-    assert!(lost(run.send(SimTime(0), 0, 2, 0, 0), LossCause::CONNECTION_CLOSED));
+    let mut run = Run::with_nodes(3, &[plain_link(0, 1)]);
+    let is_lost_to = |sent, expected| matches!(sent, Sent::Lost { cause, .. } if cause == expected);
+    assert!(is_lost_to(run.send(SimTime(0), Route::new(0, 2), 0), LossCause::CONNECTION_CLOSED));
     run.disconnect_crashed(1);
-    assert!(lost(run.send(SimTime(0), 0, 1, 0, 1), LossCause::RECEIVER_NOT_READY));
-    let made = run.network.ready(node(1));
-    assert_eq!(made, [Connection { peer: node(0), number: 0, generation: LinkGeneration(2), channels: 4 }]);
-    let stale = outgoing(0, 1, 0, 0, LinkGeneration(1), 2);
-    assert!(lost(run.send_frame(SimTime(0), stale), LossCause::CONNECTION_CLOSED));
-    run.send(SimTime(0), 0, 1, 0, 3);
+    assert!(is_lost_to(run.send(SimTime(0), FORWARD, 1), LossCause::RECEIVER_NOT_READY));
+    let reconnected = run.network.ready(node(1));
+    assert_eq!(
+        reconnected,
+        [Connection { peer: node(0), number: 0, generation: LinkGeneration(2), channels: 4 }]
+    );
+    // The new connection does not carry a frame that names the old one.
+    let stale = outgoing(FORWARD, LinkGeneration(1), 2);
+    assert!(is_lost_to(run.send_frame(SimTime(0), stale), LossCause::CONNECTION_CLOSED));
+    run.send(SimTime(0), FORWARD, 3);
     run.finish();
     assert_eq!(run.sequences(), [3]);
 }
 
 #[test]
 fn a_crash_closes_connections_and_returns_each_frame_once_with_its_cause() {
-    let mut run = Run::new(3, &[plain(0, 1), plain(1, 2)]);
-    run.begin(0, 2, 1, false, LinkFault::StallChannel { channel: 0 });
+    let mut run = Run::with_nodes(3, &[plain_link(0, 1), plain_link(1, 2)]);
+    // Node 1 crashes at 15 ms. Frames 0 and 1 have arrived by then, 2 and 3 are stalled, and 4 is in flight.
+    run.begin_fault(FaultId(0), BothWays(2, 1), LinkFault::StallChannel { channel: 0 });
     for (from, to, sequence) in [(0, 1, 0), (1, 0, 1), (2, 1, 2), (1, 2, 3)] {
-        run.send(SimTime(0), from, to, 0, sequence);
+        run.send(SimTime(0), Route::new(from, to), sequence);
     }
     run.run_until(at_ms(9));
-    run.send(at_ms(9), 0, 1, 0, 4);
+    run.send(at_ms(9), FORWARD, 4);
     run.run_until(at_ms(15));
     assert_eq!(run.sequences(), [0, 1]);
     let closed = run.disconnect_crashed(1);
@@ -124,7 +138,7 @@ fn a_crash_closes_connections_and_returns_each_frame_once_with_its_cause() {
     assert_eq!(run.network.in_flight(), 0);
     // None of those frames reaches the next incarnation.
     run.network.ready(node(1));
-    run.end(at_ms(20), 0);
+    run.end_fault(at_ms(20), FaultId(0));
     run.finish();
     assert_eq!(run.sequences(), [0, 1]);
     // A node that is not ready has nothing to close.
@@ -134,23 +148,25 @@ fn a_crash_closes_connections_and_returns_each_frame_once_with_its_cause() {
 
 #[test]
 fn a_full_direction_drops_frames_without_affecting_the_other() {
-    let mut run = Run::new(2, &[plain(0, 1)]);
+    let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
     for sequence in 0..u64::from(MAX_FRAMES_PER_DIRECTION) {
-        run.send(SimTime(0), 0, 1, 0, sequence);
+        run.send(SimTime(0), FORWARD, sequence);
     }
     assert!(run.lost.is_empty());
-    run.send(SimTime(0), 0, 1, 1, 1);
-    run.send(SimTime(0), 1, 0, 0, 1);
-    assert_eq!(run.lost.iter().map(|lost| lost.1).collect::<Vec<_>>(), [LossCause::LANE_FULL]);
+    run.send(SimTime(0), FORWARD.on_lane(1), 1);
+    run.send(SimTime(0), BACKWARD, 1);
+    assert_eq!(run.lost.iter().map(|(_, cause)| *cause).collect::<Vec<_>>(), [LossCause::LANE_FULL]);
 }
 
 #[test]
 fn a_replayed_frame_has_its_own_latency() {
-    let mut run = Run::new(2, &[LinkPlan { jitter_us: 1_000_000, ordered: false, ..plain(0, 1) }]);
-    let original = outgoing(0, 1, 0, 0, LinkGeneration(1), 5);
+    let mut run =
+        Run::with_nodes(2, &[LinkPlan { jitter_us: 1_000_000, ordered: false, ..plain_link(0, 1) }]);
+    let original = outgoing(FORWARD, LinkGeneration(1), 5);
     let mut latencies = Vec::new();
-    for act in [0, 0, 1, 2] {
-        let identity = [0, 1, 5, act];
+    // The last word of the identity numbers the replay. Only the two equal identities give equal latencies.
+    for replay in [0, 0, 1, 2] {
+        let identity = [0, 1, 5, replay];
         let sent = run.send_frame(SimTime(0), Outgoing { identity, ..original.clone() });
         let Sent::InFlight { latency_ns, .. } = sent else { panic!("nothing is lost here") };
         latencies.push(latency_ns);
@@ -161,18 +177,20 @@ fn a_replayed_frame_has_its_own_latency() {
 
 #[test]
 fn signals_return_after_the_latency_of_their_own_direction() {
-    let mut run = Run::new(2, &[LinkPlan { jitter_us: 5_000, ..plain(0, 1) }]);
-    run.send(SimTime(0), 0, 1, 0, 0);
+    let mut run = Run::with_nodes(2, &[LinkPlan { jitter_us: 5_000, ..plain_link(0, 1) }]);
+    run.send(SimTime(0), FORWARD, 0);
     run.finish();
-    let (path, now) = (run.arrivals[0].frame.return_path(), run.arrivals[0].at);
-    let due = |kind| run.network.signal(now, kind, &path).unwrap();
-    let (credit, credit_at) = due(SignalKind::Credit);
-    let (_, notice_at) = due(SignalKind::DeliveryNotice);
+    let path = run.arrivals[0].frame.return_path();
+    let now = run.arrivals[0].at;
+    let send_signal = |kind| run.network.signal(now, kind, &path).unwrap();
+    let (credit, credit_at) = send_signal(SignalKind::Credit);
+    let (_, notice_at) = send_signal(SignalKind::DeliveryNotice);
     assert_ne!(credit_at, notice_at);
     for at in [credit_at, notice_at] {
         assert!((now.plus_ns(10 * MS)..=now.plus_ns(15 * MS)).contains(&at));
     }
     assert_eq!(run.network.signal_arrives(credit_at, &credit), SignalArrival::Arrived);
+    // A signal ends with its connection, even if the nodes reconnect.
     run.disconnect_crashed(0);
     assert_eq!(run.network.signal_arrives(credit_at, &credit), SignalArrival::Gone);
     run.network.ready(node(0));

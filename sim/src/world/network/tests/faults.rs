@@ -1,48 +1,54 @@
 //! Tests that each link fault has its effect while it is active, and that the effect ends.
+//!
+//! A plain link has 10 ms of latency and four ordered channels, and each frame has 1,000 bytes. `FORWARD`
+//! leads from node 0 to node 1. The last argument of `send` is the frame's sequence number, and `arrived`
+//! lists `(sequence, arrival time in ms)`.
 
 use super::*;
 
-/// Sends one frame each way at 0 ms under the fault, ends it at 50 ms, and sends again at 100 ms.
-fn on_and_after(fault: LinkFault, one_way: bool) -> Run {
-    let mut run = Run::new(2, &[plain(0, 1)]);
-    run.begin(0, 0, 1, one_way, fault);
+/// Sends frame 0 forward and frame 1 backward at 0 ms under the fault, ends it at 50 ms, and sends frames 2
+/// and 3 likewise at 100 ms.
+fn send_during_and_after(fault: LinkFault, scope: Scope) -> Run {
+    let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
+    run.begin_fault(FaultId(0), scope, fault);
     assert!(!run.network.is_healed());
-    run.send(SimTime(0), 0, 1, 0, 0);
-    run.send(SimTime(0), 1, 0, 0, 1);
+    run.send(SimTime(0), FORWARD, 0);
+    run.send(SimTime(0), BACKWARD, 1);
     run.run_until(at_ms(50));
-    run.end(at_ms(50), 0);
+    run.end_fault(at_ms(50), FaultId(0));
     assert!(run.network.is_healed());
-    run.send(at_ms(100), 0, 1, 0, 2);
-    run.send(at_ms(100), 1, 0, 0, 3);
+    run.send(at_ms(100), FORWARD, 2);
+    run.send(at_ms(100), BACKWARD, 3);
     run.finish();
     run
 }
 
-const AFTER: [(u64, u64); 2] = [(2, 110), (3, 110)];
+/// Frames 2 and 3 of `send_during_and_after`, with the normal latency.
+const ARRIVALS_AFTER_FAULT: [(u64, u64); 2] = [(2, 110), (3, 110)];
 
 #[test]
 fn a_partition_loses_what_is_sent_until_it_ends() {
-    let run = on_and_after(LinkFault::Partition, false);
-    assert_eq!(run.arrived(), AFTER);
+    let run = send_during_and_after(LinkFault::Partition, BothWays(0, 1));
+    assert_eq!(run.arrived(), ARRIVALS_AFTER_FAULT);
     assert!(run.lost.iter().all(|(_, cause)| *cause == LossCause::PARTITION));
     assert_eq!(run.lost.len(), 2);
 }
 
 #[test]
 fn a_one_way_partition_lets_the_other_way_pass() {
-    let run = on_and_after(LinkFault::Partition, true);
-    assert_eq!(run.arrived(), [[(1, 10)].as_slice(), &AFTER].concat());
+    let run = send_during_and_after(LinkFault::Partition, OneWay { from: 0, to: 1 });
+    assert_eq!(run.arrived(), [[(1, 10)].as_slice(), &ARRIVALS_AFTER_FAULT].concat());
     assert_eq!(run.lost, [(FrameNumber(0), LossCause::PARTITION)]);
 }
 
 #[test]
 fn a_partition_loses_frames_in_flight_that_arrive_during_it() {
-    let mut run = Run::new(2, &[plain(0, 1)]);
-    run.send(SimTime(0), 0, 1, 0, 0);
-    run.send(at_ms(5), 0, 1, 0, 1);
-    run.begin(0, 0, 1, false, LinkFault::Partition);
+    let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
+    run.send(SimTime(0), FORWARD, 0);
+    run.send(at_ms(5), FORWARD, 1);
+    run.begin_fault(FaultId(0), BothWays(0, 1), LinkFault::Partition);
     run.run_until(at_ms(12));
-    run.end(at_ms(12), 0);
+    run.end_fault(at_ms(12), FaultId(0));
     run.finish();
     assert_eq!(run.lost, [(FrameNumber(0), LossCause::PARTITION)]);
     assert_eq!(run.arrived(), [(1, 15)]);
@@ -50,109 +56,121 @@ fn a_partition_loses_frames_in_flight_that_arrive_during_it() {
 
 #[test]
 fn a_loss_fault_drops_frames_until_it_ends() {
-    let run = on_and_after(LinkFault::Loss { per_mille: 1_000 }, false);
-    assert_eq!(run.arrived(), AFTER);
+    let run = send_during_and_after(LinkFault::Loss { per_mille: 1_000 }, BothWays(0, 1));
+    assert_eq!(run.arrived(), ARRIVALS_AFTER_FAULT);
     assert!(run.lost.iter().all(|(_, cause)| *cause == LossCause::LINK_LOSS));
     assert_eq!(run.lost.len(), 2);
 }
 
 #[test]
 fn duplication_delivers_a_marked_copy_later_until_it_ends() {
-    let run = on_and_after(LinkFault::Duplicate { per_mille: 1_000 }, true);
-    let of_first: Vec<&Arrival> =
+    let run = send_during_and_after(LinkFault::Duplicate { per_mille: 1_000 }, OneWay { from: 0, to: 1 });
+    let first_frame_arrivals: Vec<&Arrival> =
         run.arrivals.iter().filter(|arrival| arrival.frame.number == FrameNumber(0)).collect();
-    assert_eq!(of_first.iter().map(|arrival| arrival.duplicate).collect::<Vec<_>>(), [false, true]);
-    assert!(of_first[0].at < of_first[1].at);
-    assert_eq!(sequence_of(&of_first[0].frame.sent), sequence_of(&of_first[1].frame.sent));
+    assert_eq!(
+        first_frame_arrivals.iter().map(|arrival| arrival.duplicate).collect::<Vec<_>>(),
+        [false, true]
+    );
+    assert!(first_frame_arrivals[0].at < first_frame_arrivals[1].at);
+    assert_eq!(
+        sequence_of(&first_frame_arrivals[0].frame.sent),
+        sequence_of(&first_frame_arrivals[1].frame.sent)
+    );
     assert_eq!(run.arrivals.len(), 5);
 }
 
 #[test]
 fn a_delay_holds_frames_up_until_it_ends() {
-    let run = on_and_after(LinkFault::Delay { us: 20_000 }, true);
-    assert_eq!(run.arrived(), [[(1, 10), (0, 30)].as_slice(), &AFTER].concat());
+    let run = send_during_and_after(LinkFault::Delay { us: 20_000 }, OneWay { from: 0, to: 1 });
+    assert_eq!(run.arrived(), [[(1, 10), (0, 30)].as_slice(), &ARRIVALS_AFTER_FAULT].concat());
     // Frames still in flight when the fault ends are rescheduled, in order.
-    let mut run = Run::new(2, &[plain(0, 1)]);
-    run.begin(0, 0, 1, false, LinkFault::Delay { us: 3_600_000_000 });
-    run.begin(1, 0, 1, false, LinkFault::Delay { us: 7_000 });
+    let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
+    run.begin_fault(FaultId(0), BothWays(0, 1), LinkFault::Delay { us: 3_600_000_000 });
+    run.begin_fault(FaultId(1), BothWays(0, 1), LinkFault::Delay { us: 7_000 });
     for sequence in 0..4 {
-        run.send(at_ms(2 * sequence), 0, 1, 0, sequence);
+        run.send(at_ms(2 * sequence), FORWARD, sequence);
     }
     run.run_until(at_ms(20));
-    run.end(at_ms(20), 0);
+    run.end_fault(at_ms(20), FaultId(0));
     run.finish();
+    // Only the 7 ms delay remains, so each arrives 17 ms after it was sent, but not before now.
     assert_eq!(run.arrived(), [(0, 20), (1, 20), (2, 21), (3, 23)]);
 }
 
 #[test]
 fn a_low_bandwidth_queues_frames_until_it_ends() {
-    // 1,000 bytes at 1,000,000 bytes a second: 1 ms each.
-    let run = on_and_after(LinkFault::Bandwidth { bytes_per_s: 50_000 }, true);
-    assert_eq!(run.arrived(), [[(1, 10), (0, 30)].as_slice(), &AFTER].concat());
-    let link = LinkPlan { bandwidth_bytes_per_s: 1_000_000, ..plain(0, 1) };
-    let mut run = Run::new(2, &[link]);
-    run.begin(0, 0, 1, false, LinkFault::Bandwidth { bytes_per_s: 1 });
+    // At 50,000 bytes a second, a frame takes 20 ms to leave.
+    let run = send_during_and_after(LinkFault::Bandwidth { bytes_per_s: 50_000 }, OneWay { from: 0, to: 1 });
+    assert_eq!(run.arrived(), [[(1, 10), (0, 30)].as_slice(), &ARRIVALS_AFTER_FAULT].concat());
+    // When the fault ends at 100 ms, the queued frames leave at the link's own speed of 1 ms each.
+    let link = LinkPlan { bandwidth_bytes_per_s: 1_000_000, ..plain_link(0, 1) };
+    let mut run = Run::with_nodes(2, &[link]);
+    run.begin_fault(FaultId(0), BothWays(0, 1), LinkFault::Bandwidth { bytes_per_s: 1 });
     for sequence in 0..4 {
-        run.send(SimTime(0), 0, 1, 0, sequence);
+        run.send(SimTime(0), FORWARD, sequence);
     }
     run.run_until(at_ms(100));
-    run.end(at_ms(100), 0);
-    run.send(at_ms(100), 0, 1, 1, 4);
+    run.end_fault(at_ms(100), FaultId(0));
+    run.send(at_ms(100), FORWARD.on_lane(1), 4);
     run.finish();
     assert_eq!(run.arrived(), [(0, 111), (1, 112), (2, 113), (3, 114), (4, 115)]);
 }
 
 #[test]
 fn a_stalled_channel_holds_its_frames_and_no_others_until_it_ends() {
-    let mut run = Run::new(2, &[plain(0, 1)]);
-    run.begin(0, 0, 1, true, LinkFault::StallChannel { channel: 1 });
+    let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
+    run.begin_fault(FaultId(0), OneWay { from: 0, to: 1 }, LinkFault::StallChannel { channel: 1 });
     for sequence in 0..3 {
-        run.send(at_ms(sequence), 0, 1, 1, sequence);
-        run.send(at_ms(sequence), 0, 1, 0, 10 + sequence);
-        run.send(at_ms(sequence), 1, 0, 1, 20 + sequence);
+        // Only the first is stalled. The second takes another channel, and the third the other direction.
+        run.send(at_ms(sequence), FORWARD.on_lane(1), sequence);
+        run.send(at_ms(sequence), FORWARD, 10 + sequence);
+        run.send(at_ms(sequence), BACKWARD.on_lane(1), 20 + sequence);
     }
     run.run_until(at_ms(50));
     assert_eq!(run.arrived(), [(10, 10), (20, 10), (11, 11), (21, 11), (12, 12), (22, 12)]);
     assert_eq!(run.network.in_flight(), 3);
-    run.send(at_ms(50), 0, 1, 1, 3);
+    run.send(at_ms(50), FORWARD.on_lane(1), 3);
     // A frame that is due exactly when the stall ends still arrives after the held ones.
     run.run_until(SimTime(60 * MS - 1));
-    run.end(at_ms(60), 0);
+    run.end_fault(at_ms(60), FaultId(0));
     run.finish();
     assert_eq!(run.arrived()[6..], [(0, 60), (1, 60), (2, 60), (3, 60)]);
 }
 
 #[test]
 fn a_stall_holds_second_deliveries_too() {
-    let mut run = Run::new(2, &[LinkPlan { duplicate_per_mille: 1_000, ..plain(0, 1) }]);
-    run.send(SimTime(0), 0, 1, 0, 0);
+    let mut run = Run::with_nodes(2, &[LinkPlan { duplicate_per_mille: 1_000, ..plain_link(0, 1) }]);
+    run.send(SimTime(0), FORWARD, 0);
     run.run_until(at_ms(10));
-    run.begin(0, 0, 1, false, LinkFault::StallChannel { channel: 0 });
+    run.begin_fault(FaultId(0), BothWays(0, 1), LinkFault::StallChannel { channel: 0 });
     run.run_until(at_ms(90));
     assert_eq!(run.arrivals.len(), 1);
-    run.end(at_ms(90), 0);
+    run.end_fault(at_ms(90), FaultId(0));
     run.finish();
     assert_eq!(run.arrived(), [(0, 10), (0, 90)]);
 }
 
 #[test]
 fn faults_combine_and_end_independently() {
-    let mut run = Run::new(2, &[plain(0, 1)]);
-    run.begin(0, 0, 1, false, LinkFault::StallChannel { channel: 0 });
-    run.begin(1, 1, 0, false, LinkFault::StallChannel { channel: 0 });
-    run.begin(2, 0, 1, false, LinkFault::Delay { us: 1_000 });
-    run.begin(3, 0, 1, false, LinkFault::Delay { us: 2_000 });
-    run.send(SimTime(0), 0, 1, 0, 0);
-    run.send(SimTime(0), 0, 1, 1, 1);
+    let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
+    // Two faults stall channel 0, and two more delay all channels by 3 ms in total.
+    run.begin_fault(FaultId(0), BothWays(0, 1), LinkFault::StallChannel { channel: 0 });
+    run.begin_fault(FaultId(1), BothWays(1, 0), LinkFault::StallChannel { channel: 0 });
+    run.begin_fault(FaultId(2), BothWays(0, 1), LinkFault::Delay { us: 1_000 });
+    run.begin_fault(FaultId(3), BothWays(0, 1), LinkFault::Delay { us: 2_000 });
+    run.send(SimTime(0), FORWARD, 0);
+    run.send(SimTime(0), FORWARD.on_lane(1), 1);
     run.run_until(at_ms(20));
     assert_eq!(run.arrived(), [(1, 13)]);
-    run.end(at_ms(20), 0);
+    run.end_fault(at_ms(20), FaultId(0));
     run.run_until(at_ms(30));
+    // The second stall still holds frame 0.
     assert_eq!(run.arrived().len(), 1);
-    run.end(at_ms(30), 1);
-    run.end(at_ms(30), 2);
-    run.send(at_ms(30), 0, 1, 1, 2);
+    run.end_fault(at_ms(30), FaultId(1));
+    run.end_fault(at_ms(30), FaultId(2));
+    run.send(at_ms(30), FORWARD.on_lane(1), 2);
     run.finish();
+    // Frame 0 is released at once. Frame 2 is subject to the remaining delay of 2 ms.
     assert_eq!(run.arrived()[1..], [(0, 30), (2, 42)]);
 }
 
@@ -182,18 +200,19 @@ fn quiescence_ends_every_combination_of_faults() {
             | LinkFault::DropConnection => {}
         }
     }
-    let links = [plain(0, 1), plain(1, 2), LinkPlan { ordered: false, ..plain(0, 2) }];
-    for kinds in 1u32..256 {
-        let mut run = Run::new(3, &links);
-        for (index, fault) in (0u32..).zip(EVERY_KIND).filter(|(index, _)| kinds >> index & 1 == 1) {
-            run.begin(10 * index, 0, 1, true, fault);
-            run.begin(10 * index + 1, 2, 1, false, fault);
-            run.begin(10 * index + 2, 0, 2, false, fault);
+    let links = [plain_link(0, 1), plain_link(1, 2), LinkPlan { ordered: false, ..plain_link(0, 2) }];
+    // Each non-empty subset of `EVERY_KIND`, as a bit mask, is applied to all three links.
+    for kinds_mask in 1u32..256 {
+        let mut run = Run::with_nodes(3, &links);
+        for (index, fault) in (0u32..).zip(EVERY_KIND).filter(|(index, _)| kinds_mask >> index & 1 == 1) {
+            run.begin_fault(FaultId(10 * index), OneWay { from: 0, to: 1 }, fault);
+            run.begin_fault(FaultId(10 * index + 1), BothWays(2, 1), fault);
+            run.begin_fault(FaultId(10 * index + 2), BothWays(0, 2), fault);
         }
         for sequence in 0..20 {
-            run.send(at_ms(sequence), 0, 1, 0, sequence);
-            run.send(at_ms(sequence), 1, 2, 0, sequence);
-            run.send(at_ms(sequence), 2, 0, 0, sequence);
+            run.send(at_ms(sequence), FORWARD, sequence);
+            run.send(at_ms(sequence), Route::new(1, 2), sequence);
+            run.send(at_ms(sequence), Route::new(2, 0), sequence);
         }
         run.run_until(at_ms(500));
         let scheduled = run.network.heal_all(at_ms(500));
@@ -201,14 +220,16 @@ fn quiescence_ends_every_combination_of_faults() {
         assert!(run.network.is_healed());
         // Frames in flight arrive within one latency, and new frames are unaffected.
         run.arrivals.retain(|arrival| !arrival.duplicate);
-        let (before, lost) = (run.arrivals.len(), run.lost.len());
+        let arrived_before = run.arrivals.len();
+        let lost = run.lost.len();
         for (from, to) in [(0, 1), (1, 0), (1, 2), (2, 1), (0, 2), (2, 0)] {
-            run.send(at_ms(500), from, to, 1, 77);
+            run.send(at_ms(500), Route::new(from, to).on_lane(1), 77);
         }
         run.run_until(at_ms(510));
         run.arrivals.retain(|arrival| !arrival.duplicate);
-        assert_eq!(run.arrivals.len() + lost, 66, "kinds {kinds:b}");
-        assert!(run.arrivals.len() - before >= 6);
+        // 60 frames were sent under the faults, and 6 afterwards.
+        assert_eq!(run.arrivals.len() + lost, 66, "kinds {kinds_mask:b}");
+        assert!(run.arrivals.len() - arrived_before >= 6);
         assert_eq!(run.lost.len(), lost);
         run.finish();
         assert_eq!(run.network.in_flight(), 0);
@@ -217,19 +238,19 @@ fn quiescence_ends_every_combination_of_faults() {
 
 #[test]
 fn a_signal_arrives_once_a_partition_or_delay_ends() {
-    for (fault, retries) in [(LinkFault::Partition, 3), (LinkFault::Delay { us: 3_600_000_000 }, 4)] {
-        let mut run = Run::new(2, &[plain(0, 1)]);
-        run.send(SimTime(0), 0, 1, 0, 0);
+    for (fault, max_attempts) in [(LinkFault::Partition, 3), (LinkFault::Delay { us: 3_600_000_000 }, 4)] {
+        let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
+        run.send(SimTime(0), FORWARD, 0);
         run.finish();
         // Only its own direction is touched.
-        run.begin(0, 1, 0, true, fault);
+        run.begin_fault(FaultId(0), OneWay { from: 1, to: 0 }, fault);
         let path = run.arrivals[0].frame.return_path();
         let (signal, mut due) = run.network.signal(at_ms(10), SignalKind::Credit, &path).unwrap();
         assert_eq!(due, at_ms(20));
         let mut attempts = 0;
         let arrived_at = loop {
             if due >= at_ms(500) {
-                run.end(at_ms(500), 0);
+                run.end_fault(at_ms(500), FaultId(0));
             }
             match run.network.signal_arrives(due, &signal) {
                 SignalArrival::Arrived => break due,
@@ -242,21 +263,22 @@ fn a_signal_arrives_once_a_partition_or_delay_ends() {
             }
         };
         assert!(arrived_at < SimTime(500 * MS + RETRY_NS), "{arrived_at}");
-        assert!(attempts >= 3 && attempts <= retries, "{attempts}");
+        assert!(attempts >= 3 && attempts <= max_attempts, "{attempts}");
     }
 }
 
 #[test]
 fn a_fault_of_another_link_changes_nothing() {
     let arrivals = |faulty: bool| {
-        let mut run = Run::new(3, &[LinkPlan { jitter_us: 9_000, ..plain(0, 1) }, plain(1, 2)]);
+        let mut run =
+            Run::with_nodes(3, &[LinkPlan { jitter_us: 9_000, ..plain_link(0, 1) }, plain_link(1, 2)]);
         if faulty {
             for (id, fault) in (0..).zip(EVERY_KIND) {
-                run.begin(id, 1, 2, false, fault);
+                run.begin_fault(FaultId(id), BothWays(1, 2), fault);
             }
         }
         for sequence in 0..50 {
-            run.send(at_ms(sequence), 0, 1, 0, sequence);
+            run.send(at_ms(sequence), FORWARD, sequence);
         }
         run.finish();
         assert_eq!(run.arrivals.len(), 50);
@@ -267,10 +289,11 @@ fn a_fault_of_another_link_changes_nothing() {
 
 #[test]
 fn a_lost_frame_is_given_up_soon_even_at_the_lowest_bandwidth() {
-    let mut run = Run::new(2, &[plain(0, 1)]);
-    run.begin(0, 0, 1, false, LinkFault::Bandwidth { bytes_per_s: 1 });
-    run.begin(1, 0, 1, false, LinkFault::Loss { per_mille: 1_000 });
-    let sent = run.send(SimTime(0), 0, 1, 0, 0);
+    let mut run = Run::with_nodes(2, &[plain_link(0, 1)]);
+    run.begin_fault(FaultId(0), BothWays(0, 1), LinkFault::Bandwidth { bytes_per_s: 1 });
+    run.begin_fault(FaultId(1), BothWays(0, 1), LinkFault::Loss { per_mille: 1_000 });
+    let sent = run.send(SimTime(0), FORWARD, 0);
+    // The frame would take 1,000 s to leave, but is given up after one retry interval and a round trip.
     let given_up_at = SimTime(RETRY_NS + 20 * MS);
     assert_eq!(sent, Sent::Lost { cause: LossCause::LINK_LOSS, given_up_at });
     assert_eq!(run.lost, [(FrameNumber(0), LossCause::LINK_LOSS)]);

@@ -1,10 +1,14 @@
 //! Tests of the network, and the minimal driver that they share.
+//!
+//! Nodes are plain numbers. Each frame of a test has 1,000 bytes and carries a *sequence* number that the
+//! test chooses, by which it recognises the frame's arrival.
 
 mod connections;
 mod delivery;
 mod faults;
 mod properties;
 
+use self::Scope::{BothWays, OneWay};
 use super::*;
 use crate::plan::LinkFault;
 use crate::units::{ActionId, Lane, MessageId};
@@ -14,11 +18,45 @@ use std::sync::Arc;
 const MS: u64 = 1_000_000;
 const SECOND: u64 = 1_000 * MS;
 
+/// The seed of every test network.
+const SEED: u64 = 7;
+
+/// The directions of a link that a fault affects. The numbers are the nodes at its ends.
+#[derive(Clone, Copy)]
+enum Scope {
+    OneWay { from: u16, to: u16 },
+    BothWays(u16, u16),
+}
+
+/// The ends and the lane of a frame. On a link with four channels, each lane from 0 to 3 has its own.
+#[derive(Clone, Copy)]
+struct Route {
+    from: u16,
+    to: u16,
+    lane: u8,
+}
+
+impl Route {
+    /// The route on lane 0.
+    const fn new(from: u16, to: u16) -> Self {
+        Self { from, to, lane: 0 }
+    }
+
+    const fn on_lane(self, lane: u8) -> Self {
+        Self { lane, ..self }
+    }
+}
+
+/// From node 0 to node 1, on lane 0.
+const FORWARD: Route = Route::new(0, 1);
+/// From node 1 to node 0, on lane 0.
+const BACKWARD: Route = Route::new(1, 0);
+
 impl Network {
     /// Ends all faults, as quiescence does.
     fn heal_all(&mut self, now: SimTime) -> Vec<Scheduled> {
-        let on: Vec<FaultId> = self.faults.keys().copied().collect();
-        let scheduled = on.into_iter().flat_map(|id| self.end_fault(now, id)).collect();
+        let active: Vec<FaultId> = self.faults.keys().copied().collect();
+        let scheduled = active.into_iter().flat_map(|id| self.end_fault(now, id)).collect();
         assert!(self.is_healed(), "no fault is active after quiescence");
         scheduled
     }
@@ -26,7 +64,7 @@ impl Network {
     /// Frames in flight and held, second deliveries included.
     fn in_flight(&self) -> usize {
         let directions = self.links.iter().flat_map(|link| &link.directions);
-        directions.map(|direction| direction.length() + direction.duplicates.len()).sum()
+        directions.map(|direction| direction.frame_count() + direction.duplicates.len()).sum()
     }
 }
 
@@ -38,8 +76,8 @@ fn at_ms(ms: u64) -> SimTime {
     SimTime(ms * MS)
 }
 
-/// 10 ms, no jitter, no limit, four ordered channels, nothing lost.
-fn plain(a: u16, b: u16) -> LinkPlan {
+/// A link with 10 ms of latency and four ordered channels, without jitter, loss or a bandwidth limit.
+fn plain_link(a: u16, b: u16) -> LinkPlan {
     LinkPlan {
         a: node(a),
         b: node(b),
@@ -64,9 +102,9 @@ struct Arrival {
 
 impl PartialEq for Arrival {
     fn eq(&self, other: &Self) -> bool {
-        let key = |this: &Self| {
-            let Frame { number, sent, .. } = &this.frame;
-            (this.at, this.duplicate, *number, sequence_of(sent), sent.bytes.clone())
+        let key = |arrival: &Self| {
+            let Frame { number, sent, .. } = &arrival.frame;
+            (arrival.at, arrival.duplicate, *number, sequence_of(sent), sent.bytes.clone())
         };
         key(self) == key(other)
     }
@@ -75,43 +113,45 @@ impl PartialEq for Arrival {
 /// A network and its event queue.
 struct Run {
     network: Network,
-    heap: std::collections::BTreeMap<(SimTime, u64), FrameHandle>,
-    pushed: u64,
+    /// The scheduled deliveries, by time and then in order of scheduling.
+    queue: std::collections::BTreeMap<(SimTime, u64), FrameHandle>,
+    scheduled_count: u64,
     arrivals: Vec<Arrival>,
     lost: Vec<(FrameNumber, LossCause)>,
 }
 
 impl Run {
     /// Creates a network in which every node is ready.
-    fn new(nodes: u16, links: &[LinkPlan]) -> Self {
-        let mut network = Network::new(7, usize::from(nodes), links);
+    fn with_nodes(nodes: u16, links: &[LinkPlan]) -> Self {
+        let mut network = Network::new(SEED, usize::from(nodes), links);
         for id in 0..nodes {
             network.ready(node(id));
         }
-        let heap = std::collections::BTreeMap::new();
-        Self { network, heap, pushed: 0, arrivals: Vec::new(), lost: Vec::new() }
+        let queue = std::collections::BTreeMap::new();
+        Self { network, queue, scheduled_count: 0, arrivals: Vec::new(), lost: Vec::new() }
     }
 
     fn schedule(&mut self, scheduled: impl IntoIterator<Item = Scheduled>) {
         for Scheduled { handle, deliver_at } in scheduled {
-            self.heap.insert((deliver_at, self.pushed), handle);
-            self.pushed += 1;
+            self.queue.insert((deliver_at, self.scheduled_count), handle);
+            self.scheduled_count += 1;
         }
     }
 
     /// Sends a frame over the first connection between two nodes. The lane selects the channel.
-    fn send(&mut self, now: SimTime, from: u16, to: u16, lane: u8, sequence: u64) -> Sent {
-        let first = self.network.connections(node(from), node(to)).next();
+    fn send(&mut self, now: SimTime, route: Route, sequence: u64) -> Sent {
+        let first = self.network.connections(node(route.from), node(route.to)).next();
         match first {
-            Some(connection) => self.send_over(now, from, connection, lane, sequence),
-            None => self.send_frame(now, outgoing(from, to, lane, 0, LinkGeneration(0), sequence)),
+            Some(connection) => self.send_over(now, route, connection, sequence),
+            // No connection has generation 0, so the network reports why the frame is lost.
+            None => self.send_frame(now, outgoing(route, LinkGeneration(0), sequence)),
         }
     }
 
     /// Like `send`, over a given connection as the sender sees it.
-    fn send_over(&mut self, now: SimTime, from: u16, by: Connection, lane: u8, sequence: u64) -> Sent {
-        let channel = lane % by.channels;
-        self.send_frame(now, outgoing(from, by.peer.0, lane, channel, by.generation, sequence))
+    fn send_over(&mut self, now: SimTime, route: Route, connection: Connection, sequence: u64) -> Sent {
+        let channel = route.lane % connection.channels;
+        self.send_frame(now, Outgoing { channel, ..outgoing(route, connection.generation, sequence) })
     }
 
     fn send_frame(&mut self, now: SimTime, outgoing: Outgoing) -> Sent {
@@ -125,7 +165,7 @@ impl Run {
 
     /// Processes every delivery that is due by `until`.
     fn run_until(&mut self, until: SimTime) {
-        while let Some(entry) = self.heap.first_entry() {
+        while let Some(entry) = self.queue.first_entry() {
             let (at, _) = *entry.key();
             if at > until {
                 break;
@@ -149,16 +189,25 @@ impl Run {
         }
     }
 
+    /// Processes all remaining deliveries.
     fn finish(&mut self) {
         self.run_until(SimTime(u64::MAX));
     }
 
-    fn begin(&mut self, id: u32, from: u16, to: u16, one_way: bool, fault: LinkFault) {
-        self.network.begin_fault(FaultId(id), (node(from), node(to)), None, one_way, fault);
+    /// Starts a fault on all links between two nodes.
+    fn begin_fault(&mut self, id: FaultId, scope: Scope, fault: LinkFault) {
+        self.begin_fault_on_link(id, scope, None, fault);
     }
 
-    fn end(&mut self, now: SimTime, id: u32) {
-        let scheduled = self.network.end_fault(now, FaultId(id));
+    /// Starts a fault on the link with this number, or on all links between the two nodes if it is `None`.
+    fn begin_fault_on_link(&mut self, id: FaultId, scope: Scope, number: Option<u8>, fault: LinkFault) {
+        let (OneWay { from, to } | BothWays(from, to)) = scope;
+        let one_way = matches!(scope, OneWay { .. });
+        self.network.begin_fault(id, (node(from), node(to)), number, one_way, fault);
+    }
+
+    fn end_fault(&mut self, now: SimTime, id: FaultId) {
+        let scheduled = self.network.end_fault(now, id);
         self.schedule(scheduled);
     }
 
@@ -183,20 +232,14 @@ fn sequence_of(outgoing: &Outgoing) -> u64 {
     *outgoing.carried.downcast_ref().unwrap()
 }
 
-fn outgoing(
-    from: u16,
-    to: u16,
-    lane: u8,
-    channel: u8,
-    generation: LinkGeneration,
-    sequence: u64,
-) -> Outgoing {
+/// A frame on channel 0 of the connection with this generation.
+fn outgoing(Route { from, to, lane }: Route, generation: LinkGeneration, sequence: u64) -> Outgoing {
     let message = MessageId { action: ActionId(0), ordinal: u32::try_from(sequence).unwrap() };
     Outgoing {
         from: node(from),
         to: node(to),
         lane: Lane(lane),
-        channel,
+        channel: 0,
         generation,
         message: Some(message),
         copy: 0,

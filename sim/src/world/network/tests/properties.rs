@@ -4,13 +4,14 @@ use super::*;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// One step of a random script.
 #[derive(Clone, Debug)]
 enum Step {
-    Send { from: u16, to: u16, nth: usize, lane: u8 },
-    Pass { us: u64 },
-    Begin { link: prop::sample::Index, alone: bool, one_way: bool, fault: LinkFault },
-    End { nth: u32 },
-    Die { node: u16 },
+    Send { from: u16, to: u16, connection_index: usize, lane: u8 },
+    Wait { us: u64 },
+    BeginFault { link: prop::sample::Index, only_this_link: bool, one_way: bool, fault: LinkFault },
+    EndFault { fault_id: u32 },
+    Crash { node: u16 },
     Boot { node: u16 },
 }
 
@@ -34,12 +35,14 @@ fn any_fault() -> impl Strategy<Value = LinkFault> {
 fn any_step() -> impl Strategy<Value = Step> {
     prop_oneof![
         8 => (0..NODES, 0..NODES, 0usize..2, any_lane())
-            .prop_map(|(from, to, nth, lane)| Step::Send { from, to, nth, lane }),
-        4 => (0u64..15_000).prop_map(|us| Step::Pass { us }),
+            .prop_map(|(from, to, connection_index, lane)| Step::Send { from, to, connection_index, lane }),
+        4 => (0u64..15_000).prop_map(|us| Step::Wait { us }),
         2 => (any::<prop::sample::Index>(), any::<bool>(), any::<bool>(), any_fault())
-            .prop_map(|(link, alone, one_way, fault)| Step::Begin { link, alone, one_way, fault }),
-        1 => (0u32..8).prop_map(|nth| Step::End { nth }),
-        1 => (0..NODES).prop_map(|node| Step::Die { node }),
+            .prop_map(|(link, only_this_link, one_way, fault)| {
+                Step::BeginFault { link, only_this_link, one_way, fault }
+            }),
+        1 => (0u32..8).prop_map(|fault_id| Step::EndFault { fault_id }),
+        1 => (0..NODES).prop_map(|node| Step::Crash { node }),
         2 => (0..NODES).prop_map(|node| Step::Boot { node }),
     ]
 }
@@ -56,46 +59,53 @@ fn any_link(a: u16, b: u16, number: u8) -> impl Strategy<Value = LinkPlan> {
                 loss_per_mille: per_mille / 3,
                 duplicate_per_mille: per_mille,
                 number,
-                ..plain(a, b)
+                ..plain_link(a, b)
             }
         })
 }
 
 /// Executes the steps, ends all faults and delivers the remaining frames. Returns the number of frames sent.
-fn play(run: &mut Run, links: &[LinkPlan], steps: &[Step]) -> u64 {
-    let (mut now, mut sent, mut begun) = (SimTime(0), 0u64, 0);
+fn execute_steps(run: &mut Run, links: &[LinkPlan], steps: &[Step]) -> u64 {
+    let mut now = SimTime(0);
+    let mut sent = 0u64;
+    let mut faults_begun = 0;
     let mut alive = [true; NODES as usize];
     for step in steps {
         match *step {
-            Step::Send { from, to, nth, lane } if alive[usize::from(from)] => {
+            Step::Send { from, to, connection_index, lane } if alive[usize::from(from)] => {
                 // On a loopback link, count the other end as a second connection.
-                let itself = |connection: Connection| (from == to).then(|| connection.other_end(node(to)).1);
+                let other_end =
+                    |connection: Connection| (from == to).then(|| connection.other_end(node(to)).1);
                 let connections = run.network.connections(node(from), node(to));
-                let by = connections.flat_map(|one| std::iter::once(one).chain(itself(one))).nth(nth);
-                match by {
-                    Some(by) => run.send_over(now, from, by, lane, sent),
-                    None => run.send(now, from, to, lane, sent),
+                let chosen = connections
+                    .flat_map(|end| std::iter::once(end).chain(other_end(end)))
+                    .nth(connection_index);
+                let route = Route { from, to, lane };
+                match chosen {
+                    Some(connection) => run.send_over(now, route, connection, sent),
+                    None => run.send(now, route, sent),
                 };
                 sent += 1;
             }
             Step::Send { .. } => {}
-            Step::Pass { us } => {
+            Step::Wait { us } => {
                 now = now.plus_ns(us * 1_000);
                 run.run_until(now);
             }
-            Step::Begin { link, alone, one_way, fault } => {
+            Step::BeginFault { link, only_this_link, one_way, fault } => {
                 let LinkPlan { a, b, number, .. } = *link.get(links);
-                let number = alone.then_some(number);
-                run.network.begin_fault(FaultId(begun), (a, b), number, one_way, fault);
-                begun += 1;
+                let number = only_this_link.then_some(number);
+                run.network.begin_fault(FaultId(faults_begun), (a, b), number, one_way, fault);
+                faults_begun += 1;
             }
-            Step::End { nth } => run.end(now, nth),
-            Step::Die { node } => {
+            Step::EndFault { fault_id } => run.end_fault(now, FaultId(fault_id)),
+            Step::Crash { node } => {
                 alive[usize::from(node)] = false;
                 run.disconnect_crashed(node);
             }
             Step::Boot { node: id } => {
-                if !std::mem::replace(&mut alive[usize::from(id)], true) {
+                let was_alive = std::mem::replace(&mut alive[usize::from(id)], true);
+                if !was_alive {
                     run.network.ready(node(id));
                 }
             }
@@ -107,6 +117,7 @@ fn play(run: &mut Run, links: &[LinkPlan], steps: &[Step]) -> u64 {
     sent
 }
 
+/// Random links and a script. Every pair of nodes is linked, nodes 0 and 1 twice, and node 2 also to itself.
 fn any_run() -> impl Strategy<Value = (Vec<LinkPlan>, Vec<Step>)> {
     let links = [(0, 1, 0), (0, 2, 0), (1, 2, 0), (0, 1, 1), (2, 2, 0)];
     let links = Vec::from(links.map(|(a, b, number)| any_link(a, b, number)));
@@ -116,36 +127,39 @@ fn any_run() -> impl Strategy<Value = (Vec<LinkPlan>, Vec<Step>)> {
 proptest! {
     #[test]
     fn each_frame_is_delivered_once_or_lost_once((links, steps) in any_run()) {
-        let mut run = Run::new(NODES, &links);
-        let sent = play(&mut run, &links, &steps);
+        let mut run = Run::with_nodes(NODES, &links);
+        let sent = execute_steps(&mut run, &links, &steps);
         prop_assert_eq!(run.network.in_flight(), 0);
-        let mut ends: BTreeMap<FrameNumber, u32> = BTreeMap::new();
+        // How often each frame was delivered or lost, not counting duplicates.
+        let mut outcome_counts: BTreeMap<FrameNumber, u32> = BTreeMap::new();
         let mut delivered = BTreeSet::new();
-        let mut twice = BTreeSet::new();
+        let mut duplicated = BTreeSet::new();
         for arrival in &run.arrivals {
             if arrival.duplicate {
                 prop_assert!(delivered.contains(&arrival.frame.number), "a duplicate follows its original");
-                prop_assert!(twice.insert(arrival.frame.number), "at most one duplicate");
+                prop_assert!(duplicated.insert(arrival.frame.number), "at most one duplicate");
             } else {
                 delivered.insert(arrival.frame.number);
-                *ends.entry(arrival.frame.number).or_default() += 1;
+                *outcome_counts.entry(arrival.frame.number).or_default() += 1;
             }
         }
         for (number, _) in &run.lost {
-            *ends.entry(*number).or_default() += 1;
+            *outcome_counts.entry(*number).or_default() += 1;
         }
-        prop_assert_eq!(ends.len() as u64, sent);
-        prop_assert!(ends.values().all(|count| *count == 1));
+        prop_assert_eq!(outcome_counts.len() as u64, sent);
+        prop_assert!(outcome_counts.values().all(|count| *count == 1));
     }
 
     #[test]
     fn an_ordered_channel_never_reorders((links, steps) in any_run()) {
-        let mut run = Run::new(NODES, &links);
-        play(&mut run, &links, &steps);
-        let mut last = BTreeMap::new();
+        let mut run = Run::with_nodes(NODES, &links);
+        execute_steps(&mut run, &links, &steps);
+        let mut latest_by_channel = BTreeMap::new();
         for Arrival { frame, .. } in run.arrivals.iter().filter(|arrival| !arrival.duplicate) {
             let channel = (frame.link, frame.side, frame.sent.channel);
-            if links[frame.link as usize].ordered && let Some(earlier) = last.insert(channel, frame.number) {
+            if links[frame.link as usize].ordered
+                && let Some(earlier) = latest_by_channel.insert(channel, frame.number)
+            {
                 prop_assert!(earlier < frame.number);
             }
         }
@@ -154,8 +168,8 @@ proptest! {
     #[test]
     fn the_same_calls_give_the_same_run((links, steps) in any_run()) {
         let runs = [(); 2].map(|()| {
-            let mut run = Run::new(NODES, &links);
-            play(&mut run, &links, &steps);
+            let mut run = Run::with_nodes(NODES, &links);
+            execute_steps(&mut run, &links, &steps);
             (run.arrivals, run.lost)
         });
         prop_assert_eq!(&runs[0], &runs[1]);
@@ -164,50 +178,55 @@ proptest! {
     #[test]
     fn removing_one_message_does_not_change_other_arrivals(
         mut sends in proptest::collection::vec((0u64..50_000, any_lane(), any::<bool>()), 2..60),
-        cut: prop::sample::Index,
+        removed: prop::sample::Index,
         loss_per_mille in 0u16..500,
         duplicate_per_mille in 0u16..500,
     ) {
         let link = LinkPlan {
-            jitter_us: 30_000, ordered: false, loss_per_mille, duplicate_per_mille, ..plain(0, 1)
+            jitter_us: 30_000, ordered: false, loss_per_mille, duplicate_per_mille, ..plain_link(0, 1)
         };
         sends.sort_by_key(|(us, ..)| *us);
-        let cut = cut.index(sends.len()) as u64;
+        let removed = removed.index(sends.len()) as u64;
+        // The arrivals of all frames except the removed one, when the frame `without` is not sent.
         let outcome = |without: Option<u64>| {
-            let mut run = Run::new(2, std::slice::from_ref(&link));
-            for (sequence, (us, lane, back)) in (0u64..).zip(&sends).filter(|(at, _)| Some(*at) != without) {
-                let (from, to) = if *back { (1, 0) } else { (0, 1) };
-                run.send(SimTime(us * 1_000), from, to, *lane, sequence);
+            let mut run = Run::with_nodes(2, std::slice::from_ref(&link));
+            for (sequence, (us, lane, is_backward)) in (0u64..).zip(&sends) {
+                if Some(sequence) == without {
+                    continue;
+                }
+                let route = if *is_backward { BACKWARD } else { FORWARD };
+                run.send(SimTime(us * 1_000), route.on_lane(*lane), sequence);
             }
             run.finish();
             let mut arrivals: Vec<(u64, bool, SimTime)> = run.arrivals.iter()
                 .map(|arrival| (sequence_of(&arrival.frame.sent), arrival.duplicate, arrival.at))
-                .filter(|(sequence, ..)| *sequence != cut)
+                .filter(|(sequence, ..)| *sequence != removed)
                 .collect();
             arrivals.sort_unstable();
             arrivals
         };
-        prop_assert_eq!(outcome(None), outcome(Some(cut)));
+        prop_assert_eq!(outcome(None), outcome(Some(removed)));
     }
 
     #[test]
     fn removing_one_message_does_not_change_other_latencies_on_an_ordered_slow_link(
-        count in 2u64..40, cut: prop::sample::Index, jitter_us in 0u64..50_000,
+        count in 2u64..40, removed: prop::sample::Index, jitter_us in 0u64..50_000,
     ) {
         let link = LinkPlan {
-            jitter_us, bandwidth_bytes_per_s: 200_000, loss_per_mille: 200, ..plain(0, 1)
+            jitter_us, bandwidth_bytes_per_s: 200_000, loss_per_mille: 200, ..plain_link(0, 1)
         };
-        let cut = cut.index(count as usize) as u64;
-        let draws = |without: Option<u64>| {
-            let mut run = Run::new(2, std::slice::from_ref(&link));
-            let send = |sequence| match run.send(SimTime(sequence * 1_000), 0, 1, 2, sequence) {
+        let removed = removed.index(count as usize) as u64;
+        // Each frame's sampled latency, or `None` if it is lost, when the frame `without` is not sent.
+        let latencies = |without: Option<u64>| {
+            let mut run = Run::with_nodes(2, std::slice::from_ref(&link));
+            let send = |sequence| match run.send(SimTime(sequence * 1_000), FORWARD.on_lane(2), sequence) {
                 Sent::InFlight { latency_ns, .. } => (sequence, Some(latency_ns)),
                 Sent::Lost { .. } => (sequence, None),
             };
-            (0..count).filter(|at| Some(*at) != without).map(send).collect::<Vec<_>>()
+            (0..count).filter(|sequence| Some(*sequence) != without).map(send).collect::<Vec<_>>()
         };
-        let mut whole = draws(None);
-        whole.retain(|(sequence, _)| *sequence != cut);
-        prop_assert_eq!(whole, draws(Some(cut)));
+        let mut expected = latencies(None);
+        expected.retain(|(sequence, _)| *sequence != removed);
+        prop_assert_eq!(expected, latencies(Some(removed)));
     }
 }
