@@ -1,4 +1,6 @@
 //! Access to nodes, disks and the network, for protections that define their own actions and faults.
+//!
+//! An incarnation (`Life`) is the time from one boot of a node to its next crash.
 
 use super::World;
 use super::clock::Clock;
@@ -31,7 +33,8 @@ impl World {
         &self.disks[node.index()]
     }
 
-    /// The node's disk, to modify it as an operator would. Changes take no simulated time and record no events.
+    /// The node's disk, to modify it as an operator would. Changes take no simulated time and record no
+    /// events.
     pub fn disk_mut(&mut self, node: NodeId) -> &mut Disk {
         self.invalidate_probe_cache();
         &mut self.disks[node.index()]
@@ -50,20 +53,21 @@ impl World {
         self.network.on_demand(link);
     }
 
-    /// Like [`World::crash_and_reboot`], but attributes the crash to the fault at `index` in the plan.
+    /// Like [`World::crash_and_reboot`], but attributes the crash to the fault at `fault_index` in the plan.
     ///
     /// # Panics
     /// If the node is down.
-    pub fn crash_for_fault(&mut self, index: usize, node: NodeId, death: Death, down_us: u64) {
-        self.end_life(death, down_us, self.survival(index, node));
+    pub fn crash_for_fault(&mut self, fault_index: usize, node: NodeId, crash_kind: Death, down_us: u64) {
+        self.end_incarnation(crash_kind, down_us, self.survival(fault_index, node));
     }
 
     /// Sets the index of the fault that ends when the node next boots, replacing any earlier one.
-    pub fn end_fault_at_boot(&mut self, node: NodeId, index: Option<usize>) {
-        self.nodes[node.index()].down_for = index;
+    pub fn end_fault_at_boot(&mut self, node: NodeId, fault_index: Option<usize>) {
+        self.nodes[node.index()].fault_ended_by_boot = fault_index;
     }
 
-    /// Sets whether a fault that has begun is still without effect. The outcome omits those that never had any.
+    /// Marks a fault as idle, which means that it has begun but has had no effect yet. The outcome omits the
+    /// faults that are still idle at the end.
     #[cfg(feature = "external")]
     pub(crate) fn set_fault_idle(&mut self, fault: crate::units::FaultId, is_idle: bool) {
         if is_idle {
@@ -73,13 +77,14 @@ impl World {
         }
     }
 
-    /// Describes the current callback. If two runs diverge during it, the determinism check prints the description.
+    /// Describes the current callback. If two runs diverge during it, the determinism check prints the
+    /// description.
     pub fn describe_step(&mut self, description: &'static str) {
         self.actor = Actor::World(description);
     }
 
     /// The nondeterminism that this run injects to test the determinism check, if any.
     pub const fn nondeterminism(&self) -> Option<&Arc<InjectedNondeterminism>> {
-        self.planted.as_ref()
+        self.nondeterminism.as_ref()
     }
 }

@@ -1,7 +1,8 @@
-//! Slots for results that tasks wait for, such as disk answers and timers.
+//! Slots for results that tasks wait for, such as those of disk operations and timers.
 //!
-//! A slot is filled at most once and is freed when its node crashes. Generations distinguish the uses of a
-//! slot.
+//! A task opens a slot and waits. The world fills the slot, at most once, which wakes the task. The slot is
+//! freed when the task takes the value or its node crashes. Indices are reused, so each key also has a
+//! generation, and a stale key matches nothing.
 
 use super::slab::Slab;
 use std::task::Waker;
@@ -21,7 +22,8 @@ struct Slot<M, T> {
     value: Option<T>,
 }
 
-/// Slots that carry `M` while they wait and hold `T` once filled.
+/// A set of slots. Each has metadata of type `M` that describes what it waits for, and holds a `T` once
+/// filled.
 #[derive(Debug)]
 pub struct Slots<M, T> {
     slots: Slab<Slot<M, T>>,
@@ -44,7 +46,7 @@ impl<M, T> Slots<M, T> {
     }
 
     /// The number of slots opened so far. It wraps around.
-    pub const fn opened(&self) -> u32 {
+    pub const fn opened_count(&self) -> u32 {
         self.last_generation
     }
 
@@ -53,18 +55,18 @@ impl<M, T> Slots<M, T> {
         self.slots.iter().any(|(_, slot)| slot.value.is_none())
     }
 
-    fn get(&mut self, key: SlotKey) -> Option<&mut Slot<M, T>> {
+    fn slot_mut(&mut self, key: SlotKey) -> Option<&mut Slot<M, T>> {
         self.slots.get_mut(key.index).filter(|slot| slot.generation == key.generation)
     }
 
     /// The slot's metadata, or `None` if it has been freed.
     pub fn meta(&mut self, key: SlotKey) -> Option<&mut M> {
-        self.get(key).map(|slot| &mut slot.meta)
+        self.slot_mut(key).map(|slot| &mut slot.meta)
     }
 
     /// The slot's metadata, or `None` if it has been filled or freed.
     pub fn waiting(&mut self, key: SlotKey) -> Option<&mut M> {
-        self.get(key).filter(|slot| slot.value.is_none()).map(|slot| &mut slot.meta)
+        self.slot_mut(key).filter(|slot| slot.value.is_none()).map(|slot| &mut slot.meta)
     }
 
     /// Whether the slot is open and not filled.
@@ -74,7 +76,7 @@ impl<M, T> Slots<M, T> {
 
     /// Fills a slot and wakes its task. Does nothing if the slot has been freed.
     pub fn fill(&mut self, key: SlotKey, value: T) {
-        if let Some(slot) = self.get(key) {
+        if let Some(slot) = self.slot_mut(key) {
             assert!(slot.value.is_none(), "a slot is filled once");
             slot.value = Some(value);
             if let Some(waker) = slot.waker.take() {
@@ -86,21 +88,21 @@ impl<M, T> Slots<M, T> {
     /// Takes the value of a filled slot and frees it. Otherwise registers `waker` and returns `None`. A freed
     /// slot never completes.
     pub fn take_or_wait(&mut self, key: SlotKey, waker: &Waker) -> Option<T> {
-        let slot = self.get(key)?;
+        let slot = self.slot_mut(key)?;
         if let Some(value) = slot.value.take() {
             self.free(key);
             return Some(value);
         }
         match &mut slot.waker {
-            Some(waiting) if waiting.will_wake(waker) => {}
-            waiting => *waiting = Some(waker.clone()),
+            Some(registered) if registered.will_wake(waker) => {}
+            registered => *registered = Some(waker.clone()),
         }
         None
     }
 
     /// Frees a slot and returns its metadata, or `None` if it was already free.
     pub fn free(&mut self, key: SlotKey) -> Option<M> {
-        self.get(key)?;
+        self.slot_mut(key)?;
         Some(self.slots.remove(key.index).meta)
     }
 
@@ -122,14 +124,17 @@ mod tests {
 
     #[test]
     fn a_stale_key_does_not_fill_a_reused_slot() {
+        const STALE_VALUE: u8 = 9;
+        const VALUE: u8 = 7;
         let mut slots: Slots<u8, u8> = Slots::default();
-        let first = slots.open(1);
-        slots.free(first);
-        let second = slots.open(2);
-        slots.fill(first, 9);
-        assert_eq!(slots.take_or_wait(second, Waker::noop()), None);
-        slots.fill(second, 7);
-        assert_eq!(slots.take_or_wait(second, Waker::noop()), Some(7));
+        let stale_key = slots.open(1);
+        slots.free(stale_key);
+        // The new slot takes the index that was just freed.
+        let key = slots.open(2);
+        slots.fill(stale_key, STALE_VALUE);
+        assert_eq!(slots.take_or_wait(key, Waker::noop()), None);
+        slots.fill(key, VALUE);
+        assert_eq!(slots.take_or_wait(key, Waker::noop()), Some(VALUE));
         assert_eq!(slots.open_slots().count(), 0);
     }
 }

@@ -1,4 +1,9 @@
-//! Timed crashes that wait: for a [`Trigger`], or for their node to restart.
+//! Decides when the plan's timed crashes strike.
+//!
+//! A crash without a [`Trigger`] strikes at its start time. One with a trigger is *armed* at its start time.
+//! It then counts its node's disk operations, commit steps or task polls, and strikes at the occurrence that
+//! the trigger specifies, or at its deadline if that comes first. If the node is down when a crash is due,
+//! the plan's crash rules can *defer* the crash until the node is ready again.
 
 use super::World;
 use super::disk_calls::DiskCallMeta;
@@ -12,18 +17,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// A crash that waits for its trigger.
 #[derive(Debug)]
-struct Armed {
+struct ArmedCrash {
     /// Its index in the plan.
-    index: usize,
-    /// Its `count` runs down to 1, and stays there until the crash has struck.
+    fault_index: usize,
+    /// Its `count` is the number of occurrences left. That runs down to 1, and stays there until the crash
+    /// strikes.
     trigger: Trigger,
     /// The kind of the last operation that it saw.
-    last_kind: Option<DiskOperation>,
+    last_operation_kind: Option<DiskOperation>,
 }
 
-impl Armed {
+impl ArmedCrash {
     /// Counts one occurrence, and returns whether the crash is due.
-    fn count(&mut self) -> bool {
+    fn count_occurrence(&mut self) -> bool {
         if self.trigger.count == 1 {
             return true;
         }
@@ -32,13 +38,16 @@ impl Armed {
     }
 }
 
+/// The progress of the plan's crashes.
 #[derive(Debug, Default)]
 pub(super) struct WaitingCrashes {
-    armed: BTreeMap<NodeId, Vec<Armed>>,
-    /// The crashes that have been armed, whose next start is their deadline.
-    started: BTreeSet<usize>,
+    armed: BTreeMap<NodeId, Vec<ArmedCrash>>,
+    /// The plan indices of the crashes that have been armed. If one of them begins again, it is due to
+    /// strike.
+    ever_armed: BTreeSet<usize>,
+    /// The crashes that have happened.
     struck: BTreeSet<FaultId>,
-    /// Crashes that strike when their node is next ready.
+    /// The plan indices of the crashes that strike when their node is next ready.
     deferred: BTreeMap<NodeId, Vec<usize>>,
     /// Nodes that have crashed and not been ready since.
     recovering: BTreeSet<NodeId>,
@@ -46,39 +55,45 @@ pub(super) struct WaitingCrashes {
 
 impl WaitingCrashes {
     /// The armed crashes of a node, except those that wait for another crash first.
-    fn active(&mut self, node: NodeId) -> impl Iterator<Item = &mut Armed> {
+    fn counting_crashes(&mut self, node: NodeId) -> impl Iterator<Item = &mut ArmedCrash> {
         let armed = self.armed.get_mut(&node).into_iter().flatten();
         armed.filter(|armed| armed.trigger.after.is_none_or(|earlier| self.struck.contains(&earlier)))
     }
 
-    /// Counts a disk operation, and returns the first crash that is due at it.
+    /// Counts a disk operation, if it changes or flushes the disk. Returns the plan index of the first crash
+    /// that is due at it, and the phase of the operation in which that crash strikes.
     pub fn at_operation(&mut self, call: &DiskCallMeta) -> Option<(usize, Phase)> {
         let mut due = None;
-        for armed in self.active(call.node).filter(|_| call.request.changes_the_disk()) {
+        for armed in self.counting_crashes(call.node) {
+            if !call.request.changes_the_disk() {
+                continue;
+            }
             let kind = Some(call.request.operation());
-            let is_new_kind = std::mem::replace(&mut armed.last_kind, kind) != kind;
+            let is_new_kind = std::mem::replace(&mut armed.last_operation_kind, kind) != kind;
             let phase = match armed.trigger.on {
                 Point::Operation(phase) => phase,
+                // Consecutive operations of one kind count once.
                 Point::OperationKind(phase) if is_new_kind => phase,
                 _ => continue,
             };
-            if armed.count() {
-                due.get_or_insert((armed.index, phase));
+            if armed.count_occurrence() {
+                due.get_or_insert((armed.fault_index, phase));
             }
         }
         due
     }
 
-    /// Counts a step, and returns the first crash that is due at it.
+    /// Counts a step of a commit or of opening the store, and returns the plan index of the first crash that
+    /// is due at it. `touches` returns whether the step involves records of a table.
     pub fn at_step(&mut self, node: NodeId, reached: Step, touches: impl Fn(Table) -> bool) -> Option<usize> {
         let mut due = None;
-        for armed in self.active(node) {
+        for armed in self.counting_crashes(node) {
             if let Point::Step { step, table } = armed.trigger.on
                 && step == reached
                 && table.is_none_or(&touches)
-                && armed.count()
+                && armed.count_occurrence()
             {
-                due.get_or_insert(armed.index);
+                due.get_or_insert(armed.fault_index);
             }
         }
         due
@@ -87,41 +102,48 @@ impl WaitingCrashes {
 
 impl World {
     /// Handles a crash whose start time, trigger or deadline has been reached.
-    pub(super) fn begin_crash(&mut self, index: usize, node: NodeId) {
-        let fault = &self.plan.faults[index];
+    pub(super) fn begin_crash(&mut self, fault_index: usize, node: NodeId) {
+        let fault = &self.plan.faults[fault_index];
         let crashes = &mut self.faults.crashes;
         if crashes.struck.contains(&fault.id) {
             return;
         }
+        // The first call arms a crash that has a trigger and a deadline. Any other call strikes or defers it.
         if let Some((trigger, deadline_us)) = self.plan.trigger(fault).zip(fault.until_us)
-            && crashes.started.insert(index)
+            && crashes.ever_armed.insert(fault_index)
         {
-            crashes.armed.entry(node).or_default().push(Armed { index, trigger, last_kind: None });
-            self.begin_crash_at(SimTime::from_us(deadline_us), index);
+            crashes.armed.entry(node).or_default().push(ArmedCrash {
+                fault_index,
+                trigger,
+                last_operation_kind: None,
+            });
+            self.schedule_crash(SimTime::from_us(deadline_us), fault_index);
+            // If the node is not ready, `resume_crashes` starts counting its polls later.
             if trigger.on == Point::Poll && trigger.after.is_none() && self.is_ready(node) {
-                self.wait_for_polls(node, index, trigger.count);
+                self.wait_for_polls(node, fault_index, trigger.count);
             }
         } else if self.is_up(node) {
-            self.strike_crash(index, self.survival(index, node));
+            self.strike_crash(fault_index, self.survival(fault_index, node));
         } else if self.plan.crash_model().waits_for_restart && fault.at.life().is_none() {
-            self.faults.crashes.deferred.entry(node).or_default().push(index);
+            // Only a crash that is aimed at no particular boot can move to the next one.
+            self.faults.crashes.deferred.entry(node).or_default().push(fault_index);
         }
     }
 
-    fn begin_crash_at(&mut self, at: SimTime, index: usize) {
-        let index = u32::try_from(index).expect("a plan holds fewer than 2^32 faults");
-        self.timeline.at(at, Due::FaultBegin(index));
+    fn schedule_crash(&mut self, at: SimTime, fault_index: usize) {
+        let fault_index = u32::try_from(fault_index).expect("a plan holds fewer than 2^32 faults");
+        self.timeline.at(at, Due::FaultBegin(fault_index));
     }
 
     /// Crashes a node that is up.
-    pub(super) fn strike_crash(&mut self, index: usize, survival: Survival) {
+    pub(super) fn strike_crash(&mut self, fault_index: usize, survival: Survival) {
         let crashes = &mut self.faults.crashes;
-        crashes.struck.insert(self.plan.faults[index].id);
+        crashes.struck.insert(self.plan.faults[fault_index].id);
         crashes.recovering.insert(survival.node);
         if let Some(armed) = crashes.armed.get_mut(&survival.node) {
-            armed.retain(|armed| armed.index != index);
+            armed.retain(|armed| armed.fault_index != fault_index);
         }
-        self.crash(index, survival);
+        self.execute_planned_crash(fault_index, survival);
     }
 
     /// Resumes the crashes that waited for a node to become ready. Call this after notifying the protection.
@@ -129,20 +151,23 @@ impl World {
         let crashes = &mut self.faults.crashes;
         crashes.recovering.remove(&node);
         let mut due = crashes.deferred.remove(&node).unwrap_or_default();
-        let active: Vec<_> = crashes.active(node).map(|armed| (armed.index, armed.trigger)).collect();
-        for (index, trigger) in active {
+        let counting: Vec<_> =
+            crashes.counting_crashes(node).map(|armed| (armed.fault_index, armed.trigger)).collect();
+        for (fault_index, trigger) in counting {
             if trigger.after.is_some() {
-                due.push(index);
+                // The crash waited for a point in the recovery that has just ended, so it strikes now.
+                due.push(fault_index);
             } else if trigger.on == Point::Poll {
-                self.wait_for_polls(node, index, trigger.count);
+                self.wait_for_polls(node, fault_index, trigger.count);
             }
         }
-        for index in due {
-            self.begin_crash_at(self.now(), index);
+        for fault_index in due {
+            self.schedule_crash(self.now(), fault_index);
         }
     }
 
-    /// Whether a node that is becoming ready has restarted from a crash of the plan, and attackers are still active.
+    /// Whether an attacker should replay recent packets to a node that is becoming ready: it has restarted
+    /// from a planned crash, and the period with faults is not over.
     pub(crate) fn is_exposed_by_crash(&self, node: NodeId) -> bool {
         !self.quiesced && self.faults.crashes.recovering.contains(&node)
     }

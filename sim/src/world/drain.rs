@@ -1,7 +1,7 @@
 //! Draining: a run continues past its planned end for as long as its backlog keeps shrinking.
 //!
-//! This tells a slow system from a stuck one. Messages that are still unresolved after the backlog has stopped shrinking are
-//! left to the invariants, which report them as lost without a cause.
+//! This distinguishes a slow system from a stuck one. Messages that are still unresolved after the backlog
+//! has stopped shrinking are left to the invariants, which report them as lost without a cause.
 
 use super::World;
 use super::timeline::Due;
@@ -10,9 +10,10 @@ use crate::outcome::Outcome;
 use crate::units::SimTime;
 
 /// The shortest time without progress after which a backlog counts as stuck: ten minutes.
-const MIN_PATIENCE_NS: u64 = 600_000_000_000;
+const MIN_STUCK_AFTER_NS: u64 = 600_000_000_000;
 
-/// One large batch on a slow disk can outlast that time, so a busy disk postpones the verdict by up to this many operations.
+/// One large batch on a slow disk can outlast that time, so a busy disk postpones the verdict by up to this
+/// many operations.
 const MAX_DISK_OPERATIONS_WITHOUT_PROGRESS: u32 = 1_000_000;
 
 /// The shortest interval between two counts of the backlog.
@@ -26,18 +27,22 @@ const TIME_LIMIT: SimTime = SimTime(10 * 365 * 86_400 * 1_000_000_000);
 
 /// The state of a run that has passed its planned end.
 pub(super) struct Drain {
-    began: SimTime,
+    began_at: SimTime,
     /// Messages in progress at the planned end.
     initial_backlog: u64,
     /// The lowest count of unfinished work so far.
-    lowest: u64,
-    /// The time of the last progress, or the arrival of the frames that were then queued on links if that is later.
+    lowest_unfinished: u64,
+    /// The time of the last progress, or the arrival of the frames that were then queued on links if that is
+    /// later.
     idle_from: SimTime,
-    /// The number of disk operations at the last progress.
-    disk_operations: u32,
-    /// The latest count of disk operations, and when it was first seen.
-    last_disk_activity: (u32, SimTime),
-    patience_ns: u64,
+    /// The number of disk operations submitted by the time of the last progress.
+    disk_operations_at_progress: u32,
+    /// The number of disk operations submitted by the latest check.
+    latest_disk_operations: u32,
+    /// The time of the first check that saw that number.
+    disk_active_at: SimTime,
+    /// The time without progress after which the backlog counts as stuck.
+    stuck_after_ns: u64,
     is_abandoned: bool,
 }
 
@@ -54,6 +59,8 @@ impl Drain {
         let note = "The run continued past its planned end to process these messages.";
         outcome.figures.insert("drained", Figure { note, ..figure });
         if self.is_abandoned {
+            // Attribute the unresolved messages to the backlog, instead of reporting them as lost without a
+            // cause.
             outcome.losses.remove("unexplained");
             let resolved = outcome.dispatched + outcome.losses.values().sum::<u64>();
             outcome.losses.insert("backlog", outcome.intended.saturating_sub(resolved));
@@ -77,40 +84,43 @@ impl World {
         }
         let now = self.now();
         let idle_from = now.max(self.last_arrival_due);
-        let disk_operations = self.disk_answers.opened();
+        let disk_operations = self.disk_answers.opened_count();
         let plan = &self.plan;
         let drain = self.drain.get_or_insert_with(|| {
             // On slow machines one step can take as long as the protection's estimate for all of the work.
             let settle_us = plan.protection.at_rest_us(plan).max(plan.end_us) - plan.quiesce_us;
             Drain {
-                began: now,
+                began_at: now,
                 initial_backlog: backlog,
-                lowest: unfinished,
+                lowest_unfinished: unfinished,
                 idle_from,
-                disk_operations,
-                last_disk_activity: (disk_operations, now),
-                patience_ns: settle_us.saturating_mul(1_000).max(MIN_PATIENCE_NS),
+                disk_operations_at_progress: disk_operations,
+                latest_disk_operations: disk_operations,
+                disk_active_at: now,
+                stuck_after_ns: settle_us.saturating_mul(1_000).max(MIN_STUCK_AFTER_NS),
                 is_abandoned: false,
             }
         });
-        if unfinished < drain.lowest {
-            drain.lowest = unfinished;
+        if unfinished < drain.lowest_unfinished {
+            drain.lowest_unfinished = unfinished;
             drain.idle_from = idle_from;
-            drain.disk_operations = disk_operations;
+            drain.disk_operations_at_progress = disk_operations;
         }
-        if disk_operations != drain.last_disk_activity.0 {
-            drain.last_disk_activity = (disk_operations, now);
+        if disk_operations != drain.latest_disk_operations {
+            drain.latest_disk_operations = disk_operations;
+            drain.disk_active_at = now;
         }
+        let operations_without_progress = disk_operations.wrapping_sub(drain.disk_operations_at_progress);
         let waits_for_disk = self.disk_answers.any_waiting()
-            && now < drain.last_disk_activity.1.plus_ns(drain.patience_ns)
-            && disk_operations.wrapping_sub(drain.disk_operations) < MAX_DISK_OPERATIONS_WITHOUT_PROGRESS;
-        let is_stuck = !waits_for_disk && now >= drain.idle_from.plus_ns(drain.patience_ns);
+            && now < drain.disk_active_at.plus_ns(drain.stuck_after_ns)
+            && operations_without_progress < MAX_DISK_OPERATIONS_WITHOUT_PROGRESS;
+        let is_stuck = !waits_for_disk && now >= drain.idle_from.plus_ns(drain.stuck_after_ns);
         drain.is_abandoned = !is_stuck && now >= TIME_LIMIT;
         if is_stuck || drain.is_abandoned {
             self.ended = true;
             return;
         }
-        let interval_ns = ((now.0 - drain.began.0) / INTERVAL_DIVISOR).max(MIN_INTERVAL_NS);
+        let interval_ns = ((now.0 - drain.began_at.0) / INTERVAL_DIVISOR).max(MIN_INTERVAL_NS);
         self.timeline.at(now.plus_ns(interval_ns), Due::End);
     }
 }

@@ -1,4 +1,8 @@
-//! The main loop. It takes one due entry from the queue, then polls the woken tasks until none is ready.
+//! The main loop of a run.
+//!
+//! It alternates between two phases: the world handles the entries of its event queue that are due at the
+//! next instant, and then the executor polls the tasks that they woke until none is ready. After each
+//! batch of entries, the loop reports its progress.
 
 use super::clock::{Clock, EPOCH_MS};
 use super::timeline::Due;
@@ -11,47 +15,50 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
-/// The number of events between two progress reports.
-const BATCH_EVENTS: u64 = 10_000;
-/// Removing finished tasks from the executor visits every task. It waits one batch for each this many nodes, which keeps its
-/// cost per event constant.
+/// The number of queue entries between two progress reports.
+const ENTRIES_PER_BATCH: u64 = 10_000;
+/// Pruning finished tasks from the executor visits every task. To keep its cost per entry constant, the
+/// number of batches between two prunes is the number of nodes divided by this.
 const NODES_PER_PRUNE_BATCH: usize = 100;
 
-/// Runs a world to its end.
+/// Runs a world to its end. Returns why it stopped early, if it did.
+///
+/// Setting `stop` interrupts the run. `reached_us` receives its progress in simulated microseconds.
 pub async fn drive(shared: &Shared, stop: &AtomicBool, reached_us: &AtomicU64) -> Option<Cut> {
-    let ready = shared.with(|world| Arc::clone(&world.ready));
+    let ready_tasks = shared.with(|world| Arc::clone(&world.ready_tasks));
     let batches_per_prune = shared.with(|world| world.nodes.len()).div_ceil(NODES_PER_PRUNE_BATCH);
     let mut batches: usize = 0;
-    let mut handled: u64 = 0;
+    let mut entries_in_batch: u64 = 0;
+    // What `Instant` and `SystemTime` show to node code, if the executor simulates them.
     let std_clocks = StdClocks::starting_at(SystemTime::UNIX_EPOCH + Duration::from_millis(EPOCH_MS));
     let mut last_polled_at = SimTime(0);
-    ready.time_moved();
+    ready_tasks.reset_limit_per_instant();
     loop {
         // Handle entries that wake no task in one go, without unlocking the world or yielding to the
         // executor.
         let (now, ended) = shared.with(|world| {
-            while !world.ended && !ready.any() && handled < BATCH_EVENTS {
-                handled += world.process_instant(stop);
+            while !world.ended && !ready_tasks.any_ready() && entries_in_batch < ENTRIES_PER_BATCH {
+                entries_in_batch += world.process_instant(stop);
             }
             (world.now(), world.ended)
         });
-        if handled >= BATCH_EVENTS && stop.load(Ordering::Relaxed) {
+        if entries_in_batch >= ENTRIES_PER_BATCH && stop.load(Ordering::Relaxed) {
             // The tasks of an unfinished instant must not run.
             return Some(Cut::Interrupted);
         }
-        if ready.any() {
+        if ready_tasks.any_ready() {
             if now > last_polled_at {
-                ready.time_moved();
+                ready_tasks.reset_limit_per_instant();
             }
             last_polled_at = now;
             std_clocks.advance_to(Duration::from_nanos(now.0));
-            ready.idle().await;
+            ready_tasks.wait_until_idle().await;
         }
-        if let Some(cut) = ready.cut() {
+        if let Some(cut) = ready_tasks.exceeded_limit() {
             return Some(cut);
         }
-        if handled >= BATCH_EVENTS {
-            handled = 0;
+        if entries_in_batch >= ENTRIES_PER_BATCH {
+            entries_in_batch = 0;
             batches += 1;
             if batches.is_multiple_of(batches_per_prune) {
                 executor::prune();
@@ -80,11 +87,11 @@ impl World {
     /// One instant can hold a whole workload, so a request to stop ends it early.
     fn process_instant(&mut self, stop: &AtomicBool) -> u64 {
         let mut processed = 0;
-        while processed == 0 || !self.ended && self.timeline.is_due() {
+        while processed == 0 || (!self.ended && self.timeline.is_due()) {
             let due = self.timeline.pop().expect("the end is always due");
             self.process_entry(due);
             processed += 1;
-            if processed >= BATCH_EVENTS && stop.load(Ordering::Relaxed) {
+            if processed >= ENTRIES_PER_BATCH && stop.load(Ordering::Relaxed) {
                 break;
             }
         }
@@ -93,25 +100,26 @@ impl World {
 
     /// Handles one entry of the queue.
     fn process_entry(&mut self, due: Due) {
-        if self.ready.tracks_task {
-            self.actor = Actor::World(due.word());
+        if self.ready_tasks.tracks_task {
+            self.actor = Actor::World(due.description());
         }
-        if let Some(node) = self.node_of(due)
+        if let Some(node) = self.node_whose_pause_delays(due)
             && self.node(node).clock.is_paused()
         {
             // Entries for a paused machine wait until it resumes.
-            return self.node(node).held.push(due);
+            self.node(node).held_while_paused.push(due);
+            return;
         }
         match due {
             Due::Disk(key) => self.complete_disk(key),
             Due::Timer(key) => self.complete_timer(key),
             Due::Deliver { frame, .. } => self.deliver(frame),
-            Due::Notice { key, .. } => self.notice_now(key),
+            Due::Notice { key, .. } => self.recheck_unnoticed_close(key),
             Due::Own { number, .. } => self.protection().due(self, number),
             // The workload stops at the planned end. Only its backlog is processed after that.
             Due::Act { .. } if self.drain.is_some() => {}
             Due::Act { index, ordinal } => {
-                self.pacer.advance(index, &mut self.timeline);
+                self.pacer.schedule_next(index, &mut self.timeline);
                 self.protection().act(self, index, ordinal);
             }
             Due::FaultBegin(index) => self.begin_fault(index as usize),

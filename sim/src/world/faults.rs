@@ -1,6 +1,8 @@
-//! Starts and ends the plan's faults.
+//! Starts and ends the plan's faults, and applies active disk faults to operations.
 //!
-//! At quiescence all active faults end and pending ones are cancelled. Damage to data remains.
+//! A fault begins at a time, or when an incarnation (one boot of a node, `Life`) reaches a [`TriggerPoint`].
+//! Faults are identified by their index in the plan. At quiescence, the end of the period with faults, all
+//! active faults end and pending ones are cancelled. Damage to data remains.
 
 use super::World;
 use super::clock::{Clock, ClockChange};
@@ -18,10 +20,14 @@ use groundhog_engine::host::observe::{Roles, Step};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// The downtime of a node that is restarted at quiescence.
+const NO_DOWNTIME_US: u64 = 0;
+
 /// An active disk fault.
 #[derive(Debug)]
 struct ActiveDiskFault {
     index: usize,
+    /// The number of matching operations to let pass before it affects one.
     skip: u32,
     /// The number of operations still to affect. `None` affects all until the fault ends.
     remaining: Option<u32>,
@@ -30,14 +36,17 @@ struct ActiveDiskFault {
 /// A point in an incarnation that can trigger a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum TriggerPoint {
+    /// The disk operation with this number.
     Operation(u64),
+    /// A step of a commit or of opening the store.
     Step(Step),
+    /// The task poll with this number.
     Poll(u64),
 }
 
 /// A fault that waits for a [`TriggerPoint`].
 #[derive(Debug)]
-struct Waiting {
+struct WaitingFault {
     index: usize,
     /// Only steps that touch this table count.
     table: Option<Table>,
@@ -60,11 +69,12 @@ pub struct DiskEffect {
 #[derive(Debug, Default)]
 pub struct ActiveFaults {
     /// Indexed by trigger point, so that reaching a point costs nothing for faults that wait elsewhere.
-    waiting: BTreeMap<(NodeId, Life, TriggerPoint), Vec<Waiting>>,
+    waiting: BTreeMap<(NodeId, Life, TriggerPoint), Vec<WaitingFault>>,
+    /// The active disk faults of each node.
     disks: Vec<Vec<ActiveDiskFault>>,
     /// Whether each fault is active, by index in the plan.
     pub(super) on: Vec<bool>,
-    /// Disk faults that were armed but have not struck any operation.
+    /// Faults that have begun but have had no effect yet, such as a disk fault that no operation has matched.
     pub(super) idle: BTreeSet<FaultId>,
     pub(super) crashes: WaitingCrashes,
 }
@@ -82,30 +92,38 @@ impl ActiveFaults {
                 When::Step { step, table, count, .. } => (TriggerPoint::Step(step), table, count),
                 When::Poll { poll, .. } => (TriggerPoint::Poll(poll), None, 1),
             };
-            faults.waiting.entry((node, life, point)).or_default().push(Waiting { index, table, remaining });
+            faults.waiting.entry((node, life, point)).or_default().push(WaitingFault {
+                index,
+                table,
+                remaining,
+            });
         }
         faults
     }
 
     /// The first poll from `from` on that triggers a fault in this incarnation, or `u64::MAX` if there is
     /// none.
-    pub fn next_poll(&self, node: NodeId, life: Life, from: u64) -> u64 {
-        match self.waiting.range((node, life, TriggerPoint::Poll(from))..).next() {
-            Some(((waiting_node, waiting_life, TriggerPoint::Poll(poll)), _))
-                if (*waiting_node, *waiting_life) == (node, life) =>
-            {
-                *poll
-            }
+    pub fn next_fault_poll(&self, node: NodeId, life: Life, from: u64) -> u64 {
+        let mut later_points = self.waiting.range((node, life, TriggerPoint::Poll(from))..);
+        let Some((&(next_node, next_life, next_point), _)) = later_points.next() else { return u64::MAX };
+        match next_point {
+            TriggerPoint::Poll(poll) if next_node == node && next_life == life => poll,
             _ => u64::MAX,
         }
     }
 
     /// Counts one arrival at a point for each fault that waits there, and returns the indices of those that
-    /// are now due.
-    fn reach(&mut self, point: (NodeId, Life, TriggerPoint), touches: impl Fn(Table) -> bool) -> Vec<usize> {
+    /// are now due. `touches` returns whether the point involves records of a table.
+    fn count_arrival(
+        &mut self,
+        point: (NodeId, Life, TriggerPoint),
+        touches: impl Fn(Table) -> bool,
+    ) -> Vec<usize> {
         let Some(waiting) = self.waiting.get_mut(&point) else { return Vec::new() };
         let due = waiting.extract_if(.., |waiting| {
-            waiting.remaining -= u32::from(waiting.table.is_none_or(&touches));
+            if waiting.table.is_none_or(&touches) {
+                waiting.remaining -= 1;
+            }
             waiting.remaining == 0
         });
         due.map(|waiting| waiting.index).collect()
@@ -113,11 +131,12 @@ impl ActiveFaults {
 }
 
 impl World {
-    /// Starts the faults that this operation triggers. A crash is not started but returned, with its phase.
+    /// Starts the faults that this operation triggers. A crash is not started: its index is returned, with
+    /// the phase of the operation in which it strikes.
     pub(super) fn strike_at_operation(&mut self, call: &DiskCallMeta) -> Option<(usize, Phase)> {
         let mut crash = None;
         let point = (call.node, call.life, TriggerPoint::Operation(call.number));
-        for index in self.faults.reach(point, |_| true) {
+        for index in self.faults.count_arrival(point, |_| true) {
             let Fault { at, kind, .. } = &self.plan.faults[index];
             match (at, kind) {
                 (When::Operation { phase, .. }, FaultKind::Crash { .. }) => {
@@ -133,19 +152,20 @@ impl World {
     pub(super) fn strike_disk_call(&mut self, call: &mut DiskCallMeta) {
         let DiskCallMeta { node, life, dsync, .. } = *call;
         let mut writes_back = false;
-        let mut spent = Vec::new();
-        for on in &mut self.faults.disks[node.index()] {
-            let FaultKind::Disk { fault, operations, .. } = &self.plan.faults[on.index].kind else {
+        let mut used_up = Vec::new();
+        for active in &mut self.faults.disks[node.index()] {
+            let FaultKind::Disk { fault, operations, .. } = &self.plan.faults[active.index].kind else {
                 unreachable!("the list holds only disk faults");
             };
-            if !call.request.is_affected_by(*fault, operations, dsync) || on.remaining == Some(0) {
+            if !call.request.is_affected_by(*fault, operations, dsync) || active.remaining == Some(0) {
                 continue;
             }
-            if on.skip > 0 {
-                on.skip -= 1;
+            if active.skip > 0 {
+                active.skip -= 1;
                 continue;
             }
-            let id = self.plan.faults[on.index].id;
+            let id = self.plan.faults[active.index].id;
+            // Attribute the operation to the fault that decides its result, or else to one that delays it.
             if call.effect.fault.is_none() && *fault != DiskFault::WriteBack {
                 call.struck_by = Some(id);
             }
@@ -153,11 +173,12 @@ impl World {
                 DiskFault::Slow { factor } => {
                     call.effect.slow_factor = call.effect.slow_factor.saturating_mul(factor.into());
                 }
-                DiskFault::Stuck { .. } => call.effect.stuck = call.effect.stuck.or(Some(on.index)),
+                DiskFault::Stuck { .. } => call.effect.stuck = call.effect.stuck.or(Some(active.index)),
                 DiskFault::WriteBack => writes_back = true,
                 // An operation gets at most one error.
                 _ if call.effect.fault.is_some() => continue,
                 kind => {
+                    // Choose where any damage lands. The disk reduces both numbers to the valid range.
                     let identity = call.identity(self.plan.seed);
                     let sector = identity.draw(Purpose::DiskSector).below(1 << 16);
                     let sector = u32::try_from(sector).expect("below 2^16");
@@ -166,12 +187,12 @@ impl World {
                 }
             }
             self.faults.idle.remove(&id);
-            if let Some(remaining) = &mut on.remaining {
+            if let Some(remaining) = &mut active.remaining {
                 *remaining -= 1;
                 // A stuck disk holds its operations until the fault's end time, even after its count is used
                 // up.
                 if *remaining == 0 && !matches!(fault, DiskFault::Stuck { .. }) {
-                    spent.push(on.index);
+                    used_up.push(active.index);
                 }
             }
         }
@@ -181,17 +202,21 @@ impl World {
                 .write_back(&mut |choice| survives(seed, Purpose::DiskWriteBack, node, life, choice));
             self.invalidate_probe_cache();
         }
-        spent.into_iter().for_each(|index| self.end_fault(index));
+        for index in used_up {
+            self.end_fault(index);
+        }
     }
 
     /// Starts the first fault that this step of the engine triggers, if any.
-    pub(super) fn strike_at_step(&mut self, node: NodeId, life: Life, step: Step, roles: Roles) {
+    pub(super) fn begin_fault_at_step(&mut self, node: NodeId, life: Life, step: Step, roles: Roles) {
         let touches = |table| match table {
             Table::Sender => roles.leases > 0,
             Table::Receiver => roles.windows > 0,
         };
-        let mut due = self.faults.reach((node, life, TriggerPoint::Step(step)), touches);
-        due.extend(self.faults.crashes.at_step(node, step, touches));
+        let mut due = self.faults.count_arrival((node, life, TriggerPoint::Step(step)), touches);
+        if let Some(crash) = self.faults.crashes.at_step(node, step, touches) {
+            due.push(crash);
+        }
         self.probe_step(node, life, step, &due);
         if let Some(index) = due.first() {
             self.begin_fault(*index);
@@ -199,22 +224,22 @@ impl World {
     }
 
     /// Starts the faults that wait for this poll.
-    pub(super) fn struck_at_poll(&mut self, node: NodeId, life: Life, poll: u64) {
-        for index in self.faults.reach((node, life, TriggerPoint::Poll(poll)), |_| true) {
+    pub(super) fn begin_faults_at_poll(&mut self, node: NodeId, life: Life, poll: u64) {
+        for index in self.faults.count_arrival((node, life, TriggerPoint::Poll(poll)), |_| true) {
             self.begin_fault(index);
         }
-        let next = self.faults.next_poll(node, life, poll + 1);
-        self.node(node).state.strike_at(next);
+        let fault_poll = self.faults.next_fault_poll(node, life, poll + 1);
+        self.node(node).incarnation.set_fault_poll(fault_poll);
     }
 
     /// Makes a fault begin at the `count`-th poll from now, unless the node crashes first.
     pub(super) fn wait_for_polls(&mut self, node: NodeId, index: usize, count: u32) {
         let life = self.node(node).life;
-        let now = self.node(node).state.polls();
-        let point = (node, life, TriggerPoint::Poll(now + u64::from(count) - 1));
-        self.faults.waiting.entry(point).or_default().push(Waiting { index, table: None, remaining: 1 });
-        let next = self.faults.next_poll(node, life, now);
-        self.node(node).state.strike_at(next);
+        let next_poll_number = self.node(node).incarnation.next_poll_number();
+        let point = (node, life, TriggerPoint::Poll(next_poll_number + u64::from(count) - 1));
+        self.faults.waiting.entry(point).or_default().push(WaitingFault { index, table: None, remaining: 1 });
+        let fault_poll = self.faults.next_fault_poll(node, life, next_poll_number);
+        self.node(node).incarnation.set_fault_poll(fault_poll);
     }
 
     /// Starts the fault at `index` in the plan, unless it is active or the run has quiesced.
@@ -231,40 +256,43 @@ impl World {
         if !matches!(fault.kind, FaultKind::Own(_)) {
             self.record(&Event::FaultBegan { fault: fault.id });
         } else if !self.protection().begin_fault(self, index) {
+            // The protection records the start of its own faults, and this one needs no scheduled end.
             return;
         }
-        let until = SimTime::from_us(fault.until_us.unwrap_or(plan.quiesce_us).min(plan.quiesce_us));
-        let due = Due::FaultEnd(u32::try_from(index).expect("a plan holds fewer than 2^32 faults"));
+        let end_us = fault.until_us.unwrap_or(plan.quiesce_us).min(plan.quiesce_us);
+        let end_entry = Due::FaultEnd(u32::try_from(index).expect("a plan holds fewer than 2^32 faults"));
         match &fault.kind {
             FaultKind::Crash { .. } | FaultKind::Own(_) => {}
             FaultKind::Disk { node, skip, count, .. } => {
+                // A count of 0 means no limit.
                 let remaining = (*count > 0).then_some(*count);
                 self.faults.idle.insert(fault.id);
                 self.faults.disks[node.index()].push(ActiveDiskFault { index, skip: *skip, remaining });
             }
             FaultKind::Link { .. } => self.begin_link_fault(fault),
-            FaultKind::Clock { node, fault: clock } => {
-                self.change_clock(*node, |of, now| of.begin_fault(now, fault.id, *clock))
+            FaultKind::Clock { node, fault: clock_fault } => {
+                self.change_clock(*node, |clock, now| clock.begin_fault(now, fault.id, *clock_fault))
             }
             FaultKind::SlowProcessor { node, factor } => {
                 self.node(*node).processor.begin_slow(fault.id, *factor)
             }
         }
-        self.timeline.at(until, due);
+        self.timeline.at(SimTime::from_us(end_us), end_entry);
     }
 
     /// Ends the fault at `index` in the plan, if it is active.
     pub fn end_fault(&mut self, index: usize) {
-        if !std::mem::replace(&mut self.faults.on[index], false) {
+        let was_active = std::mem::replace(&mut self.faults.on[index], false);
+        if !was_active {
             return;
         }
         let plan = Arc::clone(&self.plan);
         let fault = &plan.faults[index];
         match &fault.kind {
-            FaultKind::Crash { node, .. } => self.node(*node).down_for = None,
-            FaultKind::Disk { node, fault: disk, .. } => {
-                self.faults.disks[node.index()].retain(|on| on.index != index);
-                if let DiskFault::Stuck { fails } = disk {
+            FaultKind::Crash { node, .. } => self.node(*node).fault_ended_by_boot = None,
+            FaultKind::Disk { node, fault: disk_fault, .. } => {
+                self.faults.disks[node.index()].retain(|active| active.index != index);
+                if let DiskFault::Stuck { fails } = disk_fault {
                     self.release_stuck(index, *fails);
                 }
             }
@@ -280,8 +308,12 @@ impl World {
 
     /// Applies a change to a node's clocks and handles its consequences.
     #[cold]
-    pub(super) fn change_clock(&mut self, node: NodeId, by: impl FnOnce(&mut Clock, SimTime) -> ClockChange) {
-        let change = by(&mut self.nodes[node.index()].clock, self.timeline.now());
+    pub(super) fn change_clock(
+        &mut self,
+        node: NodeId,
+        apply: impl FnOnce(&mut Clock, SimTime) -> ClockChange,
+    ) {
+        let change = apply(&mut self.nodes[node.index()].clock, self.timeline.now());
         self.clock_changed(node, change);
     }
 
@@ -301,7 +333,7 @@ impl World {
             self.reschedule_sleeps(node);
         }
         if !self.node(node).clock.is_paused() {
-            for due in std::mem::take(&mut self.node(node).held) {
+            for due in std::mem::take(&mut self.node(node).held_while_paused) {
                 self.timeline.at(self.now(), due);
             }
         }
@@ -312,11 +344,11 @@ impl World {
         self.faults.waiting.clear();
         self.faults.crashes = WaitingCrashes::default();
         self.clear_disk_call_faults();
-        let cannot_open = self.opening_and_stuck();
+        let cannot_open = self.nodes_about_to_fail_opening();
         let plan = Arc::clone(&self.plan);
-        let of_clock = |index: &usize| matches!(plan.faults[*index].kind, FaultKind::Clock { .. });
+        let is_clock_fault = |index: &usize| matches!(plan.faults[*index].kind, FaultKind::Clock { .. });
         // End clock faults first, because a paused machine could not receive the results of its stuck disk.
-        let (clocks, others): (Vec<_>, Vec<_>) = (0..plan.faults.len()).partition(of_clock);
+        let (clocks, others): (Vec<_>, Vec<_>) = (0..plan.faults.len()).partition(is_clock_fault);
         for index in clocks.into_iter().chain(others) {
             self.end_fault(index);
         }
@@ -324,7 +356,7 @@ impl World {
         self.connect_ready();
         for node in cannot_open {
             if self.is_up(node) {
-                self.crash_and_reboot(node, Death::Process, 0);
+                self.crash_and_reboot(node, Death::Process, NO_DOWNTIME_US);
             }
         }
         for node in (0..).map(NodeId).take(self.nodes.len()) {
@@ -337,29 +369,31 @@ impl World {
 
     /// The starting nodes that wait for a stuck disk operation that will fail. Unless they are restarted now,
     /// they would fail to open after all faults have ended.
-    fn opening_and_stuck(&self) -> Vec<NodeId> {
+    fn nodes_about_to_fail_opening(&self) -> Vec<NodeId> {
         let faults = &self.plan.faults;
         let fails = |index: usize| {
             matches!(faults[index].kind, FaultKind::Disk { fault: DiskFault::Stuck { fails: true }, .. })
         };
-        let stuck = self.disk_answers.open_slots().filter(|(_, meta)| meta.effect.stuck.is_some_and(fails));
-        let stuck: BTreeSet<NodeId> = stuck.map(|(_, meta)| meta.node).collect();
-        stuck.into_iter().filter(|node| self.nodes[node.index()].status == Status::Opening).collect()
+        let calls = self.disk_answers.open_slots().map(|(_, call)| call);
+        let failing_calls = calls.filter(|call| call.effect.stuck.is_some_and(fails));
+        let nodes: BTreeSet<NodeId> = failing_calls.map(|call| call.node).collect();
+        nodes.into_iter().filter(|node| self.nodes[node.index()].status == Status::Opening).collect()
     }
 
     /// Ends the faults of a node's clock, processor and disk, and boots it if it is down.
     fn heal_node(&mut self, node: NodeId) {
         self.change_clock(node, Clock::quiesce);
-        let mut sooner = self.nodes[node.index()].processor.heal_all(self.timeline.now());
-        sooner.sort_unstable();
-        for (at, timer) in sooner {
+        let mut earlier_completions = self.nodes[node.index()].processor.heal_all(self.timeline.now());
+        earlier_completions.sort_unstable();
+        for (at, timer) in earlier_completions {
             if self.timers.waits(timer) {
                 self.timeline.at(at, Due::Timer(timer));
             }
         }
         self.disks[node.index()].heal();
+        // Only a boot remounts a read-only file system as writable.
         if self.disks[node.index()].is_read_only() && self.nodes[node.index()].status != Status::Down {
-            self.crash_and_reboot(node, Death::Process, 0);
+            self.crash_and_reboot(node, Death::Process, NO_DOWNTIME_US);
         }
         if self.nodes[node.index()].status == Status::Down {
             self.boot_at(self.now(), node);

@@ -10,11 +10,16 @@ const COLUMNS: &[&str] = &["records", "bytes", "blocks", "inodes", "memory"];
 const NOTE: &str = "At the end of the run. Bytes are the records' own. Blocks (4 KiB) and inodes include markers, but not the \
                     directory. Memory is an upper bound in bytes, computed from the number of records.";
 
-pub(super) fn figure(disks: &[Disk], root: &DiskPath, memory_per_record: u64) -> Figure {
+/// Measures the record store with the most records. `root` is the store's directory on each disk.
+///
+/// The result has one value for each of [`COLUMNS`]. A marker is the empty file beside each record.
+pub(super) fn metric(disks: &[Disk], root: &DiskPath, memory_bytes_per_record: u64) -> Figure {
+    // Each disk counts its record files and their bytes.
     let disk = disks.iter().max_by_key(|disk| disk.counted_files()).expect("a plan has at least one node");
     let (records, bytes) = disk.counted_files();
     let files = || disk.visible_names(root).filter_map(|(path, _)| disk.visible(path));
     let blocks = files().map(|file| (file.len() as u64).div_ceil(BLOCK_BYTES)).sum();
-    let values = [records, bytes, blocks, files().count() as u64, records * memory_per_record];
+    let inodes = files().count() as u64;
+    let values = [records, bytes, blocks, inodes, records * memory_bytes_per_record];
     Figure { note: NOTE, ..Figure::new("Footprint of the fullest store", "", maxima(COLUMNS, &values)) }
 }

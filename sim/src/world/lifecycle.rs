@@ -1,7 +1,11 @@
-//! Boots and crashes of nodes.
+//! Boots and crashes of nodes, and the [`Node`] handle through which a protection's code runs on one.
 //!
-//! A crashed incarnation runs no further code. A process crash keeps the wall clock and the page cache. A
+//! An incarnation (`Life`) lasts from one boot of a node to its next crash, after which it runs no further
+//! code. A crash (`Death`) is of one of two kinds. A process crash keeps the wall clock and the page cache. A
 //! power failure keeps durable data and an arbitrary part of the rest.
+//!
+//! A node's *engine* is the production code under test. It *opens* at each boot by loading its state from
+//! disk.
 
 use super::clock::Clock;
 use super::disk::{Disk, Request};
@@ -65,8 +69,8 @@ impl Node {
         &self.host
     }
 
-    /// Inspects the node's disk without an event, a fault or simulated time. `inspect` must not call back into the node.
-    /// A node that does this before it is ready counts as having read all damage on the disk.
+    /// Inspects the node's disk without an event, a fault or simulated time. `inspect` must not call back
+    /// into the node. A node that does this before it is ready counts as having read all damage on the disk.
     pub fn inspect_disk<T>(&self, inspect: impl FnOnce(&Disk) -> T) -> T {
         self.shared().with(|world| {
             world.record_inspection(self.id());
@@ -89,23 +93,23 @@ impl Node {
     }
 
     /// Spawns a task, which runs until it finishes or the node crashes.
-    pub fn start(&self, task: Task, run: BoxFuture<'static, ()>) {
-        self.machine.start(task, run);
+    pub fn start(&self, task: Task, future: BoxFuture<'static, ()>) {
+        self.machine.start(task, future);
     }
 
-    /// Marks the node as ready, connects it and starts its workload. `asked` publishes its state to
+    /// Marks the node as ready, connects it and starts its workload. `state_provider` publishes its state to
     /// invariants.
-    pub fn ready(&self, asked: Option<StateProvider>) {
+    pub fn ready(&self, state_provider: Option<StateProvider>) {
         let (node, life) = (self.id(), self.life());
         self.alive(|world| {
             let state = world.node(node);
             state.status = Status::Ready;
-            state.during = None;
-            state.asked = asked;
-            state.lasting_engine_tasks = state.state.engine_tasks();
+            state.current_step = None;
+            state.state_provider = state_provider;
+            state.expected_engine_tasks = state.incarnation.engine_tasks();
             world.record(&Event::Ready { node, life });
             for connection in world.network.ready(node) {
-                world.connected(node, connection);
+                world.notify_connected(node, connection);
             }
             world.protection().ready(world, node);
             world.resume_crashes(node);
@@ -122,39 +126,42 @@ impl Node {
         });
     }
 
-    /// Calls `act` with the world, unless this incarnation has ended.
-    pub fn alive<T>(&self, act: impl FnOnce(&mut World) -> T) -> Option<T> {
-        self.machine.alive(act)
+    /// Calls `operation` with the world, unless this incarnation has ended.
+    pub fn alive<T>(&self, operation: impl FnOnce(&mut World) -> T) -> Option<T> {
+        self.machine.if_alive(operation)
     }
 }
 
 /// The world's state for one node.
 pub struct NodeState {
+    /// The current incarnation, or the next one while the node is down.
     pub(crate) life: Life,
     pub(crate) status: Status,
-    pub(crate) state: Arc<IncarnationState>,
+    pub(crate) incarnation: Arc<IncarnationState>,
     pub(crate) executor: executor::NodeId,
     pub(crate) clock: Clock,
     pub(crate) processor: Processor,
     /// Queue entries that came due while the machine was paused. They are kept across a crash, because some
     /// may concern the next incarnation.
-    pub(crate) held: Vec<Due>,
+    pub(crate) held_while_paused: Vec<Due>,
     /// How the previous incarnation ended.
-    last_death: Option<Death>,
+    last_crash_kind: Option<Death>,
     /// The first incarnation to see the most recently restored backup.
-    pub(super) restored_for: Option<Life>,
+    pub(super) first_boot_after_restore: Option<Life>,
     /// The number of this incarnation's next disk operation.
     pub(super) next_operation: u64,
-    /// The engine's latest step, while a batch is being written or the store is being opened.
-    pub(crate) during: Option<LastStep>,
-    /// Whether a batch has collected transitions and is not being written yet.
-    pub(crate) gathering: bool,
+    /// The engine's latest step, while it writes a batch or opens its store. A crash event reports it.
+    pub(crate) current_step: Option<LastStep>,
+    /// Whether the group commit has collected changes for a batch that it has not begun to write.
+    pub(crate) is_gathering: bool,
     /// The plan index of the fault that ends when the node next boots.
-    pub(crate) down_for: Option<usize>,
+    pub(crate) fault_ended_by_boot: Option<usize>,
     /// Returns the state that this incarnation publishes. `None` until it is ready.
-    pub(crate) asked: Option<StateProvider>,
-    /// The engine's tasks when the node became ready, and those that the application has since blocked for good.
-    pub(super) lasting_engine_tasks: u64,
+    pub(crate) state_provider: Option<StateProvider>,
+    /// The number of engine tasks that do not count as leaked: those that existed when the node became ready,
+    /// and those that the application has since blocked permanently.
+    pub(super) expected_engine_tasks: u64,
+    /// What faults have done to the node.
     pub(super) record: NodeRecord,
 }
 
@@ -164,26 +171,26 @@ impl NodeState {
         Self {
             life: Life(0),
             status: Status::Down,
-            state: Arc::default(),
+            incarnation: Arc::default(),
             executor,
             clock: Clock::new(plan.clock),
             processor: Processor::new(plan.cores),
-            held: Vec::new(),
-            last_death: None,
-            restored_for: None,
+            held_while_paused: Vec::new(),
+            last_crash_kind: None,
+            first_boot_after_restore: None,
             next_operation: 0,
-            during: None,
-            gathering: false,
-            down_for: None,
-            asked: None,
-            lasting_engine_tasks: 0,
+            current_step: None,
+            is_gathering: false,
+            fault_ended_by_boot: None,
+            state_provider: None,
+            expected_engine_tasks: 0,
             record: NodeRecord::new(&Clock::new(plan.clock)),
         }
     }
 
     /// Whether the machine is off.
     pub(super) fn is_without_power(&self) -> bool {
-        self.status == Status::Down && self.last_death == Some(Death::Power)
+        self.status == Status::Down && self.last_crash_kind == Some(Death::Power)
     }
 }
 
@@ -211,29 +218,37 @@ impl World {
         }
         let now = self.now();
         let shared = self.shared();
-        let ready = Arc::clone(&self.ready);
+        let ready_tasks = Arc::clone(&self.ready_tasks);
         let state = &mut self.nodes[node.index()];
         let executor = executor::restart(&self.executor, state.executor);
         let life = state.life;
         state.status = Status::Opening;
-        state.state = IncarnationState::new(self.faults.next_poll(node, life, 0));
+        state.incarnation = IncarnationState::new(self.faults.next_fault_poll(node, life, 0));
         state.next_operation = 0;
         state.record.reads.start_boot();
-        let change = state.clock.boot(now, state.last_death);
+        let change = state.clock.boot(now, state.last_crash_kind);
         let wall = state.clock.wall_now(now);
-        let machine = SimMachine { shared, node, life, state: Arc::clone(&state.state), ready, executor };
-        if let Some(index) = state.down_for.take() {
+        let machine = SimMachine {
+            shared,
+            node,
+            life,
+            incarnation: Arc::clone(&state.incarnation),
+            ready_tasks,
+            executor,
+        };
+        if let Some(index) = state.fault_ended_by_boot.take() {
             self.end_fault(index);
         }
-        self.with_effects(node, self.stamp(node, None), Disk::start_life);
+        self.with_effects(node, self.stamp_without_fault(node), Disk::start_life);
         self.record(&Event::Booted { node, life, wall });
         self.clock_changed(node, change);
         let host = Host::new(Arc::new(machine.clone()));
+        // `Protection::live` is the node's main task.
         machine.start(Task::Open, self.protection().live(Node { host, machine: machine.clone() }));
     }
 
     /// Executes the crash at `index` in the plan, unless its node is down.
-    pub(super) fn crash(&mut self, index: usize, survival: Survival) {
+    pub(super) fn execute_planned_crash(&mut self, index: usize, survival: Survival) {
         let Fault { id, ref kind, .. } = self.plan.faults[index];
         let FaultKind::Crash { node, death, down_us, .. } = *kind else {
             unreachable!("the fault is a crash");
@@ -243,14 +258,15 @@ impl World {
         }
         self.faults.on[index] = true;
         self.record(&Event::FaultBegan { fault: id });
-        self.node(node).down_for = Some(index);
+        self.node(node).fault_ended_by_boot = Some(index);
         self.node(node).record.last_crash = Some((self.now(), death));
-        self.end_life(death, down_us, survival);
+        self.end_incarnation(death, down_us, survival);
     }
 
     /// Crashes a node for a reason other than a fault in the plan. It reboots after `down_us`.
     pub fn crash_and_reboot(&mut self, node: NodeId, death: Death, down_us: u64) {
-        self.end_life(death, down_us, Survival::seeded(&self.plan, node, self.nodes[node.index()].life));
+        let survival = Survival::seeded(&self.plan, node, self.nodes[node.index()].life);
+        self.end_incarnation(death, down_us, survival);
     }
 
     /// Replaces a node's disk with a copy taken earlier, including all data that was visible then. A running
@@ -261,38 +277,43 @@ impl World {
             self.crash_and_reboot(node, Death::Process, down_us);
         }
         copy.process_crash();
-        self.with_effects(node, self.stamp(node, None), |disk| disk.restore(copy));
+        self.with_effects(node, self.stamp_without_fault(node), |disk| disk.restore(copy));
         let state = self.node(node);
-        state.restored_for = Some(state.life);
+        state.first_boot_after_restore = Some(state.life);
         self.invalidate_probe_cache();
     }
 
     /// Ends an incarnation and schedules the next boot. `survival` decides which disk changes survive.
-    pub(super) fn end_life(&mut self, death: Death, down_us: u64, mut survival: Survival) {
-        let (node, life, fault) = (survival.node, survival.life, survival.fault);
+    pub(super) fn end_incarnation(&mut self, death: Death, down_us: u64, mut survival: Survival) {
+        let Survival { node, life, fault, .. } = survival;
         let stamp = self.stamp(node, fault);
         let state = self.node(node);
         assert!(state.status != Status::Down && state.life == life, "only a running incarnation can crash");
-        let during = state.during.take();
-        let gathering = std::mem::take(&mut state.gathering);
+        let during = state.current_step.take();
+        let gathering = std::mem::take(&mut state.is_gathering);
         state.status = Status::Down;
-        state.last_death = Some(death);
-        state.state.end();
+        state.last_crash_kind = Some(death);
+        state.incarnation.mark_ended();
+        // Invariants can still read the published state at the crash event, so it is removed afterwards.
         self.record(&Event::Died { node, life, death, during, gathering, fault });
-        self.node(node).asked = None;
-        self.end_traffic(node);
+        self.node(node).state_provider = None;
+        self.close_connections_of_crashed(node);
         self.protection().died(self, node);
         self.end_timers(node, life);
         self.node(node).record.delays.crash(stamp.at);
+
+        // Decide what remains on the disk.
         self.disks[node.index()].set_stamp(stamp);
         self.end_disk_calls(node, life, &mut survival);
         self.with_effects(node, stamp, Disk::process_crash);
         if death == Death::Power {
-            let fail = |disk: &mut Disk| disk.record_power_failure(|disk| survival.power_failure(disk));
-            let report = self.with_effects(node, stamp, fail);
+            let cut_power = |disk: &mut Disk| disk.record_power_failure(|disk| survival.power_failure(disk));
+            let report = self.with_effects(node, stamp, cut_power);
             self.record(&Event::PowerLost { node, kept: report.kept, lost: report.lost });
         }
         self.probe_crash(&survival);
+
+        // Prepare the next incarnation.
         let state = &mut self.nodes[node.index()];
         state.processor.restart();
         state.life = Life(life.0 + 1);
@@ -301,7 +322,7 @@ impl World {
     }
 
     /// Records a task's panic, which violates `engine/no-panic` or `engine/no-thread`, and crashes the node.
-    pub(super) fn panicked(&mut self, node: NodeId, life: Life, task: Task, panic: &Panic) {
+    pub(super) fn handle_task_panic(&mut self, node: NodeId, life: Life, task: Task, panic: &Panic) {
         if !self.is_alive(node, life) {
             return;
         }
@@ -318,14 +339,14 @@ impl World {
         let state = self.node(node);
         match event {
             CommitEvent::Step { step, batch, roles } => {
-                state.during = Some(LastStep(step, batch, roles));
-                state.gathering |= step == Step::Gathering;
-                self.strike_at_step(node, life, step, roles);
+                state.current_step = Some(LastStep(step, batch, roles));
+                state.is_gathering |= step == Step::Gathering;
+                self.begin_fault_at_step(node, life, step, roles);
             }
-            CommitEvent::BatchClosed { .. } => state.gathering = false,
+            CommitEvent::BatchClosed { .. } => state.is_gathering = false,
             CommitEvent::BatchFailed { .. } => {
-                state.during = None;
-                state.gathering = false;
+                state.current_step = None;
+                state.is_gathering = false;
             }
             _ => {}
         }

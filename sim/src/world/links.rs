@@ -1,4 +1,5 @@
-//! Connections, frame delivery and link faults.
+//! Connects the network model to the rest of the world: schedules the delivery of frames, records their
+//! events, applies link faults, and notifies the protection.
 //!
 //! Each frame lost with a connection is recorded once, with its cause. By default, each end notices a closed
 //! connection separately.
@@ -21,16 +22,22 @@ pub struct Direction {
     pub to: NodeId,
 }
 
+/// A frame that the transport has accepted, and that waits because its receiver is stalled.
+pub(super) struct HeldFrame {
+    frame: Frame,
+    duplicate: bool,
+}
+
 impl World {
     /// Opens every connection that has become possible.
     pub(super) fn connect_ready(&mut self) {
         for (node, connection) in self.network.connect_ready() {
-            self.connected(node, connection);
+            self.notify_connected(node, connection);
         }
     }
 
     /// Notifies the protection at both ends of a new connection. `node` is one of them.
-    pub(super) fn connected(&mut self, node: NodeId, connection: Connection) {
+    pub(super) fn notify_connected(&mut self, node: NodeId, connection: Connection) {
         let protection = self.protection();
         protection.connected(self, node, connection);
         let (peer, connection) = connection.other_end(node);
@@ -40,7 +47,7 @@ impl World {
     /// Connects two nodes over the first link between them that has no connection and can have one.
     pub fn connect(&mut self, node: NodeId, peer: NodeId) -> Option<Connection> {
         let connection = self.network.connect(node, peer)?;
-        self.connected(node, connection);
+        self.notify_connected(node, connection);
         Some(connection)
     }
 
@@ -52,37 +59,44 @@ impl World {
     /// Closes one of a node's connections, if it is open.
     pub fn close(&mut self, node: NodeId, connection: Connection) {
         let Some(lost) = self.network.disconnect(node, &connection) else { return };
-        let mut in_flight = [0; 2];
+        let mut lost_from_node = 0;
+        let mut lost_from_peer = 0;
         for (frame, cause) in lost {
-            in_flight[usize::from(frame.sent.from != node)] += 1;
+            if frame.sent.from == node {
+                lost_from_node += 1;
+            } else {
+                lost_from_peer += 1;
+            }
             self.record_loss(&frame, cause);
         }
-        self.protection().disconnected(self, node, connection, in_flight);
+        self.protection().disconnected(self, node, connection, [lost_from_node, lost_from_peer]);
     }
 
     /// Makes the peer notice, now or later, that `node` has closed a connection or crashed.
     pub fn other_end_notices(&mut self, node: NodeId, connection: Connection) {
-        let (node, connection) = connection.other_end(node);
-        let life = self.nodes[node.index()].life;
+        let (peer, connection) = connection.other_end(node);
+        let life = self.nodes[peer.index()].life;
         let closed_at = self.now();
-        self.notice(UnnoticedClose { node, life, connection, closed_at });
+        self.check_unnoticed_close(UnnoticedClose { node: peer, life, connection, closed_at });
     }
 
-    pub(super) fn notice_now(&mut self, key: SlotKey) {
-        let unnoticed = self.unnoticed.free(key).expect("each notice is scheduled once");
-        self.notice(unnoticed);
+    /// Runs a scheduled check of whether a node has noticed a closed connection.
+    pub(super) fn recheck_unnoticed_close(&mut self, key: SlotKey) {
+        let unnoticed = self.unnoticed_closes.free(key).expect("each notice is scheduled once");
+        self.check_unnoticed_close(unnoticed);
     }
 
     /// Notifies a node that a connection has closed, or schedules another check if it cannot know yet.
-    fn notice(&mut self, unnoticed: UnnoticedClose) {
+    fn check_unnoticed_close(&mut self, unnoticed: UnnoticedClose) {
         let UnnoticedClose { node, life, connection, .. } = unnoticed;
         if !self.is_alive(node, life) {
             return;
         }
-        let mute = self.nodes[connection.peer.index()].is_without_power();
-        match self.network.notices_later(self.now(), &unnoticed, mute) {
+        // A machine without power cannot announce that its connections have closed.
+        let is_peer_silent = self.nodes[connection.peer.index()].is_without_power();
+        match self.network.notices_later(self.now(), &unnoticed, is_peer_silent) {
             Some(at) => {
-                let key = self.unnoticed.open(unnoticed);
+                let key = self.unnoticed_closes.open(unnoticed);
                 self.timeline.at(at, Due::Notice { node, key });
             }
             None => self.protection().closed(self, node, connection),
@@ -97,6 +111,7 @@ impl World {
         let (frame, sent) = self.network.send(self.timeline.now(), outgoing);
         self.record(&Event::FrameSent { frame, message, copy, from, to, lane, channel, bytes });
         if self.network.is_impaired(from, to) {
+            // Record how long the fault holds up this link, so that invariants can allow for it.
             let until = match &sent {
                 Sent::InFlight { scheduled, .. } => scheduled.deliver_at,
                 Sent::Lost { given_up_at, .. } => *given_up_at,
@@ -119,13 +134,13 @@ impl World {
     /// Handles a frame whose delivery is due.
     pub(super) fn deliver(&mut self, handle: FrameHandle) {
         match self.network.deliver(self.timeline.now(), handle) {
-            Delivery::Delivered { frame, duplicate, again } => {
+            Delivery::Delivered { frame, duplicate, again: second_delivery } => {
                 let to = frame.sent.to;
-                if let Some(again) = again {
-                    self.timeline.at(again.deliver_at, Due::Deliver { to, frame: again.handle });
+                if let Some(Scheduled { handle, deliver_at }) = second_delivery {
+                    self.timeline.at(deliver_at, Due::Deliver { to, frame: handle });
                 }
-                let (number, message) = (frame.number, frame.sent.message);
-                self.record(&Event::FrameDelivered { frame: number, message, to, duplicate });
+                let message = frame.sent.message;
+                self.record(&Event::FrameDelivered { frame: frame.number, message, to, duplicate });
                 self.protection().arrives(self, frame, duplicate);
             }
             Delivery::Held | Delivery::Gone => {}
@@ -148,14 +163,17 @@ impl World {
     pub fn hand_on(&mut self, frame: Frame, duplicate: bool) {
         if self.network.is_receiver_stalled(&frame) {
             let direction = Direction { from: frame.sent.from, to: frame.sent.to };
-            self.held_back.entry((direction, frame.sent.channel)).or_default().push((frame, duplicate));
+            self.held_frames
+                .entry((direction, frame.sent.channel))
+                .or_default()
+                .push(HeldFrame { frame, duplicate });
         } else {
             self.protection().received(self, frame, duplicate);
         }
     }
 
     /// Closes a crashed node's connections and records their frames as lost.
-    pub(super) fn end_traffic(&mut self, node: NodeId) {
+    pub(super) fn close_connections_of_crashed(&mut self, node: NodeId) {
         let closed = self.network.disconnect_crashed(node);
         for (frame, cause) in closed.lost {
             self.record_loss(&frame, cause);
@@ -163,10 +181,11 @@ impl World {
         for connection in closed.connections {
             self.protection().peer_died(self, node, connection);
         }
-        let held = self.held_back.iter_mut().filter(|((direction, _), _)| direction.to == node);
-        let held: Vec<_> = held.flat_map(|(_, held)| std::mem::take(held)).collect();
-        for (frame, _) in held.into_iter().filter(|(_, duplicate)| !duplicate) {
-            self.record_loss(&frame, LossCause::RECEIVER_CRASH);
+        let queues = self.held_frames.iter_mut().filter(|((direction, _), _)| direction.to == node);
+        let held_frames: Vec<HeldFrame> = queues.flat_map(|(_, queue)| std::mem::take(queue)).collect();
+        // Only the first delivery of a frame can count as lost.
+        for held in held_frames.into_iter().filter(|held| !held.duplicate) {
+            self.record_loss(&held.frame, LossCause::RECEIVER_CRASH);
         }
     }
 
@@ -183,8 +202,9 @@ impl World {
         self.network.begin_fault(fault.id, (from, to), number, one_way, kind);
         if kind == LinkFault::DropConnection {
             let open = self.network.connections(from, to);
-            let named = open.filter(|connection| number.is_none_or(|number| number == connection.number));
-            for connection in named.collect::<Vec<_>>() {
+            // A fault without a link number affects all links between the two nodes.
+            let affected = open.filter(|connection| number.is_none_or(|number| number == connection.number));
+            for connection in affected.collect::<Vec<_>>() {
                 self.close(from, connection);
             }
         }
@@ -197,7 +217,7 @@ impl World {
     pub(super) fn end_link_fault(&mut self, fault: FaultId) {
         let scheduled = self.network.end_fault(self.timeline.now(), fault);
         // Receivers that are no longer stalled get their held frames, in order.
-        for (frame, duplicate) in std::mem::take(&mut self.held_back).into_values().flatten() {
+        for HeldFrame { frame, duplicate } in std::mem::take(&mut self.held_frames).into_values().flatten() {
             self.hand_on(frame, duplicate);
         }
         self.protection().reachability_changed(self);

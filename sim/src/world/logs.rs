@@ -1,6 +1,7 @@
 //! Shows the `tracing` events of node code, and the names of messages, in a run's timeline.
 //!
-//! Log lines go only to the sink. They are not counted, hashed or checked, so adding one never changes a fingerprint.
+//! Log lines go only to the ledger's sink, which prints or collects the timeline. They are not counted,
+//! hashed or checked, so adding one never changes a fingerprint.
 
 use super::{Shared, World};
 use crate::ledger::alias::Alias;
@@ -18,30 +19,31 @@ use tracing_subscriber::Layer;
 use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::layer::SubscriberExt;
 
-const ENGINE: &str = "groundhog_engine";
+const ENGINE_CRATE: &str = "groundhog_engine";
 
 /// Calls `run` with a subscriber that forwards this thread's events to the timeline.
 pub(crate) fn capture<T>(shared: Shared, run: impl FnOnce() -> T) -> T {
     shared.with(|world| world.ledger.enable_aliases());
-    // While only one subscriber exists, `tracing` disables a call site that another thread reaches first.
+    // While only one subscriber exists, `tracing` permanently disables a call site that a thread without a
+    // subscriber reaches first. A second subscriber prevents that.
     let _second_subscriber = Dispatch::new(NoSubscriber::new());
-    let writer = move || TimelineWriter(shared.clone());
+    let writer = move || TimelineWriter { shared: shared.clone() };
     // The engine's lines are steps of a diagram, whose columns have no room for a level and a module path.
-    let of_engine = tracing_subscriber::fmt::layer()
+    let engine_layer = tracing_subscriber::fmt::layer()
         .without_time()
         .with_ansi(false)
         .with_level(false)
         .with_target(false)
         .with_writer(writer.clone())
-        .with_filter(filter_fn(|metadata| crate_of(metadata) == ENGINE));
-    let of_others = tracing_subscriber::fmt::layer()
+        .with_filter(filter_fn(|metadata| crate_of(metadata) == ENGINE_CRATE));
+    let other_crates_layer = tracing_subscriber::fmt::layer()
         .without_time()
         .with_ansi(false)
         .with_writer(writer)
-        .with_filter(filter_fn(|metadata| crate_of(metadata) != ENGINE));
-    let not_the_executor = filter_fn(|metadata| crate_of(metadata) != "madsim");
+        .with_filter(filter_fn(|metadata| crate_of(metadata) != ENGINE_CRATE));
+    let exclude_executor = filter_fn(|metadata| crate_of(metadata) != "madsim");
     tracing::subscriber::with_default(
-        tracing_subscriber::registry().with(of_engine).with(of_others).with(not_the_executor),
+        tracing_subscriber::registry().with(engine_layer).with(other_crates_layer).with(exclude_executor),
         run,
     )
 }
@@ -51,27 +53,35 @@ fn crate_of<'a>(metadata: &Metadata<'a>) -> &'a str {
 }
 
 impl World {
-    /// Declares another name of a message. `alias` is called only if logs are captured.
-    pub(crate) fn alias(&mut self, alias: impl FnOnce(Whose<'_>) -> Alias) {
+    /// Declares an additional name under which a message appears in the timeline.
+    ///
+    /// `make_alias` is called only if logs are captured. It receives a function that maps an account's DID to
+    /// the number of its node.
+    pub(crate) fn alias(&mut self, make_alias: impl FnOnce(Whose<'_>) -> Alias) {
         if !self.ended {
-            let with_names = |names: &Names| alias(&|did| (names.account_of)(did).map(|node| node.0));
+            let with_names = |names: &Names| make_alias(&|did| (names.account_of)(did).map(|node| node.0));
             self.ledger.show_alias(self.timeline.now(), &self.actor, with_names);
         }
     }
 
-    /// Names the message in the next frame, which an attacker replays. `name` is called only if there is a timeline.
+    /// Names the message in the next frame, which an attacker replays. `name` is called only if there is a
+    /// timeline.
     pub(crate) fn name_replayed(&mut self, name: impl FnOnce() -> String) {
         self.ledger.annotate(|| Annotation::Replayed(name()));
     }
 }
 
-/// Receives each formatted event in a single write.
-struct TimelineWriter(Shared);
+/// Adds each write to the timeline as one log line. `tracing` formats each event into a single write.
+struct TimelineWriter {
+    shared: Shared,
+}
 
 impl io::Write for TimelineWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        // The world is locked while invariants run. Their logs belong to no node.
-        if let Ok(mut guard) = self.0.0.try_lock()
+        let Shared(world_lock) = &self.shared;
+        // Drop the lines that belong to no node: those of invariants, which run while the world is locked,
+        // and those logged outside a task.
+        if let Ok(mut guard) = world_lock.try_lock()
             && let Some(world) = guard.as_deref_mut()
             && let Some((node, life)) = world.actor.place()
         {
@@ -87,6 +97,8 @@ impl io::Write for TimelineWriter {
     }
 }
 
+/// One log line of a node. The trait implementations below let the timeline print it like any observed event:
+/// the word `log`, followed by the text.
 #[derive(Debug)]
 struct Log {
     node: NodeId,

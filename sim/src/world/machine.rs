@@ -1,10 +1,12 @@
-//! The simulated `Machine` of one incarnation. After a crash its calls have no effect and its futures never
-//! complete.
+//! Implements the engine's [`Machine`] trait (clocks, tasks, disk and processor) on the simulated world.
+//!
+//! Each incarnation (one boot of a node, `Life`) has its own machine. After a crash, its calls have no effect
+//! and its futures never complete.
 
 use super::completions::SlotKey;
 use super::disk::Request;
 use super::processor::cost_ns;
-use super::tasks::{IncarnationState, Polled, ReadyTasks};
+use super::tasks::{IncarnationState, NodeTask, ReadyTasks};
 use super::{Shared, World};
 use crate::executor;
 use crate::ledger::actor::Task;
@@ -27,36 +29,41 @@ pub struct SimMachine {
     pub(super) shared: Shared,
     pub(super) node: NodeId,
     pub(super) life: Life,
-    pub(super) state: Arc<IncarnationState>,
-    pub(super) ready: Arc<ReadyTasks>,
+    pub(super) incarnation: Arc<IncarnationState>,
+    pub(super) ready_tasks: Arc<ReadyTasks>,
     /// Spawns its tasks.
     pub(super) executor: executor::NodeHandle,
 }
 
 impl SimMachine {
     /// Spawns a task of any kind, not only one of the engine.
-    pub fn start(&self, task: Task, run: BoxFuture<'static, ()>) {
-        executor::spawn(&self.executor, Polled::new(self, task, run));
+    pub fn start(&self, task: Task, future: BoxFuture<'static, ()>) {
+        executor::spawn(&self.executor, NodeTask::new(self, task, future));
     }
 
-    /// Calls `act` with the world, unless this incarnation has ended.
-    pub(super) fn alive<T>(&self, act: impl FnOnce(&mut World) -> T) -> Option<T> {
-        self.shared.try_with(|world| world.is_alive(self.node, self.life).then(|| act(world))).flatten()
+    /// Calls `operation` with the world, unless this incarnation has ended.
+    pub(super) fn if_alive<T>(&self, operation: impl FnOnce(&mut World) -> T) -> Option<T> {
+        let if_running = |world: &mut World| {
+            if world.is_alive(self.node, self.life) { Some(operation(world)) } else { None }
+        };
+        self.shared.try_with(if_running).flatten()
     }
 
+    /// Returns a future that submits a disk operation when it is first polled, and waits for the result.
     pub(super) fn submit(&self, request: Request) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
         let (node, life) = (self.node, self.life);
         // Once submitted, the operation executes even if this future is dropped.
         Box::pin(Wait {
             shared: self.shared.clone(),
-            begin: Some(move |world: &mut World| world.submit_disk(node, life, request)),
+            open_slot: Some(move |world: &mut World| world.submit_disk(node, life, request)),
             key: None,
-            take: |world, key, waker| world.disk_answers.take_or_wait(key, waker),
+            take_value: |world, key, waker| world.disk_answers.take_or_wait(key, waker),
             abandon: World::abandon_disk,
         })
     }
 }
 
+// Destructors can read the clocks after the world has been released. They get fixed values.
 impl Machine for SimMachine {
     fn wall_now(&self) -> WallMs {
         self.shared.try_with(|world| world.wall_now(self.node)).unwrap_or(WallMs(0))
@@ -72,7 +79,7 @@ impl Machine for SimMachine {
     }
 
     fn spawn(&self, name: &'static str, task: BoxFuture<'static, ()>) -> Result<(), Unscheduled> {
-        if self.state.is_dead() {
+        if self.incarnation.has_ended() {
             return Err(Unscheduled);
         }
         self.start(Task::Engine(name), task);
@@ -92,7 +99,7 @@ impl Machine for SimMachine {
     }
 
     fn close(&self, file: FileHandle) {
-        self.alive(|world| world.disks[self.node.index()].close(file));
+        self.if_alive(|world| world.disks[self.node.index()].close(file));
     }
 
     fn charge(&self, work: Work) -> BoxFuture<'static, ()> {
@@ -103,32 +110,36 @@ impl Machine for SimMachine {
     }
 
     fn observe(&self, event: CommitEvent<'_>) {
-        self.alive(|world| world.record_commit_event(self.node, self.life, event));
+        self.if_alive(|world| world.record_commit_event(self.node, self.life, event));
     }
 
     fn report(&self, event: &dyn Reported) {
-        self.alive(|world| world.record(&Event::Engine { node: self.node, life: self.life, event }));
+        self.if_alive(|world| world.record(&Event::Engine { node: self.node, life: self.life, event }));
     }
 }
 
 /// A future that waits for a slot in the world to be filled. It opens the slot when it is first polled.
 pub struct Wait<F, T = ()> {
     shared: Shared,
-    begin: Option<F>,
+    /// Starts the operation and returns its slot. `None` after the first poll.
+    open_slot: Option<F>,
+    /// The slot, while it is open.
     key: Option<SlotKey>,
-    take: fn(&mut World, SlotKey, &Waker) -> Option<T>,
+    /// Takes the slot's value, or registers the waker if it has none yet.
+    take_value: fn(&mut World, SlotKey, &Waker) -> Option<T>,
+    /// Called if the future is dropped while its slot is open.
     abandon: fn(&mut World, SlotKey),
 }
 
 impl<F: FnOnce(&mut World) -> Option<SlotKey> + Unpin> Wait<F> {
-    /// Waits for the timer that `begin` opens. Never completes if `begin` returns `None`, which means that
-    /// the incarnation has ended.
-    pub fn new(shared: Shared, begin: F) -> Self {
+    /// Waits for the timer that `open_slot` opens. Never completes if `open_slot` returns `None`, which means
+    /// that the incarnation has ended.
+    pub fn new(shared: Shared, open_slot: F) -> Self {
         Self {
             shared,
-            begin: Some(begin),
+            open_slot: Some(open_slot),
             key: None,
-            take: |world, key, waker| world.timers.take_or_wait(key, waker),
+            take_value: |world, key, waker| world.timers.take_or_wait(key, waker),
             abandon: |world, key| {
                 world.timers.free(key);
             },
@@ -140,14 +151,14 @@ impl<F: FnOnce(&mut World) -> Option<SlotKey> + Unpin, T> Future for Wait<F, T> 
     type Output = T;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
-        let this = &mut *self;
-        this.shared.with(|world| {
-            if let Some(begin) = this.begin.take() {
-                this.key = begin(world);
+        let wait = &mut *self;
+        wait.shared.with(|world| {
+            if let Some(open_slot) = wait.open_slot.take() {
+                wait.key = open_slot(world);
             }
-            let Some(key) = this.key else { return Poll::Pending };
-            let Some(value) = (this.take)(world, key, context.waker()) else { return Poll::Pending };
-            this.key = None;
+            let Some(key) = wait.key else { return Poll::Pending };
+            let Some(value) = (wait.take_value)(world, key, context.waker()) else { return Poll::Pending };
+            wait.key = None;
             Poll::Ready(value)
         })
     }

@@ -1,6 +1,13 @@
 //! The simulated world: nodes with clocks, disks, processors and links, driven by one event queue.
 //!
 //! Its only inputs are the plan, random values derived from the plan's seed, and the seeded order of tasks.
+//!
+//! [`World::begin`] creates a world, [`drive`] runs it, and [`World::outcome`] returns the result. Every
+//! event passes through [`World::record`] to the ledger, which hashes it and checks the invariants. The
+//! submodules add the other methods of [`World`].
+//!
+//! An *incarnation* (`Life`) is the time from one boot of a node to its next crash. *Quiescence* is the
+//! moment at which all faults end. *True time* is the simulation's own time, which no clock fault affects.
 
 mod access;
 pub mod clock;
@@ -54,7 +61,8 @@ use self::disk_timing::DiskQueues;
 use self::drain::Drain;
 use self::faults::ActiveFaults;
 use self::lifecycle::NodeState;
-use self::network::{Frame, Network, UnnoticedClose};
+use self::links::HeldFrame;
+use self::network::{Network, UnnoticedClose};
 use self::nondeterminism::InjectedNondeterminism;
 use self::options::RunOptions;
 use self::pacer::Pacer;
@@ -71,7 +79,7 @@ use crate::ledger::effects::Explanation;
 use crate::ledger::event::{Event, Observation};
 use crate::ledger::{Ledger, LedgerOptions};
 use crate::metrics::{CapacityMeter, Gauge, Meter};
-use crate::outcome::{Cut, Outcome};
+use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::{Plan, PlanError, When};
 use crate::protection::{Protected, Setup};
 use crate::recovery::{READY, RESOURCES, Recovery};
@@ -92,25 +100,26 @@ pub const DATA_DIRECTORY: &str = "data";
 pub struct Shared(Arc<Mutex<Option<Box<World>>>>);
 
 impl Shared {
-    /// Calls `act` with the world. The lock is not reentrant, so `act` must not call back into a machine.
+    /// Calls `operation` with the world. The lock is not reentrant, so `operation` must not call back into a
+    /// machine.
     ///
     /// # Panics
     /// If the run is over and the world has been released.
-    pub fn with<T>(&self, act: impl FnOnce(&mut World) -> T) -> T {
-        self.try_with(act).expect("a node's handle was used after its run had ended")
+    pub fn with<T>(&self, operation: impl FnOnce(&mut World) -> T) -> T {
+        self.try_with(operation).expect("a node's handle was used after its run had ended")
     }
 
     /// Like [`Shared::with`], for code that a destructor can reach after the world has been released.
-    fn try_with<T>(&self, act: impl FnOnce(&mut World) -> T) -> Option<T> {
+    fn try_with<T>(&self, operation: impl FnOnce(&mut World) -> T) -> Option<T> {
         // Ignore poisoning so that destructors still run. The driver reports the panic as a simulator defect.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).as_deref_mut().map(act)
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).as_deref_mut().map(operation)
     }
 
     /// Frees the world, even if node code has leaked a handle to it or holds one in a reference cycle.
     pub(crate) fn release(&self) {
         // These closures own node state, whose destructors may still call into the world.
         let callbacks: Vec<StateProvider> =
-            self.with(|world| world.nodes.iter_mut().filter_map(|node| node.asked.take()).collect());
+            self.with(|world| world.nodes.iter_mut().filter_map(|node| node.state_provider.take()).collect());
         drop(callbacks);
         // The lock must be free while the world is dropped, for the same reason.
         let world = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
@@ -127,33 +136,44 @@ impl Shared {
 pub struct World {
     pub(crate) plan: Arc<Plan>,
     /// The protection's own state for this run.
-    kept: Box<dyn Any + Send>,
+    protection_state: Box<dyn Any + Send>,
+    /// The world's reference to itself, from which it creates [`Shared`] handles.
     shared: Weak<Mutex<Option<Box<World>>>>,
-    ready: Arc<ReadyTasks>,
+    ready_tasks: Arc<ReadyTasks>,
     executor: executor::Handle,
+    /// The event queue and the current time.
     pub(crate) timeline: Timeline,
     nodes: Vec<NodeState>,
     disks: Vec<Disk>,
     network: Network,
-    /// Frames held for stalled receivers, by direction and channel, each with whether it is a duplicate.
-    held_back: BTreeMap<(Direction, u8), Vec<(Frame, bool)>>,
+    /// Frames held for stalled receivers, by direction and channel.
+    held_frames: BTreeMap<(Direction, u8), Vec<HeldFrame>>,
     faults: ActiveFaults,
     ledger: Ledger,
+    /// Measures throughput and latency, if the protection supports that.
     meter: Option<Meter>,
+    /// Measures restarts, the backlog, and the use of cores and disks.
     capacity: CapacityMeter,
+    /// Schedules the messages of steady traffic.
     pacer: Pacer,
     /// How often a clock was adjusted, which invalidates predictions of wall time.
     clock_changes: u64,
+    /// The disk operations in flight, and the results that their tasks have not collected yet.
     disk_answers: Slots<DiskCallMeta, Result<DiskAnswer, DiskError>>,
     disk_queues: BTreeMap<NodeId, DiskQueues>,
     timers: Slots<Timer, ()>,
-    unnoticed: Slots<UnnoticedClose, ()>,
+    /// Connections that one end has closed without the other end noticing yet.
+    unnoticed_closes: Slots<UnnoticedClose, ()>,
+    /// Whether all faults have ended.
     quiesced: bool,
     recovery: Recovery,
     link_delays: LinkDelays,
     explanations: Explanations,
+    /// Whether the invariant `recovery/ready` is checked.
     checks_readiness: bool,
+    /// Present if the invariant `engine/resources` is checked.
     resource_audit: Option<ResourceAudit>,
+    /// Whether the disk operations of a node that is not ready yet take practically no time.
     has_instant_boots: bool,
     /// Present once the run has passed its planned end with work in progress.
     drain: Option<Drain>,
@@ -162,10 +182,13 @@ pub struct World {
     ended: bool,
     /// The task being polled, or else the latest queue entry. Tracked only if the ledger has a sink.
     actor: Actor,
-    planted: Option<Arc<InjectedNondeterminism>>,
+    /// Injected to test the determinism check.
+    nondeterminism: Option<Arc<InjectedNondeterminism>>,
+    /// The directory of the record store on each node's disk.
     store_root: DiskPath,
     /// Why the run was aborted, such as the message of a panic in the simulator.
     pub(crate) failure: Option<String>,
+    /// Lists crash points, if the run is part of a crash sweep.
     prober: Option<Box<Prober>>,
 }
 
@@ -179,11 +202,12 @@ impl World {
         plan: Arc<Plan>,
         executor: executor::Handle,
         options: RunOptions,
-        planted: Option<InjectedNondeterminism>,
+        nondeterminism: Option<InjectedNondeterminism>,
         probe: Option<Probe>,
     ) -> Result<Shared, PlanError> {
         let LedgerOptions { invariants, unhashed, sink } = options.ledger;
-        let Setup { kept, store_root, gives_out, readers } = plan.protection.set_up(&plan, &invariants)?;
+        let Setup { kept: protection_state, store_root, gives_out: externally_visible_events, readers } =
+            plan.protection.set_up(&plan, &invariants)?;
         let nodes = plan.nodes.iter().map(|node| NodeState::new(node, executor::add_node(&executor)));
         let nodes = nodes.collect();
         let ledger = Ledger::new(readers, unhashed, sink);
@@ -194,15 +218,15 @@ impl World {
             && invariants.takes(RESOURCES.id, RESOURCES.kind);
         let world = Arc::new_cyclic(|shared| {
             Mutex::new(Some(Box::new(World {
-                kept,
+                protection_state,
                 shared: shared.clone(),
-                ready: ReadyTasks::new(options.poll_budget, ledger.needs_actor()),
+                ready_tasks: ReadyTasks::new(options.poll_budget, ledger.needs_actor()),
                 executor,
                 timeline: Timeline::default(),
                 nodes,
                 disks: plan.nodes.iter().map(|_| new_disk(&plan, &store_root)).collect(),
                 network: Network::new(plan.seed, plan.nodes.len(), &plan.links),
-                held_back: BTreeMap::new(),
+                held_frames: BTreeMap::new(),
                 faults: ActiveFaults::new(&plan),
                 ledger,
                 meter,
@@ -212,7 +236,7 @@ impl World {
                 disk_answers: Slots::default(),
                 disk_queues: BTreeMap::new(),
                 timers: Slots::default(),
-                unnoticed: Slots::default(),
+                unnoticed_closes: Slots::default(),
                 quiesced: false,
                 recovery: Recovery::new(&plan),
                 link_delays: LinkDelays::default(),
@@ -224,20 +248,20 @@ impl World {
                 last_arrival_due: SimTime(0),
                 ended: false,
                 actor: Actor::World("nothing was due yet"),
-                planted: planted.map(Arc::new),
+                nondeterminism: nondeterminism.map(Arc::new),
                 store_root,
                 failure: None,
-                prober: probe.map(|probe| Box::new(Prober::new(probe, gives_out))),
+                prober: probe.map(|probe| Box::new(Prober::new(probe, externally_visible_events))),
                 plan,
             })))
         });
         let shared = Shared(world);
-        shared.with(World::schedule);
+        shared.with(World::schedule_plan);
         Ok(shared)
     }
 
     /// Schedules the first boots, the plan's timed faults and actions, quiescence and the end.
-    fn schedule(&mut self) {
+    fn schedule_plan(&mut self) {
         for node in (0..).map(NodeId).take(self.nodes.len()) {
             self.timeline.at(SimTime(0), Due::Boot(node));
         }
@@ -249,7 +273,7 @@ impl World {
         }
         for (index, _) in (0..).zip(&plan.actions) {
             if self.pacer.controls(index) {
-                self.pacer.advance(index, &mut self.timeline);
+                self.pacer.schedule_next(index, &mut self.timeline);
                 continue;
             }
             let first_us = plan.protection.first_due_us(self, index);
@@ -264,8 +288,8 @@ impl World {
         self.timeline.at(at, Due::Boot(node));
     }
 
-    /// Schedules the action at this index of the plan for the `ordinal`-th time. Has no effect on steady traffic,
-    /// which the world schedules itself.
+    /// Schedules repetition `ordinal` of the action at this index of the plan. Has no effect on steady
+    /// traffic, which the world schedules itself.
     pub fn act_again(&mut self, at: SimTime, index: u32, ordinal: u32) {
         if !self.pacer.controls(index) {
             self.timeline.at(at, Due::Act { index, ordinal });
@@ -289,16 +313,16 @@ impl World {
     /// If the state is not a `T`.
     #[inline]
     pub fn protection_state<T: Any>(&self) -> &T {
-        self.kept.downcast_ref().expect("a run has one protection")
+        self.protection_state.downcast_ref().expect("a run has one protection")
     }
 
-    /// Like [`World::kept`], but mutable.
+    /// Like [`World::protection_state`], but mutable.
     ///
     /// # Panics
     /// If the state is not a `T`.
     #[inline]
     pub fn protection_state_mut<T: Any>(&mut self) -> &mut T {
-        self.kept.downcast_mut().expect("a run has one protection")
+        self.protection_state.downcast_mut().expect("a run has one protection")
     }
 
     /// Records an event. Events after the end of the run, such as those from destructors, are ignored.
@@ -311,14 +335,16 @@ impl World {
             prober.event(self.timeline.now(), event);
         }
         let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
-            .with_record(&self.link_delays, &self.explanations);
+            .with_fault_record(&self.link_delays, &self.explanations);
         self.ledger.record(self.timeline.now(), event, &self.actor, &view);
         let wall_now = |node: NodeId| self.nodes[node.index()].clock.wall_now(self.timeline.now());
-        self.capacity.event(self.timeline.now(), event, |one, other| wall_now(one) != wall_now(other));
+        let clocks_differ = |node, peer| wall_now(node) != wall_now(peer);
+        self.capacity.event(self.timeline.now(), event, clocks_differ);
         if let Some(meter) = &mut self.meter {
+            // A message is settled once it has been delivered or lost.
             for settled in meter.event(self.timeline.now(), event) {
                 self.capacity.settle(self.timeline.now());
-                self.pacer.replace(settled, &mut self.timeline);
+                self.pacer.replace_settled(settled, &mut self.timeline);
             }
         }
     }
@@ -339,7 +365,7 @@ impl World {
     pub(crate) fn observe(&mut self, node: NodeId, value: &dyn Any) {
         if !self.ended {
             let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
-                .with_record(&self.link_delays, &self.explanations);
+                .with_fault_record(&self.link_delays, &self.explanations);
             self.ledger.observe(self.timeline.now(), node, value, &view);
         }
     }
@@ -347,30 +373,33 @@ impl World {
     /// Finishes the checks and metrics, and returns the run's outcome. `cut` is why it ended early, if it
     /// did.
     pub fn outcome(&mut self, cut: Option<Cut>) -> Outcome {
+        // Let the protection record its final events, which `record` would ignore after the end.
         self.ended = false;
         self.protection().over(self);
         self.ended = true;
         let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
-            .with_record(&self.link_delays, &self.explanations);
-        let whole = cut.is_none() && !self.drain.as_ref().is_some_and(Drain::is_abandoned);
-        let mut outcome = Outcome { cut, ..self.ledger.finish(self.timeline.now(), &view, whole) };
+            .with_fault_record(&self.link_delays, &self.explanations);
+        // End-of-run checks would misjudge a run that stopped with work in progress.
+        let is_complete = cut.is_none() && !self.drain.as_ref().is_some_and(Drain::is_abandoned);
+        let mut outcome = Outcome { cut, ..self.ledger.finish(self.timeline.now(), &view, is_complete) };
+        // Omit the faults that began but never had an effect.
         outcome.fault_spans.retain(|span| !self.faults.idle.contains(&span.fault));
-        if whole && self.checks_readiness {
+        if is_complete && self.checks_readiness {
             self.check_readiness(&mut outcome);
         }
-        if whole {
+        if is_complete {
             self.audit_resources();
         }
         self.report_resources(&mut outcome);
         if let Some(drain) = &self.drain {
             drain.report(&mut outcome);
         }
-        if let Some(planted) = &self.planted {
-            planted.at_the_end(&mut outcome);
+        if let Some(nondeterminism) = &self.nondeterminism {
+            nondeterminism.alter_outcome(&mut outcome);
         }
         if let Some(meter) = self.meter.take() {
-            meter.finish(&mut outcome, |per_record| {
-                footprint::figure(&self.disks, &self.store_root, per_record)
+            meter.finish(&mut outcome, |memory_per_record| {
+                footprint::metric(&self.disks, &self.store_root, memory_per_record)
             });
         }
         self.capacity.finish(&self.plan, self.timeline.now(), &self.faults.idle, &mut outcome.figures);
@@ -380,18 +409,18 @@ impl World {
     /// Explains each violation of the run's outcome.
     pub(crate) fn explain(&self, outcome: &Outcome) -> Vec<Explanation> {
         let explanations = self.explanations.borrow();
-        let explain = |violation| explanations.iter().find(|(explained, _)| explained == violation);
-        let found = outcome.violations.iter().map(explain);
-        found
-            .map(|found| found.map_or_else(Explanation::default, |(_, explanation)| explanation.clone()))
-            .collect()
+        let explanation_of = |violation: &Violation| {
+            let entry = explanations.iter().find(|(explained, _)| explained == violation);
+            entry.map_or_else(Explanation::default, |(_, explanation)| explanation.clone())
+        };
+        outcome.violations.iter().map(explanation_of).collect()
     }
 
     /// Stops every node at the end of the run, without recording events.
     fn kill_all(&mut self) {
         for state in &mut self.nodes {
             state.status = Status::Down;
-            state.state.end();
+            state.incarnation.mark_ended();
             self.executor.kill(state.executor);
         }
     }
@@ -423,6 +452,7 @@ fn new_disk(plan: &Plan, store_root: &DiskPath) -> Disk {
         profile: plan.profile.disk,
         capacity_bytes: (capacity > 0).then_some(capacity),
         directories: vec![DiskPath::new(DATA_DIRECTORY)],
+        // Reads the generation from the header of a stored record.
         tag: |bytes| frame::check(bytes).ok().map(|header| header.generation.0),
     });
     disk.count_files(store_root.clone(), |name| matches!(FileName::parse(name), FileName::Record(_)));

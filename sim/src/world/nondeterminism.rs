@@ -15,6 +15,7 @@ use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use std::time::{Instant, SystemTime};
 
+/// Declares the enum `Nondeterminism` from a list of `Variant, "id", "description";`.
 macro_rules! kinds {
     ($($variant:ident, $id:literal, $description:literal;)*) => {
         /// A kind of nondeterminism to inject.
@@ -68,22 +69,22 @@ kinds! {
 impl Nondeterminism {
     /// Looks up a kind by its id.
     pub fn from_id(id: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|plant| plant.id() == id)
+        Self::ALL.iter().copied().find(|kind| kind.id() == id)
     }
 }
 
 /// The number of keys in the map: enough that no two processes order all pairs in the same way.
-const KEYS: u64 = 4_096;
+const MAP_KEYS: u64 = 4_096;
 
 /// The number of distinct message sizes that can be injected.
-const SIZES: u64 = 1_000;
+const MESSAGE_SIZES: u64 = 1_000;
 
 /// The state of the injected nondeterminism in one run.
 #[derive(Debug)]
 pub struct InjectedNondeterminism {
-    plant: Nondeterminism,
+    kind: Nondeterminism,
     /// The map's iteration order, once the map has been built.
-    order: OnceLock<Vec<u64>>,
+    map_order: OnceLock<Vec<u64>>,
     /// A counter that a background thread increments until this is dropped.
     counter: Option<Arc<AtomicU64>>,
     has_started_thread: AtomicBool,
@@ -91,46 +92,47 @@ pub struct InjectedNondeterminism {
 
 impl InjectedNondeterminism {
     /// Prepares the injection. Call this before the run begins, and not on the run's thread.
-    pub fn before_the_run(plant: Nondeterminism) -> Self {
-        let order =
-            if plant == Nondeterminism::MapBefore { order_of_a_map().into() } else { OnceLock::new() };
-        let counter = (plant == Nondeterminism::CounterBefore).then(start_counting);
-        Self { plant, order, counter, has_started_thread: AtomicBool::new(false) }
+    pub fn before_the_run(kind: Nondeterminism) -> Self {
+        let map_order =
+            if kind == Nondeterminism::MapBefore { new_hash_map_order().into() } else { OnceLock::new() };
+        let counter = (kind == Nondeterminism::CounterBefore).then(start_counting);
+        Self { kind, map_order, counter, has_started_thread: AtomicBool::new(false) }
     }
 
     /// Whether a map's iteration order decides the order in which pairs of messages are sent.
     pub fn reorders(&self) -> bool {
-        matches!(self.plant, Nondeterminism::MapBefore | Nondeterminism::MapInside)
+        matches!(self.kind, Nondeterminism::MapBefore | Nondeterminism::MapInside)
     }
 
     /// Whether the map's order swaps this pair of messages.
     pub fn swaps(&self, pair: u64) -> bool {
-        let order = self.order.get_or_init(order_of_a_map);
+        let order = self.map_order.get_or_init(new_hash_map_order);
         let position = |key: u64| order.iter().position(|other| *other == key);
-        let first = 2 * (pair % (KEYS / 2));
-        position(first) > position(first + 1)
+        // Each pair is assigned two consecutive keys, and is swapped if the map yields them in reverse.
+        let first_key = 2 * (pair % (MAP_KEYS / 2));
+        position(first_key) > position(first_key + 1)
     }
 
-    /// The size of the next message, if this kind of injection controls it.
+    /// The size of the next message in bytes, if this kind of injection controls it.
     pub fn bytes(&self) -> Option<u32> {
-        let value = match self.plant {
+        let value = match self.kind {
             Nondeterminism::CounterBefore => self.counter.as_deref().map_or(0, next_count),
-            Nondeterminism::EntropyInside => entropy(),
-            Nondeterminism::ClockInside => time(),
+            Nondeterminism::EntropyInside => read_urandom(),
+            Nondeterminism::ClockInside => value_from_std_clocks(),
             _ => return None,
         };
-        Some(1 + u32::try_from(value % SIZES).expect("below a thousand"))
+        Some(1 + u32::try_from(value % MESSAGE_SIZES).expect("below a thousand"))
     }
 
     /// Called by a sending task before it signs. Starts a thread or hangs, if that is the injection.
     pub async fn before_signing(&self) {
-        match self.plant {
+        match self.kind {
             Nondeterminism::ThreadInside if !self.has_started_thread.swap(true, Ordering::Relaxed) => {
                 start_a_thread()
             }
             Nondeterminism::TaskWithoutEnd => {
-                std::future::poll_fn(|task| {
-                    task.waker().wake_by_ref();
+                std::future::poll_fn(|context| {
+                    context.waker().wake_by_ref();
                     Poll::<()>::Pending
                 })
                 .await;
@@ -142,9 +144,9 @@ impl InjectedNondeterminism {
         }
     }
 
-    /// Makes a metric depend on the process id, if that is the injection.
-    pub(super) fn at_the_end(&self, outcome: &mut Outcome) {
-        if self.plant == Nondeterminism::FigureOfProcess {
+    /// Adds the process id to the count of intended messages, if the injection is a process-dependent metric.
+    pub(super) fn alter_outcome(&self, outcome: &mut Outcome) {
+        if self.kind == Nondeterminism::FigureOfProcess {
             outcome.intended += u64::from(std::process::id());
         }
     }
@@ -152,8 +154,8 @@ impl InjectedNondeterminism {
 
 /// The keys of a new standard `HashMap`, in iteration order.
 #[expect(clippy::disallowed_types, reason = "its order is the injected nondeterminism")]
-fn order_of_a_map() -> Vec<u64> {
-    let map: std::collections::HashMap<u64, ()> = (0..KEYS).map(|key| (key, ())).collect();
+fn new_hash_map_order() -> Vec<u64> {
+    let map: std::collections::HashMap<u64, ()> = (0..MAP_KEYS).map(|key| (key, ())).collect();
     map.into_keys().collect()
 }
 
@@ -162,7 +164,7 @@ fn start_a_thread() {
     drop(std::thread::spawn(|| ()));
 }
 
-fn entropy() -> u64 {
+fn read_urandom() -> u64 {
     let mut bytes = [0; 8];
     let read = std::fs::File::open("/dev/urandom").and_then(|mut file| file.read_exact(&mut bytes));
     read.expect("a Unix has /dev/urandom");
@@ -171,21 +173,23 @@ fn entropy() -> u64 {
 
 /// A value derived from the time of day and the duration of some work. With real clocks it would differ in
 /// every call.
-fn time() -> u64 {
-    let begun = Instant::now();
-    let of_day = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |time| time.as_nanos());
-    let worked = (0..1_000_u64).fold(0, |sum, step| sum ^ RandomState::new().hash_one(step));
-    std::hint::black_box(worked);
-    u64::try_from((of_day + begun.elapsed().as_nanos()) % u128::from(u64::MAX)).expect("below 2^64")
+fn value_from_std_clocks() -> u64 {
+    let started_at = Instant::now();
+    let since_epoch_ns =
+        SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |time| time.as_nanos());
+    let work_result = (0..1_000_u64).fold(0, |sum, step| sum ^ RandomState::new().hash_one(step));
+    std::hint::black_box(work_result);
+    u64::try_from((since_epoch_ns + started_at.elapsed().as_nanos()) % u128::from(u64::MAX))
+        .expect("below 2^64")
 }
 
 /// Starts a thread that increments the returned counter until the counter is dropped.
 #[expect(clippy::disallowed_methods, reason = "a thread beside the run is the injected nondeterminism")]
 fn start_counting() -> Arc<AtomicU64> {
     let count = Arc::new(AtomicU64::new(0));
-    let counting = Arc::downgrade(&count);
+    let weak_count = Arc::downgrade(&count);
     std::thread::spawn(move || {
-        while let Some(count) = counting.upgrade() {
+        while let Some(count) = weak_count.upgrade() {
             count.fetch_add(1, Ordering::Relaxed);
         }
     });

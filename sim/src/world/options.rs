@@ -11,7 +11,7 @@ pub const POLL_BUDGET: u64 = 200_000_000;
 
 /// Limits and observers for a run. They do not change its events.
 pub struct RunOptions {
-    /// The invariants to check.
+    /// The invariants to check, whether to hash events, and the sink that receives the timeline.
     pub ledger: LedgerOptions,
     /// The maximum number of task polls.
     pub poll_budget: u64,

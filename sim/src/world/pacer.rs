@@ -1,4 +1,8 @@
 //! Schedules the messages of steady traffic during a run, one at a time.
+//!
+//! Each action of the plan that has a traffic schedule is one [`Flow`]. In an *open loop*, messages are sent
+//! at generated times, whatever happens to earlier ones. In a *closed loop*, a fixed number of messages is in
+//! flight, and each is replaced when it *settles*, which means that it is delivered or lost.
 
 use crate::metrics::Settled;
 use crate::plan::Plan;
@@ -19,16 +23,19 @@ const TURNAROUND_NS: u64 = 1_000;
 struct Flow {
     start: SimTime,
     end: SimTime,
+    /// The number of messages: in total for an open loop, and in flight at once for a closed loop.
     count: u32,
+    /// The number of messages scheduled so far.
     scheduled: u32,
-    /// `None` in a closed loop.
-    times: Option<SendTimes>,
+    /// The remaining send times, in nanoseconds after `start`. `None` in a closed loop.
+    send_times: Option<SendTimes>,
 }
 
 impl Flow {
-    fn schedule(&mut self, at: SimTime, index: u32, timeline: &mut Timeline) {
+    /// Schedules the flow's next message, unless the flow has ended by then.
+    fn schedule(&mut self, at: SimTime, action_index: u32, timeline: &mut Timeline) {
         if at < self.end {
-            timeline.at(at, Due::Act { index, ordinal: self.scheduled });
+            timeline.at(at, Due::Act { index: action_index, ordinal: self.scheduled });
             self.scheduled += 1;
         }
     }
@@ -39,6 +46,7 @@ impl Flow {
 pub(crate) struct Pacer {
     /// By index in the plan's actions.
     flows: BTreeMap<u32, Flow>,
+    /// The key in `flows` of each closed loop.
     closed_loops: BTreeMap<ActionId, u32>,
     /// The measurement window, if the plan has traffic.
     pub window: Option<Range<SimTime>>,
@@ -47,46 +55,52 @@ pub(crate) struct Pacer {
 impl Pacer {
     pub fn new(plan: &Plan) -> Self {
         let mut pacer = Self::default();
-        for (index, action) in (0..).zip(&plan.actions) {
+        for (action_index, action) in (0..).zip(&plan.actions) {
             let Some(schedule) = schedule_of(action) else { continue };
             let end = SimTime::from_us(action.at_us + schedule.length_us());
+            // The first flow sets the window, which starts after its warm-up.
             pacer.window.get_or_insert(SimTime::from_us(action.at_us + schedule.warmup_us)..end);
-            let times = if schedule.arrivals == Arrivals::ClosedLoop {
-                pacer.closed_loops.insert(action.id, index);
+            let send_times = if schedule.arrivals == Arrivals::ClosedLoop {
+                pacer.closed_loops.insert(action.id, action_index);
                 None
             } else {
                 Some(schedule.send_times(plan.seed))
             };
             let start = SimTime::from_us(action.at_us);
             let count = action.act.number("count") as u32;
-            pacer.flows.insert(index, Flow { start, end, count, scheduled: 0, times });
+            pacer.flows.insert(action_index, Flow { start, end, count, scheduled: 0, send_times });
         }
         pacer
     }
 
     /// Whether the pacer, rather than the protection, schedules this action.
-    pub fn controls(&self, index: u32) -> bool {
-        self.flows.contains_key(&index)
+    pub fn controls(&self, action_index: u32) -> bool {
+        self.flows.contains_key(&action_index)
     }
 
     /// Schedules the next message of an open loop, or the first messages of a closed loop.
-    pub fn advance(&mut self, index: u32, timeline: &mut Timeline) {
-        let Some(flow) = self.flows.get_mut(&index).filter(|flow| flow.scheduled < flow.count) else {
+    pub fn schedule_next(&mut self, action_index: u32, timeline: &mut Timeline) {
+        let Some(flow) = self.flows.get_mut(&action_index) else { return };
+        if flow.scheduled >= flow.count {
             return;
-        };
-        match flow.times.as_mut().and_then(Iterator::next) {
-            Some(ns) => flow.schedule(flow.start.plus_ns(ns), index, timeline),
-            None => (0..flow.count).for_each(|_| flow.schedule(flow.start, index, timeline)),
+        }
+        match flow.send_times.as_mut().and_then(Iterator::next) {
+            Some(offset_ns) => flow.schedule(flow.start.plus_ns(offset_ns), action_index, timeline),
+            None => {
+                for _ in 0..flow.count {
+                    flow.schedule(flow.start, action_index, timeline);
+                }
+            }
         }
     }
 
     /// Replaces a closed-loop message that is no longer in flight.
-    pub fn replace(&mut self, settled: Settled, timeline: &mut Timeline) {
-        if let Some(index) = self.closed_loops.get(&settled.message.action)
-            && let Some(flow) = self.flows.get_mut(index)
+    pub fn replace_settled(&mut self, settled: Settled, timeline: &mut Timeline) {
+        if let Some(action_index) = self.closed_loops.get(&settled.message.action)
+            && let Some(flow) = self.flows.get_mut(action_index)
         {
             let pause_ns = if settled.is_delivered { TURNAROUND_NS } else { BACKOFF_NS };
-            flow.schedule(timeline.now().plus_ns(pause_ns), *index, timeline);
+            flow.schedule(timeline.now().plus_ns(pause_ns), *action_index, timeline);
         }
     }
 }

@@ -1,8 +1,11 @@
 //! Captures panics on the threads of runs, so that they are reported in the outcome instead of on stderr.
+//!
+//! A panic hook stores the message and location in a thread-local. Code that catches the unwind reads them
+//! from there. With `RUST_BACKTRACE=full`, the hook also prints the panic with a backtrace.
 
 thread_local! {
     /// This run's last panic.
-    static PANICKED: std::cell::RefCell<Panic> = const { std::cell::RefCell::new(Panic::Other(String::new())) };
+    static LAST_PANIC: std::cell::RefCell<Panic> = const { std::cell::RefCell::new(Panic::Other(String::new())) };
 }
 
 /// A panic that was caught.
@@ -21,7 +24,7 @@ pub(crate) const THREAD_NAME: &str = "groundhog-run";
 
 /// The last panic on this thread.
 pub(crate) fn caught() -> Panic {
-    PANICKED.with_borrow(Panic::clone)
+    LAST_PANIC.with_borrow(Panic::clone)
 }
 
 /// Installs the panic hook, once. Panics on other threads go to the previous hook.
@@ -43,10 +46,11 @@ pub(crate) fn keep_panics_of_runs() {
                 // Keep only the file name, because the source directory differs between machines.
                 let file = path.rsplit('/').next().unwrap_or_default();
                 let text = panic.payload_as_str().unwrap_or("no message");
-                PANICKED.set(match starting_a_thread {
-                    true => Panic::Thread,
-                    false => Panic::Other(format!("{text} ({file}:{})", location.line())),
-                });
+                if starting_a_thread {
+                    LAST_PANIC.set(Panic::Thread);
+                } else {
+                    LAST_PANIC.set(Panic::Other(format!("{text} ({file}:{})", location.line())));
+                }
             }
         }));
     });

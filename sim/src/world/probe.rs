@@ -1,5 +1,11 @@
-//! Lists the crash points of one incarnation and the disk states that each can leave. Probing changes no
-//! event, and a plan can reproduce every listed point and state.
+//! Lists the crash points of one incarnation and the disk states that each can leave, for crash sweeps.
+//!
+//! An incarnation (`Life`) is the time from one boot of a node to its next crash. Its crash points are the
+//! phases of its disk operations, and the steps that the engine reports while it commits or opens its store.
+//! An *image* is a disk state that a crash could leave, with the *survivors* that produce it: the unflushed
+//! changes that the crash keeps.
+//!
+//! Probing changes no event, and a plan can reproduce every listed point and state.
 
 #[doc(hidden)]
 pub use crate::compat::renamed::probe::*;
@@ -52,8 +58,8 @@ pub struct Probed {
     pub points: Vec<Point>,
     /// The crashes whose survivors the plan lists, in order of occurrence.
     pub deaths: Vec<ObservedCrash>,
-    /// Whether quiescence came before the engines were open, with [`ProbedIncarnation::opening`] set. The rest of
-    /// the startup then has no crash points, because no fault may follow quiescence.
+    /// Whether quiescence came before the engines were open, with [`ProbedIncarnation::opening`] set. The
+    /// rest of the startup then has no crash points, because no fault may follow quiescence.
     pub late: bool,
 }
 
@@ -102,146 +108,168 @@ type InterruptedOperations = Vec<u64>;
 /// The probe of one run.
 #[derive(Debug, Default)]
 pub(super) struct Prober {
-    life: Option<ProbedIncarnation>,
+    /// The incarnation whose crash points are listed, if any.
+    target: Option<ProbedIncarnation>,
     /// The kinds of event that are externally visible, and so commit the node to something.
-    gives_out: EventMask,
-    probed: Probed,
+    visible_events: EventMask,
+    results: Probed,
     /// Whether the incarnation is running.
-    begun: bool,
-    given_out: u128,
-    steps: BTreeMap<Step, u32>,
-    seen: BTreeSet<(Death, State)>,
-    /// Caches the states of the previous point until the disk changes.
-    last: Option<(InterruptedOperations, CrashStates)>,
+    is_running: bool,
+    /// A hash chain over the incarnation's externally visible events so far.
+    visible_events_digest: u128,
+    /// How often the engine has reached each step.
+    step_counts: BTreeMap<Step, u32>,
+    /// The states already reported for each kind of crash, if each is to be reported only once.
+    reported_states: BTreeSet<(Death, State)>,
+    /// The states of the previous point. They are valid until the disk or the interrupted operations change.
+    cached_states: Option<(InterruptedOperations, CrashStates)>,
 }
 
 impl Prober {
-    pub(super) fn new(probe: Probe, gives_out: EventMask) -> Self {
-        Self { life: probe.life, gives_out, ..Self::default() }
+    pub(super) fn new(probe: Probe, visible_events: EventMask) -> Self {
+        Self { target: probe.life, visible_events, ..Self::default() }
     }
 
     /// Tracks the probed incarnation's lifecycle and externally visible events.
     pub(super) fn event(&mut self, at: SimTime, event: &Event<'_>) {
-        let Some(ProbedIncarnation { node, life, opening, .. }) = self.life else { return };
-        let is_of_life = event.place() == (Some(node), Some(life));
+        let Some(ProbedIncarnation { node, life, opening, .. }) = self.target else { return };
+        let (event_node, event_life) = event.place();
+        let concerns_node = event_node == Some(node);
+        let concerns_target = concerns_node && event_life == Some(life);
         match event {
-            Event::Booted { .. } if is_of_life => {
-                self.begun = true;
-                self.probed.late = opening;
+            Event::Booted { .. } if concerns_target => {
+                self.is_running = true;
+                // A probe of the startup counts as late until the node becomes ready or crashes.
+                self.results.late = opening;
             }
-            Event::Ready { .. } if is_of_life => self.probed.late = false,
-            Event::Died { .. } if is_of_life => {
-                self.begun = false;
-                self.probed.late = false;
+            Event::Ready { .. } if concerns_target => self.results.late = false,
+            Event::Died { .. } if concerns_target => {
+                self.is_running = false;
+                self.results.late = false;
             }
-            Event::Quiesced if self.probed.late => self.life = None,
-            _ if self.begun && event.place().0 == Some(node) && self.gives_out.holds(event.number()) => {
-                let mut bytes = self.given_out.to_le_bytes().to_vec();
+            // Stop probing, so that no later event clears `late`.
+            Event::Quiesced if self.results.late => self.target = None,
+            _ if self.is_running && concerns_node && self.visible_events.holds(event.number()) => {
+                let mut bytes = self.visible_events_digest.to_le_bytes().to_vec();
                 event.encode(at, &mut bytes);
                 let digest = Sha256::digest(&bytes);
-                self.given_out = u128::from_le_bytes(*digest.first_chunk().expect("a digest has 32 bytes"));
+                self.visible_events_digest =
+                    u128::from_le_bytes(*digest.first_chunk().expect("a digest has 32 bytes"));
             }
             _ => {}
         }
     }
 
-    fn left(&mut self, death: Death, Images { mut images, complete }: Images, once: bool) -> CrashImages {
-        let seen = images.len() as u64;
-        images.retain(|state, _| !once || self.seen.insert((death, *state)));
-        CrashImages { seen, images, more: !complete }
+    /// Prepares the images of one kind of crash for the results. With `only_new`, omits those reported
+    /// before.
+    fn report_images(&mut self, crash_kind: Death, possible: Images, only_new: bool) -> CrashImages {
+        let Images { mut images, complete } = possible;
+        let state_count = images.len() as u64;
+        if only_new {
+            images.retain(|state, _| self.reported_states.insert((crash_kind, *state)));
+        }
+        CrashImages { seen: state_count, images, more: !complete }
     }
 }
 
 /// Whether a path is one of the store's temporary files, which `open` deletes without reading.
 pub(super) fn deleted_unread(root: &DiskPath, path: &DiskPath) -> bool {
     let text = path.as_str();
-    let inside = text.rfind('/').is_some_and(|at| text[..at] == *root.as_str());
-    inside && matches!(FileName::parse(path.name()), FileName::Temporary(_))
+    let is_in_store = text.rfind('/').is_some_and(|slash| text[..slash] == *root.as_str());
+    is_in_store && matches!(FileName::parse(path.name()), FileName::Temporary(_))
 }
 
 impl World {
     /// Takes the results of the probe.
     pub fn probed(&mut self) -> Probed {
-        self.prober.take().map(|prober| prober.probed).unwrap_or_default()
+        self.prober.take().map(|prober| prober.results).unwrap_or_default()
     }
 
     /// Records a crash point at one phase of a disk operation.
     #[inline]
     pub(super) fn probe_operation(&mut self, key: SlotKey, phase: Phase) {
-        let Some(prober) = self.prober.as_mut().filter(|prober| prober.life.is_some()) else { return };
+        let Some(prober) = self.prober.as_mut().filter(|prober| prober.target.is_some()) else { return };
         let call = self.disk_answers.meta(key).expect("the slot is open");
         let (node, life, operation) = (call.node, call.life, call.number);
         if phase == Phase::After && call.request.changes_the_disk() {
-            prober.last = None;
+            prober.cached_states = None;
         }
-        let own = call.strike.map(|(index, _)| index);
+        let planned_crash = call.strike.map(|(index, _)| index);
         if self.is_probed(node, life) {
-            self.record_point(When::Operation { node, life, operation, phase }, own.as_slice());
+            self.record_point(When::Operation { node, life, operation, phase }, planned_crash.as_slice());
         }
     }
 
-    /// Records a crash point at a step of the engine. `own` holds the indices of the plan's faults that are
-    /// due at it.
-    pub(super) fn probe_step(&mut self, node: NodeId, life: Life, step: Step, own: &[usize]) {
+    /// Records a crash point at a step of the engine. `due_faults` holds the indices of the plan's faults
+    /// that are due at it.
+    pub(super) fn probe_step(&mut self, node: NodeId, life: Life, step: Step, due_faults: &[usize]) {
         if !self.is_probed(node, life) {
             return;
         }
         let prober = self.prober.as_mut().expect("a probe is active");
-        let count = prober.steps.entry(step).or_default();
+        let count = prober.step_counts.entry(step).or_default();
         *count += 1;
         let at = When::Step { node, life, step, table: None, count: *count };
-        self.record_point(at, own);
+        self.record_point(at, due_faults);
     }
 
     /// Records the disk state after a crash, if the plan lists its survivors.
-    pub(super) fn probe_crash(&mut self, death: &Survival) {
-        let (Some(prober), Some(fault), Some(decided)) = (&mut self.prober, death.fault, death.decided())
-        else {
-            return;
-        };
+    pub(super) fn probe_crash(&mut self, survival: &Survival) {
+        let Some(prober) = &mut self.prober else { return };
+        let Some(fault) = survival.fault else { return };
+        let Some(decided_changes) = survival.decided() else { return };
         let unread: IsDeletedUnread<'_> = &|path| deleted_unread(&self.store_root, path);
-        let of = u32::try_from(decided).unwrap_or(u32::MAX);
-        let state = self.disks[death.node.index()].state(unread);
-        prober.probed.deaths.push(ObservedCrash { fault, of, state });
+        let decided_changes = u32::try_from(decided_changes).unwrap_or(u32::MAX);
+        let state = self.disks[survival.node.index()].state(unread);
+        prober.results.deaths.push(ObservedCrash { fault, of: decided_changes, state });
     }
 
     /// Invalidates the cached states. Call this when a disk changes other than by a node's operation.
     pub(super) fn invalidate_probe_cache(&mut self) {
         if let Some(prober) = &mut self.prober {
-            prober.last = None;
+            prober.cached_states = None;
         }
     }
 
+    /// Whether this incarnation's crash points are being listed now.
     fn is_probed(&self, node: NodeId, life: Life) -> bool {
-        let probed = self.prober.as_ref().and_then(|prober| prober.life.as_ref());
-        probed.is_some_and(|probed| {
-            let due = !probed.opening || self.nodes[node.index()].status == Status::Opening;
-            probed.node == node && probed.life == life && due
-        }) && !self.quiesced
-            && self.is_alive(node, life)
+        let Some(target) = self.prober.as_ref().and_then(|prober| prober.target.as_ref()) else {
+            return false;
+        };
+        let is_target = target.node == node && target.life == life;
+        let is_in_probed_stage = !target.opening || self.nodes[node.index()].status == Status::Opening;
+        is_target && is_in_probed_stage && !self.quiesced && self.is_alive(node, life)
     }
 
-    fn record_point(&mut self, at: When, own: &[usize]) {
+    /// Adds a crash point to the results. `due_faults` holds the indices of the plan's faults that are due at
+    /// it.
+    fn record_point(&mut self, at: When, due_faults: &[usize]) {
         let mut prober = self.prober.take().expect("a probe is active");
-        let life = prober.life.clone().expect("an incarnation is being probed");
-        let own = own.iter().map(|index| &self.plan.faults[*index]);
-        let own = own.filter(|fault| matches!(fault.kind, FaultKind::Crash { .. })).map(|fault| fault.id);
-        let own = own.collect();
-        let time = self.now();
-        let given_out = prober.given_out;
-        let (mut process, mut power) = (CrashImages::default(), CrashImages::default());
-        if life.images_of.contains(&(prober.probed.points.len() as u64)) {
-            let ends = self.crash_states(&mut prober, &life, at);
-            process = prober.left(Death::Process, ends.process, life.once);
-            power = prober.left(Death::Power, ends.power, life.once);
+        let target = prober.target.clone().expect("an incarnation is being probed");
+        let faults = due_faults.iter().map(|index| &self.plan.faults[*index]);
+        let crashes = faults.filter(|fault| matches!(fault.kind, FaultKind::Crash { .. }));
+        let mut point = Point {
+            at,
+            time: self.now(),
+            given_out: prober.visible_events_digest,
+            own: crashes.map(|fault| fault.id).collect(),
+            process: CrashImages::default(),
+            power: CrashImages::default(),
+        };
+        let point_index = prober.results.points.len() as u64;
+        if target.images_of.contains(&point_index) {
+            let states = self.crash_states(&mut prober, &target, at);
+            point.process = prober.report_images(Death::Process, states.process, target.once);
+            point.power = prober.report_images(Death::Power, states.power, target.once);
         }
-        prober.probed.points.push(Point { at, time, given_out, own, process, power });
+        prober.results.points.push(point);
         self.prober = Some(prober);
     }
 
-    fn crash_states(&mut self, prober: &mut Prober, life: &ProbedIncarnation, at: When) -> CrashStates {
+    /// The disk states that a crash at the current point, `at`, could leave.
+    fn crash_states(&mut self, prober: &mut Prober, target: &ProbedIncarnation, at: When) -> CrashStates {
         let mut interrupted: Vec<(u64, Request)> = Vec::new();
-        for (number, key) in self.outstanding_disk_calls(life.node, life.life) {
+        for (number, key) in self.outstanding_disk_calls(target.node, target.life) {
             let Some(call) = self.disk_answers.waiting(key) else { continue };
             let request = call.request.clone();
             match at {
@@ -256,19 +284,20 @@ impl World {
         }
         interrupted.retain(|(_, request)| request.changes_the_disk());
         let (numbers, requests): (InterruptedOperations, Vec<Request>) = interrupted.into_iter().unzip();
-        if let Some((known, ends)) = &prober.last
-            && *known == numbers
+        if let Some((cached_numbers, states)) = &prober.cached_states
+            && *cached_numbers == numbers
         {
-            return ends.clone();
+            return states.clone();
         }
         let unread: IsDeletedUnread<'_> = &|path| deleted_unread(&self.store_root, path);
-        let disk = &self.disks[life.node.index()];
-        let ends = if self.protection().is_external() {
-            disk.sampled_crash_states(&requests, unread, life.most_images)
+        let disk = &self.disks[target.node.index()];
+        // The states of an external program are sampled instead of enumerated.
+        let states = if self.protection().is_external() {
+            disk.sampled_crash_states(&requests, unread, target.most_images)
         } else {
-            disk.crash_states(&requests, unread, life.most_images)
+            disk.crash_states(&requests, unread, target.most_images)
         };
-        prober.last = Some((numbers, ends.clone()));
-        ends
+        prober.cached_states = Some((numbers, states.clone()));
+        states
     }
 }

@@ -12,41 +12,53 @@ use smallvec::SmallVec;
 
 /// The cost of some work in nanoseconds on one core. The costs of hashing and of coding are each rounded up.
 pub fn cost_ns(work: &Work, costs: &Costs) -> u64 {
-    let kib = |bytes: u32, kib_ns: u64| (u128::from(bytes) * u128::from(kib_ns)).div_ceil(1_024);
+    let per_kib_cost_ns = |bytes: u32, kib_ns: u64| (u128::from(bytes) * u128::from(kib_ns)).div_ceil(1_024);
     let ns = u128::from(work.signatures) * u128::from(costs.signature_ns)
         + u128::from(work.verifications) * u128::from(costs.verification_ns)
-        + kib(work.hashed_bytes, costs.hash_kib_ns)
-        + kib(work.coded_bytes, costs.code_kib_ns);
+        + per_kib_cost_ns(work.hashed_bytes, costs.hash_kib_ns)
+        + per_kib_cost_ns(work.coded_bytes, costs.code_kib_ns);
     u64::try_from(ns).unwrap_or(u64::MAX)
 }
 
 /// The cores of one node.
 #[derive(Clone, Debug)]
 pub struct Processor {
+    /// When each core finishes its queued work.
     busy_until: SmallVec<[SimTime; 8]>,
-    slow: SmallVec<[(FaultId, u32); 1]>,
+    slowdowns: SmallVec<[Slowdown; 1]>,
     /// Work that was submitted during a slowdown or queued behind such work, in submission order.
     slowed_work: Vec<SlowedWork>,
 }
 
+/// Work that may finish earlier once the slowdowns end.
 #[derive(Clone, Copy, Debug)]
 struct SlowedWork {
     /// The timer that fires when the work is done.
     timer: SlotKey,
     core: usize,
+    /// Its duration at normal speed.
     cost_ns: u64,
-    begins: SimTime,
-    until: SimTime,
+    starts_at: SimTime,
+    ends_at: SimTime,
+}
+
+/// An active fault that makes work take `factor` times as long.
+#[derive(Clone, Copy, Debug)]
+struct Slowdown {
+    fault: FaultId,
+    factor: u32,
 }
 
 impl SlowedWork {
     /// The remaining time at normal speed, rounded up.
     fn remaining_ns(&self, now: SimTime) -> u64 {
-        if self.begins >= now || self.until <= self.begins {
+        if self.starts_at >= now || self.ends_at <= self.starts_at {
             return self.cost_ns;
         }
-        let (left, whole) = (self.until.0 - now.0, self.until.0 - self.begins.0);
-        let remaining_ns = (u128::from(self.cost_ns) * u128::from(left)).div_ceil(u128::from(whole));
+        // Scale the cost by the fraction of the slowed duration that is left.
+        let slowed_left_ns = u128::from(self.ends_at.0 - now.0);
+        let slowed_total_ns = u128::from(self.ends_at.0 - self.starts_at.0);
+        let remaining_ns = (u128::from(self.cost_ns) * slowed_left_ns).div_ceil(slowed_total_ns);
         u64::try_from(remaining_ns).expect("no more than its cost")
     }
 }
@@ -59,7 +71,7 @@ impl Processor {
     pub fn new(cores: u8) -> Self {
         assert!(cores > 0, "a node has at least one core");
         let busy_until = smallvec::smallvec![SimTime(0); usize::from(cores)];
-        Self { busy_until, slow: SmallVec::new(), slowed_work: Vec::new() }
+        Self { busy_until, slowdowns: SmallVec::new(), slowed_work: Vec::new() }
     }
 
     /// Queues work on the first core to become free, preferring the lowest index, and returns its completion
@@ -68,14 +80,14 @@ impl Processor {
         let factor = self.factor();
         let cores = self.busy_until.iter_mut().enumerate();
         let (core, first_free) = cores.min_by_key(|(_, free)| **free).expect("a node has at least one core");
-        let begins = (*first_free).max(now);
-        let until = begins.plus_ns(cost_ns.saturating_mul(factor));
-        *first_free = until;
+        let starts_at = (*first_free).max(now);
+        let ends_at = starts_at.plus_ns(cost_ns.saturating_mul(factor));
+        *first_free = ends_at;
         if factor > 1 || !self.slowed_work.is_empty() {
-            self.slowed_work.retain(|work| work.until > now);
-            self.slowed_work.push(SlowedWork { timer, core, cost_ns, begins, until });
+            self.slowed_work.retain(|work| work.ends_at > now);
+            self.slowed_work.push(SlowedWork { timer, core, cost_ns, starts_at, ends_at });
         }
-        until
+        ends_at
     }
 
     /// Discards all work after a crash. Slowdowns remain active.
@@ -86,33 +98,34 @@ impl Processor {
 
     /// Makes new work take `factor` times as long. Simultaneous slowdowns multiply.
     pub fn begin_slow(&mut self, id: FaultId, factor: u32) {
-        self.slow.push((id, factor.max(1)));
+        self.slowdowns.push(Slowdown { fault: id, factor: factor.max(1) });
     }
 
     /// Ends a slowdown, if it is active. Work that was already submitted keeps its completion time.
     pub fn end_slow(&mut self, id: FaultId) {
-        self.slow.retain(|(slow, _)| *slow != id);
+        self.slowdowns.retain(|slowdown| slowdown.fault != id);
     }
 
     /// Ends all slowdowns at quiescence, including for running and queued work. Returns the new completion
     /// time and the timer of all work that now finishes sooner.
     pub fn heal_all(&mut self, now: SimTime) -> Vec<(SimTime, SlotKey)> {
-        self.slow.clear();
+        self.slowdowns.clear();
+        // When each core finishes the work that has been rescheduled so far, if it has any.
         let mut free_at: SmallVec<[Option<SimTime>; 8]> = smallvec::smallvec![None; self.busy_until.len()];
-        let mut sooner = Vec::new();
-        for work in std::mem::take(&mut self.slowed_work).into_iter().filter(|work| work.until > now) {
+        let mut earlier_completions = Vec::new();
+        for work in std::mem::take(&mut self.slowed_work).into_iter().filter(|work| work.ends_at > now) {
             // The first slowed work on a core may be queued behind work that was never slowed.
-            let begins = free_at[work.core].unwrap_or_else(|| work.begins.max(now));
-            let until = begins.plus_ns(work.remaining_ns(now));
-            free_at[work.core] = Some(until);
-            if until < work.until {
-                sooner.push((until, work.timer));
+            let starts_at = free_at[work.core].unwrap_or_else(|| work.starts_at.max(now));
+            let ends_at = starts_at.plus_ns(work.remaining_ns(now));
+            free_at[work.core] = Some(ends_at);
+            if ends_at < work.ends_at {
+                earlier_completions.push((ends_at, work.timer));
             }
         }
         for (busy_until, free_at) in self.busy_until.iter_mut().zip(free_at) {
             *busy_until = free_at.unwrap_or(*busy_until);
         }
-        sooner
+        earlier_completions
     }
 
     /// Whether a fault slows down work that starts now.
@@ -120,8 +133,9 @@ impl Processor {
         self.factor() > 1
     }
 
+    /// The product of the factors of all active slowdowns.
     pub(super) fn factor(&self) -> u64 {
-        self.slow.iter().fold(1, |factor, (_, by)| u64::saturating_mul(factor, u64::from(*by)))
+        self.slowdowns.iter().map(|slowdown| u64::from(slowdown.factor)).fold(1, u64::saturating_mul)
     }
 }
 
@@ -138,7 +152,8 @@ mod tests {
         handler_ns: 5_000,
     };
 
-    fn done(processor: &mut Processor, now: SimTime, cost_ns: u64) -> SimTime {
+    /// Submits work at `now` and returns when it completes.
+    fn completion_time(processor: &mut Processor, now: SimTime, cost_ns: u64) -> SimTime {
         processor.occupy(SlotKey::default(), now, cost_ns)
     }
 
@@ -153,8 +168,8 @@ mod tests {
         for (work, ns) in table {
             assert_eq!(cost_ns(&work, &COSTS), ns);
         }
-        let most = Costs { signature_ns: u64::MAX, ..COSTS };
-        assert_eq!(cost_ns(&Work { signatures: 2, ..Work::default() }, &most), u64::MAX);
+        let highest_costs = Costs { signature_ns: u64::MAX, ..COSTS };
+        assert_eq!(cost_ns(&Work { signatures: 2, ..Work::default() }, &highest_costs), u64::MAX);
     }
 
     #[test]
@@ -162,30 +177,35 @@ mod tests {
         let mut processor = Processor::new(2);
         let verification_ns = cost_ns(&Work { verifications: 1, ..Work::default() }, &COSTS);
         let now = SimTime(1_000);
-        assert_eq!(done(&mut processor, now, 2 * verification_ns), SimTime(101_000));
-        assert_eq!(done(&mut processor, now, verification_ns), SimTime(51_000));
-        assert_eq!(done(&mut processor, now, verification_ns), SimTime(101_000));
-        assert_eq!(done(&mut processor, SimTime(500_000), verification_ns), SimTime(550_000));
+        // A verification takes 50,000 ns. The third job queues behind the second, and the fourth finds idle
+        // cores.
+        assert_eq!(completion_time(&mut processor, now, 2 * verification_ns), SimTime(101_000));
+        assert_eq!(completion_time(&mut processor, now, verification_ns), SimTime(51_000));
+        assert_eq!(completion_time(&mut processor, now, verification_ns), SimTime(101_000));
+        assert_eq!(completion_time(&mut processor, SimTime(500_000), verification_ns), SimTime(550_000));
     }
 
     #[test]
     fn slow_processors_take_longer_until_the_fault_ends() {
         let mut processor = Processor::new(1);
+        // Each job costs 1,000 ns. The combined factor is 4, then 8, then 2, and finally 1.
         processor.begin_slow(FaultId(1), 4);
-        assert_eq!(done(&mut processor, SimTime(0), 1_000), SimTime(4_000));
+        assert_eq!(completion_time(&mut processor, SimTime(0), 1_000), SimTime(4_000));
         processor.begin_slow(FaultId(2), 2);
-        assert_eq!(done(&mut processor, SimTime(4_000), 1_000), SimTime(12_000));
+        assert_eq!(completion_time(&mut processor, SimTime(4_000), 1_000), SimTime(12_000));
         processor.end_slow(FaultId(1));
-        assert_eq!(done(&mut processor, SimTime(12_000), 1_000), SimTime(14_000));
+        assert_eq!(completion_time(&mut processor, SimTime(12_000), 1_000), SimTime(14_000));
         processor.end_slow(FaultId(1));
         assert_eq!(processor.heal_all(SimTime(14_000)), []);
-        assert_eq!(done(&mut processor, SimTime(14_000), 1_000), SimTime(15_000));
+        assert_eq!(completion_time(&mut processor, SimTime(14_000), 1_000), SimTime(15_000));
     }
 
     #[test]
     fn quiescence_restores_normal_speed_and_keeps_the_order() {
         let mut processor = Processor::new(1);
-        assert_eq!(done(&mut processor, SimTime(0), 100), SimTime(100));
+        assert_eq!(completion_time(&mut processor, SimTime(0), 100), SimTime(100));
+        // Two jobs are slowed 1,000 times, and end at 100,100 and 150,100. A job at normal speed queues
+        // behind them.
         processor.begin_slow(FaultId(1), 1_000);
         let mut timers = Slots::<(), ()>::default();
         let timers = [(); 3].map(|()| timers.open(()));
@@ -193,11 +213,11 @@ mod tests {
         processor.occupy(timers[1], SimTime(0), 50);
         processor.end_slow(FaultId(1));
         assert_eq!(processor.occupy(timers[2], SimTime(0), 10), SimTime(150_110));
-        // Half of the first is done by then.
-        let sooner = processor.heal_all(SimTime(50_100));
+        // At quiescence the first job is half done, so the three jobs need 50, 50 and 10 ns more.
+        let earlier_completions = processor.heal_all(SimTime(50_100));
         let times = [50_150, 50_200, 50_210].map(SimTime);
-        assert_eq!(sooner, times.into_iter().zip(timers).collect::<Vec<_>>());
-        assert_eq!(done(&mut processor, SimTime(50_100), 5), SimTime(50_215));
+        assert_eq!(earlier_completions, times.into_iter().zip(timers).collect::<Vec<_>>());
+        assert_eq!(completion_time(&mut processor, SimTime(50_100), 5), SimTime(50_215));
         assert_eq!(processor.heal_all(SimTime(50_100)), []);
     }
 
@@ -208,19 +228,22 @@ mod tests {
         processor.begin_slow(FaultId(2), u32::MAX);
         processor.begin_slow(FaultId(3), u32::MAX);
         for _ in 0..10 {
-            assert_eq!(done(&mut processor, SimTime(7), 1_000), SimTime(u64::MAX));
+            assert_eq!(completion_time(&mut processor, SimTime(7), 1_000), SimTime(u64::MAX));
         }
-        let sooner = processor.heal_all(SimTime(1_000));
-        assert_eq!(sooner.len(), 10);
-        assert!(sooner.iter().all(|(until, _)| *until <= SimTime(1_000 + 10 * 1_000)), "{sooner:?}");
+        let earlier_completions = processor.heal_all(SimTime(1_000));
+        assert_eq!(earlier_completions.len(), 10);
+        assert!(
+            earlier_completions.iter().all(|(ends_at, _)| *ends_at <= SimTime(1_000 + 10 * 1_000)),
+            "{earlier_completions:?}"
+        );
     }
 
     #[test]
     fn a_restart_frees_the_cores_but_keeps_the_slowdown() {
         let mut processor = Processor::new(1);
         processor.begin_slow(FaultId(1), 3);
-        done(&mut processor, SimTime(0), 1_000_000);
+        completion_time(&mut processor, SimTime(0), 1_000_000);
         processor.restart();
-        assert_eq!(done(&mut processor, SimTime(10), 100), SimTime(310));
+        assert_eq!(completion_time(&mut processor, SimTime(10), 100), SimTime(310));
     }
 }

@@ -1,4 +1,6 @@
-//! Checks `recovery/ready`.
+//! Checks the invariant `recovery/ready`: once all faults have ended, every node becomes ready.
+//!
+//! A node is excused if the plan stopped it, its disk is full, or it has read data that a fault corrupted.
 
 use super::World;
 use super::view::DiskView;
@@ -9,7 +11,8 @@ use crate::recovery::{READY, has_read_corruption, stored_state};
 use crate::units::NodeId;
 use crate::words::counted;
 
-/// A run does not continue past its planned end for a node that has restarted this often since the faults ended.
+/// A run does not continue past its planned end for a node that has restarted this often since the faults
+/// ended.
 const MAX_AWAITED_RESTARTS: u32 = 3;
 
 impl World {
@@ -27,29 +30,36 @@ impl World {
     /// Adds a violation for each node that is not ready at the end of the run.
     pub(super) fn check_readiness(&self, outcome: &mut Outcome) {
         let view = DiskView::new(&self.disks, &self.nodes, &self.store_root)
-            .with_record(&self.link_delays, &self.explanations);
+            .with_fault_record(&self.link_delays, &self.explanations);
         let mut counts = CaseCounts::default();
         let mut violations = Vec::new();
         for node in self.expected_nodes() {
             let recovery = self.recovery.of(node);
-            // The plan can stop a node after the faults have ended, and a panic has its own invariant.
+            // The node is down without having failed to open. Either the plan stopped it after the faults had
+            // ended, or it panicked, which another invariant reports.
             let was_stopped = !self.is_up(node) && recovery.gave_up.is_none();
             if self.is_ready(node) {
                 counts.checked += 1;
-            } else if counts
-                .count(!was_stopped && !recovery.is_disk_full && !has_read_corruption(&view, node))
-            {
-                let state = match recovery.gave_up {
-                    Some(reason) if recovery.restarts > 0 => {
-                        format!("it failed to start {} ({reason})", counted(recovery.restarts.into(), "time"))
-                    }
-                    _ => "it never finished starting".to_owned(),
-                };
-                let saw = format!("{node} did not become ready after all faults had ended: {state}");
-                let violation = Violation { invariant: READY.id, at: self.now(), node: Some(node), saw };
-                view.explain(&violation, stored_state(&view, node).explain(&view, self.now()));
-                violations.push(violation);
+                continue;
             }
+            let is_excused = was_stopped || recovery.is_disk_full || has_read_corruption(&view, node);
+            if is_excused {
+                counts.skipped += 1;
+                continue;
+            }
+            counts.checked += 1;
+            let symptom = match recovery.gave_up {
+                Some(reason) if recovery.restarts > 0 => {
+                    format!("it failed to start {} ({reason})", counted(recovery.restarts.into(), "time"))
+                }
+                _ => "it never finished starting".to_owned(),
+            };
+            let description = format!("{node} did not become ready after all faults had ended: {symptom}");
+            let violation =
+                Violation { invariant: READY.id, at: self.now(), node: Some(node), saw: description };
+            // Attach the faults that affected the node's files as the possible cause.
+            view.explain(&violation, stored_state(&view, node).explain(&view, self.now()));
+            violations.push(violation);
         }
         violations.truncate(MOST_VIOLATIONS_PER_INVARIANT);
         outcome.violations.extend(violations);

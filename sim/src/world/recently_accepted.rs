@@ -1,9 +1,11 @@
-//! The packets that each node accepted last. A crash is most likely to forget these, so an attacker replays them afterwards.
+//! Keeps the packets that each node accepted last. A crash is most likely to make the node forget these, so
+//! an attacker replays them afterwards.
 
 use crate::plan::{FaultKind, Plan};
 use crate::units::NodeId;
 use std::collections::{BTreeMap, VecDeque};
 
+/// The last `capacity` accepted packets of each node. The protection chooses the packet type `T`.
 pub(crate) struct RecentlyAccepted<T> {
     capacity: usize,
     packets: BTreeMap<NodeId, VecDeque<T>>,
@@ -30,12 +32,14 @@ impl<T: Clone> RecentlyAccepted<T> {
         Self { capacity, packets }
     }
 
-    pub fn record(&mut self, node: NodeId, packet: impl FnOnce() -> T) {
+    /// Adds a packet, evicting the oldest if necessary. `make_packet` is called only if the node's packets
+    /// are kept.
+    pub fn record(&mut self, node: NodeId, make_packet: impl FnOnce() -> T) {
         let Some(packets) = self.packets.get_mut(&node) else { return };
         if packets.len() == self.capacity {
             packets.pop_front();
         }
-        packets.push_back(packet());
+        packets.push_back(make_packet());
     }
 
     /// A node's packets, oldest first.

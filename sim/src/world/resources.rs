@@ -1,4 +1,7 @@
-//! Checks `engine/resources` when the faults end and when the run ends.
+//! Checks the invariant `engine/resources`: an idle node has no file open, and its engine has no more tasks
+//! than when the node became ready.
+//!
+//! The check runs when the faults end and when the run ends. Nodes that are busy at that moment are skipped.
 
 use super::World;
 use crate::cases::{self, CaseCounts};
@@ -9,6 +12,7 @@ use crate::units::NodeId;
 use crate::words::counted;
 use std::collections::BTreeSet;
 
+/// The results of the checks so far.
 #[derive(Default)]
 pub(super) struct ResourceAudit {
     counts: CaseCounts,
@@ -19,7 +23,9 @@ impl World {
     /// The ready nodes that wait for neither their disk nor their processor. Only a timer or the network can
     /// wake them.
     pub(crate) fn idle_nodes(&self) -> BTreeSet<NodeId> {
-        if self.ready.cut().is_some() || self.ready.any() {
+        // While tasks are runnable or have been stopped by a poll limit, any node may be in the middle of its
+        // work.
+        if self.ready_tasks.exceeded_limit().is_some() || self.ready_tasks.any_ready() {
             return BTreeSet::new();
         }
         let nodes = self.plan.nodes.iter().map(|node| node.id);
@@ -33,48 +39,54 @@ impl World {
         idle
     }
 
-    /// The application will never return from the call that one of the engine's tasks has just made.
+    /// Exempts one engine task from the check, because it has called an application handler that will never
+    /// return.
     #[cfg(feature = "receipts")]
     pub(crate) fn engine_task_hangs(&mut self, node: NodeId) {
-        self.nodes[node.index()].lasting_engine_tasks += 1;
+        self.nodes[node.index()].expected_engine_tasks += 1;
     }
 
+    /// Checks every idle node for leaks now.
     pub(super) fn audit_resources(&mut self) {
         let Some(mut audit) = self.resource_audit.take() else { return };
         let idle = self.idle_nodes();
+        // All timers of an idle node are sleeps.
         let mut sleeps = vec![0; self.nodes.len()];
         for (_, timer) in self.timers.open_slots() {
             sleeps[timer.node.index()] += 1;
         }
         for node in self.plan.nodes.iter().map(|node| node.id) {
-            if audit.counts.count(idle.contains(&node))
-                && let Some(leak) = self.leak(node, sleeps[node.index()])
-            {
-                let saw = format!("{node} is idle, but {leak}");
+            let is_idle = idle.contains(&node);
+            // A node that is not idle counts as a skipped case.
+            audit.counts.count(is_idle);
+            if is_idle && let Some(leak) = self.describe_leak(node, sleeps[node.index()]) {
+                let description = format!("{node} is idle, but {leak}");
                 audit.violations.push(Violation {
                     invariant: RESOURCES.id,
                     at: self.now(),
                     node: Some(node),
-                    saw,
+                    saw: description,
                 });
             }
         }
         self.resource_audit = Some(audit);
     }
 
-    fn leak(&self, node: NodeId, sleeps: u64) -> Option<String> {
+    /// Describes what an idle node has leaked, if anything. `sleeps` is the number of its pending sleeps.
+    fn describe_leak(&self, node: NodeId, sleeps: u64) -> Option<String> {
         let mut open_files = self.disks[node.index()].open_files();
         if let Some(path) = open_files.next() {
             let count = 1 + open_files.count() as u64;
             return Some(format!("has {} open, starting with {path}", counted(count, "file")));
         }
         let state = &self.nodes[node.index()];
-        let added = state.state.engine_tasks().saturating_sub(state.lasting_engine_tasks);
+        let extra_tasks = state.incarnation.engine_tasks().saturating_sub(state.expected_engine_tasks);
         // A task that sleeps will go on by itself, and others may be queued behind it.
-        (added > 0 && sleeps == 0)
-            .then(|| format!("has {} more than when it became ready", counted(added, "task")))
+        (extra_tasks > 0 && sleeps == 0)
+            .then(|| format!("has {} more than when it became ready", counted(extra_tasks, "task")))
     }
 
+    /// Adds the results of the checks to the outcome.
     pub(super) fn report_resources(&mut self, outcome: &mut Outcome) {
         let Some(ResourceAudit { counts, mut violations }) = self.resource_audit.take() else { return };
         violations.truncate(MOST_VIOLATIONS_PER_INVARIANT);

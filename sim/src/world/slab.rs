@@ -55,7 +55,8 @@ impl<T> IndexMut<u32> for Slab<T> {
 mod tests {
     use super::*;
 
-    /// Keys decide iteration order, so a library version that assigned them differently could change fingerprints.
+    /// Keys decide iteration order, so a library version that assigned them differently could change
+    /// fingerprints.
     #[test]
     fn the_most_recently_freed_key_is_reused_first() {
         let mut slab = Slab::new();

@@ -1,15 +1,24 @@
-//! Decides what survives a crash: from the plan's explicit survivors if it lists them, and otherwise from the seed.
+//! Decides which unflushed changes to a disk survive a crash.
+//!
+//! The disk presents each change that could go either way as a [`Choice`]. If the plan lists the crash's
+//! survivors, the choices are numbered in the order in which they come up, and the listed ones survive.
+//! Otherwise random values decide, keyed by the seed, the node, its boot (`Life`) and the choice.
 
 use super::World;
 use super::disk::{Choice, Disk, PowerLossReport, Request};
 use super::disk_calls::DiskCallMeta;
 use crate::plan::{Fault, FaultKind, Plan, Survivors};
-use crate::random::{Purpose, RandomSource};
+use crate::random::{Purpose, RandomSource, RandomValue};
 use crate::units::{FaultId, Life, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The share of sectors, lengths and names that a power failure keeps, per 1,000. Each failure picks one entry.
+/// The share of sectors, lengths and names that a power failure keeps, per 1,000. Each failure picks one
+/// entry.
 const KEPT_PER_MILLE: [u16; 8] = [0, 0, 100, 500, 500, 500, 900, 1_000];
+
+/// The same for changes that are decided independently. A fair coin alone would leave a long chain of ordered
+/// changes almost always short: some crashes must lose little, and some nearly everything.
+const INDEPENDENTLY_KEPT_PER_MILLE: [u16; 4] = [500, 500, 900, 100];
 
 impl World {
     /// Prepares the decisions for the crash at `index` in the plan.
@@ -49,15 +58,17 @@ impl Survival {
         self.survivors.as_ref().map(|_| self.decided)
     }
 
-    /// Returns a function that decides each of `choices`.
+    /// Numbers `choices` after those decided so far, and returns a function that decides whether each
+    /// survives.
     fn decider(&mut self, purpose: Purpose, choices: Vec<Choice>) -> impl FnMut(Choice) -> bool + use<'_> {
-        let first = self.decided;
+        let first_number = self.decided;
         self.decided += choices.len();
         let Self { seed, node, life, survivors, .. } = self;
         move |choice| match survivors {
             Some(survivors) => {
-                let index = choices.iter().position(|other| *other == choice).map(|index| first + index);
-                index.is_some_and(|index| survivors.kept.binary_search(&(index as u32)).is_ok())
+                let Some(position) = choices.iter().position(|other| *other == choice) else { return false };
+                let number = (first_number + position) as u32;
+                survivors.kept.binary_search(&number).is_ok()
             }
             None => survives(*seed, purpose, *node, *life, choice),
         }
@@ -73,6 +84,7 @@ impl Survival {
         if self.survivors.is_some() {
             return self.interrupt(disk, &call.request);
         }
+        // Not applied, partly applied and fully applied are equally likely.
         match call.identity(self.seed).draw(Purpose::DiskUnderWay).below(3) {
             0 => {}
             1 => self.interrupt(disk, &call.request),
@@ -80,6 +92,7 @@ impl Survival {
         }
     }
 
+    /// Cuts the disk's power, and decides which of its unflushed changes survive.
     pub(super) fn power_failure(&mut self, disk: &mut Disk) -> PowerLossReport {
         // Closing the handles frees unlinked files, so that they need no decisions.
         disk.process_crash();
@@ -93,25 +106,40 @@ impl Survival {
 
 /// Whether one pending change survives. The random value is keyed by the change's identity.
 pub(super) fn survives(seed: u64, purpose: Purpose, node: NodeId, life: Life, choice: Choice) -> bool {
+    // Flatten the choice into words for the key. `kind` distinguishes the variants.
     let (kind, operation, inode, sector) = match choice {
         Choice::Name { operation } => (0, operation, 0, 0),
         Choice::Size { inode, operation } => (1, operation, inode, 0),
         Choice::Sector { inode, operation, sector } => (2, operation, inode, sector),
         Choice::Effect { operation } => (3, operation, 0, 0),
     };
-    let crash = u64::from(node.0) << 40 | u64::from(life.0) << 8;
-    let draws = RandomSource::new(seed);
-    // A fair coin alone would leave a long chain of ordered changes almost always short: some crashes must lose
-    // little, and some nearly everything.
-    let kept_per_mille = [500, 500, 900, 100][draws.draw(purpose, [crash]).below(4) as usize];
-    let draw = draws.draw(purpose, [crash | kind, operation, inode, u64::from(sector)]);
-    draw.chance_per_mille(kept_per_mille)
+    // Identifies the crash, and leaves the low byte free for `kind`.
+    let crash_key = u64::from(node.0) << 40 | u64::from(life.0) << 8;
+    let random = RandomSource::new(seed);
+    let kept_per_mille = pick_share(&INDEPENDENTLY_KEPT_PER_MILLE, random.draw(purpose, [crash_key]));
+    random
+        .draw(purpose, [crash_key | kind, operation, inode, u64::from(sector)])
+        .chance_per_mille(kept_per_mille)
 }
 
-/// The changes that survive a power failure, if it picks one version of each sector and of each file's length.
+/// Picks one of `shares`, each with the same probability.
+fn pick_share(shares: &[u16], random: RandomValue) -> u16 {
+    shares[random.below(shares.len() as u64) as usize]
+}
+
+/// The changes that survive a power failure, if it picks one version of each sector and of each file's
+/// length.
 ///
 /// Deciding each write independently would practically never lose a sector that was rewritten often.
 fn surviving_versions(seed: u64, node: NodeId, life: Life, pending: Vec<Choice>) -> BTreeSet<Choice> {
+    // The last word of a random value's key, which separates the decisions about one unit.
+    const ANY_VERSION_SURVIVES: u64 = 0;
+    const NEWEST_VERSION_SURVIVES: u64 = 1;
+    const WHICH_VERSION_SURVIVES: u64 = 2;
+    const FIRST_EARLIER_LENGTH: u64 = 3;
+
+    // Group the changes by the unit that they overwrite: a name, a file's length or a sector. A unit's key is
+    // `[kind, operation or inode, sector]`, and its changes are its versions, oldest first.
     let mut units: BTreeMap<[u64; 3], Vec<Choice>> = BTreeMap::new();
     for choice in pending {
         let unit = match choice {
@@ -121,24 +149,25 @@ fn surviving_versions(seed: u64, node: NodeId, life: Life, pending: Vec<Choice>)
         };
         units.entry(unit).or_default().push(choice);
     }
-    let crash = u64::from(node.0) << 32 | u64::from(life.0);
-    let draws = RandomSource::new(seed);
-    let kept_per_mille = KEPT_PER_MILLE
-        [draws.draw(Purpose::DiskSurvival, [crash]).below(KEPT_PER_MILLE.len() as u64) as usize];
+    let crash_key = u64::from(node.0) << 32 | u64::from(life.0);
+    let random = RandomSource::new(seed);
+    let kept_per_mille = pick_share(&KEPT_PER_MILLE, random.draw(Purpose::DiskSurvival, [crash_key]));
     let mut kept = BTreeSet::new();
     for ([kind, subject, sector], versions) in units {
-        let draw =
-            |question: u64| draws.draw(Purpose::DiskSurvival, [crash, kind, subject, sector, question]);
-        if !draw(0).chance_per_mille(kept_per_mille) {
+        let random_for =
+            |decision: u64| random.draw(Purpose::DiskSurvival, [crash_key, kind, subject, sector, decision]);
+        if !random_for(ANY_VERSION_SURVIVES).chance_per_mille(kept_per_mille) {
             continue;
         }
         let count = versions.len() as u64;
-        let is_newest = draw(1).chance_per_mille(kept_per_mille);
-        let chosen = if is_newest { count - 1 } else { draw(2).below(count) };
+        let is_newest = random_for(NEWEST_VERSION_SURVIVES).chance_per_mille(kept_per_mille);
+        let chosen = if is_newest { count - 1 } else { random_for(WHICH_VERSION_SURVIVES).below(count) };
         for (index, version) in (0..=chosen).zip(versions) {
-            // A sector includes its earlier versions. A length can survive although an earlier truncation does not.
+            // A sector includes its earlier versions. A length can survive although an earlier truncation
+            // does not.
             let is_earlier_length = index < chosen && matches!(version, Choice::Size { .. });
-            if !is_earlier_length || draw(3 + index).chance_per_mille(kept_per_mille) {
+            if !is_earlier_length || random_for(FIRST_EARLIER_LENGTH + index).chance_per_mille(kept_per_mille)
+            {
                 kept.insert(version);
             }
         }
@@ -154,6 +183,7 @@ mod tests {
     fn any_version_of_a_much_rewritten_sector_can_survive_and_often_none_does() {
         let writes: Vec<_> =
             (1..=64).map(|operation| Choice::Sector { inode: 1, operation, sector: 0 }).collect();
+        // For each number of surviving writes from 0 to 64, how many of the seeds give it.
         let mut outcomes = [0; 65];
         for seed in 0..4_000 {
             let kept = surviving_versions(seed, NodeId(0), Life(0), writes.clone());
@@ -168,9 +198,11 @@ mod tests {
     fn losing_everything_and_keeping_everything_are_common() {
         let sectors = (0..100).map(|sector| Choice::Sector { inode: 1, operation: 1, sector });
         let pending: Vec<_> = sectors.chain((2..100).map(|operation| Choice::Name { operation })).collect();
-        let kept = |seed| surviving_versions(seed, NodeId(0), Life(0), pending.clone()).len();
-        let kept: Vec<_> = (0..400).map(kept).collect();
+        let kept_count = |seed| surviving_versions(seed, NodeId(0), Life(0), pending.clone()).len();
+        let kept: Vec<_> = (0..400).map(kept_count).collect();
         let failures_keeping = |count| kept.iter().filter(|kept| **kept == count).count();
+        // Of the 8 entries of `KEPT_PER_MILLE`, 2 keep nothing and 1 keeps everything: about 100 and 50 of
+        // 400 seeds.
         assert!((80..120).contains(&failures_keeping(0)), "{kept:?}");
         assert!((30..70).contains(&failures_keeping(pending.len())), "{kept:?}");
     }

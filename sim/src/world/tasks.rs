@@ -1,5 +1,10 @@
-//! Wraps every task in a [`Polled`], which counts polls, detects livelock, catches panics and stops the task
-//! when its node crashes.
+//! Wraps every task in a [`NodeTask`], which counts polls, detects livelock, catches panics and stops the
+//! task when its node crashes.
+//!
+//! Simulated time may advance only when no task can run, and the executor does not report that. Each task
+//! therefore has its own waker, which keeps a count of the runnable tasks in [`ReadyTasks`].
+//!
+//! An incarnation (`Life`) is the time from one boot of a node to its next crash.
 
 use super::Shared;
 use super::machine::SimMachine;
@@ -23,14 +28,14 @@ pub const POLLS_AT_ONE_INSTANT: u64 = 4_000_000;
 /// limits.
 #[derive(Debug, Default)]
 pub struct ReadyTasks {
-    ready: AtomicU64,
+    ready_count: AtomicU64,
     polls: AtomicU64,
     /// The poll count at which to stop: the run's budget or this instant's limit, whichever is lower.
     limit: AtomicU64,
     poll_budget: u64,
     /// The task that exceeded the limit. Once this is set, no task runs again.
     exhausted_by: OnceLock<LastPoll>,
-    idle: AtomicWaker,
+    driver_waker: AtomicWaker,
     /// Whether the world must track which task is running.
     pub(super) tracks_task: bool,
 }
@@ -42,30 +47,30 @@ impl ReadyTasks {
     }
 
     /// Resets the limit per instant. Call this when simulated time advances.
-    pub fn time_moved(&self) {
+    pub fn reset_limit_per_instant(&self) {
         let at_this_instant = self.polls.load(Ordering::Relaxed).saturating_add(POLLS_AT_ONE_INSTANT);
         self.limit.store(at_this_instant.min(self.poll_budget), Ordering::Relaxed);
     }
 
     /// Completes once no task is ready.
-    pub async fn idle(&self) {
+    pub async fn wait_until_idle(&self) {
         std::future::poll_fn(|context| {
-            if !self.any() {
+            if !self.any_ready() {
                 return Poll::Ready(());
             }
-            self.idle.register(context.waker());
+            self.driver_waker.register(context.waker());
             Poll::Pending
         })
         .await;
     }
 
     /// Whether any task is ready.
-    pub fn any(&self) -> bool {
-        self.ready.load(Ordering::Relaxed) != 0
+    pub fn any_ready(&self) -> bool {
+        self.ready_count.load(Ordering::Relaxed) != 0
     }
 
     /// The reason to end the run, if a poll limit was exceeded.
-    pub fn cut(&self) -> Option<Cut> {
+    pub fn exceeded_limit(&self) -> Option<Cut> {
         let last = Some(self.exhausted_by.get()?.clone());
         Some(if self.polls.load(Ordering::Relaxed) > self.poll_budget {
             Cut::Polls { limit: self.poll_budget, last }
@@ -75,29 +80,29 @@ impl ReadyTasks {
     }
 
     /// Counts one poll, and returns whether it is within the limits.
-    fn take_poll(&self, by: impl FnOnce() -> LastPoll) -> bool {
+    fn count_poll(&self, describe_poll: impl FnOnce() -> LastPoll) -> bool {
         if self.exhausted_by.get().is_some() {
             return false;
         }
         if self.polls.fetch_add(1, Ordering::Relaxed) < self.limit.load(Ordering::Relaxed) {
             return true;
         }
-        self.exhausted_by.get_or_init(by);
+        self.exhausted_by.get_or_init(describe_poll);
         false
     }
 
-    fn enter(&self) {
-        self.ready.fetch_add(1, Ordering::Relaxed);
+    fn add_ready(&self) {
+        self.ready_count.fetch_add(1, Ordering::Relaxed);
     }
 
-    fn leave(&self) {
-        let before = self.ready.fetch_sub(1, Ordering::Relaxed);
+    fn remove_ready(&self) {
+        let before = self.ready_count.fetch_sub(1, Ordering::Relaxed);
         assert!(before > 0, "a task left the ready set that had not entered it");
     }
 
     fn wake_driver_if_idle(&self) {
-        if !self.any() {
-            self.idle.wake();
+        if !self.any_ready() {
+            self.driver_waker.wake();
         }
     }
 }
@@ -105,30 +110,31 @@ impl ReadyTasks {
 /// The state that an incarnation's tasks share with the world.
 #[derive(Debug, Default)]
 pub struct IncarnationState {
-    dead: AtomicBool,
+    has_ended: AtomicBool,
     polls: AtomicU64,
-    strike_at_poll: AtomicU64,
+    /// The number of the next poll that triggers a fault, or `u64::MAX` for none.
+    fault_poll: AtomicU64,
     engine_tasks: AtomicU64,
 }
 
 impl IncarnationState {
-    /// `strike_at_poll` is the first poll that triggers a fault, or `u64::MAX` for none.
-    pub fn new(strike_at_poll: u64) -> Arc<Self> {
-        Arc::new(Self { strike_at_poll: strike_at_poll.into(), ..Self::default() })
+    /// `fault_poll` is the first poll that triggers a fault, or `u64::MAX` for none.
+    pub fn new(fault_poll: u64) -> Arc<Self> {
+        Arc::new(Self { fault_poll: fault_poll.into(), ..Self::default() })
     }
 
     /// Whether the incarnation has ended.
-    pub fn is_dead(&self) -> bool {
-        self.dead.load(Ordering::Relaxed)
+    pub fn has_ended(&self) -> bool {
+        self.has_ended.load(Ordering::Relaxed)
     }
 
     /// Marks the incarnation as ended.
-    pub fn end(&self) {
-        self.dead.store(true, Ordering::Relaxed);
+    pub fn mark_ended(&self) {
+        self.has_ended.store(true, Ordering::Relaxed);
     }
 
     /// The number of the next poll.
-    pub fn polls(&self) -> u64 {
+    pub fn next_poll_number(&self) -> u64 {
         self.polls.load(Ordering::Relaxed)
     }
 
@@ -138,131 +144,152 @@ impl IncarnationState {
     }
 
     /// Sets the next poll that triggers a fault, or `u64::MAX` for none.
-    pub fn strike_at(&self, poll: u64) {
-        self.strike_at_poll.store(poll, Ordering::Relaxed);
+    pub fn set_fault_poll(&self, poll: u64) {
+        self.fault_poll.store(poll, Ordering::Relaxed);
     }
 }
 
+/// Counts a task as ready when it is woken, then passes the wake-up to the executor.
 #[derive(Debug)]
-struct TaskWake {
-    queued: AtomicBool,
-    ready: Arc<ReadyTasks>,
-    executor: AtomicWaker,
+struct TaskWaker {
+    is_counted_as_ready: AtomicBool,
+    ready_tasks: Arc<ReadyTasks>,
+    executor_waker: AtomicWaker,
 }
 
-impl Wake for TaskWake {
+impl Wake for TaskWaker {
     fn wake(self: Arc<Self>) {
         self.wake_by_ref();
     }
 
     fn wake_by_ref(self: &Arc<Self>) {
-        if self.queued.swap(true, Ordering::Relaxed) {
+        if self.is_counted_as_ready.swap(true, Ordering::Relaxed) {
             return;
         }
-        self.ready.enter();
-        self.executor.wake();
+        self.ready_tasks.add_ready();
+        self.executor_waker.wake();
     }
 }
 
 /// One task of an incarnation.
-pub struct Polled {
-    inner: Option<BoxFuture<'static, ()>>,
+pub struct NodeTask {
+    /// `None` once it has finished.
+    future: Option<BoxFuture<'static, ()>>,
     shared: Shared,
     node: NodeId,
     life: Life,
     task: Task,
-    state: Arc<IncarnationState>,
-    wake: Arc<TaskWake>,
+    incarnation: Arc<IncarnationState>,
+    task_waker: Arc<TaskWaker>,
+    /// `task_waker` as a [`Waker`], built once instead of for each poll.
     waker: Waker,
 }
 
-impl Polled {
+impl NodeTask {
     /// Wraps a task. It counts as ready from now on, so the caller must spawn it immediately.
-    pub fn new(machine: &SimMachine, task: Task, inner: BoxFuture<'static, ()>) -> Self {
-        let (shared, state) = (machine.shared.clone(), Arc::clone(&machine.state));
-        let ready = Arc::clone(&machine.ready);
-        ready.enter();
+    pub fn new(machine: &SimMachine, task: Task, future: BoxFuture<'static, ()>) -> Self {
+        let shared = machine.shared.clone();
+        let incarnation = Arc::clone(&machine.incarnation);
+        let ready_tasks = Arc::clone(&machine.ready_tasks);
+        ready_tasks.add_ready();
         if let Task::Engine(_) = task {
-            state.engine_tasks.fetch_add(1, Ordering::Relaxed);
+            incarnation.engine_tasks.fetch_add(1, Ordering::Relaxed);
         }
-        let wake = Arc::new(TaskWake { queued: AtomicBool::new(true), ready, executor: AtomicWaker::new() });
-        let waker = Waker::from(Arc::clone(&wake));
-        Self { inner: Some(inner), shared, node: machine.node, life: machine.life, task, state, wake, waker }
+        let task_waker = Arc::new(TaskWaker {
+            is_counted_as_ready: AtomicBool::new(true),
+            ready_tasks,
+            executor_waker: AtomicWaker::new(),
+        });
+        let waker = Waker::from(Arc::clone(&task_waker));
+        Self {
+            future: Some(future),
+            shared,
+            node: machine.node,
+            life: machine.life,
+            task,
+            incarnation,
+            task_waker,
+            waker,
+        }
     }
 
-    fn panicked(&self) {
+    fn report_panic(&self) {
         let panic = caught();
         if self.shared.is_broken() {
             // The simulator itself panicked while the task ran, so abort the run.
             self.shared.with(|world| world.abort(panic.to_string()));
         } else {
-            self.shared.with(|world| world.panicked(self.node, self.life, self.task, &panic));
+            self.shared.with(|world| world.handle_task_panic(self.node, self.life, self.task, &panic));
         }
     }
 
-    fn run(&mut self) -> Poll<()> {
+    /// Polls the task's future, unless a poll limit is exceeded or the node has crashed. A fault that waits
+    /// for this poll begins first.
+    fn poll_future(&mut self) -> Poll<()> {
         let Self { node, life, task, .. } = *self;
-        let this_poll = || LastPoll { node, life, task: task.to_string() };
-        if !self.wake.ready.take_poll(this_poll) || self.state.is_dead() {
+        let describe_poll = || LastPoll { node, life, task: task.to_string() };
+        if !self.task_waker.ready_tasks.count_poll(describe_poll) || self.incarnation.has_ended() {
             return Poll::Pending;
         }
-        let poll = self.state.polls.fetch_add(1, Ordering::Relaxed);
-        if poll == self.state.strike_at_poll.load(Ordering::Relaxed) {
-            self.shared.with(|world| world.struck_at_poll(node, life, poll));
-            if self.state.is_dead() {
+        let poll = self.incarnation.polls.fetch_add(1, Ordering::Relaxed);
+        if poll == self.incarnation.fault_poll.load(Ordering::Relaxed) {
+            self.shared.with(|world| world.begin_faults_at_poll(node, life, poll));
+            if self.incarnation.has_ended() {
                 return Poll::Pending;
             }
         }
-        let Some(inner) = self.inner.as_mut() else { return Poll::Ready(()) };
+        let Some(future) = self.future.as_mut() else { return Poll::Ready(()) };
         let mut context = Context::from_waker(&self.waker);
-        match std::panic::catch_unwind(AssertUnwindSafe(|| inner.as_mut().poll(&mut context))) {
+        match std::panic::catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(&mut context))) {
             Ok(poll) => poll,
             Err(_) => {
-                self.panicked();
+                self.report_panic();
                 Poll::Ready(())
             }
         }
     }
 }
 
-impl Future for Polled {
+impl Future for NodeTask {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        self.wake.executor.register(context.waker());
-        if self.wake.queued.swap(false, Ordering::Relaxed) {
-            self.wake.ready.leave();
+        self.task_waker.executor_waker.register(context.waker());
+        if self.task_waker.is_counted_as_ready.swap(false, Ordering::Relaxed) {
+            self.task_waker.ready_tasks.remove_ready();
         }
-        let tracks_task = self.wake.ready.tracks_task;
+        let tracks_task = self.task_waker.ready_tasks.tracks_task;
+        // The world attributes events to its actor, which is this task for the duration of the poll.
         let previous_actor = tracks_task.then(|| {
             let actor = Actor::Task { node: self.node, life: self.life, task: self.task };
             self.shared.with(|world| std::mem::replace(&mut world.actor, actor))
         });
-        let poll = self.run();
+        let poll = self.poll_future();
         if poll.is_ready() {
-            self.inner = None;
+            self.future = None;
             if let Task::Engine(_) = self.task {
-                self.state.engine_tasks.fetch_sub(1, Ordering::Relaxed);
+                self.incarnation.engine_tasks.fetch_sub(1, Ordering::Relaxed);
             }
         }
         if let Some(previous_actor) = previous_actor {
             self.shared.with(|world| world.actor = previous_actor);
         }
-        self.wake.ready.wake_driver_if_idle();
+        self.task_waker.ready_tasks.wake_driver_if_idle();
         poll
     }
 }
 
-impl Drop for Polled {
+impl Drop for NodeTask {
     fn drop(&mut self) {
         // Dropping the future can run engine code. Catch its panics, so that they do not take down the run.
-        let inner = self.inner.take();
-        if std::panic::catch_unwind(AssertUnwindSafe(move || drop(inner))).is_err() {
-            self.panicked();
+        let future = self.future.take();
+        if std::panic::catch_unwind(AssertUnwindSafe(move || drop(future))).is_err() {
+            self.report_panic();
         }
-        if self.wake.queued.swap(true, Ordering::Relaxed) {
-            self.wake.ready.leave();
-            self.wake.ready.wake_driver_if_idle();
+        // Leave the flag set, so that a waker that outlives the task cannot count it as ready again.
+        if self.task_waker.is_counted_as_ready.swap(true, Ordering::Relaxed) {
+            self.task_waker.ready_tasks.remove_ready();
+            self.task_waker.ready_tasks.wake_driver_if_idle();
         }
     }
 }

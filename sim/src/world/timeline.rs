@@ -1,6 +1,9 @@
 //! The event queue. Entries with equal times keep the order in which they were scheduled.
 //!
-//! Time never goes back, which allows a radix heap (Ahuja, Mehlhorn, Orlin and Tarjan 1990).
+//! Time never goes back, which allows a radix heap (Ahuja, Mehlhorn, Orlin and Tarjan 1990). Bucket `i` holds
+//! the entries whose time first differs from the current time in bit `i`, counting down from the highest bit.
+//! The lowest non-empty bucket therefore holds the earliest entry. When time advances to that entry, the rest
+//! of its bucket moves to lower buckets.
 
 use super::completions::SlotKey;
 use super::network::FrameHandle;
@@ -58,7 +61,7 @@ pub enum Due {
 
 impl Due {
     /// Describes the entry, as the cause of events that occur outside any task.
-    pub const fn word(&self) -> &'static str {
+    pub const fn description(&self) -> &'static str {
         match self {
             Self::Disk(_) => "the disk answers",
             Self::Timer(_) => "a sleep or a computation ends",
@@ -84,16 +87,21 @@ const _: () = assert!(size_of::<(SimTime, Due)>() == 24);
 pub struct Timeline {
     now: SimTime,
     /// The entries that are due now.
-    due: VecDeque<Due>,
+    due_now: VecDeque<Due>,
     /// Later entries in scheduling order, bucketed by the highest bit in which their time differs from `now`.
-    later: [Vec<(SimTime, Due)>; 64],
+    buckets: [Vec<(SimTime, Due)>; 64],
     /// One bit for each non-empty bucket.
-    occupied: u64,
+    occupied_buckets: u64,
 }
 
 impl Default for Timeline {
     fn default() -> Self {
-        Self { now: SimTime(0), due: VecDeque::new(), later: [const { Vec::new() }; 64], occupied: 0 }
+        Self {
+            now: SimTime(0),
+            due_now: VecDeque::new(),
+            buckets: [const { Vec::new() }; 64],
+            occupied_buckets: 0,
+        }
     }
 }
 
@@ -105,49 +113,54 @@ impl Timeline {
 
     /// Schedules an entry. A time in the past means now.
     pub fn at(&mut self, at: SimTime, due: Due) {
-        self.put(at.max(self.now), due);
+        self.insert(at.max(self.now), due);
     }
 
     /// Whether another entry is due now.
     pub fn is_due(&self) -> bool {
-        !self.due.is_empty()
+        !self.due_now.is_empty()
     }
 
     /// Removes the next entry and advances time to it.
     pub fn pop(&mut self) -> Option<Due> {
-        if !self.due.is_empty() || self.occupied == 0 {
-            return self.due.pop_front();
+        if !self.due_now.is_empty() || self.occupied_buckets == 0 {
+            return self.due_now.pop_front();
         }
         // The next entry is in the lowest non-empty bucket.
-        let lowest = self.occupied.trailing_zeros() as usize;
-        self.occupied &= self.occupied - 1;
-        if let [(at, due)] = self.later[lowest][..] {
-            self.later[lowest].clear();
-            self.move_to(at);
+        let lowest = self.occupied_buckets.trailing_zeros() as usize;
+        self.occupied_buckets &= !(1 << lowest);
+        // A bucket with a single entry needs no redistribution.
+        if let [(at, due)] = self.buckets[lowest][..] {
+            self.buckets[lowest].clear();
+            self.set_now(at);
             return Some(due);
         }
-        self.advance(lowest);
-        self.due.pop_front()
+        self.advance_to_bucket(lowest);
+        self.due_now.pop_front()
     }
 
     /// Advances time to the earliest entry of a bucket, and redistributes its entries to lower buckets.
-    fn advance(&mut self, lowest: usize) {
-        let mut nearest = std::mem::take(&mut self.later[lowest]);
-        self.move_to(nearest.iter().map(|(at, _)| *at).min().expect("the bucket is not empty"));
-        nearest.drain(..).for_each(|(at, due)| self.put(at, due));
+    fn advance_to_bucket(&mut self, lowest: usize) {
+        let mut entries = std::mem::take(&mut self.buckets[lowest]);
+        self.set_now(entries.iter().map(|(at, _)| *at).min().expect("the bucket is not empty"));
+        entries.drain(..).for_each(|(at, due)| self.insert(at, due));
         // Reuse the allocation.
-        self.later[lowest] = nearest;
+        self.buckets[lowest] = entries;
     }
 
-    fn move_to(&mut self, at: SimTime) {
+    fn set_now(&mut self, at: SimTime) {
         assert!(at > self.now, "time never goes back");
         self.now = at;
     }
 
-    fn put(&mut self, at: SimTime, due: Due) {
-        let Some(bucket) = (at.0 ^ self.now.0).checked_ilog2() else { return self.due.push_back(due) };
-        self.occupied |= 1 << bucket;
-        self.later[bucket as usize].push((at, due));
+    fn insert(&mut self, at: SimTime, due: Due) {
+        let differing_bits = at.0 ^ self.now.0;
+        let Some(bucket) = differing_bits.checked_ilog2() else {
+            self.due_now.push_back(due);
+            return;
+        };
+        self.occupied_buckets |= 1 << bucket;
+        self.buckets[bucket as usize].push((at, due));
     }
 }
 
@@ -163,6 +176,7 @@ mod tests {
         timeline.at(SimTime(1), Due::Boot(NodeId(1)));
         assert_eq!(timeline.pop(), Some(Due::Boot(NodeId(1))));
         assert_eq!(timeline.pop(), Some(Due::Quiesce));
+        // An entry in the past is due now, after the one that is already waiting.
         timeline.at(SimTime(0), Due::Boot(NodeId(2)));
         assert_eq!(timeline.pop(), Some(Due::End));
         assert_eq!(timeline.now(), SimTime(5));
@@ -174,9 +188,11 @@ mod tests {
         fn entries_are_ordered_by_time_and_then_by_scheduling(
             steps in proptest::collection::vec((0_u64..2_000, 0_u32..40, 0..3_u8), 1..200),
         ) {
-            let (mut timeline, mut expected) = (Timeline::default(), std::collections::BTreeMap::new());
-            for ((after, far, pops), order) in steps.into_iter().zip(0_u32..) {
-                let at = timeline.now().plus_ns(after << far);
+            let mut timeline = Timeline::default();
+            let mut expected = std::collections::BTreeMap::new();
+            // Each step schedules one entry and pops some. The shift spreads the delays over many buckets.
+            for ((delay_ns, shift, pops), order) in steps.into_iter().zip(0_u32..) {
+                let at = timeline.now().plus_ns(delay_ns << shift);
                 timeline.at(at, Due::FaultEnd(order));
                 expected.insert((at, order), Due::FaultEnd(order));
                 for _ in 0..pops {

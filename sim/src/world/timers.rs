@@ -1,4 +1,7 @@
-//! Sleeps, processor charges and stalls. A sleep follows the node's monotonic clock even if its rate changes.
+//! The timers that tasks wait for: sleeps, work on a processor, and stalls that the protection ends.
+//!
+//! Each timer is a slot, which is filled when the timer fires, and belongs to one incarnation (one boot of a
+//! node, `Life`). A sleep follows the node's monotonic clock even if its rate changes.
 
 use super::World;
 use super::completions::SlotKey;
@@ -43,7 +46,7 @@ impl World {
     }
 
     /// Opens a timer, unless the incarnation has ended.
-    fn wait_for(&mut self, node: NodeId, life: Life, kind: TimerKind) -> Option<SlotKey> {
+    fn open_timer(&mut self, node: NodeId, life: Life, kind: TimerKind) -> Option<SlotKey> {
         self.is_alive(node, life).then(|| self.timers.open(Timer { node, life, kind }))
     }
 
@@ -51,7 +54,7 @@ impl World {
     pub(super) fn start_sleep(&mut self, node: NodeId, life: Life, duration: Duration) -> Option<SlotKey> {
         let ns = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
         let deadline = MonotonicNs(self.monotonic_now(node).0.saturating_add(ns));
-        let key = self.wait_for(node, life, TimerKind::Sleep(deadline))?;
+        let key = self.open_timer(node, life, TimerKind::Sleep(deadline))?;
         self.schedule_sleep(key, node, deadline);
         Some(key)
     }
@@ -63,18 +66,19 @@ impl World {
         }
     }
 
-    /// Occupies one core for `ns`, and returns the timer to wait for. Work of zero duration completes
+    /// Occupies one core for `cost_ns`, and returns the timer to wait for. Work of zero duration completes
     /// immediately.
-    pub fn start_busy(&mut self, node: NodeId, life: Life, ns: u64) -> Option<SlotKey> {
-        let key = self.wait_for(node, life, TimerKind::Charge)?;
-        if ns == 0 {
+    pub fn start_busy(&mut self, node: NodeId, life: Life, cost_ns: u64) -> Option<SlotKey> {
+        let key = self.open_timer(node, life, TimerKind::Charge)?;
+        if cost_ns == 0 {
             self.timers.fill(key, ());
             return Some(key);
         }
         let state = &mut self.nodes[node.index()];
-        let until = state.processor.occupy(key, self.timeline.now(), ns);
-        let begins = SimTime(until.0.saturating_sub(ns.saturating_mul(state.processor.factor())));
-        self.capacity.use_core(node, begins..until);
+        let until = state.processor.occupy(key, self.timeline.now(), cost_ns);
+        let slowed_ns = cost_ns.saturating_mul(state.processor.factor());
+        let starts_at = SimTime(until.0.saturating_sub(slowed_ns));
+        self.capacity.use_core(node, starts_at..until);
         if state.processor.is_slowed() {
             state.record.delays.extend(until);
         }
@@ -82,9 +86,9 @@ impl World {
         Some(key)
     }
 
-    /// Opens a timer that fires when [`World::release`] is called with the same node and `what`.
-    pub fn wait_for_release(&mut self, node: NodeId, life: Life, what: u8) -> Option<SlotKey> {
-        self.wait_for(node, life, TimerKind::Release(what))
+    /// Opens a timer that fires when [`World::release`] is called with the same node and `tag`.
+    pub fn wait_for_release(&mut self, node: NodeId, life: Life, tag: u8) -> Option<SlotKey> {
+        self.open_timer(node, life, TimerKind::Release(tag))
     }
 
     /// Fires a timer that is due.
@@ -110,11 +114,12 @@ impl World {
         }
     }
 
-    /// Wakes the node's tasks that wait for `what`.
-    pub fn release(&mut self, node: NodeId, what: u8) {
-        let waits =
-            |timer: &Timer| timer.node == node && matches!(timer.kind, TimerKind::Release(of) if of == what);
-        for key in self.timers.keys(waits) {
+    /// Wakes the node's tasks that wait for `tag`.
+    pub fn release(&mut self, node: NodeId, tag: u8) {
+        let has_tag = |timer: &Timer| {
+            timer.node == node && matches!(timer.kind, TimerKind::Release(awaited) if awaited == tag)
+        };
+        for key in self.timers.keys(has_tag) {
             if self.timers.waits(key) {
                 self.timers.fill(key, ());
             }
@@ -122,7 +127,7 @@ impl World {
     }
 
     /// The node whose pause delays a queue entry, if any.
-    pub(super) fn node_of(&mut self, due: Due) -> Option<NodeId> {
+    pub(super) fn node_whose_pause_delays(&mut self, due: Due) -> Option<NodeId> {
         match due {
             Due::Timer(key) => self.timers.meta(key).map(|timer| timer.node),
             Due::Disk(key) => self.disk_answers.meta(key).map(|meta| meta.node),

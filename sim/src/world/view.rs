@@ -1,4 +1,9 @@
-//! Implements the invariants' read-only view of the simulated disks and nodes.
+//! Implements [`View`], the invariants' read-only access to the simulated disks and nodes. The trait
+//! documents each method.
+//!
+//! Each node's *store* is a directory with one file per record. An empty *marker* file beside each record
+//! reveals if the record is lost. A file is *visible* if a read would return it now, whether or not it is
+//! durable. The *fault record* ([`NodeRecord`]) holds what faults did to a node and what it read.
 
 use super::disk::Disk;
 use super::lifecycle::NodeState;
@@ -37,7 +42,7 @@ impl<'a> DiskView<'a> {
     }
 
     /// Adds the parts of the fault record that belong to no single node.
-    pub(super) const fn with_record(
+    pub(super) const fn with_fault_record(
         self,
         link_delays: &'a LinkDelays,
         explanations: &'a Explanations,
@@ -45,7 +50,7 @@ impl<'a> DiskView<'a> {
         Self { link_delays: Some(link_delays), explanations: Some(explanations), ..self }
     }
 
-    fn record(&self, node: NodeId) -> Option<&NodeRecord> {
+    fn fault_record(&self, node: NodeId) -> Option<&NodeRecord> {
         self.nodes.get(node.index()).map(|state| &state.record)
     }
 
@@ -57,6 +62,8 @@ impl<'a> DiskView<'a> {
     fn records_and_markers(&self, node: NodeId) -> (Vec<RecordName>, Vec<RecordName>) {
         let mut records = Vec::new();
         let mut markers = Vec::new();
+        // Skip the store's directory and the slash after it. The root directory has an empty path and no
+        // slash.
         let name_offset = self.root.as_str().len() + usize::from(!self.root.as_str().is_empty());
         for (path, kind) in self.disk(node).visible_names(self.root) {
             match (kind, FileName::parse(&path.as_str()[name_offset..])) {
@@ -73,32 +80,34 @@ impl<'a> DiskView<'a> {
 
 /// Parses a file as a record. `content` is `None` if the file is missing and `Some(None)` if it is
 /// unreadable.
-fn image_of(content: Option<Option<Bytes>>) -> RecordImage {
-    content
-        .map_or(FileVersion::Absent, |readable| {
-            readable.map_or(FileVersion::Unreadable, FileVersion::Content)
-        })
-        .record()
+fn parse_record(content: Option<Option<Bytes>>) -> RecordImage {
+    let version = match content {
+        None => FileVersion::Absent,
+        Some(None) => FileVersion::Unreadable,
+        Some(Some(bytes)) => FileVersion::Content(bytes),
+    };
+    version.record()
 }
 
 impl View for DiskView<'_> {
     fn surviving_generations(&self, node: NodeId, record: RecordName, into: &mut Vec<Option<u64>>) {
         // This is a hot path: it runs for every released result.
-        let found = with_record_path(self.root, record, |path| self.disk(node).possible_contents(path));
-        into.extend(found.iter().map(|found| found.generation()));
+        let contents = with_record_path(self.root, record, |path| self.disk(node).possible_contents(path));
+        into.extend(contents.iter().map(|content| content.generation()));
     }
 
     fn surviving_images(&self, node: NodeId, record: RecordName) -> Vec<RecordImage> {
         let contents = with_record_path(self.root, record, |path| self.disk(node).surviving_at(path));
-        contents.into_iter().map(image_of).collect()
+        contents.into_iter().map(parse_record).collect()
     }
 
     fn visible_image(&self, node: NodeId, record: RecordName) -> RecordImage {
-        image_of(with_record_path(self.root, record, |path| self.disk(node).readable_at(path)))
+        parse_record(with_record_path(self.root, record, |path| self.disk(node).readable_at(path)))
     }
 
     fn visible_records(&self, node: NodeId) -> Vec<(RecordName, bool)> {
         let (records, markers) = self.records_and_markers(node);
+        // Both lists are sorted, so one pass finds whether each record has a marker.
         let mut markers = markers.into_iter().peekable();
         let with_marker = |record| {
             while markers.next_if(|marker| *marker < record).is_some() {}
@@ -127,18 +136,18 @@ impl View for DiskView<'_> {
     }
 
     fn has_restored_disk(&self, node: NodeId) -> bool {
-        self.nodes.get(node.index()).is_some_and(|state| state.restored_for == Some(state.life))
+        self.nodes.get(node.index()).is_some_and(|state| state.first_boot_after_restore == Some(state.life))
     }
 
     fn effects(&self, node: NodeId, since: Life) -> Vec<Effect> {
         let mut effects: Vec<Effect> =
-            self.record(node).into_iter().flat_map(|record| record.effects(since)).cloned().collect();
+            self.fault_record(node).into_iter().flat_map(|faults| faults.effects(since)).cloned().collect();
         effects.sort_by_key(|effect| effect.number);
         effects
     }
 
     fn effects_on(&self, node: NodeId, file: FileId<'_>, since: Life) -> Vec<Effect> {
-        let Some(record) = self.record(node) else { return Vec::new() };
+        let Some(faults) = self.fault_record(node) else { return Vec::new() };
         if !self.disk(node).has_effects() {
             return Vec::new();
         }
@@ -148,25 +157,28 @@ impl View for DiskView<'_> {
             FileId::Store => self.root.clone(),
             FileId::Path(path) => path.clone(),
         };
+        // Combine damage of any age that the file still has with the effects that were logged since the given
+        // boot.
         let mut effects = self.disk(node).lasting_effects(&path);
-        effects.extend(record.effects_on(&path, since).cloned());
+        effects.extend(faults.effects_on(&path, since).cloned());
         effects.sort_by_key(|effect| effect.number);
         effects.dedup_by_key(|effect| effect.number);
         effects
     }
 
     fn damage_read(&self, node: NodeId, since: Life) -> Vec<Effect> {
-        self.record(node).map_or_else(Vec::new, |record| record.reads.damage(since))
+        self.fault_record(node).map_or_else(Vec::new, |faults| faults.reads.damage_since(since))
     }
 
     fn loaded_record(&self, node: NodeId, name: RecordName) -> LoadedRecord {
-        let loaded =
-            self.record(node).and_then(|record| record.reads.loaded(name, self.disk(node), self.root));
+        let loaded = self
+            .fault_record(node)
+            .and_then(|faults| faults.reads.loaded_record(name, self.disk(node), self.root));
         loaded.unwrap_or_else(|| load_visible_record(self, node, name))
     }
 
     fn loaded_records(&self, node: NodeId) -> Vec<LoadedRecord> {
-        let Some(listed) = self.record(node).and_then(|record| record.reads.listed()) else {
+        let Some(listed) = self.fault_record(node).and_then(|faults| faults.reads.listed_names()) else {
             return load_visible_records(self, node);
         };
         let loaded = listed.map(|name| self.loaded_record(node, name));
@@ -178,16 +190,17 @@ impl View for DiskView<'_> {
     }
 
     fn last_crash(&self, node: NodeId) -> Option<(SimTime, Death)> {
-        self.record(node)?.last_crash
+        self.fault_record(node)?.last_crash
     }
 
     fn clock_span(&self, node: NodeId, from: SimTime, to: SimTime) -> ClockSpan {
-        self.record(node).map_or_else(ClockSpan::default, |record| record.clocks.span(from, to))
+        self.fault_record(node).map_or_else(ClockSpan::default, |faults| faults.clocks.span(from, to))
     }
 
     fn delayed_until(&self, from: NodeId, to: NodeId) -> Option<SimTime> {
-        let of_node = |node| self.record(node).and_then(|record| record.delays.until());
-        of_node(from).max(of_node(to)).max(self.link_delays.and_then(|delays| delays.until(from, to)))
+        let node_delay = |node| self.fault_record(node).and_then(|faults| faults.delays.until());
+        let link_delay = self.link_delays.and_then(|delays| delays.until(from, to));
+        node_delay(from).max(node_delay(to)).max(link_delay)
     }
 
     fn explain(&self, violation: &Violation, explanation: Explanation) {
@@ -197,6 +210,7 @@ impl View for DiskView<'_> {
     }
 
     fn asked(&self, node: NodeId) -> Option<Box<dyn Any>> {
-        (self.nodes[node.index()].asked.as_ref()?)()
+        let published_state = self.nodes[node.index()].state_provider.as_ref()?;
+        published_state()
     }
 }

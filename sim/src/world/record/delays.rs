@@ -1,50 +1,61 @@
 //! Records until when faults have delayed a node's work or a link's frames.
+//!
+//! Invariants read these times through `View::delayed_until`, so that they do not blame a protection for a
+//! delay that a fault caused.
 
 use crate::units::{NodeId, SimTime};
 use std::collections::BTreeMap;
 
+/// The delays of one node, from crashes and from faults of its disk or processor.
 #[derive(Debug, Default)]
 pub(in crate::world) struct NodeDelays {
+    /// The latest known end of a delay.
     until: Option<SimTime>,
     /// Disk operations in flight that a fault has struck. Their end is not known yet.
-    struck_operations: u32,
+    faulty_operations: u32,
 }
 
 impl NodeDelays {
+    /// Records a delay that ends at `until`.
     pub fn extend(&mut self, until: SimTime) {
         self.until = self.until.max(Some(until));
     }
 
+    /// Records the submission of a disk operation that a fault has struck.
     pub const fn start_operation(&mut self) {
-        self.struck_operations += 1;
+        self.faulty_operations += 1;
     }
 
+    /// Records the completion of such an operation.
     pub fn end_operation(&mut self, now: SimTime) {
-        self.struck_operations -= 1;
+        self.faulty_operations -= 1;
         self.extend(now);
     }
 
-    /// The crash ends all work in progress.
+    /// Records a crash. It discards all work in progress, so every delay ends now.
     pub fn crash(&mut self, now: SimTime) {
-        *self = Self { until: Some(now), struck_operations: 0 };
+        *self = Self { until: Some(now), faulty_operations: 0 };
     }
 
+    /// When the last delay ends, or `None` if there was none. Infinite while a faulty operation is in flight.
     pub const fn until(&self) -> Option<SimTime> {
-        if self.struck_operations > 0 { Some(SimTime(u64::MAX)) } else { self.until }
+        if self.faulty_operations > 0 { Some(SimTime(u64::MAX)) } else { self.until }
     }
 }
 
-/// By pair of nodes, the lower one first.
+/// When the last delayed frame between two nodes arrives or is given up. The key has the lower node first.
 #[derive(Debug, Default)]
-pub(crate) struct LinkDelays(BTreeMap<(NodeId, NodeId), SimTime>);
+pub(crate) struct LinkDelays {
+    until_by_pair: BTreeMap<(NodeId, NodeId), SimTime>,
+}
 
 impl LinkDelays {
     pub fn extend(&mut self, a: NodeId, b: NodeId, until: SimTime) {
-        let known = self.0.entry((a.min(b), a.max(b))).or_default();
-        *known = until.max(*known);
+        let latest = self.until_by_pair.entry((a.min(b), a.max(b))).or_default();
+        *latest = until.max(*latest);
     }
 
     pub fn until(&self, a: NodeId, b: NodeId) -> Option<SimTime> {
-        self.0.get(&(a.min(b), a.max(b))).copied()
+        self.until_by_pair.get(&(a.min(b), a.max(b))).copied()
     }
 }

@@ -1,6 +1,12 @@
 //! The record of what faults really did to each node, which invariants read through their `View`.
 //!
-//! It knows no protection and emits no events, so it does not affect a run or its fingerprint.
+//! An [`Effect`] is one thing that a fault did to one file, such as losing a write or flipping a bit. Each
+//! disk reports its effects, and this module collects them by node. The submodules record clock errors,
+//! delays, and what each boot read. An incarnation (`Life`) is the time from one boot of a node to its next
+//! crash.
+//!
+//! The record is independent of the protection and emits no events, so it does not affect a run or its
+//! fingerprint.
 
 mod clocks;
 mod delays;
@@ -25,8 +31,9 @@ use std::collections::BTreeMap;
 #[derive(Debug)]
 struct LoggedEffect {
     effect: Effect,
-    /// The incarnation in which it happened, or a later one in which another fault replaced the file that it had damaged.
-    until: Life,
+    /// The last incarnation for which it is reported: the one in which it happened, or a later one in which
+    /// another fault replaced the file that it had damaged.
+    last_relevant_boot: Life,
 }
 
 /// The record of one node.
@@ -37,6 +44,7 @@ pub(super) struct NodeRecord {
     pub reads: Reads,
     pub clocks: ClockHistory,
     pub delays: NodeDelays,
+    /// The time and kind of the latest crash that the plan caused.
     pub last_crash: Option<(SimTime, Death)>,
 }
 
@@ -53,27 +61,30 @@ impl NodeRecord {
         }
     }
 
-    fn add(&mut self, effect: Effect, until: Life) {
+    /// Logs an effect, in order of number. If it is already logged, only extends how long it is relevant.
+    fn add(&mut self, effect: Effect, last_relevant_boot: Life) {
         let logged = self.effects.entry(effect.path.clone()).or_default();
         match logged.binary_search_by_key(&effect.number, |known| known.effect.number) {
-            Ok(index) => logged[index].until = until.max(logged[index].until),
-            Err(index) => logged.insert(index, LoggedEffect { effect, until }),
+            Ok(index) => {
+                logged[index].last_relevant_boot = last_relevant_boot.max(logged[index].last_relevant_boot)
+            }
+            Err(index) => logged.insert(index, LoggedEffect { effect, last_relevant_boot }),
         }
     }
 
     /// The effects on one file since a boot.
     pub fn effects_on(&self, path: &DiskPath, since: Life) -> impl Iterator<Item = &Effect> {
-        self.effects.get(path).into_iter().flat_map(move |effects| recent(effects, since))
+        self.effects.get(path).into_iter().flat_map(move |effects| relevant_since(effects, since))
     }
 
     /// The effects on all files since a boot, ordered by file.
     pub fn effects(&self, since: Life) -> impl Iterator<Item = &Effect> {
-        self.effects.values().flat_map(move |effects| recent(effects, since))
+        self.effects.values().flat_map(move |effects| relevant_since(effects, since))
     }
 }
 
-fn recent(logged: &[LoggedEffect], since: Life) -> impl Iterator<Item = &Effect> {
-    logged.iter().filter(move |logged| logged.until >= since).map(|logged| &logged.effect)
+fn relevant_since(logged: &[LoggedEffect], since: Life) -> impl Iterator<Item = &Effect> {
+    logged.iter().filter(move |logged| logged.last_relevant_boot >= since).map(|logged| &logged.effect)
 }
 
 impl World {
@@ -92,28 +103,33 @@ impl World {
         effects
     }
 
+    /// The time, incarnation and fault with which a disk labels the effects that happen now.
     pub(super) fn stamp(&self, node: NodeId, fault: Option<FaultId>) -> Stamp {
         Stamp { at: self.now(), life: self.latest_boot(node), fault }
     }
 
-    /// Runs `act` on the node's disk and collects the effects that the disk records meanwhile.
+    pub(super) fn stamp_without_fault(&self, node: NodeId) -> Stamp {
+        self.stamp(node, None)
+    }
+
+    /// Runs `change` on the node's disk and collects the effects that the disk records meanwhile.
     pub(super) fn with_effects<T>(
         &mut self,
         node: NodeId,
         stamp: Stamp,
-        act: impl FnOnce(&mut Disk) -> T,
+        change: impl FnOnce(&mut Disk) -> T,
     ) -> T {
         let disk = &mut self.disks[node.index()];
         disk.set_stamp(stamp);
-        let result = act(disk);
+        let result = change(disk);
         for effect in disk.take_effects() {
             self.nodes[node.index()].record.add(effect, stamp.life);
         }
         result
     }
 
-    /// Modifies a node's disk as an operator would, and records the effects for the invariants. Changes take no simulated time
-    /// and record no events.
+    /// Modifies a node's disk as an operator would, and records the effects for the invariants. Changes take
+    /// no simulated time and record no events.
     pub fn tamper_with_disk<T>(
         &mut self,
         node: NodeId,
@@ -127,12 +143,14 @@ impl World {
     /// Gives a node that is down a copy of another node's durable data, including its damage.
     pub fn copy_durable_data(&mut self, from: NodeId, to: NodeId) {
         *self.disk_mut(to) = self.disk(from).clone();
-        // The copy inherits the causes too, because an invalid value outlives the file that a fault wrote it to.
+        // The copy inherits the causes too, because an invalid value outlives the file that a fault wrote it
+        // to.
         let inherited: Vec<Effect> = self.nodes[from.index()].record.effects(Life(0)).cloned().collect();
         for effect in inherited {
             self.nodes[to.index()].record.add(effect, Life(0));
         }
-        self.with_effects(to, self.stamp(to, None), |disk| {
+        // A power failure in which no unflushed change survives leaves exactly the durable data.
+        self.with_effects(to, self.stamp_without_fault(to), |disk| {
             disk.record_power_failure(|disk| disk.power_failure(&mut |_| false));
             disk.heal();
         });

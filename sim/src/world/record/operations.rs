@@ -1,4 +1,5 @@
-//! Executes a node's disk operations and adds their effects to the fault record.
+//! Executes a node's disk operations and adds their effects to the fault record, from which invariants learn
+//! what faults did to each file.
 
 use crate::plan::DiskFault;
 use crate::world::World;
@@ -13,16 +14,20 @@ impl World {
         let &mut DiskCallMeta { node, struck_by, .. } = call;
         let fault = call.effect.fault;
         let request = call.request.clone();
-        let (answer, failure) = self.with_effects(node, self.stamp(node, struck_by), |disk| {
+        let stamp = self.stamp(node, struck_by);
+        let (answer, error_effect) = self.with_effects(node, stamp, |disk| {
             let answer = disk.execute(&request, fault.as_ref());
-            let is_injected = fault.is_some_and(|fault| fault.kind != DiskFault::LyingFlush);
-            let has_failed =
-                answer.as_ref().is_err_and(|error| is_injected || error.kind == DiskErrorKind::NoSpace);
-            let failure = has_failed.then(|| disk.record_error(&request));
-            (answer, failure)
+            // Only an injected error or a full disk is an effect. Ordinary errors, such as a missing file,
+            // are not. A lying flush reports success, so it never causes the error.
+            let may_be_injected = fault.is_some_and(|fault| fault.kind != DiskFault::LyingFlush);
+            let is_disk_failure =
+                answer.as_ref().is_err_and(|error| may_be_injected || error.kind == DiskErrorKind::NoSpace);
+            let error_effect = is_disk_failure.then(|| disk.record_error(&request));
+            (answer, error_effect)
         });
-        self.record_read(node, &request, &answer, failure);
+        self.record_read(node, &request, &answer, error_effect);
         if struck_by.is_some() {
+            // The delay that the fault caused ends with the operation.
             let now = self.now();
             self.node(node).record.delays.end_operation(now);
         }

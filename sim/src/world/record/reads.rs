@@ -1,4 +1,9 @@
 //! Records what a node read from its disk, and which damage it encountered.
+//!
+//! Invariants use this to judge a boot (`Life`) by the data that it really loaded. While it opens, a node
+//! lists its *store*, a directory with one file per record, and reads the records. An empty *marker* file
+//! beside each record reveals if the record is lost. *Damage* is the [`Effect`]s of faults on the data that a
+//! read returns.
 
 use crate::ledger::effects::{Effect, FileVersion, LoadedRecord};
 use crate::plan::DiskOperation;
@@ -19,11 +24,13 @@ struct ListedRecord {
     read: Option<(FileVersion, Vec<Effect>)>,
 }
 
+/// What one node has read.
 #[derive(Debug, Default)]
 pub(in crate::world) struct Reads {
     /// The store as the current boot found it. `None` until the boot lists it.
     store: Option<BTreeMap<RecordName, ListedRecord>>,
-    /// Each unavoidable effect that a read has met, by number, with the latest boot that met it.
+    /// The damage that reads have encountered, by effect number, with the latest boot that encountered it.
+    /// Only unavoidable damage is kept, to which even a correct program loses data.
     damage: BTreeMap<u64, (Life, Effect)>,
 }
 
@@ -32,20 +39,24 @@ impl Reads {
         self.store = None;
     }
 
-    pub fn damage(&self, since: Life) -> Vec<Effect> {
+    /// The unavoidable damage that the boot `since` or a later one has read.
+    pub fn damage_since(&self, since: Life) -> Vec<Effect> {
         let recent = self.damage.values().filter(|(life, _)| *life >= since);
         recent.map(|(_, effect)| effect.clone()).collect()
     }
 
     /// The records and markers that the boot has listed. `None` if it has not listed its store.
-    pub fn listed(&self) -> Option<impl Iterator<Item = RecordName>> {
+    pub fn listed_names(&self) -> Option<impl Iterator<Item = RecordName>> {
         Some(self.store.as_ref()?.keys().copied())
     }
 
-    /// `None` if the boot has not listed its store.
-    pub fn loaded(&self, name: RecordName, disk: &Disk, root: &DiskPath) -> Option<LoadedRecord> {
+    /// A record as the current boot loaded it. `None` if the boot has not listed its store.
+    pub fn loaded_record(&self, name: RecordName, disk: &Disk, root: &DiskPath) -> Option<LoadedRecord> {
         Some(match self.store.as_ref()?.get(&name) {
-            None => LoadedRecord::read(name, &FileVersion::Absent, false, &[]),
+            None => {
+                let is_marked = false;
+                LoadedRecord::read(name, &FileVersion::Absent, is_marked, &[])
+            }
             Some(ListedRecord { is_marked, read: Some((version, damage)) }) => {
                 LoadedRecord::read(name, version, *is_marked, damage)
             }
@@ -57,6 +68,7 @@ impl Reads {
         })
     }
 
+    /// Remembers the records and markers in a listing of the store's directory.
     fn list_store(&mut self, answer: &DiskAnswer) {
         let DiskAnswer::Entries(entries) = answer else { return };
         let store = self.store.insert(BTreeMap::new());
@@ -69,10 +81,12 @@ impl Reads {
         }
     }
 
+    /// Remembers the result of reading `path`, if it is one of the listed records.
     fn read_record(&mut self, path: &DiskPath, version: FileVersion, damage: &[Effect]) {
         if let FileName::Record(name) = FileName::parse(path.name())
             && let Some(record) = self.store.as_mut().and_then(|store| store.get_mut(&name))
         {
+            // To save memory, the content of a large file is not retained.
             record.read = Some((kept(version), damage.to_vec()));
         }
     }
@@ -94,34 +108,39 @@ impl World {
             operation,
             DiskOperation::Open | DiskOperation::Read | DiskOperation::Length | DiskOperation::List
         );
-        if !is_read || !(is_opening || disk.has_effects()) {
+        // After the startup only damage is recorded, and a disk without effects has none.
+        let is_of_interest = is_opening || disk.has_effects();
+        if !is_read || !is_of_interest {
             return;
         }
         let path = disk.target(request);
         let damage = match (failure, operation, answer) {
             (Some(failure), ..) => vec![failure],
             (None, DiskOperation::List, Ok(_)) => disk.listed_damage(&path),
+            // Opening a file does not show its content yet.
             (None, DiskOperation::Open, Ok(_)) => return,
             (None, ..) => disk.visible_damage(&path),
         };
         let reads = &mut self.nodes[node.index()].record.reads;
-        match (operation, answer) {
-            _ if !is_opening => {}
-            (DiskOperation::List, Ok(answer)) if path == self.store_root => reads.list_store(answer),
-            (DiskOperation::Read, Ok(DiskAnswer::Bytes(bytes))) => {
-                reads.read_record(&path, FileVersion::Content(bytes.clone()), &damage);
+        if is_opening {
+            match (operation, answer) {
+                (DiskOperation::List, Ok(answer)) if path == self.store_root => reads.list_store(answer),
+                (DiskOperation::Read, Ok(DiskAnswer::Bytes(bytes))) => {
+                    reads.read_record(&path, FileVersion::Content(bytes.clone()), &damage);
+                }
+                (DiskOperation::Open | DiskOperation::Read, Err(error)) => {
+                    let is_absent = error.kind == DiskErrorKind::NotFound;
+                    let version = if is_absent { FileVersion::Absent } else { FileVersion::Unreadable };
+                    reads.read_record(&path, version, &damage);
+                }
+                _ => {}
             }
-            (DiskOperation::Open | DiskOperation::Read, Err(error)) => {
-                let is_absent = error.kind == DiskErrorKind::NotFound;
-                let version = if is_absent { FileVersion::Absent } else { FileVersion::Unreadable };
-                reads.read_record(&path, version, &damage);
-            }
-            _ => {}
         }
         self.record_damage_read(node, damage);
     }
 
-    /// A program that starts from a snapshot of its disk meets all damage without any read operation.
+    /// Records that a starting node has read all damage on its disk. A program that starts from a snapshot of
+    /// its disk does that without any read operation.
     pub(in crate::world) fn record_inspection(&mut self, node: NodeId) {
         let disk = &self.disks[node.index()];
         if self.nodes[node.index()].status == Status::Opening && disk.has_effects() {
@@ -129,6 +148,7 @@ impl World {
         }
     }
 
+    /// Records that the current boot has read this damage, and logs any of it that the node's record lacks.
     pub(in crate::world) fn record_damage_read(&mut self, node: NodeId, damage: Vec<Effect>) {
         let state = &mut self.nodes[node.index()];
         for effect in damage.into_iter().filter(|effect| effect.cause.is_unavoidable()) {
