@@ -3,6 +3,11 @@
 //! An operation takes effect once, when it completes. One that is in flight at a crash takes effect fully,
 //! partly or not at all. The plan's list of survivors decides that if there is one, and otherwise random
 //! values keyed by identity do. Neither depends on the task schedule.
+//!
+//! Each operation occupies a slot in `World::disk_answers`. The slot holds its [`DiskCallMeta`], and is
+//! filled with the result when the operation completes. A planned crash can strike at one of three phases of
+//! an operation: `Before` it has any effect, when it has `Partly` taken effect, or `After` it has taken
+//! effect but before it returns.
 
 use super::World;
 use super::completions::SlotKey;
@@ -21,24 +26,26 @@ use crate::units::{FaultId, Life, NodeId};
 pub struct DiskCallMeta {
     pub(super) node: NodeId,
     pub(super) life: Life,
+    /// The index of the operation among those of this boot.
     pub(super) number: u64,
     pub(super) request: Request,
-    /// It writes through an `O_DSYNC` handle.
+    /// Whether it writes through an `O_DSYNC` handle.
     pub(super) dsync: bool,
-    /// The caller has dropped its future. The operation still executes.
+    /// Whether the caller has dropped its future. The operation still executes.
     abandoned: bool,
-    /// It waits in a queue, so its completion is not scheduled yet.
+    /// Whether it waits in a queue, so that its completion is not scheduled yet.
     pub(super) queued: bool,
     /// What faults do to it.
     pub(super) effect: DiskEffect,
-    /// The disk fault that has struck it. One that decides its result takes precedence over one that delays it.
+    /// The disk fault that has struck it. One that decides its result takes precedence over one that delays
+    /// it.
     pub(super) struck_by: Option<FaultId>,
     /// The plan index of a crash that strikes at this operation, and the phase at which it does.
     pub(super) strike: Option<(usize, Phase)>,
 }
 
 impl DiskCallMeta {
-    /// The key for its random values.
+    /// The key from which its random values, such as its latency, are derived.
     pub(super) fn identity(&self, seed: u64) -> Identity {
         RandomSource::new(seed).identity([self.node.0.into(), self.life.0.into(), self.number])
     }
@@ -65,19 +72,21 @@ impl World {
             struck_by: None,
             strike: None,
         };
+        // Start the faults that wait for this operation, and find any crash that is aimed at it.
         call.strike = self.strike_at_operation(&call);
         // A fault that this operation triggered may have stopped the node.
         if !self.is_alive(node, life) {
             return None;
         }
+        // Apply the active disk faults, which sets `effect` and `struck_by`.
         self.strike_disk_call(&mut call);
         if call.struck_by.is_some() {
             self.node(node).record.delays.start_operation();
         }
-        let strike = call.strike;
+        let planned_crash = call.strike;
         let is_stuck = call.effect.stuck.is_some();
         let key = self.disk_answers.open(call);
-        if self.crash_at_phase(key, strike, Phase::Before) {
+        if self.crash_at_phase(key, planned_crash, Phase::Before) {
             return None;
         }
         if !is_stuck {
@@ -89,16 +98,20 @@ impl World {
     /// Called at each phase of an operation. If a planned crash is aimed at this phase, frees the slot,
     /// crashes the node and returns `true`.
     #[inline]
-    fn crash_at_phase(&mut self, key: SlotKey, strike: Option<(usize, Phase)>, phase: Phase) -> bool {
+    fn crash_at_phase(&mut self, key: SlotKey, planned_crash: Option<(usize, Phase)>, phase: Phase) -> bool {
         self.probe_operation(key, phase);
-        let Some((index, _)) = strike.filter(|(_, at)| *at == phase) else { return false };
+        let Some((fault_index, crash_phase)) = planned_crash else { return false };
+        if crash_phase != phase {
+            return false;
+        }
         let DiskCallMeta { node, life, request, .. } = self.disk_answers.free(key).expect("the slot is open");
-        let mut survival = self.survival(index, node);
+        let mut survival = self.survival(fault_index, node);
         if phase == Phase::Partly {
             survival.interrupt(&mut self.disks[node.index()], &request);
         }
-        if self.is_alive(node, life) && !self.quiesced && !self.faults.on[index] {
-            self.strike_crash(index, survival);
+        // No crash strikes after quiescence, when all faults end, or while the same fault is still active.
+        if self.is_alive(node, life) && !self.quiesced && !self.faults.on[fault_index] {
+            self.strike_crash(fault_index, survival);
         }
         true
     }
@@ -114,23 +127,22 @@ impl World {
     /// Executes an operation that is due, and delivers its result.
     pub(super) fn complete_disk(&mut self, key: SlotKey) {
         let Some(call) = self.disk_answers.waiting(key) else { return };
-        let DiskCallMeta { node, strike, .. } = *call;
+        let DiskCallMeta { node, strike: planned_crash, .. } = *call;
         let operation = call.request.operation();
         let queued_as = call.queued_as();
         self.advance_disk_queue(node, queued_as, key);
-        if self.crash_at_phase(key, strike, Phase::Partly) {
+        if self.crash_at_phase(key, planned_crash, Phase::Partly) {
             return;
         }
         let answer = self.execute_recorded(key);
         let meta = self.disk_answers.meta(key).expect("the slot is open");
-        let (life, number, fault) = (meta.life, meta.number, meta.effect.fault.as_ref());
-        let abandoned = meta.abandoned;
-        let injected = fault.is_some();
+        let DiskCallMeta { life, number, abandoned, .. } = *meta;
+        let injected = meta.effect.fault.is_some();
         let bytes = meta.request.payload().map_or(0, |(_, bytes)| bytes.len());
         let bytes = u32::try_from(bytes).expect("a write is below 4 GiB");
         let error = answer.as_ref().err().map(|error| error.kind);
         self.ledger.annotate(|| Annotation::Files(self.disks[node.index()].files_of(&meta.request)));
-        if self.crash_at_phase(key, strike, Phase::After) {
+        if self.crash_at_phase(key, planned_crash, Phase::After) {
             return;
         }
         self.record(&Event::DiskAnswered { node, life, number, operation, bytes, error, injected });
@@ -145,9 +157,9 @@ impl World {
     pub(super) fn end_disk_calls(&mut self, node: NodeId, life: Life, survival: &mut Survival) {
         self.disk_queues.remove(&node);
         for (_, key) in self.outstanding_disk_calls(node, life) {
-            let waiting = self.disk_answers.waits(key);
+            let is_in_flight = self.disk_answers.waits(key);
             let call = self.disk_answers.free(key).expect("the slot is open");
-            if waiting {
+            if is_in_flight {
                 survival.resolve_in_flight(&mut self.disks[node.index()], &call);
             }
         }
@@ -162,9 +174,9 @@ impl World {
         outstanding
     }
 
-    /// Completes the operations that the fault at index `fault` held, with an error if `fails`.
-    pub(super) fn release_stuck(&mut self, fault: usize, fails: bool) {
-        let held = self.disk_answers.open_slots().filter(|(_, meta)| meta.effect.stuck == Some(fault));
+    /// Completes the operations that the fault at `fault_index` held, with an error if `fails`.
+    pub(super) fn release_stuck(&mut self, fault_index: usize, fails: bool) {
+        let held = self.disk_answers.open_slots().filter(|(_, meta)| meta.effect.stuck == Some(fault_index));
         let mut held: Vec<_> = held.map(|(key, meta)| (meta.node, meta.number, key)).collect();
         held.sort_unstable();
         for (node, _, key) in held {
@@ -217,24 +229,27 @@ mod tests {
 
     #[test]
     fn a_file_takes_as_long_to_read_as_to_write() {
+        // Any plan will do: only its disk profile is used.
         let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         plan.profile.disk_latency.jitter_per_mille = 0;
         let path = DiskPath::new(DATA_DIRECTORY).join("file");
         let mut disk = new_disk(&plan, &path);
-        let mut file = |request| match disk.apply(&request, None) {
+        let mut open = |request| match disk.apply(&request, None) {
             Ok(DiskAnswer::File(file)) => file,
             other => panic!("{other:?}"),
         };
-        let written = file(DiskRequest::Create { path: path.clone() });
-        let read = file(DiskRequest::Open { path });
-        let write = DiskRequest::Write { file: written, offset: 0, bytes: vec![1; 10_000].into() };
+        let writer = open(DiskRequest::Create { path: path.clone() });
+        let reader = open(DiskRequest::Open { path });
+        // The latency is `transfer_ns` for each started unit of 4,096 bytes.
+        let file_bytes = 10_000;
+        let transfer_units = 3;
+        let write = DiskRequest::Write { file: writer, offset: 0, bytes: vec![1; file_bytes].into() };
         disk.apply(&write, None).expect("there is room");
-        for request in [write, DiskRequest::Read { file: read }] {
+        for request in [write, DiskRequest::Read { file: reader }] {
             let effect = DiskEffect { fault: None, slow_factor: 1, stuck: None };
-            let (node, life) = (NodeId(0), Life(0));
             let call = DiskCallMeta {
-                node,
-                life,
+                node: NodeId(0),
+                life: Life(0),
                 number: 0,
                 dsync: false,
                 request: Request::Basic(request),
@@ -244,7 +259,7 @@ mod tests {
                 struck_by: None,
                 strike: None,
             };
-            assert_eq!(call.latency_ns(&plan, &disk), 3 * plan.profile.disk_latency.transfer_ns);
+            assert_eq!(call.latency_ns(&plan, &disk), transfer_units * plan.profile.disk_latency.transfer_ns);
         }
     }
 }

@@ -1,7 +1,11 @@
 //! When a disk operation completes: its service time, and the queue in front of the disk.
 //!
-//! Each node has two FIFO queues, one for flushes and one for all other operations. A flush never joins one that has already
-//! started, because that one need not cover its data. A slowed operation holds its slot for longer; a stuck one holds none.
+//! Each node has two FIFO queues, one for flushes and one for all other operations. Each queue has a limited
+//! number of *slots*, and a call holds one while it is served. A call is identified by its [`SlotKey`] in the
+//! world's table of disk answers.
+//!
+//! Waiting flushes can be merged and served as one. A flush never joins one that has already started, because
+//! that one need not cover its data. A slowed operation holds its slot for longer; a stuck one holds none.
 
 use super::World;
 use super::completions::SlotKey;
@@ -15,6 +19,9 @@ use crate::units::NodeId;
 use groundhog_engine::host::disk::{DiskRequest, FileRequest};
 use std::collections::VecDeque;
 
+/// The number of bytes whose transfer takes the profile's `transfer_ns`.
+const TRANSFER_UNIT_BYTES: u64 = 4096;
+
 /// The queues of one node's disk.
 #[derive(Debug, Default)]
 pub(super) struct DiskQueues {
@@ -25,7 +32,7 @@ pub(super) struct DiskQueues {
 }
 
 impl DiskQueues {
-    fn of(&mut self, operation: DiskOperation) -> &mut Queue {
+    fn queue_for(&mut self, operation: DiskOperation) -> &mut Queue {
         if is_flush(operation) { &mut self.flushes } else { &mut self.others }
     }
 }
@@ -34,20 +41,27 @@ impl DiskQueues {
 struct Queue {
     /// The calls that hold a slot. A merged flush is represented by its first call.
     serving: Vec<SlotKey>,
-    waiting: VecDeque<(SlotKey, DiskOperation)>,
+    waiting: VecDeque<WaitingCall>,
+}
+
+#[derive(Debug)]
+struct WaitingCall {
+    key: SlotKey,
+    operation: DiskOperation,
 }
 
 impl Queue {
-    /// Frees the slot that `key` holds, if any, and returns the calls that take it over.
+    /// Frees the slot that `key` holds, if any, and returns the calls that take it over: the first waiting
+    /// call and, if `merge` is set, all waiting calls of the same class.
     fn release(&mut self, key: SlotKey, merge: bool) -> Option<Vec<SlotKey>> {
         let slot = self.serving.iter().position(|serving| *serving == key)?;
         self.serving.swap_remove(slot);
-        let (first, operation) = self.waiting.pop_front()?;
+        let WaitingCall { key: first, operation } = self.waiting.pop_front()?;
         self.serving.push(first);
         let mut group = vec![first];
         if merge {
-            group.extend(self.waiting.iter().filter(|(_, other)| *other == operation).map(|(key, _)| *key));
-            self.waiting.retain(|(_, other)| *other != operation);
+            group.extend(self.waiting.iter().filter(|call| call.operation == operation).map(|call| call.key));
+            self.waiting.retain(|call| call.operation != operation);
         }
         Some(group)
     }
@@ -62,16 +76,17 @@ impl World {
     pub(super) fn schedule_disk_call(&mut self, key: SlotKey) {
         let call = self.disk_answers.meta(key).expect("the slot is open");
         let operation = call.queued_as();
+        // A depth of 0 means that the disk serves any number of calls at once.
         let depth = match self.plan.disk_model() {
             Some(model) if is_flush(operation) => model.concurrent_flushes(),
             Some(model) => model.queue_depth,
             None => 0,
         };
         if depth > 0 {
-            let queue = self.disk_queues.entry(call.node).or_default().of(operation);
+            let queue = self.disk_queues.entry(call.node).or_default().queue_for(operation);
             if queue.serving.len() >= depth as usize {
                 call.queued = true;
-                queue.waiting.push_back((key, operation));
+                queue.waiting.push_back(WaitingCall { key, operation });
                 return;
             }
             queue.serving.push(key);
@@ -79,7 +94,8 @@ impl World {
         self.serve_disk_calls(&[key]);
     }
 
-    /// Passes the slot of a completed call to the next in its queue.
+    /// Passes the slot of a completed call to the next in its queue. A completed name change also adds to
+    /// the time of the next directory flush.
     pub(super) fn advance_disk_queue(&mut self, node: NodeId, operation: DiskOperation, completed: SlotKey) {
         if let Some(model) = self.plan.disk_model()
             && model.flush_name_ns > 0
@@ -90,12 +106,13 @@ impl World {
         }
         let Some(queues) = self.disk_queues.get_mut(&node) else { return };
         let merge = is_flush(operation) && self.plan.disk_model().is_some_and(|model| model.merge_flushes);
-        if let Some(group) = queues.of(operation).release(completed, merge) {
+        if let Some(group) = queues.queue_for(operation).release(completed, merge) {
             self.serve_disk_calls(&group);
         }
     }
 
-    /// Schedules the completion of calls that are served as one. A fault that slows one of them slows them all.
+    /// Schedules the completion of calls that are served as one. A fault that slows one of them slows them
+    /// all.
     fn serve_disk_calls(&mut self, group: &[SlotKey]) {
         let factors = group.iter().filter_map(|key| Some(self.disk_answers.meta(*key)?.effect.slow_factor));
         let slow_factor = factors.max().unwrap_or(1);
@@ -109,17 +126,18 @@ impl World {
         {
             latency_ns = latency_ns.saturating_add(std::mem::take(&mut queues.unflushed_names_ns));
         }
+        // Some protections specify that booting takes no disk time.
         if self.has_instant_boots && !self.is_ready(node) {
             // Time must still advance, or a long boot would count as a livelock.
             latency_ns = 1;
         }
-        let done = self.now().plus_ns(latency_ns.saturating_mul(slow_factor));
-        self.capacity.use_disk(node, self.timeline.now()..done);
+        let completes_at = self.now().plus_ns(latency_ns.saturating_mul(slow_factor));
+        self.capacity.use_disk(node, self.timeline.now()..completes_at);
         for key in group {
             let call = self.disk_answers.meta(*key).expect("the slot is open");
             call.queued = false;
             call.effect.slow_factor = slow_factor;
-            self.timeline.at(done, Due::Disk(*key));
+            self.timeline.at(completes_at, Due::Disk(*key));
         }
     }
 }
@@ -145,11 +163,13 @@ impl DiskCallMeta {
     /// The service time, without faults or queueing.
     pub(super) fn latency_ns(&self, plan: &Plan, disk: &Disk) -> u64 {
         let latency = &plan.profile.disk_latency;
-        let disabled = DiskModel::default();
-        let model = plan.disk_model().unwrap_or(&disabled);
-        let transfer_ns =
-            self.transferred_bytes(disk).map(|bytes| latency.transfer_ns * bytes.div_ceil(4096).max(1));
+        let default_model = DiskModel::default();
+        let model = plan.disk_model().unwrap_or(&default_model);
+        let transfer_ns = self
+            .transferred_bytes(disk)
+            .map(|bytes| latency.transfer_ns * bytes.div_ceil(TRANSFER_UNIT_BYTES).max(1));
         let operation = self.queued_as();
+        // A latency of 0 in the model means that it is not set, so the profile applies.
         let fixed_ns = match (operation, &self.request) {
             (DiskOperation::Flush, _) => latency.flush_ns,
             (DiskOperation::FlushDirectory, _) => latency.flush_directory_ns,
@@ -160,6 +180,7 @@ impl DiskCallMeta {
                 model.replace_ns
             }
             (DiskOperation::Rename, _) if model.rename_ns > 0 => model.rename_ns,
+            // A read or a write costs only its transfer.
             _ if transfer_ns.is_some() => 0,
             _ => latency.metadata_ns,
         };
@@ -169,13 +190,15 @@ impl DiskCallMeta {
             DiskOperation::FlushDirectory => Some(&model.flush_directory),
             _ => None,
         };
-        let draw = self.identity(plan.seed).draw(Purpose::DiskLatency);
+        let random = self.identity(plan.seed).draw(Purpose::DiskLatency);
+        // If the model specifies a distribution for this kind of flush, sample it. Otherwise add uniform
+        // jitter.
         if let Some(percentiles) = percentiles.filter(|percentiles| percentiles.highest_ns().is_some()) {
-            return transfer_ns + percentiles.latency_ns(fixed_ns, draw.between(0, QUANTILES));
+            return transfer_ns + percentiles.latency_ns(fixed_ns, random.between(0, QUANTILES));
         }
         let base_ns = fixed_ns + transfer_ns;
-        let span = u128::from(base_ns) * u128::from(latency.jitter_per_mille) / 1_000;
-        let span = u64::try_from(span).expect("a latency in nanoseconds is below 2^64");
-        base_ns + draw.below(span + 1)
+        let max_jitter_ns = u128::from(base_ns) * u128::from(latency.jitter_per_mille) / 1_000;
+        let max_jitter_ns = u64::try_from(max_jitter_ns).expect("a latency in nanoseconds is below 2^64");
+        base_ns + random.below(max_jitter_ns + 1)
     }
 }

@@ -1,7 +1,10 @@
 //! One unflushed write or resize, split into the parts that reach the medium independently.
+//!
+//! A write consists of the sectors that it touches and, if it extends the file, a new size. A file keeps a
+//! list of these changes until they are durable, and a power failure keeps or loses each part separately.
 
 use super::choice::Choice;
-use super::platter::{Platter, SECTOR_BYTES, edit};
+use super::stored_file::{SECTOR_BYTES, StoredFile, pad_and_edit};
 use crate::random::{Purpose, RandomSource};
 use bytes::Bytes;
 use smallvec::{SmallVec, smallvec};
@@ -16,6 +19,13 @@ pub(super) enum Damage {
     Lost,
 }
 
+/// The one sector of a write that a fault has damaged.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct DamagedSector {
+    pub sector: u32,
+    pub damage: Damage,
+}
+
 /// An atomic update of the medium.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Part {
@@ -23,14 +33,15 @@ pub(super) enum Part {
     Truncate(usize),
     /// A new size that leaves the data alone.
     Size(usize),
-    /// One sector, which is short if the file ends in it.
+    /// The sector with this index in the file. It is short if the file ends in it.
     Sector(u32),
 }
 
-/// Sorted, so the size comes first if there is one.
+/// The parts of one change. They are sorted, so the size comes first if there is one.
 pub(super) type Parts = SmallVec<[Part; 4]>;
 
 impl Part {
+    /// The size that this part gives to the file, in bytes.
     pub const fn size(self) -> Option<usize> {
         match self {
             Self::Truncate(size) | Self::Size(size) => Some(size),
@@ -39,36 +50,39 @@ impl Part {
     }
 
     /// The choice that decides whether this part survives.
-    pub const fn choice(self, inode: u64, operation: u64) -> Choice {
+    pub const fn choice(self, inode_number: u64, operation: u64) -> Choice {
         match self {
-            Self::Truncate(_) | Self::Size(_) => Choice::Size { inode, operation },
-            Self::Sector(sector) => Choice::Sector { inode, operation, sector },
+            Self::Truncate(_) | Self::Size(_) => Choice::Size { inode: inode_number, operation },
+            Self::Sector(sector) => Choice::Sector { inode: inode_number, operation, sector },
         }
     }
 }
 
+/// A write or resize that is not yet completely durable.
 #[derive(Clone, Debug)]
 pub(super) struct ContentChange {
+    /// The number of the operation that made the change.
     pub operation: u64,
     /// A failed flush marked its pages clean, so no later flush writes them.
-    pub clean: bool,
+    pub flush_failed: bool,
     /// The parts that are neither durable nor superseded by a durable change.
     pub parts: Parts,
-    /// The bytes that the caller wrote. Empty for a resize.
+    /// The byte range of the file that the caller wrote. Empty for a resize.
     pub written: Range<usize>,
     /// The file's length before the operation.
     pub old_length: usize,
     /// The content of all sectors that `written` touches.
     pub data: Bytes,
-    pub damaged: Option<(u32, Damage)>,
+    pub damaged: Option<DamagedSector>,
 }
 
 impl ContentChange {
+    /// A change of the file's length from `old_length` to `length`.
     pub fn resize(operation: u64, old_length: usize, length: usize) -> Self {
         let part = if length < old_length { Part::Truncate(length) } else { Part::Size(length) };
         Self {
             operation,
-            clean: false,
+            flush_failed: false,
             parts: smallvec![part],
             written: 0..0,
             old_length,
@@ -100,51 +114,62 @@ impl ContentChange {
     }
 
     /// The content of one of its sectors.
-    pub fn sector(&self, sector: u32) -> &[u8] {
+    pub fn sector_data(&self, sector: u32) -> &[u8] {
         let start = sector as usize * SECTOR_BYTES - self.data_offset();
         &self.data[start..self.data.len().min(start + SECTOR_BYTES)]
     }
 
+    /// The damage that a fault did to this sector of the write, if any.
     pub fn damage(&self, sector: u32) -> Option<Damage> {
-        self.damaged.filter(|(damaged, _)| *damaged == sector).map(|(_, damage)| damage)
+        self.damaged.filter(|damaged| damaged.sector == sector).map(|damaged| damaged.damage)
     }
 
     /// Writes one part to the medium.
-    pub fn put(&self, part: Part, platter: &mut Platter) {
+    pub fn write_part(&self, part: Part, stored: &mut StoredFile) {
         match part {
-            Part::Truncate(size) => platter.truncate(size),
-            Part::Size(size) => platter.size = size,
+            Part::Truncate(size) => stored.truncate(size),
+            Part::Size(size) => stored.size = size,
             Part::Sector(sector) => match self.damage(sector) {
                 Some(Damage::Lost) => {}
-                damage => platter.write_sector(sector, self.sector(sector), damage.is_some()),
+                Some(Damage::Unreadable) => stored.write_bad_sector(sector, self.sector_data(sector)),
+                None => stored.write_sector(sector, self.sector_data(sector)),
             },
         }
     }
 
-    /// Fills the appended bytes of a lost sector with garbage, except for the first `intact` bytes of the file.
-    pub fn put_garbage(&self, sector: u32, intact: usize, garbage: RandomSource, platter: &mut Platter) {
+    /// Fills the appended bytes of a lost sector with garbage, except for the first `intact_bytes` bytes of
+    /// the file.
+    pub fn write_garbage(
+        &self,
+        sector: u32,
+        intact_bytes: usize,
+        garbage: RandomSource,
+        stored: &mut StoredFile,
+    ) {
         let offset = sector as usize * SECTOR_BYTES;
-        let start = offset.max(self.old_length).max(intact);
-        let end = offset + self.sector(sector).len();
-        edit(&mut platter.blocks, end, |blocks| {
-            for (at, byte) in blocks[..end].iter_mut().enumerate().skip(start) {
-                *byte = garbage.draw(Purpose::DiskBit, [at as u64]).bits() as u8;
+        let start = offset.max(self.old_length).max(intact_bytes);
+        let end = offset + self.sector_data(sector).len();
+        pad_and_edit(&mut stored.blocks, end, |blocks| {
+            for (position, byte) in blocks[..end].iter_mut().enumerate().skip(start) {
+                *byte = garbage.draw(Purpose::DiskBit, [position as u64]).bits() as u8;
             }
         });
     }
 
-    /// Drops what no longer matters now that the `settled` parts, of this change or a later one, are durable.
+    /// Drops the parts that are obsolete now that the `settled` parts, of this change or a later one, are
+    /// durable: the same sectors, any size if a size was settled, and sectors beyond a settled truncation.
     pub fn supersede(&mut self, settled: &[Part]) {
         let size_is_settled = settled.first().is_some_and(|part| part.size().is_some());
-        let mut end = usize::MAX;
+        let mut truncated_at = usize::MAX;
         if let Some(&Part::Truncate(length)) = settled.first() {
-            end = length;
+            truncated_at = length;
             // The sector that contains the new end must not bring truncated bytes back.
             self.data.truncate(length.saturating_sub(self.data_offset()));
         }
         self.parts.retain(|part| match *part {
             Part::Sector(sector) => {
-                (sector as usize) * SECTOR_BYTES < end && settled.binary_search(part).is_err()
+                let is_before_truncation = (sector as usize) * SECTOR_BYTES < truncated_at;
+                is_before_truncation && settled.binary_search(part).is_err()
             }
             Part::Truncate(_) | Part::Size(_) => !size_is_settled,
         });

@@ -51,7 +51,8 @@ pub struct PowerLossReport {
     pub names_lost: u32,
 }
 
-/// The content of a path in one state of the disk, interpreted as a record.
+/// The content of a path in one state of the disk, interpreted as a record: a file that is written as a whole
+/// and carries a version number, its generation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RecordContent {
     /// No file has that name.

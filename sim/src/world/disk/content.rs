@@ -1,12 +1,16 @@
 //! The content of one file: the page cache, the medium, and the pending changes between them.
 //!
-//! Settling a change makes it durable. If nothing is pending, the cache equals the medium. Power failures and the
-//! enumeration of crash images both use [`FileContent::resolve`], so they cannot disagree.
+//! A write changes the cache at once and adds a pending change. To *settle* a change is to make it durable.
+//! If nothing is pending, the cache equals the medium. A failed flush marks the pending changes, and later
+//! flushes skip them, as Linux skips pages that it has marked clean.
+//!
+//! Power failures and the enumeration of their possible results both use
+//! [`FileContent::after_power_failure`], so they cannot disagree.
 
-use super::change::{ContentChange, Damage, Part, Parts};
+use super::change::{ContentChange, Damage, DamagedSector, Part, Parts};
 use super::choice::{Choice, Choose, PowerLossReport, RecordContent};
 use super::operations::OpFault;
-use super::platter::{Platter, SECTOR_BYTES, edit, pad, shorten};
+use super::stored_file::{SECTOR_BYTES, StoredFile, pad, pad_and_edit, shorten};
 use crate::plan::{DiskFault, DiskProfile};
 use crate::random::RandomSource;
 use bytes::Bytes;
@@ -15,11 +19,15 @@ use std::ops::Range;
 /// Parses a file's content and returns its generation, or `None` if it is not a complete record.
 pub type Tag = fn(&[u8]) -> Option<u64>;
 
+/// The value of `forced_up_to` if no rename forces any writes to survive. Operations are numbered from 1.
+pub(super) const NO_FORCED_WRITES: u64 = 0;
+
 /// The maximum number of unflushed writes to one file.
 const PENDING_WRITES_MAX: usize = 1_024;
 
-/// The maximum number of pending sizes and sectors that [`FileContent::images`] enumerates exhaustively.
-const ENUMERATED_CHOICES: usize = 10;
+/// The maximum number of pending sizes and sectors that [`FileContent::for_each_crash_image`] combines
+/// exhaustively.
+const ENUMERATED_CHOICES_MAX: usize = 10;
 
 /// Above this size, a small write or its flush must not copy or scan the whole file.
 const LARGE_FILE_BYTES: usize = 256 << 10;
@@ -28,7 +36,7 @@ const LARGE_FILE_BYTES: usize = 256 << 10;
 #[derive(Clone, Debug)]
 pub(super) struct FileContent {
     /// The inode number, which identifies the file in a [`Choice`].
-    pub number: u64,
+    pub inode_number: u64,
     pub profile: DiskProfile,
     /// The source of garbage for torn appends, if that fault is enabled.
     pub garbage: Option<RandomSource>,
@@ -36,32 +44,32 @@ pub(super) struct FileContent {
     /// The page cache, which is what a reader sees.
     pub visible: Bytes,
     /// The content of the medium.
-    pub durable: Platter,
+    pub durable: StoredFile,
     /// `durable` parsed as a record. Updated whenever the medium changes.
     pub durable_record: RecordContent,
     /// The pending changes, oldest first.
     pub changes: Vec<ContentChange>,
     /// The operations that renamed this file over another and are still pending, in order. On the `ordered`
     /// profile they write its data first.
-    pub renamed_over: Vec<u64>,
+    pub replacing_renames: Vec<u64>,
     /// A misdirected write may have made the medium differ from the cache.
     pub may_diverge: bool,
 }
 
 impl FileContent {
     /// An empty file.
-    pub fn new(number: u64, profile: DiskProfile, garbage: Option<RandomSource>, tag: Tag) -> Self {
-        let durable = Platter::default();
+    pub fn new(inode_number: u64, profile: DiskProfile, garbage: Option<RandomSource>, tag: Tag) -> Self {
+        let durable = StoredFile::default();
         Self {
-            number,
+            inode_number,
             profile,
             garbage,
             tag,
             visible: Bytes::new(),
-            durable_record: durable.found(tag),
+            durable_record: durable.parse_record(tag),
             durable,
             changes: Vec::new(),
-            renamed_over: Vec::new(),
+            replacing_renames: Vec::new(),
             may_diverge: false,
         }
     }
@@ -71,7 +79,8 @@ impl FileContent {
         self.visible.len().max(self.durable.size).next_multiple_of(SECTOR_BYTES)
     }
 
-    /// Whether data reaches the medium before any later size does.
+    /// Whether data reaches the medium before any later size does. Garbage appends need a size to survive
+    /// without its data, so they disable this rule.
     fn orders_data(&self) -> bool {
         self.profile == DiskProfile::Ordered && self.garbage.is_none()
     }
@@ -89,11 +98,12 @@ impl FileContent {
     pub fn read(&self, offset: u64, length: usize) -> Option<Bytes> {
         let start = offset.min(self.visible.len() as u64) as usize;
         let range = start..start.saturating_add(length).min(self.visible.len());
-        self.can_read(&range).then(|| self.extract(range))
+        self.can_read(&range).then(|| self.copy_from_cache(range))
     }
 
-    /// Copies a part of the cache. A slice would keep the whole buffer alive and force the next write to copy it.
-    fn extract(&self, range: Range<usize>) -> Bytes {
+    /// Copies a part of the cache. A slice would keep the whole buffer alive and force the next write to copy
+    /// it.
+    fn copy_from_cache(&self, range: Range<usize>) -> Bytes {
         if range.len() == self.visible.len() {
             self.visible.clone()
         } else {
@@ -113,70 +123,78 @@ impl FileContent {
             return None;
         }
         let bytes = match fault {
-            Some(OpFault { kind: DiskFault::FlippedBit, place, .. }) => flip(bytes, *place),
+            Some(OpFault { kind: DiskFault::FlippedBit, place: bit, .. }) => with_flipped_bit(bytes, *bit),
             _ => bytes.clone(),
         };
-        let old = self.visible.len();
+        let old_length = self.visible.len();
         let end = offset + bytes.len();
-        if offset == 0 && end >= old {
+        if offset == 0 && end >= old_length {
             self.visible = bytes;
         } else {
-            edit(&mut self.visible, end, |visible| visible[offset..end].copy_from_slice(&bytes));
+            pad_and_edit(&mut self.visible, end, |visible| visible[offset..end].copy_from_slice(&bytes));
         }
-        // A disk writes whole sectors: those at the edges carry what the page cache holds around the written bytes.
-        let start = offset - offset % SECTOR_BYTES;
-        let stop = end.next_multiple_of(SECTOR_BYTES).min(self.visible.len());
-        let data = self.extract(start..stop);
-        let (first, count) = ((start / SECTOR_BYTES) as u32, (stop - start).div_ceil(SECTOR_BYTES) as u32);
-        let damaged = fault.and_then(|fault| match fault.kind {
-            DiskFault::BadSector => Some((first + fault.sector % count, Damage::Unreadable)),
-            DiskFault::MisdirectedWrite => Some((first + fault.sector % count, Damage::Lost)),
-            _ => None,
+        // A disk writes whole sectors: those at the edges carry what the page cache holds around the written
+        // bytes.
+        let data_start = offset - offset % SECTOR_BYTES;
+        let data_end = end.next_multiple_of(SECTOR_BYTES).min(self.visible.len());
+        let data = self.copy_from_cache(data_start..data_end);
+        let first_sector = (data_start / SECTOR_BYTES) as u32;
+        let sector_count = (data_end - data_start).div_ceil(SECTOR_BYTES) as u32;
+        let damaged = fault.and_then(|fault| {
+            let damage = match fault.kind {
+                DiskFault::BadSector => Damage::Unreadable,
+                DiskFault::MisdirectedWrite => Damage::Lost,
+                _ => return None,
+            };
+            Some(DamagedSector { sector: first_sector + fault.sector % sector_count, damage })
         });
-        let size = (end > old).then_some(Part::Size(end));
-        let parts = size.into_iter().chain((first..first + count).map(Part::Sector)).collect();
+        let new_size = (end > old_length).then_some(Part::Size(end));
+        let sectors = (first_sector..first_sector + sector_count).map(Part::Sector);
+        let parts = new_size.into_iter().chain(sectors).collect();
         let change = ContentChange {
             operation,
-            clean: false,
+            flush_failed: false,
             parts,
             written: offset..end,
-            old_length: old,
+            old_length,
             data,
             damaged,
         };
-        let stray = damaged.filter(|(_, damage)| *damage == Damage::Lost);
-        let stray = stray.map(|(sector, _)| Bytes::copy_from_slice(change.sector(sector)));
-        self.may_diverge |= stray.is_some();
+        let mut misdirected_data = None;
+        if let Some(DamagedSector { sector, damage: Damage::Lost }) = damaged {
+            misdirected_data = Some(Bytes::copy_from_slice(change.sector_data(sector)));
+            self.may_diverge = true;
+        }
         self.changes.push(change);
-        stray
+        misdirected_data
     }
 
     /// Writes back the older half of the pending changes once there are too many, as the kernel would.
     pub fn limit_pending(&mut self) {
         if self.changes.len() >= PENDING_WRITES_MAX {
-            let older = self.changes.len() / 2;
-            self.settle(|index, _| index < older);
-            self.finish();
+            let half = self.changes.len() / 2;
+            self.settle(|index, _| index < half);
+            self.finish_settling();
         }
     }
 
     /// Makes everything written since the last flush durable.
     pub fn flush(&mut self) {
-        if self.changes.iter().all(|change| change.clean) {
+        if self.changes.iter().all(|change| change.flush_failed) {
             return;
         }
-        if self.durable.bad.is_empty()
-            && self.changes.iter().all(|change| !change.clean && change.damaged.is_none())
+        if self.durable.bad_sectors.is_empty()
+            && self.changes.iter().all(|change| !change.flush_failed && change.damaged.is_none())
         {
             self.copy_cache_to_medium();
-            self.refresh_record();
+            self.refresh_durable_record();
             self.changes = Vec::new();
             return;
         }
-        self.settle(|_, change| !change.clean);
+        self.settle(|_, change| !change.flush_failed);
         // A file has only one size, so this flush also persists a size whose own flush had failed.
         self.settle_parts(self.changes.len() - 1, &[Part::Size(self.visible.len())]);
-        self.finish();
+        self.finish_settling();
     }
 
     /// The fast path of a flush, for a file without failed or damaged writes.
@@ -185,9 +203,9 @@ impl FileContent {
         let has_diverged = std::mem::take(&mut self.may_diverge);
         let is_rewritten = self.changes.iter().any(|change| change.data.len() >= size);
         if size <= LARGE_FILE_BYTES || is_rewritten || has_diverged {
-            self.durable = Platter { blocks: self.visible.clone(), size, bad: Vec::new() };
+            self.durable = StoredFile { blocks: self.visible.clone(), size, bad_sectors: Vec::new() };
         } else {
-            put_all(&self.changes, &mut self.durable);
+            write_all_parts(&self.changes, &mut self.durable);
         }
     }
 
@@ -197,40 +215,41 @@ impl FileContent {
         self.settle_truncations_before(last);
         if self.changes[last].written.end > self.durable.size {
             if self.orders_data() {
-                self.settle(|_, change| !change.clean);
+                self.settle(|_, change| !change.flush_failed);
             }
             self.settle_parts(last, &[Part::Size(self.visible.len())]);
         }
         self.settle(|index, _| index == last);
-        self.finish();
+        self.finish_settling();
     }
 
-    /// Drops the pages of failed flushes from the cache, so that reads return what the medium holds. The length stays.
+    /// Drops the pages of failed flushes from the cache, so that reads return what the medium holds. The
+    /// length stays.
     pub fn evict_failed_pages(&mut self) {
-        if !self.changes.iter().any(|change| change.clean) {
+        if !self.changes.iter().any(|change| change.flush_failed) {
             return;
         }
-        for change in self.changes.iter_mut().filter(|change| change.clean) {
+        for change in self.changes.iter_mut().filter(|change| change.flush_failed) {
             change.parts.retain(|part| part.size().is_some());
             change.data = Bytes::new();
         }
         let mut cache = self.durable.clone();
-        put_all(&self.changes, &mut cache);
+        write_all_parts(&self.changes, &mut cache);
         self.visible = cache.content();
-        self.finish();
+        self.finish_settling();
     }
 
-    /// Marks all pending changes clean without writing them, as a failed flush does.
+    /// Marks all pending changes so that later flushes skip them, as a failed flush does.
     pub fn fail_flush(&mut self) {
-        self.changes.iter_mut().for_each(|change| change.clean = true);
+        self.changes.iter_mut().for_each(|change| change.flush_failed = true);
     }
 
-    /// Settles the changes up to `operation`, except clean ones.
+    /// Settles the changes up to `operation`, except those whose flush failed.
     pub fn settle_up_to(&mut self, operation: u64) {
-        let is_due = |change: &ContentChange| !change.clean && change.operation <= operation;
+        let is_due = |change: &ContentChange| !change.flush_failed && change.operation <= operation;
         if self.changes.iter().any(is_due) {
             self.settle(|_, change| is_due(change));
-            self.finish();
+            self.finish_settling();
         }
     }
 
@@ -250,20 +269,21 @@ impl FileContent {
             return;
         }
         self.settle_truncations_before(index);
-        parts.iter().for_each(|part| self.changes[index].put(*part, &mut self.durable));
+        parts.iter().for_each(|part| self.changes[index].write_part(*part, &mut self.durable));
         self.changes[..=index].iter_mut().for_each(|change| change.supersede(parts));
     }
 
-    /// A truncation that stayed pending could later free data that was written after it.
+    /// Settles the truncations that precede the change at `index`. If one stayed pending, it could later
+    /// free data that was written after it.
     fn settle_truncations_before(&mut self, index: usize) {
         let Some(last) = self.changes[..index].iter().rposition(|change| change.truncation().is_some())
         else {
             return;
         };
-        let with_data = self.orders_data();
+        let includes_writes = self.orders_data();
         for earlier in 0..=last {
             let change = &self.changes[earlier];
-            if change.truncation().is_some() || (with_data && !change.clean) {
+            if change.truncation().is_some() || (includes_writes && !change.flush_failed) {
                 let parts = change.parts.clone();
                 self.settle_parts(earlier, &parts);
             }
@@ -271,9 +291,9 @@ impl FileContent {
     }
 
     /// Removes the changes that have no pending parts left. Call this after settling.
-    pub fn finish(&mut self) {
+    pub fn finish_settling(&mut self) {
         self.changes.retain(|change| !change.parts.is_empty());
-        self.refresh_record();
+        self.refresh_durable_record();
         if self.changes.is_empty() {
             self.changes = Vec::new();
             if std::mem::take(&mut self.may_diverge) {
@@ -291,23 +311,23 @@ impl FileContent {
 
     /// Exposes a sector that changed on the medium to readers, unless the page cache has newer data for it.
     pub fn expose_sector(&mut self, sector: u32) {
-        self.refresh_record();
+        self.refresh_durable_record();
         let start = sector as usize * SECTOR_BYTES;
         let end = self.visible.len().min(self.durable.blocks.len()).min(start + SECTOR_BYTES);
         if start < end && !self.is_cached(sector) {
-            edit(&mut self.visible, end, |visible| {
+            pad_and_edit(&mut self.visible, end, |visible| {
                 visible[start..end].copy_from_slice(&self.durable.blocks[start..end])
             });
         }
     }
 
     /// Updates `durable_record`. Call this after changing the medium.
-    pub fn refresh_record(&mut self) {
+    pub fn refresh_durable_record(&mut self) {
         if self.durable.size > LARGE_FILE_BYTES {
             // Otherwise each inspection of a sparse file would make a padded copy.
             pad(&mut self.durable.blocks, self.durable.size);
         }
-        self.durable_record = self.durable.found(self.tag);
+        self.durable_record = self.durable.parse_record(self.tag);
     }
 
     /// Whether the whole file can be read. A bad sector is readable only while the page cache hides it.
@@ -317,8 +337,8 @@ impl FileContent {
 
     fn can_read(&self, range: &Range<usize>) -> bool {
         let sectors = (range.start / SECTOR_BYTES) as u32..range.end.div_ceil(SECTOR_BYTES) as u32;
-        range.is_empty()
-            || self.durable.bad.iter().all(|sector| !sectors.contains(sector) || self.is_cached(*sector))
+        let is_harmless = |bad_sector: &u32| !sectors.contains(bad_sector) || self.is_cached(*bad_sector);
+        range.is_empty() || self.durable.bad_sectors.iter().all(is_harmless)
     }
 
     /// Whether a pending write or truncation covers this sector.
@@ -326,101 +346,118 @@ impl FileContent {
         self.changes.iter().any(|change| change.covers(sector))
     }
 
-    /// The file's medium after a power failure in which `choose` decides each pending size and sector. Writes
-    /// up to operation `whole_up_to`, a surviving rename over another file, always survive.
-    pub fn resolve(&self, whole_up_to: u64, choose: Choose<'_>, report: &mut PowerLossReport) -> Platter {
-        let is_written = |change: &ContentChange| !change.clean && change.operation <= whole_up_to;
+    /// The file's medium after a power failure in which `choose` decides each pending size and sector.
+    ///
+    /// Writes up to operation `forced_up_to` always survive, unless their flush failed. That operation is a
+    /// surviving rename of this file over another, or [`NO_FORCED_WRITES`].
+    pub fn after_power_failure(
+        &self,
+        forced_up_to: u64,
+        choose: Choose<'_>,
+        report: &mut PowerLossReport,
+    ) -> StoredFile {
+        let is_forced_by_rename =
+            |change: &ContentChange| !change.flush_failed && change.operation <= forced_up_to;
         let mut survives = |change: &ContentChange, part: Part| {
-            is_written(change) || choose(part.choice(self.number, change.operation))
+            is_forced_by_rename(change) || choose(part.choice(self.inode_number, change.operation))
         };
         // On the `ordered` profile, data is written before the size, so everything up to the last surviving
         // size is intact.
-        let is_whole = |change: &ContentChange| {
-            !change.clean && change.size_part().is_some_and(|size| survives(change, size))
+        let size_survives = |change: &ContentChange| {
+            !change.flush_failed && change.size_part().is_some_and(|size| survives(change, size))
         };
-        let whole = if self.orders_data() { self.changes.iter().rposition(is_whole) } else { None };
-        let mut platter = self.durable.clone();
-        // After a lost truncation, an append overwrites existing data instead of new blocks.
-        let mut intact = 0;
+        let last_surviving_resize =
+            if self.orders_data() { self.changes.iter().rposition(size_survives) } else { None };
+        let mut stored = self.durable.clone();
+        // The prefix of the file that gets no garbage. After a lost truncation, an append overwrites existing
+        // data instead of new blocks.
+        let mut intact_bytes = 0;
         for (index, change) in self.changes.iter().enumerate() {
-            let forced = !change.clean && whole.is_some_and(|whole| index <= whole);
+            let is_forced_by_size =
+                !change.flush_failed && last_surviving_resize.is_some_and(|last| index <= last);
             for part in &change.parts {
-                if forced || survives(change, *part) {
+                if is_forced_by_size || survives(change, *part) {
                     report.kept += 1;
-                    change.put(*part, &mut platter);
+                    change.write_part(*part, &mut stored);
                 } else {
                     report.lost += 1;
                     match (*part, self.garbage) {
-                        (Part::Truncate(_), _) => intact = self.durable.size,
+                        (Part::Truncate(_), _) => intact_bytes = self.durable.size,
                         (Part::Sector(sector), Some(garbage)) => {
-                            change.put_garbage(sector, intact, garbage, &mut platter)
+                            change.write_garbage(sector, intact_bytes, garbage, &mut stored)
                         }
                         _ => {}
                     }
                 }
             }
         }
-        platter
+        stored
     }
 
     /// Replaces the file with the result of a power failure.
-    pub fn adopt(&mut self, platter: Platter) {
-        self.visible = platter.content();
-        self.durable = Platter { blocks: self.visible.clone(), size: platter.size, bad: platter.bad };
-        self.refresh_record();
+    pub fn reset_to(&mut self, stored: StoredFile) {
+        self.visible = stored.content();
+        self.durable =
+            StoredFile { blocks: self.visible.clone(), size: stored.size, bad_sectors: stored.bad_sectors };
+        self.refresh_durable_record();
         self.changes = Vec::new();
-        self.renamed_over = Vec::new();
+        self.replacing_renames = Vec::new();
         self.may_diverge = false;
     }
 
-    /// Makes the pending sizes and sectors that `choose` selects durable, except clean ones.
+    /// Makes the pending sizes and sectors that `choose` selects durable, except those whose flush failed.
     pub fn write_back(&mut self, choose: Choose<'_>) {
         for index in 0..self.changes.len() {
             let change = &self.changes[index];
-            if change.clean {
+            if change.flush_failed {
                 continue;
             }
-            let is_chosen = |part: &Part| choose(part.choice(self.number, change.operation));
+            let is_chosen = |part: &Part| choose(part.choice(self.inode_number, change.operation));
             let mut chosen = change.parts.iter().copied().filter(is_chosen).peekable();
             if self.orders_data() && chosen.peek().is_some_and(|part| part.size().is_some()) {
-                self.settle(|earlier, change| earlier <= index && !change.clean);
+                // A size becomes durable only together with all data written so far.
+                self.settle(|earlier, change| earlier <= index && !change.flush_failed);
             } else {
                 let chosen: Parts = chosen.collect();
                 self.settle_parts(index, &chosen);
             }
         }
-        self.finish();
+        self.finish_settling();
     }
 
     /// Appends each choice that a power failure now would make about this file. An interrupted write can
     /// extend the file once per sector, but those sizes are a single choice.
-    pub fn choices(&self, into: &mut Vec<Choice>) {
+    pub fn append_choices(&self, choices: &mut Vec<Choice>) {
         let mut last_size = None;
         for change in &self.changes {
             for part in &change.parts {
-                let choice = part.choice(self.number, change.operation);
-                if matches!(part, Part::Sector(_)) || last_size.replace(choice) != Some(choice) {
-                    into.push(choice);
+                let choice = part.choice(self.inode_number, change.operation);
+                if matches!(part, Part::Sector(_)) {
+                    choices.push(choice);
+                } else if last_size != Some(choice) {
+                    last_size = Some(choice);
+                    choices.push(choice);
                 }
             }
         }
     }
 
-    /// Calls `each` with every state that a power failure now could leave, possibly with repeats, and returns
-    /// whether the enumeration was complete.
+    /// Calls `visit` with every state that a power failure now could leave, possibly with repeats, and
+    /// returns whether the enumeration was complete.
     ///
-    /// With more than [`ENUMERATED_CHOICES`] choices, it yields only the state after each whole change and
-    /// omits the torn ones.
-    pub fn images(&self, whole_up_to: u64, each: &mut dyn FnMut(&Platter)) -> bool {
+    /// With more than [`ENUMERATED_CHOICES_MAX`] choices, it yields only the state after each whole change
+    /// and omits the torn ones.
+    pub fn for_each_crash_image(&self, forced_up_to: u64, visit: &mut dyn FnMut(&StoredFile)) -> bool {
         let mut choices = Vec::new();
-        self.choices(&mut choices);
-        let mut resolve =
-            |choose: Choose<'_>| each(&self.resolve(whole_up_to, choose, &mut PowerLossReport::default()));
-        if choices.len() > ENUMERATED_CHOICES {
-            resolve(&mut |_| false);
+        self.append_choices(&mut choices);
+        let mut visit_outcome = |choose: Choose<'_>| {
+            visit(&self.after_power_failure(forced_up_to, choose, &mut PowerLossReport::default()))
+        };
+        if choices.len() > ENUMERATED_CHOICES_MAX {
+            visit_outcome(&mut |_| false);
             for change in &self.changes {
                 let up_to = change.operation;
-                resolve(&mut |choice| match choice {
+                visit_outcome(&mut |choice| match choice {
                     Choice::Size { operation, .. } | Choice::Sector { operation, .. } => operation <= up_to,
                     Choice::Name { .. } | Choice::Effect { .. } => {
                         unreachable!("a file has only size and sector choices")
@@ -429,24 +466,27 @@ impl FileContent {
             }
             return false;
         }
-        for chosen in 0_u32..1 << choices.len() {
-            resolve(&mut |choice| {
+        // Bit `i` of the mask specifies whether `choices[i]` survives.
+        for mask in 0_u32..1 << choices.len() {
+            visit_outcome(&mut |choice| {
                 let index = choices.iter().position(|other| *other == choice);
-                chosen >> index.expect("only pending choices are decided") & 1 == 1
+                let index = index.expect("only pending choices are decided");
+                (mask >> index) & 1 == 1
             });
         }
         true
     }
 }
 
-fn put_all(changes: &[ContentChange], platter: &mut Platter) {
+/// Writes every pending part of `changes` to the medium, in order.
+fn write_all_parts(changes: &[ContentChange], stored: &mut StoredFile) {
     for change in changes {
-        change.parts.iter().for_each(|part| change.put(*part, platter));
+        change.parts.iter().for_each(|part| change.write_part(*part, stored));
     }
 }
 
-/// A copy of `bytes` with one bit flipped.
-pub(super) fn flip(bytes: &[u8], bit: u64) -> Bytes {
+/// A copy of `bytes` with one bit flipped. `bit` is taken modulo the number of bits.
+pub(super) fn with_flipped_bit(bytes: &[u8], bit: u64) -> Bytes {
     let mut flipped = bytes.to_vec();
     if !flipped.is_empty() {
         let bit = bit % (flipped.len() as u64 * 8);

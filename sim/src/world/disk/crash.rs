@@ -2,13 +2,19 @@
 //!
 //! A process crash loses no written data. A power failure loses the unflushed changes that the caller
 //! chooses, within the limits of the profile. Afterwards, everything that is visible is durable.
+//!
+//! A power failure decides the name changes (creations, removals and renames) first and file contents second,
+//! because on the `ordered` profile a surviving rename over a file forces the renamed file's data to survive.
 
-use super::Disk;
 use super::choice::{Choice, Choose, PowerLossReport};
-use super::content::FileContent;
+use super::content::{FileContent, NO_FORCED_WRITES};
 use super::names::NameChange;
+use super::{Disk, InodeId};
 use crate::plan::DiskProfile;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// For each file, the operation up to which its writes must survive because of a surviving rename.
+pub(super) type ForcedWrites = BTreeMap<InodeId, u64>;
 
 impl Disk {
     /// Closes all handles and releases all locks. Unflushed changes remain pending.
@@ -23,35 +29,38 @@ impl Disk {
     /// original order, skipping those that no longer apply.
     pub fn power_failure(&mut self, choose: Choose<'_>) -> PowerLossReport {
         self.process_crash();
-        self.lost.clear();
+        self.lost_operations.clear();
         let mut report = PowerLossReport::default();
         // Hold a reference to every directory, so that a lost one keeps its entries until all names are
         // decided.
-        let has_pending_directories = self.directory_changes > 0;
-        let directories =
-            self.inodes.iter().filter(|(_, inode)| has_pending_directories && inode.file.is_none());
-        let directories: Vec<u32> = directories.map(|(id, _)| id).collect();
-        directories.iter().for_each(|directory| self.add_reference(*directory));
-        let whole_up_to = self.resolve_names(choose, &mut report);
-        self.resolve_contents(&whole_up_to, choose, &mut report);
-        self.lost.sort_by_key(|lost| lost.number);
+        let has_pending_directories = self.pending_directory_changes > 0;
+        let mut held_directories: Vec<InodeId> = Vec::new();
+        if has_pending_directories {
+            let directories = self.inodes.iter().filter(|(_, inode)| inode.file.is_none());
+            held_directories = directories.map(|(id, _)| id).collect();
+        }
+        held_directories.iter().for_each(|directory| self.add_reference(*directory));
+        let forced_writes = self.decide_names(choose, &mut report);
+        self.decide_contents(&forced_writes, choose, &mut report);
+        self.lost_operations.sort_by_key(|lost| lost.number);
         if has_pending_directories {
             self.rebuild_name_index();
         }
-        directories.into_iter().for_each(|directory| self.release(directory));
-        assert_eq!(self.changes.len(), 0, "nothing is pending after a power failure");
+        held_directories.into_iter().for_each(|directory| self.release(directory));
+        assert_eq!(self.name_changes.len(), 0, "nothing is pending after a power failure");
         report
     }
 
     /// Makes the changes that `choose` selects durable, together with those that they depend on.
     pub fn write_back(&mut self, choose: Choose<'_>) {
-        for operation in self.changes.keys().copied().collect::<Vec<_>>() {
-            if self.changes.get(&operation).is_none_or(|change| change.clean) {
+        for operation in self.name_changes.keys().copied().collect::<Vec<_>>() {
+            if self.name_changes.get(&operation).is_none_or(|change| change.flush_failed) {
                 continue;
             }
             if choose(Choice::Name { operation }) {
                 self.settle_with_dependencies(operation);
             } else if self.profile == DiskProfile::Ordered {
+                // The journal is written in order, so no later name change can become durable.
                 break;
             }
         }
@@ -64,57 +73,57 @@ impl Disk {
     /// The choices that a power failure now would make: name changes in their original order, then those of
     /// each file.
     pub fn pending_choices(&self) -> Vec<Choice> {
-        let names = self.changes.keys().map(|operation| Choice::Name { operation: *operation });
+        let names = self.name_changes.keys().map(|operation| Choice::Name { operation: *operation });
         let mut choices: Vec<_> = names.collect();
         for id in self.pending_files() {
-            self.content(id).choices(&mut choices);
+            self.content(id).append_choices(&mut choices);
         }
         choices
     }
 
     /// The files that have pending changes.
-    pub(super) fn pending_files(&self) -> Vec<u32> {
-        let pending = |content: &FileContent| !content.changes.is_empty();
-        let files = self.inodes.iter().filter(|(_, inode)| inode.file.as_ref().is_some_and(pending));
+    pub(super) fn pending_files(&self) -> Vec<InodeId> {
+        let has_changes = |content: &FileContent| !content.changes.is_empty();
+        let files = self.inodes.iter().filter(|(_, inode)| inode.file.as_ref().is_some_and(has_changes));
         files.map(|(id, _)| id).collect()
     }
 
     /// Decides the pending writes and sizes, after the names have been decided.
-    fn resolve_contents(
+    fn decide_contents(
         &mut self,
-        whole_up_to: &BTreeMap<u32, u64>,
+        forced_writes: &ForcedWrites,
         choose: Choose<'_>,
         report: &mut PowerLossReport,
     ) {
         for id in self.pending_files() {
-            let mut dropped = BTreeSet::new();
-            let mut recording = |choice| {
+            let mut lost_choices = BTreeSet::new();
+            let mut choose_and_record = |choice| {
                 let survives = choose(choice);
                 if !survives {
-                    dropped.insert(choice);
+                    lost_choices.insert(choice);
                 }
                 survives
             };
-            let whole_up_to = whole_up_to.get(&id).copied().unwrap_or(0);
-            let platter = self.content(id).resolve(whole_up_to, &mut recording, report);
-            if !dropped.is_empty() {
+            let forced_up_to = forced_writes.get(&id).copied().unwrap_or(NO_FORCED_WRITES);
+            let stored = self.content(id).after_power_failure(forced_up_to, &mut choose_and_record, report);
+            if !lost_choices.is_empty() {
                 let entry = self.entries.iter().find(|(_, entry)| entry.durable == Some(id));
                 if let Some(path) = entry.map(|(_, entry)| entry.path.clone()) {
-                    self.record_lost_content(id, &path, &dropped, platter.size);
+                    self.record_lost_content(id, &path, &lost_choices, stored.size);
                 }
             }
-            self.content_mut(id).adopt(platter);
+            self.content_mut(id).reset_to(stored);
             self.update_used_bytes(id);
         }
     }
 
-    /// Decides the pending name changes. Returns, by inode, the operation up to which a surviving rename
-    /// forces the file's writes to survive.
-    fn resolve_names(&mut self, choose: Choose<'_>, report: &mut PowerLossReport) -> BTreeMap<u32, u64> {
-        let mut whole_up_to = BTreeMap::new();
+    /// Decides the pending name changes. Returns the writes that the surviving renames force to survive.
+    fn decide_names(&mut self, choose: Choose<'_>, report: &mut PowerLossReport) -> ForcedWrites {
+        let mut forced_writes = ForcedWrites::new();
+        // On the `ordered` profile a prefix survives, so the first lost change ends the journal.
         let mut is_journal_intact = true;
-        let pending = std::mem::take(&mut self.changes);
-        self.directory_changes = 0;
+        let pending = std::mem::take(&mut self.name_changes);
+        self.pending_directory_changes = 0;
         for (operation, change) in &pending {
             let survives = is_journal_intact && choose(Choice::Name { operation: *operation });
             if self.profile == DiskProfile::Ordered {
@@ -123,11 +132,11 @@ impl Disk {
             if survives {
                 report.names_kept += 1;
                 if change.replaces && self.profile == DiskProfile::Ordered {
-                    whole_up_to.insert(change.inode, *operation);
+                    forced_writes.insert(change.inode, *operation);
                 }
                 // A change no longer applies if an earlier one that it relied on was lost.
-                if change.applies(|entry| Some(self.entries[entry].durable)) {
-                    change.bindings().for_each(|(entry, durable)| self.set_durable(entry, durable));
+                if change.is_applicable(|entry| Some(self.entries[entry].durable)) {
+                    change.entry_updates().for_each(|(entry, durable)| self.set_durable(entry, durable));
                 }
             } else {
                 report.names_lost += 1;
@@ -139,16 +148,15 @@ impl Disk {
         self.record_lost_files(pending.values());
         // Reset the visible names to the durable ones.
         for change in pending.values() {
-            for (entry, _) in change.bindings() {
+            for (entry, _) in change.entry_updates() {
                 self.entries[entry].changes.clear();
                 self.set_visible(entry, self.entries[entry].durable);
             }
             self.release(change.inode);
         }
-        pending
-            .values()
-            .flat_map(NameChange::bindings)
-            .for_each(|(entry, _)| self.remove_entry_if_unused(entry));
-        whole_up_to
+        for (entry, _) in pending.values().flat_map(NameChange::entry_updates) {
+            self.remove_entry_if_unused(entry);
+        }
+        forced_writes
     }
 }

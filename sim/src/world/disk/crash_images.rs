@@ -4,14 +4,21 @@
 //! change also survives or is lost. Names are decided before contents, and branches that reach the same state
 //! are merged at once, so indistinguishable outcomes cost nothing.
 //!
-//! Each image comes with the survivors with which a crash in a plan reproduces it. If a limit is reached, the
-//! result is marked as incomplete.
+//! A *choice* is one such decision, and a *branch* is one combination of the decisions so far. Its
+//! *survivors* are the indices of the choices that survive. A plan can list them to reproduce the image. If a
+//! limit is reached, the result is marked as incomplete.
+//!
+//! States are compared by their digest, [`State`]. A name is *unread* if a boot deletes it without reading
+//! it, like a temporary file. Such a name matters only if a rename could move its file to a name that is
+//! read, or if it keeps a directory from being empty.
 
+use super::content::NO_FORCED_WRITES;
+use super::crash::ForcedWrites;
 use super::names::NameChange;
 use super::state_digest::{
-    IsDeletedUnread, Scope, State, directory_part, file_part, platter_content, unread_only_part,
+    IsDeletedUnread, Scope, State, directory_term, file_term, stored_content_digest, unread_only_term,
 };
-use super::{Choice, Disk, PowerLossReport, Request};
+use super::{Choice, Disk, EntryId, InodeId, PowerLossReport, Request};
 use crate::plan::{DiskProfile, Survivors};
 use groundhog_engine::host::disk::DiskRequest;
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,184 +58,220 @@ pub struct CrashStates {
 /// One outcome of the interrupted operations.
 struct Branch {
     disk: Disk,
-    kept: Vec<u32>,
+    kept: SurvivorIndices,
 }
 
 /// Enumerates the outcomes of the interrupted operations.
 struct InterruptionWalk<'a> {
-    unread: IsDeletedUnread<'a>,
+    is_unread: IsDeletedUnread<'a>,
     /// The number of choices so far.
-    decided: u32,
+    decided_count: u32,
+    /// Whether no outcome was omitted because of a limit.
     complete: bool,
 }
 
 /// Inserts a branch, keeping the one with fewer survivors if `key` is already present. Returns `false` if the
-/// key is new and the map already has `most` entries.
-fn insert_smallest<K: Ord, W>(
-    branches: &mut BTreeMap<K, W>,
+/// key is new and the map already has `max_branches` entries.
+fn insert_smallest<K: Ord, B>(
+    branches: &mut BTreeMap<K, B>,
     key: K,
-    branch: W,
-    most: usize,
-    len: impl Fn(&W) -> usize,
+    branch: B,
+    max_branches: usize,
+    survivor_count: impl Fn(&B) -> usize,
 ) -> bool {
-    let room = branches.len() < most;
+    let has_room = branches.len() < max_branches;
     match branches.get_mut(&key) {
-        Some(known) if len(&branch) < len(known) => *known = branch,
+        Some(known) if survivor_count(&branch) < survivor_count(known) => *known = branch,
         Some(_) => {}
-        None if room => drop(branches.insert(key, branch)),
+        None if has_room => drop(branches.insert(key, branch)),
         None => return false,
     }
     true
 }
 
+/// Whether a subset of choices, given as a bit mask, includes the choice at `index`.
+const fn mask_contains(mask: u32, index: usize) -> bool {
+    (mask >> index) & 1 == 1
+}
+
 /// The directory entries after some of the name changes have been decided.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Names {
+struct NameOutcome {
     /// The inode of each changed entry that is still relevant.
-    targets: BTreeMap<u32, Option<u32>>,
+    targets: BTreeMap<EntryId, Option<InodeId>>,
     /// Directories that might hold only unread names, and in which such a name is known to survive.
-    with_unread_names: BTreeSet<u32>,
-    /// By inode, the operation up to which a surviving rename forces writes to survive (`ordered` profile).
-    whole_up_to: BTreeMap<u32, u64>,
+    dirs_with_unread_names: BTreeSet<InodeId>,
+    /// The writes that surviving renames force to survive (`ordered` profile).
+    forced_writes: ForcedWrites,
 }
 
 /// The indices of the choices that survive in one branch.
-type Kept = Vec<u32>;
+type SurvivorIndices = Vec<u32>;
 
 impl Disk {
-    /// The states that a crash now could leave, up to `most` for each kind of crash. `cut` lists the
-    /// interrupted operations in the order in which the crash decides them.
-    pub fn ends(&self, cut: &[DiskRequest], unread: IsDeletedUnread<'_>, most: usize) -> CrashStates {
-        let cut: Vec<_> = cut.iter().cloned().map(Request::Basic).collect();
-        self.crash_states(&cut, unread, most)
+    /// The states that a crash now could leave, up to `max_images` for each kind of crash. `interrupted`
+    /// lists the interrupted operations in the order in which the crash decides them.
+    ///
+    /// `is_unread` selects the paths that a boot deletes without reading them.
+    pub fn ends(
+        &self,
+        interrupted: &[DiskRequest],
+        is_unread: IsDeletedUnread<'_>,
+        max_images: usize,
+    ) -> CrashStates {
+        let interrupted: Vec<_> = interrupted.iter().cloned().map(Request::Basic).collect();
+        self.crash_states(&interrupted, is_unread, max_images)
     }
 
     /// Like [`Disk::ends`], for any kind of request.
     pub(crate) fn crash_states(
         &self,
-        cut: &[Request],
-        unread: IsDeletedUnread<'_>,
-        most: usize,
+        interrupted: &[Request],
+        is_unread: IsDeletedUnread<'_>,
+        max_images: usize,
     ) -> CrashStates {
-        let mut walk = InterruptionWalk { unread, decided: 0, complete: true };
+        let mut walk = InterruptionWalk { is_unread, decided_count: 0, complete: true };
         let mut branches = vec![Branch { disk: self.clone(), kept: Vec::new() }];
         // A file with an irrelevant name still matters if another operation in flight is about to rename it.
-        let renames =
-            cut.len() > 1 && cut.iter().any(|one| matches!(one, Request::Basic(DiskRequest::Rename { .. })));
-        for request in cut {
-            branches = walk.interrupt_next(branches, request, renames);
+        let is_rename = |request: &Request| matches!(request, Request::Basic(DiskRequest::Rename { .. }));
+        let has_concurrent_rename = interrupted.len() > 1 && interrupted.iter().any(is_rename);
+        for request in interrupted {
+            branches = walk.interrupt_next(branches, request, has_concurrent_rename);
         }
-        let InterruptionWalk { decided, complete, .. } = walk;
+        let InterruptionWalk { decided_count, complete, .. } = walk;
         let mut process = Images { images: BTreeMap::new(), complete };
         let mut power = process.clone();
-        let count = |survivors: &Survivors| survivors.kept.len();
+        let survivor_count = |survivors: &Survivors| survivors.kept.len();
         for Branch { mut disk, kept } in branches {
             disk.process_crash();
-            let images = disk.images(unread, most);
+            let images = disk.images(is_unread, max_images);
             power.complete &= images.complete;
-            for (state, Survivors { of, kept: later }) in images.images {
-                let kept =
-                    kept.iter().copied().chain(later.into_iter().map(|index| decided + index)).collect();
-                let survivors = Survivors { of: decided + of, kept };
-                power.complete &= insert_smallest(&mut power.images, state, survivors, most, count);
+            for (state, of_power_failure) in images.images {
+                // The choices of the power failure are numbered after those of the interrupted operations.
+                let renumbered = of_power_failure.kept.into_iter().map(|index| decided_count + index);
+                let kept = kept.iter().copied().chain(renumbered).collect();
+                let survivors = Survivors { of: decided_count + of_power_failure.of, kept };
+                power.complete &=
+                    insert_smallest(&mut power.images, state, survivors, max_images, survivor_count);
             }
-            let survivors = Survivors { of: decided, kept };
-            insert_smallest(&mut process.images, disk.state(unread), survivors, usize::MAX, count);
+            let survivors = Survivors { of: decided_count, kept };
+            insert_smallest(
+                &mut process.images,
+                disk.state(is_unread),
+                survivors,
+                usize::MAX,
+                survivor_count,
+            );
         }
         CrashStates { process, power }
     }
 
-    /// The distinct states that a power failure now could leave: at most `most` of them.
+    /// The distinct states that a power failure now could leave: at most `max_images` of them.
     ///
     /// # Panics
     /// If any file is still open. Call [`Disk::process_crash`] first.
-    pub fn images(&self, unread: IsDeletedUnread<'_>, most: usize) -> Images {
+    pub fn images(&self, is_unread: IsDeletedUnread<'_>, max_images: usize) -> Images {
         assert!(self.handles.is_empty(), "the process must crash before the power fails");
         let choices = self.pending_choices();
-        let scope = Scope::of(self, unread);
-        let indices = choices.iter().copied().zip(0_u32..).collect();
+        let scope = Scope::new(self, is_unread);
+        let choice_indices = choices.iter().copied().zip(0_u32..).collect();
         let mut walk = PowerFailureWalk {
             disk: self,
             scope,
-            indices,
-            most,
-            branches: 0,
+            choice_indices,
+            max_images,
+            explored_branches: 0,
             complete: true,
-            contents: BTreeMap::new(),
+            content_cache: BTreeMap::new(),
         };
         let mut images = BTreeMap::new();
-        for (names, kept) in walk.names() {
-            walk.contents_of(&names, kept, &mut images);
+        for (names, kept) in walk.name_outcomes() {
+            walk.add_images(&names, kept, &mut images);
         }
-        let of = u32::try_from(choices.len()).expect("a disk has fewer than 2^32 pending changes");
-        let images = images.into_iter().map(|(state, kept)| (state, Survivors { of, kept })).collect();
+        let choice_count = u32::try_from(choices.len()).expect("a disk has fewer than 2^32 pending changes");
+        let images =
+            images.into_iter().map(|(state, kept)| (state, Survivors { of: choice_count, kept })).collect();
         Images { images, complete: walk.complete }
     }
 }
 
 /// The digests of the contents that one file could have, with the survivors that produce each.
-type Contents = BTreeMap<u128, Kept>;
+type ContentOutcomes = BTreeMap<u128, SurvivorIndices>;
 
 /// Enumerates the outcomes of a power failure.
 struct PowerFailureWalk<'a> {
     disk: &'a Disk,
+    /// The entries that can affect the next boot.
     scope: Scope,
-    indices: BTreeMap<Choice, u32>,
-    most: usize,
-    branches: usize,
+    /// The index of each choice in [`Disk::pending_choices`].
+    choice_indices: BTreeMap<Choice, u32>,
+    max_images: usize,
+    explored_branches: usize,
+    /// Whether no outcome was omitted because of a limit.
     complete: bool,
-    contents: BTreeMap<(u32, u64), Contents>,
+    /// The results of `content_outcomes`, by its arguments: the file, and its last forced operation.
+    content_cache: BTreeMap<(InodeId, u64), ContentOutcomes>,
 }
 
 impl PowerFailureWalk<'_> {
     /// The distinct outcomes of the pending name changes.
-    fn names(&mut self) -> BTreeMap<Names, Kept> {
+    fn name_outcomes(&mut self) -> BTreeMap<NameOutcome, SurvivorIndices> {
         let disk = self.disk;
-        let mut last_use: BTreeMap<u32, u64> = BTreeMap::new();
-        for (operation, change) in &disk.changes {
-            for (entry, _) in change.bindings().filter(|(entry, _)| self.scope.relevant.contains(entry)) {
-                last_use.insert(entry, *operation);
+        // The last operation that changes each relevant entry.
+        let mut last_change: BTreeMap<EntryId, u64> = BTreeMap::new();
+        for (operation, change) in &disk.name_changes {
+            for (entry, _) in change.entry_updates().filter(|(entry, _)| self.scope.relevant.contains(entry))
+            {
+                last_change.insert(entry, *operation);
             }
         }
-        let targets = last_use.keys().map(|entry| (*entry, disk.entries[*entry].durable)).collect();
-        let first = Names {
+        let targets = last_change.keys().map(|entry| (*entry, disk.entries[*entry].durable)).collect();
+        let initial = NameOutcome {
             targets,
-            with_unread_names: self.with_unread_names(&last_use),
-            whole_up_to: BTreeMap::new(),
+            dirs_with_unread_names: self.directories_with_stable_unread_name(&last_change),
+            forced_writes: ForcedWrites::new(),
         };
         match disk.profile {
-            DiskProfile::Strict => self.subsets(first, &last_use),
-            DiskProfile::Ordered => self.prefixes(first),
+            DiskProfile::Strict => self.enumerate_subsets(initial, &last_change),
+            DiskProfile::Ordered => self.enumerate_prefixes(initial),
         }
     }
 
     /// The directories that might hold only unread names, and that have a durable one with no pending change.
-    fn with_unread_names(&self, changed: &BTreeMap<u32, u64>) -> BTreeSet<u32> {
-        let stays = |id: &&u32| {
-            let entry = &self.disk.entries[**id];
-            let unread =
-                !self.scope.read.contains(*id) && !self.scope.with_read_names.contains(&entry.directory);
-            unread && entry.durable.is_some() && !changed.contains_key(*id)
-        };
-        self.scope.relevant.iter().filter(stays).map(|id| self.disk.entries[*id].directory).collect()
+    fn directories_with_stable_unread_name(&self, changed: &BTreeMap<EntryId, u64>) -> BTreeSet<InodeId> {
+        let mut directories = BTreeSet::new();
+        for id in &self.scope.relevant {
+            let entry = &self.disk.entries[*id];
+            let is_among_unread_only =
+                !self.scope.read.contains(id) && !self.scope.dirs_with_read_names.contains(&entry.directory);
+            if is_among_unread_only && entry.durable.is_some() && !changed.contains_key(id) {
+                directories.insert(entry.directory);
+            }
+        }
+        directories
     }
 
     /// Enumerates the `strict` profile, in which each change survives independently.
-    fn subsets(&mut self, first: Names, last_use: &BTreeMap<u32, u64>) -> BTreeMap<Names, Kept> {
-        let mut branches = BTreeMap::from([(first, Kept::new())]);
-        for (operation, change) in &self.disk.changes {
+    fn enumerate_subsets(
+        &mut self,
+        initial: NameOutcome,
+        last_change: &BTreeMap<EntryId, u64>,
+    ) -> BTreeMap<NameOutcome, SurvivorIndices> {
+        let mut branches = BTreeMap::from([(initial, SurvivorIndices::new())]);
+        for (operation, change) in &self.disk.name_changes {
             if !self.scope.touches(change) {
                 continue;
             }
             let mut next = BTreeMap::new();
             for (names, kept) in branches {
                 for survives in [false, true] {
-                    let (mut names, mut kept) = (names.clone(), kept.clone());
+                    let mut names = names.clone();
+                    let mut kept = kept.clone();
                     if survives {
-                        kept.push(self.indices[&Choice::Name { operation: *operation }]);
+                        kept.push(self.choice_indices[&Choice::Name { operation: *operation }]);
                         names.apply(change);
                     }
-                    self.forget_unread(&mut names, |entry| last_use[entry] == *operation);
+                    self.forget_unread(&mut names, |entry| last_change[entry] == *operation);
                     self.merge(&mut next, names, kept);
                 }
             }
@@ -239,59 +282,65 @@ impl PowerFailureWalk<'_> {
 
     /// Stops tracking unread entries that no later change involves. At most their presence in a directory
     /// matters.
-    fn forget_unread(&self, names: &mut Names, is_done_with: impl Fn(&u32) -> bool) {
-        let is_obsolete = |entry: &u32| is_done_with(entry) && !self.scope.read.contains(entry);
-        let gone: Vec<u32> = names.targets.keys().copied().filter(is_obsolete).collect();
-        for entry in gone {
+    fn forget_unread(&self, names: &mut NameOutcome, is_done_with: impl Fn(&EntryId) -> bool) {
+        let is_obsolete = |entry: &EntryId| is_done_with(entry) && !self.scope.read.contains(entry);
+        let obsolete: Vec<EntryId> = names.targets.keys().copied().filter(is_obsolete).collect();
+        for entry in obsolete {
             let directory = self.disk.entries[entry].directory;
-            if names.targets.remove(&entry).flatten().is_some()
-                && !self.scope.with_read_names.contains(&directory)
-            {
-                names.with_unread_names.insert(directory);
+            let name_exists = names.targets.remove(&entry).flatten().is_some();
+            if name_exists && !self.scope.dirs_with_read_names.contains(&directory) {
+                names.dirs_with_unread_names.insert(directory);
             }
         }
     }
 
     /// Enumerates the `ordered` profile, in which a prefix of the changes survives.
-    fn prefixes(&mut self, first: Names) -> BTreeMap<Names, Kept> {
-        let mut names = first;
-        let mut kept = Kept::new();
+    fn enumerate_prefixes(&mut self, initial: NameOutcome) -> BTreeMap<NameOutcome, SurvivorIndices> {
+        let mut names = initial;
+        let mut kept = SurvivorIndices::new();
         let mut branches = BTreeMap::new();
-        let mut changes = self.disk.changes.iter();
+        let mut changes = self.disk.name_changes.iter();
         loop {
             let mut prefix = names.clone();
             self.forget_unread(&mut prefix, |_| true);
             self.merge(&mut branches, prefix, kept.clone());
             let Some((operation, change)) = changes.next() else { return branches };
-            kept.push(self.indices[&Choice::Name { operation: *operation }]);
+            kept.push(self.choice_indices[&Choice::Name { operation: *operation }]);
             names.apply(change);
             if change.replaces {
-                names.whole_up_to.insert(change.inode, *operation);
+                names.forced_writes.insert(change.inode, *operation);
             }
         }
     }
 
     /// Adds a branch, or merges it with one that has the same key. Once the budget is spent, new keys are
     /// dropped and the result is incomplete.
-    fn merge<K: Ord>(&mut self, branches: &mut BTreeMap<K, Kept>, key: K, kept: Kept) {
-        self.branches += 1;
-        let is_over_budget = self.branches > self.most.saturating_mul(BRANCHES_PER_IMAGE);
-        self.complete &=
-            insert_smallest(branches, key, kept, if is_over_budget { 0 } else { self.most }, Vec::len);
+    fn merge<K: Ord>(&mut self, branches: &mut BTreeMap<K, SurvivorIndices>, key: K, kept: SurvivorIndices) {
+        self.explored_branches += 1;
+        let is_over_budget = self.explored_branches > self.max_images.saturating_mul(BRANCHES_PER_IMAGE);
+        let max_branches = if is_over_budget { 0 } else { self.max_images };
+        self.complete &= insert_smallest(branches, key, kept, max_branches, Vec::len);
     }
 
     /// Adds every distinct state with these names to `images`.
-    fn contents_of(&mut self, names: &Names, kept: Kept, images: &mut BTreeMap<State, Kept>) {
-        let (settled, pending_files) = self.files_of(names);
-        let mut branches: BTreeMap<State, Kept> = BTreeMap::from([(settled, kept)]);
-        for (inode, paths) in pending_files {
-            let whole_up_to = names.whole_up_to.get(&inode).copied().unwrap_or(0);
-            let contents = self.contents(inode, whole_up_to);
+    fn add_images(
+        &mut self,
+        names: &NameOutcome,
+        kept: SurvivorIndices,
+        images: &mut BTreeMap<State, SurvivorIndices>,
+    ) {
+        let (shared_state, pending_files) = self.digest_without_pending_files(names);
+        let mut branches: BTreeMap<State, SurvivorIndices> = BTreeMap::from([(shared_state, kept)]);
+        for (inode, entries) in pending_files {
+            let forced_up_to = names.forced_writes.get(&inode).copied().unwrap_or(NO_FORCED_WRITES);
+            let contents = self.content_outcomes(inode, forced_up_to);
             let mut next = BTreeMap::new();
             for (state, kept) in branches {
                 for (content, content_kept) in &contents {
-                    let part = |entry: &u32| file_part(&self.disk.entries[*entry].path, *content);
-                    let state = paths.iter().fold(state, |state, entry| state.with(part(entry)));
+                    let mut state = state;
+                    for entry in &entries {
+                        state = state.with(file_term(&self.disk.entries[*entry].path, *content));
+                    }
                     self.merge(&mut next, state, kept.iter().chain(content_kept).copied().collect());
                 }
             }
@@ -304,69 +353,75 @@ impl PowerFailureWalk<'_> {
 
     /// Returns the digest of the part that all states with these names share, and the entries of each file
     /// that has pending changes, by inode.
-    fn files_of(&mut self, names: &Names) -> (State, BTreeMap<u32, Vec<u32>>) {
+    fn digest_without_pending_files(
+        &mut self,
+        names: &NameOutcome,
+    ) -> (State, BTreeMap<InodeId, Vec<EntryId>>) {
         let disk = self.disk;
-        let lookup = |id: u32| names.targets.get(&id).copied().unwrap_or(disk.entries[id].durable);
-        let reachable = disk.reachable(&lookup);
+        let lookup = |id: EntryId| names.targets.get(&id).copied().unwrap_or(disk.entries[id].durable);
+        let reachable = disk.reachable_directories(&lookup);
         let mut state = State::default();
         let mut pending_files = BTreeMap::new();
-        let mut with_read_names = BTreeSet::new();
+        let mut dirs_with_read_names = BTreeSet::new();
         for id in self.scope.read.clone() {
             let entry = &disk.entries[id];
-            let Some(inode) = lookup(id).filter(|_| reachable.contains(&entry.directory)) else { continue };
-            if entry.path.as_str().is_empty() {
+            let Some(inode) = lookup(id) else { continue };
+            let is_root = entry.path.as_str().is_empty();
+            if is_root || !reachable.contains(&entry.directory) {
                 continue;
             }
-            with_read_names.insert(entry.directory);
+            dirs_with_read_names.insert(entry.directory);
             match &disk.inodes[inode].file {
-                None => state = state.with(directory_part(&entry.path)),
+                None => state = state.with(directory_term(&entry.path)),
                 Some(content) if content.changes.is_empty() => {
-                    let settled = self.contents(inode, 0);
-                    let (content, _) = settled.first_key_value().expect("a settled file has one content");
-                    state = state.with(file_part(&entry.path, *content));
+                    let outcomes = self.content_outcomes(inode, NO_FORCED_WRITES);
+                    let (content, _) = outcomes.first_key_value().expect("a flushed file has one content");
+                    state = state.with(file_term(&entry.path, *content));
                 }
                 Some(_) => pending_files.entry(inode).or_insert_with(Vec::new).push(id),
             }
         }
-        for directory in names.with_unread_names.difference(&with_read_names) {
+        for directory in names.dirs_with_unread_names.difference(&dirs_with_read_names) {
             if reachable.contains(directory) {
-                state = state.with(unread_only_part(disk.path_of(*directory, &lookup)));
+                state = state.with(unread_only_term(disk.path_of_directory(*directory, &lookup)));
             }
         }
         (state, pending_files)
     }
 
-    /// The distinct contents of one file.
-    fn contents(&mut self, inode: u32, whole_up_to: u64) -> Contents {
-        if let Some(known) = self.contents.get(&(inode, whole_up_to)) {
+    /// The distinct contents that one file can have if its writes up to operation `forced_up_to` survive.
+    fn content_outcomes(&mut self, inode: InodeId, forced_up_to: u64) -> ContentOutcomes {
+        if let Some(known) = self.content_cache.get(&(inode, forced_up_to)) {
             return known.clone();
         }
         let content = self.disk.content(inode);
         let mut choices = Vec::new();
-        content.choices(&mut choices);
+        content.append_choices(&mut choices);
         if choices.len() > MAX_CONTENT_CHOICES {
             self.complete = false;
             choices.truncate(MAX_CONTENT_CHOICES);
         }
-        let mut contents = Contents::new();
-        for chosen in 0_u32..1 << choices.len() {
-            let is_chosen = |index: usize| chosen >> index & 1 == 1;
-            let mut choose = |choice| choices.iter().position(|one| *one == choice).is_some_and(is_chosen);
-            let platter = content.resolve(whole_up_to, &mut choose, &mut PowerLossReport::default());
+        let mut contents = ContentOutcomes::new();
+        for mask in 0_u32..1 << choices.len() {
+            let is_chosen = |index: usize| mask_contains(mask, index);
+            let mut choose =
+                |choice| choices.iter().position(|other| *other == choice).is_some_and(is_chosen);
+            let stored =
+                content.after_power_failure(forced_up_to, &mut choose, &mut PowerLossReport::default());
             let survivors = choices.iter().enumerate().filter(|(index, _)| is_chosen(*index));
-            let kept = survivors.map(|(_, choice)| self.indices[choice]).collect();
-            insert_smallest(&mut contents, platter_content(&platter), kept, usize::MAX, Vec::len);
+            let kept = survivors.map(|(_, choice)| self.choice_indices[choice]).collect();
+            insert_smallest(&mut contents, stored_content_digest(&stored), kept, usize::MAX, Vec::len);
         }
-        self.contents.insert((inode, whole_up_to), contents.clone());
+        self.content_cache.insert((inode, forced_up_to), contents.clone());
         contents
     }
 }
 
-impl Names {
+impl NameOutcome {
     /// Applies a surviving change, unless it no longer applies.
     fn apply(&mut self, change: &NameChange) {
-        if change.applies(|entry| self.targets.get(&entry).copied()) {
-            for (entry, target) in change.bindings() {
+        if change.is_applicable(|entry| self.targets.get(&entry).copied()) {
+            for (entry, target) in change.entry_updates() {
                 self.targets.entry(entry).and_modify(|known| *known = target);
             }
         }
@@ -375,37 +430,44 @@ impl Names {
 
 impl InterruptionWalk<'_> {
     /// Extends each branch with every outcome of one more interrupted operation. Branches with equal states
-    /// are merged, unless `renames` warns that a rename in flight could still make them differ.
-    fn interrupt_next(&mut self, mut branches: Vec<Branch>, request: &Request, renames: bool) -> Vec<Branch> {
-        let Some(Branch { disk: first, .. }) = branches.first() else { return branches };
-        let choices = first.interruption_choices(request);
-        let first_index = self.decided;
-        self.decided += choices.len() as u32;
-        if !renames && !first.affects_next_boot(self.unread, request) {
+    /// are merged, unless `has_concurrent_rename` is set, because the rename could still make them differ.
+    fn interrupt_next(
+        &mut self,
+        mut branches: Vec<Branch>,
+        request: &Request,
+        has_concurrent_rename: bool,
+    ) -> Vec<Branch> {
+        let Some(Branch { disk: first_disk, .. }) = branches.first() else { return branches };
+        // The choices are the same in every branch.
+        let choices = first_disk.interruption_choices(request);
+        let first_index = self.decided_count;
+        self.decided_count += choices.len() as u32;
+        if !has_concurrent_rename && !first_disk.affects_next_boot(self.is_unread, request) {
+            // Its outcome does not matter, so it has no effect in any branch.
             branches.iter_mut().for_each(|branch| branch.disk.interrupt(request, &mut |_| false));
             return branches;
         }
-        let undecided = choices.len().min(MAX_INTERRUPTED_SECTORS);
-        self.complete &= undecided == choices.len();
+        let enumerated_count = choices.len().min(MAX_INTERRUPTED_SECTORS);
+        self.complete &= enumerated_count == choices.len();
         let mut next = Vec::new();
-        let mut states = BTreeSet::new();
-        for (branch, chosen) in
-            branches.iter().flat_map(|branch| (0_u32..1 << undecided).map(move |chosen| (branch, chosen)))
-        {
-            if next.len() >= MAX_INTERRUPTION_BRANCHES {
-                self.complete = false;
-                break;
-            }
-            let is_chosen = |index: usize| index < undecided && chosen >> index & 1 == 1;
-            let mut disk = branch.disk.clone();
-            disk.interrupt(request, &mut |choice: Choice| {
-                choices.iter().position(|other| *other == choice).is_some_and(is_chosen)
-            });
-            let new =
-                (0..undecided).filter(|index| is_chosen(*index)).map(|index| first_index + index as u32);
-            let kept = branch.kept.iter().copied().chain(new).collect();
-            if renames || states.insert(disk.state(self.unread)) {
-                next.push(Branch { disk, kept });
+        let mut known_states = BTreeSet::new();
+        for branch in &branches {
+            for mask in 0_u32..1 << enumerated_count {
+                if next.len() >= MAX_INTERRUPTION_BRANCHES {
+                    self.complete = false;
+                    return next;
+                }
+                let is_chosen = |index: usize| index < enumerated_count && mask_contains(mask, index);
+                let mut disk = branch.disk.clone();
+                disk.interrupt(request, &mut |choice: Choice| {
+                    choices.iter().position(|other| *other == choice).is_some_and(is_chosen)
+                });
+                let chosen = (0..enumerated_count).filter(|index| is_chosen(*index));
+                let new_survivors = chosen.map(|index| first_index + index as u32);
+                let kept = branch.kept.iter().copied().chain(new_survivors).collect();
+                if has_concurrent_rename || known_states.insert(disk.state(self.is_unread)) {
+                    next.push(Branch { disk, kept });
+                }
             }
         }
         next

@@ -1,16 +1,20 @@
 //! Records the effect of a fault on the one operation that it strikes.
+//!
+//! An [`Effect`] holds the cause, the version of the file that was `lost` (what it would hold without the
+//! fault), and the version that is `left`. Invariants use effects to explain or excuse a violation.
 
 use super::change::ContentChange;
 use super::file_io::FlushScope;
-use super::platter::edit;
-use super::{Disk, OpFault, Request, SECTOR_BYTES};
+use super::stored_file::pad_and_edit;
+use super::{Disk, InodeId, OpFault, Request, SECTOR_BYTES};
 use crate::ledger::effects::{Effect, EffectCause, EffectKind, FileChange, FileVersion};
 use crate::plan::{DiskFault, DiskOperation};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, DiskRequest};
 use std::ops::Range;
 
-const fn sector_bytes(sector: u32) -> Range<usize> {
+/// The byte range that a sector covers in its file.
+const fn sector_range(sector: u32) -> Range<usize> {
     let start = sector as usize * SECTOR_BYTES;
     start..start + SECTOR_BYTES
 }
@@ -18,10 +22,13 @@ const fn sector_bytes(sector: u32) -> Range<usize> {
 impl Disk {
     /// The file or directory that a request is about. For a rename, this is the new name.
     pub(crate) fn target(&self, request: &Request) -> DiskPath {
-        let folded = self.folded(request);
+        let folded = self.with_lowercase_paths(request);
         match folded.as_ref().unwrap_or(request) {
             Request::Basic(DiskRequest::Rename { to, .. }) => to.clone(),
-            request => request.describe(|file| self.handles.get(&file).map(|open| open.path.clone())).1,
+            request => {
+                let (_, path) = request.describe(|file| self.path_of_handle(file));
+                path
+            }
         }
     }
 
@@ -38,26 +45,35 @@ impl Disk {
         self.history.record(EffectCause::WriteError, kind, &path, FileVersion::Unknown, FileVersion::Unknown)
     }
 
-    /// Call this after `bytes` were written at `offset`.
-    pub(super) fn record_write(&mut self, inode: u32, offset: usize, bytes: &Bytes, fault: Option<&OpFault>) {
+    /// Records the earlier damage that a write covers, and the new damage that `fault` does. Call this after
+    /// `bytes` were written at `offset`.
+    pub(super) fn record_write(
+        &mut self,
+        inode: InodeId,
+        offset: usize,
+        bytes: &Bytes,
+        fault: Option<&OpFault>,
+    ) {
         let written = offset..offset + bytes.len();
-        self.history.overwrite(self.inodes[inode].number, &written);
+        self.history.mark_overwritten(self.inodes[inode].number, &written);
         let Some(fault) = fault else { return };
         let content = self.content(inode);
         let visible = FileVersion::Content(content.visible.clone());
         let damaged_sector = content.changes.last().and_then(|change| change.damaged);
-        let sector = damaged_sector.map_or(0..0, |(sector, _)| sector_bytes(sector));
-        let damaged = sector.start.max(written.start)..sector.end.min(written.end);
+        let sector = damaged_sector.map_or(0..0, |damaged| sector_range(damaged.sector));
+        let damaged_bytes = sector.start.max(written.start)..sector.end.min(written.end);
         match fault.kind {
             DiskFault::FlippedBit => {
                 let mut intended = content.visible.clone();
-                edit(&mut intended, 0, |file| file[written].copy_from_slice(bytes));
-                let byte = offset + (fault.place % (bytes.len() as u64 * 8) / 8) as usize;
+                pad_and_edit(&mut intended, 0, |file| file[written].copy_from_slice(bytes));
+                let flipped_bit = fault.place % (bytes.len() as u64 * 8);
+                let flipped_byte = offset + (flipped_bit / 8) as usize;
                 let lost = FileVersion::Content(intended);
                 self.record_damage(
                     inode,
-                    byte..byte + 1,
-                    (EffectCause::FlippedBit, EffectKind::Corrupted),
+                    flipped_byte..flipped_byte + 1,
+                    EffectCause::FlippedBit,
+                    EffectKind::Corrupted,
                     lost,
                     visible,
                 );
@@ -65,8 +81,9 @@ impl Disk {
             DiskFault::BadSector => {
                 self.record_damage(
                     inode,
-                    damaged,
-                    (EffectCause::BadSector, EffectKind::Unreadable),
+                    damaged_bytes,
+                    EffectCause::BadSector,
+                    EffectKind::Unreadable,
                     visible,
                     FileVersion::Unreadable,
                 );
@@ -74,8 +91,9 @@ impl Disk {
             DiskFault::MisdirectedWrite => {
                 self.record_damage(
                     inode,
-                    damaged,
-                    (EffectCause::MisdirectedWrite, EffectKind::Corrupted),
+                    damaged_bytes,
+                    EffectCause::MisdirectedWrite,
+                    EffectKind::Corrupted,
                     visible,
                     FileVersion::Unknown,
                 );
@@ -84,12 +102,14 @@ impl Disk {
         }
     }
 
-    /// Records damage to the medium, which the page cache may still hide. `before` is what a reader saw until now.
+    /// Records damage to the medium, which the page cache may still hide. `before` is what a reader saw until
+    /// now.
     pub(super) fn record_media_damage(
         &mut self,
-        inode: u32,
+        inode: InodeId,
         sector: u32,
-        (cause, kind): (EffectCause, EffectKind),
+        cause: EffectCause,
+        kind: EffectKind,
         before: FileVersion,
     ) {
         let medium = &self.content(inode).durable;
@@ -97,49 +117,49 @@ impl Disk {
             EffectKind::Unreadable => FileVersion::Unreadable,
             _ => FileVersion::Content(medium.content()),
         };
-        let bytes = sector_bytes(sector);
+        let bytes = sector_range(sector);
         let bytes = bytes.start..bytes.end.min(medium.size);
-        self.record_damage(inode, bytes, (cause, kind), before, left);
+        self.record_damage(inode, bytes, cause, kind, before, left);
     }
 
     /// Notes the changes that an honest flush of the file would have made durable.
-    pub(super) fn record_lying_flush(&mut self, inode: u32, scope: FlushScope) {
+    pub(super) fn record_lying_flush(&mut self, inode: InodeId, scope: FlushScope) {
         let content = self.content(inode);
         let is_covered = |change: &&ContentChange| match scope {
-            FlushScope::All | FlushScope::Data => !change.clean,
-            FlushScope::LastWrite => change.operation == self.operation,
+            FlushScope::All | FlushScope::Data => !change.flush_failed,
+            FlushScope::LastWrite => change.operation == self.latest_operation,
         };
         let writes = content.changes.iter().filter(is_covered);
         let mut operations: Vec<u64> = writes.map(|change| change.operation).collect();
-        if self.commits_journal(
-            inode,
-            scope,
-            !operations.is_empty(),
-            content.durable.size != content.visible.len(),
-        ) {
-            operations.extend(self.unflushed(self.root));
+        let has_writes = !operations.is_empty();
+        let is_resized = content.durable.size != content.visible.len();
+        if self.commits_journal(inode, scope, has_writes, is_resized) {
+            operations.extend(self.names_covered_by_flush(self.root));
         }
-        self.history.promise(operations, EffectCause::LyingFlush);
+        self.history.add_false_promise(operations, EffectCause::LyingFlush);
     }
 
     /// Like [`Disk::record_lying_flush`], for a directory.
-    pub(super) fn record_lying_directory_flush(&mut self, directory: u32) {
-        self.history.promise(self.unflushed(directory), EffectCause::LyingFlush);
+    pub(super) fn record_lying_directory_flush(&mut self, directory: InodeId) {
+        self.history.add_false_promise(self.names_covered_by_flush(directory), EffectCause::LyingFlush);
     }
 
-    pub(super) fn record_truncation(&mut self, inode: u32, length: usize) {
-        self.history.overwrite(self.inodes[inode].number, &(length..usize::MAX));
+    /// Notes that a truncation has removed any damage beyond `length`.
+    pub(super) fn record_truncation(&mut self, inode: InodeId, length: usize) {
+        self.history.mark_overwritten(self.inodes[inode].number, &(length..usize::MAX));
     }
 
-    /// Drops the pages of a file's failed flushes from the cache.
-    pub(super) fn evict_failed_pages(&mut self, inode: u32) {
-        if !self.content(inode).changes.iter().any(|change| change.clean) {
+    /// Drops the pages of a file's failed flushes from the cache, and records it if readers see a difference.
+    pub(super) fn evict_failed_pages(&mut self, inode: InodeId) {
+        if !self.content(inode).changes.iter().any(|change| change.flush_failed) {
             return;
         }
         let lost = self.content(inode).version();
         self.content_mut(inode).evict_failed_pages();
         let left = self.content(inode).version();
-        if let Some(path) = self.path_of_file(inode).filter(|_| lost != left) {
+        if let Some(path) = self.path_of_file(inode)
+            && lost != left
+        {
             let kind = EffectKind::Undone(FileChange::Write);
             self.history.record(EffectCause::FailedFlush, kind, &path, lost, left);
         }

@@ -1,7 +1,11 @@
 //! Reads, writes and flushes of an open file.
+//!
+//! `FileContent` holds the bytes. This layer adds what involves the rest of the disk: access checks, free
+//! space, faults, and the journal. On the `ordered` profile, as on ext4, some file flushes also commit the
+//! journal, which makes all pending creations, removals and renames durable.
 
-use super::operations::{OpFault, Outcome, Purpose};
-use super::{Disk, FILE_BYTES_MAX, INODE_BYTES, Request, SECTOR_BYTES};
+use super::operations::{Access, OpFault, Outcome};
+use super::{Disk, FILE_BYTES_MAX, INODE_BYTES, InodeId, Request, SECTOR_BYTES};
 use crate::plan::disk_model::Eviction;
 use crate::plan::{DiskFault, DiskProfile};
 use bytes::Bytes;
@@ -10,11 +14,11 @@ use groundhog_engine::host::disk::{DiskAnswer, DiskErrorKind, FileHandle};
 /// What a flush covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FlushScope {
-    /// fsync.
+    /// The content and all metadata (fsync).
     All,
-    /// fdatasync.
+    /// The content and the metadata needed to read it (fdatasync).
     Data,
-    /// `O_DSYNC`.
+    /// Only the latest write (`O_DSYNC`).
     LastWrite,
 }
 
@@ -33,52 +37,58 @@ impl Disk {
     ) -> Outcome {
         if bytes.is_empty() {
             // The native disk makes no system call, so it does not check the access mode either.
-            return self.opened(file).map(|_| DiskAnswer::Done);
+            return self.inode_of_handle(file).map(|_| DiskAnswer::Done);
         }
-        self.write_inode(self.writable(file)?, offset, bytes, fault)?;
+        self.write_inode(self.writable_inode(file)?, offset, bytes, fault)?;
         if self.handles[&file].dsync {
             self.flush_file(file, FlushScope::LastWrite, fault.map(|fault| fault.kind))?;
         }
         Ok(DiskAnswer::Done)
     }
 
+    /// Writes as much of `bytes` as fits, and fails with `NoSpace` if that is not all of it.
     pub(super) fn write_inode(
         &mut self,
-        inode: u32,
+        inode: InodeId,
         offset: u64,
         bytes: &Bytes,
         fault: Option<&OpFault>,
     ) -> Outcome {
-        let operation = self.operation;
-        let fits = self.room_for_write(inode, offset, bytes.len() as u64);
-        if fits > 0 {
-            let part = if fits == bytes.len() as u64 { bytes.clone() } else { bytes.slice(..fits as usize) };
+        let operation = self.latest_operation;
+        let fitting_length = self.room_for_write(inode, offset, bytes.len() as u64);
+        if fitting_length > 0 {
+            let prefix = if fitting_length == bytes.len() as u64 {
+                bytes.clone()
+            } else {
+                bytes.slice(..fitting_length as usize)
+            };
             let content = self.content_mut(inode);
             content.limit_pending();
-            let stray = content.write(operation, offset as usize, &part, fault);
+            let misdirected_data = content.write(operation, offset as usize, &prefix, fault);
             self.update_used_bytes(inode);
-            self.record_write(inode, offset as usize, &part, fault);
-            if let (Some(stray), Some(fault)) = (stray, fault) {
-                self.overwrite_elsewhere(inode, fault.place, &stray);
+            self.record_write(inode, offset as usize, &prefix, fault);
+            if let (Some(misdirected_data), Some(fault)) = (misdirected_data, fault) {
+                self.overwrite_elsewhere(inode, fault.place, &misdirected_data);
             }
         }
-        if fits < bytes.len() as u64 { Err(DiskErrorKind::NoSpace) } else { Ok(DiskAnswer::Done) }
+        if fitting_length < bytes.len() as u64 { Err(DiskErrorKind::NoSpace) } else { Ok(DiskAnswer::Done) }
     }
 
     /// How many bytes of a write the medium can take.
-    fn room_for_write(&self, inode: u32, offset: u64, length: u64) -> u64 {
+    fn room_for_write(&self, inode: InodeId, offset: u64, length: u64) -> u64 {
         let sector_bytes = SECTOR_BYTES as u64;
-        let free = self.capacity_bytes.saturating_sub(self.used_bytes) / sector_bytes * sector_bytes;
-        let end = FILE_BYTES_MAX.min(self.inodes[inode].allocated_bytes - INODE_BYTES + free);
-        length.min(end.saturating_sub(offset))
+        let free_sectors = self.capacity_bytes.saturating_sub(self.used_bytes) / sector_bytes;
+        let allocated_data_bytes = self.inodes[inode].allocated_bytes - INODE_BYTES;
+        let max_file_length = FILE_BYTES_MAX.min(allocated_data_bytes + free_sectors * sector_bytes);
+        length.min(max_file_length.saturating_sub(offset))
     }
 
     pub(super) fn set_len(&mut self, file: FileHandle, length: u64) -> Outcome {
-        let inode = self.writable(file)?;
+        let inode = self.writable_inode(file)?;
         if self.room_for_write(inode, 0, length) < length {
             return Err(DiskErrorKind::NoSpace);
         }
-        let operation = self.operation;
+        let operation = self.latest_operation;
         let content = self.content_mut(inode);
         content.limit_pending();
         content.set_len(operation, length as usize);
@@ -87,16 +97,17 @@ impl Disk {
         Ok(DiskAnswer::Done)
     }
 
+    /// Flushes a file. Even if that works, it reports an earlier failed flush through another handle, once.
     pub(super) fn flush_file(
         &mut self,
         file: FileHandle,
         scope: FlushScope,
         fault: Option<DiskFault>,
     ) -> Outcome {
-        let inode = self.opened(file)?;
-        self.may_change()?;
+        let inode = self.inode_of_handle(file)?;
+        self.ensure_not_read_only()?;
         let unreported_error =
-            self.handles.get_mut(&file).is_some_and(|open| std::mem::take(&mut open.owes_error));
+            self.handles.get_mut(&file).is_some_and(|open| std::mem::take(&mut open.has_unreported_error));
         match fault {
             Some(DiskFault::FailedFlush | DiskFault::NoSpace) => {
                 self.fail_flush(inode, file);
@@ -109,55 +120,60 @@ impl Disk {
         if unreported_error { Err(DiskErrorKind::Io) } else { Ok(DiskAnswer::Done) }
     }
 
-    fn make_durable(&mut self, inode: u32, scope: FlushScope) {
+    fn make_durable(&mut self, inode: InodeId, scope: FlushScope) {
         let content = self.content_mut(inode);
         let old_size = content.durable.size;
-        let written = content.changes.iter().any(|change| !change.clean);
+        let has_writes = content.changes.iter().any(|change| !change.flush_failed);
         match scope {
             FlushScope::All | FlushScope::Data => content.flush(),
             FlushScope::LastWrite => content.flush_last_write(),
         }
-        let resized = content.durable.size != old_size;
+        let is_resized = content.durable.size != old_size;
         self.update_used_bytes(inode);
         if self.content(inode).changes.is_empty() {
-            self.history.settle_overwrites(self.inodes[inode].number, true);
+            self.history.confirm_overwrites(self.inodes[inode].number);
         }
-        if self.commits_journal(inode, scope, written, resized) {
+        if self.commits_journal(inode, scope, has_writes, is_resized) {
             self.flush_names(self.root);
         }
     }
 
-    /// Whether a flush of the file also makes all name changes durable. `written` is whether it has content to flush, and
-    /// `resized` whether that changes the durable size.
+    /// Whether a flush of the file also makes all name changes durable. `has_writes` is whether it has
+    /// content to flush, and `is_resized` whether that changes the durable size.
     pub(super) fn commits_journal(
         &self,
-        inode: u32,
+        inode: InodeId,
         scope: FlushScope,
-        written: bool,
-        resized: bool,
+        has_writes: bool,
+        is_resized: bool,
     ) -> bool {
         // A data flush commits the journal only if the data could not be found without it.
-        let is_new =
-            || self.changes.values().any(|change| change.creates && !change.is_link && change.inode == inode);
-        // ext4's fsync waits only for the transaction that last changed the file's inode, as a write or a rename does.
-        let has_changed = || written || self.changes.values().any(|change| change.inode == inode);
+        let is_new = || {
+            self.name_changes
+                .values()
+                .any(|change| change.creates && !change.is_link && change.inode == inode)
+        };
+        // ext4's fsync waits only for the transaction that last changed the file's inode, as a write or a
+        // rename does.
+        let has_changed = || has_writes || self.name_changes.values().any(|change| change.inode == inode);
         let syncs_inode = || scope == FlushScope::All && (!self.fsync_needs_change || has_changed());
-        self.profile == DiskProfile::Ordered && (syncs_inode() || resized || is_new())
+        self.profile == DiskProfile::Ordered && (syncs_inode() || is_resized || is_new())
     }
 
-    /// Every other handle on the file reports the error at its next flush.
-    fn fail_flush(&mut self, inode: u32, failed: FileHandle) {
+    /// Fails a flush through `failed_handle`. Every other handle on the file reports the error at
+    /// its next flush.
+    fn fail_flush(&mut self, inode: InodeId, failed_handle: FileHandle) {
         self.content_mut(inode).fail_flush();
         if self.eviction == Eviction::Immediately {
             self.evict_failed_pages(inode);
         }
         for (file, open) in &mut self.handles {
-            open.owes_error |= open.inode == inode && *file != failed;
+            open.has_unreported_error |= open.inode == inode && *file != failed_handle;
         }
     }
 
     pub(super) fn read_at(&self, file: FileHandle, offset: u64, length: usize) -> Outcome {
-        let content = self.content(self.opened_for(file, Purpose::Reading)?);
+        let content = self.content(self.inode_with_access(file, Access::Reading)?);
         content.read(offset, length).map(DiskAnswer::Bytes).ok_or(DiskErrorKind::Io)
     }
 }

@@ -1,28 +1,31 @@
 //! Hard links. A link is a name change like a creation, for a file that already has a name.
+//!
+//! Only external programs make links. Like any name change, a link can be lost until it is flushed.
 
-use super::Disk;
 use super::operations::Outcome;
+use super::{Disk, InodeId};
 use groundhog_engine::host::disk::{DiskAnswer, DiskErrorKind, DiskPath};
 
 impl Disk {
+    /// Gives the file at `from` the additional name `to`, which must be free.
     pub(super) fn link(&mut self, from: &DiskPath, to: &DiskPath) -> Outcome {
         let inode = self.file_at(from)?;
         let directory = self.directory_of(to)?;
         if self.inode_at(to).is_some() {
             return Err(DiskErrorKind::AlreadyExists);
         }
-        self.may_change()?;
-        let entry = self.entry_for(to, directory);
+        self.ensure_not_read_only()?;
+        let entry = self.get_or_create_entry(to, directory);
         self.change_names(inode, None, Some(entry));
-        self.changes.entry(self.operation).and_modify(|change| change.is_link = true);
+        self.name_changes.entry(self.latest_operation).and_modify(|change| change.is_link = true);
         Ok(DiskAnswer::Done)
     }
 
-    pub(super) fn has_durable_name(&self, inode: u32) -> bool {
+    pub(super) fn has_durable_name(&self, inode: InodeId) -> bool {
         self.entries.iter().any(|(_, entry)| entry.durable == Some(inode))
     }
 
-    /// The inode number at a path. All names of one file have the same.
+    /// The inode number at a path. All names of one file share it.
     #[cfg(any(test, feature = "external"))]
     pub(crate) fn inode_number(&self, path: &DiskPath) -> Option<u64> {
         self.inode_at(path).map(|inode| self.inodes[inode].number)
@@ -41,7 +44,7 @@ mod tests {
     }
 
     /// A disk with the durable file `a`, and the unflushed link `b` to it.
-    fn linked(profile: DiskProfile) -> (Disk, FileHandle) {
+    fn disk_with_pending_link(profile: DiskProfile) -> (Disk, FileHandle) {
         let config = DiskConfig { profile, capacity_bytes: None, directories: Vec::new(), tag: |_| None };
         let mut disk = Disk::new(config);
         let Ok(DiskAnswer::File(file)) = disk.apply(&DiskRequest::Create { path: path("a") }, None) else {
@@ -54,19 +57,21 @@ mod tests {
 
     #[test]
     fn both_names_share_the_content_and_a_lost_link_loses_none_of_it() {
-        let (mut disk, file) = linked(DiskProfile::Strict);
+        let (mut disk, file) = disk_with_pending_link(DiskProfile::Strict);
         disk.apply(&DiskRequest::Write { file, offset: 0, bytes: "x".into() }, None).unwrap();
         assert_eq!(disk.visible(&path("b")).unwrap(), "x");
         assert_eq!(disk.inode_number(&path("a")), disk.inode_number(&path("b")));
+        // The write survives, but the link does not.
         disk.power_failure(&mut |choice| !matches!(choice, Choice::Name { .. }));
-        assert_eq!((disk.visible(&path("a")), disk.visible(&path("b"))), (Some("x".into()), None));
+        assert_eq!(disk.visible(&path("a")), Some("x".into()));
+        assert_eq!(disk.visible(&path("b")), None);
         assert_eq!(Vec::from_iter(disk.lost_operations().iter().map(|lost| &lost.kind)), [&LostKind::Create]);
     }
 
     #[test]
     fn on_ext4_an_fsync_of_the_file_commits_its_link_and_an_fdatasync_does_not() {
         for is_fsync in [true, false] {
-            let (mut disk, file) = linked(DiskProfile::Ordered);
+            let (mut disk, file) = disk_with_pending_link(DiskProfile::Ordered);
             let fsync = Request::Basic(DiskRequest::Flush { file });
             let flush = if is_fsync { fsync } else { Request::File(FileRequest::FlushData { file }) };
             disk.execute(&flush, None).unwrap();
@@ -77,9 +82,9 @@ mod tests {
 
     #[test]
     fn a_link_never_replaces_a_name_and_outlives_the_first_one() {
-        let (mut disk, _) = linked(DiskProfile::Strict);
-        let again = disk.execute(&Request::Link { from: path("a"), to: path("b") }, None);
-        assert_eq!(again.unwrap_err().kind, DiskErrorKind::AlreadyExists);
+        let (mut disk, _) = disk_with_pending_link(DiskProfile::Strict);
+        let second_link = disk.execute(&Request::Link { from: path("a"), to: path("b") }, None);
+        assert_eq!(second_link.unwrap_err().kind, DiskErrorKind::AlreadyExists);
         disk.apply(&DiskRequest::Remove { path: path("a") }, None).unwrap();
         disk.apply(&DiskRequest::FlushDirectory { path: DiskPath::root() }, None).unwrap();
         disk.power_failure(&mut |_| false);

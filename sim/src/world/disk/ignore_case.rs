@@ -19,28 +19,39 @@ impl Disk {
 
     /// The request with its paths in lower case. `None` if the volume is case-sensitive or the request is a
     /// file request without a path.
-    pub(super) fn folded(&self, request: &Request) -> Option<Request> {
-        use DiskRequest as R;
+    pub(super) fn with_lowercase_paths(&self, request: &Request) -> Option<Request> {
+        // Only a case-insensitive volume has spellings.
         self.spellings.as_ref()?;
         let mut folded = match request {
             Request::Basic(request) => request.clone(),
             Request::File(FileRequest::OpenWith { path, options }) => {
-                return Some(Request::File(FileRequest::OpenWith { path: lower(path), options: *options }));
+                return Some(Request::File(FileRequest::OpenWith {
+                    path: lowercase(path),
+                    options: *options,
+                }));
             }
             Request::File(_) => return None,
-            Request::Link { from, to } => return Some(Request::Link { from: lower(from), to: lower(to) }),
+            Request::Link { from, to } => {
+                return Some(Request::Link { from: lowercase(from), to: lowercase(to) });
+            }
         };
         match &mut folded {
-            R::Write { .. } | R::Flush { .. } | R::Read { .. } | R::Length { .. } => {}
-            R::Rename { from, to } => (*from, *to) = (lower(from), lower(to)),
-            R::Create { path }
-            | R::Open { path }
-            | R::Remove { path }
-            | R::CreateDirectory { path }
-            | R::List { path }
-            | R::FlushDirectory { path }
-            | R::LockDirectory { path }
-            | R::RemoveDirectory { path } => *path = lower(path),
+            DiskRequest::Write { .. }
+            | DiskRequest::Flush { .. }
+            | DiskRequest::Read { .. }
+            | DiskRequest::Length { .. } => {}
+            DiskRequest::Rename { from, to } => {
+                *from = lowercase(from);
+                *to = lowercase(to);
+            }
+            DiskRequest::Create { path }
+            | DiskRequest::Open { path }
+            | DiskRequest::Remove { path }
+            | DiskRequest::CreateDirectory { path }
+            | DiskRequest::List { path }
+            | DiskRequest::FlushDirectory { path }
+            | DiskRequest::LockDirectory { path }
+            | DiskRequest::RemoveDirectory { path } => *path = lowercase(path),
         }
         Some(Request::Basic(folded))
     }
@@ -50,10 +61,10 @@ impl Disk {
         let Some(spellings) = &mut self.spellings else { return };
         match request {
             DiskRequest::Rename { from, to } => {
-                spellings.remove(&lower(from));
-                spellings.insert(lower(to), to.name().to_owned());
+                spellings.remove(&lowercase(from));
+                spellings.insert(lowercase(to), to.name().to_owned());
             }
-            DiskRequest::Remove { path } => drop(spellings.remove(&lower(path))),
+            DiskRequest::Remove { path } => drop(spellings.remove(&lowercase(path))),
             _ => {}
         }
     }
@@ -65,7 +76,7 @@ impl Disk {
     }
 }
 
-fn lower(path: &DiskPath) -> DiskPath {
+fn lowercase(path: &DiskPath) -> DiskPath {
     DiskPath::new(&path.as_str().to_ascii_lowercase())
 }
 
@@ -76,7 +87,8 @@ mod tests {
     use crate::world::disk::DiskConfig;
     use groundhog_engine::host::disk::DiskAnswer;
 
-    fn disk(ignores_case: bool) -> Disk {
+    /// A disk with the empty file `ab`.
+    fn disk_with_file(ignores_case: bool) -> Disk {
         let config = DiskConfig {
             profile: DiskProfile::Strict,
             capacity_bytes: None,
@@ -92,41 +104,43 @@ mod tests {
     }
 
     fn rename(disk: &mut Disk, from: &str, to: &str) {
-        let (from, to) = (DiskPath::new(from), DiskPath::new(to));
-        disk.apply(&DiskRequest::Rename { from, to }, None).expect("renamed");
+        let request = DiskRequest::Rename { from: DiskPath::new(from), to: DiskPath::new(to) };
+        disk.apply(&request, None).expect("renamed");
     }
 
-    fn listed(disk: &mut Disk) -> Vec<String> {
+    fn list_root(disk: &mut Disk) -> Vec<String> {
         match disk.apply(&DiskRequest::List { path: DiskPath::root() }, None) {
             Ok(DiskAnswer::Entries(entries)) => entries.into_iter().map(|entry| entry.name).collect(),
             other => panic!("{other:?}"),
         }
     }
 
-    fn opens(disk: &mut Disk, name: &str) -> bool {
+    fn can_open(disk: &mut Disk, name: &str) -> bool {
         disk.apply(&DiskRequest::Open { path: DiskPath::new(name) }, None).is_ok()
     }
 
     #[test]
     fn another_case_opens_the_file_only_on_a_case_insensitive_volume() {
         for ignores_case in [true, false] {
-            let mut disk = disk(ignores_case);
+            let mut disk = disk_with_file(ignores_case);
             rename(&mut disk, "ab", "AB");
-            assert_eq!(listed(&mut disk), ["AB"]);
-            assert_eq!((opens(&mut disk, "ab"), opens(&mut disk, "AB")), (ignores_case, true));
+            assert_eq!(list_root(&mut disk), ["AB"]);
+            assert_eq!(can_open(&mut disk, "ab"), ignores_case);
+            assert!(can_open(&mut disk, "AB"));
         }
     }
 
     #[test]
     fn a_rename_replaces_the_spelling_and_a_removal_forgets_it() {
-        let mut disk = disk(true);
+        let ignores_case = true;
+        let mut disk = disk_with_file(ignores_case);
         rename(&mut disk, "ab", "AB");
         disk.apply(&DiskRequest::Create { path: DiskPath::new("new") }, None).expect("created");
         rename(&mut disk, "new", "ab");
-        assert_eq!(listed(&mut disk), ["ab"]);
+        assert_eq!(list_root(&mut disk), ["ab"]);
         rename(&mut disk, "ab", "Ab");
         disk.apply(&DiskRequest::Remove { path: DiskPath::new("aB") }, None).expect("removed");
         disk.apply(&DiskRequest::Create { path: DiskPath::new("ab") }, None).expect("created");
-        assert_eq!(listed(&mut disk), ["ab"]);
+        assert_eq!(list_root(&mut disk), ["ab"]);
     }
 }

@@ -1,15 +1,22 @@
 //! Inspects what a reader sees now and what a power failure could leave. Invariants use this; engines cannot.
 //!
 //! Inspection changes nothing. The cost of inspecting a path is proportional to its pending changes.
+//!
+//! A *record* is a file that is written as a whole and carries a version number, its generation. A file that
+//! is not a complete record is *torn*.
 
-use super::Disk;
 use super::choice::RecordContent;
-use super::content::FileContent;
+use super::content::{FileContent, NO_FORCED_WRITES};
 use super::names::{NameChange, parent_path};
+use super::{CountFilter, Disk, EntryId, InodeId};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, EntryKind};
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
+
+/// Receives one outcome of a power failure for a path: its inode, or `None` if the path is missing, and the
+/// operation up to which a surviving rename forces that file's writes to survive.
+type VisitSurvivor<'a> = &'a mut dyn FnMut(Option<InodeId>, u64);
 
 impl Disk {
     /// The distinct records that the path could hold after a power failure now, sorted. A single result is
@@ -18,15 +25,15 @@ impl Disk {
     /// If a file has more than ten pending sizes and sectors, only the states after each whole operation are
     /// examined, and a torn state is assumed to be possible too.
     pub fn possible_contents(&self, path: &str) -> SmallVec<[RecordContent; 4]> {
-        let mut found = SmallVec::new();
-        self.each_survivor(path, &mut |inode, whole_up_to| match inode {
-            None => found.push(RecordContent::Absent),
-            Some(inode) => self.add_surviving_records(inode, whole_up_to, &mut found),
+        let mut records = SmallVec::new();
+        self.for_each_survivor(path, &mut |inode, forced_up_to| match inode {
+            None => records.push(RecordContent::Absent),
+            Some(inode) => self.add_surviving_records(inode, forced_up_to, &mut records),
         });
-        found.sort_unstable();
-        found.dedup();
-        assert!(!found.is_empty(), "some state survives");
-        found
+        records.sort_unstable();
+        records.dedup();
+        assert!(!records.is_empty(), "some state survives");
+        records
     }
 
     /// The distinct contents that the path could have after a power failure now, sorted. `None` is a missing
@@ -35,14 +42,16 @@ impl Disk {
         self.surviving_at(path.as_str())
     }
 
+    /// Like [`Disk::surviving`], for a path given as a string.
     pub(crate) fn surviving_at(&self, path: &str) -> Vec<Option<Option<Bytes>>> {
         let mut contents = Vec::new();
-        self.each_survivor(path, &mut |inode, whole_up_to| match inode {
+        self.for_each_survivor(path, &mut |inode, forced_up_to| match inode {
             None => contents.push(None),
             Some(inode) if self.is_directory(inode) => {}
             Some(inode) => {
-                self.content(inode).images(whole_up_to, &mut |platter| {
-                    contents.push(Some(platter.is_readable().then(|| platter.content())))
+                self.content(inode).for_each_crash_image(forced_up_to, &mut |stored| {
+                    let bytes = stored.is_readable().then(|| stored.content());
+                    contents.push(Some(bytes));
                 });
             }
         });
@@ -56,18 +65,26 @@ impl Disk {
         self.visible_file(path.as_str()).map(|content| content.visible.clone())
     }
 
-    /// Makes [`Disk::counted_files`] include files created in `directory` from now on whose names `counts`
-    /// accepts.
-    pub fn count_files(&mut self, directory: DiskPath, counts: fn(&str) -> bool) {
-        self.counts = Some((directory, counts));
+    /// Makes [`Disk::counted_files`] include files created in `directory` from now on whose names
+    /// pass `accepts_name`.
+    pub fn count_files(&mut self, directory: DiskPath, accepts_name: fn(&str) -> bool) {
+        self.count_filter = Some(CountFilter { directory, accepts_name });
     }
 
     /// The number and total length of the counted files that are visible now.
     pub fn counted_files(&self) -> (u64, u64) {
-        let seen =
-            self.entries.iter().filter(|(_, entry)| entry.counted).filter_map(|(_, entry)| entry.visible);
-        let seen = seen.filter_map(|inode| self.inodes[inode].file.as_ref());
-        seen.fold((0, 0), |(files, bytes), content| (files + 1, bytes + content.visible.len() as u64))
+        let mut file_count = 0;
+        let mut total_bytes = 0;
+        for (_, entry) in self.entries.iter() {
+            if entry.counted
+                && let Some(inode) = entry.visible
+                && let Some(content) = &self.inodes[inode].file
+            {
+                file_count += 1;
+                total_bytes += content.visible.len() as u64;
+            }
+        }
+        (file_count, total_bytes)
     }
 
     /// The result of reading the file now: `None` if it is missing, `Some(None)` if it is unreadable.
@@ -75,6 +92,7 @@ impl Disk {
         self.readable_at(path.as_str())
     }
 
+    /// Like [`Disk::readable`], for a path given as a string.
     pub(crate) fn readable_at(&self, path: &str) -> Option<Option<Bytes>> {
         self.visible_file(path).map(|content| content.is_readable().then(|| content.visible.clone()))
     }
@@ -99,27 +117,31 @@ impl Disk {
     }
 
     fn visible_file(&self, path: &str) -> Option<&FileContent> {
-        self.inodes[self.entries[self.entry_id(path)?].visible?].file.as_ref()
+        let entry = self.entry_id(path)?;
+        let inode = self.entries[entry].visible?;
+        self.inodes[inode].file.as_ref()
     }
 
     /// The paths in a directory that a reader sees now, in no order.
-    pub(super) fn names_in(&self, directory: &DiskPath) -> impl Iterator<Item = (&DiskPath, u32)> {
+    pub(super) fn names_in(&self, directory: &DiskPath) -> impl Iterator<Item = (&DiskPath, InodeId)> {
         let inode = self.directory_at(directory.as_str()).ok();
-        self.names.iter().filter_map(move |(path, id)| {
+        self.name_index.iter().filter_map(move |(path, id)| {
             let entry = &self.entries[*id];
-            let inside = Some(entry.directory) == inode && !path.as_str().is_empty();
-            entry.visible.filter(|_| inside).map(|visible| (path, visible))
+            // The root's entry names the root as its directory, but is not listed in it.
+            let is_inside = Some(entry.directory) == inode && !path.as_str().is_empty();
+            if is_inside { entry.visible.map(|visible| (path, visible)) } else { None }
         })
     }
 
-    /// Calls `each` with every inode that the path could refer to after a power failure, and the operation up
-    /// to which that file's writes would then be intact. An inode may be reported more than once.
-    fn each_survivor(&self, path: &str, each: &mut dyn FnMut(Option<u32>, u64)) {
-        if self.directory_changes == 0 || !self.may_lose_directory(path) {
-            return self.each_survivor_of(self.entry_id(path), each);
+    /// Calls `visit` with every inode that the path could refer to after a power failure. An inode may be
+    /// reported more than once.
+    fn for_each_survivor(&self, path: &str, visit: VisitSurvivor<'_>) {
+        if self.pending_directory_changes == 0 || !self.may_lose_directory(path) {
+            return self.for_each_survivor_of_entry(self.entry_id(path), visit);
         }
-        let mut directories: SmallVec<[Option<u32>; 4]> = SmallVec::new();
-        self.each_survivor(parent_path(path), &mut |inode, _| {
+        // Find the directories that the parent path could refer to, then look for the name in each.
+        let mut directories: SmallVec<[Option<InodeId>; 4]> = SmallVec::new();
+        self.for_each_survivor(parent_path(path), &mut |inode, _| {
             let directory = inode.filter(|inode| self.is_directory(*inode));
             if !directories.contains(&directory) {
                 directories.push(directory);
@@ -127,33 +149,35 @@ impl Disk {
         });
         for directory in directories {
             match directory {
-                Some(directory) => self.each_survivor_of(self.entry_in(directory, path), each),
-                None => each(None, 0),
+                Some(directory) => self.for_each_survivor_of_entry(self.entry_in(directory, path), visit),
+                None => visit(None, NO_FORCED_WRITES),
             }
         }
     }
 
-    /// Like [`Disk::each_survivor`], for one entry of a directory that survives.
-    fn each_survivor_of(&self, entry: Option<u32>, each: &mut dyn FnMut(Option<u32>, u64)) {
-        let Some(id) = entry else { return each(None, 0) };
+    /// Like [`Disk::for_each_survivor`], for one entry of a directory that survives.
+    fn for_each_survivor_of_entry(&self, entry: Option<EntryId>, visit: VisitSurvivor<'_>) {
+        let Some(id) = entry else { return visit(None, NO_FORCED_WRITES) };
         let entry = &self.entries[id];
-        each(entry.durable, 0);
+        visit(entry.durable, NO_FORCED_WRITES);
         for operation in &entry.changes {
-            let NameChange { inode, to, .. } = self.changes[operation];
+            let NameChange { inode, to, .. } = self.name_changes[operation];
             if to != Some(id) {
-                each(None, 0);
+                // The change removes the file or renames it away.
+                visit(None, NO_FORCED_WRITES);
                 continue;
             }
-            let renamed_over = self.inodes[inode].file.iter().flat_map(|content| &content.renamed_over);
-            let whole_up_to = renamed_over.copied().filter(|rename| rename <= operation).max();
-            each(Some(inode), whole_up_to.unwrap_or(0));
+            let replacing_renames =
+                self.inodes[inode].file.iter().flat_map(|content| &content.replacing_renames);
+            let forced_up_to = replacing_renames.copied().filter(|rename| rename <= operation).max();
+            visit(Some(inode), forced_up_to.unwrap_or(NO_FORCED_WRITES));
         }
     }
 
     /// Whether a directory above the path could be lost.
     fn may_lose_directory(&self, mut path: &str) -> bool {
-        while let Some(at) = path.rfind('/') {
-            path = &path[..at];
+        while let Some(slash) = path.rfind('/') {
+            path = &path[..slash];
             if self.entry_id(path).is_none_or(|entry| !self.entries[entry].changes.is_empty()) {
                 return true;
             }
@@ -161,14 +185,21 @@ impl Disk {
         false
     }
 
-    /// Adds the records that an inode could hold after a power failure to `found`.
-    fn add_surviving_records(&self, inode: u32, whole_up_to: u64, found: &mut SmallVec<[RecordContent; 4]>) {
-        let Some(content) = &self.inodes[inode].file else { return found.push(RecordContent::Torn) };
+    /// Adds the records that an inode could hold after a power failure to `records`.
+    fn add_surviving_records(
+        &self,
+        inode: InodeId,
+        forced_up_to: u64,
+        records: &mut SmallVec<[RecordContent; 4]>,
+    ) {
+        let Some(content) = &self.inodes[inode].file else { return records.push(RecordContent::Torn) };
         if content.changes.is_empty() {
-            return found.push(content.durable_record);
+            return records.push(content.durable_record);
         }
-        if !content.images(whole_up_to, &mut |platter| found.push(platter.found(self.tag))) {
-            found.push(RecordContent::Torn);
+        let is_complete = content
+            .for_each_crash_image(forced_up_to, &mut |stored| records.push(stored.parse_record(self.tag)));
+        if !is_complete {
+            records.push(RecordContent::Torn);
         }
     }
 }

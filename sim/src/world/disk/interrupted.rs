@@ -1,13 +1,18 @@
 //! Operations that a crash interrupts.
 //!
-//! Linux copies a write into the page cache one page at a time, so an interrupted write leaves a prefix that ends at a page
-//! boundary of the file. In a plan without that rule, any subset of a write's sectors takes effect, or any prefix of an append.
-//! Other operations are atomic.
+//! Linux copies a write into the page cache one page at a time, so an interrupted write leaves a prefix that
+//! ends at a page boundary of the file. Older plans lack that crash rule (`page_prefixes`). In them, any
+//! subset of a write's sectors takes effect, or any prefix of an append. Other operations are atomic.
+//!
+//! Each page, sector or atomic operation is one [`Choice`], which the caller decides. Errors are ignored,
+//! because the crashed process never sees the result.
 
 use super::{Choice, Choose, Disk, Request, SECTOR_BYTES};
 use groundhog_engine::host::disk::DiskRequest;
 
+/// The sector size in bytes, with the type of a file offset.
 const SECTOR: u64 = SECTOR_BYTES as u64;
+/// The page size in bytes.
 const PAGE: u64 = 4_096;
 
 impl Disk {
@@ -16,71 +21,82 @@ impl Disk {
         self.interrupt(&Request::Basic(request.clone()), choose);
     }
 
-    /// The choices that [`Disk::apply_partly`] would ask for, in order. Empty if the operation changes nothing.
+    /// The choices that [`Disk::apply_partly`] would ask for, in order. Empty if the operation changes
+    /// nothing.
     pub fn partly_choices(&self, request: &DiskRequest) -> Vec<Choice> {
         self.interruption_choices(&Request::Basic(request.clone()))
     }
 
+    /// Like [`Disk::apply_partly`], for any kind of request. The operation is numbered even if it has no
+    /// effect.
     pub(crate) fn interrupt(&mut self, request: &Request, choose: Choose<'_>) {
         let choices = self.interruption_choices(request);
         let Some((file, bytes)) = request.payload() else {
-            if choices.into_iter().any(choose) {
+            let takes_effect = choices.into_iter().any(choose);
+            if takes_effect {
                 let _ = self.execute(request, None);
             } else {
-                self.operation += 1;
+                self.latest_operation += 1;
             }
             return;
         };
-        self.operation += 1;
-        let Ok(inode) = self.writable(file) else { return };
+        self.latest_operation += 1;
+        let Ok(inode) = self.writable_inode(file) else { return };
+        let file_length = self.content(inode).visible.len() as u64;
         if self.page_prefixes {
-            let offset = offset_of(request).unwrap_or(self.content(inode).visible.len() as u64);
-            let pages = choices.into_iter().take_while(|choice| choose(*choice)).count() as u64;
-            let length = (pages * PAGE).saturating_sub(offset % PAGE).min(bytes.len() as u64);
+            // A prefix of the pages takes effect. The write may start within the first of them.
+            let offset = write_offset(request).unwrap_or(file_length);
+            let page_count = choices.into_iter().take_while(|choice| choose(*choice)).count() as u64;
+            let length = (page_count * PAGE).saturating_sub(offset % PAGE).min(bytes.len() as u64);
             let _ = self.write_inode(inode, offset, &bytes.slice(..length as usize), None);
-            return;
-        }
-        let Some(offset) = offset_of(request) else {
-            let sectors = choices.into_iter().take_while(|choice| choose(*choice)).count();
-            let prefix = bytes.slice(..bytes.len().min(sectors * SECTOR_BYTES));
-            let _ = self.write_inode(inode, self.content(inode).visible.len() as u64, &prefix, None);
-            return;
-        };
-        let mut rest = bytes.clone();
-        let mut at = offset;
-        for choice in choices {
-            let part = rest.split_to(rest.len().min((SECTOR - at % SECTOR) as usize));
-            if choose(choice) {
-                let _ = self.write_inode(inode, at, &part, None);
+        } else if let Some(mut offset) = write_offset(request) {
+            // Each sector of a write takes effect independently.
+            let mut remaining = bytes.clone();
+            for choice in choices {
+                let bytes_to_sector_end = (SECTOR - offset % SECTOR) as usize;
+                let chunk = remaining.split_to(remaining.len().min(bytes_to_sector_end));
+                if choose(choice) {
+                    let _ = self.write_inode(inode, offset, &chunk, None);
+                }
+                offset = offset.saturating_add(chunk.len() as u64);
             }
-            at = at.saturating_add(part.len() as u64);
+        } else {
+            // A prefix of an append takes effect, in units of a sector.
+            let sector_count = choices.into_iter().take_while(|choice| choose(*choice)).count();
+            let prefix = bytes.slice(..bytes.len().min(sector_count * SECTOR_BYTES));
+            let _ = self.write_inode(inode, file_length, &prefix, None);
         }
     }
 
+    /// Like [`Disk::partly_choices`], for any kind of request.
     pub(crate) fn interruption_choices(&self, request: &Request) -> Vec<Choice> {
-        let operation = self.operation + 1;
+        let operation = self.latest_operation + 1;
         let Some((file, bytes)) = request.payload() else {
             return if request.changes_the_disk() { vec![Choice::Effect { operation }] } else { Vec::new() };
         };
-        let Ok(inode) = self.writable(file) else { return Vec::new() };
-        let inode = self.inodes[inode].number;
-        // The choices of an append must not depend on other appends in flight, so they assume an offset. By pages, it is
-        // the one that spans the most.
-        let (unit, append_offset) = if self.page_prefixes { (PAGE, PAGE - 1) } else { (SECTOR, 0) };
-        let offset = offset_of(request).unwrap_or(append_offset);
+        let Ok(inode) = self.writable_inode(file) else { return Vec::new() };
+        let inode_number = self.inodes[inode].number;
+        let unit_bytes = if self.page_prefixes { PAGE } else { SECTOR };
+        // The choices of an append must not depend on other appends in flight, so they assume an offset. With
+        // pages, that is the offset at which the append spans the most pages.
+        let assumed_append_offset = if self.page_prefixes { PAGE - 1 } else { 0 };
+        let offset = write_offset(request).unwrap_or(assumed_append_offset);
         let end = offset.saturating_add(bytes.len() as u64);
-        let units = if bytes.is_empty() { 0..0 } else { offset / unit..end.div_ceil(unit) };
+        let units = if bytes.is_empty() { 0..0 } else { offset / unit_bytes..end.div_ceil(unit_bytes) };
+        // A page is identified by its first sector.
+        let sectors_per_unit = unit_bytes / SECTOR;
         units
             .map(|index| Choice::Sector {
-                inode,
+                inode: inode_number,
                 operation,
-                sector: u32::try_from(index * (unit / SECTOR)).unwrap_or(u32::MAX),
+                sector: u32::try_from(index * sectors_per_unit).unwrap_or(u32::MAX),
             })
             .collect()
     }
 }
 
-const fn offset_of(request: &Request) -> Option<u64> {
+/// The explicit offset of a write. `None` for an append or any other request.
+const fn write_offset(request: &Request) -> Option<u64> {
     match request {
         Request::Basic(DiskRequest::Write { offset, .. }) => Some(*offset),
         _ => None,

@@ -1,7 +1,12 @@
-//! Records what a power failure, an operator or a restored backup did, by comparing the disk before and after.
+//! Records what a power failure, an operator or a restored backup did, by comparing the disk before and
+//! after.
+//!
+//! Each path whose content differs gets an [`Effect`], which invariants use to explain or excuse a violation.
+//! After a power failure, the effect's cause depends on why the lost change was not durable: the program had
+//! not flushed it, its flush had failed, or there was a [`FalsePromise`], such as a lying flush.
 
-use super::Disk;
 use super::history::{FalsePromise, Stamp};
+use super::{Disk, EntryId};
 use crate::ledger::effects::{Effect, EffectCause, EffectKind, FileChange, FileVersion};
 use groundhog_engine::host::disk::DiskPath;
 use std::collections::BTreeMap;
@@ -14,10 +19,10 @@ struct PendingChange {
     has_failed_flush: bool,
     promise: Option<FalsePromise>,
     /// The number of the inode that a name change leaves under the path.
-    leaves: Option<u64>,
+    resulting_inode_number: Option<u64>,
 }
 
-/// One path before the event.
+/// The state of one path before the power failure, tampering or restore.
 struct PathState {
     inode_number: Option<u64>,
     version: FileVersion,
@@ -25,29 +30,37 @@ struct PathState {
     name_changes: Vec<PendingChange>,
 }
 
-static UNUSED: PathState = PathState {
+/// The state of a path that did not exist.
+static ABSENT_PATH: PathState = PathState {
     inode_number: None,
     version: FileVersion::Absent,
     damage: Vec::new(),
     name_changes: Vec::new(),
 };
 
-type Paths = BTreeMap<DiskPath, PathState>;
+type PathStates = BTreeMap<DiskPath, PathState>;
 
-/// The cached content and the pending writes of each unflushed file, by inode number.
-type UnflushedFiles = BTreeMap<u64, (FileVersion, Vec<PendingChange>)>;
+/// A file with pending writes, before a power failure.
+struct UnflushedFile {
+    /// The content of the page cache.
+    cached: FileVersion,
+    writes: Vec<PendingChange>,
+}
+
+/// By inode number.
+type UnflushedFiles = BTreeMap<u64, UnflushedFile>;
 
 impl Disk {
-    /// Runs `fail`, which must be a power failure, and records what it undid.
-    pub(crate) fn record_power_failure<T>(&mut self, fail: impl FnOnce(&mut Self) -> T) -> T {
-        let before = self.paths(|entry| self.is_at_risk(entry));
+    /// Runs `fail_power`, which must be a power failure, and records what it undid.
+    pub(crate) fn record_power_failure<T>(&mut self, fail_power: impl FnOnce(&mut Self) -> T) -> T {
+        let before = self.path_states(|entry| self.is_at_risk(entry));
         let unflushed = self.unflushed_files();
-        let result = fail(self);
-        self.history.promises.clear();
-        let crash = self.history.stamp;
+        let result = fail_power(self);
+        self.history.false_promises.clear();
+        let crash_stamp = self.history.stamp;
         for (path, state) in &before {
-            let left = self.version_at(path.as_str());
-            if left == state.version {
+            let remaining = self.version_at(path.as_str());
+            if remaining == state.version {
                 continue;
             }
             // If several changes were undone, one that the program could rely on is the cause.
@@ -58,43 +71,50 @@ impl Disk {
                 (Some(PendingChange { promise: Some(promise), .. }), _) => {
                     (promise.cause, promise.stamp.fault)
                 }
-                // Only a rewrite repairs a failed flush, and a program cannot rewrite a file that it could not read.
+                // Only a rewrite repairs a failed flush, and a program cannot rewrite a file that it could
+                // not read.
                 (Some(PendingChange { has_failed_flush: true, .. }), Some(damage))
-                    if left == FileVersion::Absent =>
+                    if remaining == FileVersion::Absent =>
                 {
                     (damage.cause, damage.fault)
                 }
                 (Some(PendingChange { has_failed_flush: true, .. }), _) => {
-                    (EffectCause::FailedFlush, crash.fault)
+                    (EffectCause::FailedFlush, crash_stamp.fault)
                 }
-                _ => (EffectCause::PowerFailure, crash.fault),
+                _ => (EffectCause::PowerFailure, crash_stamp.fault),
             };
             let kind = change.map_or(EffectKind::RolledBack, |change| EffectKind::Undone(change.kind));
-            self.history.stamp = Stamp { fault, ..crash };
+            self.history.stamp = Stamp { fault, ..crash_stamp };
             self.history.undone_operation = undone.iter().map(|change| change.operation).max();
             self.record_loss(path, state, cause, kind);
             self.history.undone_operation = None;
         }
         for inode in self.inodes.iter().map(|(_, inode)| inode) {
-            if let (Some((cached, _)), Some(content)) = (unflushed.get(&inode.number), &inode.file) {
-                self.history.settle_overwrites(inode.number, *cached == content.version());
+            if let (Some(file), Some(content)) = (unflushed.get(&inode.number), &inode.file) {
+                if file.cached == content.version() {
+                    self.history.confirm_overwrites(inode.number);
+                } else {
+                    self.history.undo_overwrites(inode.number);
+                }
             }
         }
         result
     }
 
-    /// Runs `edit`, which changes files as an operator would, and records the changes.
-    pub(crate) fn record_tampering<T>(&mut self, edit: impl FnOnce(&mut Self) -> T) -> T {
-        let before = self.paths(|_| true);
-        let recorded = self.history.fresh.len();
-        let result = edit(self);
-        // Damage to the medium records itself.
-        let damaged: Vec<DiskPath> =
-            self.history.fresh[recorded..].iter().map(|effect| effect.path.clone()).collect();
+    /// Runs `tamper`, which changes files as an operator would, and records the changes.
+    pub(crate) fn record_tampering<T>(&mut self, tamper: impl FnOnce(&mut Self) -> T) -> T {
+        let before = self.path_states(|_| true);
+        let earlier_effect_count = self.history.uncollected_effects.len();
+        let result = tamper(self);
+        // Flipping a bit or breaking a sector records its own effect, so those paths are skipped.
+        let damaged: Vec<DiskPath> = self.history.uncollected_effects[earlier_effect_count..]
+            .iter()
+            .map(|effect| effect.path.clone())
+            .collect();
         for path in self.changed_paths(&before).into_iter().filter(|path| !damaged.contains(path)) {
             let kind =
                 if self.inode_at(&path).is_some() { EffectKind::Replaced } else { EffectKind::Removed };
-            self.record_loss(&path, before.get(&path).unwrap_or(&UNUSED), EffectCause::Operator, kind);
+            self.record_loss(&path, before.get(&path).unwrap_or(&ABSENT_PATH), EffectCause::Operator, kind);
         }
         result
     }
@@ -103,79 +123,85 @@ impl Disk {
     pub(crate) fn restore(&mut self, backup: Self) {
         let replaced = std::mem::replace(self, backup);
         self.history.stamp = replaced.history.stamp;
-        self.history.count = self.history.count.max(replaced.history.count);
-        let before = replaced.paths(|_| true);
+        self.history.last_effect_number =
+            self.history.last_effect_number.max(replaced.history.last_effect_number);
+        let before = replaced.path_states(|_| true);
         // A backup does not repair a path that it leaves as it was.
-        for (path, effect) in &replaced.history.missing {
+        for (path, effect) in &replaced.history.missing_paths {
             if replaced.inode_at(path).is_none() && self.inode_at(path).is_none() {
-                self.history.missing.insert(path.clone(), effect.clone());
+                self.history.missing_paths.insert(path.clone(), effect.clone());
             }
         }
         for (path, state) in before.iter().filter(|(_, state)| !state.damage.is_empty()) {
             if self.version_at(path.as_str()) == state.version {
-                state.damage.iter().for_each(|effect| self.keep_effect(path, effect.clone()));
+                state.damage.iter().for_each(|effect| self.make_effect_lasting(path, effect.clone()));
             }
         }
         for path in self.changed_paths(&before) {
-            let state = before.get(&path).unwrap_or(&UNUSED);
+            let state = before.get(&path).unwrap_or(&ABSENT_PATH);
             self.record_loss(&path, state, EffectCause::Backup, EffectKind::RolledBack);
         }
         // The program may have flushed these changes after the backup was taken.
         let files = self.inodes.iter().filter_map(|(_, inode)| inode.file.as_ref());
         let writes = files.flat_map(|content| &content.changes).map(|change| change.operation);
-        let pending: Vec<u64> = self.changes.keys().copied().chain(writes).collect();
-        self.history.promise(pending, EffectCause::Backup);
+        let pending: Vec<u64> = self.name_changes.keys().copied().chain(writes).collect();
+        self.history.add_false_promise(pending, EffectCause::Backup);
     }
 
+    /// Records that a path no longer holds what it held `before`.
     fn record_loss(&mut self, path: &DiskPath, before: &PathState, cause: EffectCause, kind: EffectKind) {
         // The damaged file may be gone now, so its damage must be on record under this name.
-        self.history.fresh.extend(before.damage.iter().cloned());
-        let left = self.version_at(path.as_str());
-        let effect = self.history.record(cause, kind, path, before.version.clone(), left);
+        self.history.uncollected_effects.extend(before.damage.iter().cloned());
+        let remaining = self.version_at(path.as_str());
+        let effect = self.history.record(cause, kind, path, before.version.clone(), remaining);
         if cause.is_unavoidable() {
-            self.keep_effect(path, effect);
+            self.make_effect_lasting(path, effect);
         }
     }
 
     /// Makes an effect last until the program durably rewrites or creates the file.
-    fn keep_effect(&mut self, path: &DiskPath, effect: Effect) {
+    fn make_effect_lasting(&mut self, path: &DiskPath, effect: Effect) {
         match self.inode_at(path) {
             Some(inode) => {
                 let length = self.inodes[inode].file.as_ref().map_or(0, |content| content.visible.len());
                 self.history.add_damage(self.inodes[inode].number, 0..length, effect);
             }
-            None => _ = self.history.missing.insert(path.clone(), effect),
+            None => _ = self.history.missing_paths.insert(path.clone(), effect),
         }
     }
 
-    fn changed_paths(&self, before: &Paths) -> Vec<DiskPath> {
-        let new = self.names.keys().filter(|path| !before.contains_key(*path));
+    /// The paths whose content differs from `before`, sorted.
+    fn changed_paths(&self, before: &PathStates) -> Vec<DiskPath> {
+        let new = self.name_index.keys().filter(|path| !before.contains_key(*path));
         let mut changed: Vec<DiskPath> = before.keys().chain(new).cloned().collect();
-        changed.retain(|path| self.version_at(path.as_str()) != before.get(path).unwrap_or(&UNUSED).version);
+        changed.retain(|path| {
+            self.version_at(path.as_str()) != before.get(path).unwrap_or(&ABSENT_PATH).version
+        });
         changed.sort_unstable();
         changed
     }
 
     /// Whether a power failure can change an entry or the content of its file.
-    fn is_at_risk(&self, entry: u32) -> bool {
+    fn is_at_risk(&self, entry: EntryId) -> bool {
         let entry = &self.entries[entry];
         let content = entry.visible.and_then(|inode| self.inodes[inode].file.as_ref());
-        self.directory_changes > 0
+        self.pending_directory_changes > 0
             || !entry.changes.is_empty()
             || content.is_some_and(|content| !content.changes.is_empty())
     }
 
-    fn paths(&self, is_wanted: impl Fn(u32) -> bool) -> Paths {
-        let state = |path: &DiskPath, id: u32| {
+    /// The current state of the paths whose entries `is_wanted` accepts.
+    fn path_states(&self, is_wanted: impl Fn(EntryId) -> bool) -> PathStates {
+        let state = |path: &DiskPath, id: EntryId| {
             let entry = &self.entries[id];
             let name_changes = entry.changes.iter().map(|operation| {
-                let change = &self.changes[operation];
+                let change = &self.name_changes[operation];
                 PendingChange {
                     operation: *operation,
                     kind: change.file_change(),
-                    has_failed_flush: change.clean,
-                    promise: self.history.promises.get(operation).copied(),
-                    leaves: (change.to == Some(id)).then(|| self.inodes[change.inode].number),
+                    has_failed_flush: change.flush_failed,
+                    promise: self.history.false_promises.get(operation).copied(),
+                    resulting_inode_number: (change.to == Some(id)).then(|| self.inodes[change.inode].number),
                 }
             });
             PathState {
@@ -185,7 +211,7 @@ impl Disk {
                 name_changes: name_changes.collect(),
             }
         };
-        let wanted = self.names.iter().filter(|(_, id)| is_wanted(**id));
+        let wanted = self.name_index.iter().filter(|(_, id)| is_wanted(**id));
         wanted.map(|(path, id)| (path.clone(), state(path, *id))).collect()
     }
 
@@ -195,12 +221,15 @@ impl Disk {
             let writes = content.changes.iter().map(|change| PendingChange {
                 operation: change.operation,
                 kind: FileChange::Write,
-                has_failed_flush: change.clean,
-                promise: self.history.promises.get(&change.operation).copied(),
-                leaves: None,
+                has_failed_flush: change.flush_failed,
+                promise: self.history.false_promises.get(&change.operation).copied(),
+                resulting_inode_number: None,
             });
             if !content.changes.is_empty() {
-                unflushed.insert(content.number, (content.version(), writes.collect()));
+                unflushed.insert(
+                    content.inode_number,
+                    UnflushedFile { cached: content.version(), writes: writes.collect() },
+                );
             }
         }
         unflushed
@@ -210,7 +239,7 @@ impl Disk {
     fn undone_changes(
         &self,
         path: &DiskPath,
-        before: &Paths,
+        before: &PathStates,
         unflushed: &UnflushedFiles,
     ) -> Vec<PendingChange> {
         let ancestors = std::iter::successors(path.parent(), DiskPath::parent);
@@ -218,6 +247,7 @@ impl Disk {
             let visible = self.inode_at(directory).map(|inode| self.inodes[inode].number);
             before.get(directory).is_some_and(|state| state.inode_number != visible)
         };
+        // If directories above the path were lost, the outermost of them is the explanation.
         if let Some(directory) = ancestors.filter(is_lost).last() {
             let changes = before[&directory].name_changes.iter();
             return changes.map(|change| PendingChange { kind: FileChange::Directory, ..*change }).collect();
@@ -225,12 +255,15 @@ impl Disk {
         let state = &before[path];
         let inode = self.inode_at(path);
         let inode_number = inode.map(|inode| self.inodes[inode].number);
-        let kept = state.name_changes.iter().rposition(|change| change.leaves == inode_number);
-        let mut undone = state.name_changes[kept.map_or(0, |kept| kept + 1)..].to_vec();
-        if let Some((cached, writes)) = inode_number.and_then(|number| unflushed.get(&number))
-            && *cached != self.version_of(inode)
+        // The name changes after the last one that produced the current inode were undone.
+        let last_kept =
+            state.name_changes.iter().rposition(|change| change.resulting_inode_number == inode_number);
+        let first_undone = last_kept.map_or(0, |index| index + 1);
+        let mut undone = state.name_changes[first_undone..].to_vec();
+        if let Some(file) = inode_number.and_then(|number| unflushed.get(&number))
+            && file.cached != self.version_of(inode)
         {
-            undone.extend(writes);
+            undone.extend(&file.writes);
         }
         undone
     }

@@ -1,8 +1,11 @@
 //! Describes the operations that a power failure undid.
+//!
+//! A power failure decides single sectors, sizes and name changes. This module maps the lost ones back to the
+//! operations that the program issued, for [`Disk::lost_operations`].
 
 use super::change::{ContentChange, Part};
 use super::names::NameChange;
-use super::{Choice, Disk, SECTOR_BYTES};
+use super::{Choice, Disk, EntryId, InodeId, SECTOR_BYTES};
 use groundhog_engine::host::disk::DiskPath;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -13,8 +16,8 @@ use std::fmt;
 pub struct LostOperation {
     /// The value of [`Disk::operations`] right after the operation.
     pub number: u64,
-    /// The affected path. For a write or a resize, this is the file's name after the power failure, or its last name
-    /// if the whole file was lost.
+    /// The affected path. For a write or a resize, this is the file's name after the power failure, or its
+    /// last name if the whole file was lost.
     pub path: DiskPath,
     /// What the operation did.
     pub kind: LostKind,
@@ -69,39 +72,44 @@ impl fmt::Display for LostOperation {
 impl Disk {
     /// The number of operations so far, over all boots.
     pub const fn operations(&self) -> u64 {
-        self.operation
+        self.latest_operation
     }
 
     /// The operations that the latest power failure undid, in their original order.
     pub fn lost_operations(&self) -> &[LostOperation] {
-        &self.lost
+        &self.lost_operations
     }
 
+    /// Records that the name change of operation `number` was lost.
     pub(super) fn record_lost_name(&mut self, number: u64, change: &NameChange) {
-        let path = |entry: u32| self.entries[entry].path.clone();
+        let path = |entry: EntryId| self.entries[entry].path.clone();
         let (path, kind) = match (change.from.map(path), change.to.map(path)) {
             (Some(from), Some(to)) => (from, LostKind::Rename { to }),
             (Some(from), None) => (from, LostKind::Remove),
             (None, Some(to)) => (to, LostKind::Create),
             (None, None) => unreachable!("a settled change is not pending"),
         };
-        self.lost.push(LostOperation { number, path, kind });
+        self.lost_operations.push(LostOperation { number, path, kind });
     }
 
-    /// Records the unflushed changes of files that lose their only name. Call this once `changes` are decided, while
-    /// the names from before the power failure are still visible.
+    /// Records the unflushed changes of files that lose their only name. Call this once `changes` are
+    /// decided, while the names from before the power failure are still visible.
     pub(super) fn record_lost_files<'c>(&mut self, changes: impl Iterator<Item = &'c NameChange>) {
-        let names: BTreeSet<u32> = changes.flat_map(NameChange::bindings).map(|(entry, _)| entry).collect();
-        let kept: BTreeSet<u32> = names.iter().filter_map(|entry| self.entries[*entry].durable).collect();
-        for entry in names {
+        let changed_entries: BTreeSet<EntryId> =
+            changes.flat_map(NameChange::entry_updates).map(|(entry, _)| entry).collect();
+        let surviving_inodes: BTreeSet<InodeId> =
+            changed_entries.iter().filter_map(|entry| self.entries[*entry].durable).collect();
+        for entry in changed_entries {
             if let Some(inode) = self.entries[entry].visible
-                && !kept.contains(&inode)
+                && !surviving_inodes.contains(&inode)
                 && !self.is_directory(inode)
                 && !self.content(inode).changes.is_empty()
                 && !self.has_durable_name(inode)
             {
                 let path = self.entries[entry].path.clone();
-                self.record_lost_content(inode, &path, &BTreeSet::new(), 0);
+                // Treating the file as empty marks all its pending writes as lost.
+                let surviving_size = 0;
+                self.record_lost_content(inode, &path, &BTreeSet::new(), surviving_size);
             }
         }
     }
@@ -109,43 +117,55 @@ impl Disk {
     /// Records the losses of a file whose `dropped` choices did not survive and whose length is now `size`.
     pub(super) fn record_lost_content(
         &mut self,
-        inode: u32,
+        inode: InodeId,
         path: &DiskPath,
         dropped: &BTreeSet<Choice>,
         size: usize,
     ) {
         let content = self.inodes[inode].file.as_ref().expect("only files have content");
-        let truncated = |change: &&ContentChange| {
+        let is_surviving_truncation = |change: &&ContentChange| {
             change.truncation().is_some()
-                && !dropped.contains(&Choice::Size { inode: content.number, operation: change.operation })
+                && !dropped
+                    .contains(&Choice::Size { inode: content.inode_number, operation: change.operation })
         };
-        let last_truncation = content.changes.iter().rfind(truncated).map_or(0, |change| change.operation);
+        let last_truncation =
+            content.changes.iter().rfind(is_surviving_truncation).map_or(0, |change| change.operation);
         // An interrupted write has one change for each sector.
         for changes in content.changes.chunk_by(|a, b| a.operation == b.operation) {
             let number = changes[0].operation;
-            let is_dropped = |part: Part| dropped.contains(&part.choice(content.number, number));
-            // Data that the program itself truncated was not lost.
+            let is_dropped = |part: Part| dropped.contains(&part.choice(content.inode_number, number));
+            // Data that the program itself truncated later was not lost, so the file's size does not limit
+            // it.
             let size = if number < last_truncation { usize::MAX } else { size };
-            if let Some(kind) = loss(changes, is_dropped, size) {
-                self.lost.push(LostOperation { number, path: path.clone(), kind });
+            if let Some(kind) = classify_loss(changes, is_dropped, size) {
+                self.lost_operations.push(LostOperation { number, path: path.clone(), kind });
             }
         }
     }
 }
 
-fn loss(changes: &[ContentChange], is_dropped: impl Fn(Part) -> bool, size: usize) -> Option<LostKind> {
+/// What was lost of the one operation that made `changes`, or `None` if it survived intact. `size` is the
+/// file's length after the power failure.
+fn classify_loss(
+    changes: &[ContentChange],
+    is_dropped: impl Fn(Part) -> bool,
+    size: usize,
+) -> Option<LostKind> {
     let last = changes.last()?;
     let written = changes[0].written.start..last.written.end;
-    if written.is_empty() {
-        let length = last.size_part().filter(|part| is_dropped(*part))?.size()?;
-        return Some(LostKind::SetLen { length: length as u64 });
+    let is_resize = written.is_empty();
+    if is_resize {
+        let lost_size = last.size_part().filter(|part| is_dropped(*part))?;
+        return Some(LostKind::SetLen { length: lost_size.size()? as u64 });
     }
-    let sectors = |end: usize| {
+    let sectors_up_to = |end: usize| {
         (written.start / SECTOR_BYTES..end.div_ceil(SECTOR_BYTES)).map(|sector| Part::Sector(sector as u32))
     };
-    if written.end <= size && !sectors(written.end).any(&is_dropped) {
+    let is_intact = written.end <= size && !sectors_up_to(written.end).any(&is_dropped);
+    if is_intact {
         return None;
     }
-    let torn = written.start < size && !sectors(written.end.min(size)).all(&is_dropped);
+    // The write is torn if one of its sectors survived within the file.
+    let torn = written.start < size && !sectors_up_to(written.end.min(size)).all(&is_dropped);
     Some(LostKind::Write { offset: written.start as u64, length: written.len() as u64, torn })
 }

@@ -2,8 +2,8 @@
 //!
 //! Readers see the damage unless the page cache has newer data. Rewriting the sector repairs it.
 
-use super::content::{FileContent, flip};
-use super::{Disk, SECTOR_BYTES};
+use super::content::with_flipped_bit;
+use super::{Disk, InodeId, SECTOR_BYTES};
 use crate::ledger::effects::{EffectCause, EffectKind};
 use groundhog_engine::host::disk::DiskPath;
 
@@ -18,10 +18,10 @@ impl Disk {
             return false;
         }
         let bit = bit % (content.durable.blocks.len() as u64 * 8);
-        content.durable.blocks = flip(&content.durable.blocks, bit);
+        content.durable.blocks = with_flipped_bit(&content.durable.blocks, bit);
         let sector = (bit / 8) as u32 / SECTOR_BYTES as u32;
         content.expose_sector(sector);
-        self.record_media_damage(inode, sector, (EffectCause::Operator, EffectKind::Corrupted), before);
+        self.record_media_damage(inode, sector, EffectCause::Operator, EffectKind::Corrupted, before);
         true
     }
 
@@ -36,55 +36,59 @@ impl Disk {
             return false;
         }
         let sector = sector % sectors;
-        if let Err(index) = content.durable.bad.binary_search(&sector) {
-            content.durable.bad.insert(index, sector);
+        if let Err(index) = content.durable.bad_sectors.binary_search(&sector) {
+            content.durable.bad_sectors.insert(index, sector);
         }
-        content.refresh_record();
-        self.record_media_damage(inode, sector, (EffectCause::Operator, EffectKind::Unreadable), before);
+        content.refresh_durable_record();
+        self.record_media_damage(inode, sector, EffectCause::Operator, EffectKind::Unreadable, before);
         true
     }
 
-    fn visible_file_inode(&self, path: &DiskPath) -> Option<u32> {
+    fn visible_file_inode(&self, path: &DiskPath) -> Option<InodeId> {
         self.inode_at(path).filter(|inode| !self.is_directory(*inode))
     }
 
-    /// Overwrites a durable sector of a file other than `inode`, as a misdirected write does. `index` selects
-    /// among the sectors of all other files, modulo their number. Does nothing if there are none.
-    pub(super) fn overwrite_elsewhere(&mut self, inode: u32, index: u64, bytes: &[u8]) {
-        let sectors = |content: &FileContent| content.durable.blocks.len().div_ceil(SECTOR_BYTES) as u64;
-        let others = self.inodes.iter().filter(|(id, _)| *id != inode);
-        let others = others.filter_map(|(id, other)| Some((id, sectors(other.file.as_ref()?))));
-        let others: Vec<(u32, u64)> = others.collect();
-        let all: u64 = others.iter().map(|(_, sectors)| sectors).sum();
-        let Some(mut index) = index.checked_rem(all) else { return };
-        for (other, sectors) in others {
-            if index < sectors {
-                let content = self.content_mut(other);
-                let before = content.version();
-                content.durable.write_sector(index as u32, bytes, false);
-                // The sector may reach beyond the end of the file, which shows if the file grows.
-                content.may_diverge = true;
-                content.expose_sector(index as u32);
-                return self.record_media_damage(
-                    other,
-                    index as u32,
-                    (EffectCause::MisdirectedWrite, EffectKind::Corrupted),
-                    before,
-                );
+    /// Overwrites a durable sector of a file other than `intended_file`, as a misdirected write does.
+    /// `sector_index` selects among the sectors of all other files, modulo their number. Does nothing if
+    /// there are none.
+    pub(super) fn overwrite_elsewhere(&mut self, intended_file: InodeId, sector_index: u64, bytes: &[u8]) {
+        let mut sector_counts: Vec<(InodeId, u64)> = Vec::new();
+        for (id, inode) in self.inodes.iter().filter(|(id, _)| *id != intended_file) {
+            if let Some(content) = &inode.file {
+                sector_counts.push((id, content.durable.blocks.len().div_ceil(SECTOR_BYTES) as u64));
             }
-            index -= sectors;
+        }
+        let total_sectors: u64 = sector_counts.iter().map(|(_, count)| count).sum();
+        let Some(mut sector_index) = sector_index.checked_rem(total_sectors) else { return };
+        for (victim, sector_count) in sector_counts {
+            if sector_index < sector_count {
+                return self.overwrite_sector(victim, sector_index as u32, bytes);
+            }
+            sector_index -= sector_count;
         }
     }
 
-    /// Ends the disk's faults at quiescence. Bad sectors become readable again with the data last written to
-    /// them, and earlier flush errors are no longer reported. Other damage remains.
+    /// Stores the data of a misdirected write in one sector of a file, and records the damage.
+    fn overwrite_sector(&mut self, inode: InodeId, sector: u32, bytes: &[u8]) {
+        let content = self.content_mut(inode);
+        let before = content.version();
+        content.durable.write_sector(sector, bytes);
+        // The sector may reach beyond the end of the file, which shows if the file grows.
+        content.may_diverge = true;
+        content.expose_sector(sector);
+        self.record_media_damage(inode, sector, EffectCause::MisdirectedWrite, EffectKind::Corrupted, before);
+    }
+
+    /// Ends the disk's faults when the run enters its final, fault-free phase. Bad sectors become readable
+    /// again with the data last written to them, and earlier flush errors are no longer reported. Other
+    /// damage remains.
     pub fn heal(&mut self) {
-        self.handles.values_mut().for_each(|open| open.owes_error = false);
+        self.handles.values_mut().for_each(|open| open.has_unreported_error = false);
         for content in self.inodes.values_mut().filter_map(|inode| inode.file.as_mut()) {
-            if !content.durable.bad.is_empty() {
-                content.durable.bad = Vec::new();
-                content.refresh_record();
-                self.history.mend_sectors(content.number);
+            if !content.durable.bad_sectors.is_empty() {
+                content.durable.bad_sectors = Vec::new();
+                content.refresh_durable_record();
+                self.history.forget_bad_sectors(content.inode_number);
             }
         }
     }

@@ -7,6 +7,12 @@
 //! file, never neither. Unflushed changes remain pending after a process crash, and a power failure keeps or
 //! loses each of their parts.
 //!
+//! Terms used throughout this module:
+//! - *Visible* state is what a reader sees through the page cache. *Durable* state is stored on the *medium*.
+//! - A *pending* change is visible but not yet durable. To *settle* a change is to make it durable.
+//! - A *name change* is a creation, a removal or a rename.
+//! - Operations are numbered from 1 across all boots, and a change is identified by its operation's number.
+//!
 //! Simplifications:
 //! - Directories cannot be renamed, which engines do not need.
 //! - Removing a directory also discards the pending changes to its entries.
@@ -30,10 +36,10 @@ mod lost_operations;
 mod media_damage;
 mod names;
 mod operations;
-mod platter;
 mod request;
-mod sampled;
+mod sampled_images;
 mod state_digest;
+mod stored_file;
 #[cfg(test)]
 mod tests;
 
@@ -46,9 +52,9 @@ pub use crash_images::{CrashStates, Images};
 pub(crate) use history::{Stamp, kept};
 pub use lost_operations::{LostKind, LostOperation};
 pub use operations::{OpFault, changes_the_disk};
-pub use platter::SECTOR_BYTES;
 pub(crate) use request::Request;
 pub use state_digest::{IsDeletedUnread, State};
+pub use stored_file::SECTOR_BYTES;
 
 use super::slab::Slab;
 use crate::plan::DiskProfile;
@@ -57,14 +63,14 @@ use crate::plan::disk_model::{DiskModel, Eviction};
 use crate::random::RandomSource;
 use bytes::Bytes;
 use content::FileContent;
-use groundhog_engine::host::disk::{DiskPath, FileHandle};
+use groundhog_engine::host::disk::{DiskPath, EntryKind, FileHandle};
 use history::History;
 use indexmap::IndexMap;
 use names::{Entry, NameChange};
-use operations::{OpenFile, Purpose};
-use platter::Platter;
+use operations::{Access, OpenFile};
 use rustc_hash::FxBuildHasher;
 use std::collections::BTreeMap;
+use stored_file::StoredFile;
 
 /// The maximum file size in bytes. A write beyond it fails with `NoSpace`.
 pub const FILE_BYTES_MAX: u64 = 64 << 20;
@@ -88,13 +94,24 @@ pub struct DiskConfig {
     pub tag: Tag,
 }
 
-/// Whether a file of this name is counted.
-type NameFilter = fn(&str) -> bool;
+/// The key of an inode in `Disk::inodes`. Keys are reused, unlike inode numbers.
+type InodeId = u32;
+
+/// The key of a directory entry in `Disk::entries`.
+type EntryId = u32;
+
+/// Selects the files that [`Disk::counted_files`] includes.
+#[derive(Clone, Debug)]
+struct CountFilter {
+    /// Only files directly in this directory are counted.
+    directory: DiskPath,
+    accepts_name: fn(&str) -> bool,
+}
 
 /// A file or a directory, apart from its names.
 #[derive(Clone, Debug)]
 struct Inode {
-    /// Never reused, unlike its key in the slab.
+    /// The inode number, which is never reused.
     number: u64,
     /// The number of names, pending name changes and open handles that refer to it. It is freed at zero.
     references: u32,
@@ -109,38 +126,41 @@ struct Inode {
 pub struct Disk {
     profile: DiskProfile,
     capacity_bytes: u64,
+    /// See [`DiskConfig::tag`].
     tag: Tag,
-    /// The number of operations so far, across all boots.
-    operation: u64,
-    inode_numbers: u64,
+    /// The number of the current or most recent operation, which is also the count of operations so far.
+    latest_operation: u64,
+    last_inode_number: u64,
     used_bytes: u64,
     read_only: bool,
     /// The root directory.
-    root: u32,
+    root: InodeId,
     inodes: Slab<Inode>,
     /// The entry of each path that exists or could reappear in a visible directory.
-    names: IndexMap<DiskPath, u32, FxBuildHasher>,
+    name_index: IndexMap<DiskPath, EntryId, FxBuildHasher>,
     entries: Slab<Entry>,
     /// Pending name changes, by the operations that made them.
-    changes: BTreeMap<u64, NameChange>,
+    name_changes: BTreeMap<u64, NameChange>,
     /// How many of them create or remove a directory.
-    directory_changes: usize,
+    pending_directory_changes: usize,
     /// The open files and locks of the current incarnation.
     handles: BTreeMap<FileHandle, OpenFile>,
     last_handle: u64,
     /// The spellings of names. `None` if the volume is case-sensitive.
     spellings: Option<ignore_case::Spellings>,
-    /// The directory and name filter set by [`Disk::count_files`].
-    counts: Option<(DiskPath, NameFilter)>,
+    /// Set by [`Disk::count_files`].
+    count_filter: Option<CountFilter>,
     /// The source of garbage for torn appends, if that fault is enabled.
     garbage: Option<RandomSource>,
+    /// When the pages of a failed flush leave the cache.
     eviction: Eviction,
-    /// See [`CrashModel::page_prefixes`].
+    /// Whether an interrupted write leaves a prefix of whole pages, rather than any subset of its sectors.
     page_prefixes: bool,
-    /// See [`CrashModel::fsync_needs_change`].
+    /// Whether, on the `ordered` profile, an fsync commits name changes only if its file has changed.
     fsync_needs_change: bool,
     /// What the latest power failure undid.
-    lost: Vec<LostOperation>,
+    lost_operations: Vec<LostOperation>,
+    /// What faults did to the files.
     history: History,
 }
 
@@ -154,28 +174,28 @@ impl Disk {
             profile: config.profile,
             capacity_bytes: config.capacity_bytes.unwrap_or(u64::MAX),
             tag: config.tag,
-            operation: 0,
-            inode_numbers: 0,
+            latest_operation: 0,
+            last_inode_number: 0,
             used_bytes: 0,
             read_only: false,
             root: 0,
             inodes: Slab::new(),
-            names: IndexMap::default(),
+            name_index: IndexMap::default(),
             entries: Slab::new(),
-            changes: BTreeMap::new(),
-            directory_changes: 0,
+            name_changes: BTreeMap::new(),
+            pending_directory_changes: 0,
             handles: BTreeMap::new(),
             last_handle: 0,
             spellings: None,
-            counts: None,
+            count_filter: None,
             garbage: None,
             eviction: Eviction::Never,
             page_prefixes: false,
             fsync_needs_change: false,
-            lost: Vec::new(),
+            lost_operations: Vec::new(),
             history: History::default(),
         };
-        disk.root = disk.new_inode(false);
+        disk.root = disk.new_inode(EntryKind::Directory);
         disk.add_durable_name(&DiskPath::root(), disk.root, disk.root);
         for path in &config.directories {
             disk.add_durable(path, None);
@@ -191,9 +211,14 @@ impl Disk {
         let parent = self
             .directory_of(path)
             .unwrap_or_else(|_| panic!("the parent of {path} must be listed before it"));
-        let inode = self.new_inode(bytes.is_some());
+        let kind = if bytes.is_some() { EntryKind::File } else { EntryKind::Directory };
+        let inode = self.new_inode(kind);
         if let Some(blocks) = bytes {
-            self.content_mut(inode).adopt(Platter { size: blocks.len(), blocks, bad: Vec::new() });
+            self.content_mut(inode).reset_to(StoredFile {
+                size: blocks.len(),
+                blocks,
+                bad_sectors: Vec::new(),
+            });
             self.update_used_bytes(inode);
         }
         self.add_durable_name(path, parent, inode);
@@ -207,7 +232,7 @@ impl Disk {
 
     /// The paths under which the open files were opened. Directory locks are not included.
     pub(crate) fn open_files(&self) -> impl Iterator<Item = &DiskPath> {
-        self.handles.values().filter(|open| open.purpose != Purpose::Lock).map(|open| &open.path)
+        self.handles.values().filter(|open| open.access != Access::Lock).map(|open| &open.path)
     }
 
     /// Prepares for a new boot: closes old handles and locks, and remounts a read-only file system as
@@ -228,6 +253,7 @@ impl Disk {
         self.eviction = model.evict_failed_pages;
     }
 
+    /// Adopts those of a plan's crash rules that concern the disk.
     pub(crate) const fn set_crash_model(&mut self, model: &CrashModel) {
         self.page_prefixes = model.page_prefixes;
         self.fsync_needs_change = model.fsync_needs_change;
@@ -239,20 +265,21 @@ impl Disk {
     }
 
     /// Allocates an inode for an empty file or a directory.
-    fn new_inode(&mut self, is_file: bool) -> u32 {
-        self.inode_numbers += 1;
+    fn new_inode(&mut self, kind: EntryKind) -> InodeId {
+        self.last_inode_number += 1;
         self.used_bytes += INODE_BYTES;
-        let number = self.inode_numbers;
+        let number = self.last_inode_number;
+        let is_file = kind == EntryKind::File;
         let file = is_file.then(|| FileContent::new(number, self.profile, self.garbage, self.tag));
         self.inodes.insert(Inode { number, references: 0, allocated_bytes: INODE_BYTES, file })
     }
 
-    fn add_reference(&mut self, inode: u32) {
+    fn add_reference(&mut self, inode: InodeId) {
         self.inodes[inode].references += 1;
     }
 
     /// Drops one reference to an inode, and frees the inode if it was the last.
-    fn release(&mut self, inode: u32) {
+    fn release(&mut self, inode: InodeId) {
         let references = &mut self.inodes[inode].references;
         *references -= 1;
         if *references == 0 {
@@ -266,7 +293,7 @@ impl Disk {
     }
 
     /// Updates the space accounting after a file has changed.
-    fn update_used_bytes(&mut self, inode: u32) {
+    fn update_used_bytes(&mut self, inode: InodeId) {
         let inode = &mut self.inodes[inode];
         let Some(content) = &inode.file else { return };
         let allocated = INODE_BYTES + content.allocated_bytes() as u64;
@@ -274,15 +301,15 @@ impl Disk {
         inode.allocated_bytes = allocated;
     }
 
-    fn content(&self, inode: u32) -> &FileContent {
+    fn content(&self, inode: InodeId) -> &FileContent {
         self.inodes[inode].file.as_ref().expect("a file was expected")
     }
 
-    fn content_mut(&mut self, inode: u32) -> &mut FileContent {
+    fn content_mut(&mut self, inode: InodeId) -> &mut FileContent {
         self.inodes[inode].file.as_mut().expect("a file was expected")
     }
 
-    fn is_directory(&self, inode: u32) -> bool {
+    fn is_directory(&self, inode: InodeId) -> bool {
         self.inodes[inode].file.is_none()
     }
 }

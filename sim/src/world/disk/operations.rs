@@ -5,7 +5,7 @@
 //! are never reused, so a closed or stale one cannot refer to another file.
 
 use super::file_io::FlushScope;
-use super::{Disk, INODE_BYTES, Request};
+use super::{Disk, INODE_BYTES, InodeId, Request};
 use crate::plan::{DiskFault, DiskOperation};
 use groundhog_engine::host::disk::{
     DirectoryEntry, DiskAnswer, DiskError, DiskErrorKind, DiskPath, DiskRequest, EntryKind, FileHandle,
@@ -24,6 +24,7 @@ pub const fn changes_the_disk(request: &DiskRequest) -> bool {
     )
 }
 
+/// The result of an operation, before its name and path are added to an error.
 pub(super) type Outcome = Result<DiskAnswer, DiskErrorKind>;
 
 /// A fault that makes one operation fail, lie or damage its data. Slow or stuck operations and write-backs
@@ -34,8 +35,8 @@ pub struct OpFault {
     pub kind: DiskFault,
     /// The affected sector among those that a write touches, modulo their number.
     pub sector: u32,
-    /// The flipped bit among those written, or the overwritten sector among those of all other files, modulo
-    /// their number.
+    /// For a flipped bit, its index among the written bits. For a misdirected write, the index of the
+    /// overwritten sector among those of all other files. Both are taken modulo their number.
     pub place: u64,
 }
 
@@ -46,27 +47,33 @@ impl From<DiskFault> for OpFault {
 }
 
 /// The maximum number of open handles.
-const OPEN_LIMIT: usize = 65_536;
+const OPEN_HANDLES_MAX: usize = 65_536;
 
 /// What a handle may be used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Purpose {
+pub(super) enum Access {
     Writing,
     Reading,
     ReadingAndWriting,
     Lock,
 }
 
-/// One open file.
+/// The state of one handle: an open file, or a directory lock.
 #[derive(Clone, Debug)]
 pub(super) struct OpenFile {
-    pub(super) inode: u32,
+    pub(super) inode: InodeId,
     pub(super) path: DiskPath,
-    pub(super) purpose: Purpose,
+    pub(super) access: Access,
     /// Opened with `O_DSYNC`.
     pub(super) dsync: bool,
     /// Whether this handle has yet to report a flush that failed through another handle.
-    pub(super) owes_error: bool,
+    pub(super) has_unreported_error: bool,
+}
+
+impl OpenFile {
+    fn new(inode: InodeId, path: &DiskPath, access: Access) -> Self {
+        Self { inode, path: path.clone(), access, dsync: false, has_unreported_error: false }
+    }
 }
 
 impl Disk {
@@ -96,27 +103,32 @@ impl Disk {
         self.execute_checked(&Request::File(request.clone()), fault)
     }
 
+    /// Like [`Disk::execute`], but panics if the fault does not apply to the request.
     fn execute_checked(
         &mut self,
         request: &Request,
         fault: Option<&OpFault>,
     ) -> Result<DiskAnswer, DiskError> {
-        let applies = |fault: &OpFault| request.is_affected_by(fault.kind, &[], self.is_dsync(request));
+        let no_filter = [];
+        let applies =
+            |fault: &OpFault| request.is_affected_by(fault.kind, &no_filter, self.is_dsync(request));
         assert!(fault.is_none_or(applies), "{fault:?} cannot strike {request:?}");
         self.execute(request, fault)
     }
 
+    /// Numbers and executes one operation, with `fault` applied to it.
     pub(crate) fn execute(
         &mut self,
         original: &Request,
         fault: Option<&OpFault>,
     ) -> Result<DiskAnswer, DiskError> {
-        let folded = self.folded(original);
+        let folded = self.with_lowercase_paths(original);
         let request = folded.as_ref().unwrap_or(original);
-        self.operation += 1;
+        self.latest_operation += 1;
         self.limit_pending_names();
         let outcome = match fault.map(|fault| fault.kind) {
             Some(DiskFault::Error) => Err(DiskErrorKind::Io),
+            // A flush handles `NoSpace` itself, because failing changes the state of its file.
             Some(DiskFault::NoSpace) if request.operation() != DiskOperation::Flush => {
                 Err(DiskErrorKind::NoSpace)
             }
@@ -126,8 +138,8 @@ impl Disk {
             | Some(DiskFault::LyingFlush | DiskFault::BadSector | DiskFault::FlippedBit)
             | Some(DiskFault::MisdirectedWrite | DiskFault::WriteBack)
             | Some(DiskFault::Slow { .. } | DiskFault::Stuck { .. }) => match request {
-                Request::Basic(request) => self.perform(request, fault),
-                Request::File(request) => self.perform_file(request, fault),
+                Request::Basic(request) => self.execute_basic(request, fault),
+                Request::File(request) => self.execute_file(request, fault),
                 Request::Link { from, to } => self.link(from, to),
             },
         };
@@ -135,16 +147,15 @@ impl Disk {
             self.update_spellings(original);
         }
         outcome.map_err(|kind| {
-            let (operation, path) =
-                request.describe(|file| self.handles.get(&file).map(|open| open.path.clone()));
+            let (operation, path) = request.describe(|file| self.path_of_handle(file));
             DiskError { kind, operation, path }
         })
     }
 
-    fn perform_file(&mut self, request: &FileRequest, fault: Option<&OpFault>) -> Outcome {
+    fn execute_file(&mut self, request: &FileRequest, fault: Option<&OpFault>) -> Outcome {
         match request {
             FileRequest::OpenWith { path, options } => {
-                self.open_with(path, *options, Purpose::ReadingAndWriting)
+                self.open_with(path, *options, Access::ReadingAndWriting)
             }
             FileRequest::Append { file, bytes } => {
                 self.write_at(*file, self.length(*file)?, bytes, fault)?;
@@ -159,39 +170,44 @@ impl Disk {
         }
     }
 
-    fn perform(&mut self, request: &DiskRequest, fault: Option<&OpFault>) -> Outcome {
-        let kind = fault.map(|fault| fault.kind);
+    fn execute_basic(&mut self, request: &DiskRequest, fault: Option<&OpFault>) -> Outcome {
+        let fault_kind = fault.map(|fault| fault.kind);
         match request {
             DiskRequest::Create { path } => {
-                self.open_with(path, OpenOptions::new().create(true).truncate(true), Purpose::Writing)
+                self.open_with(path, OpenOptions::new().create(true).truncate(true), Access::Writing)
             }
             DiskRequest::Open { path } => self.open(path),
             DiskRequest::Write { file, offset, bytes } => self.write_at(*file, *offset, bytes, fault),
-            DiskRequest::Flush { file } => self.flush_file(*file, FlushScope::All, kind),
+            DiskRequest::Flush { file } => self.flush_file(*file, FlushScope::All, fault_kind),
             DiskRequest::Read { file } => self.read_at(*file, 0, usize::MAX),
             DiskRequest::Length { file } => self.length(*file).map(DiskAnswer::Length),
             DiskRequest::Rename { from, to } => self.rename(from, to),
             DiskRequest::Remove { path } => self.remove(path),
             DiskRequest::CreateDirectory { path } => self.create_directory(path),
             DiskRequest::List { path } => self.list(path),
-            DiskRequest::FlushDirectory { path } => self.directory_flush(path, kind),
-            DiskRequest::LockDirectory { path } => self.lock(path),
+            DiskRequest::FlushDirectory { path } => self.execute_directory_flush(path, fault_kind),
+            DiskRequest::LockDirectory { path } => self.lock_directory(path),
             DiskRequest::RemoveDirectory { path } => self.remove_directory(path),
         }
     }
 
     /// Creates a file or directory at an unused path in `directory`, if there is space for its inode.
-    fn add(&mut self, path: &DiskPath, directory: u32, is_file: bool) -> Result<u32, DiskErrorKind> {
+    fn create_inode_at(
+        &mut self,
+        path: &DiskPath,
+        directory: InodeId,
+        kind: EntryKind,
+    ) -> Result<InodeId, DiskErrorKind> {
         if self.used_bytes + INODE_BYTES > self.capacity_bytes {
             return Err(DiskErrorKind::NoSpace);
         }
-        let inode = self.new_inode(is_file);
-        let entry = self.entry_for(path, directory);
+        let inode = self.new_inode(kind);
+        let entry = self.get_or_create_entry(path, directory);
         self.change_names(inode, None, Some(entry));
         Ok(inode)
     }
 
-    fn open_with(&mut self, path: &DiskPath, options: OpenOptions, purpose: Purpose) -> Outcome {
+    fn open_with(&mut self, path: &DiskPath, options: OpenOptions, access: Access) -> Outcome {
         let directory = self.directory_of(path)?;
         let existing = match self.inode_at(path) {
             Some(_) if options.create_new => return Err(DiskErrorKind::AlreadyExists),
@@ -199,50 +215,52 @@ impl Disk {
             None if !options.may_create() => return Err(DiskErrorKind::NotFound),
             existing => existing,
         };
-        self.may_change()?;
-        self.may_open()?;
+        self.ensure_not_read_only()?;
+        self.ensure_handle_available()?;
         let inode = match existing {
             Some(inode) => inode,
-            None => self.add(path, directory, true)?,
+            None => self.create_inode_at(path, directory, EntryKind::File)?,
         };
         if options.truncate {
-            let operation = self.operation;
+            let operation = self.latest_operation;
             self.content_mut(inode).set_len(operation, 0);
             self.record_truncation(inode, 0);
             self.update_used_bytes(inode);
         }
-        Ok(self.handle(inode, path, purpose, options.dsync))
+        Ok(self.new_handle(OpenFile { dsync: options.dsync, ..OpenFile::new(inode, path, access) }))
     }
 
     fn open(&mut self, path: &DiskPath) -> Outcome {
         let inode = self.file_at(path)?;
-        self.may_open()?;
-        Ok(self.handle(inode, path, Purpose::Reading, false))
+        self.ensure_handle_available()?;
+        Ok(self.new_handle(OpenFile::new(inode, path, Access::Reading)))
     }
 
     /// The inode of the file at a path.
-    pub(super) fn file_at(&self, path: &DiskPath) -> Result<u32, DiskErrorKind> {
+    pub(super) fn file_at(&self, path: &DiskPath) -> Result<InodeId, DiskErrorKind> {
         match self.inode_at(path) {
             Some(inode) if self.is_directory(inode) => Err(DiskErrorKind::WrongKind),
             Some(inode) => Ok(inode),
+            // An error about an ancestor takes precedence.
             None => self.directory_of(path).and(Err(DiskErrorKind::NotFound)),
         }
     }
 
-    pub(super) fn writable(&self, file: FileHandle) -> Result<u32, DiskErrorKind> {
-        let inode = self.opened_for(file, Purpose::Writing)?;
-        self.may_change().map(|()| inode)
+    /// The inode of an open file, if both the handle and the file system allow writing.
+    pub(super) fn writable_inode(&self, file: FileHandle) -> Result<InodeId, DiskErrorKind> {
+        let inode = self.inode_with_access(file, Access::Writing)?;
+        self.ensure_not_read_only().map(|()| inode)
     }
 
-    fn may_open(&self) -> Result<(), DiskErrorKind> {
-        if self.handles.len() < OPEN_LIMIT { Ok(()) } else { Err(DiskErrorKind::Io) }
+    fn ensure_handle_available(&self) -> Result<(), DiskErrorKind> {
+        if self.handles.len() < OPEN_HANDLES_MAX { Ok(()) } else { Err(DiskErrorKind::Io) }
     }
 
-    fn handle(&mut self, inode: u32, path: &DiskPath, purpose: Purpose, dsync: bool) -> DiskAnswer {
-        self.add_reference(inode);
+    fn new_handle(&mut self, open: OpenFile) -> DiskAnswer {
+        self.add_reference(open.inode);
         self.last_handle += 1;
         let file = FileHandle(self.last_handle);
-        self.handles.insert(file, OpenFile { inode, path: path.clone(), purpose, dsync, owes_error: false });
+        self.handles.insert(file, open);
         DiskAnswer::File(file)
     }
 
@@ -253,23 +271,29 @@ impl Disk {
         }
     }
 
-    pub(super) fn opened(&self, file: FileHandle) -> Result<u32, DiskErrorKind> {
-        let open = self.handles.get(&file).filter(|open| open.purpose != Purpose::Lock);
+    /// The inode of an open file. A directory lock is not a valid handle here.
+    pub(super) fn inode_of_handle(&self, file: FileHandle) -> Result<InodeId, DiskErrorKind> {
+        let open = self.handles.get(&file).filter(|open| open.access != Access::Lock);
         open.map(|open| open.inode).ok_or(DiskErrorKind::BadHandle)
     }
 
     /// The visible length of an open file.
     pub(crate) fn length(&self, file: FileHandle) -> Result<u64, DiskErrorKind> {
-        Ok(self.content(self.opened(file)?).visible.len() as u64)
+        Ok(self.content(self.inode_of_handle(file)?).visible.len() as u64)
     }
 
-    pub(super) fn opened_for(&self, file: FileHandle, purpose: Purpose) -> Result<u32, DiskErrorKind> {
+    /// The inode of an open file, if the handle allows this access.
+    pub(super) fn inode_with_access(
+        &self,
+        file: FileHandle,
+        access: Access,
+    ) -> Result<InodeId, DiskErrorKind> {
         let open = self.handles.get(&file).ok_or(DiskErrorKind::BadHandle)?;
-        let is_allowed = open.purpose == purpose || open.purpose == Purpose::ReadingAndWriting;
+        let is_allowed = open.access == access || open.access == Access::ReadingAndWriting;
         if is_allowed { Ok(open.inode) } else { Err(DiskErrorKind::Io) }
     }
 
-    pub(super) fn may_change(&self) -> Result<(), DiskErrorKind> {
+    pub(super) fn ensure_not_read_only(&self) -> Result<(), DiskErrorKind> {
         if self.read_only { Err(DiskErrorKind::ReadOnly) } else { Ok(()) }
     }
 
@@ -281,19 +305,19 @@ impl Disk {
         if target.is_some_and(|target| self.is_directory(target)) {
             return Err(DiskErrorKind::WrongKind);
         }
-        self.may_change()?;
+        self.ensure_not_read_only()?;
         if from == to {
             return Ok(DiskAnswer::Done);
         }
         let from = self.entry_id(from.as_str());
-        let to = self.entry_for(to, directory);
+        let to = self.get_or_create_entry(to, directory);
         self.change_names(inode, from, Some(to));
         Ok(DiskAnswer::Done)
     }
 
     fn remove(&mut self, path: &DiskPath) -> Outcome {
         let inode = self.file_at(path)?;
-        self.may_change()?;
+        self.ensure_not_read_only()?;
         self.change_names(inode, self.entry_id(path.as_str()), None);
         Ok(DiskAnswer::Done)
     }
@@ -303,18 +327,19 @@ impl Disk {
         if self.inode_at(path).is_some() {
             return Err(DiskErrorKind::AlreadyExists);
         }
-        self.may_change()?;
-        self.add(path, directory, false).map(|_| DiskAnswer::Done)
+        self.ensure_not_read_only()?;
+        self.create_inode_at(path, directory, EntryKind::Directory).map(|_| DiskAnswer::Done)
     }
 
     /// Removes an empty directory. Its durable and pending entries are hidden, and reappear with it if a
     /// power failure undoes the removal.
     fn remove_directory(&mut self, path: &DiskPath) -> Outcome {
         let inode = self.directory_at(path.as_str())?;
-        if path.as_str().is_empty() || self.names_in(path).next().is_some() {
+        let is_root = path.as_str().is_empty();
+        if is_root || self.names_in(path).next().is_some() {
             return Err(DiskErrorKind::WrongKind);
         }
-        self.may_change()?;
+        self.ensure_not_read_only()?;
         self.hide_entries(inode);
         self.change_names(inode, self.entry_id(path.as_str()), None);
         Ok(DiskAnswer::Done)
@@ -322,7 +347,7 @@ impl Disk {
 
     fn list(&self, path: &DiskPath) -> Outcome {
         self.directory_at(path.as_str())?;
-        let entry = |(path, inode): (&DiskPath, u32)| {
+        let entry = |(path, inode): (&DiskPath, InodeId)| {
             let length = self.inodes[inode].file.as_ref().map(|content| content.visible.len() as u64);
             let kind = if length.is_some() { EntryKind::File } else { EntryKind::Directory };
             DirectoryEntry { name: self.listed_name(path), kind, length }
@@ -332,12 +357,12 @@ impl Disk {
         Ok(DiskAnswer::Entries(entries))
     }
 
-    fn directory_flush(&mut self, path: &DiskPath, fault: Option<DiskFault>) -> Outcome {
+    fn execute_directory_flush(&mut self, path: &DiskPath, fault: Option<DiskFault>) -> Outcome {
         let directory = self.directory_at(path.as_str())?;
-        self.may_change()?;
+        self.ensure_not_read_only()?;
         match fault {
             Some(DiskFault::FailedDirectoryFlush { read_only }) => {
-                self.fail_names(directory);
+                self.fail_directory_flush(directory);
                 self.read_only = read_only;
                 Err(DiskErrorKind::Io)
             }
@@ -352,12 +377,12 @@ impl Disk {
         }
     }
 
-    fn lock(&mut self, path: &DiskPath) -> Outcome {
+    fn lock_directory(&mut self, path: &DiskPath) -> Outcome {
         let directory = self.directory_at(path.as_str())?;
-        self.may_open()?;
-        if self.handles.values().any(|open| open.inode == directory && open.purpose == Purpose::Lock) {
+        self.ensure_handle_available()?;
+        if self.handles.values().any(|open| open.inode == directory && open.access == Access::Lock) {
             return Err(DiskErrorKind::Locked);
         }
-        Ok(self.handle(directory, path, Purpose::Lock, false))
+        Ok(self.new_handle(OpenFile::new(directory, path, Access::Lock)))
     }
 }

@@ -1,19 +1,22 @@
-//! One type for all kinds of request that a machine accepts.
+//! One type for all kinds of request that the simulated disk accepts.
+//!
+//! The engine's host interface has two request enums, and external programs also make hard links. [`Request`]
+//! wraps all three, so that queueing, fault injection and crashes handle them alike.
 
 use super::{Disk, changes_the_disk};
 use crate::plan::{DiskFault, DiskOperation};
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskPath, DiskRequest, FileHandle, FileRequest};
 
+/// A disk operation that a node has requested.
 #[derive(Clone, Debug)]
 pub(crate) enum Request {
+    /// An operation on names or directories, or a plain open, read, write or flush.
     Basic(DiskRequest),
+    /// An operation for in-place updates, such as an append, a resize or an fdatasync.
     File(FileRequest),
     /// A hard link, which only external programs make.
-    Link {
-        from: DiskPath,
-        to: DiskPath,
-    },
+    Link { from: DiskPath, to: DiskPath },
 }
 
 impl Request {
@@ -44,6 +47,7 @@ impl Request {
         }
     }
 
+    /// Whether the request can change what the next boot finds.
     pub fn changes_the_disk(&self) -> bool {
         match self {
             Self::Basic(request) => changes_the_disk(request),
@@ -52,8 +56,9 @@ impl Request {
         }
     }
 
-    /// Whether a fault applies. An empty `filter` allows every class. An `O_DSYNC` write is also a flush.
-    pub fn is_affected_by(&self, fault: DiskFault, filter: &[DiskOperation], dsync: bool) -> bool {
+    /// Whether `fault` can affect this request. `filter` lists the classes that the fault is limited to, and
+    /// an empty one allows every class. A write through an `O_DSYNC` handle also counts as a flush.
+    pub fn is_affected_by(&self, fault: DiskFault, filter: &[DiskOperation], is_dsync: bool) -> bool {
         let needs_data =
             matches!(fault, DiskFault::BadSector | DiskFault::FlippedBit | DiskFault::MisdirectedWrite);
         if needs_data && self.payload().is_none() {
@@ -61,29 +66,35 @@ impl Request {
         }
         let applies =
             |operation| fault.strikes(operation) && (filter.is_empty() || filter.contains(&operation));
-        applies(self.operation()) || (dsync && applies(DiskOperation::Flush))
+        applies(self.operation()) || (is_dsync && applies(DiskOperation::Flush))
     }
 
-    /// The verb and the path for an error message.
+    /// The name of the operation and its path, for an error message. `path_of_handle` returns the path with
+    /// which a file was opened.
     pub(super) fn describe(
         &self,
-        opened: impl FnOnce(FileHandle) -> Option<DiskPath>,
+        path_of_handle: impl FnOnce(FileHandle) -> Option<DiskPath>,
     ) -> (&'static str, DiskPath) {
         match self {
-            Self::Basic(request) => (request.id(), request.path(opened)),
-            Self::File(request) => (request.id(), request.path(opened)),
+            Self::Basic(request) => (request.id(), request.path(path_of_handle)),
+            Self::File(request) => (request.id(), request.path(path_of_handle)),
             Self::Link { to, .. } => ("link", to.clone()),
         }
     }
 }
 
 impl Disk {
+    /// The path with which a handle was opened, or `None` if it is not open.
+    pub(super) fn path_of_handle(&self, file: FileHandle) -> Option<DiskPath> {
+        self.handles.get(&file).map(|open| open.path.clone())
+    }
+
     /// The files that a request concerns, for a timeline. An open file has the path that it was opened with.
     pub(crate) fn files_of(&self, request: &Request) -> String {
         if let Request::Basic(DiskRequest::Rename { from, to }) = request {
             return format!("{from} to {to}");
         }
-        let (_, path) = request.describe(|file| self.handles.get(&file).map(|open| open.path.clone()));
+        let (_, path) = request.describe(|file| self.path_of_handle(file));
         path.to_string()
     }
 }

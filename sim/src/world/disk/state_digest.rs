@@ -9,10 +9,10 @@
 
 use super::change::{ContentChange, Part};
 use super::content::FileContent;
-use super::names::NameChange;
+use super::names::{Entry, NameChange};
 use super::operations::changes_the_disk;
-use super::platter::{Platter, SECTOR_BYTES};
-use super::{Disk, Request};
+use super::stored_file::{SECTOR_BYTES, StoredFile};
+use super::{Disk, EntryId, InodeId, Request};
 use groundhog_engine::host::disk::{DiskPath, DiskRequest};
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
@@ -27,42 +27,44 @@ pub type IsDeletedUnread<'a> = &'a dyn Fn(&DiskPath) -> bool;
 /// The entries that can affect the next boot.
 pub(super) struct Scope {
     /// The entries that a boot reads.
-    pub(super) read: BTreeSet<u32>,
+    pub(super) read: BTreeSet<EntryId>,
     /// `read`, plus the unread entries that still matter.
-    pub(super) relevant: BTreeSet<u32>,
+    pub(super) relevant: BTreeSet<EntryId>,
     /// Directories in which a name that is read is certain to survive. In the others, it matters whether any
     /// name survives.
-    pub(super) with_read_names: BTreeSet<u32>,
+    pub(super) dirs_with_read_names: BTreeSet<InodeId>,
 }
 
 impl Scope {
-    pub(super) fn of(disk: &Disk, unread: IsDeletedUnread<'_>) -> Self {
-        let is_read = |path: &DiskPath| path.as_str().is_empty() || !unread(path);
+    pub(super) fn new(disk: &Disk, is_unread: IsDeletedUnread<'_>) -> Self {
+        let is_read = |path: &DiskPath| path.as_str().is_empty() || !is_unread(path);
         let mut read = BTreeSet::new();
-        let mut unread = Vec::new();
-        let mut with_read_names = BTreeSet::new();
+        let mut unread_entries = Vec::new();
+        let mut dirs_with_read_names = BTreeSet::new();
         for (id, entry) in disk.entries.iter() {
             if !is_read(&entry.path) {
-                unread.push((id, entry.directory));
+                unread_entries.push(id);
                 continue;
             }
             read.insert(id);
             if entry.durable.is_some() && entry.changes.is_empty() && !entry.path.as_str().is_empty() {
-                with_read_names.insert(entry.directory);
+                dirs_with_read_names.insert(entry.directory);
             }
         }
-        unread.retain(|(_, directory)| !with_read_names.contains(directory));
-        let relevant = read.iter().copied().chain(unread.iter().map(|(id, _)| *id)).collect();
-        let mut scope = Self { read, relevant, with_read_names };
-        scope.add_sources(disk);
+        // An unread name can decide whether its directory is empty only if no other name is certain to
+        // survive.
+        unread_entries.retain(|id| !dirs_with_read_names.contains(&disk.entries[*id].directory));
+        let relevant = read.iter().copied().chain(unread_entries).collect();
+        let mut scope = Self { read, relevant, dirs_with_read_names };
+        scope.add_rename_sources(disk);
         scope
     }
 
     /// Marks the source of each pending rename to a relevant entry as relevant too, transitively.
-    fn add_sources(&mut self, disk: &Disk) {
+    fn add_rename_sources(&mut self, disk: &Disk) {
         loop {
             let before = self.relevant.len();
-            for change in disk.changes.values() {
+            for change in disk.name_changes.values() {
                 if let (Some(from), Some(to)) = (change.from, change.to)
                     && self.relevant.contains(&to)
                 {
@@ -77,17 +79,17 @@ impl Scope {
 
     /// Whether a change involves a relevant entry.
     pub(super) fn touches(&self, change: &NameChange) -> bool {
-        change.bindings().any(|(entry, _)| self.relevant.contains(&entry))
+        change.entry_updates().any(|(entry, _)| self.relevant.contains(&entry))
     }
 
     /// Whether a relevant entry refers to the inode, or could after a power failure.
-    fn refers_to(&self, disk: &Disk, inode: u32) -> bool {
-        let named = |id: &u32| {
+    fn refers_to(&self, disk: &Disk, inode: InodeId) -> bool {
+        let named = |id: &EntryId| {
             let entry = &disk.entries[*id];
             entry.visible == Some(inode) || entry.durable == Some(inode)
         };
         let moved = |change: &NameChange| change.inode == inode && self.touches(change);
-        self.relevant.iter().any(named) || disk.changes.values().any(moved)
+        self.relevant.iter().any(named) || disk.name_changes.values().any(moved)
     }
 }
 
@@ -98,8 +100,9 @@ impl Scope {
 pub struct State(pub u128);
 
 impl State {
-    pub(super) const fn with(self, part: u128) -> Self {
-        Self(self.0.wrapping_add(part))
+    /// Adds one term to the sum.
+    pub(super) const fn with(self, term: u128) -> Self {
+        Self(self.0.wrapping_add(term))
     }
 }
 
@@ -122,6 +125,7 @@ impl fmt::Display for State {
     }
 }
 
+/// Hashes length-prefixed `parts`. The `kind` byte keeps different kinds of input from colliding.
 fn digest(kind: u8, parts: &[&[u8]]) -> u128 {
     let mut hash = Sha256::new_with_prefix([kind]);
     for part in parts {
@@ -132,73 +136,79 @@ fn digest(kind: u8, parts: &[&[u8]]) -> u128 {
 }
 
 /// The term that a directory adds to a [`State`].
-pub(super) fn directory_part(path: &DiskPath) -> u128 {
+pub(super) fn directory_term(path: &DiskPath) -> u128 {
     digest(b'd', &[path.as_str().as_bytes()])
 }
 
 /// The term that a directory holding only unread names adds to a [`State`].
-pub(super) fn unread_only_part(path: &str) -> u128 {
+pub(super) fn unread_only_term(path: &str) -> u128 {
     digest(b'b', &[path.as_bytes()])
 }
 
 /// The term that a file with this content digest adds to a [`State`].
-pub(super) fn file_part(path: &DiskPath, content: u128) -> u128 {
+pub(super) fn file_term(path: &DiskPath, content: u128) -> u128 {
     digest(b'f', &[path.as_str().as_bytes(), &content.to_le_bytes()])
 }
 
 /// The digest of a file's content after a power failure.
-pub(super) fn platter_content(platter: &Platter) -> u128 {
-    let seen = |sector: &u32| (*sector as usize) * SECTOR_BYTES < platter.size;
-    content(&platter.content(), platter.bad.iter().copied().filter(seen))
+pub(super) fn stored_content_digest(stored: &StoredFile) -> u128 {
+    let is_within_file = |sector: &u32| (*sector as usize) * SECTOR_BYTES < stored.size;
+    content_digest(&stored.content(), stored.bad_sectors.iter().copied().filter(is_within_file))
 }
 
 /// The digest of a file's content as a reader sees it.
-fn visible_content(file: &FileContent) -> u128 {
+fn visible_content_digest(file: &FileContent) -> u128 {
     let unreadable =
         |sector: &u32| (*sector as usize) * SECTOR_BYTES < file.visible.len() && !file.is_cached(*sector);
-    content(&file.visible, file.durable.bad.iter().copied().filter(unreadable))
+    content_digest(&file.visible, file.durable.bad_sectors.iter().copied().filter(unreadable))
 }
 
-fn content(bytes: &[u8], bad: impl Iterator<Item = u32>) -> u128 {
-    let bad: Vec<u8> = bad.flat_map(u32::to_le_bytes).collect();
-    digest(b'c', &[bytes, &bad])
+fn content_digest(bytes: &[u8], bad_sectors: impl Iterator<Item = u32>) -> u128 {
+    let bad_sectors: Vec<u8> = bad_sectors.flat_map(u32::to_le_bytes).collect();
+    digest(b'c', &[bytes, &bad_sectors])
 }
 
 impl Disk {
     /// The digest of the state that the next boot would find if the process crashed now.
-    pub fn state(&self, unread: IsDeletedUnread<'_>) -> State {
-        let scope = Scope::of(self, unread);
+    pub fn state(&self, is_unread: IsDeletedUnread<'_>) -> State {
+        let scope = Scope::new(self, is_unread);
         let mut state = State::default();
-        let (mut with_read_names, mut with_unread_names) = (BTreeSet::new(), BTreeSet::new());
-        for (path, id) in &self.names {
+        let mut dirs_with_read_names = BTreeSet::new();
+        let mut dirs_with_unread_names = BTreeSet::new();
+        for (path, id) in &self.name_index {
             let entry = &self.entries[*id];
-            let Some(inode) = entry.visible.filter(|_| !path.as_str().is_empty()) else { continue };
-            if !scope.read.contains(id) {
-                with_unread_names.insert(entry.directory);
+            let Some(inode) = entry.visible else { continue };
+            let is_root = path.as_str().is_empty();
+            if is_root {
                 continue;
             }
-            with_read_names.insert(entry.directory);
+            if !scope.read.contains(id) {
+                dirs_with_unread_names.insert(entry.directory);
+                continue;
+            }
+            dirs_with_read_names.insert(entry.directory);
             state = state.with(match &self.inodes[inode].file {
-                None => directory_part(path),
-                Some(content) => file_part(path, visible_content(content)),
+                None => directory_term(path),
+                Some(content) => file_term(path, visible_content_digest(content)),
             });
         }
-        for directory in with_unread_names.difference(&with_read_names) {
-            state = state.with(unread_only_part(self.path_of(*directory, &|id| self.entries[id].visible)));
+        for directory in dirs_with_unread_names.difference(&dirs_with_read_names) {
+            state = state
+                .with(unread_only_term(self.path_of_directory(*directory, &|id| self.entries[id].visible)));
         }
         let pending = PendingEncoder::encode(self, &scope);
         if pending.is_empty() { state } else { state.with(digest(b'p', &[&pending])) }
     }
 
     /// Whether executing this operation now could affect the next boot.
-    pub(super) fn affects_next_boot(&self, unread: IsDeletedUnread<'_>, request: &Request) -> bool {
+    pub(super) fn affects_next_boot(&self, is_unread: IsDeletedUnread<'_>, request: &Request) -> bool {
         let Request::Basic(request) = request else { return request.changes_the_disk() };
-        let scope = Scope::of(self, unread);
+        let scope = Scope::new(self, is_unread);
         let is_relevant = |path: &DiskPath| match self.entry_id(path.as_str()) {
             Some(entry) => scope.relevant.contains(&entry),
             None => {
-                !unread(path)
-                    || self.directory_of(path).is_ok_and(|parent| !scope.with_read_names.contains(&parent))
+                let may_be_empty = |parent: InodeId| !scope.dirs_with_read_names.contains(&parent);
+                !is_unread(path) || self.directory_of(path).is_ok_and(may_be_empty)
             }
         };
         match request {
@@ -212,13 +222,16 @@ impl Disk {
     }
 
     /// The directories that are reachable from the root. `lookup` returns the inode of an entry.
-    pub(super) fn reachable(&self, lookup: &dyn Fn(u32) -> Option<u32>) -> BTreeSet<u32> {
+    pub(super) fn reachable_directories(
+        &self,
+        lookup: &dyn Fn(EntryId) -> Option<InodeId>,
+    ) -> BTreeSet<InodeId> {
         let mut reachable = BTreeSet::from([self.root]);
         let mut work = vec![self.root];
         while let Some(parent) = work.pop() {
             for (id, entry) in self.entries.iter() {
-                let Some(inode) = lookup(id).filter(|_| entry.directory == parent) else { continue };
-                if self.is_directory(inode) && reachable.insert(inode) {
+                let Some(inode) = lookup(id) else { continue };
+                if entry.directory == parent && self.is_directory(inode) && reachable.insert(inode) {
                     work.push(inode);
                 }
             }
@@ -227,9 +240,13 @@ impl Disk {
     }
 
     /// The path of a directory. `lookup` returns the inode of an entry.
-    pub(super) fn path_of(&self, directory: u32, lookup: &dyn Fn(u32) -> Option<u32>) -> &str {
-        let found = self.entries.iter().find(|(id, _)| lookup(*id) == Some(directory));
-        found.map_or("", |(_, entry)| entry.path.as_str())
+    pub(super) fn path_of_directory(
+        &self,
+        directory: InodeId,
+        lookup: &dyn Fn(EntryId) -> Option<InodeId>,
+    ) -> &str {
+        let named_entry = self.entries.iter().find(|(id, _)| lookup(*id) == Some(directory));
+        named_entry.map_or("", |(_, entry)| entry.path.as_str())
     }
 }
 
@@ -237,116 +254,129 @@ impl Disk {
 struct PendingEncoder<'a> {
     disk: &'a Disk,
     bytes: Vec<u8>,
-    seen: IndexSet<u32, FxBuildHasher>,
+    /// The inodes that the encoding has referred to so far.
+    referenced_inodes: IndexSet<InodeId, FxBuildHasher>,
 }
 
 impl<'a> PendingEncoder<'a> {
     fn encode(disk: &'a Disk, scope: &Scope) -> Vec<u8> {
-        let mut pending = Self { disk, bytes: Vec::new(), seen: IndexSet::default() };
-        let changes = disk.changes.iter().filter(|(_, change)| scope.touches(change));
+        let mut encoder = Self { disk, bytes: Vec::new(), referenced_inodes: IndexSet::default() };
+        let changes = disk.name_changes.iter().filter(|(_, change)| scope.touches(change));
         let changes: Vec<_> = changes.map(|(operation, change)| (*operation, *change)).collect();
-        let entries = unsettled(disk, scope);
-        changes.iter().for_each(|(_, change)| pending.change(change));
-        entries.iter().for_each(|entry| pending.entry(*entry));
+        let entries = entries_not_durable(disk, scope);
+        changes.iter().for_each(|(_, change)| encoder.encode_change(change));
+        entries.iter().for_each(|entry| encoder.encode_entry(*entry));
+        // Describe each inode that was referred to above.
         let mut index = 0;
-        while let Some(inode) = pending.seen.get_index(index).copied() {
-            pending.inode(inode, &changes);
+        while let Some(inode) = encoder.referenced_inodes.get_index(index).copied() {
+            encoder.encode_inode(inode, &changes);
             index += 1;
         }
-        pending.bytes
+        encoder.bytes
     }
 
-    fn number(&mut self, value: u64) {
+    fn encode_number(&mut self, value: u64) {
         self.bytes.extend_from_slice(&value.to_le_bytes());
     }
 
-    fn text(&mut self, bytes: &[u8]) {
-        self.number(bytes.len() as u64);
+    fn encode_bytes(&mut self, bytes: &[u8]) {
+        self.encode_number(bytes.len() as u64);
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// Encodes an inode as its position in `seen`, from 1, or 0 for none.
-    fn inode_reference(&mut self, inode: Option<u32>) {
-        let number = inode.map_or(0, |inode| 1 + self.seen.insert_full(inode).0);
-        self.number(number as u64);
+    /// Encodes an inode as its position in `referenced_inodes`, from 1, or 0 for none.
+    fn encode_inode_reference(&mut self, inode: Option<InodeId>) {
+        let number = inode.map_or(0, |inode| {
+            let (position, _) = self.referenced_inodes.insert_full(inode);
+            position + 1
+        });
+        self.encode_number(number as u64);
     }
 
-    fn name(&mut self, entry: Option<u32>) {
+    /// Encodes the path and the directory of an entry, or a placeholder for none.
+    fn encode_name(&mut self, entry: Option<EntryId>) {
         let disk = self.disk;
         match entry {
             Some(entry) => {
-                self.text(disk.entries[entry].path.as_str().as_bytes());
-                self.inode_reference(Some(disk.entries[entry].directory));
+                self.encode_bytes(disk.entries[entry].path.as_str().as_bytes());
+                self.encode_inode_reference(Some(disk.entries[entry].directory));
             }
-            None => self.text(b"/"),
+            None => self.encode_bytes(b"/"),
         }
     }
 
-    fn change(&mut self, change: &NameChange) {
+    fn encode_change(&mut self, change: &NameChange) {
         self.bytes.push(b'n');
-        self.name(change.from);
-        self.name(change.to);
-        self.inode_reference(Some(change.inode));
-        self.bytes.extend([change.creates, change.clean, change.replaces].map(u8::from));
+        self.encode_name(change.from);
+        self.encode_name(change.to);
+        self.encode_inode_reference(Some(change.inode));
+        self.bytes.extend([change.creates, change.flush_failed, change.replaces].map(u8::from));
     }
 
-    fn entry(&mut self, entry: u32) {
-        let (durable, visible) = (self.disk.entries[entry].durable, self.disk.entries[entry].visible);
+    fn encode_entry(&mut self, entry: EntryId) {
+        let Entry { durable, visible, .. } = self.disk.entries[entry];
         self.bytes.push(b'e');
-        self.name(Some(entry));
-        self.inode_reference(durable);
-        self.inode_reference(visible);
+        self.encode_name(Some(entry));
+        self.encode_inode_reference(durable);
+        self.encode_inode_reference(visible);
     }
 
-    fn inode(&mut self, inode: u32, changes: &[(u64, NameChange)]) {
+    /// Encodes the cache, medium and pending writes of a file. `changes` are the relevant name changes, each
+    /// with the number of its operation.
+    fn encode_inode(&mut self, inode: InodeId, changes: &[(u64, NameChange)]) {
         let disk = self.disk;
         let Some(file) = &disk.inodes[inode].file else { return self.bytes.push(b'd') };
         self.bytes.push(b'f');
-        self.text(&file.visible);
-        self.text(&file.durable.blocks);
-        self.number(file.durable.size as u64);
-        self.number(file.durable.bad.len() as u64);
-        file.durable.bad.iter().for_each(|sector| self.number((*sector).into()));
-        self.number(file.changes.len() as u64);
-        file.changes.iter().for_each(|change| self.content_change(change));
+        self.encode_bytes(&file.visible);
+        self.encode_bytes(&file.durable.blocks);
+        self.encode_number(file.durable.size as u64);
+        self.encode_number(file.durable.bad_sectors.len() as u64);
+        file.durable.bad_sectors.iter().for_each(|sector| self.encode_number((*sector).into()));
+        self.encode_number(file.changes.len() as u64);
+        file.changes.iter().for_each(|change| self.encode_content_change(change));
         for (index, (operation, change)) in changes.iter().enumerate() {
-            if change.inode == inode && file.renamed_over.contains(operation) {
+            if change.inode == inode && file.replacing_renames.contains(operation) {
                 // If the rename survives, so does everything written before it.
-                let before = file.changes.iter().filter(|change| change.operation <= *operation).count();
-                self.number(index as u64);
-                self.number(before as u64);
+                let earlier_writes =
+                    file.changes.iter().filter(|change| change.operation <= *operation).count();
+                self.encode_number(index as u64);
+                self.encode_number(earlier_writes as u64);
             }
         }
     }
 
-    fn content_change(&mut self, change: &ContentChange) {
+    fn encode_content_change(&mut self, change: &ContentChange) {
         let size = change.size_part().and_then(Part::size);
-        // A size of zero is always a truncation, so it needs no marker.
-        let size_kind = if change.truncation() > Some(0) { 2 } else { u8::from(size.is_some()) };
-        self.bytes.extend([u8::from(change.clean), size_kind]);
+        // 0 is no size, 1 a plain size and 2 a truncation. A size of zero is always a truncation, so it needs
+        // no marker.
+        let is_partial_truncation = change.truncation().is_some_and(|length| length > 0);
+        let size_kind = if is_partial_truncation { 2 } else { u8::from(size.is_some()) };
+        self.bytes.extend([u8::from(change.flush_failed), size_kind]);
         if self.disk.garbage.is_some() {
-            self.number(change.old_length as u64);
+            // The old length determines where the garbage of a torn append starts.
+            self.encode_number(change.old_length as u64);
         }
-        self.number(size.unwrap_or(0) as u64);
+        self.encode_number(size.unwrap_or(0) as u64);
+        // Sectors are encoded from 1, so that 0 can end the list.
         for part in &change.parts {
             let Part::Sector(sector) = *part else { continue };
-            self.number(u64::from(sector) + 1);
-            self.text(change.sector(sector));
+            self.encode_number(u64::from(sector) + 1);
+            self.encode_bytes(change.sector_data(sector));
             self.bytes.push(change.damage(sector).map_or(0, |damage| 1 + damage as u8));
         }
-        self.number(0);
+        self.encode_number(0);
     }
 }
 
 /// The relevant entries that are not fully durable, sorted by path.
-fn unsettled(disk: &Disk, scope: &Scope) -> Vec<u32> {
+fn entries_not_durable(disk: &Disk, scope: &Scope) -> Vec<EntryId> {
     let is_pending =
-        |inode: u32| disk.inodes[inode].file.as_ref().is_some_and(|content| !content.changes.is_empty());
-    let unsettled = |id: &u32| {
+        |inode: InodeId| disk.inodes[inode].file.as_ref().is_some_and(|content| !content.changes.is_empty());
+    let is_not_durable = |id: &EntryId| {
         let entry = &disk.entries[*id];
         !entry.changes.is_empty() || entry.durable != entry.visible || entry.visible.is_some_and(is_pending)
     };
-    let mut names: Vec<u32> = scope.relevant.iter().copied().filter(unsettled).collect();
+    let mut names: Vec<EntryId> = scope.relevant.iter().copied().filter(is_not_durable).collect();
     names.sort_by_key(|id| (&disk.entries[*id].path, disk.inodes[disk.entries[*id].directory].number));
     names
 }

@@ -1,4 +1,7 @@
 //! Durability of in-place updates: appends, resizes, fdatasync, `O_DSYNC`, garbage and eviction.
+//!
+//! Each test updates one file that starts out durable and filled with [`OLD`] bytes. Writes use other byte
+//! values, so the content after a crash shows which of them survived.
 
 use super::*;
 use crate::plan::Dice;
@@ -6,52 +9,63 @@ use crate::plan::crash_model::CrashModel;
 use crate::plan::disk_model::{DiskModel, Eviction};
 use crate::world::disk::Request;
 use groundhog_engine::host::disk::{FileRequest, OpenOptions};
+use std::ops::Range;
 
 const NAME: &str = "d/db";
 
-/// A disk with one durable file of ones, opened with and without `O_DSYNC`.
+/// The byte that fills the file at first, and the bytes of later writes.
+const OLD: u8 = 1;
+const NEW: u8 = 2;
+const NEWER: u8 = 3;
+const NEWEST: u8 = 4;
+
+/// The length of the file in most tests. It ends within the first sector.
+const INITIAL_LEN: usize = 100;
+
+const GARBAGE_SEED: u64 = 7;
+const ENOUGH_IMAGES: usize = 1_000;
+
+/// A disk with one durable file of [`OLD`] bytes, opened with and without `O_DSYNC`.
 struct Database {
     disk: Disk,
     file: FileHandle,
-    dsync: FileHandle,
+    dsync_file: FileHandle,
 }
 
 impl Database {
-    fn new(profile: DiskProfile, length: usize) -> Self {
+    fn with_length(profile: DiskProfile, length: usize) -> Self {
         Self::with_model(profile, length, &DiskModel::default())
     }
 
     fn with_model(profile: DiskProfile, length: usize, model: &DiskModel) -> Self {
-        let mut disk = disk(profile);
-        disk.set_model(model, 7);
-        disk.durable(NAME, vec![1; length].into());
-        let [file, dsync] = [false, true].map(|dsync| {
+        let mut disk = new_disk(profile);
+        disk.set_model(model, GARBAGE_SEED);
+        disk.create_durable(NAME, vec![OLD; length].into());
+        let [file, dsync_file] = [false, true].map(|dsync| {
             let options = OpenOptions::new().dsync(dsync);
             match disk.apply_file(&FileRequest::OpenWith { path: path(NAME), options }, None) {
                 Ok(DiskAnswer::File(file)) => file,
                 other => panic!("{other:?}"),
             }
         });
-        Self { disk, file, dsync }
+        Self { disk, file, dsync_file }
     }
 
-    fn request(&mut self, request: FileRequest, fault: Option<DiskFault>) -> Outcome {
-        self.disk.apply_file(&request, fault.map(OpFault::from).as_ref()).map_err(|error| error.kind)
+    fn request(&mut self, request: FileRequest, fault: Option<OpFault>) -> Outcome {
+        self.disk.apply_file(&request, fault.as_ref()).map_err(|error| error.kind)
     }
 
-    fn fill(&mut self, file: FileHandle, offset: usize, byte: u8, length: usize) {
-        self.disk.must_succeed(DiskRequest::Write {
-            file,
-            offset: offset as u64,
-            bytes: vec![byte; length].into(),
-        });
+    /// Writes `byte` to a range of the file.
+    fn fill(&mut self, file: FileHandle, range: Range<usize>, byte: u8) {
+        let bytes = vec![byte; range.len()].into();
+        self.disk.must_succeed(DiskRequest::Write { file, offset: range.start as u64, bytes });
     }
 
     fn set_len(&mut self, length: usize) {
-        self.request(FileRequest::SetLen { file: self.file, length: length as u64 }, None).unwrap();
+        self.request(FileRequest::SetLen { file: self.file, length: length as u64 }, NO_FAULT).unwrap();
     }
 
-    fn flush_data(&mut self, fault: Option<DiskFault>) -> Outcome {
+    fn flush_data(&mut self, fault: Option<OpFault>) -> Outcome {
         self.request(FileRequest::FlushData { file: self.file }, fault)
     }
 
@@ -59,14 +73,25 @@ impl Database {
         self.disk.visible(&path(NAME)).unwrap()
     }
 
-    fn after(&self, choose: impl FnMut(Choice) -> bool) -> Bytes {
-        after(&self.disk, NAME, choose).unwrap()
+    /// The file's content after a power failure on a copy of the disk.
+    fn after_power_failure(&self, choose: impl FnMut(Choice) -> bool) -> Bytes {
+        after_power_failure(&self.disk, NAME, choose).unwrap()
     }
 }
 
 /// Expands pairs of a byte and its count.
-fn runs(runs: &[(u8, usize)]) -> Vec<u8> {
+fn expand_runs(runs: &[(u8, usize)]) -> Vec<u8> {
     runs.iter().flat_map(|(byte, count)| vec![*byte; *count]).collect()
+}
+
+/// The crash rules of a newly generated plan, without replays or crash triggers.
+const fn current_crash_model() -> CrashModel {
+    CrashModel::current(0, Vec::new())
+}
+
+/// The next boot reads every file, so every difference distinguishes two crash states.
+fn nothing_unread(_: &DiskPath) -> bool {
+    false
 }
 
 const fn is_size(choice: Choice) -> bool {
@@ -76,141 +101,157 @@ const fn is_size(choice: Choice) -> bool {
 #[test]
 fn a_truncation_can_be_lost_until_it_is_flushed() {
     for profile in PROFILES {
-        let mut db = Database::new(profile, 2_000);
+        let mut db = Database::with_length(profile, 2_000);
+        // Truncate the file, then extend it by 200 zeros.
         db.set_len(700);
         db.set_len(900);
-        assert_eq!(db.after(|_| false), runs(&[(1, 2_000)]));
-        db.flush_data(None).unwrap();
-        assert_eq!(db.after(|_| false), runs(&[(1, 700), (0, 200)]));
+        assert_eq!(db.after_power_failure(lose_all), expand_runs(&[(OLD, 2_000)]));
+        db.flush_data(NO_FAULT).unwrap();
+        assert_eq!(db.after_power_failure(lose_all), expand_runs(&[(OLD, 700), (0, 200)]));
     }
 }
 
 #[test]
 fn set_len_respects_the_size_limit() {
-    let mut db = Database::new(DiskProfile::Strict, 10);
+    let mut db = Database::with_length(DiskProfile::Strict, 10);
     let request = FileRequest::SetLen { file: db.file, length: u64::MAX };
-    assert_eq!(db.request(request, None), Err(DiskErrorKind::NoSpace));
+    assert_eq!(db.request(request, NO_FAULT), Err(DiskErrorKind::NoSpace));
     assert_eq!(db.visible().len(), 10);
 }
 
 #[test]
 fn dsync_covers_only_its_own_write_and_can_fail_like_a_flush() {
     for profile in PROFILES {
-        let mut db = Database::new(profile, 1_024);
-        db.fill(db.file, 0, 2, 512);
-        db.fill(db.dsync, 512, 3, 512);
-        let append = FileRequest::Append { file: db.dsync, bytes: vec![4; 9].into() };
-        assert_eq!(db.request(append, Some(DiskFault::FailedFlush)), Err(DiskErrorKind::Io));
-        assert_eq!(db.after(|_| false), runs(&[(1, 512), (3, 512)]));
+        let mut db = Database::with_length(profile, 2 * SECTOR_BYTES);
+        // A plain write, a successful `O_DSYNC` write and a failed one. Only the second is durable.
+        db.fill(db.file, 0..SECTOR_BYTES, NEW);
+        db.fill(db.dsync_file, SECTOR_BYTES..2 * SECTOR_BYTES, NEWER);
+        let append = FileRequest::Append { file: db.dsync_file, bytes: vec![NEWEST; 9].into() };
+        assert_eq!(db.request(append, Some(DiskFault::FailedFlush.into())), Err(DiskErrorKind::Io));
+        assert_eq!(
+            db.after_power_failure(lose_all),
+            expand_runs(&[(OLD, SECTOR_BYTES), (NEWER, SECTOR_BYTES)])
+        );
     }
 }
 
 #[test]
 fn fdatasync_commits_the_journal_only_if_the_size_changed() {
-    for (offset, commits) in [(0, false), (100, true)] {
-        let mut db = Database::new(DiskProfile::Ordered, 100);
+    // A write at `INITIAL_LEN` extends the file. Committing the journal makes the other file's name durable.
+    for (offset, commits_journal) in [(0, false), (INITIAL_LEN, true)] {
+        let mut db = Database::with_length(DiskProfile::Ordered, INITIAL_LEN);
         db.disk.create("d/other");
-        db.fill(db.file, offset, 2, 10);
-        db.flush_data(None).unwrap();
-        assert_eq!(after(&db.disk, "d/other", |_| false).is_some(), commits);
+        db.fill(db.file, offset..offset + 10, NEW);
+        db.flush_data(NO_FAULT).unwrap();
+        assert_eq!(after_power_failure(&db.disk, "d/other", lose_all).is_some(), commits_journal);
     }
 }
 
 #[test]
 fn a_bad_sector_fails_only_reads_that_touch_it() {
-    let mut db = Database::new(DiskProfile::Strict, 1_536);
+    let mut db = Database::with_length(DiskProfile::Strict, 3 * SECTOR_BYTES);
+    // The second sector covers bytes 512 to 1,023.
     db.disk.break_sector(&path(NAME), 1);
     for (offset, readable) in [(0, true), (1, false), (1_023, false), (1_024, true)] {
-        let read = FileRequest::ReadAt { file: db.file, offset, length: 512 };
-        assert_eq!(db.request(read, None).is_ok(), readable, "{offset}");
+        let read = FileRequest::ReadAt { file: db.file, offset, length: SECTOR_BYTES };
+        assert_eq!(db.request(read, NO_FAULT).is_ok(), readable, "{offset}");
     }
 }
 
 #[test]
 fn an_interrupted_append_leaves_a_prefix() {
-    let mut db = Database::new(DiskProfile::Strict, 100);
-    let append = Request::File(FileRequest::Append { file: db.file, bytes: vec![2; 1_500].into() });
-    let states = db.disk.crash_states(std::slice::from_ref(&append), &|_| false, 1_000);
-    assert_eq!(states.process.images.len(), 4);
+    let mut db = Database::with_length(DiskProfile::Strict, INITIAL_LEN);
+    let append = Request::File(FileRequest::Append { file: db.file, bytes: vec![NEW; 1_500].into() });
+    let states = db.disk.crash_states(std::slice::from_ref(&append), &nothing_unread, ENOUGH_IMAGES);
+    assert_eq!(states.process.images.len(), 4, "zero to three sectors");
+    // The second sector is lost, so the third cannot take effect either.
     db.disk.interrupt(&append, &mut |choice| !matches!(choice, Choice::Sector { sector: 1, .. }));
-    assert_eq!(db.visible(), runs(&[(1, 100), (2, 512)]));
+    assert_eq!(db.visible(), expand_runs(&[(OLD, INITIAL_LEN), (NEW, SECTOR_BYTES)]));
 }
 
 #[test]
 fn an_interrupted_write_leaves_whole_pages_of_the_file_and_no_holes() {
     for is_append in [false, true] {
-        let mut db = Database::new(DiskProfile::Ordered, 100);
-        db.disk.set_crash_model(&CrashModel::current(0, Vec::new()));
-        let bytes: Bytes = vec![2; 9_000].into();
+        let mut db = Database::with_length(DiskProfile::Ordered, INITIAL_LEN);
+        db.disk.set_crash_model(&current_crash_model());
+        let bytes: Bytes = vec![NEW; 9_000].into();
         let request = if is_append {
             Request::File(FileRequest::Append { file: db.file, bytes })
         } else {
-            Request::Basic(DiskRequest::Write { file: db.file, offset: 100, bytes })
+            Request::Basic(DiskRequest::Write { file: db.file, offset: INITIAL_LEN as u64, bytes })
         };
         let choices = db.disk.interruption_choices(&request);
         let interrupted = std::slice::from_ref(&request);
-        let all = db.disk.crash_states(interrupted, &|_| false, 1_000).process;
-        let sampled = db.disk.sampled_crash_states(interrupted, &|_| false, 16).process;
+        let all = db.disk.crash_states(interrupted, &nothing_unread, ENOUGH_IMAGES).process;
+        let sample_count = 16;
+        let sampled = db.disk.sampled_crash_states(interrupted, &nothing_unread, sample_count).process;
         assert!(all.complete && all.images.keys().eq(sampled.images.keys()));
 
-        let mut written = Vec::new();
+        // Reproduce each image: the file ends at its old length, at a page boundary, or at its new length.
+        let mut lengths = Vec::new();
         for survivors in all.images.values() {
             let mut disk = db.disk.clone();
             let is_kept = |choice| survivors.kept.iter().any(|index| choices[*index as usize] == choice);
             disk.interrupt(&request, &mut { is_kept });
             let content = disk.visible(&path(NAME)).unwrap();
-            assert!(content[100..].iter().all(|byte| *byte == 2));
-            written.push(content.len());
+            assert!(content[INITIAL_LEN..].iter().all(|byte| *byte == NEW));
+            lengths.push(content.len());
         }
-        written.sort_unstable();
-        assert_eq!(written, [100, 4_096, 8_192, 9_100]);
+        lengths.sort_unstable();
+        assert_eq!(lengths, [INITIAL_LEN, 4_096, 2 * 4_096, INITIAL_LEN + 9_000]);
     }
 }
 
 #[test]
 fn an_fsync_commits_other_names_only_if_its_file_has_changed() {
-    let commits = |model: &CrashModel, change: fn(&mut Database)| {
-        let mut db = Database::new(DiskProfile::Ordered, 100);
+    let commits_journal = |model: &CrashModel, change: fn(&mut Database)| {
+        let mut db = Database::with_length(DiskProfile::Ordered, INITIAL_LEN);
         db.disk.set_crash_model(model);
-        db.disk.apply(&DiskRequest::Create { path: path("d/other") }, None).unwrap();
+        db.disk.must_succeed(DiskRequest::Create { path: path("d/other") });
         change(&mut db);
-        db.disk.apply(&DiskRequest::Flush { file: db.file }, None).unwrap();
+        db.disk.must_succeed(DiskRequest::Flush { file: db.file });
         !db.disk.surviving(&path("d/other")).contains(&None)
     };
-    let current = CrashModel::current(0, Vec::new());
-    assert!(commits(&CrashModel::default(), |_| {}), "stored plans keep their rule");
-    assert!(!commits(&current, |_| {}));
-    assert!(commits(&current, |db| {
-        let write = DiskRequest::Write { file: db.file, offset: 0, bytes: vec![2].into() };
-        db.disk.apply(&write, None).unwrap();
+    let current = current_crash_model();
+    assert!(commits_journal(&CrashModel::default(), |_| {}), "stored plans keep their rule");
+    assert!(!commits_journal(&current, |_| {}));
+    assert!(commits_journal(&current, |db| {
+        let write = DiskRequest::Write { file: db.file, offset: 0, bytes: vec![NEW].into() };
+        db.disk.must_succeed(write);
     }));
-    assert!(commits(&current, |db| {
-        db.disk.apply(&DiskRequest::Rename { from: path(NAME), to: path("d/moved") }, None).unwrap();
+    assert!(commits_journal(&current, |db| {
+        db.disk.must_succeed(DiskRequest::Rename { from: path(NAME), to: path("d/moved") });
     }));
 }
 
 #[test]
 fn a_torn_append_holds_garbage_only_if_enabled() {
-    let torn = |profile, garbage_appends| {
-        let mut db =
-            Database::with_model(profile, 100, &DiskModel { garbage_appends, ..DiskModel::default() });
-        db.fill(db.file, 100, 2, 900);
-        db.after(is_size)
+    // Appends to the file, and lets the power failure keep only the new size.
+    let appended_len = 900;
+    let torn = |profile, model: &DiskModel| {
+        let mut db = Database::with_model(profile, INITIAL_LEN, model);
+        db.fill(db.file, INITIAL_LEN..INITIAL_LEN + appended_len, NEW);
+        db.after_power_failure(is_size)
     };
-    assert_eq!(torn(DiskProfile::Strict, false), runs(&[(1, 100), (0, 900)]));
-    assert_eq!(torn(DiskProfile::Ordered, false), runs(&[(1, 100), (2, 900)]));
+    let plain = DiskModel::default();
+    let with_garbage = DiskModel { garbage_appends: true, ..DiskModel::default() };
+    assert_eq!(torn(DiskProfile::Strict, &plain), expand_runs(&[(OLD, INITIAL_LEN), (0, appended_len)]));
+    assert_eq!(torn(DiskProfile::Ordered, &plain), expand_runs(&[(OLD, INITIAL_LEN), (NEW, appended_len)]));
     for profile in PROFILES {
-        let bytes = torn(profile, true);
-        assert_eq!(bytes[..100], [1; 100]);
-        assert!(bytes[100..].iter().filter(|byte| **byte > 2).count() > 850);
-        assert_eq!(bytes, torn(profile, true));
+        let bytes = torn(profile, &with_garbage);
+        assert_eq!(bytes[..INITIAL_LEN], [OLD; INITIAL_LEN]);
+        // Nearly all random bytes differ from zero and from both written values.
+        assert!(bytes[INITIAL_LEN..].iter().filter(|byte| **byte > NEW).count() > 850);
+        assert_eq!(bytes, torn(profile, &with_garbage), "the garbage is deterministic");
     }
 }
 
 #[test]
 fn evicted_pages_read_as_the_old_data() {
-    let new = runs(&[(2, 600)]);
-    let old = runs(&[(1, 100), (0, 500)]);
+    let written_len = 600;
+    // After an eviction the file keeps its new length, so the appended part reads as zeros.
+    let new = expand_runs(&[(NEW, written_len)]);
+    let old = expand_runs(&[(OLD, INITIAL_LEN), (0, written_len - INITIAL_LEN)]);
     for (evict_failed_pages, at_once, after_restart) in [
         (Eviction::Never, &new, &new),
         (Eviction::AtRestart, &new, &old),
@@ -218,12 +259,12 @@ fn evicted_pages_read_as_the_old_data() {
     ] {
         let mut db = Database::with_model(
             DiskProfile::Ordered,
-            100,
+            INITIAL_LEN,
             &DiskModel { evict_failed_pages, ..DiskModel::default() },
         );
-        db.fill(db.file, 0, 2, 600);
-        db.flush_data(Some(DiskFault::FailedFlush)).unwrap_err();
-        db.flush_data(None).unwrap();
+        db.fill(db.file, 0..written_len, NEW);
+        db.flush_data(Some(DiskFault::FailedFlush.into())).unwrap_err();
+        db.flush_data(NO_FAULT).unwrap();
         assert_eq!(db.visible(), at_once);
         db.disk.start_life();
         assert_eq!(db.visible(), after_restart);
@@ -232,28 +273,30 @@ fn evicted_pages_read_as_the_old_data() {
 
 #[test]
 fn a_lost_file_lists_its_unflushed_writes() {
-    let mut db = Database::new(DiskProfile::Strict, 1);
+    let mut db = Database::with_length(DiskProfile::Strict, 1);
     db.file = db.disk.create("d/new");
-    db.fill(db.file, 0, 2, 10);
-    db.flush_data(None).unwrap();
-    db.fill(db.file, 10, 3, 5);
-    db.disk.power_failure(&mut |_| false);
+    db.fill(db.file, 0..10, NEW);
+    db.flush_data(NO_FAULT).unwrap();
+    db.fill(db.file, 10..15, NEWER);
+    db.disk.power_failure(&mut lose_all);
     let lost: Vec<_> = db.disk.lost_operations().iter().map(ToString::to_string).collect();
     assert_eq!(lost, ["creation of d/new", "write to d/new (5 bytes at offset 10)"]);
 }
 
 #[test]
 fn a_power_failure_lists_what_it_lost() {
-    let mut db = Database::new(DiskProfile::Strict, 1_024);
-    db.disk.durable("d/old", Bytes::new());
-    db.fill(db.file, 0, 2, 10);
-    db.fill(db.file, 0, 2, 1_024);
+    let mut db = Database::with_length(DiskProfile::Strict, 1_024);
+    db.disk.create_durable("d/old", Bytes::new());
+    db.fill(db.file, 0..10, NEW);
+    db.fill(db.file, 0..1_024, NEW);
     let first_lost = db.disk.operations();
-    db.fill(db.file, 1_024, 3, 5);
+    db.fill(db.file, 1_024..1_029, NEWER);
     db.set_len(9);
     db.disk.create("d/new");
     db.disk.rename(NAME, "d/moved");
     db.disk.must_succeed(DiskRequest::Remove { path: path("d/old") });
+    // Sector 0 holds all of the first write and half of the second. Sector 2 holds the third, but that
+    // write is lost with its size.
     db.disk.power_failure(&mut |choice| matches!(choice, Choice::Sector { sector: 0 | 2, .. }));
     let lost: Vec<_> = db.disk.lost_operations().iter().map(ToString::to_string).collect();
     let expected = [
@@ -266,17 +309,18 @@ fn a_power_failure_lists_what_it_lost() {
     ];
     assert_eq!(lost, expected);
     assert_eq!(db.disk.lost_operations()[0].number, first_lost);
-    let tree = [
+    let expected_files = [
         (path("d"), None),
-        (path(NAME), Some(runs(&[(2, 512), (1, 512)]).into())),
+        (path(NAME), Some(expand_runs(&[(NEW, SECTOR_BYTES), (OLD, SECTOR_BYTES)]).into())),
         (path("d/old"), Some(Bytes::new())),
     ];
-    assert_eq!(db.disk.snapshot(&DiskPath::root()), tree.into());
-    db.disk.power_failure(&mut |_| false);
+    assert_eq!(db.disk.snapshot(&DiskPath::root()), expected_files.into());
+    db.disk.power_failure(&mut lose_all);
     assert_eq!(db.disk.lost_operations(), []);
 }
 
-/// Applies one random operation beyond `base`. `durable` tracks the bytes there that any power failure must preserve.
+/// Applies one random operation beyond offset `base`. `durable` holds the bytes from there on that any power
+/// failure must preserve, and `None` for the others. After a failed flush, no more bytes count as durable.
 fn random_update(
     db: &mut Database,
     base: usize,
@@ -286,11 +330,13 @@ fn random_update(
 ) {
     let start = dice.below(2_000) as usize;
     let end = start + 1 + dice.below(900) as usize;
+    // Of 16 operations, 8 are writes, 3 resizes, 2 write-backs, 1 a failed flush and 2 flushes.
     match dice.below(16) {
         0..=7 => {
             let dsync = !*has_failed && dice.per_mille(300);
             let byte = dice.below(256) as u8;
-            db.fill(if dsync { db.dsync } else { db.file }, base + start, byte, end - start);
+            let handle = if dsync { db.dsync_file } else { db.file };
+            db.fill(handle, base + start..base + end, byte);
             durable.resize(durable.len().max(end), None);
             durable[start..end].fill(dsync.then_some(byte));
         }
@@ -299,11 +345,11 @@ fn random_update(
             durable.truncate(start);
         }
         11 | 12 => db.disk.write_back(&mut |_| dice.per_mille(500)),
-        13 => *has_failed = db.flush_data(Some(DiskFault::FailedFlush)).is_err(),
+        13 => *has_failed = db.flush_data(Some(DiskFault::FailedFlush.into())).is_err(),
         _ => {
-            db.flush_data(None).unwrap();
+            db.flush_data(NO_FAULT).unwrap();
             if !*has_failed {
-                assert!(db.after(|_| false) == db.visible());
+                assert!(db.after_power_failure(lose_all) == db.visible());
                 *durable = db.visible()[base..].iter().copied().map(Some).collect();
             }
         }
@@ -320,14 +366,14 @@ fn random_updates_never_lose_durable_bytes() {
         let model =
             DiskModel { garbage_appends: dice.per_mille(500), evict_failed_pages, ..DiskModel::default() };
         let mut db = Database::with_model(*dice.pick(&PROFILES).unwrap(), base + 700, &model);
-        let mut durable = vec![Some(1); 700];
+        let mut durable = vec![Some(OLD); 700];
         let mut has_failed = false;
         for _ in 0..20 {
             random_update(&mut db, base, &mut durable, &mut has_failed, &mut dice);
-            assert!(db.after(|_| true) == db.visible(), "seed {seed}");
-            let left = db.after(|_| dice.per_mille(500));
-            for (at, byte) in durable.iter().enumerate().filter(|(_, byte)| byte.is_some()) {
-                assert_eq!(left.get(base + at), byte.as_ref(), "seed {seed}, offset {at}");
+            assert!(db.after_power_failure(keep_all) == db.visible(), "seed {seed}");
+            let survived = db.after_power_failure(|_| dice.per_mille(500));
+            for (offset, byte) in durable.iter().enumerate().filter(|(_, byte)| byte.is_some()) {
+                assert_eq!(survived.get(base + offset), byte.as_ref(), "seed {seed}, offset {offset}");
             }
         }
     }

@@ -1,4 +1,8 @@
 //! Tests of the disk, and the helpers that they share.
+//!
+//! Most tests write *records*: file contents that carry a version number, their generation, and that are
+//! recognisably *torn* if any part is missing. A test then simulates a power failure with a function that
+//! decides which pending changes survive, and checks which record is left.
 
 mod brute_force;
 mod crashes;
@@ -7,16 +11,32 @@ mod faults;
 mod flushes;
 mod images;
 mod in_place;
-mod reference;
+mod reference_model;
 mod space;
 
-use super::{Choice, Disk, DiskConfig, Images, OpFault, RecordContent, State};
+use super::{Choice, Disk, DiskConfig, Images, OpFault, RecordContent, SECTOR_BYTES, State};
 use crate::plan::DiskFault;
 use crate::plan::DiskProfile;
 use bytes::Bytes;
 use groundhog_engine::host::disk::{DiskAnswer, DiskErrorKind, DiskPath, DiskRequest, FileHandle};
 
-/// A complete record of `generation`. `length` must be at least 3.
+/// The generations of the successive versions of a file.
+const FIRST_GEN: u8 = 1;
+const SECOND_GEN: u8 = 2;
+const THIRD_GEN: u8 = 3;
+
+/// Record lengths that end within the first, second and third sector.
+const SHORT_LEN: usize = 10;
+const TWO_SECTOR_LEN: usize = 600;
+const THREE_SECTOR_LEN: usize = 1_300;
+
+/// A limit on the number of crash images that no test reaches.
+const MAX_IMAGES: usize = 65_536;
+
+const NO_FAULT: Option<OpFault> = None;
+
+/// A complete record of `generation`, in which every byte is the generation, except that bytes 1 and 2 hold
+/// the length. `length` must be at least 3.
 pub(super) fn record(generation: u8, length: usize) -> Bytes {
     let mut bytes = vec![generation; length];
     bytes[1..3].copy_from_slice(&(length as u16).to_be_bytes());
@@ -33,12 +53,13 @@ pub(super) fn path(text: &str) -> DiskPath {
     DiskPath::new(text)
 }
 
+/// An unlimited disk with the directory `d`.
 pub(super) fn config(profile: DiskProfile) -> DiskConfig {
     DiskConfig { profile, capacity_bytes: None, directories: vec![path("d")], tag }
 }
 
 /// A new disk with the durable directory `d`.
-pub(super) fn disk(profile: DiskProfile) -> Disk {
+pub(super) fn new_disk(profile: DiskProfile) -> Disk {
     Disk::new(config(profile))
 }
 
@@ -51,34 +72,35 @@ pub(super) trait DiskExt {
     fn try_request(&mut self, request: DiskRequest, fault: Option<OpFault>) -> Outcome;
 
     fn must_succeed(&mut self, request: DiskRequest) {
-        self.try_request(request, None).expect("no fault is injected");
+        self.try_request(request, NO_FAULT).expect("no fault is injected");
     }
 
     fn create(&mut self, name: &str) -> FileHandle {
-        match self.try_request(DiskRequest::Create { path: path(name) }, None) {
+        match self.try_request(DiskRequest::Create { path: path(name) }, NO_FAULT) {
             Ok(DiskAnswer::File(file)) => file,
             other => panic!("create {name}: {other:?}"),
         }
     }
 
     fn open(&mut self, name: &str) -> FileHandle {
-        match self.try_request(DiskRequest::Open { path: path(name) }, None) {
+        match self.try_request(DiskRequest::Open { path: path(name) }, NO_FAULT) {
             Ok(DiskAnswer::File(file)) => file,
             other => panic!("open {name}: {other:?}"),
         }
     }
 
+    /// Writes at the start of the file.
     fn write(&mut self, file: FileHandle, bytes: Bytes) {
         self.must_succeed(DiskRequest::Write { file, offset: 0, bytes });
     }
 
     fn flush(&mut self, file: FileHandle) -> Outcome {
-        self.try_request(DiskRequest::Flush { file }, None)
+        self.try_request(DiskRequest::Flush { file }, NO_FAULT)
     }
 
     fn read(&mut self, name: &str) -> Result<Bytes, DiskErrorKind> {
         let file = self.open(name);
-        match self.try_request(DiskRequest::Read { file }, None)? {
+        match self.try_request(DiskRequest::Read { file }, NO_FAULT)? {
             DiskAnswer::Bytes(bytes) => Ok(bytes),
             other => panic!("read {name}: {other:?}"),
         }
@@ -93,7 +115,7 @@ pub(super) trait DiskExt {
     }
 
     /// Creates a file with durable content whose name is still pending.
-    fn flushed(&mut self, name: &str, bytes: Bytes) -> FileHandle {
+    fn create_flushed(&mut self, name: &str, bytes: Bytes) -> FileHandle {
         let file = self.create(name);
         self.write(file, bytes);
         self.flush(file).expect("no fault is injected");
@@ -101,8 +123,8 @@ pub(super) trait DiskExt {
     }
 
     /// Creates a file whose content and name are durable.
-    fn durable(&mut self, name: &str, bytes: Bytes) -> FileHandle {
-        let file = self.flushed(name, bytes);
+    fn create_durable(&mut self, name: &str, bytes: Bytes) -> FileHandle {
+        let file = self.create_flushed(name, bytes);
         self.flush_directory(name.rsplit_once('/').map_or("", |(parent, _)| parent));
         file
     }
@@ -122,11 +144,11 @@ impl Disk {
 
     /// The number of unflushed name changes.
     pub(super) fn pending_names(&self) -> usize {
-        self.changes.len()
+        self.name_changes.len()
     }
 
     /// The visible content of a file, parsed as a record.
-    pub(super) fn visible_found(&self, path: &DiskPath) -> RecordContent {
+    pub(super) fn visible_record(&self, path: &DiskPath) -> RecordContent {
         match self.readable(path) {
             None => RecordContent::Absent,
             Some(content) => {
@@ -136,22 +158,39 @@ impl Disk {
     }
 }
 
+/// The records that a file could hold after a power failure now.
 pub(super) fn possible_contents(disk: &Disk, name: &str) -> Vec<RecordContent> {
     disk.possible_contents(path(name).as_str()).into_vec()
 }
 
-pub(super) fn generation(generation: u64) -> Vec<RecordContent> {
-    vec![RecordContent::Generation(generation)]
+/// The result of [`possible_contents`] if this generation is certain to survive.
+pub(super) fn only_generation(generation: u8) -> Vec<RecordContent> {
+    vec![RecordContent::Generation(u64::from(generation))]
 }
 
 /// A file's content after a power failure on a copy of the disk, or `None` if the file is lost.
-pub(super) fn after(disk: &Disk, name: &str, mut choose: impl FnMut(Choice) -> bool) -> Option<Bytes> {
+pub(super) fn after_power_failure(
+    disk: &Disk,
+    name: &str,
+    mut choose: impl FnMut(Choice) -> bool,
+) -> Option<Bytes> {
     let mut copy = disk.clone();
     copy.power_failure(&mut choose);
     copy.start_life();
     copy.visible(&path(name))
 }
 
-pub(super) const fn is_name(choice: Choice) -> bool {
+/// Decides that every pending change is lost.
+pub(super) const fn lose_all(_: Choice) -> bool {
+    false
+}
+
+/// Decides that every pending change survives.
+pub(super) const fn keep_all(_: Choice) -> bool {
+    true
+}
+
+/// Decides that only name changes survive: creations, removals and renames.
+pub(super) const fn is_name_change(choice: Choice) -> bool {
     matches!(choice, Choice::Name { .. })
 }

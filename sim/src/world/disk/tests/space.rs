@@ -1,75 +1,85 @@
 //! Tests of disk capacity and of the model's own memory use.
+//!
+//! `record(generation, length)` is file content that reveals its version and whether it is complete. Each
+//! disk starts with the durable directory `d`.
 
 use super::*;
 use crate::world::disk::{FILE_BYTES_MAX, INODE_BYTES, PENDING_NAMES_MAX};
 
-fn small(capacity_bytes: u64) -> Disk {
+fn disk_with_capacity(capacity_bytes: u64) -> Disk {
     Disk::new(DiskConfig { capacity_bytes: Some(capacity_bytes), ..config(DiskProfile::Strict) })
 }
 
 #[test]
 fn a_write_that_runs_out_of_space_keeps_what_fits() {
-    let mut disk = small(INODE_BYTES * 3 + 1_024);
+    // There is room for the inodes of the root, `d` and one file, and for two sectors of data.
+    let data_bytes = 2 * SECTOR_BYTES;
+    let mut disk = disk_with_capacity(INODE_BYTES * 3 + data_bytes as u64);
     let file = disk.create("d/a");
-    let write = |length| DiskRequest::Write { file, offset: 0, bytes: record(1, length) };
-    assert_eq!(disk.try_request(write(1_025), None), Err(DiskErrorKind::NoSpace));
-    assert_eq!(disk.read("d/a").map(|bytes| bytes.len()), Ok(1_024));
-    disk.must_succeed(write(1_024));
+    let write = |length| DiskRequest::Write { file, offset: 0, bytes: record(FIRST_GEN, length) };
+    assert_eq!(disk.try_request(write(data_bytes + 1), NO_FAULT), Err(DiskErrorKind::NoSpace));
+    assert_eq!(disk.read("d/a").map(|bytes| bytes.len()), Ok(data_bytes));
+    disk.must_succeed(write(data_bytes));
     assert_eq!(
-        disk.try_request(DiskRequest::Create { path: path("d/b") }, None),
+        disk.try_request(DiskRequest::Create { path: path("d/b") }, NO_FAULT),
         Err(DiskErrorKind::NoSpace)
     );
-    let directory = DiskRequest::CreateDirectory { path: path("d/e") };
-    assert_eq!(disk.try_request(directory.clone(), None), Err(DiskErrorKind::NoSpace));
+    let create_directory = DiskRequest::CreateDirectory { path: path("d/e") };
+    assert_eq!(disk.try_request(create_directory.clone(), NO_FAULT), Err(DiskErrorKind::NoSpace));
+    // The space is freed only once the removal is durable and all handles are closed.
     disk.must_succeed(DiskRequest::Remove { path: path("d/a") });
     disk.close(file);
     assert_eq!(
-        disk.try_request(directory.clone(), None),
+        disk.try_request(create_directory.clone(), NO_FAULT),
         Err(DiskErrorKind::NoSpace),
         "the removal could be lost"
     );
     disk.process_crash();
     disk.flush_directory("d");
-    disk.must_succeed(directory);
+    disk.must_succeed(create_directory);
 }
 
 #[test]
 fn a_write_beyond_the_maximum_file_size_fails() {
-    let mut disk = disk(DiskProfile::Strict);
+    let mut disk = new_disk(DiskProfile::Strict);
     let file = disk.create("d/a");
-    let beyond = DiskRequest::Write { file, offset: FILE_BYTES_MAX, bytes: record(1, 3) };
-    assert_eq!(disk.try_request(beyond, None), Err(DiskErrorKind::NoSpace));
+    let beyond = DiskRequest::Write { file, offset: FILE_BYTES_MAX, bytes: record(FIRST_GEN, 3) };
+    assert_eq!(disk.try_request(beyond, NO_FAULT), Err(DiskErrorKind::NoSpace));
     assert_eq!(disk.read("d/a"), Ok(Bytes::new()));
 }
 
 #[test]
 fn unreferenced_inodes_are_freed() {
     for profile in PROFILES {
-        let mut disk = disk(profile);
-        let mut after_first = None;
+        let mut disk = new_disk(profile);
+        let mut first_usage = None;
+        // Each round replaces one file and removes another, so usage must not grow.
         for round in 0..200_u8 {
-            let file = disk.flushed("d/t", record(round, 600));
+            let file = disk.create_flushed("d/t", record(round, TWO_SECTOR_LEN));
             disk.close(file);
             disk.rename("d/t", "d/a");
             let marker = disk.create("d/m");
             disk.close(marker);
             disk.must_succeed(DiskRequest::Remove { path: path("d/m") });
             disk.flush_directory("d");
-            let now = (disk.inode_count(), disk.used_bytes, disk.pending_names());
-            assert_eq!(*after_first.get_or_insert(now), now, "{profile:?}, round {round}");
+            let usage = (disk.inode_count(), disk.used_bytes, disk.pending_names());
+            assert_eq!(*first_usage.get_or_insert(usage), usage, "{profile:?}, round {round}");
         }
     }
 }
 
 #[test]
 fn an_open_file_outlives_its_name() {
-    let mut disk = disk(DiskProfile::Strict);
-    let file = disk.durable("d/a", record(1, 600));
+    let mut disk = new_disk(DiskProfile::Strict);
+    let file = disk.create_durable("d/a", record(FIRST_GEN, TWO_SECTOR_LEN));
     disk.close(file);
     let file = disk.open("d/a");
     disk.must_succeed(DiskRequest::Remove { path: path("d/a") });
     disk.flush_directory("d");
-    assert_eq!(disk.try_request(DiskRequest::Read { file }, None), Ok(DiskAnswer::Bytes(record(1, 600))));
+    assert_eq!(
+        disk.try_request(DiskRequest::Read { file }, NO_FAULT),
+        Ok(DiskAnswer::Bytes(record(FIRST_GEN, TWO_SECTOR_LEN)))
+    );
     let count = disk.inode_count();
     disk.close(file);
     assert_eq!(disk.inode_count(), count - 1);
@@ -78,19 +88,26 @@ fn an_open_file_outlives_its_name() {
 #[test]
 fn the_number_of_unflushed_changes_is_bounded() {
     for profile in PROFILES {
-        let mut disk = disk(profile);
+        let mut disk = new_disk(profile);
+        // Each round makes two name changes, so the loop passes the limit.
         for round in 0..PENDING_NAMES_MAX / 2 + 100 {
             let file = disk.create("d/t");
-            disk.write(file, record(1, 10));
+            disk.write(file, record(FIRST_GEN, SHORT_LEN));
             disk.close(file);
             disk.rename("d/t", "d/a");
             assert!(disk.pending_names() <= PENDING_NAMES_MAX, "{profile:?}, round {round}");
         }
         assert!(disk.inode_count() < PENDING_NAMES_MAX);
         let file = disk.create("d/b");
+        // More writes than one file may have pending (1,024), each with a size and a sector.
         for round in 0..1_500 {
-            disk.must_succeed(DiskRequest::Write { file, offset: round * 512, bytes: record(1, 512) });
+            disk.must_succeed(DiskRequest::Write {
+                file,
+                offset: round * SECTOR_BYTES as u64,
+                bytes: record(FIRST_GEN, SECTOR_BYTES),
+            });
         }
-        assert!(disk.pending_choices().len() < PENDING_NAMES_MAX + 3 * 2_048);
+        let allowance_for_writes = 3 * 2_048;
+        assert!(disk.pending_choices().len() < PENDING_NAMES_MAX + allowance_for_writes);
     }
 }

@@ -1,0 +1,360 @@
+//! A slow, simple reference model of the disk, which the property tests compare the real one with.
+//!
+//! It keeps a list of unflushed changes, and a power failure applies a subset of them in order to the durable
+//! state. An *image* is one resulting state of the disk. The model tries every subset that the profile
+//! allows.
+
+use super::*;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The content of each visible path, formatted by [`format_runs`]. Directories map to `None`.
+pub(super) type Image = BTreeMap<String, Option<String>>;
+
+/// Formats bytes in run-length encoding, such as `2x512 0x88`.
+pub(super) fn format_runs(bytes: &[u8]) -> String {
+    let runs: Vec<String> =
+        bytes.chunk_by(|a, b| a == b).map(|run| format!("{}x{}", run[0], run.len())).collect();
+    runs.join(" ")
+}
+
+/// The inode of the directory `d`, which always exists and contains every path.
+const TOP_DIRECTORY: u64 = 0;
+
+/// A name in a directory.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct EntryKey {
+    /// The inode of the directory.
+    directory: u64,
+    name: String,
+}
+
+/// All names and contents, either on the medium or as a reader sees them.
+#[derive(Clone, Debug, Default)]
+struct FileTree {
+    /// The inode of each name.
+    names: BTreeMap<EntryKey, u64>,
+    /// The data of each file, by inode. It may be shorter or longer than the file.
+    blocks: BTreeMap<u64, Vec<u8>>,
+    /// The length of each file, by inode.
+    sizes: BTreeMap<u64, usize>,
+}
+
+/// A change that survives or is lost as a unit.
+#[derive(Clone, Debug)]
+enum Change {
+    Create { entry: EntryKey, inode: u64 },
+    Remove { entry: EntryKey, inode: u64 },
+    Rename { from: EntryKey, to: EntryKey, inode: u64, replaces: bool },
+    Size { inode: u64, size: usize },
+    Sector { inode: u64, sector: usize, bytes: Vec<u8> },
+}
+
+/// A change that is not durable yet, with the number of the operation that made it.
+#[derive(Clone, Debug)]
+struct PendingChange {
+    operation: u64,
+    change: Change,
+}
+
+impl PendingChange {
+    /// The directory, for a name change.
+    fn directory(&self) -> Option<u64> {
+        match &self.change {
+            Change::Create { entry, .. }
+            | Change::Remove { entry, .. }
+            | Change::Rename { to: entry, .. } => Some(entry.directory),
+            Change::Size { .. } | Change::Sector { .. } => None,
+        }
+    }
+
+    /// The file, for a change of its bytes.
+    fn file(&self) -> Option<u64> {
+        match self.change {
+            Change::Size { inode, .. } | Change::Sector { inode, .. } => Some(inode),
+            _ => None,
+        }
+    }
+}
+
+/// The directory of a name.
+pub(super) fn parent(name: &str) -> &str {
+    name.rsplit_once('/').map_or("", |(parent, _)| parent)
+}
+
+impl FileTree {
+    /// Applies a change. A name change has no effect if an earlier one that it relies on was lost.
+    fn apply(&mut self, change: &Change) {
+        match change {
+            Change::Create { entry, inode } => {
+                self.names.entry(entry.clone()).or_insert(*inode);
+            }
+            Change::Remove { entry, inode } => {
+                if self.names.get(entry) == Some(inode) {
+                    self.names.remove(entry);
+                }
+            }
+            Change::Rename { from, to, inode, .. } => {
+                if self.names.get(from) == Some(inode) {
+                    self.names.remove(from);
+                    self.names.insert(to.clone(), *inode);
+                }
+            }
+            Change::Size { inode, size } => {
+                self.sizes.insert(*inode, *size);
+                if *size == 0 {
+                    // Only a truncation sets this size, and it frees the data.
+                    self.blocks.insert(*inode, Vec::new());
+                }
+            }
+            Change::Sector { inode, sector, bytes } => {
+                let blocks = self.blocks.entry(*inode).or_default();
+                let start = sector * SECTOR_BYTES;
+                blocks.resize(blocks.len().max(start + SECTOR_BYTES), 0);
+                blocks[start..start + SECTOR_BYTES].fill(0);
+                blocks[start..start + bytes.len()].copy_from_slice(bytes);
+            }
+        }
+    }
+
+    fn content(&self, inode: u64) -> Vec<u8> {
+        let mut bytes = self.blocks.get(&inode).cloned().unwrap_or_default();
+        bytes.resize(self.sizes.get(&inode).copied().unwrap_or(0), 0);
+        bytes
+    }
+
+    /// The inode of a path.
+    fn find(&self, path: &str) -> Option<u64> {
+        if path == "d" {
+            return Some(TOP_DIRECTORY);
+        }
+        let (directory, name) = path.rsplit_once('/').expect("every path is below `d`");
+        self.names.get(&EntryKey { directory: self.find(directory)?, name: name.to_owned() }).copied()
+    }
+
+    fn image(&self, directories: &BTreeSet<u64>) -> Image {
+        let mut image = Image::new();
+        self.add_below(TOP_DIRECTORY, "d", directories, &mut image);
+        image
+    }
+
+    /// Adds everything below the directory at `path` to `image`.
+    fn add_below(&self, directory: u64, path: &str, directories: &BTreeSet<u64>, image: &mut Image) {
+        for (EntryKey { name, .. }, inode) in self.names.iter().filter(|(key, _)| key.directory == directory)
+        {
+            let path = format!("{path}/{name}");
+            if directories.contains(inode) {
+                self.add_below(*inode, &path, directories, image);
+                image.insert(path, None);
+            } else {
+                image.insert(path, Some(format_runs(&self.content(*inode))));
+            }
+        }
+    }
+}
+
+/// The reference model. It supports only successful requests, and only renames within a directory.
+#[derive(Clone, Debug)]
+pub(super) struct Reference {
+    profile: DiskProfile,
+    /// The number of the latest operation.
+    operation: u64,
+    durable: FileTree,
+    visible: FileTree,
+    /// The inodes that are directories.
+    directories: BTreeSet<u64>,
+    unflushed: Vec<PendingChange>,
+}
+
+impl Reference {
+    pub(super) fn new(profile: DiskProfile) -> Self {
+        Self {
+            profile,
+            operation: 0,
+            durable: FileTree::default(),
+            visible: FileTree::default(),
+            directories: BTreeSet::new(),
+            unflushed: Vec::new(),
+        }
+    }
+
+    pub(super) fn exists(&self, path: &str) -> bool {
+        self.visible.find(path).is_some()
+    }
+
+    /// Whether a directory is empty.
+    pub(super) fn is_empty(&self, directory: &str) -> bool {
+        let inode = self.inode(directory);
+        self.visible.names.keys().all(|key| key.directory != inode)
+    }
+
+    fn inode(&self, path: &str) -> u64 {
+        self.visible.find(path).expect("the file exists")
+    }
+
+    fn entry_key(&self, path: &str) -> EntryKey {
+        let (directory, name) = path.rsplit_once('/').expect("every path is below `d`");
+        EntryKey { directory: self.inode(directory), name: name.to_owned() }
+    }
+
+    /// Counts a failed operation.
+    pub(super) fn skip_operation(&mut self) {
+        self.operation += 1;
+    }
+
+    /// Makes a change visible, but not durable.
+    fn add_pending(&mut self, change: Change) {
+        self.visible.apply(&change);
+        self.unflushed.push(PendingChange { operation: self.operation, change });
+    }
+
+    /// Creates or truncates a file, and returns its inode.
+    pub(super) fn create(&mut self, name: &str) -> u64 {
+        self.operation += 1;
+        if let Some(inode) = self.visible.find(name) {
+            if !self.visible.content(inode).is_empty() {
+                self.add_pending(Change::Size { inode, size: 0 });
+            }
+            return inode;
+        }
+        // Operation numbers are unique, so they also serve as inode numbers.
+        let inode = self.operation;
+        self.add_pending(Change::Create { entry: self.entry_key(name), inode });
+        inode
+    }
+
+    pub(super) fn create_directory(&mut self, name: &str) {
+        let inode = self.create(name);
+        self.directories.insert(inode);
+    }
+
+    pub(super) fn write(&mut self, inode: u64, offset: usize, bytes: &[u8]) {
+        self.operation += 1;
+        let mut content = self.visible.content(inode);
+        let old_length = content.len();
+        let end = offset + bytes.len();
+        content.resize(old_length.max(end), 0);
+        content[offset..end].copy_from_slice(bytes);
+        if content.len() > old_length {
+            self.add_pending(Change::Size { inode, size: content.len() });
+        }
+        for sector in offset / SECTOR_BYTES..end.div_ceil(SECTOR_BYTES) {
+            let bytes =
+                content[sector * SECTOR_BYTES..content.len().min((sector + 1) * SECTOR_BYTES)].to_vec();
+            self.add_pending(Change::Sector { inode, sector, bytes });
+        }
+    }
+
+    pub(super) fn remove(&mut self, name: &str) {
+        self.operation += 1;
+        let inode = self.inode(name);
+        self.add_pending(Change::Remove { entry: self.entry_key(name), inode });
+    }
+
+    pub(super) fn rename(&mut self, from: &str, to: &str) {
+        self.operation += 1;
+        let inode = self.inode(from);
+        let replaces = self.exists(to);
+        self.add_pending(Change::Rename {
+            from: self.entry_key(from),
+            to: self.entry_key(to),
+            inode,
+            replaces,
+        });
+    }
+
+    pub(super) fn flush(&mut self, inode: u64) {
+        self.operation += 1;
+        self.make_durable(|pending| pending.file() == Some(inode));
+        if self.profile == DiskProfile::Ordered {
+            self.commit_journal();
+        }
+    }
+
+    pub(super) fn flush_directory(&mut self, directory: &str) {
+        self.operation += 1;
+        let directory = self.inode(directory);
+        match self.profile {
+            DiskProfile::Strict => self.make_durable(|pending| pending.directory() == Some(directory)),
+            DiskProfile::Ordered => self.commit_journal(),
+        }
+    }
+
+    /// Commits the journal: all name changes, and the data written before each rename over a file.
+    fn commit_journal(&mut self) {
+        let renames = self.unflushed.iter().filter_map(|pending| match pending.change {
+            Change::Rename { inode, replaces: true, .. } => Some((inode, pending.operation)),
+            _ => None,
+        });
+        for (inode, operation) in renames.collect::<Vec<_>>() {
+            self.make_durable(|pending| pending.file() == Some(inode) && pending.operation < operation);
+        }
+        self.make_durable(|pending| pending.directory().is_some());
+    }
+
+    fn make_durable(&mut self, mut is_covered: impl FnMut(&PendingChange) -> bool) {
+        let (covered, remaining): (Vec<PendingChange>, Vec<PendingChange>) =
+            std::mem::take(&mut self.unflushed).into_iter().partition(|pending| is_covered(pending));
+        self.unflushed = remaining;
+        covered.iter().for_each(|pending| self.durable.apply(&pending.change));
+    }
+
+    pub(super) fn visible(&self) -> Image {
+        self.visible.image(&self.directories)
+    }
+
+    /// Every image that a power failure now could leave.
+    pub(super) fn images(&self) -> BTreeSet<Image> {
+        // Bit `i` of a mask specifies whether `unflushed[i]` survives.
+        let masks = 0_u32..1 << self.unflushed.len();
+        masks.filter(|mask| self.profile_allows(*mask)).map(|mask| self.image_after(mask)).collect()
+    }
+
+    /// The image in which the changes in `mask` survive.
+    fn image_after(&self, mask: u32) -> Image {
+        let mut state = self.durable.clone();
+        for (index, pending) in self.unflushed.iter().enumerate() {
+            if mask_contains(mask, index) {
+                state.apply(&pending.change);
+            }
+        }
+        state.image(&self.directories)
+    }
+
+    /// Whether exactly the changes in `mask` can survive. On `strict`, any subset can. On `ordered`, the name
+    /// changes that survive are a prefix, and a size or a rename over a file needs the file's earlier writes.
+    fn profile_allows(&self, mask: u32) -> bool {
+        if self.profile == DiskProfile::Strict {
+            return true;
+        }
+        let mut has_lost_name = false;
+        for (index, pending) in self.unflushed.iter().enumerate() {
+            let is_name_change = pending.directory().is_some();
+            if !mask_contains(mask, index) {
+                has_lost_name |= is_name_change;
+                continue;
+            }
+            if is_name_change && has_lost_name {
+                return false;
+            }
+            if let Change::Size { inode, .. } | Change::Rename { inode, replaces: true, .. } = pending.change
+                && !self.writes_survive(mask, inode, pending.operation)
+            {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Whether `mask` includes every change to a file's content up to `last_operation`.
+    fn writes_survive(&self, mask: u32, inode: u64, last_operation: u64) -> bool {
+        self.unflushed.iter().enumerate().all(|(index, pending)| {
+            let is_required = pending.file() == Some(inode) && pending.operation <= last_operation;
+            !is_required || mask_contains(mask, index)
+        })
+    }
+}
+
+/// Whether bit `index` of `mask` is set.
+pub(super) const fn mask_contains(mask: u32, index: usize) -> bool {
+    (mask >> index) & 1 == 1
+}
