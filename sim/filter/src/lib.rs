@@ -1,7 +1,7 @@
 //! Tests a replay filter, such as a sliding window, a nonce cache or a Bloom filter.
 //!
-//! Describe the filter's guarantees as a [`Promise`] and call [`check`] in a `#[test]`. It runs hundreds of sequences,
-//! and panics with a minimal one if the filter violates the promise.
+//! Describe the filter's guarantees as a [`Promise`] and call [`check`] in a `#[test]`. It runs hundreds of
+//! sequences, and panics with a minimal one if the filter violates the promise.
 //!
 //! ```
 //! use groundhog_filter::{check, Item, Promise};
@@ -13,11 +13,13 @@
 //! });
 //! ```
 //!
-//! The sequences come from fixed seeds. Real time is used only to skip long jumps if the filter is slow to process them.
+//! The sequences come from fixed seeds. Real time is used only to skip long jumps if the filter is slow to
+//! process them.
 
 #![forbid(unsafe_code)]
 #![deny(missing_docs)]
 
+mod failure_message;
 mod item;
 mod promise;
 mod reference;
@@ -25,7 +27,6 @@ mod run;
 mod sequences;
 mod shared;
 mod shrink;
-mod text;
 mod untested;
 mod verdict;
 
@@ -100,6 +101,7 @@ pub fn with_sender(accepts: impl FnMut(u32, &Item) -> bool) -> impl Filter {
     WithSender(accepts)
 }
 
+/// The closure that was passed to [`with_sender`].
 struct WithSender<F>(F);
 
 impl<F: FnMut(u32, &Item) -> bool> Filter for WithSender<F> {
@@ -122,8 +124,8 @@ impl<F: FnMut(u32, &Item) -> bool> Filter for WithSender<F> {
 pub fn check<'f, F: Filter + 'f>(promise: Promise, make: impl Fn() -> F) {
     promise.assert_sound();
     let make = || -> Box<dyn Filter + 'f> { Box::new(make()) };
-    match verdict::verdict(&promise, &make) {
-        Ok(checked) => println!("{checked}"),
-        Err(broken) => panic!("{broken}"),
+    match verdict::run_checks(&promise, &make) {
+        Ok(summary) => println!("{summary}"),
+        Err(violation) => panic!("{violation}"),
     }
 }

@@ -1,8 +1,10 @@
 //! The reference model, which derives the required answer from the promise and the history.
 //!
-//! If correct filters can differ, it allows either answer.
+//! An *offer* is one call of the filter with one item. For each offer, the caller asks
+//! [`Reference::expected`] for the required answer, calls the filter, and passes the actual answer to
+//! [`Reference::record`]. If correct filters can differ, the model allows either answer.
 
-use crate::item::mixed;
+use crate::item::hash64;
 use crate::promise::{Full, Kept, Lifetime, Memory, Promise};
 use crate::Item;
 use std::collections::VecDeque;
@@ -26,45 +28,70 @@ pub(crate) enum Reason {
 /// The history of one filter.
 pub(crate) struct Reference<'a> {
     promise: &'a Promise,
-    items: OfferTable,
-    /// Marks the latest offer of each item, so that a prefix sum counts distinct items.
-    latest: FenwickTree,
-    offers: usize,
-    /// The offer that stored or renewed each item that may still occupy the log, and its time.
-    held: VecDeque<(usize, u64)>,
-    senders: Vec<Sender>,
+    items: ItemTable,
+    /// Holds 1 at the number of each item's latest offer, so that the sum of a range counts distinct items.
+    /// Only maintained for a log that evicts.
+    latest_offers: FenwickTree,
+    /// The number of authentic offers so far. They are numbered from 1.
+    offer_count: usize,
+    /// The items that may still occupy the filter's log, oldest first.
+    log: VecDeque<LogEntry>,
+    senders: Vec<SenderState>,
+}
+
+/// The offer that stored or last renewed an item in the log.
+struct LogEntry {
+    offer: usize,
+    offered_ms: u64,
 }
 
 /// The progress of one sender.
 #[derive(Clone, Copy, Default)]
-struct Sender {
+struct SenderState {
+    /// The newest epoch in which an item was accepted.
     epoch: u32,
-    /// The first and the highest accepted position of the epoch.
-    accepted: Option<(u64, u64)>,
+    /// `None` until the first item is accepted.
+    accepted: Option<AcceptedPositions>,
     /// A restart allows new items up to this position to be refused.
-    skipped: Option<u64>,
+    skipped_through: Option<u64>,
 }
 
-/// The latest offer and acceptance of an item. Offers are numbered from 1, and 0 means never.
+/// The first and the highest position that were accepted from a sender in its newest epoch.
+#[derive(Clone, Copy)]
+struct AcceptedPositions {
+    first: u64,
+    highest: u64,
+}
+
+/// What an item has in common with its duplicates.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct ItemKey {
+    sender: u32,
+    epoch: u32,
+    position: u64,
+}
+
+/// The history of one item and its duplicates.
 #[derive(Clone, Copy, Default)]
-struct OfferRecord {
-    /// The sender, the epoch and the position.
-    key: (u32, u32, u64),
-    last: usize,
-    accepted: usize,
+struct ItemHistory {
+    key: ItemKey,
+    /// The number of its latest offer, or 0 if it was never offered.
+    last_offer: usize,
+    /// The number of its latest accepted offer, or 0 if it was never accepted.
+    accepted_offer: usize,
     /// With renewal, duplicates must be refused before this time.
     renewed_until_ms: u64,
 }
 
 impl<'a> Reference<'a> {
-    pub(crate) fn new(promise: &'a Promise, offers: usize) -> Self {
+    pub(crate) fn new(promise: &'a Promise, max_offers: usize) -> Self {
         Self {
             promise,
-            items: OfferTable::new(offers),
-            latest: FenwickTree(vec![0; offers + 1]),
-            offers: 0,
-            held: VecDeque::new(),
-            senders: vec![Sender::default(); promise.senders as usize],
+            items: ItemTable::new(max_offers),
+            latest_offers: FenwickTree { partial_sums: vec![0; max_offers + 1] },
+            offer_count: 0,
+            log: VecDeque::new(),
+            senders: vec![SenderState::default(); promise.senders as usize],
         }
     }
 
@@ -74,33 +101,45 @@ impl<'a> Reference<'a> {
             return false;
         }
         let state = self.senders[sender as usize];
+        if item.epoch < state.epoch {
+            // A late item of an earlier epoch can always arrive.
+            return true;
+        }
+        if item.epoch > state.epoch + 1 {
+            // A sender does not skip epochs.
+            return false;
+        }
         let highest = match state.accepted {
-            _ if item.epoch < state.epoch => return true,
-            _ if item.epoch > state.epoch + 1 => return false,
-            Some((_, highest)) if item.epoch == state.epoch => highest,
-            _ => return self.promise.may_begin(item.position),
+            Some(accepted) if item.epoch == state.epoch => accepted.highest,
+            // The item would be the first of its epoch.
+            _ => return self.promise.may_start_at(item.position),
         };
         item.position.saturating_sub(highest) <= self.promise.longest_jump()
-            && highest.saturating_sub(item.position) <= self.promise.longest_age()
+            && highest.saturating_sub(item.position) <= self.promise.max_lag()
     }
 
+    /// The answer that the promise requires for this offer.
     pub(crate) fn expected(&mut self, sender: u32, item: &Item) -> Expected {
         if !item.authentic {
             return Expected::Refused(Reason::Forged);
         }
-        let OfferRecord { last, accepted, renewed_until_ms, .. } = *self.items.of(sender, item);
-        if let Some(Lifetime { ms, .. }) = self.promise.lifetime {
+        let ItemHistory { last_offer, accepted_offer, renewed_until_ms, .. } =
+            *self.items.entry(sender, item);
+        if let Some(Lifetime { ms: lifetime_ms, .. }) = self.promise.lifetime {
             let age_ms = item.now_ms.saturating_sub(item.issued_ms);
-            if age_ms > ms && self.promise.refuses_expired {
+            if age_ms > lifetime_ms && self.promise.refuses_expired {
                 return Expected::Refused(Reason::Expired);
             }
-            if age_ms >= ms && item.now_ms >= renewed_until_ms {
+            if age_ms >= lifetime_ms && item.now_ms >= renewed_until_ms {
                 return Expected::Either;
             }
         }
-        if accepted > 0 {
+        if accepted_offer > 0 {
             return match self.promise.memory {
-                Memory::Capacity(n, Full::Forgets) if self.others_since(accepted, last) >= n => {
+                // Enough other items have been offered for the log to have evicted this one.
+                Memory::Capacity(capacity, Full::Forgets)
+                    if self.other_items_since(accepted_offer, last_offer) >= capacity =>
+                {
                     Expected::Either
                 }
                 _ => Expected::Refused(Reason::Duplicate),
@@ -114,9 +153,11 @@ impl<'a> Reference<'a> {
     }
 
     /// The number of other distinct items offered since an item was accepted.
-    fn others_since(&self, accepted: usize, last: usize) -> u64 {
-        let offered = self.latest.prefix_sum(self.offers) - self.latest.prefix_sum(accepted);
-        u64::try_from(offered).expect("later sums are larger") - u64::from(last > accepted)
+    fn other_items_since(&self, accepted_offer: usize, last_offer: usize) -> u64 {
+        let distinct_items =
+            self.latest_offers.prefix_sum(self.offer_count) - self.latest_offers.prefix_sum(accepted_offer);
+        let includes_item_itself = last_offer > accepted_offer;
+        u64::try_from(distinct_items).expect("later sums are larger") - u64::from(includes_item_itself)
     }
 
     /// Whether the promise lets the filter refuse this item although it is new.
@@ -127,70 +168,73 @@ impl<'a> Reference<'a> {
         if is_at_future_limit || self.promise.may_refuse_one_in.is_some() || item.epoch < state.epoch {
             return true;
         }
-        let room = match self.promise.memory {
-            Memory::Capacity(n, Full::Refuses) => {
-                let retention_ms = self.promise.lifetime.map_or(u64::MAX, |lifetime| lifetime.ms + future_ms);
-                while matches!(self.held.front(), Some((_, since)) if item.now_ms - since > retention_ms) {
-                    self.held.pop_front();
-                }
-                (self.held.len() as u64) < n
-            }
-            _ => true,
-        };
+        let has_room = self.log_has_room(item.now_ms);
         if item.epoch > state.epoch {
-            return !room;
+            // A new epoch starts a new window, so only a full log can justify a refusal.
+            return !has_room;
         }
-        let in_window = match (self.promise.memory, state.accepted) {
-            (Memory::Window(n), Some((first, highest))) => {
-                (self.promise.starts_empty || item.position >= first)
-                    && highest.saturating_sub(item.position) < n
+        let is_below_window = match (self.promise.memory, state.accepted) {
+            (Memory::Window(size), Some(AcceptedPositions { first, highest })) => {
+                let is_before_start = !self.promise.starts_empty && item.position < first;
+                is_before_start || highest.saturating_sub(item.position) >= size
             }
-            _ => true,
+            _ => false,
         };
-        !room || !in_window || matches!(state.skipped, Some(skipped) if item.position <= skipped)
+        let was_skipped =
+            matches!(state.skipped_through, Some(last_skipped) if item.position <= last_skipped);
+        !has_room || is_below_window || was_skipped
+    }
+
+    /// Drops the entries that every correct filter has dropped by `now_ms`, and returns whether a new item
+    /// must fit. Only a log that refuses items when it is full can lack room.
+    fn log_has_room(&mut self, now_ms: u64) -> bool {
+        let capacity = match self.promise.memory {
+            Memory::Capacity(capacity, Full::Refuses) => capacity,
+            _ => return true,
+        };
+        let future_ms = self.promise.future_ms;
+        let retention_ms = self.promise.lifetime.map_or(u64::MAX, |lifetime| lifetime.ms + future_ms);
+        while matches!(self.log.front(), Some(oldest) if now_ms - oldest.offered_ms > retention_ms) {
+            self.log.pop_front();
+        }
+        (self.log.len() as u64) < capacity
     }
 
     /// Records an offer and its answer.
-    pub(crate) fn record(&mut self, sender: u32, item: &Item, accepted: bool) {
+    pub(crate) fn record(&mut self, sender: u32, item: &Item, is_accepted: bool) {
         if !item.authentic {
             return;
         }
-        self.offers += 1;
-        let now = self.offers;
-        let offered = self.items.of(sender, item);
+        self.offer_count += 1;
+        let offer = self.offer_count;
+        let history = self.items.entry(sender, item);
         if matches!(self.promise.memory, Memory::Capacity(_, Full::Forgets)) {
-            if offered.last > 0 {
-                self.latest.change(offered.last, -1);
+            if history.last_offer > 0 {
+                self.latest_offers.add(history.last_offer, -1);
             }
-            self.latest.change(now, 1);
+            self.latest_offers.add(offer, 1);
         }
-        let previous = std::mem::replace(&mut offered.last, now);
+        let previous_offer = std::mem::replace(&mut history.last_offer, offer);
+        let mut occupies_log = is_accepted;
         match self.promise.lifetime {
-            Some(Lifetime { ms, .. }) if self.promise.renews => {
-                if accepted || item.now_ms < offered.renewed_until_ms {
-                    offered.renewed_until_ms = item.now_ms + ms;
+            Some(lifetime) if self.promise.renews => {
+                if is_accepted || item.now_ms < history.renewed_until_ms {
+                    history.renewed_until_ms = item.now_ms + lifetime.ms;
                 }
                 // The filter may also have renewed an entry that it was free to drop.
-                let held = self.held.binary_search_by_key(&previous, |(offer, _)| *offer);
-                let was_held = held.ok().and_then(|index| self.held.remove(index)).is_some();
-                if accepted || was_held {
-                    self.held.push_back((now, item.now_ms));
+                if let Ok(index) = self.log.binary_search_by_key(&previous_offer, |entry| entry.offer) {
+                    self.log.remove(index);
+                    occupies_log = true;
                 }
             }
-            _ if accepted => self.held.push_back((now, item.now_ms)),
             _ => {}
         }
-        if !accepted {
-            return;
+        if occupies_log {
+            self.log.push_back(LogEntry { offer, offered_ms: item.now_ms });
         }
-        offered.accepted = now;
-        let state = &mut self.senders[sender as usize];
-        if item.epoch > state.epoch {
-            *state = Sender { epoch: item.epoch, ..Sender::default() };
-        }
-        if item.epoch == state.epoch {
-            let (first, highest) = state.accepted.unwrap_or((item.position, item.position));
-            state.accepted = Some((first, highest.max(item.position)));
+        if is_accepted {
+            history.accepted_offer = offer;
+            self.senders[sender as usize].record_accepted(item);
         }
     }
 
@@ -198,52 +242,81 @@ impl<'a> Reference<'a> {
     pub(crate) fn restart(&mut self) {
         if let Some(Kept::Highest { skips }) = self.promise.restart_keeps {
             for state in &mut self.senders {
-                let highest = state.accepted.map_or(self.promise.first, |(_, highest)| highest);
-                state.skipped = Some(state.skipped.unwrap_or(0).max(highest).saturating_add(skips));
+                let highest = state.accepted.map_or(self.promise.first, |accepted| accepted.highest);
+                // The skips of consecutive restarts add up.
+                let skips_from = state.skipped_through.unwrap_or(0).max(highest);
+                state.skipped_through = Some(skips_from.saturating_add(skips));
             }
         }
     }
 }
 
-/// An open-addressing hash table. The standard maps are much slower in unoptimized test builds.
-struct OfferTable(Vec<OfferRecord>);
-
-impl OfferTable {
-    fn new(offers: usize) -> Self {
-        Self(vec![OfferRecord::default(); (offers * 2 + 1).next_power_of_two()])
-    }
-
-    /// Finds or inserts the entry of an item.
-    fn of(&mut self, sender: u32, item: &Item) -> &mut OfferRecord {
-        let last = self.0.len() - 1;
-        let key = (sender, item.epoch, item.position);
-        let mut index =
-            mixed(item.position ^ (u64::from(item.epoch) << 48) ^ (u64::from(sender) << 36)) as usize & last;
-        while self.0[index].last > 0 && self.0[index].key != key {
-            index = (index + 1) & last;
+impl SenderState {
+    fn record_accepted(&mut self, item: &Item) {
+        if item.epoch > self.epoch {
+            *self = Self { epoch: item.epoch, ..Self::default() };
         }
-        self.0[index].key = key;
-        &mut self.0[index]
+        if item.epoch == self.epoch {
+            let accepted = self
+                .accepted
+                .get_or_insert(AcceptedPositions { first: item.position, highest: item.position });
+            accepted.highest = accepted.highest.max(item.position);
+        }
     }
 }
 
-/// A Fenwick tree of counts, indexed from 1.
-struct FenwickTree(Vec<i32>);
+/// A hash table with linear probing. The standard maps are much slower in unoptimized test builds.
+struct ItemTable {
+    /// The length is a power of two. A slot is free while its `last_offer` is 0.
+    slots: Vec<ItemHistory>,
+}
+
+impl ItemTable {
+    /// Creates a table that stays less than half full, so that it never has to grow.
+    fn new(max_items: usize) -> Self {
+        Self { slots: vec![ItemHistory::default(); (max_items * 2 + 1).next_power_of_two()] }
+    }
+
+    /// Finds or inserts the entry of an item.
+    fn entry(&mut self, sender: u32, item: &Item) -> &mut ItemHistory {
+        let index_mask = self.slots.len() - 1;
+        let key = ItemKey { sender, epoch: item.epoch, position: item.position };
+        // The shifts put the epoch and the sender above most positions.
+        let packed_key = item.position ^ (u64::from(item.epoch) << 48) ^ (u64::from(sender) << 36);
+        let mut index = hash64(packed_key) as usize & index_mask;
+        while self.slots[index].last_offer > 0 && self.slots[index].key != key {
+            index = (index + 1) & index_mask;
+        }
+        self.slots[index].key = key;
+        &mut self.slots[index]
+    }
+}
+
+/// An array of counts, indexed from 1, with updates and prefix sums in logarithmic time.
+struct FenwickTree {
+    /// Element `i` is the sum of the `lowest_set_bit(i)` counts that end at index `i`.
+    partial_sums: Vec<i32>,
+}
 
 impl FenwickTree {
-    fn change(&mut self, mut index: usize, by: i32) {
-        while index < self.0.len() {
-            self.0[index] += by;
-            index += index & index.wrapping_neg();
+    fn add(&mut self, mut index: usize, delta: i32) {
+        while index < self.partial_sums.len() {
+            self.partial_sums[index] += delta;
+            index += lowest_set_bit(index);
         }
     }
 
+    /// The sum of the counts up to and including `index`.
     fn prefix_sum(&self, mut index: usize) -> i32 {
         let mut sum = 0;
         while index > 0 {
-            sum += self.0[index];
-            index &= index - 1;
+            sum += self.partial_sums[index];
+            index -= lowest_set_bit(index);
         }
         sum
     }
+}
+
+const fn lowest_set_bit(value: usize) -> usize {
+    value & value.wrapping_neg()
 }

@@ -1,89 +1,112 @@
-//! Runs one sequence against a fresh filter.
+//! Runs one sequence of steps against a fresh filter, and compares each answer with the reference model.
 
 use crate::promise::Promise;
 use crate::reference::{Expected, Reason, Reference};
 use crate::{Filter, Item};
+use std::any::Any;
 use std::cell::Cell;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
 /// Creates a fresh filter for each sequence.
-pub(crate) type Make<'m, 'f> = dyn Fn() -> Box<dyn Filter + 'f> + 'm;
+pub(crate) type MakeFilter<'m, 'f> = dyn Fn() -> Box<dyn Filter + 'f> + 'm;
 
 /// One step of a sequence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// A sender and its item.
-    Offer(u32, Item),
+    /// Passes an item from the sender with this index to the filter.
+    Offer {
+        sender: u32,
+        item: Item,
+    },
     Restart,
 }
 
-/// A wrong answer and the steps that led to it, each with its expected answer.
+/// A step that has run, and the answer that the reference model required.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ExecutedStep {
+    pub step: Step,
+    pub expected: Expected,
+}
+
+/// A wrong answer and the steps that led to it.
 #[derive(Clone, Debug)]
 pub(crate) struct Failure {
-    pub steps: Vec<(Step, Expected)>,
-    pub wrong: Wrong,
+    pub steps: Vec<ExecutedStep>,
+    pub violation: Violation,
 }
 
 /// What was wrong with the last answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Wrong {
+pub(crate) enum Violation {
+    /// The filter accepted an item that it had to refuse for this reason.
     Accepted(Reason),
+    /// The filter refused a new item that it had to accept.
     RefusedNew,
+    /// The filter panicked with this message.
     Panicked(String),
 }
 
-impl Wrong {
-    /// Whether two failures are of the same kind. Panic messages are ignored because they may contain numbers.
-    pub(crate) fn is_like(&self, other: &Self) -> bool {
+impl Violation {
+    /// Whether two failures are of the same kind. Panic messages are ignored because they may contain
+    /// numbers.
+    pub(crate) fn is_same_kind(&self, other: &Self) -> bool {
         self == other || matches!((self, other), (Self::Panicked(_), Self::Panicked(_)))
     }
 }
 
-/// Runs the steps until an answer is wrong, skipping items that the promise excludes. Returns the steps that ran.
+/// Runs the steps until an answer is wrong, skipping items that the promise excludes. Returns the steps that
+/// ran.
 pub(crate) fn run(
     promise: &Promise,
-    make: &Make<'_, '_>,
+    make: &MakeFilter<'_, '_>,
     steps: &[Step],
-) -> Result<Vec<(Step, Expected)>, Failure> {
-    let mut done = Vec::with_capacity(steps.len());
-    let ended = panic::catch_unwind(AssertUnwindSafe(|| first_wrong(promise, make, steps, &mut done)));
-    let wrong = ended.unwrap_or_else(|panic| {
-        let text =
-            panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref().copied());
-        Some(Wrong::Panicked(text.unwrap_or("no message").to_owned()))
-    });
-    match wrong {
-        Some(wrong) => Err(Failure { steps: done, wrong }),
-        None => Ok(done),
+) -> Result<Vec<ExecutedStep>, Failure> {
+    let mut executed = Vec::with_capacity(steps.len());
+    let outcome =
+        panic::catch_unwind(AssertUnwindSafe(|| first_violation(promise, make, steps, &mut executed)));
+    let violation = match outcome {
+        Ok(violation) => violation,
+        Err(payload) => Some(Violation::Panicked(panic_message(&*payload).to_owned())),
+    };
+    match violation {
+        Some(violation) => Err(Failure { steps: executed, violation }),
+        None => Ok(executed),
     }
 }
 
-/// Runs the steps and returns the first wrong answer. Appends each step to `done` before it runs, so that
-/// `done` is complete even if the filter panics.
-fn first_wrong(
+fn panic_message(payload: &(dyn Any + Send)) -> &str {
+    match payload.downcast_ref::<String>() {
+        Some(message) => message.as_str(),
+        None => payload.downcast_ref::<&str>().copied().unwrap_or("no message"),
+    }
+}
+
+/// Runs the steps and returns the first wrong answer. Appends each step to `executed` before it runs, so that
+/// `executed` is complete even if the filter panics.
+fn first_violation(
     promise: &Promise,
-    make: &Make<'_, '_>,
+    make: &MakeFilter<'_, '_>,
     steps: &[Step],
-    done: &mut Vec<(Step, Expected)>,
-) -> Option<Wrong> {
+    executed: &mut Vec<ExecutedStep>,
+) -> Option<Violation> {
     let mut reference = Reference::new(promise, steps.len());
     let mut filter = make();
     for step in steps {
         match step {
-            Step::Offer(sender, item) if reference.may_arrive(*sender, item) => {
+            Step::Offer { sender, item } if reference.may_arrive(*sender, item) => {
                 let expected = reference.expected(*sender, item);
-                done.push((*step, expected));
+                executed.push(ExecutedStep { step: *step, expected });
                 let accepted = filter.accepts_from(*sender, item);
                 match expected {
-                    Expected::Accepted if !accepted => return Some(Wrong::RefusedNew),
-                    Expected::Refused(because) if accepted => return Some(Wrong::Accepted(because)),
+                    Expected::Accepted if !accepted => return Some(Violation::RefusedNew),
+                    Expected::Refused(reason) if accepted => return Some(Violation::Accepted(reason)),
                     _ => reference.record(*sender, item, accepted),
                 }
             }
-            Step::Offer(..) => {}
+            Step::Offer { .. } => {}
             Step::Restart => {
-                done.push((*step, Expected::Either));
+                executed.push(ExecutedStep { step: *step, expected: Expected::Either });
                 filter.restart();
                 reference.restart();
             }
@@ -92,21 +115,23 @@ fn first_wrong(
     None
 }
 
-thread_local!(static QUIET: Cell<bool> = const { Cell::new(false) });
+thread_local!(static SUPPRESS_PANICS: Cell<bool> = const { Cell::new(false) });
 
-/// Suppresses panic messages on this thread, because shrinking may trigger hundreds of them.
-pub(crate) fn quietly<T>(work: impl FnOnce() -> T) -> T {
+/// Runs `work` without printing the panics of this thread, because shrinking may trigger hundreds of them.
+pub(crate) fn without_panic_messages<T>(work: impl FnOnce() -> T) -> T {
     static HOOK: Once = Once::new();
+    // The hook is global and other tests may run in parallel, so it is installed once and reads a flag per
+    // thread.
     HOOK.call_once(|| {
         let previous_hook = panic::take_hook();
         panic::set_hook(Box::new(move |panic| {
-            if !QUIET.with(Cell::get) {
+            if !SUPPRESS_PANICS.with(Cell::get) {
                 previous_hook(panic);
             }
         }));
     });
-    QUIET.with(|quiet| quiet.set(true));
-    let done = work();
-    QUIET.with(|quiet| quiet.set(false));
-    done
+    SUPPRESS_PANICS.with(|suppress| suppress.set(true));
+    let result = work();
+    SUPPRESS_PANICS.with(|suppress| suppress.set(false));
+    result
 }

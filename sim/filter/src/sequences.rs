@@ -1,6 +1,11 @@
 //! Generates test sequences: systematic ones first, then random ones from fixed seeds.
+//!
+//! A systematic sequence comes from a [`Pattern`], which fills a window or log and then replays it. Sequences
+//! are written in *positions*: sequence numbers that keep growing where the number on the wire wraps around.
+//! A *jump* is the distance from the highest position so far to a higher one, and a *word* is 64 bits of a
+//! filter's bitmap.
 
-use crate::item::mixed;
+use crate::item::hash64;
 use crate::promise::{Lifetime, Memory, Promise};
 use crate::run::Step;
 use crate::Item;
@@ -11,175 +16,212 @@ pub(crate) const MAX_FILLED: u64 = 4_096;
 /// How far below the window items are offered: slightly more than one bitmap word.
 const BELOW_WINDOW: u64 = 66;
 /// The most jumps that a sequence may take to reach its starting position.
-const MAX_LEADING: u64 = 64;
+const MAX_LEAD_IN_JUMPS: u64 = 64;
 /// A longer range of numbers is sampled.
 const MAX_SCANNED: u64 = 400;
 /// The largest window in which every position is offered.
 pub(crate) const MAX_SCANNED_WINDOW: u64 = MAX_SCANNED - BELOW_WINDOW - 1;
 const RANDOM_SEQUENCES: u64 = 400;
 const RANDOM_STEPS: u64 = 120;
+/// The most senders that take part in one random sequence.
+const MAX_INTERLEAVED_SENDERS: u32 = 3;
+const WORD_BITS: u64 = 64;
 
 /// All sequences for this promise.
 pub(crate) fn sequences(promise: &Promise) -> impl Iterator<Item = Vec<Step>> + '_ {
-    let fixed = match promise.memory {
-        Memory::Window(n) => window_patterns(promise, n),
-        Memory::Capacity(n, _) => log_patterns(promise, n),
+    let patterns = match promise.memory {
+        Memory::Window(size) => window_patterns(promise, size),
+        Memory::Capacity(capacity, _) => log_patterns(promise, capacity),
     };
-    let fixed = fixed.into_iter().map(move |pattern| pattern.steps(promise));
-    let single = (0..RANDOM_SEQUENCES).map(move |seed| random(promise, seed, 0));
+    let systematic = patterns.into_iter().map(move |pattern| pattern.steps(promise));
+    let only_sender = 0;
+    let single_sender = (0..RANDOM_SEQUENCES).map(move |seed| random_sequence(promise, seed, only_sender));
     let interleavings = if promise.senders > 1 { RANDOM_SEQUENCES / 2 } else { 0 };
-    let several = (0..interleavings).map(move |seed| interleaved(promise, seed));
-    fixed.chain(single).chain(future_replays(promise)).chain([every_sender(promise)]).chain(several)
+    let several_senders = (0..interleavings).map(move |seed| interleaved(promise, seed));
+    systematic
+        .chain(single_sender)
+        .chain(future_replays(promise))
+        .chain([every_sender(promise)])
+        .chain(several_senders)
 }
 
 /// Replays a future-dated item around the end of its lifetime, with and without a restart.
 fn future_replays(promise: &Promise) -> Vec<Vec<Step>> {
-    let Lifetime { ms, unit_ms } = match promise.lifetime {
+    let Lifetime { ms: lifetime_ms, unit_ms } = match promise.lifetime {
         Some(lifetime) if promise.future_ms > 0 => lifetime,
         _ => return Vec::new(),
     };
     let mut sequences = Vec::new();
     for skew_ms in [unit_ms, promise.future_ms - unit_ms, promise.future_ms] {
-        for age_ms in [ms - unit_ms, ms + unit_ms] {
-            let mut steps = SequenceBuilder::new(promise);
-            steps.skew_ms = skew_ms;
-            steps.offer_all(&[promise.first]);
-            steps.now_ms += skew_ms + age_ms;
+        for age_ms in [lifetime_ms - unit_ms, lifetime_ms + unit_ms] {
+            let mut builder = SequenceBuilder::new(promise);
+            builder.skew_ms = skew_ms;
+            builder.offer_all(&[promise.first]);
+            builder.now_ms += skew_ms + age_ms;
             // Some filters expire entries only when they insert another.
-            steps.offer_all(&[promise.first + 1, promise.first]);
-            sequences.push(steps.done.clone());
+            builder.offer_all(&[promise.first + 1, promise.first]);
+            sequences.push(builder.steps.clone());
             if promise.restart_keeps.is_some() {
-                steps.done.insert(1, Step::Restart);
-                sequences.push(steps.done);
+                // The same again, with a restart right after the first item.
+                builder.steps.insert(1, Step::Restart);
+                sequences.push(builder.steps);
             }
         }
     }
     sequences
 }
 
-/// One item from every sender, then a replay of each. This detects a sender table that evicts or confuses entries.
+/// One item from every sender, then a replay of each. This detects a sender table that evicts or confuses
+/// entries.
 fn every_sender(promise: &Promise) -> Vec<Step> {
-    let round = (0..promise.senders).map(|sender| Step::Offer(sender, promise.item(promise.first)));
+    let round = (0..promise.senders).map(|sender| Step::Offer { sender, item: promise.item(promise.first) });
     round.clone().chain(round).collect()
 }
 
 /// Merges the random sequences of up to three senders in order of time, breaking ties at random.
 fn interleaved(promise: &Promise, seed: u64) -> Vec<Step> {
-    let first_sender = (mixed(seed) % u64::from(promise.senders)) as u32;
+    let first_sender = (hash64(seed) % u64::from(promise.senders)) as u32;
     let mut merged = Vec::new();
-    for offset in 0..promise.senders.min(3) {
-        let seed = RANDOM_SEQUENCES + 3 * seed + u64::from(offset);
+    for offset in 0..promise.senders.min(MAX_INTERLEAVED_SENDERS) {
+        // Seeds below `RANDOM_SEQUENCES` are taken by the sequences of a single sender.
+        let sender_seed = RANDOM_SEQUENCES + u64::from(MAX_INTERLEAVED_SENDERS) * seed + u64::from(offset);
+        let sender = (first_sender + offset) % promise.senders;
         let mut now_ms = 0;
-        let mut rank = 0;
-        for step in random(promise, seed, (first_sender + offset) % promise.senders) {
-            if let Step::Offer(_, item) = step {
+        // Grows by a random 1 to 8 per step, which mixes the senders but keeps the order of each.
+        let mut tie_breaker = 0;
+        for step in random_sequence(promise, sender_seed, sender) {
+            if let Step::Offer { item, .. } = step {
                 now_ms = item.now_ms;
             }
-            rank += 1 + mixed(mixed(seed) ^ rank) % 8;
-            merged.push(((now_ms, rank), step));
+            tie_breaker += 1 + hash64(hash64(sender_seed) ^ tie_breaker) % 8;
+            let order = (now_ms, tie_breaker);
+            merged.push((order, step));
         }
     }
     merged.sort_by_key(|(order, _)| *order);
     merged.into_iter().map(|(_, step)| step).collect()
 }
 
-/// Four phases of positions to offer, and an event that follows the phase at index `after`.
+/// The outline of a systematic sequence.
 struct Pattern {
+    /// The positions to offer in each phase.
     phases: [Vec<u64>; 4],
-    interlude: Interlude,
-    after: usize,
+    variation: Variation,
+    /// The index of the phase that the restart follows, if the variation is a restart.
+    restart_after_phase: usize,
 }
 
-/// The event that a pattern adds to its phases.
+/// What a pattern adds to its phases.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Interlude {
-    Nothing,
+enum Variation {
+    Plain,
+    /// The filter restarts between two phases.
     Restart,
     /// Each item is preceded by two forgeries, one far ahead and one with the same number.
     Forged,
     /// Repeats all phases in the next epoch, then the last phase in both epochs.
     Epoch,
-    /// Time passes after each phase.
+    /// This many milliseconds pass after each phase.
     Wait(u64),
 }
 
-/// The events that this promise covers.
-fn interludes(promise: &Promise) -> Vec<Interlude> {
-    let mut all = vec![Interlude::Nothing];
+/// The variations that this promise covers.
+fn variations(promise: &Promise) -> Vec<Variation> {
+    let mut all = vec![Variation::Plain];
     if promise.restart_keeps.is_some() {
-        all.push(Interlude::Restart);
+        all.push(Variation::Restart);
     }
     if promise.forged {
-        all.push(Interlude::Forged);
+        all.push(Variation::Forged);
     }
     if promise.epochs {
-        all.push(Interlude::Epoch);
+        all.push(Variation::Epoch);
     }
-    if let Some(Lifetime { ms, unit_ms }) = promise.lifetime {
-        let part = |parts: u64| ms / parts / unit_ms * unit_ms;
+    if let Some(Lifetime { ms: lifetime_ms, unit_ms }) = promise.lifetime {
+        let third_ms = round_down(lifetime_ms / 3, unit_ms);
+        let half_ms = round_down(lifetime_ms / 2, unit_ms);
         // With waits of just over a third, a log stays full for two phases and has room in the last.
-        let waits = [unit_ms, part(3) + unit_ms, part(2), ms - unit_ms, ms, ms + unit_ms];
-        all.extend(waits.map(Interlude::Wait));
+        let waits_ms =
+            [unit_ms, third_ms + unit_ms, half_ms, lifetime_ms - unit_ms, lifetime_ms, lifetime_ms + unit_ms];
+        all.extend(waits_ms.map(Variation::Wait));
     }
     all
 }
 
+/// Rounds `value` down to a multiple of `unit`.
+const fn round_down(value: u64, unit: u64) -> u64 {
+    value / unit * unit
+}
+
 impl Pattern {
     fn steps(&self, promise: &Promise) -> Vec<Step> {
-        let mut steps = SequenceBuilder::new(promise);
-        steps.forges = self.interlude == Interlude::Forged;
+        let mut builder = SequenceBuilder::new(promise);
+        builder.adds_forgeries = self.variation == Variation::Forged;
         for (phase, positions) in self.phases.iter().enumerate() {
-            steps.offer_all(positions);
-            match self.interlude {
-                Interlude::Restart if phase == self.after => steps.done.push(Step::Restart),
-                Interlude::Wait(ms) => steps.now_ms += ms,
+            builder.offer_all(positions);
+            match self.variation {
+                Variation::Restart if phase == self.restart_after_phase => builder.steps.push(Step::Restart),
+                Variation::Wait(ms) => builder.now_ms += ms,
                 _ => {}
             }
         }
-        if self.interlude == Interlude::Epoch {
-            steps.epoch = 1;
-            self.phases.iter().for_each(|positions| steps.offer_all(positions));
+        if self.variation == Variation::Epoch {
+            builder.epoch = 1;
+            self.phases.iter().for_each(|positions| builder.offer_all(positions));
             for epoch in [0, 1] {
-                steps.epoch = epoch;
-                steps.offer_all(&self.phases[3]);
+                builder.epoch = epoch;
+                builder.offer_all(&self.phases[3]);
             }
         }
-        steps.done
+        builder.steps
     }
 }
 
-/// Word and window boundaries, and their neighbours.
-fn edges(n: u64) -> Vec<u64> {
-    let of_words = [1, 8, 16, 32, 64, 128, 256, 1 << 16, 1 << 32];
+/// Distances at which filters tend to fail: word and window boundaries, and their neighbours.
+fn boundary_distances(size: u64) -> Vec<u64> {
+    let word_boundaries = [1, 8, 16, 32, 64, 128, 256, 1 << 16, 1 << 32];
     // Many windows are a power of two in size but promise slightly less.
-    let rounded = n.checked_next_power_of_two().unwrap_or(n);
-    let of_window = [n, rounded, n.saturating_add(64), n.saturating_mul(2)];
-    let edges = of_words.into_iter().chain(of_window);
-    let mut edges: Vec<u64> = edges.flat_map(|edge| [edge - 1, edge, edge.saturating_add(1)]).collect();
-    edges.sort_unstable();
-    edges.dedup();
-    edges.retain(|edge| *edge > 0);
-    edges
+    let rounded_size = size.checked_next_power_of_two().unwrap_or(size);
+    let window_boundaries = [size, rounded_size, size.saturating_add(WORD_BITS), size.saturating_mul(2)];
+    let boundaries = word_boundaries.into_iter().chain(window_boundaries);
+    let mut distances: Vec<u64> =
+        boundaries.flat_map(|boundary| [boundary - 1, boundary, boundary.saturating_add(1)]).collect();
+    distances.sort_unstable();
+    distances.dedup();
+    distances.retain(|distance| *distance > 0);
+    distances
 }
 
-/// Fills a window with one, all or alternate items, jumps, and then scans it in both directions.
-fn window_patterns(promise: &Promise, n: u64) -> Vec<Pattern> {
+/// How a window is filled before the jump: every `stride`th of `span` consecutive positions is offered.
+#[derive(Clone, Copy)]
+struct Fill {
+    span: u64,
+    stride: usize,
+}
+
+/// Patterns that fill a window with one, all or alternate items, jump, and then scan it in both directions.
+fn window_patterns(promise: &Promise, size: u64) -> Vec<Pattern> {
+    let fills = [Fill { span: 1, stride: 1 }, Fill { span: size, stride: 1 }, Fill { span: size, stride: 2 }];
     let mut patterns = Vec::new();
-    for interlude in interludes(promise) {
-        for (filled, every) in [(1, 1), (n, 1), (n, 2)] {
-            for jump in edges(n).into_iter().filter(|jump| *jump <= promise.longest_jump()) {
-                for start in starts(promise, jump.saturating_add(filled), jump, interlude) {
-                    let mut opening = lead_in(promise, start);
-                    let highest = start.saturating_add(filled - 1);
-                    opening.extend(scan_positions(highest, start).into_iter().step_by(every));
-                    let top = highest.saturating_add(jump);
-                    let upwards = scan_positions(top, top.saturating_sub(n.saturating_add(BELOW_WINDOW)));
-                    let downwards: Vec<u64> = upwards.iter().rev().copied().collect();
-                    let orders = [[&downwards, &upwards], [&upwards, &downwards]];
-                    let orders = if start == promise.first { &orders[..] } else { &orders[..1] };
-                    for (after, [one, other]) in orders.iter().enumerate() {
-                        let phases = [opening.clone(), vec![top], one.to_vec(), other.to_vec()];
-                        patterns.push(Pattern { phases, interlude, after });
+    for variation in variations(promise) {
+        for fill in fills {
+            for jump in boundary_distances(size).into_iter().filter(|jump| *jump <= promise.longest_jump()) {
+                for start in start_positions(promise, jump.saturating_add(fill.span), jump, variation) {
+                    let mut filling = lead_in(promise, start);
+                    let last_filled = start.saturating_add(fill.span - 1);
+                    filling.extend(scan_positions(start, last_filled).into_iter().step_by(fill.stride));
+
+                    let jump_target = last_filled.saturating_add(jump);
+                    let lowest_scanned = jump_target.saturating_sub(size.saturating_add(BELOW_WINDOW));
+                    let upwards = scan_positions(lowest_scanned, jump_target);
+                    let downwards = reversed(&upwards);
+
+                    // A restart comes before the jump here, and after it in the second pattern.
+                    let phases = [filling.clone(), vec![jump_target], downwards.clone(), upwards.clone()];
+                    patterns.push(Pattern { phases, variation, restart_after_phase: 0 });
+                    if start == promise.first {
+                        let phases = [filling, vec![jump_target], upwards, downwards];
+                        patterns.push(Pattern { phases, variation, restart_after_phase: 1 });
                     }
                 }
             }
@@ -188,41 +230,52 @@ fn window_patterns(promise: &Promise, n: u64) -> Vec<Pattern> {
     patterns
 }
 
-/// Starting positions for a pattern that spans `length` numbers and ends with a jump: the first number, 63 above it,
-/// and positions from which the jump reaches the last number, wraps, or crosses 2^32.
-fn starts(promise: &Promise, length: u64, jump: u64, interlude: Interlude) -> Vec<u64> {
-    let mut starts = vec![promise.first, promise.first.saturating_add(63)];
-    if interlude == Interlude::Nothing {
-        let ending_at = |top: u64| top.checked_sub(length - 1);
-        let beyond = |end: u64| ending_at(end + 1 + jump / 2);
-        starts.extend(if promise.wraps { beyond(promise.last) } else { ending_at(promise.last) });
-        if !promise.wraps {
-            starts.extend(beyond(u32::MAX.into()));
+fn reversed(positions: &[u64]) -> Vec<u64> {
+    positions.iter().rev().copied().collect()
+}
+
+/// Starting positions for a pattern that spans `length` numbers and ends with a jump: the first number and
+/// the end of the first word. A plain pattern also starts where its jump reaches the last number, wraps, or
+/// crosses 2^32.
+fn start_positions(promise: &Promise, length: u64, jump: u64, variation: Variation) -> Vec<u64> {
+    let mut starts = vec![promise.first, promise.first.saturating_add(WORD_BITS - 1)];
+    if variation == Variation::Plain {
+        // Both return `None` if the pattern would have to start below 0.
+        let start_to_reach = |end: u64| end.checked_sub(length - 1);
+        let start_to_jump_across = |boundary: u64| start_to_reach(boundary + 1 + jump / 2);
+        if promise.wraps {
+            starts.extend(start_to_jump_across(promise.last));
+        } else {
+            starts.extend(start_to_reach(promise.last));
+            starts.extend(start_to_jump_across(u32::MAX.into()));
         }
     }
-    starts.retain(|start| {
-        promise.uses(*start) && (start - promise.first) / promise.longest_jump() < MAX_LEADING
-    });
+    let jumps_to = |start: u64| (start - promise.first) / promise.longest_jump();
+    starts.retain(|start| promise.is_valid_position(*start) && jumps_to(*start) < MAX_LEAD_IN_JUMPS);
     starts
 }
 
-/// The jumps that take a sender to a position at which it cannot start.
+/// The positions that take a sender towards `start` in the longest allowed jumps. Empty if the sender may
+/// start there.
 fn lead_in(promise: &Promise, start: u64) -> Vec<u64> {
     let jump = promise.longest_jump();
-    if promise.may_begin(start) {
+    if promise.may_start_at(start) {
         return Vec::new();
     }
     (0..=(start - promise.first) / jump).map(|index| promise.first + index * jump).collect()
 }
 
 /// All positions from `lowest` to `highest`. A long range is reduced to its ends and some word boundaries.
-fn scan_positions(highest: u64, lowest: u64) -> Vec<u64> {
+fn scan_positions(lowest: u64, highest: u64) -> Vec<u64> {
     let length = highest - lowest;
     if length < MAX_SCANNED {
         return (lowest..=highest).collect();
     }
-    let words = (0..32).map(|part| (lowest + length / 32 * part) / 64 * 64);
-    let mut positions: Vec<u64> = words.flat_map(|word| [word.saturating_sub(1), word, word + 1]).collect();
+    const SAMPLED_WORDS: u64 = 32;
+    let spacing = length / SAMPLED_WORDS;
+    let word_starts = (0..SAMPLED_WORDS).map(|index| round_down(lowest + spacing * index, WORD_BITS));
+    let mut positions: Vec<u64> =
+        word_starts.flat_map(|start| [start.saturating_sub(1), start, start + 1]).collect();
     positions.extend((lowest..lowest + 2 * BELOW_WINDOW).chain(highest - 2 * BELOW_WINDOW..=highest));
     positions.sort_unstable();
     positions.dedup();
@@ -230,72 +283,76 @@ fn scan_positions(highest: u64, lowest: u64) -> Vec<u64> {
     positions
 }
 
-/// Fills a log and replays it, oldest or newest first. A full log then receives a second batch and a replay of both.
-fn log_patterns(promise: &Promise, n: u64) -> Vec<Pattern> {
-    let counts = if n > MAX_FILLED { vec![1, MAX_FILLED] } else { vec![1, n - 1, n, n + 1, 2 * n] };
-    let full = n.min(MAX_FILLED);
+/// Fills a log and replays it, oldest or newest first. A full log then receives a second batch and a replay
+/// of both.
+fn log_patterns(promise: &Promise, capacity: u64) -> Vec<Pattern> {
     let mut patterns = Vec::new();
-    let mut add = |count: u64, more: u64, interlude: Interlude| {
-        let (first, second) = (promise.first, promise.first + count);
-        let [old, new, all] =
-            [first..second, second..second + more, first..second + more].map(Vec::from_iter);
-        let all = if more > 0 { all } else { Vec::new() };
-        let newest_first = |positions: &[u64]| positions.iter().rev().copied().collect();
-        let phases = [old.clone(), newest_first(&old), new.clone(), newest_first(&all)];
-        patterns.push(Pattern { phases: [old.clone(), old, new, all], interlude, after: 0 });
-        patterns.push(Pattern { phases, interlude, after: 2 });
+    let mut add_both_orders = |first_count: u64, second_count: u64, variation: Variation| {
+        let second_start = promise.first + first_count;
+        let end = second_start + second_count;
+        let first_batch = Vec::from_iter(promise.first..second_start);
+        let second_batch = Vec::from_iter(second_start..end);
+        let final_replay = if second_count > 0 { Vec::from_iter(promise.first..end) } else { Vec::new() };
+        let newest_first =
+            [first_batch.clone(), reversed(&first_batch), second_batch.clone(), reversed(&final_replay)];
+        let oldest_first = [first_batch.clone(), first_batch, second_batch, final_replay];
+        patterns.push(Pattern { phases: oldest_first, variation, restart_after_phase: 0 });
+        patterns.push(Pattern { phases: newest_first, variation, restart_after_phase: 2 });
     };
-    counts.into_iter().for_each(|count| add(count, 0, Interlude::Nothing));
-    interludes(promise).into_iter().for_each(|interlude| add(full, full, interlude));
+    let single_batch_counts = if capacity > MAX_FILLED {
+        vec![1, MAX_FILLED]
+    } else {
+        vec![1, capacity - 1, capacity, capacity + 1, 2 * capacity]
+    };
+    for count in single_batch_counts {
+        add_both_orders(count, 0, Variation::Plain);
+    }
+    let full_count = capacity.min(MAX_FILLED);
+    for variation in variations(promise) {
+        add_both_orders(full_count, full_count, variation);
+    }
     patterns
 }
 
 /// A random mix of new items, duplicates and items near boundaries.
-fn random(promise: &Promise, seed: u64, sender: u32) -> Vec<Step> {
-    let mut draws = 0;
-    let mut random_below = move |end: u64| {
-        draws += 1;
-        mixed(mixed(seed) ^ draws) % end
-    };
-    let (Memory::Window(n) | Memory::Capacity(n, _)) = promise.memory;
-    let edges = edges(n);
-    let starts = starts(promise, 64, 0, Interlude::Nothing);
-    let start = *one_of(&starts, &mut random_below);
-    let mut steps = SequenceBuilder::new(promise);
-    steps.sender = sender;
-    steps.offer_all(&lead_in(promise, start));
+fn random_sequence(promise: &Promise, seed: u64, sender: u32) -> Vec<Step> {
+    let mut rng = Rng { seed, counter: 0 };
+    let (Memory::Window(size) | Memory::Capacity(size, _)) = promise.memory;
+    let boundaries = boundary_distances(size);
+    // Start where a pattern of one word without a jump would.
+    let no_jump = 0;
+    let start = rng.pick(&start_positions(promise, WORD_BITS, no_jump, Variation::Plain));
+    let mut builder = SequenceBuilder::new(promise);
+    builder.sender = sender;
+    builder.offer_all(&lead_in(promise, start));
     let mut newest_epoch = 0;
     let mut highest = start;
-    let mut offered = vec![(0, start)];
+    // The epoch and position of each item that can be replayed.
+    let mut offered = vec![(newest_epoch, start)];
     for _ in 0..RANDOM_STEPS {
-        if let Some(Lifetime { ms, unit_ms }) = promise.lifetime {
-            let half = ms / 2 / unit_ms * unit_ms;
-            steps.delay_ms = *one_of(&[0, 0, 0, unit_ms, ms - unit_ms, ms, ms + unit_ms], &mut random_below);
-            if promise.future_ms > 0 {
-                steps.skew_ms =
-                    *one_of(&[0, unit_ms, promise.future_ms - unit_ms, promise.future_ms], &mut random_below);
-            }
-            if random_below(4) == 0 {
-                steps.now_ms += one_of(&[unit_ms, half, ms - unit_ms, ms], &mut random_below);
-            }
-        }
-        let near = match random_below(4) {
-            0 => *one_of(&edges, &mut random_below),
-            1 => random_below(n.saturating_add(BELOW_WINDOW)),
-            _ => random_below(4),
+        builder.randomize_times(&mut rng);
+        let distance = match rng.below(4) {
+            0 => rng.pick(&boundaries),
+            1 => rng.below(size.saturating_add(BELOW_WINDOW)),
+            _ => rng.below(4),
         };
-        let (epoch, position) = match random_below(10) {
-            0..=3 => (newest_epoch, highest.saturating_add(near.min(promise.longest_jump()))),
-            4..=6 => *one_of(&offered, &mut random_below),
-            _ => (newest_epoch, highest.saturating_sub(near)),
+        // 40% of items are ahead of the highest, 30% are replays, and 30% are late.
+        let (epoch, position) = match rng.below(10) {
+            0..=3 => (newest_epoch, highest.saturating_add(distance.min(promise.longest_jump()))),
+            4..=6 => rng.pick(&offered),
+            _ => (newest_epoch, highest.saturating_sub(distance)),
         };
-        steps.epoch = epoch;
-        match random_below(40) {
-            0 if promise.restart_keeps.is_some() => steps.done.push(Step::Restart),
-            1 if promise.epochs => (newest_epoch, highest) = (newest_epoch + 1, promise.first),
-            2..=9 if promise.forged => steps.push(position, false),
+        builder.epoch = epoch;
+        // If the promise covers them, a few steps are restarts, new epochs or forgeries instead.
+        match rng.below(40) {
+            0 if promise.restart_keeps.is_some() => builder.steps.push(Step::Restart),
+            1 if promise.epochs => {
+                newest_epoch += 1;
+                highest = promise.first;
+            }
+            2..=9 if promise.forged => builder.offer(position, Signature::Forged),
             _ => {
-                steps.push(position, true);
+                builder.offer(position, Signature::Authentic);
                 offered.push((epoch, position));
                 if epoch == newest_epoch {
                     highest = highest.max(position);
@@ -303,26 +360,47 @@ fn random(promise: &Promise, seed: u64, sender: u32) -> Vec<Step> {
             }
         }
     }
-    steps.done
+    builder.steps
 }
 
-fn one_of<'v, V>(values: &'v [V], random_below: &mut impl FnMut(u64) -> u64) -> &'v V {
-    &values[usize::try_from(random_below(values.len() as u64)).expect("an index fits in usize")]
+/// A pseudorandom generator that hashes its seed with a counter.
+struct Rng {
+    seed: u64,
+    counter: u64,
+}
+
+impl Rng {
+    /// A number in `0..end`.
+    fn below(&mut self, end: u64) -> u64 {
+        self.counter += 1;
+        hash64(hash64(self.seed) ^ self.counter) % end
+    }
+
+    fn pick<T: Copy>(&mut self, values: &[T]) -> T {
+        values[usize::try_from(self.below(values.len() as u64)).expect("an index fits in usize")]
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Signature {
+    Authentic,
+    Forged,
 }
 
 /// Builds a sequence in which duplicates keep their timestamps and time never goes backwards.
 struct SequenceBuilder<'a> {
     promise: &'a Promise,
-    done: Vec<Step>,
+    steps: Vec<Step>,
     sender: u32,
     epoch: u32,
     /// Whether each item is preceded by forgeries.
-    forges: bool,
+    adds_forgeries: bool,
     /// The time that a new item spends in flight.
     delay_ms: u64,
     /// How far the sender's clock is ahead.
     skew_ms: u64,
     now_ms: u64,
+    /// The timestamp of each item so far, by epoch and position.
     issued_ms: BTreeMap<(u32, u64), u64>,
 }
 
@@ -332,10 +410,10 @@ impl<'a> SequenceBuilder<'a> {
         let issued_ms = BTreeMap::new();
         Self {
             promise,
-            done: Vec::new(),
+            steps: Vec::new(),
             sender: 0,
             epoch: 0,
-            forges: false,
+            adds_forgeries: false,
             delay_ms: 0,
             skew_ms: 0,
             now_ms,
@@ -343,29 +421,47 @@ impl<'a> SequenceBuilder<'a> {
         }
     }
 
+    /// Samples the delay and clock skew of the next item, and sometimes advances the clock. Does nothing if
+    /// items have no lifetime.
+    fn randomize_times(&mut self, rng: &mut Rng) {
+        if let Some(Lifetime { ms: lifetime_ms, unit_ms }) = self.promise.lifetime {
+            self.delay_ms =
+                rng.pick(&[0, 0, 0, unit_ms, lifetime_ms - unit_ms, lifetime_ms, lifetime_ms + unit_ms]);
+            let future_ms = self.promise.future_ms;
+            if future_ms > 0 {
+                self.skew_ms = rng.pick(&[0, unit_ms, future_ms - unit_ms, future_ms]);
+            }
+            if rng.below(4) == 0 {
+                let half_ms = round_down(lifetime_ms / 2, unit_ms);
+                self.now_ms += rng.pick(&[unit_ms, half_ms, lifetime_ms - unit_ms, lifetime_ms]);
+            }
+        }
+    }
+
     /// Offers the items at these positions.
     fn offer_all(&mut self, positions: &[u64]) {
-        let (Memory::Window(n) | Memory::Capacity(n, _)) = self.promise.memory;
+        let (Memory::Window(size) | Memory::Capacity(size, _)) = self.promise.memory;
         for position in positions {
-            if self.forges {
-                self.push(position.saturating_add(n), false);
-                self.push(*position, false);
+            if self.adds_forgeries {
+                self.offer(position.saturating_add(size), Signature::Forged);
+                self.offer(*position, Signature::Forged);
             }
-            self.push(*position, true);
+            self.offer(*position, Signature::Authentic);
         }
     }
 
     /// Offers the item at this position if the position is valid.
-    fn push(&mut self, position: u64, authentic: bool) {
-        if !self.promise.uses(position) {
+    fn offer(&mut self, position: u64, signature: Signature) {
+        if !self.promise.is_valid_position(position) {
             return;
         }
+        let authentic = signature == Signature::Authentic;
         let mut item = Item { epoch: self.epoch, authentic, ..self.promise.item(position) };
         if self.promise.lifetime.is_some() {
             item.now_ms = self.now_ms;
             let issued_ms = self.issued_ms.entry((self.epoch, position));
             item.issued_ms = *issued_ms.or_insert(self.now_ms + self.skew_ms - self.delay_ms);
         }
-        self.done.push(Step::Offer(self.sender, item));
+        self.steps.push(Step::Offer { sender: self.sender, item });
     }
 }

@@ -1,4 +1,7 @@
-//! Tests filters that several threads share.
+//! [`check_shared`], which looks for races in a filter that several threads share.
+//!
+//! Two threads offer the same items. They meet at a barrier before each pair of items, so that their calls
+//! overlap as often as possible.
 
 use crate::promise::{Full, Memory};
 use crate::{Item, Promise};
@@ -8,82 +11,101 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// The number of items to offer, unless the time limit is reached first.
-const ITEMS: u64 = 20_000;
+const TOTAL_ITEMS: u64 = 20_000;
 const TIME_LIMIT: Duration = Duration::from_millis(500);
 /// The number of items per filter instance.
 const ITEMS_PER_FILTER: u64 = 500;
 
 /// Checks that no item is accepted twice when two threads offer it at once.
 ///
-/// The result depends on thread scheduling, so a race can be missed. Use [`check`](crate::check) for the rest of the
-/// promise.
+/// The result depends on thread scheduling, so a race can be missed. Use [`check`](crate::check) for the rest
+/// of the promise.
 ///
 /// # Panics
 /// If any item was accepted twice.
 #[track_caller]
 pub fn check_shared<F: Fn(&Item) -> bool + Sync>(promise: Promise, make: impl Fn() -> F) {
     promise.assert_sound();
-    let room = match promise.memory {
+    // Each batch goes to a fresh filter, so that a log is not already full when the threads race.
+    let batch_size = match promise.memory {
         Memory::Capacity(1, Full::Forgets) => {
             panic!("check_shared needs a capacity of at least 2: a log of one item may accept duplicates")
         }
         Memory::Capacity(n, Full::Refuses) => n.clamp(2, ITEMS_PER_FILTER),
         _ => ITEMS_PER_FILTER,
     };
-    let room = room.min((promise.last - promise.first).saturating_add(1));
-    let begin = Instant::now();
+    let batch_size = batch_size.min((promise.last - promise.first).saturating_add(1));
+    let start = Instant::now();
     let mut offered = 0;
-    let mut twice = 0;
-    while offered < ITEMS && begin.elapsed() < TIME_LIMIT {
-        let items: Vec<Item> = (0..room).map(|above| promise.item(promise.first + above)).collect();
-        twice += accepted_twice(&make(), &items);
-        offered += room;
+    let mut duplicates = 0;
+    while offered < TOTAL_ITEMS && start.elapsed() < TIME_LIMIT {
+        let items: Vec<Item> = (0..batch_size).map(|offset| promise.item(promise.first + offset)).collect();
+        duplicates += count_accepted_twice(&make(), &items);
+        offered += batch_size;
     }
     assert!(
-        twice == 0,
-        "accepted twice: {twice} of {offered} items that two threads offered at once\n\n\
+        duplicates == 0,
+        "accepted twice: {duplicates} of {offered} items that two threads offered at once\n\n\
          The count depends on thread scheduling. Any count above 0 indicates a race."
     );
     println!("none of {offered} items was accepted twice when two threads offered it at once");
 }
 
-/// Two threads offer each pair of items in opposite orders, so they race on the same item or on adjacent ones.
-fn accepted_twice<F: Fn(&Item) -> bool + Sync>(filter: &F, items: &[Item]) -> usize {
-    let arrived = AtomicUsize::new(0);
-    let offer = |swaps: bool| {
-        let offered = catch_unwind(AssertUnwindSafe(|| {
-            let mut accepted = Vec::with_capacity(items.len());
-            for (round, pair) in items.chunks(2).enumerate() {
-                spin_barrier(&arrived, round);
-                match pair {
-                    [one, other] if swaps => {
-                        let other = filter(other);
-                        accepted.extend([filter(one), other]);
-                    }
-                    pair => accepted.extend(pair.iter().map(filter)),
-                }
-            }
-            accepted
-        }));
-        // Release the other thread, which would otherwise wait forever.
-        offered.unwrap_or_else(|panic| {
-            arrived.store(usize::MAX / 2, Ordering::SeqCst);
-            resume_unwind(panic)
-        })
-    };
+/// Two threads offer each pair of items in opposite orders, so they race on the same item or on adjacent
+/// ones.
+fn count_accepted_twice<F: Fn(&Item) -> bool + Sync>(filter: &F, items: &[Item]) -> usize {
+    let barrier_arrivals = AtomicUsize::new(0);
     thread::scope(|scope| {
-        let other = scope.spawn(|| offer(true));
-        let one = offer(false);
-        let other = other.join().unwrap_or_else(|panic| resume_unwind(panic));
-        one.iter().zip(&other).filter(|(one, other)| **one && **other).count()
+        let second_thread = scope.spawn(|| offer_all(filter, items, PairOrder::Swapped, &barrier_arrivals));
+        let first_answers = offer_all(filter, items, PairOrder::Forward, &barrier_arrivals);
+        let second_answers = second_thread.join().unwrap_or_else(|panic| resume_unwind(panic));
+        first_answers.into_iter().zip(second_answers).filter(|&(first, second)| first && second).count()
     })
 }
 
-/// Waits until both threads are in this round.
-fn spin_barrier(arrived: &AtomicUsize, round: usize) {
-    arrived.fetch_add(1, Ordering::SeqCst);
+/// The order in which a thread offers the two items of a pair.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PairOrder {
+    Forward,
+    Swapped,
+}
+
+/// Offers all items from this thread, one pair per round. Returns the filter's answers in the order of
+/// `items`.
+fn offer_all<F: Fn(&Item) -> bool>(
+    filter: &F,
+    items: &[Item],
+    order: PairOrder,
+    barrier_arrivals: &AtomicUsize,
+) -> Vec<bool> {
+    let outcome = catch_unwind(AssertUnwindSafe(|| {
+        let mut answers = Vec::with_capacity(items.len());
+        for (round, pair) in items.chunks(2).enumerate() {
+            spin_barrier(barrier_arrivals, round);
+            match pair {
+                [first, second] if order == PairOrder::Swapped => {
+                    let second_answer = filter(second);
+                    answers.extend([filter(first), second_answer]);
+                }
+                pair => answers.extend(pair.iter().map(filter)),
+            }
+        }
+        answers
+    }));
+    outcome.unwrap_or_else(|panic| {
+        // Open the barrier for all later rounds, because the other thread would otherwise wait forever. Half
+        // of the maximum leaves room for its increments.
+        barrier_arrivals.store(usize::MAX / 2, Ordering::SeqCst);
+        resume_unwind(panic)
+    })
+}
+
+/// Waits until both threads are in this round. It spins so that both leave at almost the same instant, and
+/// yields now and then in case they share a core.
+fn spin_barrier(barrier_arrivals: &AtomicUsize, round: usize) {
+    barrier_arrivals.fetch_add(1, Ordering::SeqCst);
     let mut spins = 0u32;
-    while arrived.load(Ordering::SeqCst) < 2 * (round + 1) {
+    while barrier_arrivals.load(Ordering::SeqCst) < 2 * (round + 1) {
         spins += 1;
         if spins % 64 == 0 {
             thread::yield_now();

@@ -1,7 +1,10 @@
-//! Shrinks a failing sequence by removing steps and lowering values.
+//! Shrinks a failing sequence to a minimal one.
+//!
+//! The shrinker alternates between removing steps and lowering the values in them. It adopts each candidate
+//! that fails in the same way, until nothing changes or its budget is spent.
 
 use crate::promise::Promise;
-use crate::run::{run, Failure, Make, Step};
+use crate::run::{run, Failure, MakeFilter, Step};
 use crate::Item;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -12,44 +15,53 @@ const MAX_OFFERS: usize = 100_000;
 /// Runs sequences that might fail in the same way.
 pub(crate) struct Shrinker<'a, 'm, 'f> {
     promise: &'a Promise,
-    make: &'a Make<'m, 'f>,
+    make: &'a MakeFilter<'m, 'f>,
     /// Attempts per candidate. More than one if the filter is nondeterministic.
-    tries: usize,
-    offers: usize,
+    runs_per_candidate: usize,
+    /// The part of [`MAX_OFFERS`] that has been used.
+    offers_spent: usize,
+    /// The smallest failure so far.
     best: Failure,
 }
 
 /// The number of runs used to measure how reliably a sequence fails.
-pub(crate) const TRIES: usize = 20;
+pub(crate) const RELIABILITY_RUNS: usize = 20;
 
-/// Returns the shrunk failure and the number of runs, out of [`TRIES`], that reproduce it.
-pub(crate) fn shrink(promise: &Promise, make: &Make<'_, '_>, found: Failure) -> (Failure, usize) {
-    let failing = |failure: &Failure| {
+/// Returns the shrunk failure and the number of runs, out of [`RELIABILITY_RUNS`], that reproduce it.
+pub(crate) fn shrink(promise: &Promise, make: &MakeFilter<'_, '_>, original: Failure) -> (Failure, usize) {
+    let count_failing_runs = |failure: &Failure| {
         let steps = steps_of(failure);
-        (0..TRIES).filter(|_| run(promise, make, &steps).is_err()).count()
+        (0..RELIABILITY_RUNS).filter(|_| run(promise, make, &steps).is_err()).count()
     };
-    let tries = if failing(&found) == TRIES { 1 } else { TRIES };
-    let mut search = Shrinker { promise, make, tries, offers: 0, best: found };
-    while search.remove_steps() | search.lower() {}
-    let times = failing(&search.best);
-    (search.best, times)
+    let runs_per_candidate =
+        if count_failing_runs(&original) == RELIABILITY_RUNS { 1 } else { RELIABILITY_RUNS };
+    let mut shrinker = Shrinker { promise, make, runs_per_candidate, offers_spent: 0, best: original };
+    loop {
+        let removed = shrinker.remove_steps();
+        let lowered = shrinker.lower_values();
+        if !removed && !lowered {
+            break;
+        }
+    }
+    let failing_runs = count_failing_runs(&shrinker.best);
+    (shrinker.best, failing_runs)
 }
 
 /// The steps of a failure, without their expected answers.
 fn steps_of(failure: &Failure) -> Vec<Step> {
-    failure.steps.iter().map(|(step, _)| *step).collect()
+    failure.steps.iter().map(|executed| executed.step).collect()
 }
 
 impl Shrinker<'_, '_, '_> {
     /// Adopts the candidate if it fails in the same way.
     fn try_adopt(&mut self, steps: &[Step]) -> bool {
-        for _ in 0..self.tries {
-            self.offers += steps.len();
-            if self.offers > MAX_OFFERS {
+        for _ in 0..self.runs_per_candidate {
+            self.offers_spent += steps.len();
+            if self.offers_spent > MAX_OFFERS {
                 return false;
             }
             match run(self.promise, self.make, steps) {
-                Err(failure) if failure.wrong.is_like(&self.best.wrong) => {
+                Err(failure) if failure.violation.is_same_kind(&self.best.violation) => {
                     self.best = failure;
                     return true;
                 }
@@ -59,69 +71,68 @@ impl Shrinker<'_, '_, '_> {
         false
     }
 
-    /// Removes chunks of steps from the end, doubling the chunk after each success. Returns whether any were removed.
+    /// Removes chunks of steps from the end, doubling the chunk after each success. Returns whether any were
+    /// removed.
     fn remove_steps(&mut self) -> bool {
-        let before = self.best.steps.len();
-        let mut end = before;
-        let mut length = 1;
+        let original_length = self.best.steps.len();
+        let mut end = original_length;
+        let mut chunk_length = 1;
         while end > 0 {
-            let start = end.saturating_sub(length);
+            let start = end.saturating_sub(chunk_length);
             let mut steps = steps_of(&self.best);
             steps.drain(start..end);
             if self.try_adopt(&steps) {
                 end = start.min(self.best.steps.len());
-                length *= 2;
-            } else if length > 1 {
-                length /= 2;
+                chunk_length *= 2;
+            } else if chunk_length > 1 {
+                chunk_length /= 2;
             } else {
                 end = start;
             }
         }
-        self.best.steps.len() < before
+        self.best.steps.len() < original_length
     }
 
     /// Lowers positions, epochs, times and senders without reordering them. Returns whether any changed.
-    fn lower(&mut self) -> bool {
+    fn lower_values(&mut self) -> bool {
         let start_ms = self.promise.start_ms();
         let unit_ms = self.promise.lifetime.map_or(1, |lifetime| lifetime.unit_ms);
-        let positions = self.lower_column(Column::Position, self.promise.first, 1);
-        let epochs = self.lower_column(Column::Epoch, 0, 1);
-        let times = self.lower_column(Column::Time, start_ms, unit_ms);
-        let senders = self.lower_column(Column::Sender, 0, 1);
-        senders || positions || epochs || times || self.renumber()
+        // Each field has a minimum, and a unit in which it changes.
+        let lowered_positions = self.lower_field(Field::Position, self.promise.first, 1);
+        let lowered_epochs = self.lower_field(Field::Epoch, 0, 1);
+        let lowered_times = self.lower_field(Field::Time, start_ms, unit_ms);
+        let lowered_senders = self.lower_field(Field::Sender, 0, 1);
+        lowered_senders || lowered_positions || lowered_epochs || lowered_times || self.renumber()
     }
 
     /// Renumbers items in order of arrival, which works if the filter ignores the order of numbers.
     fn renumber(&mut self) -> bool {
-        let mut seen = Vec::new();
-        let steps = self.with_items(|_, item| {
-            let index = seen.iter().position(|known| *known == item.position).unwrap_or(seen.len());
-            if index == seen.len() {
-                seen.push(item.position);
+        let mut arrival_order = Vec::new();
+        let steps = self.map_items(|_, item| {
+            let index =
+                arrival_order.iter().position(|known| *known == item.position).unwrap_or(arrival_order.len());
+            if index == arrival_order.len() {
+                arrival_order.push(item.position);
             }
-            self.promise.moved(item, self.promise.first + index as u64)
+            self.promise.with_position(item, self.promise.first + index as u64)
         });
         steps != steps_of(&self.best) && self.try_adopt(&steps)
     }
 
-    /// Moves each value towards the next lower one in multiples of `unit`, alone or together with all higher values.
-    fn lower_column(&mut self, column: Column, least: u64, unit: u64) -> bool {
-        let mut values = self.values(column);
+    /// Moves each value towards the next lower one in multiples of `unit`, alone or together with all higher
+    /// values.
+    fn lower_field(&mut self, field: Field, minimum: u64, unit: u64) -> bool {
+        let mut values = self.values(field);
         let mut index = 0;
         let mut changed = false;
         while let Some(value) = values.get(index).copied() {
-            let below = if index == 0 { least } else { values[index - 1] };
-            let distance = value.saturating_sub(below) / unit;
+            let next_lower = if index == 0 { minimum } else { values[index - 1] };
+            let gap_units = value.saturating_sub(next_lower) / unit;
             // Times may merge, but distinct messages must stay distinct.
-            let mut by = if index > 0 && column != Column::Time { distance - 1 } else { distance };
-            while by > 0
-                && !self.try_adopt(&self.lowered(column, value..=u64::MAX, by * unit))
-                && !self.try_adopt(&self.lowered(column, value..=value, by * unit))
-            {
-                by /= 2;
-            }
-            if by > 0 {
-                values = self.values(column);
+            let must_stay_distinct = index > 0 && field != Field::Time;
+            let max_units = if must_stay_distinct { gap_units - 1 } else { gap_units };
+            if self.try_lower(field, value, max_units, unit) {
+                values = self.values(field);
                 changed = true;
             } else {
                 index += 1;
@@ -130,38 +141,56 @@ impl Shrinker<'_, '_, '_> {
         changed
     }
 
-    /// The distinct values of a column, sorted.
-    fn values(&self, column: Column) -> Vec<u64> {
+    /// Tries to lower `value` by `max_units` times `unit`, then by half as many units, and so on. Returns
+    /// whether a candidate was adopted.
+    fn try_lower(&mut self, field: Field, value: u64, max_units: u64, unit: u64) -> bool {
+        let mut units = max_units;
+        while units > 0 {
+            for range in [value..=u64::MAX, value..=value] {
+                let candidate = self.lowered(field, range, units * unit);
+                if self.try_adopt(&candidate) {
+                    return true;
+                }
+            }
+            units /= 2;
+        }
+        false
+    }
+
+    /// The distinct values of a field in the best sequence, sorted.
+    fn values(&self, field: Field) -> Vec<u64> {
         let mut values = BTreeSet::new();
-        self.with_values(column, |value| {
+        self.map_values(field, |value| {
             values.insert(value);
             value
         });
         values.into_iter().collect()
     }
 
-    fn lowered(&self, column: Column, moved: RangeInclusive<u64>, by: u64) -> Vec<Step> {
-        self.with_values(column, |value| if moved.contains(&value) { value - by } else { value })
+    /// The best sequence with `decrement` subtracted from each value of `field` that is in `range`.
+    fn lowered(&self, field: Field, range: RangeInclusive<u64>, decrement: u64) -> Vec<Step> {
+        self.map_values(field, |value| if range.contains(&value) { value - decrement } else { value })
     }
 
-    /// The best sequence with one column mapped.
-    fn with_values(&self, column: Column, mut other: impl FnMut(u64) -> u64) -> Vec<Step> {
-        self.with_items(|sender, item| match column {
-            Column::Sender => {
-                *sender = other((*sender).into()) as u32;
+    /// The best sequence with `map` applied to one field of each offer.
+    fn map_values(&self, field: Field, mut map: impl FnMut(u64) -> u64) -> Vec<Step> {
+        self.map_items(|sender, item| match field {
+            Field::Sender => {
+                *sender = map((*sender).into()) as u32;
                 item
             }
-            Column::Position => self.promise.moved(item, other(item.position)),
-            Column::Epoch => Item { epoch: other(item.epoch.into()) as u32, ..item },
-            Column::Time => Item { issued_ms: other(item.issued_ms), now_ms: other(item.now_ms), ..item },
+            Field::Position => self.promise.with_position(item, map(item.position)),
+            Field::Epoch => Item { epoch: map(item.epoch.into()) as u32, ..item },
+            Field::Time => Item { issued_ms: map(item.issued_ms), now_ms: map(item.now_ms), ..item },
         })
     }
 
-    fn with_items(&self, mut other: impl FnMut(&mut u32, Item) -> Item) -> Vec<Step> {
+    /// The best sequence with `map` applied to each item. `map` can also change the item's sender.
+    fn map_items(&self, mut map: impl FnMut(&mut u32, Item) -> Item) -> Vec<Step> {
         let mut steps = steps_of(&self.best);
         for step in &mut steps {
-            if let Step::Offer(sender, item) = step {
-                *item = other(sender, *item);
+            if let Step::Offer { sender, item } = step {
+                *item = map(sender, *item);
             }
         }
         steps
@@ -170,7 +199,7 @@ impl Shrinker<'_, '_, '_> {
 
 /// A field of an offer that the shrinker lowers.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Column {
+enum Field {
     Sender,
     Position,
     Epoch,

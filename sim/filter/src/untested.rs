@@ -3,19 +3,27 @@
 use crate::promise::{Memory, Promise};
 use crate::sequences::{MAX_FILLED, MAX_SCANNED_WINDOW};
 
-/// `highest` is the highest position that was offered, and `jump` the limit on jumps that was in effect.
-pub(crate) fn untested(promise: &Promise, highest: u64, jump: u64) -> Vec<String> {
+/// Returns a phrase for each property that was not tested, for the end of the summary line.
+///
+/// `highest_position` is the highest position that was offered, and `longest_tested_jump` the limit on jumps
+/// that was in effect. That is below the promised limit if the filter is too slow for longer jumps.
+pub(crate) fn untested(promise: &Promise, highest_position: u64, longest_tested_jump: u64) -> Vec<String> {
     let is_window = matches!(promise.memory, Memory::Window(_));
     let (Memory::Window(size) | Memory::Capacity(size, _)) = promise.memory;
-    let top = highest.min(promise.last);
-    let why = if jump < promise.longest_jump() { " (the filter is too slow)" } else { "" };
+    let highest_number = highest_position.min(promise.last);
+    let jump_note =
+        if longest_tested_jump < promise.longest_jump() { " (the filter is too slow)" } else { "" };
     let future_ms = promise.future_ms;
+    // Each row holds whether the gap applies, and its description.
     let gaps: &[(bool, &str)] = &[
-        (promise.first > 0, &format!("numbers below {}", number(promise.first))),
-        (top < u64::MAX, &format!("numbers above {}", number(top))),
-        (is_window && highest <= promise.last, "wraparound"),
-        (jump < promise.last - promise.first, &format!("jumps above {}{why}", number(jump))),
-        (promise.wraps, &format!("items more than {} behind", number(promise.longest_age()))),
+        (promise.first > 0, &format!("numbers below {}", format_number(promise.first))),
+        (highest_number < u64::MAX, &format!("numbers above {}", format_number(highest_number))),
+        (is_window && highest_position <= promise.last, "wraparound"),
+        (
+            longest_tested_jump < promise.last - promise.first,
+            &format!("jumps above {}{jump_note}", format_number(longest_tested_jump)),
+        ),
+        (promise.wraps, &format!("items more than {} behind", format_number(promise.max_lag()))),
         (is_window && size > 1 && !promise.starts_empty, "accepting numbers below the first one received"),
         (is_window && size > MAX_SCANNED_WINDOW, "every position in the window (sampled)"),
         (!is_window && size > MAX_FILLED, "a full log"),
@@ -38,7 +46,8 @@ pub(crate) fn untested(promise: &Promise, highest: u64, jump: u64) -> Vec<String
     gaps.iter().filter(|(applies, _)| *applies).map(|(_, gap)| (*gap).to_owned()).collect()
 }
 
-fn number(value: u64) -> String {
+/// Formats a large number whose bits are all ones as `2^N - 1`, and any other in decimal.
+fn format_number(value: u64) -> String {
     let bits = value.trailing_ones();
     if bits > 16 && bits == value.count_ones() {
         format!("2^{bits} - 1")
@@ -49,12 +58,14 @@ fn number(value: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use crate::verdict::verdict;
+    use crate::verdict::run_checks;
     use crate::{with_sender, Promise};
     use std::collections::BTreeSet;
 
+    /// The summary of a passed check. The filter remembers every item, so it satisfies all promises in these
+    /// tests.
     fn summary(promise: Promise) -> String {
-        let result = verdict(&promise, &|| {
+        let result = run_checks(&promise, &|| {
             let mut seen = BTreeSet::new();
             Box::new(with_sender(move |sender, item| seen.insert((sender, item.position))))
         });
@@ -71,9 +82,11 @@ mod tests {
     #[test]
     fn a_promised_range_that_was_not_reached_is_listed() {
         let wrapping = Promise::window(4).numbers(1..=65_535).wraps();
+        // Jumps are limited to a quarter of the range.
         assert!(summary(wrapping).contains("numbers below 1, numbers above 65535, jumps above 16383"));
-        let slow = summary(wrapping.ahead(2));
-        assert!(slow.contains("wraparound") && !slow.contains("65535"), "{slow}");
+        // With jumps of at most 2, no sequence gets near the last number.
+        let short_jumps = summary(wrapping.ahead(2));
+        assert!(short_jumps.contains("wraparound") && !short_jumps.contains("65535"), "{short_jumps}");
     }
 
     #[test]

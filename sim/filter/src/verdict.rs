@@ -1,91 +1,118 @@
-//! Runs all checks and formats the result.
+//! Runs every generated sequence against a filter, and returns the text that [`check`](crate::check) prints
+//! or panics with. The first failure is shrunk and ends the check.
 
+use crate::failure_message::failure_message;
 use crate::promise::{Full, Memory, Promise};
-use crate::run::{quietly, run, Make, Step};
+use crate::run::{run, without_panic_messages, ExecutedStep, MakeFilter, Step};
 use crate::sequences::sequences;
 use crate::shrink::shrink;
-use crate::text::text;
 use crate::untested::untested;
 use crate::Item;
 use std::time::{Duration, Instant};
 
 /// Returns a summary of the passed check, or a description of the violation.
-pub(crate) fn verdict(promise: &Promise, make: &Make<'_, '_>) -> Result<String, String> {
-    let jump = longest_testable_jump(promise, make);
-    let offered = if jump < promise.longest_jump() { promise.ahead(jump) } else { *promise };
-    let mut count = 0;
-    let mut offers = 0;
-    let mut highest = promise.first;
-    for steps in sequences(&offered) {
-        let done = run(&offered, make, &steps).map_err(|failure| {
-            quietly(|| {
-                let (failure, times) = shrink(&offered, make, failure);
-                text(promise, &failure, times)
+pub(crate) fn run_checks(promise: &Promise, make: &MakeFilter<'_, '_>) -> Result<String, String> {
+    let longest_jump_tested = longest_testable_jump(promise, make);
+    let tested_promise = if longest_jump_tested < promise.longest_jump() {
+        promise.ahead(longest_jump_tested)
+    } else {
+        *promise
+    };
+    let mut sequence_count = 0;
+    let mut offer_count = 0;
+    let mut highest_position = promise.first;
+    for steps in sequences(&tested_promise) {
+        let executed = run(&tested_promise, make, &steps).map_err(|failure| {
+            without_panic_messages(|| {
+                let (failure, failing_runs) = shrink(&tested_promise, make, failure);
+                failure_message(promise, &failure, failing_runs)
             })
         })?;
-        count += 1;
-        for (step, _) in done {
-            if let Step::Offer(_, Item { position, authentic, .. }) = step {
-                offers += 1;
+        sequence_count += 1;
+        for ExecutedStep { step, .. } in executed {
+            if let Step::Offer { item: Item { position, authentic, .. }, .. } = step {
+                offer_count += 1;
                 if authentic {
-                    highest = highest.max(position);
+                    highest_position = highest_position.max(position);
                 }
             }
         }
     }
-    let refused = check_refusal_rate(promise, make)?;
-    let untested = untested(promise, highest, jump).join(", ");
-    Ok(format!("passed {count} sequences ({offers} items){refused}; not tested: {untested}"))
+    let refusal_summary = check_refusal_rate(promise, make)?;
+    let untested = untested(promise, highest_position, longest_jump_tested).join(", ");
+    Ok(format!(
+        "passed {sequence_count} sequences ({offer_count} items){refusal_summary}; not tested: {untested}"
+    ))
 }
 
 /// The longest jump to test. A filter that iterates over skipped numbers would never finish a very long one.
-fn longest_testable_jump(promise: &Promise, make: &Make<'_, '_>) -> u64 {
-    const ALWAYS_TESTED: u64 = 1 << 17;
-    let took = |jump: u64| {
-        let steps =
-            [promise.first, promise.first + jump].map(|position| Step::Offer(0, promise.item(position)));
-        let took = |_| {
-            let begin = Instant::now();
-            run(promise, make, &steps).ok().map(|_| begin.elapsed())
-        };
-        (0..3).map(took).min().flatten()
+fn longest_testable_jump(promise: &Promise, make: &MakeFilter<'_, '_>) -> u64 {
+    /// The limit on jumps for a filter that turns out to be slow.
+    const SLOW_FILTER_JUMP: u64 = 1 << 17;
+    // A jump is slow if it takes this many times as long as a jump of 1, and longer than `MIN_SLOW_TIME`.
+    const SLOW_FACTOR: u32 = 20;
+    const MIN_SLOW_TIME: Duration = Duration::from_millis(50);
+
+    let longest_possible = promise.longest_jump().min(promise.last - promise.first);
+    let slow_time = match time_jump(promise, make, 1) {
+        Some(baseline) => (baseline * SLOW_FACTOR).max(MIN_SLOW_TIME),
+        None => Duration::MAX,
     };
-    let longest = promise.longest_jump().min(promise.last - promise.first);
-    let slow = took(1).map_or(Duration::MAX, |usual| (usual * 20).max(Duration::from_millis(50)));
-    let jumps = (20..62).step_by(3).map(|power| 1 << power).take_while(|jump| *jump <= longest);
+    // Each jump is eight times the previous one, so a slow filter is noticed before a jump takes very long.
+    let jumps = (20..62).step_by(3).map(|power| 1 << power).take_while(|jump| *jump <= longest_possible);
     for jump in jumps {
-        match took(jump) {
-            Some(long) if long > slow => return ALWAYS_TESTED,
+        match time_jump(promise, make, jump) {
+            Some(time) if time > slow_time => return SLOW_FILTER_JUMP,
             Some(_) => {}
+            // The filter gave a wrong answer. The sequences need long jumps to report that.
             None => break,
         }
     }
     promise.longest_jump()
 }
 
-/// Measures the rate at which new items are refused, if the promise allows any.
-fn check_refusal_rate(promise: &Promise, make: &Make<'_, '_>) -> Result<String, String> {
-    const MAX_COUNTED: u64 = 100_000;
-    let k = match promise.may_refuse_one_in {
-        Some(k) => k,
+/// The real time that a fresh filter takes for its first item and one `jump` above it. Returns the fastest of
+/// three runs, or `None` if any of them fails.
+fn time_jump(promise: &Promise, make: &MakeFilter<'_, '_>, jump: u64) -> Option<Duration> {
+    let steps = [promise.first, promise.first + jump]
+        .map(|position| Step::Offer { sender: 0, item: promise.item(position) });
+    let time_one_run = |_| {
+        let start = Instant::now();
+        run(promise, make, &steps).ok().map(|_| start.elapsed())
+    };
+    // `None` is less than any `Some`.
+    (0..3).map(time_one_run).min().flatten()
+}
+
+/// Measures the rate at which new items are refused, if the promise allows any. Returns a clause for the
+/// summary, which is empty otherwise, or a description of the violation.
+fn check_refusal_rate(promise: &Promise, make: &MakeFilter<'_, '_>) -> Result<String, String> {
+    const MAX_ITEMS_PER_FILTER: u64 = 100_000;
+    /// The check fails above this multiple of the promised rate.
+    const RATE_TOLERANCE: u64 = 4;
+    let one_in = match promise.may_refuse_one_in {
+        Some(one_in) => one_in,
         None => return Ok(String::new()),
     };
-    let room = match promise.memory {
-        Memory::Capacity(n, Full::Refuses) => n.min(MAX_COUNTED),
-        _ => 10 * k,
+    // At the promised rate, about ten items of this sample are refused.
+    let sample_size = 10 * one_in;
+    // A log that refuses items when it is full is replaced before that happens.
+    let items_per_filter = match promise.memory {
+        Memory::Capacity(n, Full::Refuses) => n.min(MAX_ITEMS_PER_FILTER),
+        _ => sample_size,
     };
     let mut offered = 0;
     let mut refused = 0;
-    while offered < 10 * k {
+    while offered < sample_size {
         let mut filter = make();
-        for _ in 0..room {
+        for _ in 0..items_per_filter {
             let item = promise.item(promise.first + offered);
             refused += u64::from(!filter.accepts_from(0, &item));
             offered += 1;
         }
     }
-    let counts = format!("refused {refused} of {offered} new items, and the promise allows one in {k}");
-    if refused * k > offered * 4 {
+    let counts = format!("refused {refused} of {offered} new items, and the promise allows one in {one_in}");
+    if refused * one_in > offered * RATE_TOLERANCE {
         Err(counts)
     } else {
         Ok(format!("; {counts}"))

@@ -10,10 +10,14 @@ fn each_packet_is_accepted_once() {
 
 // README.md shows everything above this line, and the failure that it reports if `has_bug` is set.
 
+/// A window of 64 numbers.
 #[derive(Default)]
 struct ReplayWindow {
+    /// One above the highest accepted number.
     next: u64,
+    /// Bit `i` is set if the number `i` below the highest has been accepted.
     seen: u64,
+    /// Makes a jump of exactly 64 keep the old bits, because a shift by 64 wraps to a shift by 0.
     has_bug: bool,
 }
 
@@ -25,10 +29,10 @@ impl ReplayWindow {
             self.seen = if still_inside { self.seen.wrapping_shl(jump as u32) } else { 0 };
             self.next = number + 1;
         }
-        let below = self.next - 1 - number;
-        let new = below < 64 && self.seen >> below & 1 == 0;
-        self.seen |= u64::from(new) << (below % 64);
-        new
+        let lag = self.next - 1 - number;
+        let is_new = lag < 64 && (self.seen >> lag) & 1 == 0;
+        self.seen |= u64::from(is_new) << (lag % 64);
+        is_new
     }
 }
 

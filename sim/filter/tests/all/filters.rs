@@ -3,32 +3,44 @@
 use groundhog_filter::{Filter, Item};
 use std::collections::VecDeque;
 
+/// A bug that one of the filters below can have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
     None,
-    // Bugs of `Mask`.
+    // Bugs of `BitmaskWindow`.
+    /// A jump of 64 or more wraps the shift instead of clearing the mask.
     ShiftsByTheFullWidth,
+    /// Accepts the number just below the window, for which it has no bit.
     EdgeOneTooLow,
+    /// A jump clears the bit of the previous highest number.
     LosesTheHighest,
+    /// A late item becomes the highest number.
     FollowsLateItems,
     AcceptsBelowTheWindow,
     RefusesAllLateItems,
+    /// Records a forged item as seen.
     MarksBeforeAuthentication,
+    /// A forged item raises the highest number.
     MovesBeforeAuthentication,
     KeepsItsWindowInANewEpoch,
     ResetsForAnOldEpoch,
-    // Bugs of `Ring`.
+    // Bugs of `RingWindow`.
     ClearsOneWordTooFew,
+    /// Counts the spare word as part of the window.
     UsesTheWordThatIsCleared,
+    /// Clears the jump's words modulo the ring size, so a jump around the whole ring clears none.
     ClearsTheRemainderOfAJump,
+    /// Also clears the word of the previous highest number.
     ClearsTheWordItIsIn,
     TruncatesTo32Bits,
-    // Bugs of `Wrapping`.
+    // Bugs of `WrappingWindow`.
     ComparesWithoutWrap,
     ClearsAtTheWrap,
     // Bugs in restarts.
     ForgetsAtRestart,
+    /// Does not skip the numbers that may have been accepted since the last save.
     ResumesAtTheSavedNumber,
+    /// Skips two save intervals more than it needs to.
     SkipsTwice,
     // Bugs of `Log` and `Bloom`.
     ForgetsWhenFull,
@@ -37,29 +49,32 @@ pub enum Bug {
     FullOneTooEarly,
     RemembersWhatItRefused,
     NeverForgets,
+    /// Drops each entry one second before it expires.
     ForgetsEarly,
     AcceptsExpired,
     TooFewBits,
 }
 
-/// A window of 64 numbers stored as the bits of one integer. Bit 0 is the highest number.
-pub struct Mask {
+/// A window of 64 numbers. Bit `i` of `seen` is set if the number `i` below the highest has been accepted.
+pub struct BitmaskWindow {
     pub bug: Bug,
     epoch: u32,
     highest: Option<u64>,
     seen: u64,
 }
 
-impl Mask {
+impl BitmaskWindow {
     pub fn new(bug: Bug) -> Self {
         Self { bug, epoch: 0, highest: None, seen: 0 }
     }
 
-    fn judge(&mut self, number: u64) -> bool {
+    /// Returns whether the number is accepted, and updates the window.
+    fn check_and_record(&mut self, number: u64) -> bool {
         let highest = match self.highest {
             Some(highest) => highest,
             None => {
-                (self.highest, self.seen) = (Some(number), 1);
+                self.highest = Some(number);
+                self.seen = 1;
                 return true;
             }
         };
@@ -77,15 +92,15 @@ impl Mask {
             self.highest = Some(number);
             return true;
         }
-        let below = highest - number;
-        if below > 63 {
-            let edge = if self.bug == Bug::EdgeOneTooLow { 64 } else { 63 };
-            return below <= edge || self.bug == Bug::AcceptsBelowTheWindow;
+        let lag = highest - number;
+        if lag > 63 {
+            let max_lag = if self.bug == Bug::EdgeOneTooLow { 64 } else { 63 };
+            return lag <= max_lag || self.bug == Bug::AcceptsBelowTheWindow;
         }
-        if self.bug == Bug::RefusesAllLateItems || self.seen & 1 << below != 0 {
+        if self.bug == Bug::RefusesAllLateItems || self.seen & (1 << lag) != 0 {
             return false;
         }
-        self.seen |= 1 << below;
+        self.seen |= 1 << lag;
         if self.bug == Bug::FollowsLateItems {
             self.highest = Some(number);
         }
@@ -93,11 +108,11 @@ impl Mask {
     }
 }
 
-impl Filter for Mask {
+impl Filter for BitmaskWindow {
     fn accepts(&mut self, item: &Item) -> bool {
         if !item.authentic {
             match self.bug {
-                Bug::MarksBeforeAuthentication => drop(self.judge(item.number)),
+                Bug::MarksBeforeAuthentication => drop(self.check_and_record(item.number)),
                 Bug::MovesBeforeAuthentication => self.highest = self.highest.max(Some(item.number)),
                 _ => {}
             }
@@ -109,7 +124,7 @@ impl Filter for Mask {
         if item.epoch != self.epoch && self.bug != Bug::KeepsItsWindowInANewEpoch {
             *self = Self { epoch: item.epoch, ..Self::new(self.bug) };
         }
-        self.judge(item.number)
+        self.check_and_record(item.number)
     }
 
     fn restart(&mut self) {
@@ -120,115 +135,121 @@ impl Filter for Mask {
 }
 
 /// The ring of words from RFC 6479. A word is cleared when the window enters it.
-pub struct Ring {
+pub struct RingWindow {
     bug: Bug,
     highest: u64,
     words: Vec<u64>,
 }
 
-impl Ring {
+impl RingWindow {
     /// Creates a ring of `words` words. Its window is one word smaller.
     pub fn new(bug: Bug, words: usize) -> Self {
         Self { bug, highest: 0, words: vec![0; words] }
     }
 
     pub fn accepts(&mut self, number: u64) -> bool {
-        let words = self.words.len() as u64;
+        let word_count = self.words.len() as u64;
         let number = if self.bug == Bug::TruncatesTo32Bits { number & 0xffff_ffff } else { number };
-        let window = if self.bug == Bug::UsesTheWordThatIsCleared { words * 64 } else { (words - 1) * 64 };
+        let window =
+            if self.bug == Bug::UsesTheWordThatIsCleared { word_count * 64 } else { (word_count - 1) * 64 };
         let word = number / 64;
         if number > self.highest {
-            let entered = word - self.highest / 64;
-            let cleared = match self.bug {
-                Bug::ClearsOneWordTooFew => entered.saturating_sub(1).min(words),
-                Bug::ClearsTheRemainderOfAJump => entered % words,
-                _ => entered.min(words),
+            let words_entered = word - self.highest / 64;
+            let words_cleared = match self.bug {
+                Bug::ClearsOneWordTooFew => words_entered.saturating_sub(1).min(word_count),
+                Bug::ClearsTheRemainderOfAJump => words_entered % word_count,
+                _ => words_entered.min(word_count),
             };
-            let from = if self.bug == Bug::ClearsTheWordItIsIn { 0 } else { 1 };
-            for above in from..=cleared {
-                self.words[((self.highest / 64 + above) % words) as usize] = 0;
+            let first_cleared = if self.bug == Bug::ClearsTheWordItIsIn { 0 } else { 1 };
+            for distance in first_cleared..=words_cleared {
+                let index = (self.highest / 64 + distance) % word_count;
+                self.words[index as usize] = 0;
             }
             self.highest = number;
         } else if self.highest - number >= window {
             return false;
         }
-        let word = &mut self.words[(word % words) as usize];
+        let word = &mut self.words[(word % word_count) as usize];
         let bit = 1 << (number % 64);
-        let new = *word & bit == 0;
+        let is_new = *word & bit == 0;
         *word |= bit;
-        new
+        is_new
     }
 }
 
-/// A window of 64 over 16-bit numbers that wrap.
-pub struct Wrapping {
+/// A window of 64 over 16-bit numbers that wrap. Bit `i` of `seen` represents the number `i` below the
+/// highest.
+pub struct WrappingWindow {
     bug: Bug,
     highest: u16,
     seen: u64,
 }
 
-impl Wrapping {
+impl WrappingWindow {
     pub fn new(bug: Bug) -> Self {
         Self { bug, highest: 0, seen: 0 }
     }
 
     pub fn accepts(&mut self, number: u16) -> bool {
-        let above = number.wrapping_sub(self.highest);
-        let newer = if self.bug == Bug::ComparesWithoutWrap {
+        let distance = number.wrapping_sub(self.highest);
+        let is_newer = if self.bug == Bug::ComparesWithoutWrap {
             number > self.highest
         } else {
-            above != 0 && above < 1 << 15
+            // A number is newer if it is less than half of the range ahead.
+            distance != 0 && distance < 1 << 15
         };
-        if newer {
+        if is_newer {
             if self.bug == Bug::ClearsAtTheWrap && number < self.highest {
                 self.seen = 0;
             }
-            self.seen = self.seen.checked_shl(above.into()).unwrap_or(0) | 1;
+            self.seen = self.seen.checked_shl(distance.into()).unwrap_or(0) | 1;
             self.highest = number;
             return true;
         }
-        let below = self.highest.wrapping_sub(number);
-        let new = below < 64 && self.seen & 1 << below == 0;
-        if new {
-            self.seen |= 1 << below;
+        let lag = self.highest.wrapping_sub(number);
+        let is_new = lag < 64 && self.seen & (1 << lag) == 0;
+        if is_new {
+            self.seen |= 1 << lag;
         }
-        new
+        is_new
     }
 }
 
 /// A strictly increasing counter that is saved every 16 numbers. A restart skips all numbers that may have
 /// been accepted since the last save.
-pub struct Saved {
+pub struct SavedCounter {
     bug: Bug,
+    /// The lowest number that is still accepted.
     next: u64,
+    /// The value of `next` that survives a restart.
     saved: u64,
 }
 
-impl Saved {
-    pub const EVERY: u64 = 16;
+impl SavedCounter {
+    pub const SAVE_INTERVAL: u64 = 16;
 
     pub fn new(bug: Bug) -> Self {
         Self { bug, next: 0, saved: 0 }
     }
 }
 
-impl Filter for Saved {
+impl Filter for SavedCounter {
     fn accepts(&mut self, item: &Item) -> bool {
-        let new = item.number >= self.next;
-        if new {
+        let is_new = item.number >= self.next;
+        if is_new {
             self.next = item.number + 1;
-            if self.next > self.saved + Self::EVERY {
+            if self.next > self.saved + Self::SAVE_INTERVAL {
                 self.saved = self.next;
             }
         }
-        new
+        is_new
     }
 
     fn restart(&mut self) {
         self.next = match self.bug {
             Bug::ResumesAtTheSavedNumber => self.saved,
-            Bug::SkipsTwice => self.saved + 3 * Self::EVERY,
-            _ => self.saved + Self::EVERY,
+            Bug::SkipsTwice => self.saved + 3 * Self::SAVE_INTERVAL,
+            _ => self.saved + Self::SAVE_INTERVAL,
         };
         self.saved = self.next;
     }
@@ -237,25 +258,31 @@ impl Filter for Saved {
 /// A log of nonces with their expiry times, in eviction order.
 pub struct Log {
     bug: Bug,
-    room: usize,
-    forgets_oldest: bool,
+    capacity: usize,
+    evicts_oldest: bool,
     refreshes_on_hit: bool,
     lifetime_ms: u64,
-    known: VecDeque<([u8; 16], u64)>,
+    entries: VecDeque<LogEntry>,
+}
+
+struct LogEntry {
+    nonce: [u8; 16],
+    expires_ms: u64,
 }
 
 impl Log {
-    pub fn refusing(bug: Bug, room: usize) -> Self {
-        let known = VecDeque::new();
-        Self { bug, room, forgets_oldest: false, refreshes_on_hit: false, lifetime_ms: u64::MAX, known }
+    /// A log that refuses new items when it is full.
+    pub fn refusing(bug: Bug, capacity: usize) -> Self {
+        let entries = VecDeque::new();
+        Self { bug, capacity, evicts_oldest: false, refreshes_on_hit: false, lifetime_ms: u64::MAX, entries }
     }
 
-    pub fn first_in_first_out(bug: Bug, room: usize) -> Self {
-        Self { forgets_oldest: true, ..Self::refusing(bug, room) }
+    pub fn first_in_first_out(bug: Bug, capacity: usize) -> Self {
+        Self { evicts_oldest: true, ..Self::refusing(bug, capacity) }
     }
 
-    pub fn least_recently_used(bug: Bug, room: usize) -> Self {
-        Self { refreshes_on_hit: true, ..Self::first_in_first_out(bug, room) }
+    pub fn least_recently_used(bug: Bug, capacity: usize) -> Self {
+        Self { refreshes_on_hit: true, ..Self::first_in_first_out(bug, capacity) }
     }
 
     pub fn expiring(self, lifetime_ms: u64) -> Self {
@@ -269,39 +296,39 @@ impl Filter for Log {
         if expires_ms <= item.now_ms && self.bug != Bug::AcceptsExpired {
             return false;
         }
-        let forgotten_ms = if self.bug == Bug::ForgetsEarly { item.now_ms + 1_000 } else { item.now_ms };
+        let purge_until_ms = if self.bug == Bug::ForgetsEarly { item.now_ms + 1_000 } else { item.now_ms };
         if self.bug != Bug::NeverForgets {
-            self.known.retain(|(_, until_ms)| *until_ms > forgotten_ms);
+            self.entries.retain(|entry| entry.expires_ms > purge_until_ms);
         }
         let nonce = item.nonce();
-        if let Some(index) = self.known.iter().position(|(known, _)| *known == nonce) {
+        if let Some(index) = self.entries.iter().position(|entry| entry.nonce == nonce) {
             if self.refreshes_on_hit {
-                let entry = self.known.remove(index).expect("the index is in range");
-                self.known.push_back(entry);
+                let entry = self.entries.remove(index).expect("the index is in range");
+                self.entries.push_back(entry);
             }
             return false;
         }
-        let room = if self.bug == Bug::FullOneTooEarly { self.room - 1 } else { self.room };
-        if self.known.len() >= room {
+        let capacity = if self.bug == Bug::FullOneTooEarly { self.capacity - 1 } else { self.capacity };
+        if self.entries.len() >= capacity {
             match self.bug {
-                Bug::ForgetsTheNewest => drop(self.known.pop_back()),
-                Bug::ClearsAllWhenFull => self.known.clear(),
-                _ if self.forgets_oldest || self.bug == Bug::ForgetsWhenFull => drop(self.known.pop_front()),
+                Bug::ForgetsTheNewest => drop(self.entries.pop_back()),
+                Bug::ClearsAllWhenFull => self.entries.clear(),
+                _ if self.evicts_oldest || self.bug == Bug::ForgetsWhenFull => drop(self.entries.pop_front()),
                 _ => {
                     if self.bug == Bug::RemembersWhatItRefused {
-                        self.known.push_back((nonce, expires_ms));
+                        self.entries.push_back(LogEntry { nonce, expires_ms });
                     }
                     return false;
                 }
             }
         }
-        self.known.push_back((nonce, expires_ms));
+        self.entries.push_back(LogEntry { nonce, expires_ms });
         true
     }
 
     fn restart(&mut self) {
         if self.bug == Bug::ForgetsAtRestart {
-            self.known.clear();
+            self.entries.clear();
         }
     }
 }
@@ -312,17 +339,19 @@ pub struct Bloom {
 }
 
 impl Bloom {
-    pub fn new(bug: Bug, room: usize) -> Self {
-        Self { bits: vec![false; if bug == Bug::TooFewBits { room * 2 } else { room * 8 }] }
+    pub fn new(bug: Bug, capacity: usize) -> Self {
+        let bits_per_item = if bug == Bug::TooFewBits { 2 } else { 8 };
+        Self { bits: vec![false; capacity * bits_per_item] }
     }
 
+    /// Uses the three 8-byte parts of the nonce as its hashes. An item is new if any of its bits was clear.
     pub fn accepts(&mut self, nonce: [u8; 24]) -> bool {
-        let mut new = false;
+        let mut is_new = false;
         for hash in nonce.chunks(8) {
             let hash = u64::from_le_bytes(hash.try_into().expect("eight bytes"));
             let index = (hash % self.bits.len() as u64) as usize;
-            new |= !std::mem::replace(&mut self.bits[index], true);
+            is_new |= !std::mem::replace(&mut self.bits[index], true);
         }
-        new
+        is_new
     }
 }

@@ -1,4 +1,5 @@
-//! Tests with common filter designs and their typical bugs.
+//! Tests of the checker, with common filter designs and their typical bugs. The `filters` module holds the
+//! examples.
 
 mod buggy;
 mod correct;
@@ -13,9 +14,10 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 /// The panic message of `work`.
 fn panic_message(work: impl FnOnce()) -> String {
     let panic = catch_unwind(AssertUnwindSafe(work)).expect_err("expected a panic");
-    panic
-        .downcast::<String>()
-        .map_or_else(|panic| panic.downcast::<&str>().unwrap().to_string(), |text| *text)
+    match panic.downcast::<String>() {
+        Ok(message) => *message,
+        Err(panic) => panic.downcast::<&str>().unwrap().to_string(),
+    }
 }
 
 /// The first line of the failure that `check` reports.

@@ -1,14 +1,19 @@
-//! Tests of the failure messages.
+//! Tests of the messages with which `check` panics: for a filter that fails, and for a promise that makes no
+//! sense.
 
-use crate::filters::{Bug, Log, Mask, Ring};
+use crate::filters::{BitmaskWindow, Bug, Log, RingWindow};
 use crate::panic_message;
 use groundhog_filter::{check, Filter, Highest, Item, Promise, Refuses};
 use std::cell::Cell;
 
+/// The size of a ring whose window is 64 numbers.
+const RING_WORDS: usize = 2;
+
 #[test]
 fn a_failure_has_a_summary_and_the_calls_that_reproduce_it() {
-    let text =
-        panic_message(|| check(Promise::window(64).forged(), || Mask::new(Bug::MarksBeforeAuthentication)));
+    let text = panic_message(|| {
+        check(Promise::window(64).forged(), || BitmaskWindow::new(Bug::MarksBeforeAuthentication))
+    });
     let expected = "refused a new item: forged 64, 0
 
     let mut filter = make();
@@ -19,9 +24,14 @@ fn a_failure_has_a_summary_and_the_calls_that_reproduce_it() {
 }
 
 #[test]
-fn the_calls_can_be_pasted() {
-    let make = || Log::refusing(Bug::ForgetsWhenFull, 8).expiring(1_000);
-    let text = panic_message(|| check(Promise::capacity(8, Refuses).lifetime(1_000, 1), make));
+fn the_printed_calls_compile_and_reproduce_the_bug() {
+    const CAPACITY: usize = 8;
+    const LIFETIME_MS: u64 = 1_000;
+    const CLOCK_UNIT_MS: u64 = 1;
+    let make = || Log::refusing(Bug::ForgetsWhenFull, CAPACITY).expiring(LIFETIME_MS);
+    let text = panic_message(|| {
+        check(Promise::capacity(CAPACITY as u64, Refuses).lifetime(LIFETIME_MS, CLOCK_UNIT_MS), make)
+    });
     let calls = "
     let mut filter = make();
     for number in 0..=7 { assert!(filter.accepts(&Item { issued_ms: 1000000, now_ms: 1000000, ..Item::new(number) })); }
@@ -30,13 +40,14 @@ fn the_calls_can_be_pasted() {
 ";
     assert!(text.contains(calls), "{text}");
 
+    // The same calls as code. Item 8 evicts item 0 from the full log, so the replay of item 0 is accepted.
     let mut filter = make();
     for number in 0..=7 {
         assert!(filter.accepts(&Item { issued_ms: 1000000, now_ms: 1000000, ..Item::new(number) }));
     }
     let _either = filter.accepts(&Item { issued_ms: 1000000, now_ms: 1000000, ..Item::new(8) });
-    let last = filter.accepts(&Item { issued_ms: 1000000, now_ms: 1000000, ..Item::new(0) });
-    assert!(last, "the calls reproduce the bug");
+    let replay_accepted = filter.accepts(&Item { issued_ms: 1000000, now_ms: 1000000, ..Item::new(0) });
+    assert!(replay_accepted, "the calls reproduce the bug");
 }
 
 #[test]
@@ -46,11 +57,12 @@ fn a_panic_of_the_filter_is_a_failure() {
             let mut highest = 0u64;
             let mut seen = 0u64;
             move |item: &Item| {
-                let below = highest.checked_sub(item.number).expect("a number below the highest");
+                // Panics at any number above 0, so the minimal sequence is the single item 1.
+                let lag = highest.checked_sub(item.number).expect("a number below the highest");
                 highest = highest.max(item.number);
-                let new = seen & 1 << below == 0;
-                seen |= 1 << below;
-                new
+                let is_new = seen & (1 << lag) == 0;
+                seen |= 1 << lag;
+                is_new
             }
         })
     });
@@ -60,10 +72,11 @@ fn a_panic_of_the_filter_is_a_failure() {
 
 #[test]
 fn a_flaky_failure_reports_its_rate() {
-    let made = Cell::new(0);
+    // Every fourth filter has the bug, so 5 of 20 runs fail.
+    let filters_made = Cell::new(0);
     let make = || {
-        made.set(made.get() + 1);
-        Mask::new(if made.get() % 4 == 0 { Bug::LosesTheHighest } else { Bug::None })
+        filters_made.set(filters_made.get() + 1);
+        BitmaskWindow::new(if filters_made.get() % 4 == 0 { Bug::LosesTheHighest } else { Bug::None })
     };
     let text = panic_message(|| check(Promise::window(64), make));
     assert!(text.starts_with("accepted twice: 0, 1, 0\n"), "{text}");
@@ -74,7 +87,7 @@ fn a_flaky_failure_reports_its_rate() {
 fn refusing_the_first_number_suggests_setting_the_range() {
     let text = panic_message(|| {
         check(Promise::window(64), || {
-            let mut ring = Ring::new(Bug::None, 2);
+            let mut ring = RingWindow::new(Bug::None, RING_WORDS);
             move |item: &Item| item.number != 0 && ring.accepts(item.number)
         })
     });
@@ -87,7 +100,7 @@ fn a_promise_with_restarts_requires_the_restart_method() {
     let promise = Promise::window(64).restart_keeps(Highest { skips: 0 });
     let text = panic_message(|| {
         check(promise, || {
-            let mut window = Ring::new(Bug::None, 2);
+            let mut window = RingWindow::new(Bug::None, RING_WORDS);
             move |item: &Item| window.accepts(item.number)
         })
     });
@@ -123,14 +136,15 @@ fn the_check_terminates_if_the_filter_iterates_over_skipped_numbers() {
         let mut highest = 0u64;
         let mut seen = 0u64;
         move |item: &Item| {
+            // A correct window of 64 that shifts by one bit at a time, so a very long jump would never end.
             while highest < item.number {
                 highest += 1;
                 seen <<= 1;
             }
-            let below = highest - item.number;
-            let new = below < 64 && seen & 1 << below == 0;
-            seen |= u64::from(new) << below.min(63);
-            new
+            let lag = highest - item.number;
+            let is_new = lag < 64 && seen & (1 << lag) == 0;
+            seen |= u64::from(is_new) << lag.min(63);
+            is_new
         }
     });
 }

@@ -1,6 +1,6 @@
 //! Tests of `check_shared`, with filters that two threads share.
 
-use crate::filters::{Bug, Mask};
+use crate::filters::{BitmaskWindow, Bug};
 use crate::panic_message;
 use groundhog_filter::{check_shared, Filter, Forgets, Item, Promise, Refuses};
 use std::collections::BTreeSet;
@@ -10,7 +10,7 @@ use std::sync::Mutex;
 #[test]
 fn a_window_under_one_lock_accepts_nothing_twice() {
     check_shared(Promise::window(64), || {
-        let window = Mutex::new(Mask::new(Bug::None));
+        let window = Mutex::new(BitmaskWindow::new(Bug::None));
         move |item: &Item| window.lock().unwrap().accepts(item)
     });
 }
@@ -21,12 +21,14 @@ fn a_check_then_insert_race_is_detected() {
         check_shared(Promise::capacity(1_000, Refuses), || {
             let seen = Mutex::new(BTreeSet::new());
             move |item: &Item| {
-                let new = !seen.lock().unwrap().contains(&item.number);
+                // The bug: the lock is released between the check and the insert. Yielding makes the race
+                // likely.
+                let is_new = !seen.lock().unwrap().contains(&item.number);
                 std::thread::yield_now();
-                new && {
+                if is_new {
                     seen.lock().unwrap().insert(item.number);
-                    true
                 }
+                is_new
             }
         })
     });
@@ -43,6 +45,7 @@ fn a_lost_update_of_a_bitmap_is_detected() {
             move |item: &Item| {
                 let word = &words[(item.number / 64) as usize % words.len()];
                 let bit = 1 << (item.number % 64);
+                // The bug: a separate load and store instead of `fetch_or`. Yielding makes the race likely.
                 let seen = word.load(Ordering::SeqCst);
                 std::thread::yield_now();
                 word.store(seen | bit, Ordering::SeqCst);
@@ -57,7 +60,7 @@ fn a_lost_update_of_a_bitmap_is_detected() {
 fn a_panic_in_one_thread_ends_both() {
     let text = panic_message(|| {
         check_shared(Promise::window(64), || {
-            let window = Mutex::new(Mask::new(Bug::None));
+            let window = Mutex::new(BitmaskWindow::new(Bug::None));
             move |item: &Item| {
                 assert!(item.number < 100, "the hundredth item");
                 window.lock().unwrap().accepts(item)
