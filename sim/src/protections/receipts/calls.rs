@@ -1,4 +1,8 @@
-//! Wraps the engine's public interface and shows the calls in both directions to the invariants.
+//! Wraps the receipts engine so that the reference model sees every call between a device and its engine.
+//!
+//! [`ObservedReceipts`] reports the calls into the engine, and [`ObservedDevice`] the engine's calls back to
+//! the device. Each becomes a [`Call`]. These are observations, not events, so they change neither the
+//! timeline nor the fingerprint.
 
 use super::wire;
 use crate::program::Peer;
@@ -21,11 +25,19 @@ use std::time::Duration;
 /// One of a node's engines.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Instance {
+    /// The engine that carries the workload's messages.
     Workload,
+    /// The extra engine that receives edge-case input from the probes.
     Probed,
 }
 
-/// Shows the calls of one engine to the invariants, each as an `(Instance, Call)`.
+/// The value that invariants receive for each call.
+pub(super) struct ObservedCall {
+    pub instance: Instance,
+    pub call: Call,
+}
+
+/// Reports the calls of one engine to the invariants.
 #[derive(Clone)]
 pub(super) struct Observer {
     /// Each call clones this, which is cheaper than cloning the peer.
@@ -39,35 +51,46 @@ impl Observer {
     }
 
     pub fn observe(&self, call: Call) {
-        self.peer.observe(&(self.instance, call));
+        self.peer.observe(&ObservedCall { instance: self.instance, call });
     }
 }
 
-/// The recipient, message and attempt of a receipt. The notice of an opening has no attempt.
-pub(super) type Answer = (Did, MessageId, Option<u32>);
+/// Identifies an *answer*: a receipt, or the notice that an introduction's opening has arrived.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct AnswerKey {
+    pub to: Did,
+    pub id: MessageId,
+    /// `None` for the notice of an opening.
+    pub attempt: Option<u32>,
+}
 
 /// The start or end of a call between a device and its engine. A `frame` is `None` if it is malformed.
 #[derive(Clone)]
 pub(super) enum Call {
+    /// The application starts a send that asks for a receipt.
     Send {
         to: Did,
         message: Message,
         jitter: Jitter,
     },
+    /// The application starts a send that asks for none.
     SendWithoutReceipt {
         to: Did,
         message: Message,
     },
+    /// Either kind of send has returned or was cancelled.
     SendEnded {
         to: Did,
         id: MessageId,
         result: SendResult,
     },
+    /// The device has passed a frame to the engine, which returned `verdict`.
     Receive {
         from: Sender,
         frame: Option<Frame>,
         verdict: Result<Received, Dropped>,
     },
+    /// The engine starts to write a frame to a connection.
     Write {
         to: Did,
         frame: Option<Frame>,
@@ -75,14 +98,16 @@ pub(super) enum Call {
     WriteEnded {
         to: Did,
         frame: Option<Frame>,
-        /// By the node's monotonic clock.
+        /// When the write began, by the node's monotonic clock.
         began: Duration,
         result: WriteResult,
     },
+    /// The engine notifies the application that the opening which it sent has reached `receiver`.
     OpeningArrived {
-        at: Did,
+        receiver: Did,
         id: MessageId,
     },
+    /// The engine calls the handler of a message.
     Handle {
         from: Did,
         message: Message,
@@ -91,27 +116,37 @@ pub(super) enum Call {
         copy: CopyTag,
         result: Handled,
     },
+    /// The engine asks the application to log that an acknowledged message was abandoned.
     Audit {
         attempt: Attempt,
         reason: GaveUp,
     },
+    /// The application could not write that log record.
     AuditFailed,
     /// The application has read the counters.
-    Counted(Counters),
+    CountersRead(Counters),
 }
 
+/// How a send ended: the engine's result, or a cancellation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SendResult {
-    Acknowledged { attempt: u32 },
+    Acknowledged {
+        attempt: u32,
+    },
+    /// The message was written, and no receipt was expected.
     Sent,
-    TimedOut { attempts: u32 },
+    TimedOut {
+        attempts: u32,
+    },
+    /// The write of a message that expects no receipt failed.
     NotSent,
+    /// The wait table is full, or the same message is already waiting.
     Refused(NoPlace),
     Cancelled,
 }
 
 impl SendResult {
-    fn of(result: Result<Delivery, SendError>) -> Self {
+    fn from_engine(result: Result<Delivery, SendError>) -> Self {
         match result {
             Ok(Delivery::Acknowledged { attempt }) => Self::Acknowledged { attempt },
             Ok(Delivery::Sent) => Self::Sent,
@@ -122,6 +157,7 @@ impl SendResult {
     }
 }
 
+/// How the write of a frame ended.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum WriteResult {
     Written,
@@ -130,8 +166,8 @@ pub(super) enum WriteResult {
     Dropped,
 }
 
-/// Identifies one received copy of a message. It travels at the end of the payload, because nothing else in a handler's
-/// arguments distinguishes the copies.
+/// Identifies one received copy of a message. It travels at the end of the payload, because nothing else in a
+/// handler's arguments distinguishes the copies.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct CopyTag(pub u64);
 
@@ -140,11 +176,13 @@ impl CopyTag {
         [frame, &self.0.to_be_bytes()].concat().into()
     }
 
-    pub fn of(message: &Message) -> Self {
+    /// The tag at the end of a message's payload, or 0 if the payload is too short to hold one.
+    pub fn read_from(message: &Message) -> Self {
         Self(message.body.last_chunk().copied().map_or(0, u64::from_be_bytes))
     }
 }
 
+/// A receipts engine whose calls are reported to the invariants.
 pub(super) struct ObservedReceipts {
     observer: Observer,
     receipts: Receipts,
@@ -162,8 +200,9 @@ impl ObservedReceipts {
         Self { observer, receipts: Receipts::with_attempts(host, Arc::new(device), config, attempts) }
     }
 
-    pub fn show_counters(&self) {
-        self.observer.observe(Call::Counted(self.counters()));
+    /// Lets the reference model compare the engine's failure counters with its own.
+    pub fn report_counters(&self) {
+        self.observer.observe(Call::CountersRead(self.counters()));
     }
 
     pub fn counters(&self) -> Counters {
@@ -181,7 +220,7 @@ impl ObservedReceipts {
         let id = message.id;
         self.observer.observe(Call::Send { to, message: message.clone(), jitter });
         let result = select_biased! {
-            result = self.receipts.send(to, message, jitter).fuse() => SendResult::of(result),
+            result = self.receipts.send(to, message, jitter).fuse() => SendResult::from_engine(result),
             () = cancellation.fuse() => SendResult::Cancelled,
         };
         self.observer.observe(Call::SendEnded { to, id, result });
@@ -191,12 +230,13 @@ impl ObservedReceipts {
     pub async fn send_without_receipt(&self, to: Did, message: Message) {
         let id = message.id;
         self.observer.observe(Call::SendWithoutReceipt { to, message: message.clone() });
-        let result = SendResult::of(self.receipts.send_without_receipt(to, message).await);
+        let result = SendResult::from_engine(self.receipts.send_without_receipt(to, message).await);
         self.observer.observe(Call::SendEnded { to, id, result });
     }
 
     pub fn receive(&self, from: Sender, bytes: &Bytes) -> Result<Received, Dropped> {
-        let verdict = self.receipts.receive_within(usize::MAX, from, bytes).map_err(|reason| match reason {
+        let max_backlog = usize::MAX;
+        let verdict = self.receipts.receive_within(max_backlog, from, bytes).map_err(|reason| match reason {
             NotTaken::Dropped(dropped) => dropped,
             other => panic!("a device without a limit on its backlog did not take a frame: {other}"),
         });
@@ -205,6 +245,7 @@ impl ObservedReceipts {
     }
 }
 
+/// Reports each call of the engine, and forwards it to `device`.
 struct ObservedDevice<D> {
     observer: Observer,
     device: D,
@@ -222,15 +263,15 @@ impl<D: Device> Device for ObservedDevice<D> {
 
     fn handle(&self, from: Did, message: Message) -> BoxFuture<'static, Handled> {
         let observer = self.observer.clone();
-        let copy = CopyTag::of(&message);
+        let copy = CopyTag::read_from(&message);
         observer.observe(Call::Handle { from, message: message.clone() });
         let handler = self.device.handle(from, message);
         handler.inspect(move |&result| observer.observe(Call::HandlerEnded { copy, result })).boxed()
     }
 
-    fn opening_arrived(&self, at: Did, id: MessageId) {
-        self.observer.observe(Call::OpeningArrived { at, id });
-        self.device.opening_arrived(at, id);
+    fn opening_arrived(&self, receiver: Did, id: MessageId) {
+        self.observer.observe(Call::OpeningArrived { receiver, id });
+        self.device.opening_arrived(receiver, id);
     }
 
     fn audit(&self, attempt: Attempt, reason: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
@@ -241,7 +282,7 @@ impl<D: Device> Device for ObservedDevice<D> {
     }
 }
 
-/// Reports the end of a write, even if the engine drops it.
+/// Reports the end of a write when it is dropped. Its result is `Dropped` unless the write completed first.
 struct PendingWrite {
     observer: Observer,
     to: Did,

@@ -1,4 +1,7 @@
 //! Faults of a device's application and connections, which the simulated network cannot cause.
+//!
+//! This file declares their scenario keys. A device asks its [`FaultInjector`] at each send, write and
+//! receipt whether one occurs.
 
 use crate::plan::scenario::PER_MILLE;
 use crate::program::Peer;
@@ -40,10 +43,11 @@ pub(super) struct Faults {
     pub probe_floods: u8,
 }
 
-/// The first argument for [`Peer::random`]. Lower values are reserved for decisions about messages.
-const FIRST_PURPOSE: u64 = 1 << 63;
+/// [`Peer::random`] returns one fixed number per *purpose*, so each sample takes the next purpose, starting
+/// here. Lower values are reserved for decisions about messages.
+const FIRST_RANDOM_PURPOSE: u64 = 1 << 63;
 
-/// Samples the faults of one incarnation.
+/// Samples the faults of one boot of a device.
 pub(super) struct FaultInjector {
     peer: Peer,
     faults: Faults,
@@ -52,17 +56,18 @@ pub(super) struct FaultInjector {
 
 impl FaultInjector {
     pub fn new(peer: Peer, faults: Faults) -> Self {
-        Self { peer, faults, next_purpose: AtomicU64::new(FIRST_PURPOSE) }
+        Self { peer, faults, next_purpose: AtomicU64::new(FIRST_RANDOM_PURPOSE) }
     }
 
-    fn below(&self, bound: u64) -> u64 {
+    fn random_below(&self, bound: u64) -> u64 {
         self.peer.random(self.next_purpose.fetch_add(1, Ordering::Relaxed)) % bound
     }
 
     fn occurs(&self, per_mille: u64) -> bool {
-        per_mille > 0 && self.below(1_000) < per_mille
+        per_mille > 0 && self.random_below(1_000) < per_mille
     }
 
+    /// Whether the application sends a message a second time while the first send is waiting.
     pub fn repeats_send(&self) -> bool {
         self.occurs(self.faults.repeated_per_mille)
     }
@@ -72,22 +77,36 @@ impl FaultInjector {
         if !self.occurs(self.faults.cancelled_per_mille) {
             return pending().await;
         }
-        self.peer.host().sleep(Duration::from_millis(self.below(3 * window_ms))).await;
+        self.peer.host().sleep(Duration::from_millis(self.random_below(3 * window_ms))).await;
     }
 
-    /// The result of the next write, if it fails.
+    /// A future to return instead of the next write, if that is to fail. It returns an error or never
+    /// completes.
     pub fn failed_write(&self) -> Option<BoxFuture<'static, Result<(), Cause>>> {
-        self.occurs(self.faults.failed_writes_per_mille).then(|| match self.below(2) {
-            0 => ready(Err("the connection was reset".into())).boxed(),
-            _ => pending().boxed(),
+        if !self.occurs(self.faults.failed_writes_per_mille) {
+            return None;
+        }
+        let returns_error = self.random_below(2) == 0;
+        Some(if returns_error {
+            ready(Err("the connection was reset".into())).boxed()
+        } else {
+            pending().boxed()
         })
     }
 
-    /// A receipt has no payload, so any change of its length makes it invalid.
+    /// A truncated or padded copy to deliver before `receipt`, if that fault occurs. A receipt has no
+    /// payload, so any change of its length makes it invalid.
     pub fn malformed_copy(&self, receipt: &Bytes) -> Option<Bytes> {
-        self.occurs(self.faults.malformed_per_mille).then(|| match self.below(2) {
-            0 => receipt.slice(..self.below(receipt.len() as u64) as usize),
-            _ => [receipt, &[0][..]].concat().into(),
-        })
+        if !self.occurs(self.faults.malformed_per_mille) {
+            return None;
+        }
+        let is_truncated = self.random_below(2) == 0;
+        if is_truncated {
+            let length = self.random_below(receipt.len() as u64) as usize;
+            Some(receipt.slice(..length))
+        } else {
+            let padding: &[u8] = &[0];
+            Some([&receipt[..], padding].concat().into())
+        }
     }
 }

@@ -1,4 +1,7 @@
-//! The gauges and limits of receipts, and the results of sends.
+//! The metrics of receipts: how much of each limit the devices use, and how their sends end.
+//!
+//! The engine does not report the size of most of its tables, so the instrument derives them from the
+//! engine's events.
 
 use super::invariants::note;
 use super::timing::TIMING;
@@ -11,38 +14,44 @@ use groundhog_engine::receipts::events::ReceiptEvent;
 use groundhog_engine::receipts::{Attempt, Handled};
 
 const WAITS: Gauge = Gauge::new("waits", "waits for receipts", "sends");
-const SEEN: Gauge = Gauge::new("seen-table", "seen table", "attempts");
+const SEEN_TABLE: Gauge = Gauge::new("seen-table", "seen table", "attempts");
 const DEFERRED: Gauge = Gauge::new("deferred", "deferred queue", "messages");
 const HANDLERS: Gauge = Gauge::new("running-handlers", "running handlers", "handlers");
 const INTRODUCTIONS: Gauge = Gauge::new("introduction-burst", "introduction burst", "messages");
 
+/// The state of one device that its gauges are derived from. A crash clears it.
 #[derive(Default)]
-struct DeviceUse {
+struct DeviceUsage {
+    /// The attempts in its deferred queue.
     deferred: BTreeSet<Attempt>,
+    /// Mirrors its rate limit on introductions.
     introductions: TokenBucket,
 }
 
+/// Collects the metrics of one run.
 pub(super) struct ReceiptsInstrument {
     config: Config,
-    devices: BTreeMap<NodeId, DeviceUse>,
-    sends: BTreeMap<&'static str, u64>,
+    devices: BTreeMap<NodeId, DeviceUsage>,
+    sends_by_result: BTreeMap<&'static str, u64>,
 }
 
 impl ReceiptsInstrument {
     pub fn new(config: Config) -> Self {
-        let sends = ["acknowledged", "timed-out", "retried", "unproven"].map(|result| (result, 0)).into();
-        Self { config, devices: BTreeMap::new(), sends }
+        let sends_by_result =
+            ["acknowledged", "timed-out", "retried", "unproven"].map(|result| (result, 0)).into();
+        Self { config, devices: BTreeMap::new(), sends_by_result }
     }
 
     fn count_send(&mut self, report: &ReceiptEvent) {
         let result = match report {
             ReceiptEvent::Acknowledged { .. } => "acknowledged",
             ReceiptEvent::TimedOut { is_last: true, .. } => "timed-out",
+            // A send counts as retried once, at its second attempt.
             ReceiptEvent::AttemptBegan { attempt: Attempt { number: 2, .. }, .. } => "retried",
             ReceiptEvent::SentUnproven { .. } => "unproven",
             _ => return,
         };
-        *self.sends.entry(result).or_default() += 1;
+        *self.sends_by_result.entry(result).or_default() += 1;
     }
 
     fn update_gauges(&mut self, node: NodeId, report: &ReceiptEvent, metrics: &mut Metrics) {
@@ -58,7 +67,7 @@ impl ReceiptsInstrument {
             ReceiptEvent::Recorded { kind, is_new, .. } => {
                 // A full table evicts an entry for each new one.
                 let capacity = config.seen_capacity.get() as u64;
-                metrics.update(SEEN, node, |seen| capacity.min(seen + u64::from(is_new)));
+                metrics.update(SEEN_TABLE, node, |seen| capacity.min(seen + u64::from(is_new)));
                 if kind.is_introduction() {
                     let rate = config.introductions_per_s.get().into();
                     let burst = config.timing.introduction_burst.get().into();
@@ -68,6 +77,7 @@ impl ReceiptsInstrument {
             ReceiptEvent::HandlerStarted { .. } => metrics.update(HANDLERS, node, |running| running + 1),
             ReceiptEvent::HandlerEnded { attempt, handled } => {
                 metrics.update(HANDLERS, node, |running| running.saturating_sub(1));
+                // `NotYet` defers the message if the queue has room. Any other result ends its deferral.
                 if handled != Handled::NotYet {
                     device.deferred.remove(&attempt);
                 } else if device.deferred.len() < config.deferred_capacity {
@@ -88,15 +98,17 @@ impl Instrument for ReceiptsInstrument {
     fn begin(&mut self, metrics: &mut Metrics) {
         let Config { waits, seen_capacity, deferred_capacity, handlers, introductions_per_s, timing, .. } =
             self.config;
+        // `declare` gives a gauge its limit. `limit` lets reports name a key that differs from its default.
         for (gauge, key, limit) in [
             (WAITS, &RECEIPTS.waits, waits as u64),
-            (SEEN, &RECEIPTS.seen_capacity, seen_capacity.get() as u64),
+            (SEEN_TABLE, &RECEIPTS.seen_capacity, seen_capacity.get() as u64),
             (DEFERRED, &RECEIPTS.deferred_capacity, deferred_capacity as u64),
             (INTRODUCTIONS, &TIMING.introduction_burst, timing.introduction_burst.get().into()),
         ] {
             metrics.declare(gauge, limit);
             metrics.limit(key, limit);
         }
+        // With 0, the number of handlers is unlimited.
         if handlers > 0 {
             metrics.declare(HANDLERS, handlers.into());
         }
@@ -114,14 +126,16 @@ impl Instrument for ReceiptsInstrument {
             self.count_send(report);
             self.update_gauges(node, report, metrics);
         } else if let Some(NodeEvent::Noted { message, what: note::WAITS_FULL, .. }) = event.seen() {
+            // The sender refused its own message because the wait table was full.
             metrics.refused(message, note::WAITS_FULL);
         } else if let Event::Died { node, .. } = event {
+            // The node has crashed.
             self.devices.remove(node);
         }
     }
 
     fn finish(&mut self, figures: &mut ByName<Figure>) {
-        let sends = Shape::Counts(std::mem::take(&mut self.sends));
+        let sends = Shape::Counts(std::mem::take(&mut self.sends_by_result));
         figures.insert("sends", Figure::new("Sends, by result", "sends", sends));
     }
 }

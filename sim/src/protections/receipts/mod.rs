@@ -1,4 +1,9 @@
-//! Simulates receipts. Devices acknowledge each message and then handle it.
+//! Simulates receipts, in which a device acknowledges each message and then handles it. See
+//! `docs/receipts.md`.
+//!
+//! This file declares the main scenario keys, turns them into the engine's configuration, and implements
+//! [`Program`]. The `node` module runs a device, `invariants` checks it, and `probes` tests an extra engine
+//! with edge cases.
 
 mod calls;
 mod faults;
@@ -68,52 +73,56 @@ struct Config {
 }
 
 impl Config {
+    /// Whether a node can read receipts. The first `mobile_nodes` nodes cannot.
     fn reads_receipts(&self, node: NodeId) -> bool {
         u32::from(node.0) >= self.mobile_nodes
     }
 
-    /// The engine's production configuration, with only those changes that the plan asks for. The engine's own defaults are
-    /// thus tested against the specified ones.
-    fn limits(&self, peer: &Peer) -> ReceiptsConfig {
+    /// The engine's production configuration, with only those changes that the plan asks for. A key that has
+    /// its default is not applied, so the invariants notice if the engine's own default differs from the
+    /// specified one.
+    fn engine_config(&self, peer: &Peer) -> ReceiptsConfig {
         let mut bugs = peer.bugs();
         if self.timing.is_receipt_after_handler() {
-            // The engine has this ordering only as an injected bug. As a setting, the invariants allow for it.
+            // The engine has this ordering only as an injected bug. As a setting, the invariants allow for
+            // it.
             bugs = bugs.with(Bug::ReceiptAfterHandler);
         }
-        let mut limits = ReceiptsConfig { bugs, ..ReceiptsConfig::default() };
-        let is_set = |key: &Key, value: u64| value != key.default.unsigned_abs();
+        let mut engine_config = ReceiptsConfig { bugs, ..ReceiptsConfig::default() };
+        let differs_from_default = |key: &Key, value: u64| value != key.default.unsigned_abs();
         let timing = self.timing;
-        if is_set(&RECEIPTS.waits, self.waits as u64) {
-            limits.waits = self.waits;
+        if differs_from_default(&RECEIPTS.waits, self.waits as u64) {
+            engine_config.waits = self.waits;
         }
-        if is_set(&RECEIPTS.seen_capacity, self.seen_capacity.get() as u64) {
-            limits.seen_capacity = self.seen_capacity;
+        if differs_from_default(&RECEIPTS.seen_capacity, self.seen_capacity.get() as u64) {
+            engine_config.seen_capacity = self.seen_capacity;
         }
-        if is_set(&RECEIPTS.deferred_capacity, self.deferred_capacity as u64) {
-            limits.deferred_capacity = self.deferred_capacity;
+        if differs_from_default(&RECEIPTS.deferred_capacity, self.deferred_capacity as u64) {
+            engine_config.deferred_capacity = self.deferred_capacity;
         }
-        if is_set(&RECEIPTS.introductions_per_s, self.introductions_per_s.get().into()) {
-            limits.introductions_per_s = self.introductions_per_s;
+        if differs_from_default(&RECEIPTS.introductions_per_s, self.introductions_per_s.get().into()) {
+            engine_config.introductions_per_s = self.introductions_per_s;
         }
-        if is_set(&TIMING.introduction_window_ms, timing.introduction_window_ms) {
-            limits.introduction_window_ms = timing.introduction_window_ms;
+        if differs_from_default(&TIMING.introduction_window_ms, timing.introduction_window_ms) {
+            engine_config.introduction_window_ms = timing.introduction_window_ms;
         }
-        if is_set(&TIMING.ordinary_window_ms, timing.ordinary_window_ms) {
-            limits.ordinary_window_ms = timing.ordinary_window_ms;
+        if differs_from_default(&TIMING.ordinary_window_ms, timing.ordinary_window_ms) {
+            engine_config.ordinary_window_ms = timing.ordinary_window_ms;
         }
-        if is_set(&TIMING.introduction_burst, timing.introduction_burst.get().into()) {
-            limits.introduction_burst = timing.introduction_burst;
+        if differs_from_default(&TIMING.introduction_burst, timing.introduction_burst.get().into()) {
+            engine_config.introduction_burst = timing.introduction_burst;
         }
-        if is_set(&TIMING.deferred_ceiling_ms, timing.deferred_ceiling_ms) {
-            limits.deferred_ceiling_ms = timing.deferred_ceiling_ms;
+        if differs_from_default(&TIMING.deferred_ceiling_ms, timing.deferred_ceiling_ms) {
+            engine_config.deferred_ceiling_ms = timing.deferred_ceiling_ms;
         }
+        // 0 means unlimited, which keeps the engine's default.
         if let Some(handlers) = NonZeroU32::new(self.handlers) {
-            limits.handlers = handlers;
+            engine_config.handlers = handlers;
         }
         if !self.reads_receipts(peer.id()) {
-            limits.reads_receipts = false;
+            engine_config.reads_receipts = false;
         }
-        limits
+        engine_config
     }
 }
 
@@ -139,13 +148,14 @@ impl Program for Receipts {
 
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
         let Config { handler_ms, handlers, timing, faults, .. } = plan.config.read_validated();
-        let in_a_row = if handlers == 0 { 1 } else { messages.div_ceil(handlers.into()) };
+        let sequential_handlers = if handlers == 0 { 1 } else { messages.div_ceil(handlers.into()) };
         // A stalled receipt delays its handler by a whole window.
         let stall_ms = if faults.failed_writes_per_mille > 0 { timing.longest_window_ms() } else { 0 };
-        handler_ms.saturating_mul(in_a_row).saturating_add(stall_ms)
+        handler_ms.saturating_mul(sequential_handlers).saturating_add(stall_ms)
     }
 
     fn unused_keys(&self, scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
+        // `draw` is the distribution of the key's values. Handlers hang only in runs that do not limit them.
         let (fewest_handlers, _) = scenario.draw(&RECEIPTS.handlers).bounds();
         if fewest_handlers == 0 {
             return Vec::new();
@@ -158,7 +168,7 @@ impl Program for Receipts {
     }
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
-        Box::pin(node::live(peer))
+        Box::pin(node::run(peer))
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {

@@ -1,4 +1,12 @@
-//! One incarnation of a device. It records only what the application or the wire can observe.
+//! Runs one boot of a device: the receipts engine, and a simulated application and connections around it.
+//!
+//! Messages travel as packets, which attackers can replay. A packet is the sender's node id in two big-endian
+//! bytes, followed by the frame. Receipts and the notices of openings travel as control messages, which
+//! attackers cannot replay. A message has two ids: the workload's [`MessageId`], and the engine's *wire id*.
+//! The simulator counts a message's copies from 0 and the engine counts its attempts from 1, so `copy` is
+//! `attempt - 1`.
+//!
+//! The device records only what the application or the wire can observe, as a [`note`] for the invariants.
 
 use super::calls::{CopyTag, Instance, ObservedReceipts, Observer, SendResult};
 use super::faults::FaultInjector;
@@ -11,7 +19,7 @@ use crate::units::{MessageId, NodeId};
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
-use groundhog_engine::host::Work as Charge;
+use groundhog_engine::host::Work as CpuWork;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::deferred::GaveUp;
 use groundhog_engine::receipts::frame::Frame;
@@ -21,7 +29,11 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-pub(super) async fn live(peer: Peer) {
+/// The length of the node id at the start of a packet.
+const SENDER_BYTES: usize = 2;
+
+/// Runs the device until it crashes.
+pub(super) async fn run(peer: Peer) {
     let config: Config = peer.config();
     let faults = Arc::new(FaultInjector::new(peer.clone(), config.faults));
     let device = Device { peer: peer.clone(), config, faults, state: Arc::default() };
@@ -30,28 +42,31 @@ pub(super) async fn live(peer: Peer) {
         peer.host(),
         observer,
         device.clone(),
-        config.limits(&peer),
+        config.engine_config(&peer),
         config.timing.attempts,
     ));
-    peer.start("listener", device.clone().listen(receipts.clone()));
-    let observed = receipts.clone();
-    peer.ready_to_say(move || observed.counters());
+    peer.start("listener", device.clone().receive_control_messages(receipts.clone()));
+    // Report that the node is ready, and let the invariants read the engine's counters.
+    let published = receipts.clone();
+    peer.ready_to_say(move || published.counters());
     if peer.id() == PROBER && (config.faults.probes > 0 || config.faults.probe_floods == 1) {
         peer.start("prober", probes::run(peer.clone(), config));
     }
-    let mut packets = 0;
+    let mut packet_count = 0;
     loop {
         match peer.next().await {
-            Work::Send(message) => peer.start("sender", device.clone().deliver(receipts.clone(), message)),
+            Work::Send(message) => {
+                peer.start("sender", device.clone().send_message(receipts.clone(), message))
+            }
             Work::Packet(packet) => {
-                packets += 1;
-                device.receive(&receipts, packet, CopyTag(packets));
+                packet_count += 1;
+                device.receive(&receipts, packet, CopyTag(packet_count));
             }
         }
     }
 }
 
-/// The application and connections of one incarnation of a device.
+/// The application and connections of one boot of a device.
 #[derive(Clone)]
 struct Device {
     peer: Peer,
@@ -65,11 +80,27 @@ struct Device {
 struct AppState {
     /// Sent messages, by wire id.
     sent: FxHashMap<engine::MessageId, Message>,
-    /// Received messages, by sender and wire id: the sending node, the workload's id, and the packets whose
-    /// handlers have not started.
-    arrived: FxHashMap<(Did, engine::MessageId), (NodeId, MessageId, VecDeque<Packet>)>,
+    /// Received messages, by sender and wire id.
+    arrived: FxHashMap<(Did, engine::MessageId), ArrivedMessage>,
     /// The peers whose introduction has been handled, and whether it succeeded.
-    introduced: FxHashMap<Did, bool>,
+    introductions: FxHashMap<Did, bool>,
+}
+
+struct ArrivedMessage {
+    /// The node that the first packet named as its sender. Receipts go there.
+    sender: NodeId,
+    workload_id: MessageId,
+    /// The packets whose handlers have not started.
+    unhandled: VecDeque<Packet>,
+}
+
+/// A decision that is sampled once per message and node. Its value is the number of bits by which the
+/// message's random number is shifted, so that the decisions differ.
+#[derive(Clone, Copy)]
+enum Chance {
+    HandlerHangs = 0,
+    HandlerFails = 20,
+    AuditFails = 40,
 }
 
 impl Device {
@@ -78,35 +109,41 @@ impl Device {
     }
 
     /// Passes arriving receipts and notices to the engine.
-    async fn listen(self, receipts: Arc<ObservedReceipts>) {
+    async fn receive_control_messages(self, receipts: Arc<ObservedReceipts>) {
         loop {
-            let told = self.peer.next_told().await;
-            let from = Sender::Bound(self.peer.account_of(told.from));
+            // `next_told` waits for the next control message.
+            let control = self.peer.next_told().await;
+            let from = Sender::Bound(self.peer.account_of(control.from));
             // The application has no use for these verdicts. The reference model checks them.
-            if let Some(malformed) = self.faults.malformed_copy(&told.bytes) {
+            if let Some(malformed) = self.faults.malformed_copy(&control.bytes) {
                 let _ = receipts.receive(from, &malformed);
             }
-            let _ = receipts.receive(from, &told.bytes);
+            let _ = receipts.receive(from, &control.bytes);
         }
     }
 
     /// Sends a message, and records the result.
-    async fn deliver(self, receipts: Arc<ObservedReceipts>, message: Message) {
-        let random = self.peer.random(purpose(message.id));
+    async fn send_message(self, receipts: Arc<ObservedReceipts>, message: Message) {
+        // The low half of the random number gives the jitter of the two retries, and the high half the kind.
+        let random = self.peer.random(random_purpose(message.id));
         let jitter = Jitter([random as u16, (random >> 16) as u16]);
-        let chance = (random >> 32) % 1_000;
+        let kind_sample = (random >> 32) % 1_000;
         let Config { openings_per_mille, ordinary_per_mille, .. } = self.config;
-        let kind = match chance {
-            _ if chance < openings_per_mille => Kind::Opening,
-            _ if chance < openings_per_mille + ordinary_per_mille => Kind::Ordinary,
-            _ => Kind::Reply,
+        let kind = if kind_sample < openings_per_mille {
+            Kind::Opening
+        } else if kind_sample < openings_per_mille + ordinary_per_mille {
+            Kind::Ordinary
+        } else {
+            Kind::Reply
         };
         let to = self.peer.account_of(message.to);
         let id = self.assign_wire_id(message);
+        // Lets timelines match the engine's wire id to the workload's message.
         self.peer.alias(message.id, AliasKind::WireId, |_| id.to_string());
         let body = vec![random as u8; message.bytes as usize].into();
         let outgoing = engine::Message { kind, id, body };
         let awaits_receipt = kind != Kind::Opening && self.config.reads_receipts(self.peer.id());
+        // Runs beside the send. It may repeat the send, and cancels it by completing.
         let interference = async {
             if awaits_receipt && self.faults.repeats_send() {
                 // Boxed, so that this rare case does not double the size of every send's task.
@@ -114,7 +151,7 @@ impl Device {
             }
             self.faults.cancellation(self.config.timing.longest_window_ms()).await;
         };
-        let (copy, result) = match receipts.send(to, outgoing.clone(), jitter, interference).await {
+        let (copy, result_note) = match receipts.send(to, outgoing.clone(), jitter, interference).await {
             SendResult::Acknowledged { attempt } => (attempt - 1, note::ACKNOWLEDGED),
             SendResult::Sent => (0, note::SENT),
             SendResult::TimedOut { attempts } => (attempts - 1, note::TIMED_OUT),
@@ -125,12 +162,13 @@ impl Device {
                 (0, error.id())
             }
         };
-        self.peer.note(message.id, copy, result);
+        self.peer.note(message.id, copy, result_note);
     }
 
     /// Assigns a message its wire id. Each device has its own counter, so different senders use the same ids.
     fn assign_wire_id(&self, message: Message) -> engine::MessageId {
         let mut state = self.state();
+        // The id holds the counter and then the boot number, so it is not reused after a restart.
         let mut id = [0; 16];
         id[..4].copy_from_slice(&(state.sent.len() as u32).to_be_bytes());
         id[4..8].copy_from_slice(&self.peer.life().0.to_be_bytes());
@@ -138,22 +176,26 @@ impl Device {
         engine::MessageId(id)
     }
 
+    /// Passes a packet to the engine, and keeps it for the handler if the engine records it as a new attempt.
+    /// `tag` lets the reference model distinguish it from other copies of its message.
     fn receive(&self, receipts: &ObservedReceipts, packet: Packet, tag: CopyTag) {
         let claimed = NodeId(u16::from_be_bytes([packet.bytes[0], packet.bytes[1]]));
         let from = self.peer.account_of(claimed);
-        let frame = tag.appended_to(&packet.bytes[2..]);
+        let frame = tag.appended_to(&packet.bytes[SENDER_BYTES..]);
         let Some(Frame::Message { message, attempt }) = wire::decode(&frame) else {
             return self.peer.refuse(packet, "malformed");
         };
         // Neither an introduction nor an attacker's replay can prove its sender.
-        let sender = match message.kind == Kind::Ordinary && packet.from == claimed {
-            true => Sender::Bound(from),
-            false => Sender::Claimed(from),
-        };
+        let is_proven = message.kind == Kind::Ordinary && packet.from == claimed;
+        let sender = if is_proven { Sender::Bound(from) } else { Sender::Claimed(from) };
         let id = packet.id();
         let key = (from, message.id);
         self.peer.alias(id, AliasKind::WireId, |_| message.id.to_string());
-        self.state().arrived.entry(key).or_insert_with(|| (claimed, id, VecDeque::new()));
+        self.state().arrived.entry(key).or_insert_with(|| ArrivedMessage {
+            sender: claimed,
+            workload_id: id,
+            unhandled: VecDeque::new(),
+        });
         match receipts.receive(sender, &frame) {
             Err(dropped) => self.peer.refuse(packet, dropped.id()),
             Ok(received) => {
@@ -163,7 +205,7 @@ impl Device {
                         .arrived
                         .get_mut(&key)
                         .expect("the entry was just inserted")
-                        .2
+                        .unhandled
                         .push_back(packet);
                 } else {
                     self.peer.refuse(packet, note::COPY);
@@ -174,23 +216,25 @@ impl Device {
 
     /// Takes the message's next packet whose handler has not started.
     fn take_packet(&self, from: Did, message: engine::MessageId) -> Option<Packet> {
-        self.state().arrived.get_mut(&(from, message))?.2.pop_front()
+        self.state().arrived.get_mut(&(from, message))?.unhandled.pop_front()
     }
 
-    /// Samples a chance that is fixed for this message at this node. Different values of `shift` give
-    /// different samples.
-    fn sample_chance(&self, per_mille: u64, message: MessageId, shift: u32) -> bool {
-        (self.peer.random(purpose(message)) >> shift) % 1_000 < per_mille
+    /// Whether something with a probability of `per_mille` happens. The result is fixed for this message at
+    /// this node.
+    fn sample_chance(&self, chance: Chance, per_mille: u64, message: MessageId) -> bool {
+        let random = self.peer.random(random_purpose(message)) >> (chance as u32);
+        random % 1_000 < per_mille
     }
 }
 
-/// The purpose for [`Peer::random`] that is unique to a message.
-fn purpose(MessageId { action, ordinal }: MessageId) -> u64 {
-    u64::from(action.0) << 32 | u64::from(ordinal)
+/// The argument of [`Peer::random`] that is unique to a message.
+fn random_purpose(MessageId { action, ordinal }: MessageId) -> u64 {
+    (u64::from(action.0) << 32) | u64::from(ordinal)
 }
 
 impl engine::Device for Device {
     fn send(&self, to: Did, frame: Bytes) -> BoxFuture<'static, Result<(), Cause>> {
+        // A message is sent at once. The rest of this function sends an answer: a receipt or a notice.
         let (id, copy) = match Frame::decode(&frame) {
             Ok(Frame::Message { message, attempt }) => {
                 let mut sent = self.state().sent[&message.id];
@@ -207,16 +251,17 @@ impl engine::Device for Device {
             Ok(Frame::OpeningArrived { id }) => (id, 0),
             Err(malformed) => return ready(Err(malformed.into())).boxed(),
         };
-        let (to, answered, _) = self.state().arrived[&(to, id)];
+        let ArrivedMessage { sender, workload_id, .. } = self.state().arrived[&(to, id)];
         if let Some(failure) = self.faults.failed_write() {
-            self.peer.note(answered, copy, note::ANSWER_FAILED);
+            self.peer.note(workload_id, copy, note::ANSWER_FAILED);
             return failure;
         }
         let peer = self.peer.clone();
         async move {
-            peer.host().charge(Charge { signatures: 1, ..Charge::default() }).await;
-            peer.note(answered, copy, note::ANSWERED);
-            peer.tell(to, frame);
+            peer.host().charge(CpuWork { signatures: 1, ..CpuWork::default() }).await;
+            peer.note(workload_id, copy, note::ANSWERED);
+            // `tell` sends a control message.
+            peer.tell(sender, frame);
             Ok(())
         }
         .boxed()
@@ -224,8 +269,9 @@ impl engine::Device for Device {
 
     fn handle(&self, from: Did, message: engine::Message) -> BoxFuture<'static, Handled> {
         let is_introduction = message.kind.is_introduction();
-        let introduced = self.state().introduced.get(&from).copied();
-        match introduced {
+        let introduction_succeeded = self.state().introductions.get(&from).copied();
+        // An ordinary message is deferred until its sender is introduced, and abandoned if that has failed.
+        match introduction_succeeded {
             None if !is_introduction => return ready(Handled::NotYet).boxed(),
             Some(false) if !is_introduction => return ready(Handled::Abandoned).boxed(),
             _ => {}
@@ -234,18 +280,20 @@ impl engine::Device for Device {
         let device = self.clone();
         async move {
             let Config { handler_ms, handlers, failing_per_mille, hanging_per_mille, .. } = device.config;
-            let (id, copy) = (packet.id(), packet.copy);
+            let id = packet.id();
+            let copy = packet.copy;
             device.peer.act(packet);
-            if handlers == 0 && device.sample_chance(hanging_per_mille, id, 0) {
+            // With a limit on handlers, hanging ones would eventually block all others.
+            if handlers == 0 && device.sample_chance(Chance::HandlerHangs, hanging_per_mille, id) {
                 device.peer.hang().await;
             }
             device.peer.host().sleep(Duration::from_millis(handler_ms)).await;
-            let is_done = !device.sample_chance(failing_per_mille, id, 20);
+            let succeeded = !device.sample_chance(Chance::HandlerFails, failing_per_mille, id);
             if is_introduction {
-                *device.state().introduced.entry(from).or_default() |= is_done;
+                *device.state().introductions.entry(from).or_default() |= succeeded;
             }
-            device.peer.note(id, copy, if is_done { note::DONE } else { note::FAILED });
-            if is_done { Handled::Done } else { Handled::Failed }
+            device.peer.note(id, copy, if succeeded { note::DONE } else { note::FAILED });
+            if succeeded { Handled::Done } else { Handled::Failed }
         }
         .boxed()
     }
@@ -258,12 +306,12 @@ impl engine::Device for Device {
         }
     }
 
-    fn audit(&self, given_up: Attempt, why: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
-        let Some(packet) = self.take_packet(given_up.peer, given_up.message) else {
+    fn audit(&self, attempt: Attempt, reason: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
+        let Some(packet) = self.take_packet(attempt.peer, attempt.message) else {
             return ready(Ok(())).boxed();
         };
-        let is_written = !self.sample_chance(self.config.failing_per_mille, packet.id(), 40);
-        self.peer.refuse(packet, why.id());
+        let is_written = !self.sample_chance(Chance::AuditFails, self.config.failing_per_mille, packet.id());
+        self.peer.refuse(packet, reason.id());
         ready(if is_written { Ok(()) } else { Err("the log took no record".into()) }).boxed()
     }
 }

@@ -1,4 +1,6 @@
-//! The keys for when receipts are sent and how long devices wait.
+//! The scenario keys for when receipts are sent and how long devices wait, and their values in a plan.
+//!
+//! A *window* is the time in which the receipt of one attempt counts.
 
 use crate::plan::Key;
 use groundhog_engine::receipts::Kind;
@@ -36,24 +38,26 @@ pub(super) struct Timing {
     receipt_after_handler: u8,
 }
 
-/// The specified values. They do not come from the engine, so that the invariants notice a change there.
+/// The defaults of the keys, for plans that omit them. They do not come from the engine, so that the
+/// invariants notice a change there.
 impl Default for Timing {
     fn default() -> Self {
-        let specified = |key: &Key| key.default.unsigned_abs();
-        let attempts = NonZeroU32::new(specified(&TIMING.attempts) as u32);
-        let burst = NonZeroU32::new(specified(&TIMING.introduction_burst) as u32);
+        let default_of = |key: &Key| key.default.unsigned_abs();
+        let attempts = NonZeroU32::new(default_of(&TIMING.attempts) as u32);
+        let burst = NonZeroU32::new(default_of(&TIMING.introduction_burst) as u32);
         Self {
-            introduction_window_ms: specified(&TIMING.introduction_window_ms),
-            ordinary_window_ms: specified(&TIMING.ordinary_window_ms),
+            introduction_window_ms: default_of(&TIMING.introduction_window_ms),
+            ordinary_window_ms: default_of(&TIMING.ordinary_window_ms),
             attempts: attempts.expect("the range starts at 1"),
             introduction_burst: burst.expect("the range starts at 1"),
-            deferred_ceiling_ms: specified(&TIMING.deferred_ceiling_ms),
+            deferred_ceiling_ms: default_of(&TIMING.deferred_ceiling_ms),
             receipt_after_handler: 0,
         }
     }
 }
 
 impl Timing {
+    /// The receipt window of a message of this kind.
     pub const fn window(&self, kind: Kind) -> Duration {
         Duration::from_millis(match kind {
             Kind::Opening | Kind::Reply => self.introduction_window_ms,

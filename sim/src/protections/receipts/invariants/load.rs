@@ -1,47 +1,64 @@
 //! Checks `receipts/load-falls`, which detects a metastable overload: one that outlasts its cause.
+//!
+//! A node's *backlog* is the copies that wait for a handler. The check begins when the run has *settled*: all
+//! faults have ended, and so has every send that began during them. From then on, a node needs one handler
+//! run for each copy in its backlog and one for each new message. If it has started more than that and its
+//! backlog has still not shrunk, retries sustain the overload. The check is disabled if receipts are lost or
+//! late, because retries are then justified.
 
-use super::{SECOND_NS, Step, Timing, note, step};
+use super::{ReceiverStep, SECOND_NS, Step, Timing, note, receiver_step};
 use crate::invariants::ClockSpan;
 use crate::program::prelude::*;
 use crate::units::FrameNumber;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 /// The coverage point for a large backlog that has drained.
-pub(super) const FELL: &str = "receipts/load-fell";
+pub(super) const LOAD_FELL: &str = "receipts/load-fell";
 
 /// Checks that handler backlogs shrink after all faults have ended.
 #[derive(Debug, Default)]
 pub struct LoadFalls {
     timing: Timing,
-    quiesced: Option<SimTime>,
-    /// Whether receipts have been lost or late since the faults ended, which justifies retries and disables
-    /// the check.
-    is_lossy: bool,
-    /// The shortest receipt window and the longest send in true time, given the clocks of the nodes that have sent since.
-    window_ns: u64,
+    faults_ended_at: Option<SimTime>,
+    /// Set once repeated work is justified, for example because receipts have been lost or late since the
+    /// faults ended. Also set after a violation.
+    is_disabled: bool,
+    /// The shortest receipt window in true time, given the clocks of the nodes that have sent since the
+    /// faults ended.
+    shortest_window_ns: u64,
+    /// The longest send in true time, given the same clocks.
     longest_send_ns: u64,
     /// When each frame that is in flight was sent.
     in_flight: FxHashMap<FrameNumber, SimTime>,
     /// The longest that a receipt can wait for its signature.
-    signing_ns: u64,
+    max_signing_ns: u64,
     seen_capacity: u64,
-    messages: FxHashSet<(NodeId, MessageId)>,
-    nodes: BTreeMap<NodeId, Load>,
-    /// For each simulated minute: new messages, handlers started, and the backlog at its end.
-    minutes: BTreeMap<u64, [u64; 3]>,
+    /// Each message that has arrived, with its receiver.
+    accepted_messages: FxHashSet<(NodeId, MessageId)>,
+    nodes: BTreeMap<NodeId, NodeLoad>,
+    /// The rows of the report's table, by simulated minute.
+    minutes: BTreeMap<u64, MinuteStats>,
+}
+
+/// The work of all nodes in one simulated minute.
+#[derive(Debug, Default)]
+struct MinuteStats {
+    new_messages: u64,
+    handlers_started: u64,
+    final_backlog: u64,
 }
 
 /// The handler backlog of one node.
 #[derive(Debug, Default)]
-struct Load {
+struct NodeLoad {
     /// Copies that wait for a handler.
-    waiting: u64,
-    /// The backlog at the time when all sends that began during the faults had completed.
+    backlog: u64,
+    /// The backlog at the time when the run settled. `None` before that.
     initial_backlog: Option<u64>,
     /// Messages that have arrived for the first time since then.
-    new: u64,
+    new_messages: u64,
     /// Handlers that have started since then.
-    begun: u64,
+    handlers_started: u64,
 }
 
 /// The smallest backlog that counts as an overload.
@@ -49,20 +66,22 @@ const MIN_OVERLOAD: u64 = 16;
 
 impl LoadFalls {
     /// Widens the time bounds to cover a sender with these clocks.
-    fn allow_for(&mut self, clocks: ClockSpan) {
+    fn widen_bounds(&mut self, clocks: ClockSpan) {
         let window_ms = self.timing.introduction_window_ms.min(self.timing.ordinary_window_ms);
-        self.window_ns = self.window_ns.min(clocks.shortest_ns(window_ms * 1_000_000));
+        self.shortest_window_ns = self.shortest_window_ns.min(clocks.shortest_ns(window_ms * 1_000_000));
         self.longest_send_ns = self.longest_send_ns.max(clocks.longest_ns(self.timing.longest_send_ns()));
     }
 
-    /// Notes a delivery after which a correct node does the work for a message again.
-    fn delivered(&mut self, at: SimTime, frame: FrameNumber, duplicate: bool) {
-        let sent = self.in_flight.remove(&frame).unwrap_or(at);
-        let Some(quiesced) = self.quiesced else { return };
-        let round_trip_ns = 2 * (at.0 - sent.max(quiesced).0);
-        let is_late = round_trip_ns.saturating_add(self.signing_ns) > self.window_ns;
-        let may_be_forgotten = duplicate && self.messages.len() as u64 > self.seen_capacity;
-        self.is_lossy |= is_late || may_be_forgotten;
+    /// Disables the check if this delivery can make a correct node handle a message again: the frame is so
+    /// late that the window closes, or it is a duplicate that the seen table may have evicted.
+    fn record_delivery(&mut self, now: SimTime, frame: FrameNumber, duplicate: bool) {
+        let sent_at = self.in_flight.remove(&frame).unwrap_or(now);
+        let Some(faults_ended_at) = self.faults_ended_at else { return };
+        // Only the delay since the faults ended counts. Assume that the way back takes as long.
+        let round_trip_ns = 2 * (now.0 - sent_at.max(faults_ended_at).0);
+        let is_late = round_trip_ns.saturating_add(self.max_signing_ns) > self.shortest_window_ns;
+        let may_be_forgotten = duplicate && self.accepted_messages.len() as u64 > self.seen_capacity;
+        self.is_disabled |= is_late || may_be_forgotten;
     }
 }
 
@@ -70,89 +89,94 @@ impl Judge for LoadFalls {
     const ID: &'static str = "receipts/load-falls";
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "After all faults have ended, the backlog shrinks at any node that handles messages faster than new ones arrive.";
-    const POINTS: &'static [&'static str] = &[FELL];
+    const POINTS: &'static [&'static str] = &[LOAD_FELL];
 
     fn begin(&mut self, plan: &Plan) {
         self.timing = plan.config.read_validated();
         // A receipt that waits for a slow handler is as good as lost.
-        self.is_lossy = self.timing.is_receipt_after_handler();
-        self.window_ns = u64::MAX;
-        self.signing_ns = plan.profile.costs.signature_ns.saturating_mul(plan.config.number("waits"));
+        self.is_disabled = self.timing.is_receipt_after_handler();
+        self.shortest_window_ns = u64::MAX;
+        self.max_signing_ns = plan.profile.costs.signature_ns.saturating_mul(plan.config.number("waits"));
         self.seen_capacity = plan.config.number("seen_capacity");
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        let at = found.at;
+        let now = found.at;
         match *event {
+            // All faults have ended.
             Event::Quiesced => {
-                self.quiesced = Some(at);
-                self.allow_for(ClockSpan::default());
+                self.faults_ended_at = Some(now);
+                self.widen_bounds(ClockSpan::default());
             }
-            Event::FrameLost { message: None, .. } => self.is_lossy |= self.quiesced.is_some(),
+            // A frame without a message is a receipt or a notice.
+            Event::FrameLost { message: None, .. } => self.is_disabled |= self.faults_ended_at.is_some(),
             Event::FrameSent { frame, from, .. } => {
-                self.in_flight.insert(frame, at);
-                if self.quiesced.is_some() {
-                    self.allow_for(found.view.clock_span(from, at, at));
+                self.in_flight.insert(frame, now);
+                if self.faults_ended_at.is_some() {
+                    self.widen_bounds(found.view.clock_span(from, now, now));
                 }
             }
-            Event::FrameDelivered { frame, duplicate, .. } => self.delivered(at, frame, duplicate),
+            Event::FrameDelivered { frame, duplicate, .. } => self.record_delivery(now, frame, duplicate),
             Event::Died { node, .. } => drop(self.nodes.remove(&node)),
             _ => {}
         }
         if let Some(NodeEvent::Noted { what: note::ANSWER_FAILED, .. }) = event.seen::<NodeEvent>() {
-            self.is_lossy |= self.quiesced.is_some();
+            self.is_disabled |= self.faults_ended_at.is_some();
         }
-        let Some((step, node, message, _)) = step(event) else { return };
+        let Some(ReceiverStep { step, node, message, .. }) = receiver_step(event) else { return };
         let load = self.nodes.entry(node).or_default();
-        let is_settled = self.quiesced.is_some_and(|quiesced| quiesced.plus_ns(self.longest_send_ns) < at);
-        let initial_backlog = *load.initial_backlog.get_or_insert(load.waiting);
-        let minute = self.minutes.entry(at.0 / (60 * SECOND_NS)).or_default();
+        let settled_at = self.faults_ended_at.map(|ended_at| ended_at.plus_ns(self.longest_send_ns));
+        let is_settled = settled_at.is_some_and(|settled_at| settled_at < now);
+        let initial_backlog = *load.initial_backlog.get_or_insert(load.backlog);
+        let minute = self.minutes.entry(now.0 / (60 * SECOND_NS)).or_default();
         match step {
             Step::Accepted => {
-                load.waiting += 1;
-                let is_new = u64::from(self.messages.insert((node, message)));
-                load.new += is_new;
-                minute[0] += is_new;
+                load.backlog += 1;
+                let is_new = u64::from(self.accepted_messages.insert((node, message)));
+                load.new_messages += is_new;
+                minute.new_messages += is_new;
             }
             Step::HandlerStarted => {
-                load.waiting = load.waiting.saturating_sub(1);
-                load.begun += 1;
-                minute[1] += 1;
+                load.backlog = load.backlog.saturating_sub(1);
+                load.handlers_started += 1;
+                minute.handlers_started += 1;
             }
-            Step::Abandoned | Step::Duplicate => load.waiting = load.waiting.saturating_sub(1),
+            Step::Abandoned | Step::Duplicate => load.backlog = load.backlog.saturating_sub(1),
             Step::Answered | Step::Finished => return,
         }
         if is_settled {
-            found.checked_if(!self.is_lossy);
+            found.checked_if(!self.is_disabled);
         }
+        let did_extra_work = load.handlers_started > load.new_messages + initial_backlog;
+        let is_still_overloaded = load.backlog >= initial_backlog.max(MIN_OVERLOAD);
         if !is_settled {
+            // Counting starts over at each step until the run has settled.
             load.initial_backlog = None;
-            load.new = 0;
-            load.begun = 0;
-        } else if load.waiting == 0 && initial_backlog >= MIN_OVERLOAD {
-            found.reached(FELL);
+            load.new_messages = 0;
+            load.handlers_started = 0;
+        } else if load.backlog == 0 && initial_backlog >= MIN_OVERLOAD {
+            found.reached(LOAD_FELL);
             // The work on the old backlog must not count against a later burst.
-            *load = Load { initial_backlog: Some(0), ..Load::default() };
-        } else if load.begun > load.new + initial_backlog
-            && load.waiting >= initial_backlog.max(MIN_OVERLOAD)
-            && !self.is_lossy
-        {
-            let Load { begun, waiting, .. } = *load;
-            let did = format!(
-                "started {begun} handlers, more than its backlog and new messages needed, but {waiting} \
+            *load = NodeLoad { initial_backlog: Some(0), ..NodeLoad::default() };
+        } else if did_extra_work && is_still_overloaded && !self.is_disabled {
+            let NodeLoad { handlers_started, backlog, .. } = *load;
+            let description = format!(
+                "started {handlers_started} handlers, more than its backlog and new messages needed, but {backlog} \
                  copies are still queued: retries sustain the overload"
             );
-            found.violated(ViolationSubject::new(node, format!("the backlog of {node}")), did);
+            found.violated(ViolationSubject::new(node, format!("the backlog of {node}")), description);
             // Report the violation only once.
-            self.is_lossy = true;
+            self.is_disabled = true;
         }
-        minute[2] = self.nodes.values().map(|load| load.waiting).sum();
+        minute.final_backlog = self.nodes.values().map(|load| load.backlog).sum();
     }
 
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {
         const COLUMNS: &[&str] = &["new messages", "handlers begun", "left waiting"];
-        let rows =
-            self.minutes.iter().map(|(minute, row)| (*minute, row.map(Cell::Count).to_vec())).collect();
+        let row = |stats: &MinuteStats| {
+            [stats.new_messages, stats.handlers_started, stats.final_backlog].map(Cell::Count).to_vec()
+        };
+        let rows = self.minutes.iter().map(|(minute, stats)| (*minute, row(stats))).collect();
         let table = Shape::Table { columns: COLUMNS, rows };
         vec![("load", Figure::new("Work by simulated minute", "minute", table))]
     }

@@ -1,4 +1,8 @@
-//! The invariants of receipts; see `docs/receipts.md`.
+//! Lists the invariants of receipts with their injected bugs, tolerated deviations and coverage points, and
+//! holds the helpers that they share. See `docs/receipts.md` for the rules.
+//!
+//! Most invariants read the [`note`]s that devices record. [`MatchesModel`] instead compares every call of an
+//! engine with a reference model.
 
 mod answers;
 mod attempts;
@@ -10,11 +14,11 @@ mod tests;
 
 use super::timing::Timing;
 use crate::program::prelude::*;
-use answers::{Answered, Counted, FirstContact, HELD};
+use answers::{AbandonedCounted, AnsweredFirst, FirstContact, HELD_AND_HANDLED};
 use attempts::{COPY_ANSWERED, EachAttemptOnce, Retries};
-use load::{FELL, LoadFalls};
+use load::{LOAD_FELL, LoadFalls};
 use reference::MatchesModel;
-use sends::{Proven, RECOVERED, SLOW, SendsEnd};
+use sends::{FULL_AND_RECOVERED, Proven, SLOW_AND_ACKNOWLEDGED, SendsEnd};
 use std::time::Duration;
 
 /// The injected bugs, each with the invariant that detects it.
@@ -23,18 +27,18 @@ pub(super) const BUGS: &[(Bug, &str)] = &[
     (Bug::ReceiptBeforeRecord, EachAttemptOnce::ID),
     (Bug::SeenWithoutAttempt, EachAttemptOnce::ID),
     (Bug::SeenWithoutSender, EachAttemptOnce::ID),
-    (Bug::DuplicateNotAnswered, Answered::ID),
+    (Bug::DuplicateNotAnswered, AnsweredFirst::ID),
     (Bug::SeenForgetsByFirstSight, EachAttemptOnce::ID),
     (Bug::FullWaitsEvict, SendsEnd::ID),
     (Bug::FullWaitsBlock, SendsEnd::ID),
-    (Bug::DeferredSendsReceipt, Answered::ID),
+    (Bug::DeferredSendsReceipt, AnsweredFirst::ID),
     (Bug::ReceiptMatchedByMessage, Proven::ID),
     (Bug::NoJitter, Retries::ID),
     (Bug::UnboundedRetries, SendsEnd::ID),
-    (Bug::DroppedMessageAnswered, Answered::ID),
+    (Bug::DroppedMessageAnswered, AnsweredFirst::ID),
     (Bug::IntroductionNeedsTrust, FirstContact::ID),
     (Bug::SentReportedAsProven, Proven::ID),
-    (Bug::GiveUpNotCounted, Counted::ID),
+    (Bug::GiveUpNotCounted, AbandonedCounted::ID),
     (Bug::WaitKeptAfterTimeout, SendsEnd::ID),
     (Bug::LateReceiptCounts, Proven::ID),
 ];
@@ -44,7 +48,7 @@ pub(super) const DEVIATIONS: &[Deviation] = &[
     Deviation {
         id: "answered-and-lost",
         means: "A node crashed after sending a receipt and before the handler finished. The sender is not notified.",
-        invariants: &[Answered::ID],
+        invariants: &[AnsweredFirst::ID],
     },
     Deviation {
         id: "forgotten-attempt",
@@ -56,19 +60,19 @@ pub(super) const DEVIATIONS: &[Deviation] = &[
 /// The coverage points.
 pub(super) const COVERAGE: &[Point] = &[
     Point {
-        id: SLOW,
+        id: SLOW_AND_ACKNOWLEDGED,
         says: "A handler ran for longer than the receipt window, and the sender still got its receipt.",
         scenarios: &["slow-handler"],
         per_thousand_seeds: 300,
     },
     Point {
-        id: HELD,
+        id: HELD_AND_HANDLED,
         says: "A message was held until its sender was introduced, and then handled.",
         scenarios: &["slow-handler"],
         per_thousand_seeds: 300,
     },
     Point {
-        id: FELL,
+        id: LOAD_FELL,
         says: "A large handler backlog drained after all faults had ended.",
         scenarios: &["retry-storm"],
         per_thousand_seeds: 300,
@@ -80,7 +84,7 @@ pub(super) const COVERAGE: &[Point] = &[
         per_thousand_seeds: 300,
     },
     Point {
-        id: RECOVERED,
+        id: FULL_AND_RECOVERED,
         says: "A node refused a send because its wait table was full, and later recovered.",
         scenarios: &["wait-table-full"],
         per_thousand_seeds: 300,
@@ -107,6 +111,7 @@ pub(super) const COVERAGE: &[Point] = &[
     model_point(reference::AUDIT_FAILED, "The audit record of an abandoned message could not be written."),
 ];
 
+/// A coverage point of the reference model. `says` describes it.
 const fn model_point(id: &'static str, says: &'static str) -> Point {
     Point { id, says, scenarios: &["receipts-limits"], per_thousand_seeds: 100 }
 }
@@ -120,11 +125,11 @@ const fn limit_point(id: &'static str, says: &'static str) -> Point {
 pub(super) fn all() -> Vec<Box<dyn Invariant>> {
     vec![
         judged(EachAttemptOnce::default()),
-        judged(Answered::default()),
+        judged(AnsweredFirst::default()),
         judged(Proven::default()),
         judged(LoadFalls::default()),
         judged(SendsEnd::default()),
-        judged(Counted::default()),
+        judged(AbandonedCounted::default()),
         judged(FirstContact),
         judged(Retries::default()),
         judged(MatchesModel::default()),
@@ -165,19 +170,33 @@ pub(super) mod note {
 /// A step in the processing of one copy of a message at its receiver.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Step {
+    /// The engine admitted the copy, as a new attempt or as a duplicate.
     Accepted,
+    /// The device wrote a receipt, or tried to.
     Answered,
+    /// The application acted on the copy.
     HandlerStarted,
+    /// The handler succeeded or failed.
     Finished,
+    /// The engine gave up on the copy without handling it.
     Abandoned,
     /// The copy is a duplicate of an accepted attempt.
     Duplicate,
 }
 
-/// Classifies an event. Returns its step, node, message and zero-based attempt number.
-fn step(event: &Event<'_>) -> Option<(Step, NodeId, MessageId, u32)> {
-    let seen = event.seen::<NodeEvent>()?;
-    let step = match seen {
+/// A [`Step`] of one copy of a message at the receiver `node`.
+struct ReceiverStep {
+    step: Step,
+    node: NodeId,
+    message: MessageId,
+    /// The attempt number, counted from 0.
+    copy: u32,
+}
+
+/// The step that an event records, if any.
+fn receiver_step(event: &Event<'_>) -> Option<ReceiverStep> {
+    let node_event = event.seen::<NodeEvent>()?;
+    let step = match node_event {
         NodeEvent::Acted { .. } => Step::HandlerStarted,
         NodeEvent::Refused { why: note::COPY, .. } => Step::Duplicate,
         NodeEvent::Refused {
@@ -189,13 +208,14 @@ fn step(event: &Event<'_>) -> Option<(Step, NodeId, MessageId, u32)> {
         NodeEvent::Noted { what: note::DONE | note::FAILED, .. } => Step::Finished,
         _ => return None,
     };
-    let (message, node, _, copy) = seen.subjects();
-    Some((step, node, message, copy))
+    let (message, node, _boot, copy) = node_event.subjects();
+    Some(ReceiverStep { step, node, message, copy })
 }
 
 const SECOND_NS: u64 = 1_000_000_000;
 
-/// The specified delays before the second and third attempt. They are repeated here so that a change in the engine is noticed.
+/// The specified delays before the second and third attempt. They are repeated here so that a change in the
+/// engine is noticed.
 const RETRY_DELAYS: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(5)];
 
 /// The specified maximum of the random time added to each delay.
@@ -203,34 +223,39 @@ const MAX_JITTER: Duration = Duration::from_millis(200);
 
 impl Timing {
     /// The longest window of an attempt, in nanoseconds.
-    fn window_ns(&self) -> u64 {
+    fn longest_window_ns(&self) -> u64 {
         self.longest_window_ms() * 1_000_000
     }
 
-    /// The index into [`RETRY_DELAYS`] of the delay after an attempt, counted from 1. The last attempt has none.
-    fn retry_after(&self, attempt: u32) -> Option<usize> {
-        (attempt < self.attempts.get()).then(|| (attempt as usize - 1).min(RETRY_DELAYS.len() - 1))
+    /// The index into [`RETRY_DELAYS`] of the delay after an attempt, counted from 1. The last attempt has
+    /// none.
+    fn retry_index_after(&self, attempt: u32) -> Option<usize> {
+        if attempt >= self.attempts.get() {
+            return None;
+        }
+        // If there are more than three attempts, the last delay repeats.
+        Some((attempt as usize - 1).min(RETRY_DELAYS.len() - 1))
     }
 
     /// The longest time that a send may take, in nanoseconds: all windows, and the longest delays between.
     fn longest_send_ns(&self) -> u64 {
-        let retries = (1..).map_while(|attempt| self.retry_after(attempt));
+        let retries = (1..).map_while(|attempt| self.retry_index_after(attempt));
         let delays: Duration = retries.map(|retry| RETRY_DELAYS[retry] + MAX_JITTER).sum();
-        u64::from(self.attempts.get()) * self.window_ns() + delays.as_nanos() as u64
+        u64::from(self.attempts.get()) * self.longest_window_ns() + delays.as_nanos() as u64
     }
 }
 
 /// Deadlines allow one part in this many for the work between a timer and the event that shows it.
 const SLACK_DIVISOR: u64 = 100;
 
-/// Whether more time has passed since `since` than a wait of `ns` can have taken on the node's clock.
-fn is_overdue(found: &Found<'_>, node: NodeId, since: SimTime, ns: u64) -> bool {
+/// Whether more time has passed since `since` than a wait of `wait_ns` can have taken on the node's clock.
+fn is_overdue(found: &Found<'_>, node: NodeId, since: SimTime, wait_ns: u64) -> bool {
     let elapsed_ns = found.at.0 - since.0;
-    elapsed_ns > found.view.clock_span(node, since, found.at).longest_ns(ns + ns / SLACK_DIVISOR)
+    elapsed_ns > found.view.clock_span(node, since, found.at).longest_ns(wait_ns + wait_ns / SLACK_DIVISOR)
 }
 
-/// Whether less time has passed since `since` than a wait of `ns` must have taken on the node's clock.
-fn is_early(found: &Found<'_>, node: NodeId, since: SimTime, ns: u64) -> bool {
+/// Whether less time has passed since `since` than a wait of `wait_ns` must have taken on the node's clock.
+fn is_early(found: &Found<'_>, node: NodeId, since: SimTime, wait_ns: u64) -> bool {
     let elapsed_ns = found.at.0 - since.0;
-    elapsed_ns < found.view.clock_span(node, since, found.at).shortest_ns(ns - ns / SLACK_DIVISOR)
+    elapsed_ns < found.view.clock_span(node, since, found.at).shortest_ns(wait_ns - wait_ns / SLACK_DIVISOR)
 }

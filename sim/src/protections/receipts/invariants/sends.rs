@@ -1,4 +1,8 @@
-//! Checks the result of each send, and when it is reported.
+//! Two invariants about the result of a send: it is reported in time, and it claims an acknowledgement only
+//! if the attempt arrived.
+//!
+//! The *wait table* holds a node's sends that are waiting for a receipt. Events identify an attempt by its
+//! message and its `copy`, which is the attempt number counted from 0.
 
 use super::{Timing, is_overdue, note};
 use crate::ledger::loss::LossCause;
@@ -6,25 +10,31 @@ use crate::program::prelude::*;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 /// The coverage point for a node that recovers from a full wait table.
-pub(super) const RECOVERED: &str = "receipts/full-and-recovered";
+pub(super) const FULL_AND_RECOVERED: &str = "receipts/full-and-recovered";
 
 /// The coverage point for an acknowledged message with a slow handler.
-pub(super) const SLOW: &str = "receipts/slow-and-acknowledged";
+pub(super) const SLOW_AND_ACKNOWLEDGED: &str = "receipts/slow-and-acknowledged";
+
+/// The notes that record the result of a send.
+const SEND_RESULTS: [&str; 6] =
+    [note::ACKNOWLEDGED, note::TIMED_OUT, note::SENT, note::WAITS_FULL, note::NOT_SENT, note::CANCELLED];
 
 /// Checks that each send completes, and is refused only if the wait table is full.
 #[derive(Debug, Default)]
 pub struct SendsEnd {
     timing: Timing,
-    limit: usize,
+    /// The size of the wait table.
+    max_waits: usize,
     /// The start time of each send in progress.
-    sends: BTreeMap<(NodeId, MessageId), SimTime>,
-    refusing: BTreeSet<NodeId>,
+    started_at: BTreeMap<(NodeId, MessageId), SimTime>,
+    /// The nodes that have refused a send and have not had a prompt acknowledgement since.
+    refusing_nodes: BTreeSet<NodeId>,
 }
 
 #[cfg(test)]
 impl SendsEnd {
-    pub(super) fn with_waits(limit: usize) -> Self {
-        Self { limit, ..Self::default() }
+    pub(super) fn with_waits(max_waits: usize) -> Self {
+        Self { max_waits, ..Self::default() }
     }
 }
 
@@ -33,77 +43,77 @@ impl Judge for SendsEnd {
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "Each send completes within three receipt windows plus the retry delays, 37.4 s by default. \
          It is refused only if the wait table is full.";
-    const POINTS: &'static [&'static str] = &[RECOVERED];
+    const POINTS: &'static [&'static str] = &[FULL_AND_RECOVERED];
 
     fn begin(&mut self, plan: &Plan) {
         self.timing = plan.config.read_validated();
-        self.limit = plan.config.number("waits") as usize;
+        self.max_waits = plan.config.number("waits") as usize;
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        let at = found.at;
+        let now = found.at;
         match *event {
-            Event::Intended { message, node, .. } => drop(self.sends.insert((node, message), at)),
+            // The workload asks the node to send a message.
+            Event::Intended { message, node, .. } => drop(self.started_at.insert((node, message), now)),
+            // A node that is down or has crashed owes no result.
             Event::NotSent { message, node, cause: LossCause::SENDER_CRASH | LossCause::NOT_READY } => {
-                self.sends.remove(&(node, message));
+                self.started_at.remove(&(node, message));
             }
-            Event::Died { node, .. } => self.sends.retain(|(owner, _), _| *owner != node),
+            Event::Died { node, .. } => self.started_at.retain(|(owner, _), _| *owner != node),
             _ => {}
         }
         let Some(NodeEvent::Noted { message, node, what, .. }) = event.seen::<NodeEvent>() else { return };
-        if !matches!(
-            what,
-            note::ACKNOWLEDGED
-                | note::TIMED_OUT
-                | note::SENT
-                | note::WAITS_FULL
-                | note::NOT_SENT
-                | note::CANCELLED
-        ) {
+        if !SEND_RESULTS.contains(&what) {
             return;
         }
-        let began = self.sends.remove(&(node, message)).unwrap_or(at);
-        let took_ns = at.0 - began.0;
+        let began = self.started_at.remove(&(node, message)).unwrap_or(now);
+        let took_ns = now.0 - began.0;
         found.checked();
         if is_overdue(found, node, began, self.timing.longest_send_ns()) {
-            let did =
+            let description =
                 format!("took {} s to complete the send of message {message}", took_ns / super::SECOND_NS);
-            found.violated(ViolationSubject::message(node, message).with_clocks(began), did);
+            found.violated(ViolationSubject::message(node, message).with_clocks(began), description);
         }
+        let is_prompt_success = what == note::ACKNOWLEDGED && took_ns < self.timing.longest_window_ns();
         if what == note::WAITS_FULL {
-            self.refusing.insert(node);
+            self.refusing_nodes.insert(node);
             found.checked();
-            let waiting = self.sends.keys().filter(|(owner, _)| *owner == node).count();
-            if waiting < self.limit {
-                let did =
-                    format!("refused a send with {waiting} messages waiting; the limit is {}", self.limit);
-                found.violated(ViolationSubject::message(node, message), did);
+            let waiting = self.started_at.keys().filter(|(owner, _)| *owner == node).count();
+            if waiting < self.max_waits {
+                let description = format!(
+                    "refused a send with {waiting} messages waiting; the limit is {}",
+                    self.max_waits
+                );
+                found.violated(ViolationSubject::message(node, message), description);
             }
-        } else if what == note::ACKNOWLEDGED
-            && took_ns < self.timing.window_ns()
-            && self.refusing.remove(&node)
-        {
-            found.reached(RECOVERED);
+        } else if is_prompt_success && self.refusing_nodes.remove(&node) {
+            found.reached(FULL_AND_RECOVERED);
         }
     }
 
     fn end(&mut self, found: &mut Found<'_>) {
-        for (&(node, message), &began) in &self.sends {
+        for (&(node, message), &began) in &self.started_at {
             if found.checked_if(is_overdue(found, node, began, self.timing.longest_send_ns())) {
-                let did = format!("never completed the send of message {message}, started at t={began}");
-                found.violated(ViolationSubject::message(node, message).with_clocks(began), did);
+                let description =
+                    format!("never completed the send of message {message}, started at t={began}");
+                found.violated(ViolationSubject::message(node, message).with_clocks(began), description);
             }
         }
     }
 }
 
+/// A message and its `copy` number.
+type AttemptKey = (MessageId, u32);
+
 /// Checks that an attempt is reported as acknowledged only if it arrived, and within its window.
 #[derive(Debug, Default)]
 pub struct Proven {
     timing: Timing,
-    sent: FxHashMap<(MessageId, u32), SimTime>,
-    accepted: FxHashSet<(MessageId, u32)>,
+    sent_at: FxHashMap<AttemptKey, SimTime>,
+    /// The attempts that their receivers have accepted.
+    accepted: FxHashSet<AttemptKey>,
     acknowledged: FxHashSet<MessageId>,
+    /// When each running handler started, by node, message and copy. Only needed for the coverage point.
     handler_starts: FxHashMap<(NodeId, MessageId, u32), SimTime>,
 }
 
@@ -111,16 +121,16 @@ impl Judge for Proven {
     const ID: &'static str = "receipts/proven";
     const COUNTS_CASES: bool = true;
     const STATES: &'static str = "An attempt is reported as acknowledged only if it arrived, and only within its receipt window, 10 s by default.";
-    const POINTS: &'static [&'static str] = &[SLOW];
+    const POINTS: &'static [&'static str] = &[SLOW_AND_ACKNOWLEDGED];
 
     fn begin(&mut self, plan: &Plan) {
         self.timing = plan.config.read_validated();
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        let at = found.at;
+        let now = found.at;
         if let Event::FrameSent { message: Some(message), copy, .. } = *event {
-            self.sent.insert((message, copy), at);
+            self.sent_at.insert((message, copy), now);
         }
         match event.seen::<NodeEvent>() {
             Some(NodeEvent::Noted { message, copy, what: note::TAKEN, .. }) => {
@@ -131,26 +141,26 @@ impl Judge for Proven {
                 // The arrival and the deadline are one case each.
                 found.checked();
                 let attempt = copy + 1;
-                let sent = self.sent.get(&(message, copy)).copied().unwrap_or(at);
+                let sent_at = self.sent_at.get(&(message, copy)).copied().unwrap_or(now);
                 let subject = ViolationSubject::message(node, message);
-                let did = format_args!("reported attempt {attempt} of message {message} as acknowledged");
+                let claim = format_args!("reported attempt {attempt} of message {message} as acknowledged");
                 if !self.accepted.contains(&(message, copy)) {
-                    return found.violated(subject, format!("{did}, but it had not arrived"));
+                    return found.violated(subject, format!("{claim}, but it had not arrived"));
                 }
                 found.checked();
-                if is_overdue(found, node, sent, self.timing.window_ns()) {
-                    let ms = (at.0 - sent.0) / 1_000_000;
-                    found.violated(subject.with_clocks(sent), format!("{did} after {ms} ms"));
+                if is_overdue(found, node, sent_at, self.timing.longest_window_ns()) {
+                    let elapsed_ms = (now.0 - sent_at.0) / 1_000_000;
+                    found.violated(subject.with_clocks(sent_at), format!("{claim} after {elapsed_ms} ms"));
                 }
             }
             Some(NodeEvent::Acted { message, node, copy, .. }) => {
-                self.handler_starts.insert((node, message, copy), at);
+                self.handler_starts.insert((node, message, copy), now);
             }
             Some(NodeEvent::Noted { message, node, copy, what: note::DONE | note::FAILED, .. }) => {
-                let worked_ns =
-                    self.handler_starts.remove(&(node, message, copy)).map_or(0, |began| at.0 - began.0);
-                if worked_ns > self.timing.window_ns() && self.acknowledged.contains(&message) {
-                    found.reached(SLOW);
+                let handler_ns =
+                    self.handler_starts.remove(&(node, message, copy)).map_or(0, |began| now.0 - began.0);
+                if handler_ns > self.timing.longest_window_ns() && self.acknowledged.contains(&message) {
+                    found.reached(SLOW_AND_ACKNOWLEDGED);
                 }
             }
             _ => {}

@@ -1,4 +1,8 @@
-//! Fills the backlog of a third engine, whose device is predictable enough that each verdict is known in advance.
+//! Checks the limit on the *backlog*: the messages that are waiting for their receipt or handler.
+//!
+//! The reference model does not cover this limit. The check therefore runs an engine of its own, whose device
+//! is predictable enough that each verdict is known in advance, and reports each verdict as a
+//! [`CheckedCase`].
 
 use super::CheckedCase;
 use crate::program::Peer;
@@ -24,7 +28,9 @@ const HANDLER_TIME: Duration = Duration::from_secs(1);
 /// Writes succeed at once, and each handler takes [`HANDLER_TIME`].
 struct SteadyDevice {
     host: Host,
+    /// The number of receipts written.
     writes: AtomicU32,
+    /// The number of handlers that have finished.
     handled: Arc<AtomicU32>,
 }
 
@@ -51,12 +57,15 @@ impl Device for SteadyDevice {
     }
 }
 
-fn message(number: u32) -> Frame {
+/// The first attempt of an ordinary message whose id is derived from `number`.
+fn message_frame(number: u32) -> Frame {
     let message = Message { kind: Kind::Ordinary, id: MessageId(numbered_id(number)), body: Bytes::new() };
     Frame::Message { message, attempt: 1 }
 }
 
-pub(super) async fn fill(peer: &Peer) {
+/// Fills a backlog of random size, offers more frames, and checks that the engine recovers once it has
+/// drained.
+pub(super) async fn check_limit(peer: &Peer) {
     let limit = probes::dice(peer, "receipts backlog").between(1, 4) as u32;
     let host = probe_host(peer);
     let device =
@@ -71,21 +80,26 @@ pub(super) async fn fill(peer: &Peer) {
         };
         peer.observe(&CheckedCase { case, actual, expected });
     };
+    // No time passes between these calls, so every recorded message stays in the backlog.
     for number in 0..limit {
-        check("a message within the backlog limit", message(number), "recorded");
+        check("a message within the backlog limit", message_frame(number), "recorded");
     }
-    check("a message beyond the backlog limit", message(limit), "busy");
-    check("a duplicate beyond the backlog limit", message(0), "busy");
+    check("a message beyond the backlog limit", message_frame(limit), "busy");
+    check("a duplicate beyond the backlog limit", message_frame(0), "busy");
+    // A receipt does not enter the backlog, so it is still looked up.
     let receipt = Frame::Receipt { id: MessageId(numbered_id(0)), attempt: 1 };
     check("a stray receipt at a full backlog", receipt, "nobody-waits");
 
-    // A pause of the machine can end several timers together, so the first sleep may end before the handlers do.
+    // Wait for the handlers. Only the recorded messages may have been answered and handled. A pause of the
+    // machine can end several timers together, so the first sleep may end before the handlers do.
     host.sleep(2 * HANDLER_TIME).await;
     host.sleep(2 * HANDLER_TIME).await;
-    let counts = [&device.writes, &*device.handled].map(|count| count.load(Ordering::Relaxed));
+    let writes = device.writes.load(Ordering::Relaxed);
+    let handled = device.handled.load(Ordering::Relaxed);
     let expected = "answered and handled only within it";
-    let actual = if counts == [limit; 2] { expected } else { "answered or handled otherwise" };
+    let actual = if writes == limit && handled == limit { expected } else { "answered or handled otherwise" };
     peer.observe(&CheckedCase { case: "the messages around the backlog limit", actual, expected });
-    check("a dropped message once the backlog has drained", message(limit), "recorded");
+    check("a dropped message once the backlog has drained", message_frame(limit), "recorded");
+    // Let that last handler finish.
     host.sleep(2 * HANDLER_TIME).await;
 }

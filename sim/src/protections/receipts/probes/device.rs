@@ -1,4 +1,5 @@
-//! A device whose connections, handlers and audit log misbehave at random.
+//! The device of the probed engine. Its writes and its audit log are slow or fail at random, and its handler
+//! follows the [`Script`] in each message.
 
 use crate::plan::Dice;
 use crate::program::Peer;
@@ -19,21 +20,28 @@ use std::time::Duration;
 /// Longer than any default window.
 const SLOW_MS: u64 = 15_000;
 
+/// The equally likely durations of a write. 7 s is between the two default windows, and `None` never
+/// completes.
+const WRITE_DELAYS_MS: [Option<u64>; 7] = [Some(0), Some(0), Some(0), Some(1), Some(700), Some(7_000), None];
+
 /// What the handler does with a message. The first byte of the payload selects it.
 #[derive(Clone, Copy)]
 pub(super) enum Script {
     Succeed,
     Fail,
+    /// It succeeds after [`SLOW_MS`].
     Slow,
     DeferAtRandom,
     DeferAlways,
+    /// It reports that the sender's introduction has failed.
     Abandon,
     /// It panics before it returns its future.
     PanicAtOnce,
+    /// Its future panics.
     PanicLater,
 }
 
-/// In the order of declaration.
+/// All scripts in the order of declaration, so that `script as u8` is an index into this array.
 pub(super) const SCRIPTS: [Script; 8] = [
     Script::Succeed,
     Script::Fail,
@@ -45,10 +53,16 @@ pub(super) const SCRIPTS: [Script; 8] = [
     Script::PanicLater,
 ];
 
+/// An attempt that the engine has written to a connection.
+#[derive(Clone, Copy)]
+pub(super) struct WrittenAttempt {
+    pub attempt: Attempt,
+    pub written_at: MonotonicNs,
+}
+
 struct State {
     dice: Dice,
-    /// Each attempt that the engine has written, and when.
-    written: Vec<(Attempt, MonotonicNs)>,
+    written: Vec<WrittenAttempt>,
 }
 
 #[derive(Clone)]
@@ -73,25 +87,29 @@ impl ProbeDevice {
     }
 
     /// One of the last few attempts that the engine has written.
-    pub fn recent_attempt(&self, dice: &mut Dice) -> Option<(Attempt, MonotonicNs)> {
+    pub fn recent_attempt(&self, dice: &mut Dice) -> Option<WrittenAttempt> {
+        const RECENT_COUNT: usize = 3;
         let written = &self.state().written;
-        dice.pick(&written[written.len().saturating_sub(3)..]).copied()
+        let first_recent = written.len().saturating_sub(RECENT_COUNT);
+        dice.pick(&written[first_recent..]).copied()
     }
 
-    fn after<T: Send + 'static>(&self, delay_ms: u64, result: T) -> BoxFuture<'static, T> {
+    /// A future that returns `result` after `delay_ms`.
+    fn ready_after<T: Send + 'static>(&self, delay_ms: u64, result: T) -> BoxFuture<'static, T> {
         if delay_ms == 0 {
             return ready(result).boxed();
         }
         self.peer.host().sleep(Duration::from_millis(delay_ms)).map(|()| result).boxed()
     }
 
-    /// Usually succeeds.
+    /// Succeeds three times out of four.
     fn io_result(&self) -> Result<(), Cause> {
         self.choose(&[Ok(()), Ok(()), Ok(()), Err("the device failed")]).map_err(Cause::from)
     }
 }
 
-/// The engine must treat a panic as a failure.
+/// Panics without running the panic hook. The engine must treat that as a failure, so the model is notified
+/// of one first: the handler never returns a result that could be observed.
 fn panic_in_handler(observer: &Observer, copy: CopyTag) -> ! {
     observer.observe(Call::HandlerEnded { copy, result: Handled::Failed });
     std::panic::resume_unwind(Box::new("the application panics"))
@@ -100,33 +118,37 @@ fn panic_in_handler(observer: &Observer, copy: CopyTag) -> ! {
 impl Device for ProbeDevice {
     fn send(&self, to: Did, frame: Bytes) -> BoxFuture<'static, Result<(), Cause>> {
         if let Some(Frame::Message { message, attempt: number }) = wire::decode(&frame) {
-            let now = self.peer.host().monotonic_now();
-            self.state().written.push((Attempt { peer: to, message: message.id, number }, now));
+            let written_at = self.peer.host().monotonic_now();
+            let attempt = Attempt { peer: to, message: message.id, number };
+            self.state().written.push(WrittenAttempt { attempt, written_at });
         }
-        match self.choose(&[Some(0), Some(0), Some(0), Some(1), Some(700), Some(7_000), None]) {
-            Some(delay_ms) => self.after(delay_ms, self.io_result()),
+        match self.choose(&WRITE_DELAYS_MS) {
+            Some(delay_ms) => self.ready_after(delay_ms, self.io_result()),
             None => pending().boxed(),
         }
     }
 
     fn handle(&self, _: Did, message: Message) -> BoxFuture<'static, Handled> {
-        let copy = CopyTag::of(&message);
+        let copy = CopyTag::read_from(&message);
         let script = message.body.first().and_then(|index| SCRIPTS.get(usize::from(*index)));
         match script.unwrap_or(&Script::Succeed) {
-            Script::Succeed => self.after(0, Handled::Done),
-            Script::Fail => self.after(1, Handled::Failed),
-            Script::Slow => self.after(SLOW_MS, Handled::Done),
+            Script::Succeed => self.ready_after(0, Handled::Done),
+            Script::Fail => self.ready_after(1, Handled::Failed),
+            Script::Slow => self.ready_after(SLOW_MS, Handled::Done),
             Script::DeferAtRandom => {
                 use Handled::{Abandoned, Done, Failed, NotYet};
                 let result = self.choose(&[NotYet, NotYet, NotYet, NotYet, Done, Failed, Abandoned]);
-                self.after(self.choose(&[0, 300]), result)
+                let delay_ms = self.choose(&[0, 300]);
+                self.ready_after(delay_ms, result)
             }
-            Script::DeferAlways => self.after(0, Handled::NotYet),
-            Script::Abandon => self.after(0, Handled::Abandoned),
+            Script::DeferAlways => self.ready_after(0, Handled::NotYet),
+            Script::Abandon => self.ready_after(0, Handled::Abandoned),
             Script::PanicAtOnce => panic_in_handler(&self.observer, copy),
             Script::PanicLater => {
                 let observer = self.observer.clone();
-                self.after(1, ()).map(move |()| -> Handled { panic_in_handler(&observer, copy) }).boxed()
+                self.ready_after(1, ())
+                    .map(move |()| -> Handled { panic_in_handler(&observer, copy) })
+                    .boxed()
             }
         }
     }
@@ -134,6 +156,7 @@ impl Device for ProbeDevice {
     fn opening_arrived(&self, _: Did, _: MessageId) {}
 
     fn audit(&self, _: Attempt, _: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {
-        self.after(self.choose(&[0, SLOW_MS]), self.io_result())
+        let delay_ms = self.choose(&[0, SLOW_MS]);
+        self.ready_after(delay_ms, self.io_result())
     }
 }

@@ -1,4 +1,9 @@
-//! Drives a second engine with edge-case frames and sends. See [`crate::protections::probes`].
+//! Drives a second engine with edge-case frames and sends that the workload never produces.
+//!
+//! A *probe* is one random call: a message, a send, a receipt or a malformed frame. Peers, ids and attempt
+//! numbers often differ from recent ones in a single bit. The prober only chooses the input, and the
+//! reference model checks the engine's response. After the random probes, scripted cases test introduction
+//! replies and the limits.
 
 mod backlog;
 mod device;
@@ -13,7 +18,7 @@ use crate::program::Peer;
 use crate::protections::probe_host::probe_host;
 use crate::protections::probes::{self, flip_bit, near_width, numbered_id, one_of};
 use bytes::Bytes;
-use device::{ProbeDevice, SCRIPTS, Script};
+use device::{ProbeDevice, SCRIPTS, Script, WrittenAttempt};
 use futures_util::future::pending;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::frame::Frame;
@@ -28,13 +33,25 @@ const MIN_PAUSE: Duration = Duration::from_micros(10);
 /// Long enough for every send and every deferral to end under the default limits.
 const UNTIL_IDLE: Duration = Duration::from_secs(100);
 
-/// An observation of one scripted call, with the verdict that follows from how it was made.
+/// The attempt number that asks for no receipt.
+const NO_RECEIPT: u32 = 0;
+
+/// Whether a frame arrives on a connection that proves its sender.
+#[derive(Clone, Copy)]
+enum Binding {
+    Proven,
+    Claimed,
+}
+
+/// The result of one scripted call, and the result that follows from how it was made.
+/// `receipts/matches-model` reports a violation if they differ.
 pub(super) struct CheckedCase {
     pub case: &'static str,
     pub actual: &'static str,
     pub expected: &'static str,
 }
 
+/// Runs all probes and scripted cases of one boot.
 pub(super) async fn run(peer: Peer, config: Config) {
     let observer = Observer::new(&peer, Instance::Probed);
     let device = ProbeDevice::new(&peer, observer.clone());
@@ -42,16 +59,16 @@ pub(super) async fn run(peer: Peer, config: Config) {
         &probe_host(&peer),
         observer,
         device.clone(),
-        config.limits(&peer),
+        config.engine_config(&peer),
         config.timing.attempts,
     );
     let mut prober = Prober {
         dice: probes::dice(&peer, "receipts probes"),
         receipts: Arc::new(receipts),
-        attempts: Vec::new(),
-        unproven: BTreeSet::new(),
-        ids: 0,
-        copies: 0,
+        earlier_attempts: Vec::new(),
+        sends_without_receipt: BTreeSet::new(),
+        id_count: 0,
+        copy_count: 0,
         peer,
         config,
         device,
@@ -59,20 +76,23 @@ pub(super) async fn run(peer: Peer, config: Config) {
     for _ in 0..config.faults.probes {
         prober.probe().await;
     }
-    prober.settle().await;
+    prober.wait_until_idle().await;
     prober.exchange_without_receipts().await;
     introduction::check_replies(&prober.peer);
-    introduction::fill_invitations(&prober.peer);
-    backlog::fill(&prober.peer).await;
+    introduction::check_invitation_limit(&prober.peer);
+    backlog::check_limit(&prober.peer).await;
     // Last, so that an entry which the probes have leaked makes a table fill early.
     if config.faults.probe_floods == 1 {
         prober.flood().await;
     }
 }
 
-/// Every id has one kind, which one of its bytes selects.
+/// The index of the byte of an id that selects its kind.
+const KIND_BYTE: usize = 1;
+
+/// The kind of the message with this id. Deriving it from the id gives all copies of a message the same kind.
 fn kind_of(id: MessageId) -> Kind {
-    KINDS[usize::from(id.0[1]) % KINDS.len()]
+    KINDS[usize::from(id.0[KIND_BYTE]) % KINDS.len()]
 }
 
 struct Prober {
@@ -82,21 +102,25 @@ struct Prober {
     device: ProbeDevice,
     receipts: Arc<ObservedReceipts>,
     /// The attempts of earlier probes, in both directions.
-    attempts: Vec<Attempt>,
+    earlier_attempts: Vec<Attempt>,
     /// Sends that expected no receipt. The model could not tell two of them with the same key apart.
-    unproven: BTreeSet<(Did, MessageId)>,
-    ids: u32,
-    copies: u64,
+    sends_without_receipt: BTreeSet<(Did, MessageId)>,
+    /// The number of fresh message ids so far.
+    id_count: u32,
+    /// The number of messages delivered so far, which is the [`CopyTag`] of the next.
+    copy_count: u64,
 }
 
 impl Prober {
+    /// Makes one random call and then pauses. Of 20 calls, 8 deliver a message, 5 start a send, 5 answer a
+    /// send, one delivers a malformed frame, and one reads the counters.
     async fn probe(&mut self) {
         match self.dice.below(20) {
             0..8 => {
                 let attempt = self.next_attempt();
-                let is_bound = self.dice.per_mille(800);
+                let binding = self.sample_binding();
                 let script = one_of(&mut self.dice, &SCRIPTS);
-                self.deliver(attempt, is_bound, script);
+                self.deliver_message(attempt, binding, script);
             }
             8..13 => {
                 let attempt = self.next_attempt();
@@ -104,35 +128,43 @@ impl Prober {
                     self.dice.per_mille(150).then(|| Duration::from_millis(self.dice.below(20_000)));
                 self.send(attempt.peer, attempt.message, cancel_after);
             }
-            13..18 => self.answer().await,
+            13..18 => self.deliver_receipts().await,
             18 => self.deliver_malformed(),
-            _ => self.receipts.show_counters(),
+            _ => self.receipts.report_counters(),
         }
         let pause_ms = one_of(&mut self.dice, &[0, 0, 0, 20, 125, 2_000]);
         self.sleep(Duration::from_millis(pause_ms)).await;
+    }
+
+    fn sample_binding(&mut self) -> Binding {
+        if self.dice.per_mille(800) { Binding::Proven } else { Binding::Claimed }
     }
 
     async fn sleep(&self, duration: Duration) {
         self.peer.host().sleep(duration.max(MIN_PAUSE)).await;
     }
 
-    async fn settle(&self) {
+    /// Waits for all work to end, and lets the model check that none is left.
+    async fn wait_until_idle(&self) {
         self.sleep(UNTIL_IDLE).await;
-        self.receipts.show_counters();
+        self.receipts.report_counters();
     }
 
+    /// The first attempt of a new message of this kind. The peer is always the same.
     fn fresh_attempt(&mut self, kind: Kind) -> Attempt {
-        self.ids += 1;
-        let mut message = MessageId(numbered_id(self.ids));
+        self.id_count += 1;
+        let mut message = MessageId(numbered_id(self.id_count));
         while kind_of(message) != kind {
-            message.0[1] += 1;
+            message.0[KIND_BYTE] += 1;
         }
         Attempt { peer: Did(numbered_id(0)), message, number: 1 }
     }
 
     /// A new attempt, a recent one, or one that differs from a recent one in a single component.
     fn next_attempt(&mut self) -> Attempt {
-        let recent = self.dice.pick(&self.attempts[self.attempts.len().saturating_sub(4)..]).copied();
+        const RECENT_COUNT: usize = 4;
+        let first_recent = self.earlier_attempts.len().saturating_sub(RECENT_COUNT);
+        let recent = self.dice.pick(&self.earlier_attempts[first_recent..]).copied();
         let attempt = match (recent, self.dice.below(10)) {
             (Some(recent), 0..3) => recent,
             (Some(recent), 3..8) => self.vary(recent),
@@ -141,50 +173,65 @@ impl Prober {
                 self.fresh_attempt(kind)
             }
         };
-        self.attempts.push(attempt);
+        self.earlier_attempts.push(attempt);
         attempt
     }
 
+    /// Changes the peer, the id or the number of an attempt slightly.
     fn vary(&mut self, mut attempt: Attempt) -> Attempt {
         let dice = &mut self.dice;
         match dice.below(7) {
             0..2 => flip_bit(dice, &mut attempt.peer.0),
             2..4 => flip_bit(dice, &mut attempt.message.0),
+            // One more or one less.
             4 => attempt.number = attempt.number.wrapping_add(one_of(dice, &[1, u32::MAX])),
+            // A bit that a narrower or signed integer would lose.
             5 => attempt.number ^= 1 << one_of(dice, &[8, 16, 31]),
             _ => attempt.number = near_width(dice, u32::BITS) as u32,
         }
         attempt
     }
 
-    fn deliver(&mut self, attempt: Attempt, is_bound: bool, script: Script) {
+    /// Passes a copy of a message to the engine. Its payload makes the handler follow `script`.
+    fn deliver_message(&mut self, attempt: Attempt, binding: Binding, script: Script) {
         // The first copy has an empty payload, which reads as tag 0.
-        let body =
-            if self.copies == 0 { Bytes::new() } else { CopyTag(self.copies).appended_to(&[script as u8]) };
-        self.copies += 1;
+        let body = if self.copy_count == 0 {
+            Bytes::new()
+        } else {
+            CopyTag(self.copy_count).appended_to(&[script as u8])
+        };
+        self.copy_count += 1;
         let message = Message { kind: kind_of(attempt.message), id: attempt.message, body };
         self.receive(
             attempt.peer,
-            is_bound,
+            binding,
             &wire::encode(&Frame::Message { message, attempt: attempt.number }),
         );
     }
 
-    /// The reference model checks the verdict.
-    fn receive(&self, from: Did, is_bound: bool, bytes: &Bytes) {
-        let from = if is_bound { Sender::Bound(from) } else { Sender::Claimed(from) };
+    /// Passes a frame to the engine. The verdict is ignored here because the reference model checks it.
+    fn receive(&self, from: Did, binding: Binding, bytes: &Bytes) {
+        let from = match binding {
+            Binding::Proven => Sender::Bound(from),
+            Binding::Claimed => Sender::Claimed(from),
+        };
         let _ = self.receipts.receive(from, bytes);
     }
 
+    /// Starts a send in a task of its own, and cancels it after `cancel_after` if that is given.
     fn send(&mut self, to: Did, id: MessageId, cancel_after: Option<Duration>) {
         let kind = kind_of(id);
         let awaits_receipt = kind != Kind::Opening && self.config.reads_receipts(self.peer.id());
-        if !awaits_receipt && !self.unproven.insert((to, id)) {
+        if !awaits_receipt && !self.sends_without_receipt.insert((to, id)) {
             return;
         }
-        let body = vec![self.dice.bits() as u8; one_of(&mut self.dice, &[0, 1, 300])].into();
+        let filler = self.dice.bits() as u8;
+        let body_bytes = one_of(&mut self.dice, &[0, 1, 300]);
+        let body = vec![filler; body_bytes].into();
         let random = self.dice.bits() as u16;
-        let jitter = Jitter([(); 2].map(|()| one_of(&mut self.dice, &[0, u16::MAX, random])));
+        let jitter_choices = [0, u16::MAX, random];
+        let jitter =
+            Jitter([one_of(&mut self.dice, &jitter_choices), one_of(&mut self.dice, &jitter_choices)]);
         let receipts = Arc::clone(&self.receipts);
         let host = self.peer.host().clone();
         self.peer.start("probe", async move {
@@ -201,38 +248,46 @@ impl Prober {
     /// Sends a message of each kind without a receipt, and receives two copies of one.
     async fn exchange_without_receipts(&mut self) {
         for kind in KINDS {
-            let attempt = Attempt { peer: Did([0xee; 20]), number: 0, ..self.fresh_attempt(kind) };
+            let attempt = Attempt { peer: Did([0xee; 20]), number: NO_RECEIPT, ..self.fresh_attempt(kind) };
             let message = Message { kind, id: attempt.message, body: Bytes::new() };
             self.receipts.send_without_receipt(attempt.peer, message).await;
             for _ in 0..2 {
-                self.deliver(attempt, true, Script::Succeed);
+                self.deliver_message(attempt, Binding::Proven, Script::Succeed);
                 self.sleep(MIN_PAUSE).await;
             }
         }
-        self.settle().await;
+        self.wait_until_idle().await;
     }
 
-    /// Answers a recent attempt, sometimes as its window closes, and often first with a receipt that is almost right.
-    async fn answer(&mut self) {
-        let Some((attempt, written)) = self.device.recent_attempt(&mut self.dice) else { return };
+    /// Answers a recent attempt, sometimes as its window closes, and often first with a receipt that is
+    /// almost right.
+    async fn deliver_receipts(&mut self) {
+        let Some(WrittenAttempt { attempt, written_at }) = self.device.recent_attempt(&mut self.dice) else {
+            return;
+        };
         if self.dice.per_mille(200) {
+            // The receipt arrives as the window closes, or one nanosecond before.
             let margin = Duration::from_nanos(self.dice.below(2));
-            let due = written.plus(self.config.timing.window(kind_of(attempt.message)) - margin);
+            let due = written_at.plus(self.config.timing.window(kind_of(attempt.message)) - margin);
             self.sleep(due.since(self.peer.host().monotonic_now())).await;
         }
-        let almost = self.vary(attempt);
-        for Attempt { peer, message: id, number } in [almost, attempt, attempt] {
+        let near_miss = self.vary(attempt);
+        // The correct receipt may arrive twice. Each of the three may be left out, or be a notice instead.
+        for Attempt { peer, message: id, number } in [near_miss, attempt, attempt] {
             let frame = match self.dice.below(10) {
                 0..4 => continue,
                 4 => Frame::OpeningArrived { id },
                 _ => Frame::Receipt { id, attempt: number },
             };
-            let is_bound = self.dice.per_mille(800);
-            self.receive(peer, is_bound, &wire::encode(&frame));
+            let binding = self.sample_binding();
+            self.receive(peer, binding, &wire::encode(&frame));
         }
     }
 
+    /// Delivers a frame that is truncated, has an unknown type or kind, or has a trailing byte.
     fn deliver_malformed(&mut self) {
+        const TYPE_OFFSET: usize = 0;
+        const KIND_OFFSET: usize = 1;
         let Attempt { peer, message: id, number } = self.next_attempt();
         let message = Message { kind: kind_of(id), id, body: Bytes::new() };
         let frames = [
@@ -243,13 +298,13 @@ impl Prober {
         let frame = &frames[self.dice.below(frames.len() as u64) as usize];
         let mut bytes = wire::encode(frame).to_vec();
         // The first number that is neither a type nor a kind.
-        let unknown = 3;
+        let unknown_tag = 3;
         match (self.dice.below(3), frame) {
             (0, _) => bytes.truncate(self.dice.below(bytes.len() as u64) as usize),
-            (1, _) => bytes[0] = unknown,
-            (_, Frame::Message { .. }) => bytes[1] = unknown,
+            (1, _) => bytes[TYPE_OFFSET] = unknown_tag,
+            (_, Frame::Message { .. }) => bytes[KIND_OFFSET] = unknown_tag,
             _ => bytes.push(0),
         }
-        self.receive(peer, true, &bytes.into());
+        self.receive(peer, Binding::Proven, &bytes.into());
     }
 }

@@ -1,4 +1,6 @@
-//! Models of the rate limit and the seen table. Each uses a different algorithm than the engine.
+//! The parts of the reference model that decide whether a message is admitted and whether it is new: the rate
+//! limit on introductions, and the seen table. Each uses a different algorithm than the engine, so that they
+//! do not share a bug.
 
 use super::Config;
 use groundhog_engine::receipts::Attempt;
@@ -15,14 +17,15 @@ pub struct IntroductionAllowance {
 }
 
 impl IntroductionAllowance {
-    /// Takes a token if there is one.
-    pub fn take(&mut self, config: &Config, now: Duration) -> bool {
+    /// Takes a token if there is one, and returns whether there was.
+    pub fn try_take(&mut self, config: &Config, now: Duration) -> bool {
         let refill_ns = Duration::from_secs(1).as_nanos().div_ceil(config.introductions_per_s.get().into());
-        let refill = Duration::from_nanos(refill_ns as u64);
-        while self.missing_tokens > 0 && self.refill_began + refill <= now {
+        let refill_interval = Duration::from_nanos(refill_ns as u64);
+        while self.missing_tokens > 0 && self.refill_began + refill_interval <= now {
             self.missing_tokens -= 1;
-            self.refill_began += refill;
+            self.refill_began += refill_interval;
         }
+        // A full bucket does not refill, so the next refill starts now.
         if self.missing_tokens == 0 {
             self.refill_began = now;
         }
@@ -32,19 +35,22 @@ impl IntroductionAllowance {
     }
 }
 
-/// The longest suffix of all arrivals whose distinct attempts fit in the seen table.
+/// The seen table, modelled as the longest suffix of all arrivals whose distinct attempts fit in it. That is
+/// equivalent to evicting the least recently seen attempt.
 #[derive(Default)]
 pub struct RecentAttempts {
     arrivals: VecDeque<Attempt>,
+    /// How often each attempt occurs in `arrivals`.
     occurrences: FxHashMap<Attempt, u32>,
 }
 
 impl RecentAttempts {
+    /// The number of distinct attempts.
     pub fn len(&self) -> usize {
         self.occurrences.len()
     }
 
-    /// Returns whether the attempt is new.
+    /// Records an arrival, and returns whether the attempt is new.
     pub fn insert(&mut self, attempt: Attempt, capacity: usize) -> bool {
         self.arrivals.push_back(attempt);
         let occurrences = self.occurrences.entry(attempt).or_default();
@@ -53,7 +59,10 @@ impl RecentAttempts {
         while self.len() > capacity
             && let Some(oldest) = self.arrivals.pop_front()
         {
-            if let Some(count @ 2..) = self.occurrences.remove(&oldest) {
+            // An attempt leaves the table only with its last occurrence.
+            if let Some(count) = self.occurrences.remove(&oldest)
+                && count > 1
+            {
                 self.occurrences.insert(oldest, count - 1);
             }
         }

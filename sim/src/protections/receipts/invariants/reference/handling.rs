@@ -1,8 +1,13 @@
-//! Predicts when each recorded copy is handled, deferred and abandoned.
+//! The part of the reference model that predicts when each recorded copy is handled, deferred and abandoned.
+//!
+//! Each copy is a [`Job`], which is queued until its receipt is written and then runs its handler. If the
+//! handler returns `NotYet`, the job is *deferred*: it is queued again, until the deferred queue is full or
+//! its time limit has passed. It is then abandoned, and the engine must *audit* it, that is, ask the
+//! application to log it.
 
-use super::answering::Answered;
+use super::answering::AnsweredCopies;
 use super::{
-    Comparison, Config, DEFERRAL_EXPIRED, DEFERRAL_REFUSED, HANDLERS_BUSY, INTRODUCTION_FAILED, TIMER_SLACK,
+    CheckResult, Config, DEFERRAL_EXPIRED, DEFERRAL_REFUSED, HANDLERS_BUSY, INTRODUCTION_FAILED, TIMER_SLACK,
     timing_error,
 };
 use crate::protections::receipts::calls::CopyTag;
@@ -20,8 +25,8 @@ struct Job {
     attempt: Attempt,
     message: Message,
     /// The interval in which its handler must start, unless too many are running.
-    earliest: Duration,
-    latest: Duration,
+    earliest_start: Duration,
+    latest_start: Duration,
     /// When its time in the deferred queue ends, if it is deferred.
     deferred_until: Option<Duration>,
 }
@@ -30,22 +35,26 @@ struct Job {
 pub struct HandlerModel {
     queued: BTreeMap<CopyTag, Job>,
     running: BTreeMap<CopyTag, Job>,
-    deferred: usize,
+    /// The number of jobs in the deferred queue, including those whose handlers are running again.
+    deferred_count: usize,
     /// The last time at which the number of running handlers fell from its limit.
     saturated_until: Duration,
     /// The latest time at which any started handler became ready to start. Used to detect overtaking.
-    latest_ready: Duration,
-    /// How many more handlers could have run when that one started. Earlier messages may have held those turns already.
-    spare_turns: usize,
+    newest_started_ready_at: Duration,
+    /// How many handler slots were still free when that handler started. Earlier jobs may already have held
+    /// them, so this many may start after it.
+    spare_slots: usize,
     /// The audit record that must be written next.
-    abandoned: Option<(Attempt, GaveUp)>,
+    pending_audit: Option<(Attempt, GaveUp)>,
 }
 
 impl HandlerModel {
+    /// Whether the number of running handlers is at its limit. A limit of 0 means unlimited.
     fn is_saturated(&self, config: &Config) -> bool {
         config.handlers > 0 && self.running.len() == config.handlers as usize
     }
 
+    /// Queues a newly recorded copy.
     pub fn enqueue(&mut self, config: &Config, attempt: Attempt, message: &Message, now: Duration) {
         // The handler follows the write of the receipt, which is given up after one window.
         let due = if config.timing.is_receipt_after_handler() {
@@ -53,24 +62,35 @@ impl HandlerModel {
         } else {
             now + config.timing.window(message.kind)
         };
-        let job = Job { attempt, message: message.clone(), earliest: due, latest: due, deferred_until: None };
-        self.queued.insert(CopyTag::of(message), job);
+        let job = Job {
+            attempt,
+            message: message.clone(),
+            earliest_start: due,
+            latest_start: due,
+            deferred_until: None,
+        };
+        self.queued.insert(CopyTag::read_from(message), job);
     }
 
-    pub fn answered(&mut self, answered: &Answered, now: Duration) {
+    /// Makes handlers due now that a write of their receipt has ended. If other writes for the same copies
+    /// are still open, the handlers may start but need not.
+    pub fn mark_answered(&mut self, answered: &AnsweredCopies, now: Duration) {
         for copy in &answered.copies {
-            if let Some(job @ Job { deferred_until: None, .. }) = self.queued.get_mut(copy) {
-                job.earliest = job.earliest.min(now);
-                if answered.is_last {
-                    job.latest = job.latest.min(now);
+            if let Some(job) = self.queued.get_mut(copy)
+                && job.deferred_until.is_none()
+            {
+                job.earliest_start = job.earliest_start.min(now);
+                if answered.are_all_answered {
+                    job.latest_start = job.latest_start.min(now);
                 }
             }
         }
     }
 
-    pub fn start(&mut self, config: &Config, from: Did, message: &Message, now: Duration) -> Comparison {
+    /// Checks a handler call that starts now.
+    pub fn start(&mut self, config: &Config, from: Did, message: &Message, now: Duration) -> CheckResult {
         let id = message.id;
-        let copy = CopyTag::of(message);
+        let copy = CopyTag::read_from(message);
         let Some(job) = self.queued.remove(&copy) else {
             return Err(format!("started a handler for a copy of message {id} that was not waiting for one"));
         };
@@ -80,50 +100,64 @@ impl HandlerModel {
         if self.is_saturated(config) {
             return Err(format!("exceeded its handler limit of {} with message {id}", config.handlers));
         }
-        if let Some(error) = timing_error(now, job.earliest, job.latest.max(self.saturated_until)) {
+        // A job may wait for as long as all handler slots are in use.
+        let deadline = job.latest_start.max(self.saturated_until);
+        if let Some(error) = timing_error(now, job.earliest_start, deadline) {
             return Err(format!("started the handler of message {id} {error}"));
         }
-        if job.latest + TIMER_SLACK < self.latest_ready {
-            // Handlers that get their turns together are separate tasks, which may start in any order.
-            if self.spare_turns == 0 {
-                return Err(format!("let a later message overtake message {id} in the queue for a handler"));
-            }
-            self.spare_turns -= 1;
-        } else if job.earliest > self.latest_ready {
-            self.latest_ready = job.earliest;
-            self.spare_turns = (config.handlers as usize).saturating_sub(self.running.len() + 1);
-        }
+        self.check_order(config, &job)?;
         self.running.insert(copy, job);
         Ok(self.is_saturated(config).then_some(HANDLERS_BUSY))
     }
 
+    /// Checks that a job which starts now has not been overtaken by one that became ready later.
+    fn check_order(&mut self, config: &Config, job: &Job) -> Result<(), String> {
+        let later_job_started_first = job.latest_start + TIMER_SLACK < self.newest_started_ready_at;
+        if later_job_started_first {
+            // Handlers that get their slots together are separate tasks, which may start in any order.
+            if self.spare_slots == 0 {
+                let id = job.message.id;
+                return Err(format!("let a later message overtake message {id} in the queue for a handler"));
+            }
+            self.spare_slots -= 1;
+        } else if job.earliest_start > self.newest_started_ready_at {
+            self.newest_started_ready_at = job.earliest_start;
+            self.spare_slots = (config.handlers as usize).saturating_sub(self.running.len() + 1);
+        }
+        Ok(())
+    }
+
+    /// Applies the result of a handler: its job is finished, deferred or abandoned.
     pub fn end(&mut self, config: &Config, copy: CopyTag, result: Handled, now: Duration) {
         if self.is_saturated(config) {
             self.saturated_until = now;
         }
         let job = self.running.remove(&copy).expect("a handler ends once, after it started");
-        self.deferred -= usize::from(job.deferred_until.is_some());
+        self.deferred_count -= usize::from(job.deferred_until.is_some());
         let capacity = config.deferred_capacity;
         let ceiling = Duration::from_millis(config.timing.deferred_ceiling_ms);
         let deadline = job.deferred_until.unwrap_or(now + ceiling);
         let reason = match result {
             Handled::Done | Handled::Failed => return,
             Handled::Abandoned => GaveUp::Abandoned,
-            Handled::NotYet if self.deferred == capacity => GaveUp::QueueFull { capacity },
+            Handled::NotYet if self.deferred_count == capacity => GaveUp::QueueFull { capacity },
             Handled::NotYet if now >= deadline => GaveUp::Expired { ceiling },
             Handled::NotYet => {
                 let due = deadline.min(now + DEFERRED_RETRY);
-                self.queued
-                    .insert(copy, Job { earliest: due, latest: due, deferred_until: Some(deadline), ..job });
-                self.deferred += 1;
+                self.queued.insert(
+                    copy,
+                    Job { earliest_start: due, latest_start: due, deferred_until: Some(deadline), ..job },
+                );
+                self.deferred_count += 1;
                 return;
             }
         };
-        self.abandoned = Some((job.attempt, reason));
+        self.pending_audit = Some((job.attempt, reason));
     }
 
-    pub fn audit(&mut self, attempt: Attempt, reason: GaveUp) -> Comparison {
-        let expected = self.abandoned.take();
+    /// Checks that the engine audits the expected abandonment.
+    pub fn audit(&mut self, attempt: Attempt, reason: GaveUp) -> CheckResult {
+        let expected = self.pending_audit.take();
         if expected != Some((attempt, reason)) {
             let expected = expected.map_or("no abandonment", |(_, reason)| reason.id());
             return Err(format!(
@@ -139,18 +173,24 @@ impl HandlerModel {
         }))
     }
 
-    pub fn check_audited(&self) -> Result<(), String> {
-        let Some((attempt, reason)) = &self.abandoned else { return Ok(()) };
+    /// Fails if the engine still owes the audit of an abandoned message.
+    pub fn check_no_audit_pending(&self) -> Result<(), String> {
+        let Some((attempt, reason)) = &self.pending_audit else { return Ok(()) };
         Err(format!("did not abandon message {}, although {reason}", attempt.message))
     }
 
-    pub fn check_end(&self, config: &Config, now: Duration) -> Result<(), String> {
-        self.check_audited()?;
-        match self.queued.values().find(|job| now > job.latest.max(self.saturated_until) + TIMER_SLACK) {
-            Some(job) if !self.is_saturated(config) => {
-                Err(format!("never started the handler of message {}", job.message.id))
-            }
-            _ => Ok(()),
+    /// Checks that no audit is missing, and that no handler is overdue while a slot is free.
+    pub fn check_progress(&self, config: &Config, now: Duration) -> Result<(), String> {
+        self.check_no_audit_pending()?;
+        if self.is_saturated(config) {
+            return Ok(());
         }
+        for job in self.queued.values() {
+            let deadline = job.latest_start.max(self.saturated_until);
+            if now > deadline + TIMER_SLACK {
+                return Err(format!("never started the handler of message {}", job.message.id));
+            }
+        }
+        Ok(())
     }
 }

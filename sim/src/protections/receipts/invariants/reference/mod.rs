@@ -1,7 +1,9 @@
 //! Checks `receipts/matches-model` with a reference model of the rules in `docs/receipts.md`.
 //!
-//! The model sees only the calls between a device and its engine. It uses the node's monotonic clock, so its deadlines also
-//! hold during drifts and pauses.
+//! The model sees only the calls between a device and its engine. [`DeviceModel`] passes each call to the
+//! part that predicts it: admission, answers, handlers or sends. An *answer* is a receipt, or the notice that
+//! an introduction's opening has arrived. A call that differs from the prediction is a violation. The model
+//! uses the node's monotonic clock, so its deadlines also hold during drifts and pauses.
 
 mod admission;
 mod answering;
@@ -12,10 +14,10 @@ mod tests;
 
 use crate::program::prelude::*;
 use crate::protections::receipts::Config;
-use crate::protections::receipts::calls::{Answer, Call, CopyTag, Instance, WriteResult};
+use crate::protections::receipts::calls::{AnswerKey, Call, CopyTag, Instance, ObservedCall, WriteResult};
 use crate::protections::receipts::probes::CheckedCase;
 use admission::{IntroductionAllowance, RecentAttempts};
-use answering::{AnswerModel, Answered};
+use answering::{AnswerModel, AnsweredCopies};
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::frame::Frame;
 use groundhog_engine::receipts::{
@@ -26,6 +28,7 @@ use sending::SenderModel;
 use std::any::Any;
 use std::time::Duration;
 
+// The ids of the coverage points. The parent module describes them.
 pub const MALFORMED_DROPPED: &str = "receipts/malformed-dropped";
 pub const UNBOUND_DROPPED: &str = "receipts/unbound-dropped";
 pub const RATE_LIMITED: &str = "receipts/rate-limited";
@@ -47,9 +50,11 @@ const NO_RECEIPT: u32 = 0;
 /// A fast clock skips some nanoseconds, so a timer can fire just after its deadline.
 const TIMER_SLACK: Duration = Duration::from_micros(1);
 
-/// The coverage point that a call reached, or how it differs from the model.
-type Comparison = Result<Option<&'static str>, String>;
+/// `Ok` with the coverage point that a call reached, if any, or `Err` with how the call differs from the
+/// model.
+type CheckResult = Result<Option<&'static str>, String>;
 
+/// Runs a [`DeviceModel`] beside each engine. A crash discards the node's models.
 #[derive(Default)]
 pub struct MatchesModel {
     config: Option<Config>,
@@ -73,6 +78,7 @@ impl Judge for MatchesModel {
     }
 
     fn observation(&mut self, node: NodeId, value: &dyn Any, found: &mut Found<'_>) {
+        // A scripted probe brings its own expected result.
         if let Some(CheckedCase { case, actual, expected }) = value.downcast_ref() {
             found.checked();
             if actual != expected {
@@ -80,13 +86,13 @@ impl Judge for MatchesModel {
                 found.violated(subject(node, Instance::Probed), difference);
             }
         }
-        let Some(&(instance, ref call)) = value.downcast_ref::<(Instance, Call)>() else { return };
+        let Some(&ObservedCall { instance, ref call }) = value.downcast_ref::<ObservedCall>() else { return };
         let config = self.config.as_ref().expect("the run has begun");
         let model = self.devices.entry((node, instance)).or_insert_with(|| DeviceModel::new(config, node));
         if !found.checked_if(!model.has_diverged) {
             return;
         }
-        match model.check(config, call, uptime(node, found)) {
+        match model.check(config, call, monotonic_time(node, found)) {
             Ok(Some(point)) => found.reached(point),
             Ok(None) => {}
             Err(difference) => {
@@ -100,13 +106,13 @@ impl Judge for MatchesModel {
         let config = self.config.as_ref().expect("the run has begun");
         for (&(node, instance), model) in &self.devices {
             let counters = match instance {
-                Instance::Workload => found.view.asked(node).and_then(|state| Some(*state.downcast().ok()?)),
+                Instance::Workload => published_counters(node, found),
                 // Its counters are compared whenever the prober reads them.
                 Instance::Probed => Some(model.counters),
             };
             if let Some(counters) = counters
                 && found.checked_if(!model.has_diverged)
-                && let Err(difference) = model.check_end(config, counters, uptime(node, found))
+                && let Err(difference) = model.check_progress(config, counters, monotonic_time(node, found))
             {
                 found.violated(subject(node, instance), difference);
             }
@@ -114,7 +120,15 @@ impl Judge for MatchesModel {
     }
 }
 
-fn uptime(node: NodeId, found: &Found<'_>) -> Duration {
+/// The counters of a node's workload engine, or `None` if the node is not running.
+fn published_counters(node: NodeId, found: &Found<'_>) -> Option<Counters> {
+    let state = found.view.asked(node)?;
+    let counters = state.downcast::<Counters>().ok()?;
+    Some(*counters)
+}
+
+/// The node's monotonic clock now, or the simulated time if that is not available.
+fn monotonic_time(node: NodeId, found: &Found<'_>) -> Duration {
     Duration::from_nanos(found.view.monotonic_clock(node, found.at).map_or(found.at.0, |now| now.0))
 }
 
@@ -127,12 +141,14 @@ fn subject(node: NodeId, instance: Instance) -> ViolationSubject {
 fn timing_error(now: Duration, earliest: Duration, latest: Duration) -> Option<String> {
     if now < earliest {
         Some(format!("{:?} early", earliest - now))
+    } else if now > latest + TIMER_SLACK {
+        Some(format!("{:?} late", now - latest))
     } else {
-        (now > latest + TIMER_SLACK).then(|| format!("{:?} late", now - latest))
+        None
     }
 }
 
-/// One incarnation of a device.
+/// The model of one engine during one boot.
 #[derive(Default)]
 struct DeviceModel {
     sender: SenderModel,
@@ -140,8 +156,10 @@ struct DeviceModel {
     introductions: IntroductionAllowance,
     seen: RecentAttempts,
     answers: AnswerModel,
-    /// The notice that the application got during the current call to `receive`.
+    /// The peer and message of the arrival notice that the application got during the current call to
+    /// `receive`. That call is reported only when it returns.
     notice: Option<(Did, engine::MessageId)>,
+    /// The expected failure counters.
     counters: Counters,
     /// After the first difference, the model no longer describes the device.
     has_diverged: bool,
@@ -149,16 +167,19 @@ struct DeviceModel {
 
 impl DeviceModel {
     fn new(config: &Config, node: NodeId) -> Self {
+        let answers_at_once = !config.timing.is_receipt_after_handler();
         Self {
             sender: SenderModel::new(config.reads_receipts(node)),
-            answers: AnswerModel::new(!config.timing.is_receipt_after_handler()),
+            answers: AnswerModel::new(answers_at_once),
             ..Self::default()
         }
     }
 
-    fn check(&mut self, config: &Config, call: &Call, now: Duration) -> Comparison {
+    /// Compares one call with the model, and applies it.
+    fn check(&mut self, config: &Config, call: &Call, now: Duration) -> CheckResult {
+        // An abandonment must be audited before any other call.
         if !matches!(call, Call::Audit { .. }) {
-            self.handlers.check_audited()?;
+            self.handlers.check_no_audit_pending()?;
         }
         match *call {
             Call::Send { to, ref message, jitter } => self.sender.begin(config, to, message, jitter, now)?,
@@ -173,8 +194,12 @@ impl DeviceModel {
                 Some(Frame::Message { ref message, attempt }) => {
                     self.sender.write(config, to, message, attempt, now)?
                 }
-                Some(Frame::Receipt { id, attempt }) => self.answers.write((to, id, Some(attempt)), now)?,
-                Some(Frame::OpeningArrived { id }) => self.answers.write((to, id, None), now)?,
+                Some(Frame::Receipt { id, attempt }) => {
+                    self.answers.write(AnswerKey { to, id, attempt: Some(attempt) }, now)?
+                }
+                Some(Frame::OpeningArrived { id }) => {
+                    self.answers.write(AnswerKey { to, id, attempt: None }, now)?
+                }
                 None => return Err("wrote a malformed frame".to_owned()),
             },
             Call::WriteEnded { to, ref frame, began, result } => match *frame {
@@ -182,13 +207,15 @@ impl DeviceModel {
                     self.sender.write_ended((to, message.id), result, now)
                 }
                 Some(Frame::Receipt { id, attempt }) => {
-                    self.answered((to, id, Some(attempt)), began, result, now)?
+                    self.answer_write_ended(AnswerKey { to, id, attempt: Some(attempt) }, began, result, now)?
                 }
-                Some(Frame::OpeningArrived { id }) => self.answered((to, id, None), began, result, now)?,
+                Some(Frame::OpeningArrived { id }) => {
+                    self.answer_write_ended(AnswerKey { to, id, attempt: None }, began, result, now)?
+                }
                 None => {}
             },
-            Call::Counted(counters) => self.check_end(config, counters, now)?,
-            Call::OpeningArrived { at, id } => self.notice = Some((at, id)),
+            Call::CountersRead(counters) => self.check_progress(config, counters, now)?,
+            Call::OpeningArrived { receiver, id } => self.notice = Some((receiver, id)),
             Call::Handle { from, ref message } => return self.handlers.start(config, from, message, now),
             Call::HandlerEnded { copy, result } => {
                 self.counters.handlers_failed += u64::from(result == Handled::Failed);
@@ -207,16 +234,17 @@ impl DeviceModel {
     }
 
     /// Checks that no work is overdue, and compares the counters.
-    fn check_end(&self, config: &Config, counters: Counters, now: Duration) -> Result<(), String> {
-        self.sender.check_end(now)?;
+    fn check_progress(&self, config: &Config, counters: Counters, now: Duration) -> Result<(), String> {
+        self.sender.check_progress(now)?;
         self.answers.check_overdue(now)?;
-        self.handlers.check_end(config, now)?;
+        self.handlers.check_progress(config, now)?;
         if counters != self.counters {
             return Err(format!("reports {counters:?}; the model expects {:?}", self.counters));
         }
         Ok(())
     }
 
+    /// Compares the engine's verdict on a frame with the expected one.
     fn receive(
         &mut self,
         config: &Config,
@@ -224,18 +252,18 @@ impl DeviceModel {
         frame: Option<&Frame>,
         verdict: Result<Received, Dropped>,
         now: Duration,
-    ) -> Comparison {
-        let (Sender::Bound(peer) | Sender::Claimed(peer)) = from;
-        let was_full = self.seen.len() == config.seen_capacity.get();
-        let (subject, id, expected) = match frame {
+    ) -> CheckResult {
+        let peer = from.identity();
+        let was_seen_table_full = self.seen.len() == config.seen_capacity.get();
+        let (frame_name, id, expected) = match frame {
             None if matches!(verdict, Err(Dropped::Malformed(_))) => return Ok(Some(MALFORMED_DROPPED)),
-            None => return Err(format!("classified a malformed frame as {}", describe(verdict))),
+            None => return Err(format!("classified a malformed frame as {}", verdict_name(verdict))),
             Some(&Frame::Message { ref message, attempt: number }) => {
                 let attempt = Attempt { peer, message: message.id, number };
                 ("a copy", message.id, self.admit(config, from, attempt, message, now))
             }
             Some(&Frame::Receipt { id, attempt: number }) => {
-                ("a receipt", id, self.sender.receipt(Attempt { peer, message: id, number }, now))
+                ("a receipt", id, self.sender.receive_receipt(Attempt { peer, message: id, number }, now))
             }
             Some(&Frame::OpeningArrived { id }) => {
                 if self.notice.take() != Some((peer, id)) {
@@ -245,13 +273,13 @@ impl DeviceModel {
             }
         };
         if verdict != expected {
-            let [verdict, expected] = [verdict, expected].map(describe);
+            let [verdict, expected] = [verdict, expected].map(verdict_name);
             return Err(format!(
-                "classified {subject} of message {id} as {verdict}; the model expects {expected}"
+                "classified {frame_name} of message {id} as {verdict}; the model expects {expected}"
             ));
         }
         Ok(match expected {
-            Ok(Received::Recorded) if was_full => Some(SEEN_EVICTED),
+            Ok(Received::Recorded) if was_seen_table_full => Some(SEEN_EVICTED),
             Err(Dropped::NotBound) => Some(UNBOUND_DROPPED),
             Err(Dropped::IntroductionRateExhausted) => Some(RATE_LIMITED),
             Err(Dropped::NobodyWaits(_)) => Some(STRAY_RECEIPT),
@@ -259,6 +287,7 @@ impl DeviceModel {
         })
     }
 
+    /// Returns the expected verdict for a message, and schedules its answer and its handler.
     fn admit(
         &mut self,
         config: &Config,
@@ -271,42 +300,48 @@ impl DeviceModel {
             if let Sender::Claimed(_) = from {
                 return Err(Dropped::NotBound);
             }
-        } else if !self.introductions.take(config, now) {
+        } else if !self.introductions.try_take(config, now) {
             return Err(Dropped::IntroductionRateExhausted);
         }
-        let number = (message.kind != Kind::Opening).then_some(attempt.number);
         let is_new = self.seen.insert(attempt, config.seen_capacity.get());
-        let recorded = is_new.then(|| CopyTag::of(message));
         let wants_answer = attempt.number != NO_RECEIPT;
         if wants_answer {
             let window = config.timing.window(message.kind);
-            self.answers.arrived((attempt.peer, message.id, number), recorded, window, now);
+            // An opening is answered with a notice, which names no attempt.
+            let answered_attempt = if message.kind == Kind::Opening { None } else { Some(attempt.number) };
+            let answer = AnswerKey { to: attempt.peer, id: message.id, attempt: answered_attempt };
+            let new_copy = is_new.then(|| CopyTag::read_from(message));
+            self.answers.expect_answer(answer, new_copy, window, now);
         }
         if !is_new {
             return Ok(Received::Duplicate);
         }
         self.handlers.enqueue(config, attempt, message, now);
         if !wants_answer {
-            self.handlers.answered(&Answered { copies: vec![CopyTag::of(message)], is_last: true }, now);
+            // There is no answer to wait for, so the handler is due at once.
+            let answered =
+                AnsweredCopies { copies: vec![CopyTag::read_from(message)], are_all_answered: true };
+            self.handlers.mark_answered(&answered, now);
         }
         Ok(Received::Recorded)
     }
 
-    fn answered(
+    /// Checks the end of an answer's write. Whatever its result, the handler is then due.
+    fn answer_write_ended(
         &mut self,
-        answer: Answer,
+        answer: AnswerKey,
         began: Duration,
         result: WriteResult,
         now: Duration,
     ) -> Result<(), String> {
         self.counters.answers_not_sent += u64::from(result != WriteResult::Written);
         let answered = self.answers.write_ended(answer, began, result, now)?;
-        self.handlers.answered(&answered, now);
+        self.handlers.mark_answered(&answered, now);
         Ok(())
     }
 }
 
-fn describe(verdict: Result<Received, Dropped>) -> &'static str {
+fn verdict_name(verdict: Result<Received, Dropped>) -> &'static str {
     match verdict {
         Ok(Received::Recorded) => "recorded",
         Ok(Received::Duplicate) => "duplicate",

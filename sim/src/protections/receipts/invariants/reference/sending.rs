@@ -1,9 +1,13 @@
-//! Predicts the next step of every send, and its time.
+//! The part of the reference model that predicts the next step of every send, and its time.
+//!
+//! A send always has exactly one expected [`SendStep`]: the write of its next attempt, or the return of its
+//! result. Each write schedules what must happen if no receipt arrives, and a receipt replaces that with an
+//! immediate result. The *wait table* holds the sends that are waiting for a receipt.
 
 use super::super::{MAX_JITTER, RETRY_DELAYS};
 use super::{
-    Comparison, Config, NO_RECEIPT, SEND_CANCELLED, SEND_REPEATED, SEND_TIMED_OUT, TIMER_SLACK, WRITE_FAILED,
-    timing_error,
+    CheckResult, Config, NO_RECEIPT, SEND_CANCELLED, SEND_REPEATED, SEND_TIMED_OUT, TIMER_SLACK,
+    WRITE_FAILED, timing_error,
 };
 use crate::protections::receipts::calls::{SendResult, WriteResult};
 use groundhog_engine::identity::Did;
@@ -13,8 +17,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+/// The recipient and the id of a message.
 type SendKey = (Did, MessageId);
 
+/// What the engine does next for a send.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SendStep {
     Write { attempt: u32 },
@@ -33,33 +39,42 @@ impl fmt::Display for SendStep {
     }
 }
 
+/// The time in which the receipt of one attempt counts.
+#[derive(Clone, Copy)]
+struct ReceiptWindow {
+    attempt: u32,
+    closes_at: Duration,
+}
+
+/// A send that has begun and not returned yet.
 struct ActiveSend {
     message: Message,
     jitter: Jitter,
     /// Whether it occupies the wait table.
     is_waiting: bool,
-    /// The latest attempt that asked for a receipt, and when its window closes.
-    window: Option<(u32, Duration)>,
-    next: SendStep,
-    due: Duration,
+    /// The window of the latest attempt. `None` before the first write, and if the send expects no receipt.
+    window: Option<ReceiptWindow>,
+    next_step: SendStep,
+    due_at: Duration,
 }
 
 impl ActiveSend {
-    fn schedule(&mut self, next: SendStep, due: Duration) {
-        self.next = next;
-        self.due = due;
+    fn schedule(&mut self, next_step: SendStep, due_at: Duration) {
+        self.next_step = next_step;
+        self.due_at = due_at;
     }
 
-    fn missing_step(&self) -> String {
-        format!("did not produce {} for message {}", self.next, self.message.id)
+    fn describe_missing_step(&self) -> String {
+        format!("did not produce {} for message {}", self.next_step, self.message.id)
     }
 
-    fn compare(&self, step: SendStep, now: Duration) -> Result<(), String> {
+    /// Checks that `step` is the expected one, and that it is due now.
+    fn check_step(&self, step: SendStep, now: Duration) -> Result<(), String> {
         let id = self.message.id;
-        if step != self.next {
-            return Err(format!("produced {step} for message {id}; the model expects {}", self.next));
+        if step != self.next_step {
+            return Err(format!("produced {step} for message {id}; the model expects {}", self.next_step));
         }
-        match timing_error(now, self.due, self.due) {
+        match timing_error(now, self.due_at, self.due_at) {
             Some(error) => Err(format!("produced {step} for message {id} {error}")),
             None => Ok(()),
         }
@@ -68,11 +83,13 @@ impl ActiveSend {
 
 #[derive(Default)]
 pub struct SenderModel {
+    /// False for a device that cannot read receipts, and so never waits for one.
     reads_receipts: bool,
     sends: BTreeMap<SendKey, ActiveSend>,
+    /// The number of sends in the wait table.
     waiting: usize,
     /// A send that must be refused at once. It may have the same key as one in `sends`.
-    refused: Option<ActiveSend>,
+    pending_refusal: Option<ActiveSend>,
 }
 
 impl SenderModel {
@@ -80,6 +97,8 @@ impl SenderModel {
         Self { reads_receipts, ..Self::default() }
     }
 
+    /// Starts a send that asks for a receipt. It must be refused if it needs the wait table and cannot enter
+    /// it.
     pub fn begin(
         &mut self,
         config: &Config,
@@ -88,10 +107,11 @@ impl SenderModel {
         jitter: Jitter,
         now: Duration,
     ) -> Result<(), String> {
-        self.check_refused()?;
+        self.check_no_refusal_pending()?;
         let is_waiting = self.reads_receipts && message.kind != Kind::Opening;
-        let next = SendStep::Write { attempt: 1 };
-        let send = ActiveSend { message: message.clone(), jitter, is_waiting, window: None, next, due: now };
+        let next_step = SendStep::Write { attempt: 1 };
+        let send =
+            ActiveSend { message: message.clone(), jitter, is_waiting, window: None, next_step, due_at: now };
         let reason = if is_waiting && self.sends.contains_key(&(to, message.id)) {
             NoPlace::AlreadyWaiting { message: message.id }
         } else if is_waiting && self.waiting == config.waits {
@@ -101,25 +121,26 @@ impl SenderModel {
             self.sends.insert((to, message.id), send);
             return Ok(());
         };
-        let next = SendStep::Return(SendResult::Refused(reason));
-        self.refused = Some(ActiveSend { is_waiting: false, next, ..send });
+        let next_step = SendStep::Return(SendResult::Refused(reason));
+        self.pending_refusal = Some(ActiveSend { is_waiting: false, next_step, ..send });
         Ok(())
     }
 
     pub fn begin_without_receipt(&mut self, to: Did, message: &Message, now: Duration) -> Result<(), String> {
-        self.check_refused()?;
+        self.check_no_refusal_pending()?;
         let send = ActiveSend {
             message: message.clone(),
             jitter: Jitter::default(),
             is_waiting: false,
             window: None,
-            next: SendStep::Write { attempt: NO_RECEIPT },
-            due: now,
+            next_step: SendStep::Write { attempt: NO_RECEIPT },
+            due_at: now,
         };
         self.sends.insert((to, message.id), send);
         Ok(())
     }
 
+    /// Checks the write of an attempt, and schedules the next step.
     pub fn write(
         &mut self,
         config: &Config,
@@ -129,46 +150,55 @@ impl SenderModel {
         now: Duration,
     ) -> Result<(), String> {
         let id = message.id;
-        let Some(send) = self.refused.as_mut().or_else(|| self.sends.get_mut(&(to, id))) else {
+        // If a refusal is pending, this write fails the comparison with it.
+        let Some(send) = self.pending_refusal.as_mut().or_else(|| self.sends.get_mut(&(to, id))) else {
             return Err(format!("wrote message {id}, which its application is not sending to that device"));
         };
-        send.compare(SendStep::Write { attempt }, now)?;
+        send.check_step(SendStep::Write { attempt }, now)?;
         if *message != send.message {
             return Err(format!("changed the kind or payload of message {id} when writing it"));
         }
-        let closes = now + config.timing.window(message.kind);
+        let closes_at = now + config.timing.window(message.kind);
         if !send.is_waiting {
-            send.schedule(SendStep::Return(SendResult::NotSent), closes);
+            // A write that takes a whole window fails. `write_ended` replaces this step if it ends sooner.
+            send.schedule(SendStep::Return(SendResult::NotSent), closes_at);
             return Ok(());
         }
-        send.window = Some((attempt, closes));
-        match config.timing.retry_after(attempt).map(|retry| (RETRY_DELAYS[retry], send.jitter.0[retry])) {
-            Some((delay, random)) => {
-                let jitter = MAX_JITTER * random.into() / u16::MAX.into();
-                send.schedule(SendStep::Write { attempt: attempt + 1 }, closes + delay + jitter);
+        send.window = Some(ReceiptWindow { attempt, closes_at });
+        match config.timing.retry_index_after(attempt) {
+            Some(retry) => {
+                let delay = RETRY_DELAYS[retry];
+                // The random number scales the jitter from none at 0 to the maximum at `u16::MAX`.
+                let jitter = MAX_JITTER * u32::from(send.jitter.0[retry]) / u32::from(u16::MAX);
+                send.schedule(SendStep::Write { attempt: attempt + 1 }, closes_at + delay + jitter);
             }
-            None => send.schedule(SendStep::Return(SendResult::TimedOut { attempts: attempt }), closes),
+            None => send.schedule(SendStep::Return(SendResult::TimedOut { attempts: attempt }), closes_at),
         }
         Ok(())
     }
 
     /// The result of a write matters only to a send that expects no receipt.
     pub fn write_ended(&mut self, key: SendKey, result: WriteResult, now: Duration) {
-        let Some(send @ ActiveSend { window: None, .. }) = self.sends.get_mut(&key) else { return };
+        let Some(send) = self.sends.get_mut(&key) else { return };
+        if send.window.is_some() {
+            return;
+        }
         match result {
             WriteResult::Written => send.schedule(SendStep::Return(SendResult::Sent), now),
             WriteResult::Failed => send.schedule(SendStep::Return(SendResult::NotSent), now),
+            // `write` has already scheduled the result for the end of the window.
             WriteResult::Dropped => {}
         }
     }
 
-    /// The expected verdict for a receipt.
-    pub fn receipt(&mut self, receipt: Attempt, now: Duration) -> Result<Received, Dropped> {
+    /// Returns the expected verdict for a receipt. It ends its send only if it is for the latest attempt and
+    /// the window is still open.
+    pub fn receive_receipt(&mut self, receipt: Attempt, now: Duration) -> Result<Received, Dropped> {
         if let Some(send) = self.sends.get_mut(&(receipt.peer, receipt.message))
-            && let Some((attempt, closes)) = send.window
+            && let Some(ReceiptWindow { attempt, closes_at }) = send.window
             && send.is_waiting
             && attempt == receipt.number
-            && now < closes
+            && now < closes_at
         {
             send.is_waiting = false;
             self.waiting -= 1;
@@ -178,19 +208,20 @@ impl SenderModel {
         Err(Dropped::NobodyWaits(receipt))
     }
 
-    pub fn end(&mut self, key: SendKey, result: SendResult, now: Duration) -> Comparison {
+    /// Checks the result of a send, and its time.
+    pub fn end(&mut self, key: SendKey, result: SendResult, now: Duration) -> CheckResult {
         let send = self
-            .refused
+            .pending_refusal
             .take()
             .or_else(|| self.sends.remove(&key))
             .expect("a send ends once, after it began");
         self.waiting -= usize::from(send.is_waiting);
         // A cancellation does not excuse a refusal that is missing or a step that is overdue.
-        let must_refuse = matches!(send.next, SendStep::Return(SendResult::Refused(_)));
-        if result == SendResult::Cancelled && !must_refuse && now <= send.due + TIMER_SLACK {
+        let must_refuse = matches!(send.next_step, SendStep::Return(SendResult::Refused(_)));
+        if result == SendResult::Cancelled && !must_refuse && now <= send.due_at + TIMER_SLACK {
             return Ok(Some(SEND_CANCELLED));
         }
-        send.compare(SendStep::Return(result), now)?;
+        send.check_step(SendStep::Return(result), now)?;
         Ok(match result {
             SendResult::Refused(NoPlace::AlreadyWaiting { .. }) => Some(SEND_REPEATED),
             SendResult::TimedOut { .. } => Some(SEND_TIMED_OUT),
@@ -199,13 +230,14 @@ impl SenderModel {
         })
     }
 
-    fn check_refused(&self) -> Result<(), String> {
-        self.refused.as_ref().map_or(Ok(()), |send| Err(send.missing_step()))
+    fn check_no_refusal_pending(&self) -> Result<(), String> {
+        self.pending_refusal.as_ref().map_or(Ok(()), |send| Err(send.describe_missing_step()))
     }
 
-    pub fn check_end(&self, now: Duration) -> Result<(), String> {
-        self.check_refused()?;
-        let overdue = self.sends.values().find(|send| now > send.due + TIMER_SLACK);
-        overdue.map_or(Ok(()), |send| Err(send.missing_step()))
+    /// Checks that no step of any send is overdue.
+    pub fn check_progress(&self, now: Duration) -> Result<(), String> {
+        self.check_no_refusal_pending()?;
+        let overdue = self.sends.values().find(|send| now > send.due_at + TIMER_SLACK);
+        overdue.map_or(Ok(()), |send| Err(send.describe_missing_step()))
     }
 }

@@ -1,4 +1,8 @@
 //! Passing and violating call histories for the reference model of receipts.
+//!
+//! A history is a list of calls, each with its time in milliseconds. The helpers that build calls take a
+//! message number, which determines the message's id and its [`CopyTag`]. All messages are ordinary unless a
+//! test changes that, so their receipt window is 5 s.
 
 use super::*;
 use crate::protections::receipts::calls::SendResult;
@@ -11,8 +15,10 @@ const RECORDED: Result<Received, Dropped> = Ok(Received::Recorded);
 const DUPLICATE: Result<Received, Dropped> = Ok(Received::Duplicate);
 
 /// A call and its time in milliseconds.
-type Timed = (u64, Call);
+type TimedCall = (u64, Call);
 
+/// Small limits: one handler, one waiting send, two seen attempts, one deferred message for up to 500 ms, and
+/// one introduction every 500 ms.
 fn config() -> Config {
     let config = serde_json::json!({
         "handler_ms": 0, "failing_per_mille": 0, "hanging_per_mille": 0, "openings_per_mille": 0,
@@ -22,19 +28,24 @@ fn config() -> Config {
     serde_json::from_value(config).unwrap()
 }
 
-fn message(n: u8) -> Message {
-    Message { kind: Kind::Ordinary, id: engine::MessageId([n; 16]), body: CopyTag(n.into()).appended_to(&[]) }
+fn message(number: u8) -> Message {
+    Message {
+        kind: Kind::Ordinary,
+        id: engine::MessageId([number; 16]),
+        body: CopyTag(number.into()).appended_to(&[]),
+    }
 }
 
-fn first_attempt(n: u8) -> Attempt {
-    Attempt { peer: PEER, message: message(n).id, number: 1 }
+fn first_attempt(number: u8) -> Attempt {
+    Attempt { peer: PEER, message: message(number).id, number: 1 }
 }
 
-fn send(n: u8) -> Call {
-    Call::Send { to: PEER, message: message(n), jitter: Jitter([u16::MAX, 0]) }
+/// Starts a send whose first retry has the maximum jitter, 200 ms.
+fn send(number: u8) -> Call {
+    Call::Send { to: PEER, message: message(number), jitter: Jitter([u16::MAX, 0]) }
 }
 
-fn write(message: Message, attempt: u32) -> Call {
+fn write_attempt(message: Message, attempt: u32) -> Call {
     Call::Write { to: PEER, frame: Some(Frame::Message { message, attempt }) }
 }
 
@@ -42,33 +53,36 @@ fn receive(frame: Frame, verdict: Result<Received, Dropped>) -> Call {
     Call::Receive { from: Sender::Bound(PEER), frame: Some(frame), verdict }
 }
 
-fn arrive(n: u8, verdict: Result<Received, Dropped>) -> Call {
-    receive(Frame::Message { message: message(n), attempt: 1 }, verdict)
+/// The first attempt of a message arrives, and the engine returns `verdict`.
+fn arrive(number: u8, verdict: Result<Received, Dropped>) -> Call {
+    receive(Frame::Message { message: message(number), attempt: 1 }, verdict)
 }
 
-fn write_receipt(n: u8) -> Call {
-    Call::Write { to: PEER, frame: Some(Frame::Receipt { id: message(n).id, attempt: 1 }) }
+fn write_receipt(number: u8) -> Call {
+    Call::Write { to: PEER, frame: Some(Frame::Receipt { id: message(number).id, attempt: 1 }) }
 }
 
-fn receipt_ended(n: u8, began_ms: u64, result: WriteResult) -> Call {
-    let frame = Some(Frame::Receipt { id: message(n).id, attempt: 1 });
+fn receipt_write_ended(number: u8, began_ms: u64, result: WriteResult) -> Call {
+    let frame = Some(Frame::Receipt { id: message(number).id, attempt: 1 });
     Call::WriteEnded { to: PEER, frame, began: Duration::from_millis(began_ms), result }
 }
 
 /// A message arrives, and its receipt is written at once.
-fn answered(n: u8, ms: u64) -> [Timed; 3] {
-    [arrive(n, RECORDED), write_receipt(n), receipt_ended(n, ms, WriteResult::Written)].map(|call| (ms, call))
+fn arrive_and_answer(number: u8, ms: u64) -> [TimedCall; 3] {
+    [arrive(number, RECORDED), write_receipt(number), receipt_write_ended(number, ms, WriteResult::Written)]
+        .map(|call| (ms, call))
 }
 
-fn handle(n: u8) -> Call {
-    Call::Handle { from: PEER, message: message(n) }
+fn start_handler(number: u8) -> Call {
+    Call::Handle { from: PEER, message: message(number) }
 }
 
-fn not_yet(n: u8) -> Call {
-    Call::HandlerEnded { copy: CopyTag(n.into()), result: Handled::NotYet }
+fn handler_defers(number: u8) -> Call {
+    Call::HandlerEnded { copy: CopyTag(number.into()), result: Handled::NotYet }
 }
 
-fn model_after(history: &[Timed]) -> DeviceModel {
+/// A model that has accepted every call of `history`.
+fn model_after(history: &[TimedCall]) -> DeviceModel {
     let mut model = DeviceModel::new(&config(), NodeId(0));
     for (ms, call) in history {
         model.check(&config(), call, Duration::from_millis(*ms)).unwrap();
@@ -76,79 +90,99 @@ fn model_after(history: &[Timed]) -> DeviceModel {
     model
 }
 
-/// After `history`, the model must accept `right` and reject `wrong`.
+/// After `history`, the model must accept `accepted` and reject `rejected`.
 #[track_caller]
-fn assert_expects(history: &[Timed], right: Timed, wrong: Timed) {
+fn assert_accepts_and_rejects(history: &[TimedCall], accepted: TimedCall, rejected: TimedCall) {
     let check = |(ms, call)| model_after(history).check(&config(), &call, Duration::from_millis(ms));
-    check(right).unwrap();
-    check(wrong).unwrap_err();
+    check(accepted).unwrap();
+    check(rejected).unwrap_err();
 }
 
 #[test]
 fn the_wait_table_is_full_until_a_send_ends() {
-    let ended = |n, result| (0, Call::SendEnded { to: PEER, id: message(n).id, result });
+    let ended = |number, result| (0, Call::SendEnded { to: PEER, id: message(number).id, result });
     let refused = ended(2, SendResult::Refused(NoPlace::WaitsFull { limit: 1 }));
-    let mut history = vec![(0, send(1)), (0, write(message(1), 1)), (0, send(2))];
-    assert_expects(&history, refused.clone(), (0, write(message(2), 1)));
+    // Message 1 fills the wait table, so message 2 must be refused.
+    let mut history = vec![(0, send(1)), (0, write_attempt(message(1), 1)), (0, send(2))];
+    assert_accepts_and_rejects(&history, refused.clone(), (0, write_attempt(message(2), 1)));
+    // If message 1 is cancelled first, message 2 must be written.
     history.insert(2, ended(1, SendResult::Cancelled));
-    assert_expects(&history, (0, write(message(2), 1)), refused);
+    assert_accepts_and_rejects(&history, (0, write_attempt(message(2), 1)), refused);
 }
 
 #[test]
 fn windows_retries_and_payloads_are_exact() {
-    let history = [(0, send(1)), (0, write(message(1), 1))];
+    let history = [(0, send(1)), (0, write_attempt(message(1), 1))];
+    // The window closes at 5,000 ms.
     let receipt = receive(Frame::Receipt { id: message(1).id, attempt: 1 }, Ok(Received::Acknowledged));
-    assert_expects(&history, (4_999, receipt.clone()), (5_000, receipt));
-    let retry = |ms| (ms, write(message(1), 2));
-    let altered = write(Message { body: "altered".into(), ..message(1) }, 2);
-    for wrong in [retry(7_199), retry(7_201), (7_200, altered)] {
-        assert_expects(&history, retry(7_200), wrong);
+    assert_accepts_and_rejects(&history, (4_999, receipt.clone()), (5_000, receipt));
+    // The retry is due at 7,200 ms: the window, a delay of 2 s, and 200 ms of jitter.
+    let retry = |ms| (ms, write_attempt(message(1), 2));
+    let altered = write_attempt(Message { body: "altered".into(), ..message(1) }, 2);
+    for rejected in [retry(7_199), retry(7_201), (7_200, altered)] {
+        assert_accepts_and_rejects(&history, retry(7_200), rejected);
     }
 }
 
 #[test]
 fn the_rate_limit_is_neither_exceeded_nor_enforced_early() {
-    let reply = |n, verdict| {
-        receive(Frame::Message { message: Message { kind: Kind::Reply, ..message(n) }, attempt: 1 }, verdict)
+    let reply = |number, verdict| {
+        receive(
+            Frame::Message { message: Message { kind: Kind::Reply, ..message(number) }, attempt: 1 },
+            verdict,
+        )
     };
+    // The first reply takes the only token, which is refilled after 500 ms.
     let history = [(0, reply(1, RECORDED))];
     let limited = Err(Dropped::IntroductionRateExhausted);
-    assert_expects(&history, (499, reply(2, limited)), (499, reply(2, RECORDED)));
-    assert_expects(&history, (500, reply(2, RECORDED)), (500, reply(2, limited)));
+    assert_accepts_and_rejects(&history, (499, reply(2, limited)), (499, reply(2, RECORDED)));
+    assert_accepts_and_rejects(&history, (500, reply(2, RECORDED)), (500, reply(2, limited)));
 }
 
 #[test]
 fn the_least_recently_seen_attempt_is_evicted() {
+    // The duplicate renews message 1, so message 3 evicts message 2. The pairs are messages and verdicts.
     let history = [(1, RECORDED), (2, RECORDED), (1, DUPLICATE), (3, RECORDED)]
-        .map(|(n, verdict)| (0, arrive(n, verdict)));
-    assert_expects(&history, (0, arrive(1, DUPLICATE)), (0, arrive(1, RECORDED)));
-    assert_expects(&history, (0, arrive(2, RECORDED)), (0, arrive(2, DUPLICATE)));
+        .map(|(number, verdict)| (0, arrive(number, verdict)));
+    assert_accepts_and_rejects(&history, (0, arrive(1, DUPLICATE)), (0, arrive(1, RECORDED)));
+    assert_accepts_and_rejects(&history, (0, arrive(2, RECORDED)), (0, arrive(2, DUPLICATE)));
 }
 
 #[test]
 fn handlers_and_deferrals_stay_within_their_limits() {
-    let audit = |n, reason| Call::Audit { attempt: first_attempt(n), reason };
+    let audit = |number, reason| Call::Audit { attempt: first_attempt(number), reason };
     let full = audit(2, GaveUp::QueueFull { capacity: 1 });
-    let mut history = answered(1, 0).to_vec();
-    history.push((0, handle(1)));
-    assert_expects(&[&history[..], &answered(2, 0)].concat(), (0, not_yet(1)), (0, handle(2)));
-    history.push((0, not_yet(1)));
-    assert_expects(&history, (500, handle(1)), (1_000, handle(1)));
-    let overflow = [&history[..], &answered(2, 0), &[(0, handle(2)), (0, not_yet(2))]].concat();
-    assert_expects(&overflow, (0, full.clone()), (500, handle(2)));
+    // While the handler of message 1 runs, that of message 2 must not start.
+    let mut history = arrive_and_answer(1, 0).to_vec();
+    history.push((0, start_handler(1)));
+    assert_accepts_and_rejects(
+        &[&history[..], &arrive_and_answer(2, 0)].concat(),
+        (0, handler_defers(1)),
+        (0, start_handler(2)),
+    );
+    // Message 1 is deferred. Its handler runs again at the limit of 500 ms, not after the usual second.
+    history.push((0, handler_defers(1)));
+    assert_accepts_and_rejects(&history, (500, start_handler(1)), (1_000, start_handler(1)));
+    // The deferred queue is full, so message 2 must be abandoned instead of deferred.
+    let overflow =
+        [&history[..], &arrive_and_answer(2, 0), &[(0, start_handler(2)), (0, handler_defers(2))]].concat();
+    assert_accepts_and_rejects(&overflow, (0, full.clone()), (500, start_handler(2)));
+    // Once message 1 has expired, the queue has room for message 2.
     let expired = audit(1, GaveUp::Expired { ceiling: Duration::from_millis(500) });
-    history.extend([handle(1), not_yet(1), expired].map(|call| (500, call)));
-    history.extend(answered(2, 500));
-    history.extend([(500, handle(2)), (500, not_yet(2))]);
-    assert_expects(&history, (1_000, handle(2)), (500, full));
+    history.extend([start_handler(1), handler_defers(1), expired].map(|call| (500, call)));
+    history.extend(arrive_and_answer(2, 500));
+    history.extend([(500, start_handler(2)), (500, handler_defers(2))]);
+    assert_accepts_and_rejects(&history, (1_000, start_handler(2)), (500, full));
 }
 
 #[test]
 fn the_end_of_a_run_reveals_stuck_work_and_wrong_counters() {
+    // The run ends after one call and 6 s, which is longer than a window.
     let passes = |call, counters| {
-        model_after(&[(0, call)]).check_end(&config(), counters, Duration::from_secs(6)).is_ok()
+        model_after(&[(0, call)]).check_progress(&config(), counters, Duration::from_secs(6)).is_ok()
     };
     assert!(passes(Call::AuditFailed, Counters { audits_lost: 1, ..Counters::default() }));
+    // These leave an uncounted failure, a send that was never written, and a message without a receipt.
     for call in [Call::AuditFailed, send(1), arrive(1, RECORDED)] {
         assert!(!passes(call, Counters::default()));
     }
@@ -157,27 +191,38 @@ fn the_end_of_a_run_reveals_stuck_work_and_wrong_counters() {
 #[test]
 fn a_receipt_is_written_at_once_and_given_up_after_one_window() {
     let history = [(0, arrive(1, RECORDED)), (0, write_receipt(1))];
-    assert_expects(&history[..1], (0, write_receipt(1)), (1, write_receipt(1)));
-    let given_up = |ms| (ms, receipt_ended(1, 0, WriteResult::Dropped));
-    for wrong_ms in [4_999, 5_001] {
-        assert_expects(&history, given_up(5_000), given_up(wrong_ms));
+    assert_accepts_and_rejects(&history[..1], (0, write_receipt(1)), (1, write_receipt(1)));
+    let given_up = |ms| (ms, receipt_write_ended(1, 0, WriteResult::Dropped));
+    for rejected_ms in [4_999, 5_001] {
+        assert_accepts_and_rejects(&history, given_up(5_000), given_up(rejected_ms));
     }
 }
 
 #[test]
 fn a_handler_starts_as_soon_as_its_receipt_is_written() {
-    let history = answered(1, 0);
-    assert_expects(&history, (0, handle(1)), (1, handle(1)));
-    assert_expects(&history[..2], history[2].clone(), (0, handle(1)));
+    let history = arrive_and_answer(1, 0);
+    assert_accepts_and_rejects(&history, (0, start_handler(1)), (1, start_handler(1)));
+    // The handler must not start while the write of the receipt is still in progress.
+    assert_accepts_and_rejects(&history[..2], history[2].clone(), (0, start_handler(1)));
 }
 
 #[test]
 fn queued_handlers_start_in_order() {
-    let done = |n: u8| (9, Call::HandlerEnded { copy: CopyTag(n.into()), result: Handled::Done });
-    let queued =
-        [&answered(1, 0)[..], &[(0, handle(1))], &answered(2, 1), &answered(3, 2), &[done(1)]].concat();
-    let after = |first| model_after(&[&queued[..], &[(9, handle(first)), done(first)]].concat());
+    // Messages 2 and 3 queue up behind the handler of message 1, which ends at 9 ms.
+    let done = |number: u8| (9, Call::HandlerEnded { copy: CopyTag(number.into()), result: Handled::Done });
+    let queued = [
+        &arrive_and_answer(1, 0)[..],
+        &[(0, start_handler(1))],
+        &arrive_and_answer(2, 1),
+        &arrive_and_answer(3, 2),
+        &[done(1)],
+    ]
+    .concat();
+    let model_after_handling =
+        |first| model_after(&[&queued[..], &[(9, start_handler(first)), done(first)]].concat());
     let now = Duration::from_millis(9);
-    after(2).check(&config(), &handle(3), now).unwrap();
-    assert!(after(3).check(&config(), &handle(2), now).unwrap_err().contains("overtake"));
+    model_after_handling(2).check(&config(), &start_handler(3), now).unwrap();
+    assert!(
+        model_after_handling(3).check(&config(), &start_handler(2), now).unwrap_err().contains("overtake")
+    );
 }
