@@ -1,7 +1,10 @@
 //! Shrinking passes that merge two actions into one burst. A burst is an action that repeats `count` times,
 //! `every_us` apart.
+//!
+//! Each protection defines its own actions, so the passes edit an action's JSON (`Action::act`). The field
+//! `do` holds its kind, and `act.number(name)` is 0 for a missing field.
 
-use super::nodes::of_action;
+use super::nodes::nodes_of_action;
 use super::search::Search;
 use super::{OutOfTime, times};
 use crate::plan::{Action, Entry, Plan};
@@ -9,17 +12,28 @@ use crate::plan::{Action, Entry, Plan};
 /// The maximum number of bursts to pair up. Larger plans are reduced by removal first.
 const MAX_BURSTS: usize = 24;
 
-/// Merges pairs of bursts of one kind among the same nodes.
-pub(super) fn bursts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
+fn is_burst(action: &Action) -> bool {
+    action.act.number("count") > 0
+}
+
+/// Merges pairs of bursts of one kind among the same nodes, until no merge keeps the failure.
+pub(super) fn merge_bursts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     loop {
         let plan = &search.best;
-        let is_burst = |index: &usize| plan.actions[*index].act.number("count") > 0;
-        let bursts: Vec<usize> = (0..plan.actions.len()).filter(is_burst).take(MAX_BURSTS).collect();
-        let pairs = bursts.iter().flat_map(|first| bursts.iter().map(move |second| (*first, *second)));
-        let mut candidates: Vec<Plan> =
-            pairs.flat_map(|(first, second)| merged(plan, first, second)).collect();
+        let burst_indices: Vec<usize> = (0..plan.actions.len())
+            .filter(|index| is_burst(&plan.actions[*index]))
+            .take(MAX_BURSTS)
+            .collect();
+        let mut candidates = Vec::new();
+        for &earlier in &burst_indices {
+            for &later in &burst_indices {
+                candidates.extend(merge_candidates(plan, earlier, later));
+            }
+        }
+        // A merge can delay messages, for which minimised times leave no room.
         if search.has_tight_times() {
-            candidates.extend(candidates.iter().map(times::slower).collect::<Vec<_>>());
+            let slower: Vec<Plan> = candidates.iter().map(times::with_doubled_times).collect();
+            candidates.extend(slower);
         }
         if search.try_any(candidates)?.is_none() {
             return Ok(());
@@ -27,27 +41,34 @@ pub(super) fn bursts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     }
 }
 
-/// Replaces an action that is not a burst, such as a replay, with one more message of an earlier burst of its node.
-pub(super) fn into_bursts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
+/// Replaces an action that is not a burst, such as a replay, with one more message of an earlier burst of its
+/// node.
+pub(super) fn absorb_into_bursts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let plan = &search.best;
     if plan.actions.len() > MAX_BURSTS {
         return Ok(());
     }
-    let indices = || 0..plan.actions.len();
-    let candidates =
-        indices().flat_map(|burst| indices().filter_map(move |other| extended(plan, burst, other))).collect();
+    let mut candidates = Vec::new();
+    for burst_index in 0..plan.actions.len() {
+        for other_index in 0..plan.actions.len() {
+            candidates.extend(with_action_absorbed(plan, burst_index, other_index));
+        }
+    }
     search.try_any(candidates).map(drop)
 }
 
-fn extended(plan: &Plan, burst_index: usize, other_index: usize) -> Option<Plan> {
+/// The plan without the action at `other_index`, in which the burst sends one more message at that action's
+/// time. `None` unless the two are a burst and a later single action of the same node.
+fn with_action_absorbed(plan: &Plan, burst_index: usize, other_index: usize) -> Option<Plan> {
     let burst = &plan.actions[burst_index];
     let other = &plan.actions[other_index];
-    if other.node != burst.node || other.act.number("count") > 0 {
+    if other.node != burst.node || is_burst(other) {
         return None;
     }
     let count = burst.act.number("count");
+    let every_us = other.at_us.checked_sub(burst.at_us)?.checked_div(count)?;
     let mut fields = burst.act.fields();
-    *fields.get_mut("every_us")? = other.at_us.checked_sub(burst.at_us)?.checked_div(count)?.into();
+    *fields.get_mut("every_us")? = every_us.into();
     *fields.get_mut("count")? = count.checked_add(1)?.into();
     let mut plan = plan.clone();
     plan.actions[burst_index].act = Entry::of(&fields);
@@ -55,34 +76,41 @@ fn extended(plan: &Plan, burst_index: usize, other_index: usize) -> Option<Plan>
     Some(plan)
 }
 
-/// Candidates in which the burst at index `first` absorbs the one at `second`, with several intervals between
-/// messages. Numeric fields that both have take the larger value.
-fn merged(plan: &Plan, first: usize, second: usize) -> Vec<Plan> {
-    let (one, other) = (&plan.actions[first], &plan.actions[second]);
-    if first == second || one.at_us > other.at_us || one.node != other.node {
+/// Candidates in which the earlier burst absorbs the later one, with several intervals between messages.
+/// Numeric fields that both have take the larger value. Empty if the bursts cannot be merged.
+fn merge_candidates(plan: &Plan, earlier_index: usize, later_index: usize) -> Vec<Plan> {
+    let earlier = &plan.actions[earlier_index];
+    let later = &plan.actions[later_index];
+    if earlier_index == later_index || earlier.at_us > later.at_us || earlier.node != later.node {
         return Vec::new();
     }
-    let (mut burst, more) = (one.act.fields(), other.act.fields());
-    if burst.get("do") != more.get("do") || of_action(plan, one) != of_action(plan, other) {
+    let mut fields = earlier.act.fields();
+    let later_fields = later.act.fields();
+    let is_same_kind = fields.get("do") == later_fields.get("do");
+    if !is_same_kind || nodes_of_action(plan, earlier) != nodes_of_action(plan, later) {
         return Vec::new();
     }
-    let count = one.act.number("count");
-    let apart_us = (other.at_us - one.at_us) / count;
-    for (field, value) in burst.iter_mut().filter(|(_, value)| value.is_u64()) {
-        if let Some(more) = more.get(field).filter(|more| more.as_u64() > value.as_u64()) {
-            value.clone_from(more);
+    for (field, value) in fields.iter_mut().filter(|(_, value)| value.is_u64()) {
+        if let Some(later_value) = later_fields.get(field)
+            && later_value.as_u64() > value.as_u64()
+        {
+            value.clone_from(later_value);
         }
     }
-    burst.insert("count".to_owned(), count.saturating_add(other.act.number("count")).into());
-    let every = [apart_us, one.act.number("every_us"), other.act.number("every_us"), 0];
-    let merged = every.into_iter().map(|every_us| {
-        burst.entry("every_us").and_modify(|value| *value = every_us.into());
+    let earlier_count = earlier.act.number("count");
+    fields.insert("count".to_owned(), earlier_count.saturating_add(later.act.number("count")).into());
+
+    // With this interval, the absorbed messages start when the later burst did.
+    let bridging_us = (later.at_us - earlier.at_us) / earlier_count;
+    let intervals_us = [bridging_us, earlier.act.number("every_us"), later.act.number("every_us"), 0];
+    let candidates = intervals_us.into_iter().map(|every_us| {
+        fields.entry("every_us").and_modify(|value| *value = every_us.into());
         let mut plan = plan.clone();
-        plan.actions[first] = Action { act: Entry::of(&burst), ..one.clone() };
-        plan.actions.remove(second);
+        plan.actions[earlier_index] = Action { act: Entry::of(&fields), ..earlier.clone() };
+        plan.actions.remove(later_index);
         plan
     });
-    merged.collect()
+    candidates.collect()
 }
 
 #[cfg(all(test, feature = "streams"))]
@@ -94,11 +122,12 @@ mod tests {
 
     #[test]
     fn bursts_with_only_a_count_are_merged() {
+        // Any valid plan will do, because its actions are replaced with two bursts of two messages.
         let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         let burst = Action { act: Entry::of(&json!({"count": 2})), ..plan.actions[0].clone() };
         plan.actions = vec![burst.clone(), burst];
-        let merged = merged(&plan, 0, 1);
-        assert_eq!(merged[0].actions.len(), 1);
-        assert_eq!(merged[0].actions[0].act, Entry::of(&json!({"count": 4})));
+        let candidates = merge_candidates(&plan, 0, 1);
+        assert_eq!(candidates[0].actions.len(), 1);
+        assert_eq!(candidates[0].actions[0].act, Entry::of(&json!({"count": 4})));
     }
 }

@@ -1,5 +1,9 @@
 //! Shrinks a failing plan for as long as it violates the same invariant under the same assumptions.
 //!
+//! A *pass* is a function that proposes simpler plans (*candidates*) of one kind to a [`Search`], which keeps
+//! the best plan so far. The passes are in `remove`, `merge`, `nodes`, `times` and `values`; this file
+//! decides their order. [`shrink`] is the entry point, and the caller's [`Runner`] executes the candidates.
+//!
 //! The result is confirmed by two more runs with equal fingerprints, and does not depend on the number of
 //! cores.
 //!
@@ -53,7 +57,7 @@ pub trait Runner {
 
     /// Reports progress after every step: the size of the smallest failing plan and the number of runs so
     /// far.
-    fn at(&mut self, _now: Size, _runs: u64) {}
+    fn at(&mut self, _smallest: Size, _runs: u64) {}
 }
 
 /// The deadline has passed, or the search was interrupted.
@@ -122,9 +126,9 @@ impl std::fmt::Display for Flaky {
 
 impl Flaky {
     /// Describes one of the runs.
-    fn describe_run(&self, fingerprint: [u8; 32], broke: bool) -> String {
+    fn describe_run(&self, fingerprint: [u8; 32], violated: bool) -> String {
         let hex: String = fingerprint.iter().map(|byte| format!("{byte:02x}")).collect();
-        format!("{hex} and {} {}", if broke { "violated" } else { "did not violate" }, self.invariant)
+        format!("{hex} and {} {}", if violated { "violated" } else { "did not violate" }, self.invariant)
     }
 }
 
@@ -198,129 +202,138 @@ pub fn shrink(
     runner: &mut dyn Runner,
     fingerprint: Option<[u8; 32]>,
 ) -> Result<Shrunk, ShrinkError> {
-    let original = confirm_failure(plan, invariant, runner, Stage::Original, fingerprint)?;
-    let mut search = Search::new(plan, invariant, original, runner);
+    let original_run = confirm_failure(plan, invariant, runner, Stage::Original, fingerprint)?;
+    let mut search = Search::new(plan, invariant, original_run, runner);
     let start = search.checkpoint();
+    // If the passes finish before the deadline, no single removal is left to try.
     let one_minimal = reduce(&mut search).is_ok();
     if one_minimal && may_be_local_minimum(&search) {
         search.retry_earliest_first(start, |search| {
-            search.pass(values::shortest_periods)?;
+            search.run_pass(values::set_periods_to_one)?;
             reduce(search)
         });
     }
-    let to = search.best.clone();
-    let runs = search.runs;
+    let minimal = search.best.clone();
+    let search_runs = search.runs;
     let holds_without_bugs = search.needs_bugs.then_some(true);
     // The runs of the search are not hashed, so no fingerprint is known yet.
-    let again = confirm_failure(&to, invariant, runner, Stage::Shrunk, None)?;
+    let minimal_run = confirm_failure(&minimal, invariant, runner, Stage::Shrunk, None)?;
     Ok(Shrunk {
-        violation: again.broken.expect("a confirmed failure has a violation"),
-        fingerprint: again.fingerprint,
+        violation: minimal_run.broken.expect("a confirmed failure has a violation"),
+        fingerprint: minimal_run.fingerprint,
         from: Size::of(plan),
-        to: Size::of(&to),
-        runs: runs + 2,
+        to: Size::of(&minimal),
+        runs: search_runs + CONFIRMATION_RUNS,
         one_minimal,
         holds_without_bugs,
-        plan: Plan { shows: Some(invariant.to_owned()), regression: None, ..to },
+        plan: Plan { shows: Some(invariant.to_owned()), regression: None, ..minimal },
     })
 }
 
-/// Checks that two runs of a plan violate the invariant with equal fingerprints. If `known` is given, it is
-/// the fingerprint of an earlier failing run, which counts as the first.
+/// The number of runs that [`confirm_failure`] compares.
+const CONFIRMATION_RUNS: u64 = 2;
+
+/// Checks that two runs of a plan violate the invariant with equal fingerprints. If `known_fingerprint` is
+/// given, it belongs to an earlier failing run, which counts as the first.
 fn confirm_failure(
     plan: &Plan,
     invariant: &str,
     runner: &mut dyn Runner,
     stage: Stage,
-    known: Option<[u8; 32]>,
+    known_fingerprint: Option<[u8; 32]>,
 ) -> Result<CandidateResult, ShrinkError> {
-    let (first, broke_first) = match known {
+    let (first_fingerprint, broke_first) = match known_fingerprint {
         Some(fingerprint) => (fingerprint, true),
         None => {
-            let seen = run_to_end(plan, invariant, runner)?;
-            if !seen.breaks() && stage == Stage::Original {
+            let result = run_to_end(plan, invariant, runner)?;
+            if !result.breaks() && stage == Stage::Original {
                 return Err(ShrinkError::NotBroken { invariant: invariant.to_owned() });
             }
-            (seen.fingerprint, seen.breaks())
+            (result.fingerprint, result.breaks())
         }
     };
-    let again = run_to_end(plan, invariant, runner)?;
-    if first == again.fingerprint && broke_first && again.breaks() {
-        return Ok(again);
+    let second_run = run_to_end(plan, invariant, runner)?;
+    if first_fingerprint == second_run.fingerprint && broke_first && second_run.breaks() {
+        return Ok(second_run);
     }
     Err(ShrinkError::Flaky(Box::new(Flaky {
         invariant: invariant.to_owned(),
         stage,
-        first,
-        again: again.fingerprint,
+        first: first_fingerprint,
+        again: second_run.fingerprint,
         broke_first,
-        broke_again: again.breaks(),
+        broke_again: second_run.breaks(),
     })))
 }
 
+/// Runs a plan, and fails if the run stopped early.
 fn run_to_end(plan: &Plan, invariant: &str, runner: &mut dyn Runner) -> Result<CandidateResult, ShrinkError> {
-    let seen = runner.run(invariant, plan)?;
-    match seen.cut {
+    let result = runner.run(invariant, plan)?;
+    match result.cut {
         Some(cut) => Err(ShrinkError::Cut(cut)),
-        None => Ok(seen),
+        None => Ok(result),
     }
 }
 
-/// Schedule seeds under which merges and removals of several items are tried. Single removals get [`SCHEDULE_SEEDS`].
+/// The number of schedule seeds under which merges and removals of several items are tried. Single removals
+/// get [`SCHEDULE_SEEDS`].
 const COMPOUND_SCHEDULE_SEEDS: usize = 3;
 
 /// Nine of ten minimal cases have at most this many actions and faults.
 const TYPICAL_ITEMS: usize = 3;
 
-/// Whether a second attempt is worthwhile. An early cut can remove the simplest way to fail and leave only an elaborate one.
+/// Whether a second attempt is worthwhile. An early removal can destroy the simplest way to fail and leave
+/// only an elaborate one.
 fn may_be_local_minimum(search: &Search<'_>) -> bool {
     search.best.actions.len() + search.best.faults.len() > TYPICAL_ITEMS && !search.is_costly()
 }
 
-/// Makes large cuts first, then repeats all passes until none makes progress.
+/// Makes large removals first, then repeats all passes until none makes progress.
 fn reduce(search: &mut Search<'_>) -> Result<(), OutOfTime> {
-    search.pass(remove::coarse)?;
-    while search.is_costly() && search.pass(remove_work)? {}
+    search.run_pass(remove::coarse_pass)?;
+    while search.is_costly() && search.run_pass(remove_expensive_work)? {}
     // An external program has one task per node, so other schedules rarely justify their cost.
     if search.best.protection.is_external() {
         return Ok(());
     }
     loop {
-        while !search.is_costly() && search.pass(refine)? {}
-        if !search.pass(remove_under_other_schedules)? {
+        while !search.is_costly() && search.run_pass(refine)? {}
+        if !search.run_pass(remove_under_other_schedules)? {
             return Ok(());
         }
     }
 }
 
 /// The passes that are worthwhile even if runs are costly.
-fn remove_work(search: &mut Search<'_>) -> Result<(), OutOfTime> {
-    merge::bursts(search)?;
+fn remove_expensive_work(search: &mut Search<'_>) -> Result<(), OutOfTime> {
+    merge::merge_bursts(search)?;
     values::lower_counts(search)?;
-    values::fewer_recent_replays(search)?;
+    values::lower_recent_replays(search)?;
     remove::single_parts(search)?;
-    nodes::merged(search)
+    nodes::merge_nodes(search)
 }
 
+/// The passes that lower the number of actions, faults, nodes and links.
 fn remove_parts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
-    remove::fine(search)?;
-    merge::bursts(search)?;
-    nodes::merged(search)
+    remove::fine_pass(search)?;
+    merge::merge_bursts(search)?;
+    nodes::merge_nodes(search)
 }
 
+/// One round of removals, followed by the passes that simplify triggers, times and other values.
 fn refine(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     times::end_after_failure(search)?;
     remove_parts(search)?;
-    times::simpler_triggers(search)?;
-    times::gaps(search)?;
-    values::simpler(search)
+    times::simplify_triggers(search)?;
+    times::shorten_gaps(search)?;
+    values::simplify_all(search)
 }
 
 /// Other schedules multiply the cost, so they are tried last, and only to remove something.
 fn remove_under_other_schedules(search: &mut Search<'_>) -> Result<(), OutOfTime> {
-    search.small_schedule_seed()?;
+    search.try_small_schedule_seeds()?;
     if !search.is_costly() {
-        search.with_schedules(COMPOUND_SCHEDULE_SEEDS, merge::into_bursts)?;
+        search.with_schedules(COMPOUND_SCHEDULE_SEEDS, merge::absorb_into_bursts)?;
         search.with_schedules(COMPOUND_SCHEDULE_SEEDS, remove_parts)?;
     }
     search.with_schedules(SCHEDULE_SEEDS, remove::single_parts)

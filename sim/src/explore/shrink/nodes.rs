@@ -1,5 +1,9 @@
 //! Shrinking passes that remove and merge nodes and links. A node's id is its index, so the remaining nodes
 //! are renumbered.
+//!
+//! A node's random values depend on its id, so a failure can disappear with renumbering. The passes therefore
+//! try several orders of the nodes, and other seeds. Each protection defines its own actions, so node ids are
+//! found and rewritten in their JSON, by field name.
 
 use super::OutOfTime;
 use super::search::Search;
@@ -21,144 +25,172 @@ const MAX_PERMUTED_NODES: usize = 8;
 /// The number of other seeds to try for a renumbered plan.
 const OTHER_SEEDS: u64 = 16;
 
+/// The maximum number of combinations of a permutation and another seed to try.
+const MAX_RESEEDED_PLANS: usize = MAX_PERMUTATIONS * 4;
+
 /// The nodes that an action refers to.
-pub(super) fn of_action(plan: &Plan, action: &Action) -> BTreeSet<NodeId> {
-    let mut nodes = BTreeSet::new();
-    rename_in_action(&mut action.clone(), names(plan), &mut |node| Some(nodes.insert(node)).and(Some(node)));
-    nodes
+pub(super) fn nodes_of_action(plan: &Plan, action: &Action) -> BTreeSet<NodeId> {
+    collect_nodes(|rename| rename_in_action(&mut action.clone(), node_fields_of(plan), rename))
 }
 
 /// The nodes that a fault refers to.
-pub(super) fn of_fault(plan: &Plan, fault: &Fault) -> BTreeSet<NodeId> {
+pub(super) fn nodes_of_fault(plan: &Plan, fault: &Fault) -> BTreeSet<NodeId> {
+    collect_nodes(|rename| rename_in_fault(&mut fault.clone(), node_fields_of(plan), rename))
+}
+
+/// Collects the nodes that `rename_all` visits, by passing it a renaming that changes nothing.
+fn collect_nodes(rename_all: impl FnOnce(&mut Rename<'_>)) -> BTreeSet<NodeId> {
     let mut nodes = BTreeSet::new();
-    rename_in_fault(&mut fault.clone(), names(plan), &mut |node| Some(nodes.insert(node)).and(Some(node)));
+    rename_all(&mut |node: NodeId| {
+        nodes.insert(node);
+        Some(node)
+    });
     nodes
 }
 
 /// The names of the protection's fields that hold node ids.
-fn names(plan: &Plan) -> &'static [&'static str] {
+fn node_fields_of(plan: &Plan) -> &'static [&'static str] {
     plan.protection.vocabulary().nodes
 }
 
 /// Maps a node to its replacement. `None` removes the node from lists and leaves other fields unchanged.
 type Rename<'r> = dyn FnMut(NodeId) -> Option<NodeId> + 'r;
 
-/// Renames the nodes in the fields listed in `names`, at any depth.
-fn rename_in_fields<T: Serialize + DeserializeOwned>(item: &mut T, names: &[&str], rename: &mut Rename<'_>) {
-    fn visit(field: &str, value: &mut Value, names: &[&str], rename: &mut Rename<'_>) {
-        let node = |value: &Value| value.as_u64().and_then(|id| u16::try_from(id).ok()).map(NodeId);
-        match value {
-            Value::Object(fields) => {
-                fields.iter_mut().for_each(|(field, value)| visit(field, value, names, rename));
-            }
-            Value::Array(nodes) if names.contains(&field) => {
-                let renamed: BTreeSet<NodeId> = nodes.iter().filter_map(node).filter_map(rename).collect();
-                *nodes = renamed.into_iter().map(|node| node.0.into()).collect();
-            }
-            _ if names.contains(&field) => {
-                if let Some(renamed) = node(value).and_then(rename) {
-                    *value = renamed.0.into();
-                }
-            }
-            _ => {}
+/// Renames the nodes in the fields listed in `node_fields`, at any depth.
+fn rename_in_fields<T: Serialize + DeserializeOwned>(
+    item: &mut T,
+    node_fields: &[&str],
+    rename: &mut Rename<'_>,
+) {
+    let mut json = serde_json::to_value(&*item).expect("the item serializes to JSON");
+    rename_in_json("", &mut json, node_fields, rename);
+    *item = serde_json::from_value(json).expect("renaming nodes keeps the JSON valid");
+}
+
+/// The recursion of [`rename_in_fields`]. `field` is the name under which `value` is stored.
+fn rename_in_json(field: &str, value: &mut Value, node_fields: &[&str], rename: &mut Rename<'_>) {
+    let as_node = |value: &Value| value.as_u64().and_then(|id| u16::try_from(id).ok()).map(NodeId);
+    match value {
+        Value::Object(fields) => {
+            fields.iter_mut().for_each(|(field, value)| rename_in_json(field, value, node_fields, rename));
         }
+        Value::Array(nodes) if node_fields.contains(&field) => {
+            let renamed: BTreeSet<NodeId> = nodes.iter().filter_map(as_node).filter_map(rename).collect();
+            *nodes = renamed.into_iter().map(|node| node.0.into()).collect();
+        }
+        _ if node_fields.contains(&field) => {
+            if let Some(renamed) = as_node(value).and_then(rename) {
+                *value = renamed.0.into();
+            }
+        }
+        _ => {}
     }
-    let mut fields = serde_json::to_value(&*item).expect("the item serializes to JSON");
-    visit("", &mut fields, names, rename);
-    *item = serde_json::from_value(fields).expect("renaming nodes keeps the JSON valid");
 }
 
-fn rename_in_action(action: &mut Action, names: &[&str], rename: &mut Rename<'_>) {
+fn rename_in_action(action: &mut Action, node_fields: &[&str], rename: &mut Rename<'_>) {
     action.node = rename(action.node).unwrap_or(action.node);
-    rename_in_fields(&mut action.act, names, rename);
+    rename_in_fields(&mut action.act, node_fields, rename);
 }
 
-fn rename_in_fault(fault: &mut Fault, names: &[&str], rename: &mut Rename<'_>) {
-    let names = match fault.kind {
-        FaultKind::Own(_) => [names, &["node"]].concat(),
+fn rename_in_fault(fault: &mut Fault, protection_fields: &[&str], rename: &mut Rename<'_>) {
+    let node_fields = match fault.kind {
+        // A fault that the protection defines.
+        FaultKind::Own(_) => [protection_fields, &["node"]].concat(),
         _ => vec!["node", "from", "to"],
     };
-    rename_in_fields(fault, &names, rename);
+    rename_in_fields(fault, &node_fields, rename);
 }
 
-fn rename_in_plan(plan: &mut Plan, rename: &mut Rename<'_>) {
-    let names = names(plan);
-    plan.actions.iter_mut().for_each(|action| rename_in_action(action, names, rename));
-    plan.faults.iter_mut().for_each(|fault| rename_in_fault(fault, names, rename));
+fn rename_in_actions_and_faults(plan: &mut Plan, rename: &mut Rename<'_>) {
+    let node_fields = node_fields_of(plan);
+    plan.actions.iter_mut().for_each(|action| rename_in_action(action, node_fields, rename));
+    plan.faults.iter_mut().for_each(|fault| rename_in_fault(fault, node_fields, rename));
 }
 
-/// The nodes that each action and each fault refers to, and the server.
-fn named(plan: &Plan) -> Vec<BTreeSet<NodeId>> {
-    let actions = plan.actions.iter().map(|action| of_action(plan, action));
+/// One set for each action and each fault, with the nodes that it refers to, and one set for the server.
+fn used_node_sets(plan: &Plan) -> Vec<BTreeSet<NodeId>> {
+    let actions = plan.actions.iter().map(|action| nodes_of_action(plan, action));
+    let faults = plan.faults.iter().map(|fault| nodes_of_fault(plan, fault));
     let server = plan.protection.server(plan).map(|server| BTreeSet::from([server]));
-    actions.chain(plan.faults.iter().map(|fault| of_fault(plan, fault))).chain(server).collect()
+    actions.chain(faults).chain(server).collect()
 }
 
 /// The plan with only these nodes, `order[id]` being the one that becomes node `id`.
 fn renumbered(plan: &Plan, order: &[NodeId]) -> Plan {
-    let ids: BTreeMap<NodeId, NodeId> = (0..).map(NodeId).zip(order).map(|(new, old)| (*old, new)).collect();
+    let new_ids: BTreeMap<NodeId, NodeId> = order.iter().copied().zip((0..).map(NodeId)).collect();
     let mut renumbered = plan.clone();
-    let node = |(old, id): (&NodeId, u16)| NodePlan { id: NodeId(id), ..plan.nodes[old.index()].clone() };
-    renumbered.nodes = order.iter().zip(0..).map(node).collect();
-    renumbered.links.retain(|link| ids.contains_key(&link.a) && ids.contains_key(&link.b));
+    let with_new_id =
+        |(old, id): (&NodeId, u16)| NodePlan { id: NodeId(id), ..plan.nodes[old.index()].clone() };
+    renumbered.nodes = order.iter().zip(0..).map(with_new_id).collect();
+    renumbered.links.retain(|link| new_ids.contains_key(&link.a) && new_ids.contains_key(&link.b));
     for link in &mut renumbered.links {
-        let (one, other) = (ids[&link.a], ids[&link.b]);
-        (link.a, link.b) = (one.min(other), one.max(other));
+        (link.a, link.b) = lower_first(new_ids[&link.a], new_ids[&link.b]);
     }
     renumbered.links.sort_by_key(|link| (link.a, link.b, link.number));
-    let mut rename = |node: NodeId| ids.get(&node).copied();
-    rename_in_plan(&mut renumbered, &mut rename);
-    renumbered.own.change(|own: &mut Value| rename_in_fields(own, names(plan), &mut rename));
+    let mut rename = |node: NodeId| new_ids.get(&node).copied();
+    rename_in_actions_and_faults(&mut renumbered, &mut rename);
+    // `own` holds the protection's top-level fields, such as the server.
+    renumbered.own.change(|own: &mut Value| rename_in_fields(own, node_fields_of(plan), &mut rename));
     renumbered
 }
 
+/// The ends of a link, in the order in which a plan stores them.
+fn lower_first(a: NodeId, b: NodeId) -> (NodeId, NodeId) {
+    (a.min(b), a.max(b))
+}
+
 /// The plan without one node, to which nothing may refer.
-pub(super) fn without(plan: &Plan, node: NodeId) -> Plan {
-    let order: Vec<NodeId> = plan.nodes.iter().map(|of| of.id).filter(|id| *id != node).collect();
+pub(super) fn without_node(plan: &Plan, removed: NodeId) -> Plan {
+    let order: Vec<NodeId> = plan.nodes.iter().map(|node| node.id).filter(|id| *id != removed).collect();
     renumbered(plan, &order)
 }
 
 /// Removes unused links and nodes. Renumbering changes the nodes' random values, so if the failure
 /// disappears, small seeds are tried as well.
 pub(super) fn remove_unused(search: &mut Search<'_>) -> Result<(), OutOfTime> {
-    let named = named(&search.best);
-    let mut fewer_links = search.best.clone();
-    // An item that needs a link refers to both of its ends.
-    let mut needed = BTreeSet::new();
-    for nodes in &named {
-        needed.extend(nodes.iter().flat_map(|one| nodes.iter().map(move |other| (*one, *other))));
+    let node_sets = used_node_sets(&search.best);
+    // An action or fault that needs a link refers to both of its ends.
+    let mut needed_links = BTreeSet::new();
+    for nodes in &node_sets {
+        for &a in nodes {
+            needed_links.extend(nodes.iter().map(|&b| (a, b)));
+        }
     }
-    fewer_links.links.retain(|link| needed.contains(&(link.a, link.b)));
-    let named: BTreeSet<NodeId> = named.into_iter().flatten().collect();
-    let named: Vec<NodeId> = if named.is_empty() { vec![NodeId(0)] } else { named.into_iter().collect() };
-    let orders = orders(&named);
-    let both = orders.iter().map(|order| renumbered(&fewer_links, order)).collect();
-    if search.try_any(both)?.is_some() {
+    let mut fewer_links = search.best.clone();
+    fewer_links.links.retain(|link| needed_links.contains(&(link.a, link.b)));
+    let used: BTreeSet<NodeId> = node_sets.into_iter().flatten().collect();
+    let kept: Vec<NodeId> = if used.is_empty() { vec![NodeId(0)] } else { used.into_iter().collect() };
+    let orders = permutations(&kept);
+
+    // Remove the links and the nodes together if possible, and otherwise separately.
+    let fewer_links_and_nodes = orders.iter().map(|order| renumbered(&fewer_links, order)).collect();
+    if search.try_any(fewer_links_and_nodes)?.is_some() {
         return Ok(());
     }
     search.try_one(fewer_links)?;
-    if named.len() < search.best.nodes.len() {
-        let plans: Vec<Plan> = orders.iter().map(|order| renumbered(&search.best, order)).collect();
-        let reseeded =
-            (0..OTHER_SEEDS).flat_map(|seed| plans.iter().map(move |plan| Plan { seed, ..plan.clone() }));
-        let reseeded = reseeded.take(MAX_PERMUTATIONS * 4).collect();
-        if search.try_any(plans.clone())?.is_none() && search.try_any(reseeded)?.is_none() {
+    if kept.len() < search.best.nodes.len() {
+        let fewer_nodes: Vec<Plan> = orders.iter().map(|order| renumbered(&search.best, order)).collect();
+        let with_seed = |seed: u64| fewer_nodes.iter().map(move |plan| Plan { seed, ..plan.clone() });
+        let reseeded = (0..OTHER_SEEDS).flat_map(with_seed).take(MAX_RESEEDED_PLANS).collect();
+        if search.try_any(fewer_nodes.clone())?.is_none() && search.try_any(reseeded)?.is_none() {
             move_last_to_unused_id(search)?;
         }
     }
     Ok(())
 }
 
-/// Repeatedly gives the highest used node the id of an unused one, and drops the nodes above it.
+/// Repeatedly gives the highest used node the id of an unused one, and drops the nodes above it. All other
+/// nodes keep their ids, and so their random values.
 fn move_last_to_unused_id(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     loop {
         let plan = &search.best;
-        let named: BTreeSet<NodeId> = named(plan).into_iter().flatten().collect();
-        let Some(last) = named.last().copied() else { return Ok(()) };
-        let all = || (0..=last.0).map(NodeId);
-        let mut candidates = vec![renumbered(plan, &all().collect::<Vec<_>>())];
-        for free in all().filter(|id| !named.contains(id)) {
-            let order: Vec<NodeId> = all().map(|id| if id == free { last } else { id }).collect();
+        let used: BTreeSet<NodeId> = used_node_sets(plan).into_iter().flatten().collect();
+        let Some(last) = used.last().copied() else { return Ok(()) };
+        let ids_up_to_last = || (0..=last.0).map(NodeId);
+        let mut candidates = vec![renumbered(plan, &ids_up_to_last().collect::<Vec<_>>())];
+        for unused in ids_up_to_last().filter(|id| !used.contains(id)) {
+            let order: Vec<NodeId> =
+                ids_up_to_last().map(|id| if id == unused { last } else { id }).collect();
             candidates.push(renumbered(plan, &order[..last.index()]));
         }
         if search.try_any(candidates)?.is_none() {
@@ -168,53 +200,58 @@ fn move_last_to_unused_id(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 }
 
 /// Tries to merge each node into another.
-pub(super) fn merged(search: &mut Search<'_>) -> Result<(), OutOfTime> {
-    // A step removes at most node `from`, so going downwards keeps the remaining ids valid.
-    for from in (1..search.best.nodes.len() as u16).rev().map(NodeId) {
+pub(super) fn merge_nodes(search: &mut Search<'_>) -> Result<(), OutOfTime> {
+    // A step removes at most node `removed`, so going downwards keeps the remaining ids valid.
+    for removed in (1..search.best.nodes.len() as u16).rev().map(NodeId) {
         let plan = &search.best;
-        let into = plan.nodes.iter().map(|node| node.id).filter(|id| *id != from);
-        let candidates = into.filter_map(|into| merge(plan, from, into)).collect();
+        let others = plan.nodes.iter().map(|node| node.id).filter(|id| *id != removed);
+        let candidates = others.filter_map(|kept| with_nodes_merged(plan, removed, kept)).collect();
         search.try_any(candidates)?;
     }
     Ok(())
 }
 
-/// The plan in which `into` takes over everything from `from`. `None` if that plan is invalid, for example
+/// The plan in which `kept` takes over everything from `removed`. `None` if that plan is invalid, for example
 /// because a node would send to itself.
-fn merge(plan: &Plan, from: NodeId, into: NodeId) -> Option<Plan> {
+fn with_nodes_merged(plan: &Plan, removed: NodeId, kept: NodeId) -> Option<Plan> {
+    let replace = |id: NodeId| if id == removed { kept } else { id };
     let mut merged = plan.clone();
-    rename_in_plan(&mut merged, &mut |node| Some(if node == from { into } else { node }));
-    let moved = |id: NodeId| if id == from { into } else { id };
+    rename_in_actions_and_faults(&mut merged, &mut |node| Some(replace(node)));
     let mut links = BTreeMap::new();
-    // Drop the link between the two nodes.
-    for link in plan.links.iter().filter(|link| link.a == link.b || moved(link.a) != moved(link.b)) {
-        let (one, other) = (moved(link.a), moved(link.b));
-        let key = (one.min(other), one.max(other), link.number);
+    for link in &plan.links {
+        let (a, b) = lower_first(replace(link.a), replace(link.b));
+        let joins_merged_nodes = a == b && link.a != link.b;
+        if joins_merged_nodes {
+            continue;
+        }
         // If two links coincide, the one that did not move keeps its settings.
-        if !links.contains_key(&key) || (link.a, link.b) == (key.0, key.1) {
-            links.insert(key, LinkPlan { a: key.0, b: key.1, ..link.clone() });
+        let is_unmoved = (link.a, link.b) == (a, b);
+        let key = (a, b, link.number);
+        if is_unmoved || !links.contains_key(&key) {
+            links.insert(key, LinkPlan { a, b, ..link.clone() });
         }
     }
     merged.links = links.into_values().collect();
+    // Drop the faults of the link that joined the two nodes.
     merged.faults.retain(|fault| match fault.kind {
         FaultKind::Link { from, to, .. } if from == to => {
             merged.links.iter().any(|link| link.a == from && link.b == to)
         }
         _ => true,
     });
-    let merged = without(&merged, from);
+    let merged = without_node(&merged, removed);
     merged.check().is_ok().then_some(merged)
 }
 
-/// Permutations of these nodes, starting with their current order.
-fn orders(nodes: &[NodeId]) -> Vec<Vec<NodeId>> {
+/// Up to [`MAX_PERMUTATIONS`] permutations of these nodes, starting with their current order.
+fn permutations(nodes: &[NodeId]) -> Vec<Vec<NodeId>> {
     if nodes.is_empty() || nodes.len() > MAX_PERMUTED_NODES {
         return vec![nodes.to_vec()];
     }
     // Each node, followed by every permutation of the others.
     let beginning_with = |(index, first): (usize, NodeId)| {
         let others = [&nodes[..index], &nodes[index + 1..]].concat();
-        orders(&others).into_iter().map(move |others| [&[first][..], &others].concat())
+        permutations(&others).into_iter().map(move |tail| [&[first][..], &tail].concat())
     };
     nodes.iter().copied().enumerate().flat_map(beginning_with).take(MAX_PERMUTATIONS).collect()
 }
@@ -225,10 +262,14 @@ mod tests {
 
     #[test]
     fn permutations_are_distinct_bounded_and_start_with_the_current_order() {
-        let orders = orders(&[NodeId(4), NodeId(7), NodeId(9)]);
-        assert_eq!(orders[0], [NodeId(4), NodeId(7), NodeId(9)]);
-        assert_eq!(orders.iter().collect::<BTreeSet<_>>().len(), 6);
-        let of_first = |count| super::orders(&(0..count).map(NodeId).collect::<Vec<_>>()).len();
-        assert_eq!((of_first(4), of_first(8), of_first(9)), (24, MAX_PERMUTATIONS, 1));
+        let nodes = [NodeId(4), NodeId(7), NodeId(9)];
+        let orders = permutations(&nodes);
+        assert_eq!(orders[0], nodes);
+        assert_eq!(orders.iter().collect::<BTreeSet<_>>().len(), 3 * 2);
+
+        let count_for = |node_count| permutations(&(0..node_count).map(NodeId).collect::<Vec<_>>()).len();
+        assert_eq!(count_for(4), 4 * 3 * 2);
+        assert_eq!(count_for(8), MAX_PERMUTATIONS);
+        assert_eq!(count_for(9), 1, "more than MAX_PERMUTED_NODES keep their order");
     }
 }

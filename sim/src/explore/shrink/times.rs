@@ -1,8 +1,14 @@
 //! Shrinking passes for times and fault triggers.
 //!
-//! The run is ended at the violation, and idle gaps are shortened. A trigger such as an operation number,
-//! which tells a reader nothing, is replaced with a step of the engine or a time. Triggers are also shifted
-//! to follow the removal of earlier work.
+//! The run is ended at the violation, and idle gaps are shortened. `quiesce_us` is the time by which all
+//! faults of a plan have ended.
+//!
+//! A fault's *trigger* ([`When`]) is a time, or a numbered disk operation, task poll or engine step in one
+//! incarnation (`Life`) of a node. An operation or poll number means nothing to a reader, so it is replaced
+//! with a step or a time. Triggers are also shifted to follow the removal of earlier work.
+//!
+//! A crash with both a start time and a deadline (`can_have_trigger`) may also wait in between for the Nth
+//! occurrence of some event, which `Plan::trigger` returns.
 
 use super::search::Search;
 use super::{CandidateResult, OutOfTime, remove};
@@ -14,27 +20,39 @@ use std::collections::BTreeSet;
 /// The maximum number of gaps to shorten. A plan with more needs removals first.
 const MAX_GAPS: usize = 64;
 
-/// The factors by which a whole plan is sped up, and by which one gap is shortened.
+/// The factors by which a whole plan is sped up.
 const SPEEDUPS: [u64; 5] = [1_000, 100, 10, 5, 2];
+
+/// The divisors by which the idle time before or after the end of the faults is shortened.
+const ENDING_DIVISORS: [u64; 5] = [1_000, 100, 10, 4, 2];
+
+const NS_PER_US: u64 = 1_000;
+
+/// The divisors by which one gap is shortened.
 const GAP_DIVISORS: [u64; 8] = [1_000_000_000, 1_000, 100, 30, 10, 5, 3, 2];
 
 /// Ends the run at the violation, or as soon after it as still reproduces it.
 pub(super) fn end_after_failure(search: &mut Search<'_>) -> Result<(), OutOfTime> {
-    let Some(broken) = &search.seen.broken else { return Ok(()) };
-    let at_us = broken.at.0.div_ceil(1_000);
+    let Some(violation) = &search.best_run.broken else { return Ok(()) };
+    let violation_us = violation.at.0.div_ceil(NS_PER_US);
+    let just_after_us = violation_us.saturating_add(1);
     let plan = &search.best;
-    let mut candidates = vec![remove::until(plan, at_us), remove::until(plan, at_us.saturating_add(1))];
-    if broken.at < search.seen.covered && at_us.saturating_add(1) >= plan.end_us {
+    let mut candidates =
+        vec![remove::truncated_at(plan, violation_us), remove::truncated_at(plan, just_after_us)];
+    let is_found_before_run_ends = violation.at < search.best_run.covered;
+    if is_found_before_run_ends && just_after_us >= plan.end_us {
+        // The plan has no time to spare after the violation.
         return search.try_any(candidates).map(drop);
     }
     // An invariant that is checked at the end of the run fails whenever the run ends, so try shorter endings.
-    let last_us = instants(plan).into_iter().rfind(|us| *us < plan.quiesce_us).unwrap_or(0);
-    let (settle_us, idle_us) = (plan.end_us - plan.quiesce_us, plan.quiesce_us - last_us);
-    for share in [1_000, 100, 10, 4, 2] {
+    let last_activity_us = instants(plan).into_iter().rfind(|us| *us < plan.quiesce_us).unwrap_or(0);
+    let idle_us = plan.quiesce_us - last_activity_us;
+    let settle_us = plan.end_us - plan.quiesce_us;
+    for divisor in ENDING_DIVISORS {
         let mut shorter = plan.clone();
-        shorter.end_us = plan.quiesce_us + settle_us / share;
-        candidates.push(remove::until(&shorter, shorter.end_us));
-        candidates.push(moved(plan, plan.quiesce_us, idle_us - idle_us / share));
+        shorter.end_us = plan.quiesce_us + settle_us / divisor;
+        candidates.push(remove::truncated_at(&shorter, shorter.end_us));
+        candidates.push(moved_earlier(plan, plan.quiesce_us, idle_us - idle_us / divisor));
     }
     search.try_any(candidates).map(drop)
 }
@@ -44,6 +62,11 @@ fn instants(plan: &Plan) -> BTreeSet<u64> {
     let mut instants = BTreeSet::new();
     for_each_instant(&mut plan.clone(), |us| _ = instants.insert(*us));
     instants
+}
+
+/// The plan's first instant that is later than `after_us`.
+fn next_instant(plan: &Plan, after_us: u64) -> Option<u64> {
+    instants(plan).into_iter().find(|us| *us > after_us)
 }
 
 /// Calls `visit` on every instant in the plan.
@@ -60,7 +83,7 @@ fn for_each_instant(plan: &mut Plan, mut visit: impl FnMut(&mut u64)) {
 }
 
 /// Moves every instant from `from_us` on earlier by `earlier_us`.
-fn moved(plan: &Plan, from_us: u64, earlier_us: u64) -> Plan {
+fn moved_earlier(plan: &Plan, from_us: u64, earlier_us: u64) -> Plan {
     let mut moved = plan.clone();
     for_each_instant(&mut moved, |us| {
         if *us >= from_us {
@@ -70,51 +93,52 @@ fn moved(plan: &Plan, from_us: u64, earlier_us: u64) -> Plan {
     moved
 }
 
-/// Speeds up everything after the first action by a factor of `times`, including durations.
-fn faster(plan: &Plan, times: u64) -> Plan {
+/// Speeds up everything after the first action by `factor`, including durations.
+fn sped_up(plan: &Plan, factor: u64) -> Plan {
     let mut faster = plan.clone();
     let first_us = plan.actions.iter().map(|action| action.at_us).min().unwrap_or(0);
-    let sooner = |us: u64| first_us.min(us) + us.saturating_sub(first_us) / times;
-    let instants = plan.protection.vocabulary().instants;
-    for_each_instant(&mut faster, |us| *us = sooner(*us));
+    let scale_instant = |us: u64| first_us.min(us) + us.saturating_sub(first_us) / factor;
+    // All other times in an action are durations.
+    let instant_fields = plan.protection.vocabulary().instants;
+    for_each_instant(&mut faster, |us| *us = scale_instant(*us));
     for action in &mut faster.actions {
         let mut fields = action.act.fields();
         for (field, value) in fields.iter_mut().filter(|(field, _)| field.ends_with("_us")) {
             if let Some(us) = value.as_u64() {
-                let is_instant = instants.contains(&field.as_str());
-                *value = if is_instant { sooner(us) } else { us / times }.into();
+                let is_instant = instant_fields.contains(&field.as_str());
+                *value = if is_instant { scale_instant(us) } else { us / factor }.into();
             }
         }
         action.act = Entry::of(&fields);
     }
     for fault in &mut faster.faults {
         if let FaultKind::Crash { down_us, .. } = &mut fault.kind {
-            *down_us /= times;
+            *down_us /= factor;
         }
     }
     faster
 }
 
 /// Doubles every instant. Minimised times leave no slack for a change that delays anything.
-pub(super) fn slower(plan: &Plan) -> Plan {
+pub(super) fn with_doubled_times(plan: &Plan) -> Plan {
     let mut slower = plan.clone();
     for_each_instant(&mut slower, |us| *us = us.saturating_mul(2));
     slower
 }
 
 /// Speeds up the whole plan, then shortens each idle gap, earliest first.
-pub(super) fn gaps(search: &mut Search<'_>) -> Result<(), OutOfTime> {
+pub(super) fn shorten_gaps(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let plan = search.best.clone();
-    search.bisect(SPEEDUPS.len(), |index| Some(faster(&plan, SPEEDUPS[index])))?;
-    let mut before_us = 0;
+    search.bisect(SPEEDUPS.len(), |index| Some(sped_up(&plan, SPEEDUPS[index])))?;
+    let mut gap_start_us = 0;
     for _ in 0..MAX_GAPS {
         let plan = &search.best.clone();
-        let Some(next_us) = instants(plan).into_iter().find(|us| *us > before_us) else { return Ok(()) };
-        let gap_us = next_us - before_us;
-        let shorter = |index: usize| Some(moved(plan, next_us, gap_us - gap_us / GAP_DIVISORS[index]));
+        let Some(gap_end_us) = next_instant(plan, gap_start_us) else { return Ok(()) };
+        let gap_us = gap_end_us - gap_start_us;
+        let shorter =
+            |index: usize| Some(moved_earlier(plan, gap_end_us, gap_us - gap_us / GAP_DIVISORS[index]));
         search.bisect(GAP_DIVISORS.len(), shorter)?;
-        let after = |us: &u64| *us > before_us;
-        before_us = instants(&search.best).into_iter().find(after).unwrap_or(u64::MAX);
+        gap_start_us = next_instant(&search.best, gap_start_us).unwrap_or(u64::MAX);
     }
     Ok(())
 }
@@ -126,22 +150,23 @@ const STEP_COUNTS: u32 = 3;
 const MAX_INCARNATIONS: usize = 4;
 
 /// How far the number in a trigger is shifted after something before it has been removed.
-const NEARBY: i32 = 4;
+const MAX_SHIFT: i32 = 4;
 
-/// A crash has dozens of possible triggers, so they are tried only before and after times are first simplified.
+/// A crash has dozens of possible triggers, so they are tried only before and after times are first
+/// simplified.
 const TRIGGER_ROUNDS: u32 = 2;
 
 /// Tries simpler triggers for every fault.
-pub(super) fn simpler_triggers(search: &mut Search<'_>) -> Result<(), OutOfTime> {
-    let rounds =
-        search.trigger_rounds.entry(search.best.actions.len() + search.best.faults.len()).or_default();
+pub(super) fn simplify_triggers(search: &mut Search<'_>) -> Result<(), OutOfTime> {
+    let item_count = search.best.actions.len() + search.best.faults.len();
+    let rounds = search.trigger_rounds.entry(item_count).or_default();
     if *rounds == TRIGGER_ROUNDS {
         return Ok(());
     }
     *rounds += 1;
     for index in 0..search.best.faults.len() {
         let fault = &search.best.faults[index];
-        let began = search.seen.began.get(&fault.id).copied();
+        let began = search.best_run.began.get(&fault.id).copied();
         let with_trigger = |at| with_trigger(&search.best, index, at);
         let candidates =
             alternative_triggers(&search.best, fault, began).into_iter().map(with_trigger).collect();
@@ -155,6 +180,7 @@ fn with_trigger(plan: &Plan, index: usize, at: When) -> Plan {
     let mut plan = plan.clone();
     let fault = &mut plan.faults[index];
     if fault.can_have_trigger() {
+        // Without its deadline, the crash strikes at `at` and waits for no further event.
         fault.until_us = None;
     }
     fault.at = at;
@@ -164,63 +190,69 @@ fn with_trigger(plan: &Plan, index: usize, at: When) -> Plan {
 /// Alternative triggers for a fault, simplest first. Crashes prefer a step of the engine, which is more
 /// informative than a time and stays valid when times change.
 fn alternative_triggers(plan: &Plan, fault: &Fault, began: Option<SimTime>) -> Vec<When> {
-    let mut found = Vec::new();
+    let mut triggers = Vec::new();
+    // The same step, whichever table it touches.
     if let When::Step { node, life, step, table: Some(_), count } = fault.at {
-        found.extend([count, 1, 2, 3].map(|count| When::Step { node, life, step, table: None, count }));
+        triggers.extend([count, 1, 2, 3].map(|count| When::Step { node, life, step, table: None, count }));
     }
+    // For a crash, the steps of each incarnation that it may have ended.
     if let FaultKind::Crash { node, .. } = fault.kind {
-        let of_node = |other: &&Fault| matches!(&other.kind, FaultKind::Crash { node: crashed, .. } if *crashed == node);
-        let lives = match fault.at {
+        let crashes_node = |other: &&Fault| matches!(&other.kind, FaultKind::Crash { node: crashed, .. } if *crashed == node);
+        let incarnations = match fault.at {
             When::Step { .. } => Vec::new(),
             When::Operation { life, .. } | When::Poll { life, .. } => vec![life],
             When::Time { .. } => {
-                let crashes = plan.faults.iter().filter(of_node).count();
+                let crashes = plan.faults.iter().filter(crashes_node).count();
                 (0..).map(Life).take(crashes.min(MAX_INCARNATIONS)).collect()
             }
         };
-        found.extend(lives.into_iter().flat_map(|life| steps(node, life)));
+        triggers.extend(incarnations.into_iter().flat_map(|life| step_triggers(node, life)));
     }
+    // The end or the start of a disk operation, instead of its middle.
     if let When::Operation { node, life, operation, phase: Phase::Partly } = fault.at {
-        let at = |phase| When::Operation { node, life, operation, phase };
-        found.extend([Phase::After, Phase::Before].map(at));
+        let in_phase = |phase| When::Operation { node, life, operation, phase };
+        triggers.extend([Phase::After, Phase::Before].map(in_phase));
     }
+    // The time at which the fault struck, unless it is a plain time already.
     if fault.at.life().is_some() || fault.can_have_trigger() {
-        found.extend(began.into_iter().flat_map(times));
+        triggers.extend(began.into_iter().flat_map(time_triggers));
     }
-    found
+    triggers
 }
 
 /// The steps of an incarnation to try as the trigger of a crash.
-fn steps(node: NodeId, life: Life) -> impl Iterator<Item = When> {
+fn step_triggers(node: NodeId, life: Life) -> impl Iterator<Item = When> {
     let at = move |step, count| When::Step { node, life, step, table: None, count };
     (1..=STEP_COUNTS).flat_map(move |count| Step::ALL.iter().map(move |step| at(*step, count)))
 }
 
-fn times(began: SimTime) -> [When; 2] {
-    [began.as_us(), began.0.div_ceil(1_000)].map(|us| When::Time { us })
+/// The time at which a fault began, rounded down and up to a microsecond.
+fn time_triggers(began: SimTime) -> [When; 2] {
+    [began.as_us(), began.0.div_ceil(NS_PER_US)].map(|us| When::Time { us })
 }
 
-/// Candidates in which one fault waits for a nearby trigger, or for the time at which it struck in `seen`.
-pub(super) fn with_shifted_triggers(plan: &Plan, seen: &CandidateResult) -> Vec<Plan> {
-    let mut found = Vec::new();
+/// Candidates in which one fault waits for a nearby trigger, or for the time at which it struck in `run`.
+pub(super) fn with_shifted_triggers(plan: &Plan, run: &CandidateResult) -> Vec<Plan> {
+    let strike_times = |fault: &Fault| run.began.get(&fault.id).copied().into_iter().flat_map(time_triggers);
+    let mut candidates = Vec::new();
+    // Faults at a numbered operation, poll or step.
     for (index, fault) in plan.faults.iter().enumerate().filter(|(_, fault)| fault.at.life().is_some()) {
-        let began = seen.began.get(&fault.id).into_iter().flat_map(|began| times(*began));
-        found.extend(nearby(fault.at).chain(began).map(|at| with_trigger(plan, index, at)));
+        let triggers = nearby(fault.at).chain(strike_times(fault));
+        candidates.extend(triggers.map(|at| with_trigger(plan, index, at)));
     }
+    // Crashes that wait for the Nth occurrence of an event.
     for (index, fault) in plan.faults.iter().enumerate() {
         let Some(trigger) = plan.trigger(fault) else { continue };
-        found.extend(
-            (1..trigger.count).rev().take(NEARBY as usize).map(|count| with_count(plan, fault, count)),
-        );
-        let began = seen.began.get(&fault.id).into_iter().flat_map(|began| times(*began));
-        found.extend(began.map(|at| with_trigger(plan, index, at)));
+        let lower_counts = (1..trigger.count).rev().take(MAX_SHIFT as usize);
+        candidates.extend(lower_counts.map(|count| with_trigger_count(plan, fault, count)));
+        candidates.extend(strike_times(fault).map(|at| with_trigger(plan, index, at)));
     }
-    found.extend((0..plan.faults.len()).filter_map(|index| one_operation_earlier(plan, index)));
-    found
+    candidates.extend((0..plan.faults.len()).filter_map(|index| one_operation_earlier(plan, index)));
+    candidates
 }
 
 /// The plan in which the trigger of a crash waits for another occurrence.
-fn with_count(plan: &Plan, crash: &Fault, count: u32) -> Plan {
+fn with_trigger_count(plan: &Plan, crash: &Fault, count: u32) -> Plan {
     let mut plan = plan.clone();
     plan.change_crash_model(|model| {
         for trigger in model.triggers.iter_mut().filter(|trigger| trigger.fault == crash.id) {
@@ -240,14 +272,16 @@ fn one_operation_earlier(plan: &Plan, index: usize) -> Option<Plan> {
 
 /// The triggers near `at`, nearest first and earlier before later.
 fn nearby(at: When) -> impl Iterator<Item = When> {
-    (1..=NEARBY).flat_map(|by| [-by, by]).filter_map(move |by| {
+    (1..=MAX_SHIFT).flat_map(|shift| [-shift, shift]).filter_map(move |shift| {
         let mut near = at;
         match &mut near {
             When::Time { .. } => return None,
             When::Operation { operation: number, .. } | When::Poll { poll: number, .. } => {
-                *number = number.checked_add_signed(by.into())?;
+                *number = number.checked_add_signed(shift.into())?;
             }
-            When::Step { count, .. } => *count = count.checked_add_signed(by).filter(|count| *count > 0)?,
+            When::Step { count, .. } => {
+                *count = count.checked_add_signed(shift).filter(|count| *count > 0)?
+            }
         }
         Some(near)
     })

@@ -2,7 +2,9 @@
 //! defaults, and round numbers. Also measures plans, with [`Size`] for people and [`Weight`] for the
 //! shrinker.
 //!
-//! A plan is treated as one JSON tree, in which a field's default depends only on its name.
+//! A plan is treated as one JSON tree, in which a field's default depends only on its name. The protection's
+//! [`Vocabulary`] describes the fields that it adds. A number whose default is 1, such as `count`, is taken
+//! to be a number of repetitions.
 
 use super::OutOfTime;
 use super::search::Search;
@@ -14,7 +16,7 @@ use serde_json::{Map, Number, Value};
 use std::collections::BTreeSet;
 
 /// Values are simplified only in plans with at most this many actions and faults.
-const FEW: usize = 40;
+const MAX_ITEMS_TO_SIMPLIFY: usize = 40;
 
 /// Larger numbers of repetitions are only rounded.
 const MAX_EXACT_REPETITIONS: i128 = 100_000;
@@ -65,9 +67,10 @@ impl<'v> Defaults<'v> {
     }
 
     /// The default of a field. Objects, and strings without a known default, keep their `value`.
-    fn value(&self, field: &str, value: &Value) -> Value {
-        let of_protection = self.vocabulary.usual.iter().find(|(name, _)| *name == field);
-        let known = of_protection.map(|(_, number)| (*number).into()).or_else(|| world_default(field));
+    fn default_of(&self, field: &str, value: &Value) -> Value {
+        // `usual` lists the protection's defaults that are not 0.
+        let protection_default = self.vocabulary.usual.iter().find(|(name, _)| *name == field);
+        let known = protection_default.map(|(_, number)| (*number).into()).or_else(|| world_default(field));
         match value {
             Value::Null | Value::Object(_) => value.clone(),
             Value::String(_) => known.unwrap_or_else(|| value.clone()),
@@ -97,9 +100,14 @@ fn visit_tree(
     }
 }
 
-/// Visits the values under `fields` of a plan, except ids and the node fields in `names`.
-fn visit_fields(fields: &[&str], plan: &mut Value, names: &[&str], visit: &mut dyn FnMut(&str, &mut Value)) {
-    let skip = |field: &str| ID_FIELDS.contains(&field) || names.contains(&field);
+/// Visits the values under `fields` of a plan, except ids and `node_fields`.
+fn visit_fields(
+    fields: &[&str],
+    plan: &mut Value,
+    node_fields: &[&str],
+    visit: &mut dyn FnMut(&str, &mut Value),
+) {
+    let skip = |field: &str| ID_FIELDS.contains(&field) || node_fields.contains(&field);
     for field in fields {
         plan.get_mut(field).into_iter().for_each(|value| visit_tree(field, value, &skip, visit));
     }
@@ -115,17 +123,17 @@ fn visit_values(plan: &mut Value, vocabulary: &Vocabulary, visit: &mut dyn FnMut
     }
 }
 
-fn tree(plan: &Plan) -> Value {
+fn to_tree(plan: &Plan) -> Value {
     serde_json::to_value(plan).expect("a plan serializes to JSON")
 }
 
-fn number(value: &Value) -> Option<i128> {
+fn as_integer(value: &Value) -> Option<i128> {
     value.as_number()?.as_i128()
 }
 
 /// Makes every value as simple as the failure allows.
-pub(super) fn simpler(search: &mut Search<'_>) -> Result<(), OutOfTime> {
-    if search.best.actions.len() + search.best.faults.len() > FEW {
+pub(super) fn simplify_all(search: &mut Search<'_>) -> Result<(), OutOfTime> {
+    if search.best.actions.len() + search.best.faults.len() > MAX_ITEMS_TO_SIMPLIFY {
         return Ok(());
     }
     reset_groups(search)?;
@@ -139,9 +147,10 @@ pub(super) fn lower_counts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     simplify_fields(search, |field| field == "count")
 }
 
-/// Applies what an action does to every Nth message to all of them, so that the failure may need fewer messages and no fault.
-pub(super) fn shortest_periods(search: &mut Search<'_>) -> Result<(), OutOfTime> {
-    let mut tree = tree(&search.best);
+/// Sets each `*_every` field of an action to 1, so that what applied to every Nth message applies to all. The
+/// failure may then need fewer messages and no fault.
+pub(super) fn set_periods_to_one(search: &mut Search<'_>) -> Result<(), OutOfTime> {
+    let mut tree = to_tree(&search.best);
     visit_fields(&["actions"], &mut tree, &[], &mut |field, value| {
         if field.ends_with("_every") && value.as_u64() > Some(1) {
             *value = 1.into();
@@ -151,9 +160,9 @@ pub(super) fn shortest_periods(search: &mut Search<'_>) -> Result<(), OutOfTime>
     search.try_any(vec![Plan { faults: Vec::new(), ..plan.clone() }, plan]).map(drop)
 }
 
-/// The plan in which replays name the same packets after `removed` earlier ones are gone.
-pub(super) fn renumbered(plan: &Plan, removed: u64) -> Option<Plan> {
-    let mut tree = tree(plan);
+/// The plan in which replays name the same packets after `removed` earlier packets are gone.
+pub(super) fn with_lower_packet_numbers(plan: &Plan, removed: u64) -> Option<Plan> {
+    let mut tree = to_tree(plan);
     visit_fields(&["actions"], &mut tree, &[], &mut |field, value| {
         if PACKET_NUMBERS.contains(&field)
             && let Some(lower) = value.as_u64().and_then(|number| number.checked_sub(removed))
@@ -164,6 +173,7 @@ pub(super) fn renumbered(plan: &Plan, removed: u64) -> Option<Plan> {
     parse_tree(plan, tree)
 }
 
+/// Simplifies, one at a time, the values whose field name satisfies `is_wanted`.
 fn simplify_fields(search: &mut Search<'_>, is_wanted: fn(&str) -> bool) -> Result<(), OutOfTime> {
     let mut required = BTreeSet::new();
     let mut values = values_of(&search.best);
@@ -177,7 +187,8 @@ fn simplify_fields(search: &mut Search<'_>, is_wanted: fn(&str) -> bool) -> Resu
     Ok(())
 }
 
-/// Tries to drop, reset, lower or round one value. `required` collects the fields that cannot be dropped.
+/// Tries to drop, reset, lower or round the value at `index` in [`values_of`], and returns whether the plan
+/// changed. `required` collects the fields that cannot be dropped.
 fn simplify_value(
     search: &mut Search<'_>,
     index: usize,
@@ -186,75 +197,82 @@ fn simplify_value(
     required: &mut BTreeSet<String>,
 ) -> Result<bool, OutOfTime> {
     let plan = search.best.clone();
-    let default = Defaults::of(&plan).value(field, value);
-    let with = |other: &Value| replaced(&plan, index, other);
+    let default = Defaults::of(&plan).default_of(field, value);
+    let plan_with = |other: &Value| with_value_replaced(&plan, index, other);
     let mut candidates = Vec::new();
     if !value.is_null() && !required.contains(field) {
-        candidates.extend(with(&Value::Null));
+        candidates.extend(plan_with(&Value::Null));
         if candidates.is_empty() {
             required.insert(field.to_owned());
         }
     }
     if default != *value {
-        candidates.extend(with(&default));
+        candidates.extend(plan_with(&default));
     }
     if search.try_any(candidates)?.is_some() {
         return Ok(true);
     }
-    match (number(value), number(&default)) {
+    match (as_integer(value), as_integer(&default)) {
+        // A protection's settings may be reset to their defaults, but not lowered.
         (Some(value), Some(default)) if !plan.protection.vocabulary().settings.contains(&field) => {
-            simplify_number(search, value, default, &|other| with(&Number::from_i128(other)?.into()))
+            simplify_number(search, value, default, &|other| plan_with(&Number::from_i128(other)?.into()))
         }
         _ => Ok(false),
     }
 }
 
+/// Tries to lower a number, or else to round it up. `plan_with` builds the plan that has another number.
 fn simplify_number(
     search: &mut Search<'_>,
     value: i128,
     default: i128,
-    with: &dyn Fn(i128) -> Option<Plan>,
+    plan_with: &dyn Fn(i128) -> Option<Plan>,
 ) -> Result<bool, OutOfTime> {
     let (mut lower, rounded_up): (Vec<i128>, Vec<i128>) =
         simpler_than(value, default).into_iter().partition(|other| other.abs() < value.abs());
     lower.sort_by_key(|other| other.abs());
     if default == 1 && value <= MAX_EXACT_REPETITIONS {
-        return lower_repetitions(search, value, &lower, with);
+        return lower_repetitions(search, value, &lower, plan_with);
     }
-    Ok(search.bisect(lower.len(), |index| with(lower[index]))?
-        || search.try_any(rounded_up.into_iter().filter_map(with).collect())?.is_some())
+    Ok(search.bisect(lower.len(), |index| plan_with(lower[index]))?
+        || search.try_any(rounded_up.into_iter().filter_map(plan_with).collect())?.is_some())
 }
 
-/// Fewer repetitions make a cheaper run, so the small `lower` values are tried in ascending order before bisecting.
+/// Searches for the lowest number of repetitions that still fails. Fewer repetitions make a cheaper run, so
+/// the small `lower` values are tried in ascending order before bisecting.
 fn lower_repetitions(
     search: &mut Search<'_>,
     value: i128,
     lower: &[i128],
-    with: &dyn Fn(i128) -> Option<Plan>,
+    plan_with: &dyn Fn(i128) -> Option<Plan>,
 ) -> Result<bool, OutOfTime> {
     let (counts, candidates): (Vec<i128>, Vec<Plan>) = lower
         .iter()
         .filter(|count| **count <= value / 2)
-        .filter_map(|count| Some((*count, with(*count)?)))
+        .filter_map(|count| Some((*count, plan_with(*count)?)))
         .unzip();
-    let found = search.try_any(candidates)?;
-    let least = counts[..found.unwrap_or(counts.len())].last().map_or(1, |rejected| rejected + 1);
-    let accepted = found.map_or(value, |index| counts[index]);
-    let between = usize::try_from(accepted - least).unwrap_or(0);
-    Ok(search.bisect(between, |index| with(least + index as i128))? || found.is_some())
+    let accepted_index = search.try_any(candidates)?;
+    // Bisect between the highest count that was rejected and the lowest that is known to fail.
+    let rejected = &counts[..accepted_index.unwrap_or(counts.len())];
+    let lowest_untried = rejected.last().map_or(1, |count| count + 1);
+    let lowest_failing = accepted_index.map_or(value, |index| counts[index]);
+    let untried = usize::try_from(lowest_failing - lowest_untried).unwrap_or(0);
+    let has_lowered = search.bisect(untried, |index| plan_with(lowest_untried + index as i128))?;
+    Ok(has_lowered || accepted_index.is_some())
 }
 
 /// Replays fewer packets after each crash, or none if the plan's own replays suffice.
-pub(super) fn fewer_recent_replays(search: &mut Search<'_>) -> Result<(), OutOfTime> {
-    let with = |count| {
+pub(super) fn lower_recent_replays(search: &mut Search<'_>) -> Result<(), OutOfTime> {
+    let plan_with = |count| {
         let mut plan = search.best.clone();
         plan.change_crash_model(|model| model.recent_replays = count);
         plan
     };
-    search.try_any([0, 1, 2].map(with).into()).map(drop)
+    search.try_any([0, 1, 2].map(plan_with).into()).map(drop)
 }
 
-/// Resets whole groups of values to their defaults.
+/// Resets whole groups of values to their defaults: the configuration, the ids, the replays after a crash,
+/// and the machines and links.
 fn reset_groups(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let plan = &search.best;
     let mut default = Plan { config: plan.protection.vocabulary().config.clone(), ..plan.clone() };
@@ -264,14 +282,14 @@ fn reset_groups(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     renumbered.actions.iter_mut().zip(0..).for_each(|(action, index)| action.id = ActionId(index));
     renumbered.renumber_faults();
     search.try_one(renumbered)?;
-    fewer_recent_replays(search)?;
+    lower_recent_replays(search)?;
     for group in [&["profile", "nodes", "links"][..], &["profile"], &["nodes"], &["links"]] {
         let plan = &search.best;
         let defaults = Defaults::of(plan);
-        let mut tree = tree(plan);
+        let mut tree = to_tree(plan);
         visit_fields(group, &mut tree, defaults.vocabulary.nodes, &mut |field, value| {
             if !value.is_array() {
-                *value = defaults.value(field, value);
+                *value = defaults.default_of(field, value);
             }
         });
         let candidate = parse_tree(plan, tree);
@@ -283,19 +301,19 @@ fn reset_groups(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 /// Every value of a plan that can be simplified, with the name of its field.
 fn values_of(plan: &Plan) -> Vec<(String, Value)> {
     let mut values = Vec::new();
-    visit_values(&mut tree(plan), plan.protection.vocabulary(), &mut |field, value| {
+    visit_values(&mut to_tree(plan), plan.protection.vocabulary(), &mut |field, value| {
         values.push((field.to_owned(), value.clone()));
     });
     values
 }
 
 /// The plan with the value at `index` in [`values_of`] replaced. `None` if the result does not parse.
-fn replaced(plan: &Plan, index: usize, by: &Value) -> Option<Plan> {
-    let mut tree = tree(plan);
+fn with_value_replaced(plan: &Plan, index: usize, replacement: &Value) -> Option<Plan> {
+    let mut tree = to_tree(plan);
     let mut indices = 0..;
     visit_values(&mut tree, plan.protection.vocabulary(), &mut |_, value| {
         if indices.next() == Some(index) {
-            value.clone_from(by);
+            value.clone_from(replacement);
         }
     });
     parse_tree(plan, tree)
@@ -307,6 +325,9 @@ fn parse_tree(plan: &Plan, tree: Value) -> Option<Plan> {
     Some(Plan { protection: plan.protection, ..parsed })
 }
 
+/// Doubling a number makes it as much harder to read as this many more significant digits.
+const COST_PER_BIT: u64 = 8;
+
 /// How hard a number is to read. The default costs nothing. Other numbers are ranked by magnitude, then by
 /// their significant digits.
 fn cost(value: i128, default: i128) -> u64 {
@@ -315,34 +336,35 @@ fn cost(value: i128, default: i128) -> u64 {
     }
     let magnitude = value.unsigned_abs();
     let bits = u64::from(u128::BITS - magnitude.leading_zeros());
-    let digits = magnitude.to_string().trim_end_matches('0').len();
-    1 + 8 * bits + digits as u64 + u64::from(value < 0)
+    let significant_digits = magnitude.to_string().trim_end_matches('0').len() as u64;
+    let minus_sign = u64::from(value < 0);
+    1 + COST_PER_BIT * bits + significant_digits + minus_sign
 }
 
 /// Candidates that are simpler than `value`, simplest first.
 fn simpler_than(value: i128, default: i128) -> Vec<i128> {
     let magnitude = value.unsigned_abs().min(u128::from(u64::MAX)).cast_signed();
     let sign = if value < 0 { -1 } else { 1 };
-    let mut found = vec![0, 1, 2, 3, default];
-    let mut power = 1;
-    while power <= magnitude {
-        found.extend([1, 2, 5].map(|digit| sign * digit * power));
-        if power * 100 > magnitude {
-            // The value itself, rounded down and up to its first digits.
-            let down = magnitude / power * power;
-            found.extend([sign * down, sign * (down + power)]);
+    let mut candidates = vec![0, 1, 2, 3, default];
+    let mut power_of_ten = 1;
+    while power_of_ten <= magnitude {
+        candidates.extend([1, 2, 5].map(|digit| sign * digit * power_of_ten));
+        if power_of_ten * 100 > magnitude {
+            // The value itself, rounded down and up to its first one or two digits.
+            let rounded_down = magnitude / power_of_ten * power_of_ten;
+            candidates.extend([sign * rounded_down, sign * (rounded_down + power_of_ten)]);
         }
-        power *= 10;
+        power_of_ten *= 10;
     }
-    found.extend([sign * (magnitude / 2), sign * (magnitude - 1)]);
-    let (before, size) = (cost(value, default), value.unsigned_abs());
-    found.retain(|other| {
-        let cost = cost(*other, default);
-        cost < before || (cost == before && other.unsigned_abs() < size)
+    candidates.extend([sign * (magnitude / 2), sign * (magnitude - 1)]);
+    let value_cost = cost(value, default);
+    candidates.retain(|other| {
+        let other_cost = cost(*other, default);
+        other_cost < value_cost || (other_cost == value_cost && other.unsigned_abs() < value.unsigned_abs())
     });
-    found.sort_unstable_by_key(|other| (cost(*other, default), *other));
-    found.dedup();
-    found
+    candidates.sort_unstable_by_key(|other| (cost(*other, default), *other));
+    candidates.dedup();
+    candidates
 }
 
 /// The size of a plan, as shown in reports.
@@ -377,57 +399,86 @@ impl Size {
 /// weight, which is bounded below, so shrinking terminates.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Weight {
-    parts: [usize; 4],
-    details: [u64; 3],
+    parts: PartCounts,
+    details: DetailCosts,
 }
 
 impl Weight {
     pub(super) fn of(plan: &Plan) -> Self {
-        Self { parts: parts(plan), details: details(plan) }
+        Self { parts: part_counts(plan), details: detail_costs(plan) }
     }
 
     /// Whether `plan` is lighter than this weight. The expensive `details` are computed only to break a tie.
-    pub(super) fn exceeds(&self, plan: &Plan) -> bool {
-        let parts = parts(plan);
-        self.parts > parts || (self.parts == parts && self.details > details(plan))
+    pub(super) fn is_heavier_than(&self, plan: &Plan) -> bool {
+        let parts = part_counts(plan);
+        self.parts > parts || (self.parts == parts && self.details > detail_costs(plan))
     }
 }
 
-fn parts(plan: &Plan) -> [usize; 4] {
-    [plan.actions.len() + plan.faults.len(), plan.nodes.len(), plan.links.len(), plan.bugs.len()]
+/// How many parts a plan has. The fields are compared in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct PartCounts {
+    actions_and_faults: usize,
+    nodes: usize,
+    links: usize,
+    bugs: usize,
 }
 
-/// How hard a plan is to read, in decreasing priority: the number of values plus those that differ from their
-/// defaults, the total of the repetition counts, and the cost of its numbers.
-fn details(plan: &Plan) -> [u64; 3] {
-    let moved = plan.actions.iter().zip(0..).filter(|(action, index)| action.id.0 != *index).count()
-        + plan.faults.iter().zip(0..).filter(|(fault, index)| fault.id.0 != *index).count();
+fn part_counts(plan: &Plan) -> PartCounts {
+    PartCounts {
+        actions_and_faults: plan.actions.len() + plan.faults.len(),
+        nodes: plan.nodes.len(),
+        links: plan.links.len(),
+        bugs: plan.bugs.len(),
+    }
+}
+
+/// How hard a plan's values are to read. The fields are compared in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct DetailCosts {
+    /// The number of values, plus the non-numeric ones that differ from their defaults, plus penalties for
+    /// ids out of sequence, deviations, triggers and replays after a crash.
+    values: u64,
+    /// The total of the repetition counts.
+    repetitions: u64,
+    /// The total [`cost`] of the numbers.
+    numbers: u64,
+}
+
+fn detail_costs(plan: &Plan) -> DetailCosts {
+    let ids_out_of_sequence =
+        plan.actions.iter().zip(0..).filter(|(action, index)| action.id.0 != *index).count()
+            + plan.faults.iter().zip(0..).filter(|(fault, index)| fault.id.0 != *index).count();
     let triggers: u64 = plan.faults.iter().map(trigger_cost).sum();
+    let recent_replays = u64::from(plan.crash_model().recent_replays);
+    let penalties = (ids_out_of_sequence + plan.deviations.len()) as u64 + triggers + recent_replays;
+    let mut costs = DetailCosts { values: penalties, repetitions: 0, numbers: 0 };
     let defaults = Defaults::of(plan);
-    let mut values =
-        (moved + plan.deviations.len()) as u64 + triggers + u64::from(plan.crash_model().recent_replays);
-    let (mut times, mut digits) = (0_u64, 0);
-    visit_values(&mut tree(plan), defaults.vocabulary, &mut |field, value| {
-        let default = defaults.value(field, value);
-        values += u64::from(!value.is_null());
-        match (number(value), number(&default)) {
+    visit_values(&mut to_tree(plan), defaults.vocabulary, &mut |field, value| {
+        let default = defaults.default_of(field, value);
+        costs.values += u64::from(!value.is_null());
+        match (as_integer(value), as_integer(&default)) {
             (Some(number), Some(default)) => {
-                digits += cost(number, default);
-                // A count of 0 means "always", so it must not weigh less than 1.
-                let happens = value.as_u64().filter(|_| default == 1);
-                times = times.saturating_add(happens.map_or(0, |times| times.max(1)));
+                costs.numbers += cost(number, default);
+                if default == 1
+                    && let Some(count) = value.as_u64()
+                {
+                    // A count of 0 means "always", so it must not weigh less than 1.
+                    costs.repetitions = costs.repetitions.saturating_add(count.max(1));
+                }
             }
-            _ => values += u64::from(*value != default),
+            _ => costs.values += u64::from(*value != default),
         }
     });
-    [values, times, digits]
+    costs
 }
 
-/// The cost of a fault's trigger. A step of the engine is simplest for a crash, and a time for any other
-/// fault.
+/// The cost of a fault's trigger, in the unit of [`DetailCosts::values`]. A step of the engine is simplest
+/// for a crash, and a time for any other fault. Operation and poll numbers mean little to a reader.
 fn trigger_cost(fault: &Fault) -> u64 {
     let is_crash = matches!(fault.kind, FaultKind::Crash { .. });
     match fault.at {
+        // A crash that may wait for some event between its start time and a deadline.
         When::Time { .. } if fault.can_have_trigger() => 25,
         When::Time { .. } if is_crash => 14,
         When::Time { .. } => 0,
@@ -444,15 +495,20 @@ mod tests {
 
     #[test]
     fn simpler_values_come_simplest_first() {
+        // The arguments are a value and its default. Nothing is simpler than the default.
         assert_eq!(simpler_than(0, 0), Vec::<i128>::new());
         assert_eq!(simpler_than(1_000, 1_000), Vec::<i128>::new());
         assert_eq!(simpler_than(2, 1), [1, 0]);
         assert!(simpler_than(6, 1).contains(&5), "a count can be lowered by one");
-        let of = simpler_than(48_213, 0);
-        assert_eq!(of[0], 0);
+
+        // The default comes first, followed by round numbers below and above the value.
+        let simpler_values = simpler_than(48_213, 0);
+        assert_eq!(simpler_values[0], 0);
         for expected in [50_000, 40_000, 48_000, 20_000, 10_000, 1] {
-            assert!(of.contains(&expected), "{expected} is not among {of:?}");
+            assert!(simpler_values.contains(&expected), "{expected} is not among {simpler_values:?}");
         }
+
+        // No candidate costs more than the value, whatever its size or sign.
         for value in [3, 48_213, -1_234, 1_000_001, i128::from(u64::MAX)] {
             for other in simpler_than(value, 0) {
                 assert!(cost(other, 0) <= cost(value, 0) && other != value, "{other} for {value}");

@@ -1,9 +1,14 @@
 //! Crashes a node at a range of points in its first incarnation, and sweeps the recoveries that follow.
 //!
+//! The search is breadth-first. A run with a [`Probe`] lists crash points and the disk states (*images*) that
+//! a crash at each can leave. Each state becomes a [`Branch`], whose own run probes the recovery for the
+//! branches of the next depth. In the field names of the public types, `death` means a crash and `life` an
+//! incarnation.
+//!
 //! The result for a point depends neither on the other points explored with it nor on threads. A plan with
 //! added crashes is an ordinary plan, which can be run, shrunk and stored without the sweep.
 
-use super::survey::{Survey, first_life, require_complete};
+use super::survey::{Survey, probe_first_incarnation, require_complete};
 use super::{Job, JobResult, Probe, ProbedIncarnation, Runner, Settings, SweepError, SweepFinding, Tally};
 use crate::outcome::Cut;
 use crate::plan::{Death, Fault, FaultKind, Phase, Plan, Survivors, When};
@@ -39,16 +44,16 @@ pub struct SweptCrash {
 
 impl SweptCrash {
     /// The node and incarnation that it ends.
-    fn life(&self) -> (NodeId, Life) {
+    fn incarnation(&self) -> (NodeId, Life) {
         self.at.life().expect("a swept crash has a trigger in an incarnation")
     }
 }
 
 impl fmt::Display for SweptCrash {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (node, Life(life)) = self.life();
-        let death = self.death.id().replace('-', " ");
-        write!(f, "{death} of {node} in boot {life} ")?;
+        let (node, Life(boot)) = self.incarnation();
+        let kind = self.death.id().replace('-', " ");
+        write!(f, "{kind} of {node} in boot {boot} ")?;
         match self.at {
             When::Operation { operation, phase, .. } => {
                 let phase = match phase {
@@ -63,20 +68,21 @@ impl fmt::Display for SweptCrash {
         }
         match self.survivors.of {
             0 => Ok(()),
-            of => write!(f, ", keeping {} of {of} changes", self.survivors.kept.len()),
+            total => write!(f, ", keeping {} of {total} changes", self.survivors.kept.len()),
         }
     }
 }
 
 /// Returns the plan with these crashes added.
-pub fn struck(plan: &Plan, deaths: &[SweptCrash]) -> Plan {
+pub fn struck(plan: &Plan, crashes: &[SweptCrash]) -> Plan {
     let ids = first_free_id(plan)..;
     let mut plan = plan.clone();
-    plan.faults.retain(|fault| !deaths.iter().any(|death| death.instead_of.contains(&fault.id)));
-    for (death, id) in deaths.iter().zip(ids) {
-        let survivors = Some(death.survivors.clone());
-        let kind = FaultKind::Crash { node: death.life().0, death: death.death, down_us: DOWN_US, survivors };
-        plan.faults.push(Fault { id: FaultId(id), at: death.at, until_us: None, kind });
+    plan.faults.retain(|fault| !crashes.iter().any(|crash| crash.instead_of.contains(&fault.id)));
+    for (crash, id) in crashes.iter().zip(ids) {
+        let (node, _) = crash.incarnation();
+        let survivors = Some(crash.survivors.clone());
+        let kind = FaultKind::Crash { node, death: crash.death, down_us: DOWN_US, survivors };
+        plan.faults.push(Fault { id: FaultId(id), at: crash.at, until_us: None, kind });
     }
     plan
 }
@@ -90,10 +96,19 @@ fn first_free_id(plan: &Plan) -> u32 {
 #[derive(Clone, Debug)]
 struct Branch {
     /// The index of the first crash's point among those explored.
-    first: usize,
+    first_point: usize,
     /// A digest of the externally visible events of the later incarnations, or 0 if there were none.
-    given_out: u128,
-    deaths: Vec<SweptCrash>,
+    output_digest: u128,
+    crashes: Vec<SweptCrash>,
+}
+
+/// Branches with equal keys behave alike, so only one of them needs to run.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct BranchKey {
+    first_point: usize,
+    output_digest: u128,
+    last_crash_kind: Death,
+    disk_state: State,
 }
 
 struct Explorer<'a> {
@@ -101,9 +116,8 @@ struct Explorer<'a> {
     survey: &'a Survey,
     settings: &'a Settings,
     runner: &'a mut dyn Runner,
-    /// The branches taken so far, by first point, digest of visible events, kind of the last crash and disk
-    /// state.
-    visited: BTreeSet<(usize, u128, Death, State)>,
+    /// The branches taken so far.
+    visited: BTreeSet<BranchKey>,
     tally: Tally,
 }
 
@@ -119,12 +133,12 @@ pub fn explore(
 ) -> (Tally, Option<SweepError>) {
     let mut explorer =
         Explorer { plan, survey, settings, runner, visited: BTreeSet::new(), tally: Tally::default() };
-    let stopped = explorer.all(node, points).err();
+    let stopped = explorer.run_all_depths(node, points).err();
     (explorer.tally, stopped)
 }
 
 impl Explorer<'_> {
-    fn all(&mut self, node: NodeId, points: Range<u64>) -> Result<(), SweepError> {
+    fn run_all_depths(&mut self, node: NodeId, points: Range<u64>) -> Result<(), SweepError> {
         let mut branches = self.first_crashes(node, points)?;
         for depth in 0..=usize::from(self.settings.depth) {
             branches = self.run_depth(depth, branches)?;
@@ -134,14 +148,17 @@ impl Explorer<'_> {
 
     /// One branch for each disk state that either kind of crash can leave at each of the points.
     fn first_crashes(&mut self, node: NodeId, points: Range<u64>) -> Result<Vec<Branch>, SweepError> {
-        let life = ProbedIncarnation { images_of: points.clone(), ..first_life(node, self.settings) };
-        let job = Job { plan: self.plan.clone(), probe: Probe { life: Some(life) } };
-        let done = self.runner.run(vec![job]).ok_or(SweepError::Interrupted)?.pop();
-        let seen = require_complete(done.expect("a job has a result")?)?.probed.points;
+        let probed =
+            ProbedIncarnation { images_of: points.clone(), ..probe_first_incarnation(node, self.settings) };
+        let job = Job { plan: self.plan.clone(), probe: Probe { life: Some(probed) } };
+        let result = self.runner.run(vec![job]).ok_or(SweepError::Interrupted)?.pop();
+        let all_points = require_complete(result.expect("a job has a result")?)?.probed.points;
+        let point_count = (points.end - points.start) as usize;
+        let selected = all_points.into_iter().skip(points.start as usize).take(point_count);
         let mut branches = Vec::new();
-        let struck = seen.into_iter().skip(points.start as usize).take((points.end - points.start) as usize);
-        for (first, point) in struck.enumerate() {
-            self.branch(0, &Branch { first, given_out: 0, deaths: Vec::new() }, point, &mut branches);
+        for (first_point, point) in selected.enumerate() {
+            let root = Branch { first_point, output_digest: 0, crashes: Vec::new() };
+            self.add_branches(0, &root, point, &mut branches);
         }
         Ok(branches)
     }
@@ -151,96 +168,118 @@ impl Explorer<'_> {
         let mut next = Vec::new();
         for batch in branches.chunks(JOBS_AT_ONCE) {
             let jobs = batch.iter().map(|branch| self.job(depth, branch)).collect();
-            let done = self.runner.run(jobs).ok_or(SweepError::Interrupted)?;
-            for (branch, done) in batch.iter().zip(done) {
-                self.tally.level(depth).runs += 1;
-                for point in self.tally_run(depth, branch, done) {
-                    self.branch(depth + 1, branch, point, &mut next);
+            let results = self.runner.run(jobs).ok_or(SweepError::Interrupted)?;
+            for (branch, result) in batch.iter().zip(results) {
+                self.tally.level_mut(depth).runs += 1;
+                for point in self.tally_run(depth, branch, result) {
+                    self.add_branches(depth + 1, branch, point, &mut next);
                 }
             }
         }
         Ok(next)
     }
 
+    /// The run of a branch. Unless it is at the last depth, it probes the recovery from its last crash.
     fn job(&self, depth: usize, branch: &Branch) -> Job {
-        let (node, Life(life)) = branch.deaths[0].life();
-        let life = Life(life + branch.deaths.len() as u32);
-        let recovery =
-            ProbedIncarnation { life, opening: true, once: true, ..first_life(node, self.settings) };
-        let life = (depth < usize::from(self.settings.depth)).then_some(recovery);
-        Job { plan: struck(self.plan, &branch.deaths), probe: Probe { life } }
+        let (node, Life(first_boot)) = branch.crashes[0].incarnation();
+        let recovery = ProbedIncarnation {
+            life: Life(first_boot + branch.crashes.len() as u32),
+            // Stop once the engines are open, and report each disk state at its first point only.
+            opening: true,
+            once: true,
+            ..probe_first_incarnation(node, self.settings)
+        };
+        let has_next_depth = depth < usize::from(self.settings.depth);
+        let probe = Probe { life: has_next_depth.then_some(recovery) };
+        Job { plan: struck(self.plan, &branch.crashes), probe }
     }
 
     /// Adds a run's result to the tally. Returns the crash points of its recovery, or none if the run failed.
-    fn tally_run(&mut self, depth: usize, branch: &Branch, done: Result<JobResult, RunError>) -> Vec<Point> {
+    fn tally_run(
+        &mut self,
+        depth: usize,
+        branch: &Branch,
+        result: Result<JobResult, RunError>,
+    ) -> Vec<Point> {
         let is_mispredicted =
-            done.as_ref().is_ok_and(|done| !self.crashes_match_prediction(branch, &done.probed.deaths));
+            result.as_ref().is_ok_and(|result| !self.crashes_match_prediction(branch, &result.probed.deaths));
         let tally = &mut self.tally;
-        let finding = |saw: String| SweepFinding { runs: 0, deaths: branch.deaths.clone(), saw };
-        let JobResult { violations, cut, probed } = match done {
-            Ok(done) => done,
+        let finding =
+            |description: String| SweepFinding { runs: 0, deaths: branch.crashes.clone(), saw: description };
+        let JobResult { violations, cut, probed } = match result {
+            Ok(result) => result,
             Err(error) => {
                 tally.failed.get_or_insert_with(|| finding(error.to_string())).runs += 1;
                 return Vec::new();
             }
         };
-        let mut invariants = BTreeSet::new();
-        let new_violations = violations.iter().filter(|violation| !self.survey.breaks(violation.invariant));
-        for violation in new_violations.filter(|violation| invariants.insert(violation.invariant)) {
-            let known = tally.broken.entry(violation.invariant.to_owned());
-            let saw = || format!("{} at {}", violation.saw, violation.at);
-            known.or_insert_with(|| finding(saw())).runs += 1;
+        // Count the run once per invariant, except for those that the plan violates without added crashes.
+        let mut violated = BTreeSet::new();
+        for violation in &violations {
+            if self.survey.breaks(violation.invariant) || !violated.insert(violation.invariant) {
+                continue;
+            }
+            let entry = tally.broken.entry(violation.invariant.to_owned());
+            entry.or_insert_with(|| finding(format!("{} at {}", violation.saw, violation.at))).runs += 1;
         }
         if let Some(cut) = cut {
             tally.cut.get_or_insert_with(|| finding(describe_cut(&cut))).runs += 1;
         } else if is_mispredicted {
-            let saw = "a planned crash did not occur, or left an unexpected disk image".to_owned();
-            tally.failed.get_or_insert_with(|| finding(saw)).runs += 1;
-        } else if invariants.is_empty() {
-            tally.level(depth).late += u64::from(probed.late);
+            let description = "a planned crash did not occur, or left an unexpected disk image".to_owned();
+            tally.failed.get_or_insert_with(|| finding(description)).runs += 1;
+        } else if violated.is_empty() {
+            tally.level_mut(depth).late += u64::from(probed.late);
             return probed.points;
         }
         Vec::new()
     }
 
     /// Whether every crash occurred and left the predicted state.
-    fn crashes_match_prediction(&self, branch: &Branch, seen: &[ObservedCrash]) -> bool {
+    fn crashes_match_prediction(&self, branch: &Branch, observed: &[ObservedCrash]) -> bool {
         let ids = (first_free_id(self.plan)..).map(FaultId);
-        let predicted = branch.deaths.iter().zip(ids).map(|(death, fault)| {
-            let SweptCrash { survivors, state, .. } = death;
+        let predicted = branch.crashes.iter().zip(ids).map(|(crash, fault)| {
+            let SweptCrash { survivors, state, .. } = crash;
             ObservedCrash { fault, of: survivors.of, state: *state }
         });
         if self.plan.protection.is_external() {
-            // Its files may contain random bytes, so states cannot be compared between runs.
+            // An external program's files may contain random bytes, so states cannot be compared between
+            // runs. Compare only the number of unflushed changes (`of`).
             return predicted
                 .map(|crash| (crash.fault, crash.of))
-                .eq(seen.iter().map(|crash| (crash.fault, crash.of)));
+                .eq(observed.iter().map(|crash| (crash.fault, crash.of)));
         }
-        predicted.eq(seen.iter().copied())
+        predicted.eq(observed.iter().copied())
     }
 
-    /// Adds the branches for one crash point. Below depth 0, those that were already visited are skipped.
-    fn branch(&mut self, depth: usize, from: &Branch, point: Point, next: &mut Vec<Branch>) {
-        let level = self.tally.level(depth);
+    /// Adds a branch to `next` for each disk state that a crash at `point` can leave. At depths above 0,
+    /// those that were already visited are skipped.
+    fn add_branches(&mut self, depth: usize, parent: &Branch, point: Point, next: &mut Vec<Branch>) {
+        let level = self.tally.level_mut(depth);
         level.points += 1;
-        let given_out = if depth == 0 { 0 } else { from.given_out.rotate_left(1) ^ point.given_out };
-        for (death, left) in [(Death::Process, point.process), (Death::Power, point.power)] {
-            let CrashImages { seen, images, more } = left;
-            level.images += seen;
-            level.beyond += u64::from(more);
+        let first_point = parent.first_point;
+        // The rotation makes the digest depend on which incarnation produced the output.
+        let output_digest =
+            if depth == 0 { 0 } else { parent.output_digest.rotate_left(1) ^ point.given_out };
+        for (kind, crash_images) in [(Death::Process, point.process), (Death::Power, point.power)] {
+            let CrashImages { seen: image_count, images, more: exceeds_limit } = crash_images;
+            level.images += image_count;
+            level.beyond += u64::from(exceeds_limit);
             for (state, survivors) in images {
-                let is_new = self.visited.insert((from.first, given_out, death, state));
+                let key = BranchKey { first_point, output_digest, last_crash_kind: kind, disk_state: state };
+                let is_new = self.visited.insert(key);
                 if depth == 0 || is_new {
-                    let mut deaths = from.deaths.clone();
+                    let mut crashes = parent.crashes.clone();
+                    // The plan's own crashes at this point.
                     let instead_of = point.own.clone();
-                    deaths.push(SweptCrash { at: point.at, death, survivors, state, instead_of });
-                    next.push(Branch { first: from.first, given_out, deaths });
+                    crashes.push(SweptCrash { at: point.at, death: kind, survivors, state, instead_of });
+                    next.push(Branch { first_point, output_digest, crashes });
                 }
             }
         }
     }
 }
 
+/// Describes why a run was stopped early.
 fn describe_cut(cut: &Cut) -> String {
     match cut {
         Cut::Polls { limit, .. } => format!("a run used more than {limit} polls"),

@@ -1,14 +1,18 @@
 //! Crash sweeps: runs a plan repeatedly, crashing one node at every possible point.
 //!
+//! [`Survey::of`] lists the crash points, [`explore()`] runs a range of them, and a [`Tally`] adds up the
+//! results. The sweep uses no threads or real time; the caller supplies a [`Runner`].
+//!
 //! The crash points are each phase of each disk operation and each step of the engines. Both a process crash
-//! and a power failure are tried at each. Every distinct disk state that they can leave gets one run to the
-//! end of the plan, with all invariants enabled. Anything that is skipped is counted. The sweep uses no
-//! threads or real time; the caller supplies a [`Runner`].
+//! and a power failure are tried at each. Every distinct disk state (*image*) that they can leave gets one
+//! run to the end of the plan, with all invariants enabled. Anything that is skipped is counted.
+//!
+//! # Crashes during recovery
 //!
 //! The recovery in each run, from boot until the engines are open, is swept in the same way, recursively up
-//! to [`Settings::depth`]. There, a state that was already run from the same first crash point is skipped.
-//! This is sound for what invariants require of a node for three reasons, each of which is checked rather
-//! than assumed:
+//! to [`Settings::depth`]. There, a run is skipped if another one with the same first crash point has already
+//! started from the same disk state. The two runs would give the same verdict for three reasons, each of
+//! which is checked rather than assumed:
 //! - *Same history.* Both runs have identical events up to the first crash point, so the node has exposed,
 //!   answered, dispatched and staged the same things.
 //! - *No output during recovery.* An incarnation's externally visible events are hashed into
@@ -96,7 +100,7 @@ impl Job {
     /// # Errors
     /// [`RunError`] if the run has no outcome.
     pub fn run(&self, options: RunOptions) -> Result<JobResult, RunError> {
-        self.run_counting(options).map(|(done, _)| done)
+        self.run_counting(options).map(|(result, _)| result)
     }
 
     /// Like [`run`](Self::run), but also returns which attacks and faults reached the program.
@@ -148,7 +152,7 @@ pub struct Level {
     pub runs: u64,
     /// The number of crashes that could leave more states than the limit.
     pub beyond: u64,
-    /// The number of runs whose recovery was unfinished at quiescence, after which it cannot be crashed.
+    /// The number of runs whose recovery outlasted the period with faults, after which it cannot be crashed.
     pub late: u64,
 }
 
@@ -178,8 +182,8 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// The counts of one depth.
-    fn level(&mut self, depth: usize) -> &mut Level {
+    /// The counts of one depth, which are created if they are missing.
+    fn level_mut(&mut self, depth: usize) -> &mut Level {
         self.levels.resize(self.levels.len().max(depth + 1), Level::default());
         &mut self.levels[depth]
     }
@@ -187,7 +191,7 @@ impl Tally {
     /// Adds the tally of a later part of the same sweep.
     pub fn add(&mut self, later: Tally) {
         for (depth, Level { points, images, runs, beyond, late }) in later.levels.into_iter().enumerate() {
-            let level = self.level(depth);
+            let level = self.level_mut(depth);
             level.points += points;
             level.images += images;
             level.runs += runs;
@@ -197,9 +201,9 @@ impl Tally {
         for (invariant, SweepFinding { runs, deaths, saw }) in later.broken {
             self.broken.entry(invariant).or_insert(SweepFinding { runs: 0, deaths, saw }).runs += runs;
         }
-        for (mine, theirs) in [(&mut self.cut, later.cut), (&mut self.failed, later.failed)] {
-            if let Some(SweepFinding { runs, deaths, saw }) = theirs {
-                mine.get_or_insert(SweepFinding { runs: 0, deaths, saw }).runs += runs;
+        for (own_finding, later_finding) in [(&mut self.cut, later.cut), (&mut self.failed, later.failed)] {
+            if let Some(SweepFinding { runs, deaths, saw }) = later_finding {
+                own_finding.get_or_insert(SweepFinding { runs: 0, deaths, saw }).runs += runs;
             }
         }
     }

@@ -1,6 +1,6 @@
-//! Finds the crash points of a plan before it is swept.
+//! Finds the crash points of a plan before it is swept, by running the plan with a [`Probe`] that lists them.
 //!
-//! The sweep crashes exactly these points, so their count is the total in its `N of N`.
+//! The sweep crashes exactly these points, so their count is the total in `N of N crash points tried`.
 
 use super::{Job, JobResult, Probe, ProbedIncarnation, Runner, Settings, SweepError};
 use crate::outcome::Violation;
@@ -46,16 +46,17 @@ impl Survey {
         if let Some(node) = settings.nodes.iter().find(|node| node.index() >= plan.nodes.len()) {
             return Err(SweepError::NoNode(*node));
         }
-        let all: Vec<NodeId> = plan.nodes.iter().map(|node| node.id).collect();
-        let nodes = if settings.nodes.is_empty() { &all } else { &settings.nodes };
+        let all_nodes: Vec<NodeId> = plan.nodes.iter().map(|node| node.id).collect();
+        let nodes = if settings.nodes.is_empty() { &all_nodes } else { &settings.nodes };
         let probe_job = |node: &NodeId| {
-            let life = ProbedIncarnation { images_of: 0..0, ..first_life(*node, settings) };
+            // Only list the points: compute the disk states of none of them.
+            let life = ProbedIncarnation { images_of: 0..0, ..probe_first_incarnation(*node, settings) };
             Job { plan: plan.clone(), probe: Probe { life: Some(life) } }
         };
-        let seen = runner.run(nodes.iter().map(probe_job).collect()).ok_or(SweepError::Interrupted)?;
+        let results = runner.run(nodes.iter().map(probe_job).collect()).ok_or(SweepError::Interrupted)?;
         let mut survey = Self::default();
-        for (node, done) in nodes.iter().zip(seen) {
-            let JobResult { violations, probed, .. } = require_complete(done?)?;
+        for (node, result) in nodes.iter().zip(results) {
+            let JobResult { violations, probed, .. } = require_complete(result?)?;
             survey.nodes.extend(points_in_interval(*node, &probed.points, settings));
             for violation in violations {
                 if !survey.breaks(violation.invariant) {
@@ -77,19 +78,20 @@ impl Survey {
     }
 }
 
+/// Summarises the `points` whose time is in `settings.within`. `None` if there are none.
 fn points_in_interval(node: NodeId, points: &[Point], settings: &Settings) -> Option<SweptNode> {
-    let before = |time| points.partition_point(|point| point.time < time);
-    let span = before(settings.within.start)..before(settings.within.end);
-    let points = points.get(span.clone()).unwrap_or_default();
-    let operation = |point: &Point| match point.at {
+    let first_index_from = |time| points.partition_point(|point| point.time < time);
+    let indices = first_index_from(settings.within.start)..first_index_from(settings.within.end);
+    let points = points.get(indices.clone()).unwrap_or_default();
+    let operation_number = |point: &Point| match point.at {
         When::Operation { operation, .. } => Some(operation),
         _ => None,
     };
-    let at_operations = points.iter().filter_map(operation).count() as u64;
-    let operations: BTreeSet<u64> = points.iter().filter_map(operation).collect();
+    let at_operations = points.iter().filter_map(operation_number).count() as u64;
+    let operations: BTreeSet<u64> = points.iter().filter_map(operation_number).collect();
     (!points.is_empty()).then(|| SweptNode {
         node,
-        points: span.start as u64..span.end as u64,
+        points: indices.start as u64..indices.end as u64,
         operations: operations.len() as u64,
         at_operations,
         at_steps: points.len() as u64 - at_operations,
@@ -97,11 +99,13 @@ fn points_in_interval(node: NodeId, points: &[Point], settings: &Settings) -> Op
 }
 
 /// A probe of all crash points in a node's first incarnation.
-pub(super) fn first_life(node: NodeId, settings: &Settings) -> ProbedIncarnation {
+pub(super) fn probe_first_incarnation(node: NodeId, settings: &Settings) -> ProbedIncarnation {
     ProbedIncarnation {
         node,
         life: Life(0),
+        // Continue after the engines are open.
         opening: false,
+        // Compute the possible disk states at every point, even those that an earlier point could leave.
         images_of: 0..u64::MAX,
         once: false,
         most_images: settings.most_images,
@@ -109,9 +113,9 @@ pub(super) fn first_life(node: NodeId, settings: &Settings) -> ProbedIncarnation
 }
 
 /// Fails if a run of the unmodified plan ended early.
-pub(super) fn require_complete(done: JobResult) -> Result<JobResult, SweepError> {
-    match done.cut {
+pub(super) fn require_complete(result: JobResult) -> Result<JobResult, SweepError> {
+    match result.cut {
         Some(cut) => Err(SweepError::Cut(cut)),
-        None => Ok(done),
+        None => Ok(result),
     }
 }
