@@ -4,8 +4,8 @@ use super::WITHHELD;
 use crate::tested::Topic;
 use bytes::Bytes;
 
-/// Builds a forgery from a genuine packet: one whose number is higher by the second argument, which may be 0, and whose
-/// authentication is invalid.
+/// Builds a forgery from a genuine packet: one whose number is higher by the second argument, which may be 0,
+/// and whose authentication is invalid.
 pub type Forge = fn(&Bytes, u64) -> Bytes;
 
 /// The result of [`Program::abilities`](super::Program::abilities). By default, nothing is declared.
@@ -30,21 +30,23 @@ impl Abilities {
         Self::default()
     }
 
-    /// The program authenticates its packets. Attackers send it the results of `forge` just before the genuine packets. Acting
-    /// on one violates `program/authentic`, and the genuine packets must still be accepted.
+    /// The program authenticates its packets. Attackers send it the results of `forge` just before the
+    /// genuine packets. Acting on one violates `program/authentic`, and the genuine packets must still be
+    /// accepted.
     pub fn authenticates(self, forge: Forge) -> Self {
         Self { forge: Some(forge), ..self }
     }
 
-    /// The application retries messages, even if they were accepted. The sender gets [`Work::Send`](super::Work::Send) again
-    /// with the same [`Message::id`](super::Message::id), and the receiver must still act only once. See also
-    /// [`Peer::reply`](super::Peer::reply).
+    /// The application retries messages, even if they were accepted. The sender gets
+    /// [`Work::Send`](super::Work::Send) again with the same [`Message::id`](super::Message::id), and the
+    /// receiver must still act only once. See also [`Peer::reply`](super::Peer::reply).
     pub fn retries(self) -> Self {
         Self { retries: true, ..self }
     }
 
-    /// Packet numbers have this many bits. Senders are asked to [skip](super::Message::skip_to) to the numbers around each
-    /// power of two, and may [withhold](super::Peer::withhold) messages once their numbers are used up.
+    /// Packet numbers have this many bits. Senders are asked to [skip](super::Message::skip_to) to the
+    /// numbers around each power of two, and may [withhold](super::Peer::withhold) messages once their
+    /// numbers are used up.
     ///
     /// # Panics
     /// Unless `bits` is from 1 to 64.
@@ -53,12 +55,14 @@ impl Abilities {
         Self { number_bits: Some(bits), ..self }
     }
 
-    /// The program is right to refuse new packets for these reasons. `program/accepted` and `recovery/delivers` count such
-    /// refusals as skipped cases.
+    /// The program is right to refuse new packets for these reasons. `program/accepted` and
+    /// `recovery/delivers` count such refusals as skipped cases.
     pub fn expected_refusals(self, reasons: &[&'static str]) -> Self {
         Self { expected_refusals: reasons.to_vec(), ..self }
     }
 
+    /// Whether the program may refuse new packets for this reason. A sender whose numbers have a limited
+    /// width may also withhold messages, because it can run out of numbers.
     pub(super) fn expects(&self, reason: &str) -> bool {
         self.expected_refusals.contains(&reason) || (reason == WITHHELD && self.number_bits.is_some())
     }

@@ -1,6 +1,9 @@
-//! Feeds a program's events to its invariants and to the delivery accounting.
+//! The [`Monitor`] of a program, which receives every event of a run.
+//!
+//! It passes the events to the program's invariants, tracks whether each message was delivered or lost, and
+//! at the end builds the run's [`Outcome`] with its latency and refusal metrics.
 
-use super::attacks::forgeries::{Forgery, ForgeryStep};
+use super::attacks::forgeries::{Forgery, ForgeryStage};
 use super::prelude::*;
 use super::tried::{TestedTopics, TopicReport};
 use crate::invariants::View;
@@ -19,22 +22,28 @@ use std::sync::Arc;
 pub(super) struct ProgramMonitor {
     plan: Arc<Plan>,
     checkers: Checkers<Box<dyn Invariant>>,
-    /// Violations found in observations. They are reported with the next event, which gives them a line in the timeline.
+    /// Violations found in observations. They are reported with the next event, which gives them a line in
+    /// the timeline.
     unreported: Vec<Violation>,
     totals: RunTotals,
+    /// Whether each message has been delivered, or why it was lost.
     statuses: PerMessage<DeliveryStatus>,
-    /// Tracks the backlog, whether or not the invariant is selected.
+    /// The messages that are neither decided nor lost. This reuses the bookkeeping of the [`Explained`]
+    /// invariant, and runs whether or not that invariant is selected.
     backlog: Explained,
-    refused: BTreeMap<&'static str, u64>,
+    /// The number of refused packets, by reason.
+    refusals_by_reason: BTreeMap<&'static str, u64>,
+    /// The latency of each message's first delivery.
     latency: Latency,
-    tried: Option<TestedTopics>,
+    /// Counts the attacks and faults that reached the program, if the run reports them.
+    tested_topics: Option<TestedTopics>,
 }
 
 impl ProgramMonitor {
     pub fn new(
         plan: &Arc<Plan>,
         mut invariants: Vec<Box<dyn Invariant>>,
-        tried: Option<TestedTopics>,
+        tested_topics: Option<TestedTopics>,
     ) -> Self {
         invariants.iter_mut().for_each(|invariant| invariant.begin(plan));
         Self {
@@ -44,37 +53,40 @@ impl ProgramMonitor {
             totals: RunTotals::default(),
             statuses: PerMessage::default(),
             backlog: Explained::default(),
-            refused: BTreeMap::new(),
+            refusals_by_reason: BTreeMap::new(),
             latency: Latency::default(),
-            tried,
+            tested_topics,
         }
     }
 
-    fn lose(&mut self, message: MessageId, cause: LossCause) {
+    fn record_loss(&mut self, message: MessageId, cause: LossCause) {
         if let Some(status) = self.statuses.get_mut(message) {
             status.lose(cause);
         }
     }
 
+    /// Updates the counts if the event is a node's decision about a packet.
     fn count_decision(&mut self, at: SimTime, event: &Event<'_>) {
         match event.seen::<NodeEvent>() {
             Some(NodeEvent::Acted { message, intended_ns, sent_ns, .. }) => {
                 self.totals.arrived += 1;
-                if self.statuses.get_mut(message).is_some_and(DeliveryStatus::dispatch) {
-                    self.latency.record(at.0 - intended_ns, at.0 - sent_ns);
+                let is_first_delivery = self.statuses.get_mut(message).is_some_and(DeliveryStatus::dispatch);
+                if is_first_delivery {
+                    let SimTime(now_ns) = at;
+                    self.latency.record(now_ns - intended_ns, now_ns - sent_ns);
                 }
             }
             Some(NodeEvent::Refused { message, copy, why, .. }) => {
                 self.totals.arrived += 1;
-                *self.refused.entry(why).or_default() += 1;
+                *self.refusals_by_reason.entry(why).or_default() += 1;
                 if copy != REPLAYED {
-                    self.lose(message, LossCause::REFUSED);
+                    self.record_loss(message, LossCause::REFUSED);
                 }
             }
             Some(_) => {}
             None => {
-                if let Some(Forgery { step: ForgeryStep::Refused(why), .. }) = event.seen() {
-                    *self.refused.entry(why).or_default() += 1;
+                if let Some(Forgery { stage: ForgeryStage::Refused(why), .. }) = event.seen() {
+                    *self.refusals_by_reason.entry(why).or_default() += 1;
                 }
             }
         }
@@ -89,13 +101,14 @@ impl Monitor for ProgramMonitor {
     fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, violations: &mut Vec<Violation>) {
         self.backlog.track(event);
         self.totals.event(at, event, &self.plan);
-        if let Some(tried) = &mut self.tried {
-            tried.event(event);
+        if let Some(tested_topics) = &mut self.tested_topics {
+            tested_topics.event(event);
         }
         match *event {
+            // The workload requests a message.
             Event::Intended { message, .. } => *self.statuses.entry(message) = DeliveryStatus::Unexplained,
             Event::NotSent { message, cause, .. }
-            | Event::FrameLost { message: Some(message), cause, .. } => self.lose(message, cause),
+            | Event::FrameLost { message: Some(message), cause, .. } => self.record_loss(message, cause),
             _ => self.count_decision(at, event),
         }
         self.checkers.event(event, &(at, view), violations);
@@ -105,8 +118,8 @@ impl Monitor for ProgramMonitor {
     }
 
     fn observation(&mut self, at: SimTime, node: NodeId, value: &dyn Any, view: &dyn View) {
-        match (&mut self.tried, value.downcast_ref::<TopicReport>()) {
-            (Some(tried), Some(report)) => tried.report(node, report),
+        match (&mut self.tested_topics, value.downcast_ref::<TopicReport>()) {
+            (Some(tested_topics), Some(report)) => tested_topics.report(node, report),
             _ => self.checkers.observe(&(node, value), &(at, view), &mut self.unreported),
         }
     }
@@ -120,13 +133,14 @@ impl Monitor for ProgramMonitor {
     ) -> Outcome {
         violations.append(&mut self.unreported);
         let mut outcome = self.totals.finish(at, self.statuses.iter().map(|(_, status)| *status));
+        // These two metrics come first in reports.
         let latency = Shape::Latency([("packet", take(&mut self.latency))].into_iter().collect());
         outcome.figures.shift_insert(0, "latency", Figure::new("Latency", "messages", latency));
-        let refused = Shape::Counts(take(&mut self.refused));
+        let refused = Shape::Counts(take(&mut self.refusals_by_reason));
         outcome.figures.shift_insert(1, "refused", Figure::new("Refused packets", "packets", refused));
         self.checkers.finish(&self.plan, &(at, view), is_complete, violations, &mut outcome);
-        if let Some(tried) = self.tried.take() {
-            tried.finish(view, &mut outcome);
+        if let Some(tested_topics) = self.tested_topics.take() {
+            tested_topics.finish(view, &mut outcome);
         }
         outcome
     }

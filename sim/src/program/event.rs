@@ -1,8 +1,12 @@
-//! The events that record a program's decisions.
+//! [`NodeEvent`], which records what a program decided about a packet. `Peer` emits these events, and
+//! invariants read them with `event.seen::<NodeEvent>()`.
+//!
+//! In the `events!` declaration, each variant has the number that identifies it in fingerprints and its word
+//! in timelines.
 
-use crate::ledger::event::{Copy, Event, Observation};
+use crate::ledger::event::{Copy as CopyLabel, Event, Observation};
 use crate::ledger::names::Names;
-use crate::ledger::observer::{Subject, Subjects as Reader};
+use crate::ledger::observer::{Subject, Subjects};
 use crate::units::{Lane, Life, MessageId, NodeId, SimTime};
 use groundhog_engine::host::observe::{Reported, Whose};
 use std::collections::BTreeMap;
@@ -46,6 +50,7 @@ impl NodeEvent {
 }
 
 impl Observation for NodeEvent {
+    /// The node and the boot in which the event occurred.
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         let (_, node, life, _) = self.subjects();
         (Some(node), Some(life))
@@ -58,9 +63,10 @@ impl Observation for NodeEvent {
 }
 
 impl Reported for NodeEvent {
+    /// Writes the text that follows the event's word in a timeline.
     fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
         let (message, _, _, copy) = self.subjects();
-        let copy = Copy(copy);
+        let copy = CopyLabel(copy);
         match *self {
             Self::Acted { .. } => write!(out, "on message {message}{copy}"),
             Self::Refused { why: what, .. } | Self::Noted { what, .. } => {
@@ -71,27 +77,32 @@ impl Reported for NodeEvent {
     }
 }
 
-/// Maps events to the sender and receiver of their message, for `replay --stream`.
+/// Maps events to the sender and receiver (the [`Subject`]) of their message, for `replay --stream`.
 #[derive(Debug, Default)]
-pub(super) struct Subjects {
-    messages: BTreeMap<MessageId, Subject>,
-    found: Option<Subject>,
+pub(super) struct MessageRoutes {
+    routes: BTreeMap<MessageId, Subject>,
+    /// The result for the latest event, which is stored so that it can be returned as a slice.
+    latest: Option<Subject>,
 }
 
-impl Reader for Subjects {
+impl Subjects for MessageRoutes {
     fn of(&mut self, _: SimTime, event: &Event<'_>, _: &Names) -> &[Subject] {
         let message = match *event {
+            // The workload requests a message. This is always the message's first event.
             Event::Intended { message, node, to, .. } => {
-                self.messages.insert(message, Subject { origin: node, destination: to, lane: Lane(0) });
+                self.routes.insert(message, Subject { origin: node, destination: to, lane: Lane(0) });
                 Some(message)
             }
             Event::NotSent { message, .. } => Some(message),
             Event::FrameSent { message, .. }
             | Event::FrameLost { message, .. }
             | Event::FrameDelivered { message, .. } => message,
-            _ => event.seen::<NodeEvent>().map(|seen| seen.subjects().0),
+            _ => event.seen::<NodeEvent>().map(|decision| {
+                let (message, ..) = decision.subjects();
+                message
+            }),
         };
-        self.found = message.and_then(|message| self.messages.get(&message).copied());
-        self.found.as_slice()
+        self.latest = message.and_then(|message| self.routes.get(&message).copied());
+        self.latest.as_slice()
     }
 }

@@ -1,6 +1,8 @@
 //! The `[guarantee]` section of a scenario: what the default invariants require of a program.
 //!
-//! A plan stores it in [`Plan::own`], which the shrinker never simplifies, so a minimal case violates the same guarantee.
+//! Scenario keys are integers, so a choice such as `scope = "group"` is an index into a list of words.
+//! [`Guarantee`] is the typed form. A plan stores it in [`Plan::own`], which the shrinker never simplifies,
+//! so a minimal case violates the same guarantee.
 
 use super::plan_fields::PlanFields;
 use super::{Accepted, ActedOnce, Judge};
@@ -12,7 +14,7 @@ use crate::plan::scenario::TIME_MS;
 use crate::plan::{Draft, Entry, Key, Notation, Plan, PlanError, Section};
 use serde::{Deserialize, Serialize};
 
-/// 100 %, as a decimal key stores it.
+/// 100 % in millionths of a percent, which is how a decimal key stores it.
 pub(super) const HUNDRED_PERCENT: i64 = 100 * Notation::ONE;
 
 crate::section! {
@@ -31,6 +33,7 @@ crate::section! {
     }
 }
 
+/// How scenario files write the keys that are not plain integers.
 pub(crate) static NOTATIONS: Notations = &[
     (&GUARANTEE.scope, Notation::Words(SCOPES)),
     (&GUARANTEE.horizon_from, Notation::Words(HORIZON_STARTS)),
@@ -38,6 +41,7 @@ pub(crate) static NOTATIONS: Notations = &[
     (&GUARANTEE.max_refused_percent, Notation::Decimal),
 ];
 
+// The words are in the order of the variants of `Scope`, `HorizonStart` and `NewPackets`.
 pub(crate) const SCOPES: &[&str] = &["node", "group"];
 pub(crate) const HORIZON_STARTS: &[&str] = &["accept", "last-seen"];
 pub(crate) const NEW_PACKET_RULES: &[&str] = &["accept", "challenge", "may-refuse", "always-challenge"];
@@ -46,11 +50,13 @@ pub(crate) const NEW_PACKET_RULES: &[&str] = &["accept", "challenge", "may-refus
 /// [`Program::invariants`](super::Program::invariants).
 pub const GUARANTEE_SECTION: Section = Keys::SECTION;
 
+/// Keys that have an effect only if one of the `any_of` keys is set.
 const DEPENDENCIES: &[Dependency] = &[
     Dependency { keys: &["guarantee.horizon_from"], any_of: &["guarantee.horizon_ms"] },
     Dependency { keys: &["guarantee.scope", "guarantee.horizon_ms"], any_of: &["load.replays"] },
 ];
 
+/// Whether each node acts on a message at most once, or all nodes together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Scope {
@@ -58,6 +64,7 @@ pub(super) enum Scope {
     Group,
 }
 
+/// Whether the horizon runs from accepting a message, or from the last refused duplicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum HorizonStart {
@@ -65,6 +72,7 @@ pub(super) enum HorizonStart {
     LastSeen,
 }
 
+/// What a node may do with a new packet that arrives in order, besides accepting it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum NewPackets {
@@ -92,6 +100,7 @@ impl Default for Guarantee {
 }
 
 impl Guarantee {
+    /// Builds a guarantee from the integer `value` of each key.
     fn from_keys(value: impl Fn(&Key) -> i64) -> Self {
         use NewPackets::{Accept, AlwaysChallenge, Challenge, MayRefuse};
         let index = |key| value(key) as usize;
@@ -116,12 +125,12 @@ impl Guarantee {
         guarantee
     }
 
-    /// The guarantee of a checked plan.
+    /// The guarantee of a plan that has passed [`check`](Self::check).
     pub fn of(plan: &Plan) -> Self {
         PlanFields::of(plan).guarantee
     }
 
-    /// Rejects unknown fields, values out of range, and guarantees that have no key in `section`.
+    /// Rejects unknown fields, values out of range, and settings whose key `section` does not offer.
     pub fn check(plan: &Plan, section: &Section) -> Result<(), PlanError> {
         let PlanFields { guarantee, .. } =
             plan.own.read().map_err(|error| PlanError::wrong("plan", error))?;
@@ -134,9 +143,9 @@ impl Guarantee {
         ] {
             let max = Notation::of(key, &[NOTATIONS]).format(*key.range.end());
             ensure(key.range.contains(&value), key.path, format_args!("expected a value from 0 to {max}"))?;
-            let is_checked = value == key.default || has_key(section, key);
+            let is_supported = value == key.default || has_key(section, key);
             ensure(
-                is_checked,
+                is_supported,
                 key.path,
                 format_args!("no invariant of {} checks this", plan.protection.id()),
             )?;
@@ -151,12 +160,12 @@ fn has_key(section: &Section, key: &Key) -> bool {
 
 /// The keys that these invariants read, except those whose path one of `other_sections` already uses.
 pub(super) fn section_for(invariants: &[About], other_sections: &[Section]) -> Section {
-    let is_used = |id| invariants.iter().any(|about| about.id == id);
+    let is_listed = |id| invariants.iter().any(|about| about.id == id);
     let mut keys = Vec::new();
-    if is_used(ActedOnce::ID) {
+    if is_listed(ActedOnce::ID) {
         keys.extend([&GUARANTEE.scope, &GUARANTEE.horizon_ms, &GUARANTEE.horizon_from]);
     }
-    if is_used(Accepted::ID) {
+    if is_listed(Accepted::ID) {
         keys.extend([&GUARANTEE.new_packets, &GUARANTEE.max_refused_percent]);
     }
     keys.retain(|key| !other_sections.iter().any(|section| has_key(section, key)));

@@ -1,4 +1,8 @@
 //! The trait for writing a program's invariants.
+//!
+//! A [`Judge`] reads the events of a run and reports through a [`Found`]: violations, and the *cases* that it
+//! checked or had to skip. [`judged`] wraps it as an [`Invariant`], which keeps the counts and the nodes'
+//! declarations on its behalf.
 
 use super::Abilities;
 use super::prelude::*;
@@ -43,7 +47,8 @@ pub trait Judge: Send + 'static {
     /// Coverage points to report even if their count is zero.
     const POINTS: &'static [&'static str] = &[];
 
-    /// Whether it calls [`Found::checked`] and [`Found::skipped`]. If so, reports list it even if it had no case to check.
+    /// Whether it calls [`Found::checked`] and [`Found::skipped`]. If so, reports list it even if it had no
+    /// case to check.
     const COUNTS_CASES: bool = false;
 
     /// The [`EventKind`](crate::ledger::event::EventKind)s that it needs. Naming fewer only saves time.
@@ -75,21 +80,21 @@ pub struct Found<'a> {
     /// The nodes' stores, clocks and published state.
     pub view: &'a dyn View,
     invariant: &'static str,
-    broken: &'a mut Vec<Violation>,
-    occurrences: &'a mut Occurrences,
-    declared: &'a Declared,
+    violations: &'a mut Vec<Violation>,
+    counts: &'a mut Counts,
+    declarations: &'a Declarations,
     /// The number of tolerated deviations at this event.
     excused: u64,
 }
 
-/// The counts of tolerated deviations and of coverage points.
-struct Occurrences {
+/// The counts of tolerated deviations, coverage points and cases.
+struct Counts {
     deviations: BTreeMap<&'static str, u64>,
     points: BTreeMap<&'static str, u64>,
     cases: CaseCounts,
 }
 
-/// An observation: the name by which a program knows a message.
+/// The name by which an external program knows a message. A node sends it with `Peer::observe`.
 pub(super) struct MessageName {
     pub message: MessageId,
     pub name: String,
@@ -97,7 +102,7 @@ pub(super) struct MessageName {
 
 /// What the nodes have declared about themselves and their messages.
 #[derive(Default)]
-struct Declared {
+struct Declarations {
     is_external: bool,
     abilities: BTreeMap<NodeId, Abilities>,
     names: BTreeMap<MessageId, String>,
@@ -106,56 +111,69 @@ struct Declared {
 impl Found<'_> {
     /// The name by which the program knows a message, or else its id.
     pub(crate) fn name(&self, message: MessageId) -> String {
-        self.declared.names.get(&message).cloned().unwrap_or_else(|| message.to_string())
+        self.declarations.names.get(&message).cloned().unwrap_or_else(|| message.to_string())
     }
 
     /// Whether a node has declared that it is right to refuse new messages for this reason.
     pub(crate) fn is_expected(&self, node: NodeId, reason: &str) -> bool {
-        self.declared.abilities.get(&node).is_some_and(|abilities| abilities.expects(reason))
+        self.declarations.abilities.get(&node).is_some_and(|abilities| abilities.expects(reason))
     }
 
-    /// Tells the author of an external program how to declare a refusal as expected. Returns `None` for a Rust program.
+    /// Tells the author of an external program how to declare a refusal as expected. Returns `None` for a
+    /// Rust program.
     pub(crate) fn external_refusal_hint(&self, reason: &str) -> Option<String> {
         let reason = serde_json::Value::from(reason);
-        self.declared
+        self.declarations
             .is_external
             .then(|| format!(r#"add "expected_refusals":[{reason}] to the answer to open"#))
     }
 
     /// Counts a case that the invariant judged, whatever the result.
     pub fn checked(&mut self) {
-        self.occurrences.cases.checked += 1;
+        self.counts.cases.checked += 1;
     }
 
     /// Counts a case that the invariant applies to but cannot judge.
     pub fn skipped(&mut self) {
-        self.occurrences.cases.skipped += 1;
+        self.counts.cases.skipped += 1;
     }
 
     /// Counts a case as checked if it can be judged and as skipped otherwise. Returns `can_judge`.
     pub fn checked_if(&mut self, can_judge: bool) -> bool {
-        self.occurrences.cases.count(can_judge)
+        self.counts.cases.count(can_judge)
     }
 
     /// Reports a violation, optionally at a node.
-    pub fn violation(&mut self, node: impl Into<Option<NodeId>>, saw: String) {
-        self.broken.push(Violation { invariant: self.invariant, at: self.at, node: node.into(), saw });
+    pub fn violation(&mut self, node: impl Into<Option<NodeId>>, description: String) {
+        self.violations.push(Violation {
+            invariant: self.invariant,
+            at: self.at,
+            node: node.into(),
+            saw: description,
+        });
     }
 
-    /// Reports a violation whose description is the node's name followed by `did`.
-    pub fn did_wrong(&mut self, node: NodeId, did: String) {
-        self.violation(node, format!("{node} {did}"));
+    /// Reports a violation whose description is the node's name followed by `violation_text`.
+    pub fn did_wrong(&mut self, node: NodeId, violation_text: String) {
+        self.violation(node, format!("{node} {violation_text}"));
     }
 
-    /// Like [`did_wrong`](Self::did_wrong), and names the `subject` of the violation, such as `the log of node 1`. Reports
-    /// show the latest of the `effects` as its cause. Get them from [`View::effects_on`].
-    pub fn did_wrong_to(&mut self, node: NodeId, did: String, subject: String, effects: &[Effect]) {
-        self.violated(ViolationSubject::new(node, subject).with_paths(effects), did);
+    /// Like [`did_wrong`](Self::did_wrong), and names the `subject` of the violation, such as
+    /// `the log of node 1`. Reports show the latest of the `effects` as its cause. Get them from
+    /// [`View::effects_on`].
+    pub fn did_wrong_to(
+        &mut self,
+        node: NodeId,
+        violation_text: String,
+        subject: String,
+        effects: &[Effect],
+    ) {
+        self.violated(ViolationSubject::new(node, subject).with_paths(effects), violation_text);
     }
 
-    /// Reports that the subject's node `did` something wrong, with an explanation.
-    pub(crate) fn violated(&mut self, subject: ViolationSubject, did: String) {
-        self.did_wrong(subject.node, did);
+    /// Reports that the subject's node violated the invariant, and explains the cause from the subject.
+    pub(crate) fn violated(&mut self, subject: ViolationSubject, violation_text: String) {
+        self.did_wrong(subject.node, violation_text);
         self.explain(subject);
     }
 
@@ -166,58 +184,61 @@ impl Found<'_> {
 
     /// Like [`explain`](Self::explain), for a subject that belongs to no single node.
     pub(crate) fn attach(&self, explanation: Explanation) {
-        self.view.explain(self.broken.last().expect("a violation was reported"), explanation);
+        self.view.explain(self.violations.last().expect("a violation was reported"), explanation);
     }
 
-    /// Counts a tolerated deviation instead of a violation. If a case was counted as checked for this event, it counts as
-    /// skipped instead.
+    /// Counts a tolerated deviation instead of a violation. If a case was counted as checked for this event,
+    /// it counts as skipped instead.
     pub fn tolerated(&mut self, deviation: &'static str) {
         self.excused += 1;
-        *self.occurrences.deviations.entry(deviation).or_default() += 1;
+        *self.counts.deviations.entry(deviation).or_default() += 1;
     }
 
     /// Counts a coverage point.
     pub fn reached(&mut self, point: &'static str) {
-        *self.occurrences.points.entry(point).or_default() += 1;
+        *self.counts.points.entry(point).or_default() += 1;
     }
 }
 
+/// Adapts a [`Judge`] to the [`Invariant`] trait.
 struct Judged<J> {
     judge: J,
-    occurrences: Occurrences,
-    declared: Declared,
+    counts: Counts,
+    declarations: Declarations,
 }
 
 /// Wraps a [`Judge`] as an [`Invariant`].
 pub fn judged<J: Judge>(judge: J) -> Box<dyn Invariant> {
     let points = J::POINTS.iter().map(|point| (*point, 0)).collect();
-    let occurrences = Occurrences { deviations: BTreeMap::new(), points, cases: CaseCounts::default() };
-    Box::new(Judged { judge, occurrences, declared: Declared::default() })
+    let counts = Counts { deviations: BTreeMap::new(), points, cases: CaseCounts::default() };
+    Box::new(Judged { judge, counts, declarations: Declarations::default() })
 }
 
 impl<J: Judge> Judged<J> {
+    /// Calls the judge with a new [`Found`], and counts the cases that it excused as skipped.
     #[inline]
-    fn call(
+    fn with_found(
         &mut self,
         at: SimTime,
         view: &dyn View,
-        broken: &mut Vec<Violation>,
+        violations: &mut Vec<Violation>,
         call: impl FnOnce(&mut J, &mut Found<'_>),
     ) {
-        let checked_before = self.occurrences.cases.checked;
+        let checked_before = self.counts.cases.checked;
         let mut found = Found {
             at,
             view,
             invariant: J::ABOUT.id,
-            broken,
-            occurrences: &mut self.occurrences,
-            declared: &self.declared,
+            violations,
+            counts: &mut self.counts,
+            declarations: &self.declarations,
             excused: 0,
         };
         call(&mut self.judge, &mut found);
-        let excused = found.excused.min(found.occurrences.cases.checked - checked_before);
-        self.occurrences.cases.checked -= excused;
-        self.occurrences.cases.skipped += excused;
+        let newly_checked = found.counts.cases.checked - checked_before;
+        let excused = found.excused.min(newly_checked);
+        self.counts.cases.checked -= excused;
+        self.counts.cases.skipped += excused;
     }
 }
 
@@ -231,12 +252,12 @@ impl<J: Judge> Invariant for Judged<J> {
     }
 
     fn begin(&mut self, plan: &Plan) {
-        self.declared.is_external = plan.protection.is_external();
+        self.declarations.is_external = plan.protection.is_external();
         self.judge.begin(plan);
     }
 
-    fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, broken: &mut Vec<Violation>) {
-        self.call(at, view, broken, |judge, found| judge.event(event, found));
+    fn event(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View, violations: &mut Vec<Violation>) {
+        self.with_found(at, view, violations, |judge, found| judge.event(event, found));
     }
 
     fn observation(
@@ -245,31 +266,34 @@ impl<J: Judge> Invariant for Judged<J> {
         node: NodeId,
         value: &dyn Any,
         view: &dyn View,
-        broken: &mut Vec<Violation>,
+        violations: &mut Vec<Violation>,
     ) {
+        // Declarations are stored for `Found`. All other observations go to the judge.
         if let Some(abilities) = value.downcast_ref::<Abilities>() {
-            self.declared.abilities.insert(node, abilities.clone());
+            self.declarations.abilities.insert(node, abilities.clone());
         } else if let Some(MessageName { message, name }) = value.downcast_ref() {
-            self.declared.names.insert(*message, name.clone());
+            self.declarations.names.insert(*message, name.clone());
         } else {
-            self.call(at, view, broken, |judge, found| judge.observation(node, value, found));
+            self.with_found(at, view, violations, |judge, found| judge.observation(node, value, found));
         }
     }
 
-    fn end(&mut self, at: SimTime, view: &dyn View, broken: &mut Vec<Violation>) {
-        self.call(at, view, broken, J::end);
+    fn end(&mut self, at: SimTime, view: &dyn View, violations: &mut Vec<Violation>) {
+        self.with_found(at, view, violations, J::end);
     }
 
     fn deviations(&self, into: &mut BTreeMap<&'static str, u64>) {
-        into.extend(&self.occurrences.deviations);
+        into.extend(&self.counts.deviations);
     }
 
     fn coverage(&self, into: &mut BTreeMap<&'static str, u64>) {
-        into.extend(&self.occurrences.points);
+        into.extend(&self.counts.points);
     }
 
     fn cases(&self) -> Option<CaseCounts> {
-        (J::COUNTS_CASES || self.occurrences.cases != CaseCounts::default()).then_some(self.occurrences.cases)
+        let cases = self.counts.cases;
+        let counts_cases = J::COUNTS_CASES || cases != CaseCounts::default();
+        counts_cases.then_some(cases)
     }
 
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {

@@ -1,11 +1,12 @@
 //! Runs your own node code in the simulator.
 //!
-//! Implement [`Program`] to describe one boot of one node. Through its [`Peer`], the node sends the workload's messages and
-//! accepts or refuses arriving packets. The simulator supplies the workload, replay attacks, faults, metrics and [default
-//! invariants](default_invariants), which a scenario adapts in its `[guarantee]` section.
+//! Implement [`Program`] to describe one boot of one node. Through its [`Peer`], the node sends the
+//! workload's messages and accepts or refuses arriving packets. The simulator supplies the workload, replay
+//! attacks, faults, metrics and [default invariants](default_invariants), which a scenario adapts in its
+//! `[guarantee]` section.
 //!
-//! To run a program, use `groundhog_scenarios::SimTest` in a `#[test]`, or pass the result of [`protected`] to
-//! `groundhog_scenarios::main_with`.
+//! To run a program, use `groundhog_scenarios::SimTest` in a `#[test]`, or pass the result of [`protected`]
+//! to `groundhog_scenarios::main_with`.
 
 mod abilities;
 pub(crate) mod attacks;
@@ -95,15 +96,17 @@ pub trait Program: Send + Sync + 'static {
     /// The protection's name in plans and scenarios.
     const ID: &'static str;
 
-    /// The program's own scenario keys, declared with [`section!`](crate::section) and read with [`Peer::config`]. If a key is
-    /// named `clock_tolerance_ms`, clock faults are reduced to stay within it.
+    /// The program's own scenario keys, declared with [`section!`](crate::section) and read with
+    /// [`Peer::config`]. If a key is named `clock_tolerance_ms`, clock faults are reduced to stay within it.
     const SECTIONS: &'static [Section] = &[];
 
-    /// Like [`SECTIONS`](Self::SECTIONS), but a plan omits these keys if they have their defaults, so the configuration type
-    /// must supply the same defaults. Add new keys here to keep older plans valid. Sections of the same name are joined.
+    /// Like [`SECTIONS`](Self::SECTIONS), but a plan omits these keys if they have their defaults, so the
+    /// configuration type must supply the same defaults. Add new keys here to keep older plans valid.
+    /// Sections of the same name are joined.
     const OPTIONAL_SECTIONS: &'static [Section] = &[];
 
-    /// Bugs that `--bug` can inject, each with the id of the invariant that detects it. See [`Bug::list`] and [`Peer::bugs`].
+    /// Bugs that `--bug` can inject, each with the id of the invariant that detects it. See [`Bug::list`] and
+    /// [`Peer::bugs`].
     const BUGS: &'static [(Bug, &'static str)] = &[];
 
     /// The deviations that the program's invariants report with [`Found::tolerated`].
@@ -112,22 +115,26 @@ pub trait Program: Send + Sync + 'static {
     /// The coverage points that the program's invariants report with [`Found::reached`].
     const COVERAGE: &'static [Point] = &[];
 
-    /// Reasons for which a healthy node may refuse every new message of a sender, such as a full table or a quarantine.
-    /// `recovery/delivers` skips these refusals, so the program's own invariants should check them. See also [`WITHHELD`].
+    /// Reasons for which a healthy node may refuse every new message of a sender, such as a full table or a
+    /// quarantine. `recovery/delivers` skips these refusals, so the program's own invariants should check
+    /// them. See also [`WITHHELD`].
     ///
-    /// `program/accepted` still reports them. To exempt a reason from both, use [`Abilities::expected_refusals`].
+    /// `program/accepted` still reports them. To exempt a reason from both, use
+    /// [`Abilities::expected_refusals`].
     const EXPECTED_REFUSALS: &'static [&'static str] = &[];
 
-    /// Whether an idle node keeps no file open, and no task that it has spawned through its host since it became ready.
-    /// If so, `engine/resources` checks that.
+    /// Whether an idle node keeps no file open, and no task that it has spawned through its host since it
+    /// became ready. If so, `engine/resources` checks that.
     const RELEASES_RESOURCES: bool = false;
 
-    /// The storage key of the record without which a node withholds its messages, if it uses the engine's store.
+    /// The storage key of the record without which a node withholds its messages, if it uses the engine's
+    /// store.
     #[doc(hidden)]
     const LEASE_KEY: Option<&'static str> = None;
 
-    /// An upper bound on the time that one node needs to send or receive `messages`, in milliseconds. A generated run continues
-    /// this long after its last message. The default allows one sequential durable write per message.
+    /// An upper bound on the time that one node needs to send or receive `messages`, in milliseconds. A
+    /// generated run continues this long after its last message. The default allows one sequential durable
+    /// write per message.
     fn work_ms(&self, plan: &Plan, messages: u64) -> u64 {
         settle_time::work_ms(plan, messages, messages)
     }
@@ -137,23 +144,24 @@ pub trait Program: Send + Sync + 'static {
         None
     }
 
-    /// Lists the program's keys that can have no effect in this scenario, each with a remedy such as `set guard.copies`.
-    /// Reports show those that the scenario sets as `unused`.
+    /// Lists the program's keys that can have no effect in this scenario, each with a remedy such as
+    /// `set guard.copies`. Reports show those that the scenario sets as `unused`.
     fn unused_keys(&self, _scenario: &Scenario) -> Vec<(&'static str, &'static str)> {
         Vec::new()
     }
 
-    /// Measures the program's own gauges and limits. Throughput, backlog and refusals are measured without it.
+    /// Measures the program's own gauges and limits. Throughput, backlog and refusals are measured without
+    /// it.
     fn instrument(&self, _plan: &Plan) -> Option<Box<dyn Instrument>> {
         None
     }
 
-    /// Runs one node from boot until it crashes, and is called again at each restart. It must call [`Peer::ready`] once the
-    /// node can take work.
+    /// Runs one node from boot until it crashes, and is called again at each restart. It must call
+    /// [`Peer::ready`] once the node can take work.
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()>;
 
-    /// Alters a recorded packet in a way that needs no key, such as respelling the sender's name. It is applied to
-    /// `load.altered_per_mille` of the replays. The default changes nothing.
+    /// Alters a recorded packet in a way that needs no key, such as respelling the sender's name. It is
+    /// applied to `load.altered_per_mille` of the replays. The default changes nothing.
     fn altered(&self, packet: &Bytes) -> Bytes {
         packet.clone()
     }
@@ -165,14 +173,15 @@ pub trait Program: Send + Sync + 'static {
 
     /// The invariants to check, most severe first. Checks for panics, threads and recovery are always added.
     ///
-    /// If the list has [`ActedOnce`], scenarios can set the scope and horizon of `[guarantee]`. If it has [`Accepted`], they
-    /// can permit challenges and bound refusals.
+    /// If the list has [`ActedOnce`], scenarios can set the scope and horizon of `[guarantee]`. If it has
+    /// [`Accepted`], they can permit challenges and bound refusals.
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
         default_invariants()
     }
 }
 
-/// [`ActedOnce`], [`Explained`] and [`Accepted`]. Extend this list in [`Program::invariants`] to add invariants.
+/// [`ActedOnce`], [`Explained`] and [`Accepted`]. Extend this list in [`Program::invariants`] to add
+/// invariants.
 pub fn default_invariants() -> Vec<Box<dyn Invariant>> {
     vec![judged(ActedOnce::default()), judged(Explained::default()), judged(Accepted)]
 }
@@ -261,6 +270,7 @@ fn account_of(plan: &Plan) -> AccountOf {
     Box::new(move |did| accounts.get(did).copied())
 }
 
+/// The id of the invariant that must detect an injected bug.
 fn detected_by<P: Program>(bug: Bug) -> Detectors {
     let known = P::BUGS.iter().find(|(known, _)| *known == bug);
     (known.expect("the bug is in Program::BUGS").1, None)
@@ -282,13 +292,15 @@ fn is_optional<P: Program>(key: &Key) -> bool {
     P::OPTIONAL_SECTIONS.iter().flat_map(|section| section.keys).any(|optional| optional.path == key.path)
 }
 
+/// Adapts a [`Program`] to the simulator's callbacks. `draw` generates a plan, `told` describes an action and
+/// `live` runs one boot. The state of a run is a [`Transport`].
 struct ProgramProtection<P> {
     program: Arc<P>,
     guarantee_keys: Section,
     /// Whether its scenarios have the common `[attacks]` section.
     has_attacks: bool,
-    /// Whether runs count the attacks and faults that reached the program (see [`tried`]). The advice on what was not
-    /// tested needs the keys of `[attacks]` and `[guarantee]`.
+    /// Whether runs count the attacks and faults that reached the program (see [`tried`]). The advice on what
+    /// was not tested needs the keys of `[attacks]` and `[guarantee]`.
     counts_topics: bool,
     vocabulary: Vocabulary,
 }
@@ -347,13 +359,14 @@ impl<P: Program> Protection for ProgramProtection<P> {
             if is_optional::<P>(key) && !config.contains_key(name) {
                 continue;
             }
-            let is_there =
+            let is_valid =
                 config.get(name).and_then(Value::as_i64).is_some_and(|value| range.contains(&value));
-            let (least, most) = (range.start(), range.end());
-            let what = format_args!("expected `{name}`, an integer from {least} to {most}");
-            ensure(is_there, "config", what)?;
+            let min = range.start();
+            let max = range.end();
+            let what = format_args!("expected `{name}`, an integer from {min} to {max}");
+            ensure(is_valid, "config", what)?;
         }
-        workload::acts_of(plan).map(drop)
+        workload::parse_actions(plan).map(drop)
     }
 
     fn told(&self, node: NodeId, act: &Entry) -> String {
@@ -366,7 +379,7 @@ impl<P: Program> Protection for ProgramProtection<P> {
     fn set_up(&self, plan: &Arc<Plan>, selection: &InvariantSelection) -> Result<Setup, PlanError> {
         let invariants = invariants(&*self.program, Guarantee::of(plan))
             .into_iter()
-            .filter(|asked| selection.takes(asked.about().id, asked.about().kind));
+            .filter(|invariant| selection.takes(invariant.about().id, invariant.about().kind));
         // An external program declares its abilities at each boot.
         let abilities =
             if plan.protection.is_external() { Abilities::new() } else { self.program.abilities() };
@@ -375,7 +388,7 @@ impl<P: Program> Protection for ProgramProtection<P> {
         Ok(Setup {
             kept: Box::new(Transport::new(
                 plan,
-                workload::acts_of(plan)?,
+                workload::parse_actions(plan)?,
                 &abilities,
                 alter,
                 self.counts_topics,
@@ -389,7 +402,7 @@ impl<P: Program> Protection for ProgramProtection<P> {
                     self.counts_topics.then(|| TestedTopics::new(plan)),
                 )),
                 names: Names::new(account_of(plan), &["packet"], plan),
-                subjects: Box::new(event::Subjects::default()),
+                subjects: Box::new(event::MessageRoutes::default()),
             },
         })
     }
@@ -399,11 +412,12 @@ impl<P: Program> Protection for ProgramProtection<P> {
     }
 
     fn instrument(&self, plan: &Plan) -> Option<Box<dyn Instrument>> {
-        Some(Box::new(metrics::ProgramInstrument(self.program.instrument(plan))))
+        Some(Box::new(metrics::ProgramInstrument { custom: self.program.instrument(plan) }))
     }
 
     fn live(&self, node: Node) -> BoxFuture<'static, ()> {
-        // The world is locked here, so a program that used its peer before returning the future would deadlock.
+        // The world is locked here, so a program that used its peer before returning the future would
+        // deadlock.
         let program = Arc::clone(&self.program);
         Box::pin(async move { program.live(Peer(node)).await })
     }
@@ -413,15 +427,15 @@ impl<P: Program> Protection for ProgramProtection<P> {
     }
 
     fn act(&self, world: &mut World, index: u32, ordinal: u32) {
-        transport::act(world, index, ordinal);
+        transport::execute_action(world, index, ordinal);
     }
 
     fn due(&self, world: &mut World, timer: u32) {
-        attacks::retries::due(world, timer);
+        attacks::retries::timer_fired(world, timer);
     }
 
     fn unfinished(&self, world: &World) -> u64 {
-        transport::unfinished(world)
+        transport::unfinished_work(world)
     }
 
     fn has_instant_boots(&self, plan: &Plan) -> bool {
@@ -429,14 +443,14 @@ impl<P: Program> Protection for ProgramProtection<P> {
     }
 
     fn received(&self, world: &mut World, frame: Frame, duplicate: bool) {
-        transport::received(world, frame, duplicate);
+        transport::frame_arrived(world, frame, duplicate);
     }
 
     fn ready(&self, world: &mut World, node: NodeId) {
-        transport::ready(world, node);
+        transport::node_became_ready(world, node);
     }
 
     fn died(&self, world: &mut World, node: NodeId) {
-        transport::died(world, node);
+        transport::node_crashed(world, node);
     }
 }

@@ -1,9 +1,13 @@
-//! A program's handle to its node.
+//! [`Peer`], a program's handle to its node.
+//!
+//! It wraps the simulator's [`Node`] and forwards sends and decisions to the `transport` module. Two calls
+//! reach the simulated [`World`]: `shared().with(..)` always runs its closure, and `alive(..)` does nothing
+//! and returns `None` once this boot has crashed. `World::see` records an event.
 
-use super::attacks::forgeries::{Forgery, ForgeryStep};
+use super::attacks::forgeries::{Forgery, ForgeryStage};
 use super::attacks::retries;
 use super::event::NodeEvent;
-use super::transport::{self, Transport};
+use super::transport::{self, Transport, Verdict};
 use super::work::{ControlMessage, Message, Packet, Work};
 use crate::accounts::{account, key_pair};
 use crate::ledger::actor::Task;
@@ -24,8 +28,9 @@ use serde::de::DeserializeOwned;
 use std::any::Any;
 use std::task::{Poll, Waker};
 
-/// The simulator numbers the packets of a program, and has used the highest number of the declared width. Fingerprints do not
-/// distinguish this from a message that the program withholds.
+/// Why a message is not sent if the simulator numbers the program's packets, and has used the highest number
+/// of the declared width. Its number and rank are those of a withheld message, so fingerprints do not
+/// distinguish the two.
 pub(crate) const NUMBERS_USED_UP: LossCause = LossCause::new(6, 8, "numbers-used-up");
 
 /// The refusal reason of a packet that its receiver [challenges](Peer::challenge).
@@ -33,9 +38,10 @@ pub const CHALLENGE: &str = "challenge";
 
 /// A program's handle to its node, valid for one boot. Clone it to share it between tasks.
 ///
-/// Load any state through [`host`](Self::host), call [`ready`](Self::ready), and then loop over [`next`](Self::next). Pass each
-/// message to [`send`](Self::send) or [`withhold`](Self::withhold), and each packet to [`act`](Self::act),
-/// [`refuse`](Self::refuse) or [`challenge`](Self::challenge). Dropping one instead violates `program/explained`.
+/// Load any state through [`host`](Self::host), call [`ready`](Self::ready), and then loop over
+/// [`next`](Self::next). Pass each message to [`send`](Self::send) or [`withhold`](Self::withhold), and each
+/// packet to [`act`](Self::act), [`refuse`](Self::refuse) or [`challenge`](Self::challenge). Dropping one
+/// instead violates `program/explained`.
 ///
 /// A crash drops all tasks of the node, and the messages and packets that they held count as lost.
 #[derive(Clone)]
@@ -47,7 +53,8 @@ impl Peer {
         self.0.id()
     }
 
-    /// The boot number: 0 at first, and one higher after each restart. A real node would have to store such a counter.
+    /// The boot number: 0 at first, and one higher after each restart. A real node would have to store such a
+    /// counter.
     pub const fn life(&self) -> Life {
         self.0.life()
     }
@@ -57,13 +64,14 @@ impl Peer {
         self.0.host()
     }
 
-    /// Inspects the node's disk without an event, a fault or simulated time. `inspect` must not call back into the node.
+    /// Inspects the node's disk without an event, a fault or simulated time. `inspect` must not call back
+    /// into the node.
     pub fn inspect_disk<T>(&self, inspect: impl FnOnce(&Disk) -> T) -> T {
         self.0.inspect_disk(inspect)
     }
 
-    /// Deserializes the values of the program's own [keys](super::Program::SECTIONS), which are the same on every node. Each
-    /// field is named after its key, without the section.
+    /// Deserializes the values of the program's own [keys](super::Program::SECTIONS), which are the same on
+    /// every node. Each field is named after its key, without the section.
     ///
     /// # Panics
     /// If `T` does not match those keys.
@@ -73,24 +81,22 @@ impl Peer {
 
     /// The [injected bugs](super::Program::BUGS) that are enabled in this run.
     pub fn bugs(&self) -> Bugs {
-        let found = self.0.shared().with(|world| world.plan.protection.vocabulary().bugs(&world.plan.bugs));
-        found.expect("the plan was checked before the run")
+        let bugs = self.0.shared().with(|world| world.plan.protection.vocabulary().bugs(&world.plan.bugs));
+        bugs.expect("the plan was checked before the run")
     }
 
     /// This node's signing key, which is the same in every boot.
     pub fn key_pair(&self) -> KeyPair {
-        key_pair(self.0.shared().with(|world| world.plan.seed), self.id(), 0)
+        let seed = self.0.shared().with(|world| world.plan.seed);
+        key_pair(seed, self.id(), 0)
     }
 
     /// The public identity (DID) that belongs to a node's [`key_pair`](Self::key_pair).
     pub fn account_of(&self, node: NodeId) -> Did {
         self.0.shared().with(|world| {
             let seed = world.plan.seed;
-            *world
-                .protection_state_mut::<Transport>()
-                .accounts
-                .entry(node)
-                .or_insert_with(|| account(seed, node))
+            let cache = &mut world.protection_state_mut::<Transport>().accounts;
+            *cache.entry(node).or_insert_with(|| account(seed, node))
         })
     }
 
@@ -99,15 +105,16 @@ impl Peer {
         self.0.shared().with(|world| world.plan.crypto)
     }
 
-    /// A pseudorandom number determined by the seed, the node, the boot and `purpose`. Repeating a call returns the same
-    /// number, so pass a counter or use the result to seed a generator.
+    /// A pseudorandom number determined by the seed, the node, the boot and `purpose`. Repeating a call
+    /// returns the same number, so pass a counter or use the result to seed a generator.
     pub fn random(&self, purpose: u64) -> u64 {
-        let words = [u64::from(self.id().0) << 32 | u64::from(self.life().0), purpose];
+        let node_and_boot = u64::from(self.id().0) << 32 | u64::from(self.life().0);
         let seed = self.0.shared().with(|world| world.plan.seed);
-        RandomSource::new(seed).draw(Purpose::Program, words).below(u64::MAX)
+        RandomSource::new(seed).draw(Purpose::Program, [node_and_boot, purpose]).below(u64::MAX)
     }
 
-    /// Reports that the node has started, and connects it to its linked nodes. Messages to or from it are lost until then.
+    /// Reports that the node has started, and connects it to its linked nodes. Messages to or from it are
+    /// lost until then.
     pub fn ready(&self) {
         self.0.ready(None);
     }
@@ -115,50 +122,52 @@ impl Peer {
     /// Like [`ready`](Self::ready), and lets invariants inspect the node's state:
     /// [`View::asked`](crate::invariants::View::asked) returns the result of `snapshot`.
     ///
-    /// `snapshot` can run during any call to this peer or its host. It must not call either, or take a lock that is held across
-    /// such a call.
+    /// `snapshot` can run during any call to this peer or its host. It must not call either, or take a lock
+    /// that is held across such a call.
     pub fn ready_to_say<T: Any>(&self, snapshot: impl Fn() -> T + Send + 'static) {
         self.0.ready(Some(Box::new(move || Some(Box::new(snapshot())))));
     }
 
-    /// Exits the process, for example after a disk error. The node restarts after a short delay. `reason` is a kebab-case
-    /// label.
+    /// Exits the process, for example after a disk error. The node restarts after a short delay. `reason` is
+    /// a kebab-case label.
     pub fn gives_up(&self, reason: &'static str) {
         self.0.open_failed(reason);
     }
 
-    /// Spawns a task on this node, which runs until it finishes or the node crashes. `does` names it in reports.
-    pub fn start(&self, does: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        self.0.start(Task::Program { does, of: "", peer: None }, Box::pin(task));
+    /// Spawns a task on this node, which runs until it finishes or the node crashes. Reports call it `name`.
+    pub fn start(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        self.0.start(Task::Program { does: name, of: "", peer: None }, Box::pin(task));
     }
 
-    /// Waits for the next message to send or packet to decide, in arrival order. It is cancel safe. Only one task may wait at a
-    /// time.
+    /// Waits for the next message to send or packet to decide, in arrival order. It is cancel safe. Only one
+    /// task may wait at a time.
     pub async fn next(&self) -> Work {
         self.wait_for(|world, waker| transport::next_work(world, self.id(), waker)).await
     }
 
-    /// Waits for the next control message from [`tell`](Self::tell). It is cancel safe. Only one task may wait at a time.
+    /// Waits for the next control message from [`tell`](Self::tell). It is cancel safe. Only one task may
+    /// wait at a time.
     pub async fn next_told(&self) -> ControlMessage {
-        self.wait_for(|world, waker| transport::inbox(world, self.id()).told.pop(waker)).await
+        self.wait_for(|world, waker| transport::inbox(world, self.id()).control_messages.pop(waker)).await
     }
 
-    async fn wait_for<T>(&self, next: impl Fn(&mut World, &Waker) -> Option<T>) -> T {
-        std::future::poll_fn(|task| {
-            let next = self.0.alive(|world| next(world, task.waker()));
-            next.flatten().map_or(Poll::Pending, Poll::Ready)
+    /// Polls `try_take` until it returns an item. After a crash, this never returns.
+    async fn wait_for<T>(&self, try_take: impl Fn(&mut World, &Waker) -> Option<T>) -> T {
+        std::future::poll_fn(|context| {
+            let item = self.0.alive(|world| try_take(world, context.waker()));
+            item.flatten().map_or(Poll::Pending, Poll::Ready)
         })
         .await
     }
 
-    /// Sends `bytes` to [`Message::to`] as the packet for `message`. Attackers can record and replay it. It is lost if the
-    /// nodes are not connected.
+    /// Sends `bytes` to [`Message::to`] as the packet for `message`. Attackers can record and replay it. It
+    /// is lost if the nodes are not connected.
     pub fn send(&self, message: &Message, bytes: Bytes) {
-        self.0.alive(|world| transport::send(world, self.id(), message, bytes));
+        self.0.alive(|world| transport::send_packet(world, self.id(), message, bytes));
     }
 
-    /// Declines to send a message, for example because a counter is exhausted. It counts as refused with the reason
-    /// [`WITHHELD`](super::WITHHELD).
+    /// Declines to send a message, for example because a counter is exhausted. It counts as refused with the
+    /// reason [`WITHHELD`](super::WITHHELD).
     pub fn withhold(&self, message: &Message) {
         self.discard(message, LossCause::REFUSED);
     }
@@ -166,23 +175,25 @@ impl Peer {
     /// Records that a message is not sent.
     pub(crate) fn discard(&self, message: &Message, cause: LossCause) {
         self.0.alive(|world| {
-            transport::inbox(world, self.id()).messages.remove(&message.id);
+            transport::inbox(world, self.id()).unsent_messages.remove(&message.id);
             world.record(&Event::NotSent { message: message.id, node: self.id(), cause });
         });
     }
 
-    /// Sends a control message, such as a receipt, which the receiver reads with [`next_told`](Self::next_told). Link faults
-    /// apply, but attackers do not replay it. It is dropped if the nodes are not connected.
+    /// Sends a control message, such as a receipt, which the receiver reads with
+    /// [`next_told`](Self::next_told). Link faults apply, but attackers do not replay it. It is dropped if
+    /// the nodes are not connected.
     pub fn tell(&self, to: NodeId, bytes: Bytes) {
-        self.0.alive(|world| transport::tell(world, self.id(), to, bytes));
+        self.0.alive(|world| transport::send_control_message(world, self.id(), to, bytes));
     }
 
-    /// Accepts a packet: the application acts on it now. Whatever prevents a second act after a crash must already be durable.
+    /// Accepts a packet: the application acts on it now. Whatever prevents a second act after a crash must
+    /// already be durable.
     pub fn act(&self, packet: Packet) {
         self.0.alive(|world| {
             self.record_decision(world, &packet, None);
-            retries::after_decision(world, &packet, true);
-            transport::decided(world, self.id(), packet, true);
+            retries::after_decision(world, &packet, Verdict::Accepted);
+            transport::packet_decided(world, self.id(), packet, Verdict::Accepted);
         });
     }
 
@@ -190,29 +201,30 @@ impl Peer {
     pub fn refuse(&self, packet: Packet, why: &'static str) {
         self.0.alive(|world| {
             self.record_decision(world, &packet, Some(why));
-            retries::after_decision(world, &packet, false);
-            transport::decided(world, self.id(), packet, false);
+            retries::after_decision(world, &packet, Verdict::Refused);
+            transport::packet_decided(world, self.id(), packet, Verdict::Refused);
         });
     }
 
     /// Refuses a packet as [`CHALLENGE`] and sends `token` to its sender, to be echoed as proof of freshness.
     ///
     /// If the challenge arrives, the sender gets the same message again as [`Work::Send`], with the token in
-    /// [`Message::challenge`]. A message is retried at most eight times. Challenging a replay or a network duplicate causes no
-    /// retry. The scenario must permit challenges with `guarantee.new_packets`.
+    /// [`Message::challenge`]. A message is retried at most eight times. Challenging a replay or a network
+    /// duplicate causes no retry. The scenario must permit challenges with `guarantee.new_packets`.
     pub fn challenge(&self, packet: Packet, token: u64) {
         self.0.alive(|world| {
             self.record_decision(world, &packet, Some(CHALLENGE));
             transport::request_retry(world, self.id(), &packet, token);
-            transport::decided(world, self.id(), packet, false);
+            transport::packet_decided(world, self.id(), packet, Verdict::Refused);
         });
     }
 
-    /// Attaches a reply to the decision that follows. If the program declares [`retries`](super::Abilities::retries), the sender
-    /// is then likely to retry the message, and can [read the reply](Self::take_reply). A reply to an attacker's packet or to a
-    /// network duplicate is dropped.
+    /// Attaches a reply to the decision that follows. If the program declares
+    /// [`retries`](super::Abilities::retries), the sender is then likely to retry the message, and can
+    /// [read the reply](Self::take_reply). A reply to an attacker's packet or to a network duplicate is
+    /// dropped.
     pub fn reply(&self, packet: &Packet, reply: Bytes) {
-        self.0.alive(|world| retries::reply(world, packet, reply));
+        self.0.alive(|world| retries::store_reply(world, packet, reply));
     }
 
     /// The receiver's [`reply`](Self::reply) to the previous copy of a message that is being retried.
@@ -222,8 +234,8 @@ impl Peer {
             .flatten()
     }
 
-    /// Records [`NodeEvent::Blamed`] for custom invariants: the node penalizes a peer because of this packet, which must still be
-    /// decided. `what` is a kebab-case label.
+    /// Records [`NodeEvent::Blamed`] for custom invariants: the node penalizes a peer because of this packet,
+    /// which must still be decided. `what` is a kebab-case label.
     pub fn blame(&self, packet: &Packet, what: &'static str) {
         let event = NodeEvent::Blamed {
             message: packet.id(),
@@ -235,14 +247,14 @@ impl Peer {
         self.see(&event);
     }
 
-    /// Records [`NodeEvent::Noted`] about one copy of a message, for custom invariants and the timeline. `what` is a kebab-case
-    /// label.
+    /// Records [`NodeEvent::Noted`] about one copy of a message, for custom invariants and the timeline.
+    /// `what` is a kebab-case label.
     pub fn note(&self, message: MessageId, copy: u32, what: &'static str) {
         self.see(&NodeEvent::Noted { message, node: self.id(), life: self.life(), copy, what });
     }
 
-    /// Records a custom event, which invariants read with [`Event::seen`]. Outcome invariants trust it, so report what the
-    /// application did, not what the protection believes.
+    /// Records a custom event, which invariants read with [`Event::seen`]. Outcome invariants trust it, so
+    /// report what the application did, not what the protection believes.
     pub fn see(&self, event: &dyn Observation) {
         self.0.alive(|world| world.see(event));
     }
@@ -263,18 +275,19 @@ impl Peer {
         std::future::pending().await
     }
 
-    /// Passes a value to [`Judge::observation`](super::Judge::observation), such as the arguments and result of a call for a
-    /// reference model. Unlike an event, it appears in neither the timeline nor the fingerprint.
+    /// Passes a value to [`Judge::observation`](super::Judge::observation), such as the arguments and result
+    /// of a call for a reference model. Unlike an event, it appears in neither the timeline nor the
+    /// fingerprint.
     pub fn observe(&self, value: &dyn Any) {
         self.0.alive(|world| world.observe(self.id(), value));
     }
 
-    /// Records that the node acts on a packet, or refuses it for a reason.
+    /// Records that the node refuses a packet for the reason `refusal`, or acts on it if that is `None`.
     fn record_decision(&self, world: &mut World, packet: &Packet, refusal: Option<&'static str>) {
         let node = self.id();
         if !packet.is_authentic() {
-            let step = refusal.map_or(ForgeryStep::Accepted, ForgeryStep::Refused);
-            return world.see(&Forgery { from: packet.sent.by, to: node, step });
+            let stage = refusal.map_or(ForgeryStage::Accepted, ForgeryStage::Refused);
+            return world.see(&Forgery { from: packet.sent.sender, to: node, stage });
         }
         let Packet { copy, in_order, ref sent, .. } = *packet;
         let message = packet.id();
@@ -291,7 +304,8 @@ impl Peer {
 
 #[cfg(feature = "external")]
 impl Peer {
-    /// Declares this node's abilities before it becomes ready. Those of an external program are not known earlier.
+    /// Declares this node's abilities before it becomes ready. Those of an external program are not known
+    /// earlier.
     pub(crate) fn declare(&self, abilities: super::Abilities) {
         self.0.alive(|world| {
             world.protection_state_mut::<Transport>().abilities[self.id().index()] = abilities

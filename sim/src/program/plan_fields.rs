@@ -1,16 +1,18 @@
-//! The top-level plan fields of a program, which are stored in [`Plan::own`].
+//! The top-level fields that a program adds to a plan. [`Plan::own`] stores them as JSON.
 
 use super::guarantee::Guarantee;
 use crate::plan::{Plan, is_default};
 use crate::units::NodeId;
 use serde::{Deserialize, Serialize};
 
+/// Fields that have their default are omitted from the plan.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct PlanFields {
     #[serde(skip_serializing_if = "is_default")]
     pub(super) guarantee: Guarantee,
-    /// Whether the plan waits for a node that is starting, because the disk operations of a boot take no simulated time.
+    /// Whether the disk operations of a boot take no simulated time. In effect, the plan's actions and faults
+    /// then wait for a node that is starting.
     #[serde(skip_serializing_if = "is_default")]
     pub instant_boots: bool,
     /// The node that runs the server of an external program.
@@ -22,9 +24,10 @@ pub(crate) struct PlanFields {
 }
 
 impl PlanFields {
-    /// The fields of a checked plan.
+    /// Reads the fields of a plan that has passed `Plan::check`.
     pub fn of(plan: &Plan) -> Self {
-        // A direct implementation of `Protection` has other plan fields, and may still use the default invariants.
+        // A direct implementation of `Protection` has other plan fields, and may still use the default
+        // invariants.
         plan.own.read().unwrap_or_default()
     }
 }

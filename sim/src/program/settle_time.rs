@@ -1,28 +1,32 @@
 //! Estimates when a program's nodes have finished their work, which sets the length of a generated run.
 //!
-//! The estimate is an upper bound: it assumes that all work is still queued when the last fault ends.
+//! The estimate is an upper bound: it assumes that all work is still queued when the last fault ends
+//! (`quiesce_us`) or the last message is due, and adds the time of the slowest link and of the busiest node.
 
-use super::workload::{Burst, Step};
+use super::workload::{Burst, ParsedAction};
 use crate::plan::{Action, LinkPlan, Plan};
 use std::collections::BTreeMap;
 
 /// Signatures that are verified for one message.
-const VERIFICATIONS: u64 = 2;
+const VERIFICATIONS_PER_MESSAGE: u64 = 2;
 
 /// Bytes that a packet has in addition to its payload, such as names, numbers and a signature.
 const OVERHEAD_BYTES: u64 = 1_024;
 
 /// All bursts. A replay counts as a burst of one packet.
 fn bursts(plan: &Plan) -> impl Iterator<Item = (&Action, Burst)> {
-    plan.actions.iter().filter_map(|action| match Step::read(&action.act).ok()? {
-        Step::Send(burst) => Some((action, burst)),
-        Step::NumberGaps { to, count, every_us } => Some((action, Burst { to, count, every_us, bytes: 0 })),
-        Step::Replay { target: to, .. }
-        | Step::Forge { to, .. }
-        | Step::Retry { to, .. }
-        | Step::Race { to, .. } => Some((action, Burst { to, count: 1, every_us: 0, bytes: 0 })),
-        // A run drains until these replays are decided.
-        Step::ReplayAccepted(_) | Step::Restore(_) => None,
+    plan.actions.iter().filter_map(|action| match ParsedAction::parse(&action.act).ok()? {
+        ParsedAction::Send(burst) => Some((action, burst)),
+        ParsedAction::NumberGaps { to, count, every_us } => {
+            Some((action, Burst { to, count, every_us, bytes: 0 }))
+        }
+        ParsedAction::Replay { target: to, .. }
+        | ParsedAction::Forge { to, .. }
+        | ParsedAction::Retry { to, .. }
+        | ParsedAction::Race { to, .. } => Some((action, Burst { to, count: 1, every_us: 0, bytes: 0 })),
+        // A restore sends nothing, and a run continues by itself until replays of accepted packets are
+        // decided.
+        ParsedAction::ReplayAccepted(_) | ParsedAction::Restore(_) => None,
     })
 }
 
@@ -32,35 +36,42 @@ pub(crate) fn packet_bytes(plan: &Plan) -> u64 {
     OVERHEAD_BYTES + u64::from(longest)
 }
 
-/// When all work is done, in microseconds. `work_ms` bounds the time that one node needs for a number of messages.
+/// When all work is done, in microseconds. `work_ms` bounds the time that one node needs for a number of
+/// messages.
 pub(super) fn at_rest_us(plan: &Plan, work_ms: impl FnOnce(u64) -> u64) -> u64 {
-    let mut last_us = plan.quiesce_us;
-    let (mut at_nodes, mut on_links) = (BTreeMap::<_, u64>::new(), BTreeMap::<_, u64>::new());
+    let mut last_due_us = plan.quiesce_us;
+    let mut packets_per_node = BTreeMap::<_, u64>::new();
+    let mut packets_per_link = BTreeMap::<_, u64>::new();
     for (action, Burst { to, count, every_us, .. }) in bursts(plan) {
-        let lasts_us = every_us.saturating_mul(u64::from(count) - 1);
-        last_us = last_us.max(action.at_us.saturating_add(lasts_us));
+        let duration_us = every_us.saturating_mul(u64::from(count) - 1);
+        last_due_us = last_due_us.max(action.at_us.saturating_add(duration_us));
         for node in [action.node, to] {
-            *at_nodes.entry(node).or_default() += u64::from(count);
+            *packets_per_node.entry(node).or_default() += u64::from(count);
         }
-        *on_links.entry((action.node.min(to), action.node.max(to))).or_default() += u64::from(count);
+        let link_ends = (action.node.min(to), action.node.max(to));
+        *packets_per_link.entry(link_ends).or_default() += u64::from(count);
     }
     let packet_bytes = packet_bytes(plan);
-    let network_us = |link: &LinkPlan| {
-        let packets = on_links.get(&(link.a, link.b)).copied().unwrap_or(0);
+    let link_time_us = |link: &LinkPlan| {
+        let packets = packets_per_link.get(&(link.a, link.b)).copied().unwrap_or(0);
         let bytes = packets.saturating_mul(packet_bytes);
-        let leaves_us = bytes.saturating_mul(1_000_000).checked_div(link.bandwidth_bytes_per_s).unwrap_or(0);
-        // A round trip, to allow for a reply.
-        link.latency_us.saturating_add(link.jitter_us).saturating_mul(2).saturating_add(leaves_us)
+        // A bandwidth of 0 is unlimited.
+        let transmission_us =
+            bytes.saturating_mul(1_000_000).checked_div(link.bandwidth_bytes_per_s).unwrap_or(0);
+        // Allow for a reply.
+        let round_trip_us = link.latency_us.saturating_add(link.jitter_us).saturating_mul(2);
+        round_trip_us.saturating_add(transmission_us)
     };
-    let network_us = plan.links.iter().map(network_us).max().unwrap_or(0);
-    let most = at_nodes.into_values().max().unwrap_or(0);
-    last_us.saturating_add(network_us).saturating_add(work_ms(most).saturating_mul(1_000))
+    let slowest_link_us = plan.links.iter().map(link_time_us).max().unwrap_or(0);
+    let most_packets = packets_per_node.into_values().max().unwrap_or(0);
+    let busiest_node_us = work_ms(most_packets).saturating_mul(1_000);
+    last_due_us.saturating_add(slowest_link_us).saturating_add(busiest_node_us)
 }
 
 /// Milliseconds that a node needs to sign and verify `messages`, and to save `records` sequentially.
 pub(crate) fn work_ms(plan: &Plan, messages: u64, records: u64) -> u64 {
     let bytes = messages.saturating_mul(packet_bytes(plan));
-    let on_processors_ns = plan.profile.work_ns((messages, VERIFICATIONS), bytes);
-    let on_disks_ns = plan.record_ns().saturating_mul(records);
-    on_processors_ns.saturating_add(on_disks_ns).div_ceil(1_000_000)
+    let processor_ns = plan.profile.work_ns((messages, VERIFICATIONS_PER_MESSAGE), bytes);
+    let disk_ns = plan.record_ns().saturating_mul(records);
+    processor_ns.saturating_add(disk_ns).div_ceil(1_000_000)
 }

@@ -1,6 +1,12 @@
 //! Executes a plan's actions and carries packets between programs.
 //!
-//! A program receives each message and packet once. Whatever it still holds when its node crashes is recorded as lost.
+//! An action puts a message into its sender's [`Inbox`]. The program takes it and sends bytes, which cross
+//! the simulated network in a *frame* and reach the receiver's inbox as a packet. Frames also carry
+//! challenges and control messages; the type of a frame's metadata tells the three apart. A *route* is a
+//! sender and a receiver, and the packets of each route are numbered from 0.
+//!
+//! A program receives each message and packet once. Whatever it still holds when its node crashes is recorded
+//! as lost. The state is a [`Transport`], which the [`World`] stores so that it outlives crashes.
 
 use super::abilities::Abilities;
 use super::attacks::history::{self, History};
@@ -10,8 +16,8 @@ use super::event::{NodeEvent, RETRY_REQUESTED, TAKEN};
 use super::guarantee::Guarantee;
 use super::plan_fields::PlanFields;
 use super::tried::TopicReport;
-use super::work::{ControlMessage, Message, OnWire, Packet, Sent, Tampering, Work};
-use super::workload::{Burst, DiskRollback, ReplayMode, Step};
+use super::work::{CapturedPacket, ControlMessage, Message, Packet, Sent, Tampering, Work};
+use super::workload::{Burst, DiskRollback, ParsedAction, ReplayMode};
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::plan::{Action, Plan};
@@ -29,7 +35,9 @@ use std::task::Waker;
 /// A receiver that challenges every retry would otherwise keep the run going forever.
 pub(super) const MAX_RETRIES: u32 = 8;
 
-/// These distinguish the random link behaviour of a frame from that of a packet or a replay with the same number.
+// A frame's delay and loss are derived from its route, number and salt. The salts keep frames of different
+// kinds independent if they have the same number. The replays of a plan use their action's id plus 1.
+const PACKET_SALT: u64 = 0;
 const CONTROL_SALT: u64 = u64::MAX;
 const CHALLENGE_SALT: u64 = u64::MAX - 1;
 const RECENT_REPLAY_SALT: u64 = 1 << 63;
@@ -37,28 +45,32 @@ const RECENT_REPLAY_SALT: u64 = 1 << 63;
 /// The payload size of a message that tests a gap in the numbers.
 const GAP_MESSAGE_BYTES: u32 = 16;
 
-/// [`Program::altered`](super::Program::altered).
+/// Calls [`Program::altered`](super::Program::altered) on the bytes of a packet.
 pub(super) type Alter = Box<dyn Fn(&Bytes) -> Bytes + Send>;
 
 /// The simulator's state for one run of a program.
 pub(super) struct Transport {
-    acts: Vec<Step>,
-    nodes: Vec<Inbox>,
+    /// The plan's actions, in the same order.
+    actions: Vec<ParsedAction>,
+    inboxes: Vec<Inbox>,
     /// The packets that the plan replays, by sender, receiver and number. Each is `None` until it is sent.
-    recorded: BTreeMap<(NodeId, NodeId, u64), Option<OnWire>>,
-    /// The packets to replay after a crash, each with the neighbour that delivered it. A server has those of all nodes.
-    accepted: RecentlyAccepted<(NodeId, OnWire)>,
+    recorded: BTreeMap<(NodeId, NodeId, u64), Option<CapturedPacket>>,
+    /// The packets to replay after a crash, each with the neighbour that delivered it. A server has those of
+    /// all nodes.
+    recently_accepted: RecentlyAccepted<(NodeId, CapturedPacket)>,
     /// Disk snapshots that have not been restored yet.
     snapshots: BTreeMap<ActionId, Box<Disk>>,
-    /// For each route, the number of packets sent and the highest number that has arrived.
-    passed: BTreeMap<(NodeId, NodeId), (u64, Option<u64>)>,
-    /// The number of control messages sent on each route.
-    told: BTreeMap<(NodeId, NodeId), u64>,
+    /// The packet counters, by sender and receiver.
+    routes: BTreeMap<(NodeId, NodeId), RouteCounters>,
+    /// The number of control messages sent, by sender and receiver.
+    control_counts: BTreeMap<(NodeId, NodeId), u64>,
     /// A cache, because deriving a key is slow.
     pub accounts: BTreeMap<NodeId, Did>,
     /// The messages that a node has accepted in an attacker's packet or a network duplicate.
     accepted_as_copy: BTreeSet<(NodeId, MessageId)>,
+    /// The node that runs the server which the replicas of an external program share.
     server: Option<NodeId>,
+    /// Whether the guarantee has a time horizon, for which invariants must know when a packet was taken.
     has_horizon: bool,
     /// Whether the run counts the [attacks and faults that reached the program](super::tried).
     counts_topics: bool,
@@ -72,13 +84,27 @@ pub(super) struct Transport {
 }
 
 #[derive(Default)]
+struct RouteCounters {
+    packets_sent: u64,
+    highest_arrived: Option<u64>,
+}
+
+/// What a node decided about a packet. A challenge counts as a refusal.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Accepted,
+    Refused,
+}
+
+/// What waits for a node's program, and what the program has taken and not finished.
+#[derive(Default)]
 pub(super) struct Inbox {
     pub work: Queue<Work>,
-    pub told: Queue<ControlMessage>,
+    pub control_messages: Queue<ControlMessage>,
     /// Messages that the program has taken and not sent.
-    pub messages: BTreeSet<MessageId>,
-    /// Packets that the program has taken and not decided.
-    pub packets: BTreeMap<FrameNumber, Option<MessageId>>,
+    pub unsent_messages: BTreeSet<MessageId>,
+    /// Packets that the program has taken and not decided, each with its message unless it is a replay.
+    undecided_packets: BTreeMap<FrameNumber, Option<MessageId>>,
 }
 
 /// A queue with a single waiting task.
@@ -94,8 +120,8 @@ impl<T> Default for Queue<T> {
 }
 
 impl<T> Queue<T> {
-    pub fn push(&mut self, one: T) {
-        self.waiting.push_back(one);
+    pub fn push(&mut self, item: T) {
+        self.waiting.push_back(item);
         if let Some(waker) = self.waker.take() {
             waker.wake();
         }
@@ -113,31 +139,31 @@ impl<T> Queue<T> {
 impl Transport {
     pub fn new(
         plan: &Plan,
-        acts: Vec<Step>,
+        actions: Vec<ParsedAction>,
         abilities: &Abilities,
         alter: Alter,
         counts_topics: bool,
     ) -> Self {
         let mut recorded = BTreeMap::new();
         let mut history = History::default();
-        for act in &acts {
-            match act {
-                Step::Replay { recorded: packet, .. } => {
+        for action in &actions {
+            match action {
+                ParsedAction::Replay { recorded: packet, .. } => {
                     recorded.insert((packet.from, packet.to, packet.number), None);
                 }
-                Step::ReplayAccepted(_) => history.is_kept = true,
+                ParsedAction::ReplayAccepted(_) => history.is_enabled = true,
                 _ => {}
             }
         }
         Self {
-            acts,
-            nodes: plan.nodes.iter().map(|_| Inbox::default()).collect(),
+            actions,
+            inboxes: plan.nodes.iter().map(|_| Inbox::default()).collect(),
             recorded,
-            accepted: RecentlyAccepted::new(plan),
+            recently_accepted: RecentlyAccepted::new(plan),
             accepted_as_copy: BTreeSet::new(),
             snapshots: BTreeMap::new(),
-            passed: BTreeMap::new(),
-            told: BTreeMap::new(),
+            routes: BTreeMap::new(),
+            control_counts: BTreeMap::new(),
             accounts: BTreeMap::new(),
             server: PlanFields::of(plan).server,
             has_horizon: Guarantee::of(plan).horizon_ms > 0,
@@ -153,32 +179,33 @@ impl Transport {
 
     /// Whether the node is waiting for work.
     pub fn is_idle(&self, node: NodeId) -> bool {
-        self.nodes[node.index()].work.waker.is_some()
+        self.inboxes[node.index()].work.waker.is_some()
     }
 
-    pub fn altered(&self, (sent, bytes): OnWire) -> OnWire {
-        let altered = (self.alter)(&bytes);
-        if altered == bytes {
-            return (sent, bytes);
+    /// Applies the program's alteration, and marks the packet as altered if that changed its bytes.
+    pub fn altered(&self, packet: CapturedPacket) -> CapturedPacket {
+        let bytes = (self.alter)(&packet.bytes);
+        if bytes == packet.bytes {
+            return packet;
         }
-        (Arc::new(Sent { tampering: Some(Tampering::Altered), ..*sent }), altered)
+        CapturedPacket { sent: Arc::new(Sent { tampering: Some(Tampering::Altered), ..*packet.sent }), bytes }
     }
 }
 
-/// The amount of unfinished work that delays the end of a run which replays accepted packets. The backlog of messages
-/// does not include replays.
-pub(super) fn unfinished(world: &World) -> u64 {
+/// The amount of unfinished work that delays the end of a run which replays accepted packets. The backlog of
+/// messages does not include replays.
+pub(super) fn unfinished_work(world: &World) -> u64 {
     let transport = world.protection_state::<Transport>();
-    if !transport.history.is_kept {
+    if !transport.history.is_enabled {
         return 0;
     }
     let held: usize =
-        transport.nodes.iter().map(|inbox| inbox.work.waiting.len() + inbox.packets.len()).sum();
+        transport.inboxes.iter().map(|inbox| inbox.work.waiting.len() + inbox.undecided_packets.len()).sum();
     held as u64 + u64::from(world.has_frames_in_flight())
 }
 
 pub(super) fn inbox(world: &mut World, node: NodeId) -> &mut Inbox {
-    &mut world.protection_state_mut::<Transport>().nodes[node.index()]
+    &mut world.protection_state_mut::<Transport>().inboxes[node.index()]
 }
 
 /// Hands the next item to a program, or registers `waker`.
@@ -190,94 +217,88 @@ pub(super) fn next_work(world: &mut World, node: NodeId, waker: &Waker) -> Optio
     };
     match &work {
         Work::Send(message) => {
-            inbox.messages.insert(message.id);
+            inbox.unsent_messages.insert(message.id);
         }
         Work::Packet(packet) => {
+            // Losing a network duplicate loses nothing.
             if !packet.duplicate {
-                inbox.packets.insert(packet.frame, packet.message());
+                inbox.undecided_packets.insert(packet.frame, packet.message_at_stake());
             }
             if world.protection_state::<Transport>().has_horizon && packet.is_authentic() {
-                note(world, node, packet, TAKEN);
+                record_note(world, node, packet, TAKEN);
             }
         }
     }
     Some(work)
 }
 
-fn note(world: &mut World, node: NodeId, packet: &Packet, what: &'static str) {
+fn record_note(world: &mut World, node: NodeId, packet: &Packet, what: &'static str) {
     let life = world.life(node);
     world.see(&NodeEvent::Noted { message: packet.id(), node, life, copy: packet.copy, what });
 }
 
 /// When an action is first due. For a restore, that is when its snapshot is taken.
 pub(super) fn first_due_us(world: &World, index: u32) -> u64 {
-    match &world.protection_state::<Transport>().acts[index as usize] {
-        Step::Restore(put_back) => put_back.taken_us,
+    match &world.protection_state::<Transport>().actions[index as usize] {
+        ParsedAction::Restore(rollback) => rollback.taken_us,
         _ => world.plan.actions[index as usize].at_us,
     }
 }
 
-/// Executes an action for the `ordinal`-th time.
-pub(super) fn act(world: &mut World, index: u32, ordinal: u32) {
+/// Executes the action at `index` in the plan. `ordinal` counts its executions from 0: a burst has one per
+/// message, and a restore has two.
+pub(super) fn execute_action(world: &mut World, index: u32, ordinal: u32) {
     let plan = Arc::clone(&world.plan);
     let action = &plan.actions[index as usize];
     let node = action.node;
-    match world.protection_state::<Transport>().acts[index as usize].clone() {
-        Step::Send(burst) => offer(world, index, ordinal, &burst, None),
-        Step::NumberGaps { to, count, every_us } => {
+    match world.protection_state::<Transport>().actions[index as usize].clone() {
+        ParsedAction::Send(burst) => offer_message(world, index, ordinal, &burst, None),
+        ParsedAction::NumberGaps { to, count, every_us } => {
             let bits = world.protection_state::<Transport>().abilities[node.index()].number_bits;
-            if let skip_to @ Some(_) = bits.and_then(|bits| gaps::number(bits, ordinal)) {
-                offer(
-                    world,
-                    index,
-                    ordinal,
-                    &Burst { to, count, every_us, bytes: GAP_MESSAGE_BYTES },
-                    skip_to,
-                );
+            if let Some(skip_to) = bits.and_then(|bits| gaps::skip_target(bits, ordinal)) {
+                let burst = Burst { to, count, every_us, bytes: GAP_MESSAGE_BYTES };
+                offer_message(world, index, ordinal, &burst, Some(skip_to));
             }
         }
-        Step::ReplayAccepted(selection) => history::arm(world, action.id, node, selection),
-        Step::Forge { to, ahead } => {
-            world.protection_state_mut::<Transport>().forgeries.push(forgeries::Armed {
-                from: node,
-                to,
-                ahead,
-            });
+        ParsedAction::ReplayAccepted(selection) => history::arm(world, action.id, node, selection),
+        ParsedAction::Forge { to, ahead } => {
+            let forgery = forgeries::Armed { from: node, to, ahead };
+            world.protection_state_mut::<Transport>().forgeries.push(forgery);
         }
-        Step::Race { to, target } => {
-            world.protection_state_mut::<Transport>().races.push(races::Armed { from: node, to, target })
+        ParsedAction::Race { to, target } => {
+            let race = races::Armed { from: node, to, target };
+            world.protection_state_mut::<Transport>().races.push(race);
         }
-        Step::Retry { to, after_us } => {
-            world.protection_state_mut::<Transport>().retries.armed.push(retries::Armed {
-                from: node,
-                to,
-                after_us,
-            });
+        ParsedAction::Retry { to, after_us } => {
+            let retry = retries::Armed { from: node, to, after_us };
+            world.protection_state_mut::<Transport>().retries.armed.push(retry);
         }
-        Step::Restore(_) if ordinal == 0 => {
-            let copy = Box::new(world.disk(node).clone());
-            world.protection_state_mut::<Transport>().snapshots.insert(action.id, copy);
-            world.act_again(SimTime::from_us(action.at_us), index, 1);
+        // The first execution takes the snapshot, and the second restores it.
+        ParsedAction::Restore(_) if ordinal == 0 => {
+            let snapshot = Box::new(world.disk(node).clone());
+            world.protection_state_mut::<Transport>().snapshots.insert(action.id, snapshot);
+            world.act_again(SimTime::from_us(action.at_us), index, ordinal + 1);
         }
-        Step::Restore(DiskRollback { down_us, .. }) => {
-            let copy = world.protection_state_mut::<Transport>().snapshots.remove(&action.id);
-            world.restore_disk(node, *copy.expect("the snapshot is taken first"), down_us);
+        ParsedAction::Restore(DiskRollback { down_us, .. }) => {
+            let snapshot = world.protection_state_mut::<Transport>().snapshots.remove(&action.id);
+            world.restore_disk(node, *snapshot.expect("the snapshot is taken first"), down_us);
         }
-        Step::Replay { recorded, target } => {
-            let name = (recorded.from, recorded.to, recorded.number);
+        ParsedAction::Replay { recorded, target } => {
+            let key = (recorded.from, recorded.to, recorded.number);
             let transport = world.protection_state::<Transport>();
-            let Some(packet) = transport.recorded[&name].clone() else {
+            let Some(packet) = transport.recorded[&key].clone() else {
                 return world.record(&Event::ReplayMissed { node });
             };
             let packet =
                 if recorded.manner == ReplayMode::Altered { transport.altered(packet) } else { packet };
-            replay(world, (node, target), u64::from(action.id.0) + 1, packet);
+            let salt = u64::from(action.id.0) + 1;
+            replay(world, node, target, salt, packet);
         }
     }
 }
 
 /// Hands one message of a burst to its sender, and schedules the next.
-fn offer(world: &mut World, index: u32, ordinal: u32, burst: &Burst, skip_to: Option<u64>) {
+fn offer_message(world: &mut World, index: u32, ordinal: u32, burst: &Burst, skip_to: Option<u64>) {
     let Action { id: action, at_us, node, .. } = world.plan.actions[index as usize];
     let Burst { to, count, every_us, bytes } = *burst;
     if ordinal + 1 < count {
@@ -296,12 +317,14 @@ fn offer(world: &mut World, index: u32, ordinal: u32, burst: &Burst, skip_to: Op
 }
 
 /// Releases a packet that a node has decided, and remembers it for replays if the node acts on it.
-pub(super) fn decided(world: &mut World, node: NodeId, packet: Packet, is_accepted: bool) {
+pub(super) fn packet_decided(world: &mut World, node: NodeId, packet: Packet, verdict: Verdict) {
+    let is_accepted = verdict == Verdict::Accepted;
     let transport = world.protection_state_mut::<Transport>();
-    transport.nodes[node.index()].packets.remove(&packet.frame);
+    transport.inboxes[node.index()].undecided_packets.remove(&packet.frame);
     if is_accepted && packet.is_authentic() {
+        // A crash of either the node or its server can make it forget the packet.
         for keeper in [node].into_iter().chain(transport.server) {
-            transport.accepted.record(keeper, || (packet.from, packet.on_wire()));
+            transport.recently_accepted.record(keeper, || (packet.from, packet.capture()));
         }
         transport.history.record(node, &packet);
         if packet.copy == REPLAYED || packet.duplicate {
@@ -313,8 +336,9 @@ pub(super) fn decided(world: &mut World, node: NodeId, packet: Packet, is_accept
     }
 }
 
-/// Shows a node's abilities to the invariants. If it has restarted from a crash, replays the packets that it accepted last.
-pub(super) fn ready(world: &mut World, node: NodeId) {
+/// Shows a node's abilities to the invariants. If it has restarted from a crash, replays the packets that it
+/// accepted last.
+pub(super) fn node_became_ready(world: &mut World, node: NodeId) {
     let abilities = world.protection_state::<Transport>().abilities[node.index()].clone();
     if abilities.declares_anything() || world.plan.protection.is_external() {
         world.observe(node, &abilities);
@@ -329,36 +353,53 @@ pub(super) fn ready(world: &mut World, node: NodeId) {
     }
     let salt = RECENT_REPLAY_SALT + u64::from(world.life(node).0);
     let is_server = world.protection_state::<Transport>().server == Some(node);
-    for (from, packet) in world.protection_state::<Transport>().accepted.of(node) {
+    for (from, packet) in world.protection_state::<Transport>().recently_accepted.of(node) {
         if is_server {
-            // Both ends of the packet's route are replicas.
-            let Sent { by, message: Message { to, .. }, .. } = *packet.0;
-            replay(world, (by, to), salt, packet.clone());
-            replay(world, (to, by), salt, packet);
+            // Both ends of the packet's route are replicas that use the server, so both get the replay.
+            let sender = packet.sent.sender;
+            let receiver = packet.sent.message.to;
+            replay(world, sender, receiver, salt, packet.clone());
+            replay(world, receiver, sender, salt, packet);
         } else {
-            replay(world, (from, node), salt, packet);
+            replay(world, from, node, salt, packet);
         }
     }
 }
 
 /// Sends a recorded packet as an attacker at `from`.
-pub(super) fn replay(world: &mut World, (from, to): (NodeId, NodeId), salt: u64, (sent, bytes): OnWire) {
+pub(super) fn replay(world: &mut World, from: NodeId, to: NodeId, salt: u64, packet: CapturedPacket) {
     if world.connection(from, to).is_none() {
         return world.record(&Event::ReplayMissed { node: from });
     }
+    let CapturedPacket { sent, bytes } = packet;
+    // Label the frame in timelines.
     world.name_replayed(|| format!("message {}", sent.message.id));
-    send_frame(world, (from, to), (None, REPLAYED), [sent.number, salt], sent, bytes);
+    let header = FrameHeader { from, to, message: None, copy: REPLAYED, number: sent.number, salt };
+    send_frame(world, header, sent, bytes);
+}
+
+/// The addressing and identity of a frame to send.
+#[derive(Clone, Copy)]
+pub(super) struct FrameHeader {
+    pub from: NodeId,
+    pub to: NodeId,
+    /// The message that is lost if the frame is lost.
+    pub message: Option<MessageId>,
+    /// Which copy of the message it is, or [`REPLAYED`].
+    pub copy: u32,
+    /// Together with the route and `salt`, this selects the frame's random delay and loss.
+    pub number: u64,
+    pub salt: u64,
 }
 
 /// Sends a frame, or returns false if the nodes are not connected.
 pub(super) fn send_frame(
     world: &mut World,
-    (from, to): (NodeId, NodeId),
-    (message, copy): (Option<MessageId>, u32),
-    [number, salt]: [u64; 2],
-    carried: FrameMetadata,
+    header: FrameHeader,
+    metadata: FrameMetadata,
     bytes: Bytes,
 ) -> bool {
+    let FrameHeader { from, to, message, copy, number, salt } = header;
     let Some(Connection { generation, .. }) = world.connection(from, to) else { return false };
     let identity = [from.0.into(), to.0.into(), number, salt];
     world.send(Outgoing {
@@ -370,55 +411,62 @@ pub(super) fn send_frame(
         message,
         copy,
         identity,
-        carried,
+        carried: metadata,
         bytes,
     });
     true
 }
 
-pub(super) fn send(world: &mut World, from: NodeId, message: &Message, bytes: Bytes) {
+/// Sends the program's packet for `message`, and records it if the plan replays it.
+pub(super) fn send_packet(world: &mut World, from: NodeId, message: &Message, bytes: Bytes) {
     let now = world.now();
     let to = message.to;
-    let kept = world.protection_state_mut::<Transport>();
-    kept.nodes[from.index()].messages.remove(&message.id);
-    let (passed, _) = kept.passed.entry((from, to)).or_default();
-    let number = *passed;
-    *passed += 1;
-    let sent = Arc::new(Sent { message: *message, by: from, number, at: now, tampering: None });
-    if let Some(place @ None) = kept.recorded.get_mut(&(from, to, number)) {
-        *place = Some((Arc::clone(&sent), bytes.clone()));
+    let transport = world.protection_state_mut::<Transport>();
+    transport.inboxes[from.index()].unsent_messages.remove(&message.id);
+    let route = transport.routes.entry((from, to)).or_default();
+    let number = route.packets_sent;
+    route.packets_sent += 1;
+    let sent = Arc::new(Sent { message: *message, sender: from, number, at: now, tampering: None });
+    if let Some(slot @ None) = transport.recorded.get_mut(&(from, to, number)) {
+        *slot = Some(CapturedPacket { sent: Arc::clone(&sent), bytes: bytes.clone() });
     }
-    forgeries::precede(world, &sent, &bytes);
-    if !send_frame(world, (from, to), (Some(message.id), message.copy), [number, 0], sent, bytes) {
+    forgeries::send_if_armed(world, &sent, &bytes);
+    let header =
+        FrameHeader { from, to, message: Some(message.id), copy: message.copy, number, salt: PACKET_SALT };
+    if !send_frame(world, header, sent, bytes) {
         let cause = world.network().disconnection_cause(from, to);
         world.record(&Event::NotSent { message: message.id, node: from, cause });
     }
 }
 
-pub(super) fn tell(world: &mut World, from: NodeId, to: NodeId, bytes: Bytes) {
+pub(super) fn send_control_message(world: &mut World, from: NodeId, to: NodeId, bytes: Bytes) {
     if world.connection(from, to).is_none() {
         return;
     }
-    let told = world.protection_state_mut::<Transport>().told.entry((from, to)).or_default();
-    let number = *told;
-    *told += 1;
-    send_frame(world, (from, to), (None, 0), [number, CONTROL_SALT], Arc::new(()), bytes);
+    let count = world.protection_state_mut::<Transport>().control_counts.entry((from, to)).or_default();
+    let number = *count;
+    *count += 1;
+    let header = FrameHeader { from, to, message: None, copy: 0, number, salt: CONTROL_SALT };
+    send_frame(world, header, Arc::new(()), bytes);
 }
 
-/// Sends a challenge to the sender of `packet`. The frame carries the retry, so losing the frame loses the message.
+/// Sends a challenge to the sender of `packet`. The frame carries the retry, so losing the frame loses the
+/// message.
 pub(super) fn request_retry(world: &mut World, node: NodeId, packet: &Packet, token: u64) {
     if packet.duplicate || packet.copy == REPLAYED || packet.copy >= MAX_RETRIES {
         return;
     }
-    let Sent { message, by: sender, number, .. } = *packet.sent;
-    // If a copy has overtaken the packet, this would retry an accepted message. Only a program that declares retries can detect that.
+    let Sent { message, sender, number, .. } = *packet.sent;
+    // If a copy has overtaken the packet, this would retry an accepted message. Only a program that declares
+    // retries can detect that.
     let transport = world.protection_state::<Transport>();
     if transport.accepted_as_copy.contains(&(node, message.id))
         && !transport.abilities[sender.index()].retries
     {
         return;
     }
-    note(world, node, packet, RETRY_REQUESTED);
+    record_note(world, node, packet, RETRY_REQUESTED);
+    // A sender that has crashed since it sent the packet no longer has the message.
     if !world.is_ready(sender) || world.life(sender) != packet.from_life {
         return world.record(&Event::NotSent {
             message: message.id,
@@ -429,23 +477,25 @@ pub(super) fn request_retry(world: &mut World, node: NodeId, packet: &Packet, to
     let copy = packet.copy + 1;
     let retry = Arc::new(Message { copy, first_copy: copy, token: Some(token), skip_to: None, ..message });
     let bytes = Bytes::copy_from_slice(&token.to_be_bytes());
-    if !send_frame(
-        world,
-        (node, sender),
-        (Some(message.id), packet.copy),
-        [number, CHALLENGE_SALT],
-        retry,
-        bytes,
-    ) {
+    let header = FrameHeader {
+        from: node,
+        to: sender,
+        message: Some(message.id),
+        copy: packet.copy,
+        number,
+        salt: CHALLENGE_SALT,
+    };
+    if !send_frame(world, header, retry, bytes) {
         let cause = world.network().disconnection_cause(sender, node);
         world.record(&Event::NotSent { message: message.id, node: sender, cause });
     }
 }
 
 /// Queues an arriving packet, challenge or control message.
-pub(super) fn received(world: &mut World, frame: Frame, duplicate: bool) {
+pub(super) fn frame_arrived(world: &mut World, frame: Frame, duplicate: bool) {
     let generation = frame.sent.generation;
     let Outgoing { from, to, copy, carried, bytes, .. } = frame.sent;
+    // The metadata is a `Message` for a challenge, a `Sent` for a packet, and `()` for a control message.
     if let Some(retry) = carried.downcast_ref::<Message>() {
         if !duplicate {
             inbox(world, to).work.push(Work::Send(*retry));
@@ -453,45 +503,49 @@ pub(super) fn received(world: &mut World, frame: Frame, duplicate: bool) {
         return;
     }
     let Ok(sent) = carried.downcast::<Sent>() else {
-        return inbox(world, to).told.push(ControlMessage { from, bytes });
+        return inbox(world, to).control_messages.push(ControlMessage { from, bytes });
     };
     let from_life = world.life(from);
-    let kept = world.protection_state_mut::<Transport>();
-    let (_, highest) = kept.passed.entry((sent.by, to)).or_default();
+    let transport = world.protection_state_mut::<Transport>();
+    let highest_arrived = &mut transport.routes.entry((sent.sender, to)).or_default().highest_arrived;
     let is_forged = sent.tampering == Some(Tampering::Forged);
     let copy = if is_forged { REPLAYED } else { copy };
+    // Not a replay, a retransmission, a network duplicate or a retry by the application.
     let is_original = copy == sent.message.first_copy && !duplicate && !sent.message.is_repeat;
-    let in_order = is_original && *highest < Some(sent.number);
-    // The number of a redirected packet belongs to another route, and a forgery must not displace the genuine packet.
+    let in_order = is_original && *highest_arrived < Some(sent.number);
+    // The number of a redirected packet belongs to another route, and a forgery must not displace the genuine
+    // packet.
     if sent.message.to == to && !is_forged {
-        *highest = (*highest).max(Some(sent.number));
+        *highest_arrived = (*highest_arrived).max(Some(sent.number));
     }
     let connection = generation.0;
     let packet =
         Packet { frame: frame.number, duplicate, copy, sent, in_order, from, connection, from_life, bytes };
-    if is_original && !kept.races.is_empty() {
-        races::copy(world, to, &packet);
+    if is_original && !transport.races.is_empty() {
+        races::copy_if_armed(world, to, &packet);
     }
     inbox(world, to).work.push(Work::Packet(packet));
 }
 
 /// Records everything that a crashed node held as lost.
-pub(super) fn died(world: &mut World, node: NodeId) {
-    let Inbox { work, messages, packets, .. } = std::mem::take(inbox(world, node));
-    let mut lost = packets;
-    for work in work.waiting {
-        match work {
+pub(super) fn node_crashed(world: &mut World, node: NodeId) {
+    let Inbox { work, unsent_messages, undecided_packets, .. } = std::mem::take(inbox(world, node));
+    let mut lost_packets = undecided_packets;
+    for queued in work.waiting {
+        match queued {
             Work::Send(message) => {
                 world.record(&Event::NotSent { message: message.id, node, cause: LossCause::SENDER_CRASH });
             }
-            Work::Packet(packet) if !packet.duplicate => drop(lost.insert(packet.frame, packet.message())),
+            Work::Packet(packet) if !packet.duplicate => {
+                lost_packets.insert(packet.frame, packet.message_at_stake());
+            }
             Work::Packet(_) => {}
         }
     }
-    for message in messages {
+    for message in unsent_messages {
         world.record(&Event::NotSent { message, node, cause: LossCause::SENDER_CRASH });
     }
-    for (frame, message) in lost {
+    for (frame, message) in lost_packets {
         world.record(&Event::FrameLost { frame, message, cause: LossCause::RECEIVER_CRASH });
     }
 }

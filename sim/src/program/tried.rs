@@ -1,4 +1,9 @@
 //! Counts the attacks and faults that really reached a program, for the `not tested` line of a pass.
+//!
+//! A [`Topic`] is one kind of attack or fault, such as a replay after a crash. Planning it is not enough:
+//! most topics count only when a node decides a packet that exercises them. To tell what a replay exercises,
+//! the node's [`NodeHistory`] is compared with the one saved when it accepted the original. A topic is *ruled
+//! out* if this run cannot test it.
 
 use super::CHALLENGE;
 use super::guarantee::Guarantee;
@@ -10,12 +15,13 @@ use crate::plan::{Death, DiskProfile};
 use crate::tested::{LONG_RUN_MESSAGES, Tested, Topic};
 use crate::units::REPLAYED;
 
-/// An observation for [`TestedTopics`]. Invariants do not see it.
+/// A value that a node passes to [`TestedTopics`] with `World::observe`. Invariants do not see it.
 pub(crate) enum TopicReport {
     #[cfg_attr(
         not(feature = "external"),
         expect(dead_code, reason = "only an external program reports this")
     )]
+    /// The topic has reached the program.
     Tried(Topic),
     /// The topic cannot be tested with this program, or with the way in which it is run.
     Unavailable(Topic),
@@ -29,9 +35,10 @@ pub(crate) enum TopicReport {
     Decided { packet: Packet, is_accepted: bool },
 }
 
-/// The faults that a node has experienced so far.
+/// What has happened to a node so far.
 #[derive(Clone, Copy, Default)]
-struct Progress {
+struct NodeHistory {
+    /// The number of original packets that it has decided.
     new_packets: u64,
     crashes: u64,
     power_failures: u64,
@@ -40,12 +47,14 @@ struct Progress {
     has_missed_server: bool,
 }
 
+/// The topics that one run has exercised so far.
 pub(super) struct TestedTopics {
     is_disk_strict: bool,
     server: Option<NodeId>,
-    nodes: Vec<Progress>,
-    /// The progress of a node when it accepted a message.
-    accepted: BTreeMap<(NodeId, MessageId), Progress>,
+    nodes: Vec<NodeHistory>,
+    /// The history of a node at the time when it first accepted each message.
+    accepted: BTreeMap<(NodeId, MessageId), NodeHistory>,
+    /// For each receiver, the sender of the first genuine packet that it decided.
     first_senders: BTreeMap<NodeId, NodeId>,
     tested: Tested,
 }
@@ -63,7 +72,7 @@ impl TestedTopics {
         Self {
             server,
             is_disk_strict: plan.profile.disk == DiskProfile::Strict,
-            nodes: vec![Progress::default(); plan.nodes.len()],
+            nodes: vec![NodeHistory::default(); plan.nodes.len()],
             accepted: BTreeMap::new(),
             first_senders: BTreeMap::new(),
             tested,
@@ -72,28 +81,15 @@ impl TestedTopics {
 
     pub fn event(&mut self, event: &Event<'_>) {
         match *event {
-            Event::Died { node, death, .. } => {
-                // With a server, only its disk holds the state, and it does so for every node.
-                let is_server = self.server == Some(node);
-                let loses_data = death == Death::Power && (is_server || self.server.is_none());
-                self.nodes[node.index()].has_missed_server = false;
-                let affected = if is_server {
-                    &mut self.nodes[..]
-                } else {
-                    &mut self.nodes[node.index()..=node.index()]
-                };
-                for progress in affected {
-                    progress.crashes += 1;
-                    progress.power_failures += u64::from(loses_data);
-                }
-            }
+            Event::Died { node, death, .. } => self.record_crash(node, death),
             Event::ClockSet { .. } => self.tested.count(Topic::ClockSteps),
             Event::DiskAnswered { error: Some(_), injected: true, .. } => {
                 self.tested.count(Topic::DiskErrors)
             }
             _ => {}
         }
-        // If the run passes, this refusal was excused, although the forgery may have caused it.
+        // A new packet was refused after a forgery. If the run passes, the refusal was excused although the
+        // forgery may have caused it, so the run does not show that forgeries block nothing.
         if let Some(NodeEvent::Refused { message, node, in_order: true, why, .. }) = event.seen::<NodeEvent>()
             && why != CHALLENGE
             && self.nodes[node.index()].has_decided_forgery
@@ -103,28 +99,41 @@ impl TestedTopics {
         }
     }
 
+    fn record_crash(&mut self, node: NodeId, kind: Death) {
+        // With a server, only its disk holds the state, and it does so for every node.
+        let is_server = self.server == Some(node);
+        let loses_data = kind == Death::Power && (is_server || self.server.is_none());
+        self.nodes[node.index()].has_missed_server = false;
+        let affected =
+            if is_server { &mut self.nodes[..] } else { &mut self.nodes[node.index()..=node.index()] };
+        for history in affected {
+            history.crashes += 1;
+            history.power_failures += u64::from(loses_data);
+        }
+    }
+
     pub fn report(&mut self, node: NodeId, report: &TopicReport) {
         match report {
             TopicReport::Tried(topic) => self.tested.count(*topic),
             TopicReport::Unavailable(topic) => self.tested.rule_out(*topic),
             TopicReport::ServerUnavailable => self.nodes[node.index()].has_missed_server = true,
-            TopicReport::Decided { packet, is_accepted } => self.decided(node, packet, *is_accepted),
+            TopicReport::Decided { packet, is_accepted } => self.count_decision(node, packet, *is_accepted),
         }
     }
 
-    fn decided(&mut self, node: NodeId, packet: &Packet, is_accepted: bool) {
+    fn count_decision(&mut self, node: NodeId, packet: &Packet, is_accepted: bool) {
         if !packet.is_authentic() {
             self.nodes[node.index()].has_decided_forgery = true;
             return self.tested.count(Topic::Forgeries);
         }
         let has_missed_server = std::mem::take(&mut self.nodes[node.index()].has_missed_server);
         if packet.copy == REPLAYED && has_missed_server {
-            // It says nothing about what the server remembers.
+            // The server never saw this replay, so it does not test what the server remembers.
             self.tested.count(Topic::Outages);
         } else if packet.copy == REPLAYED {
-            self.replay(node, packet);
+            self.count_replay(node, packet);
         } else if !packet.duplicate {
-            self.genuine(node, packet);
+            self.count_genuine(node, packet);
         }
         if is_accepted {
             self.accepted.entry((node, packet.id())).or_insert(self.nodes[node.index()]);
@@ -137,35 +146,38 @@ impl TestedTopics {
         }
     }
 
-    fn genuine(&mut self, node: NodeId, packet: &Packet) {
+    /// Counts the topics of a packet that its sender really sent, as opposed to a replay or a network
+    /// duplicate.
+    fn count_genuine(&mut self, node: NodeId, packet: &Packet) {
         let message = packet.sent.message;
-        let first_sender = *self.first_senders.entry(node).or_insert(packet.sent.by);
+        let first_sender = *self.first_senders.entry(node).or_insert(packet.sent.sender);
         self.nodes[node.index()].new_packets += u64::from(packet.copy == 0);
-        self.count_if(Topic::SeveralSenders, packet.sent.by != first_sender);
+        self.count_if(Topic::SeveralSenders, packet.sent.sender != first_sender);
         self.count_if(Topic::Reordering, !packet.in_order && !message.is_repeat);
         self.count_if(Topic::Retries, message.is_repeat && self.accepted.contains_key(&(node, message.id)));
         self.count_if(Topic::NumberGaps, message.skip_to.is_some());
     }
 
-    /// A replay tests something only if its message has been accepted.
-    fn replay(&mut self, node: NodeId, packet: &Packet) {
+    /// Counts the topics of a replay. It tests something only if its message has been accepted.
+    fn count_replay(&mut self, node: NodeId, packet: &Packet) {
         let receiver = packet.sent.message.to;
-        let Some(then) = self.accepted.get(&(receiver, packet.id())).copied() else { return };
+        let Some(at_accept) = self.accepted.get(&(receiver, packet.id())).copied() else { return };
         if node != receiver {
             return self.tested.count(Topic::OtherReceivers);
         }
         let now = self.nodes[node.index()];
-        let has_lost_power = now.power_failures > then.power_failures;
+        let has_lost_power = now.power_failures > at_accept.power_failures;
         self.tested.count(Topic::Replays);
         self.count_if(Topic::AlteredReplays, packet.sent.tampering == Some(Tampering::Altered));
-        self.count_if(Topic::Crashes, now.crashes > then.crashes);
+        self.count_if(Topic::Crashes, now.crashes > at_accept.crashes);
         self.count_if(Topic::Durability, has_lost_power);
         self.count_if(Topic::StrictDisk, has_lost_power && self.is_disk_strict);
-        let distance = now.new_packets - then.new_packets;
-        self.count_if(Topic::LongRuns, distance >= LONG_RUN_MESSAGES);
-        self.tested.replayed_after(distance);
+        let newer_packets = now.new_packets - at_accept.new_packets;
+        self.count_if(Topic::LongRuns, newer_packets >= LONG_RUN_MESSAGES);
+        self.tested.replayed_after(newer_packets);
     }
 
+    /// Counts the disk faults of all boots, and adds the counts to the outcome.
     pub fn finish(mut self, view: &dyn View, outcome: &mut Outcome) {
         for node in (0..).map(NodeId).take(self.nodes.len()) {
             for effect in view.damage_read(node, Life(0)) {

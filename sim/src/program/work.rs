@@ -1,4 +1,8 @@
 //! The messages and packets that a program receives from the simulator.
+//!
+//! A [`Message`] is the workload's request to send something. The program encodes it as bytes, which arrive
+//! as a [`Packet`]. The simulator passes a [`Sent`] record alongside the bytes, so it can tell which message
+//! a packet holds without parsing it.
 
 use crate::units::{FrameNumber, Life, MessageId, NodeId, SimTime};
 use crate::world::network::REPLAYED;
@@ -30,12 +34,16 @@ pub struct Message {
     pub id: MessageId,
     /// The copy number, starting at 0. A program that retransmits the message increments it.
     pub copy: u32,
+    /// When the workload requested it.
     pub(super) intended: SimTime,
     /// The value of `copy` when the program received this message.
     pub(super) first_copy: u32,
+    /// See [`challenge`](Self::challenge).
     pub(super) token: Option<u64>,
+    /// See [`skip_to`](Self::skip_to).
     pub(super) skip_to: Option<u64>,
-    /// Whether the application sends it again after a verdict other than a challenge. The receiver may refuse such a retry.
+    /// Whether the application sends it again after a verdict other than a challenge. The receiver may refuse
+    /// such a retry.
     pub(super) is_repeat: bool,
     /// The receiver.
     pub to: NodeId,
@@ -49,8 +57,8 @@ impl Message {
         self.token
     }
 
-    /// The number to give this packet, unless the sender's counter is already higher. Only a program that declares
-    /// [`number_bits`](super::Abilities::number_bits) is asked to skip numbers.
+    /// The number to give this packet, unless the sender's counter is already higher. Only a program that
+    /// declares [`number_bits`](super::Abilities::number_bits) is asked to skip numbers.
     pub const fn skip_to(&self) -> Option<u64> {
         self.skip_to
     }
@@ -64,14 +72,18 @@ impl Message {
 
 /// A received packet, which the program must act on, refuse or challenge.
 ///
-/// Decide from `bytes` and the connection. `copy` and [`id`](Self::id) are the simulator's knowledge, which a real node lacks.
+/// Decide from `bytes` and the connection. `copy` and [`id`](Self::id) are the simulator's knowledge, which a
+/// real node lacks.
 #[derive(Debug)]
 pub struct Packet {
+    /// The network frame that carried it.
     pub(super) frame: FrameNumber,
+    /// Whether it is an extra copy of that frame.
     pub(super) duplicate: bool,
     /// The [`Message::copy`] that was sent, or [`REPLAYED`] if an attacker sent the packet.
     pub copy: u32,
     pub(super) sent: Arc<Sent>,
+    /// Whether it is new, and no later packet from its sender arrived before it.
     pub(super) in_order: bool,
     /// The node at the other end of the connection. For a replay, this need not be the original sender.
     pub from: NodeId,
@@ -93,23 +105,29 @@ impl Packet {
         self.sent.tampering != Some(Tampering::Forged)
     }
 
-    pub(super) fn on_wire(&self) -> OnWire {
-        (Arc::clone(&self.sent), self.bytes.clone())
+    pub(super) fn capture(&self) -> CapturedPacket {
+        CapturedPacket { sent: Arc::clone(&self.sent), bytes: self.bytes.clone() }
     }
 
     /// The message that is lost if this packet is lost; `None` for a replay.
-    pub(super) fn message(&self) -> Option<MessageId> {
+    pub(super) fn message_at_stake(&self) -> Option<MessageId> {
         (self.copy != REPLAYED).then_some(self.sent.message.id)
     }
 }
 
-/// A recorded packet.
-pub(super) type OnWire = (Arc<Sent>, Bytes);
+/// A packet that an attacker has recorded and can replay.
+#[derive(Clone)]
+pub(super) struct CapturedPacket {
+    pub sent: Arc<Sent>,
+    pub bytes: Bytes,
+}
 
 /// What an attacker has done to the bytes of a packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tampering {
+    /// Changed the unsigned parts of a genuine packet.
     Altered,
+    /// Built a packet whose authentication is invalid.
     Forged,
 }
 
@@ -117,7 +135,7 @@ pub(super) enum Tampering {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sent {
     pub message: Message,
-    pub by: NodeId,
+    pub sender: NodeId,
     /// Its index among the packets from this sender to this receiver.
     pub number: u64,
     pub at: SimTime,

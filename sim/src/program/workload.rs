@@ -1,4 +1,11 @@
 //! The workload of a program (sends, replays and restored snapshots) and the faults that corrupt its store.
+//!
+//! This file has the scenario keys, the actions as a plan stores them ([`Act`]), their validation, and the
+//! functions that generate them. A *route* is a sender and a receiver.
+//!
+//! The generators add to a [`Draft`], the plan under construction, whose period with faults ends at
+//! `chaos_us`. Each burst, replay or fault has its own random stream ([`Dice`]), and `draft.roll` samples a
+//! key from it.
 
 use super::attacks::{Attack, Selection};
 use crate::plan::check::{MAX_RUN_US, ensure, within};
@@ -54,6 +61,7 @@ crate::section! {
     }
 }
 
+/// Keys that have an effect only if one of the `any_of` keys is set.
 const DEPENDENCIES: &[Dependency] = &[
     Dependency {
         keys: &["load.messages", "load.every_us", "load.bytes"],
@@ -67,8 +75,8 @@ const DEPENDENCIES: &[Dependency] = &[
     Dependency { keys: &["stores.put_back_ms"], any_of: &["stores.put_backs"] },
 ];
 
-/// An action in a program's plan. Plans can also have the actions of `[attacks]` and of `guarantee.scope = "group"`, which
-/// this type does not cover.
+/// An action in a program's plan. Plans can also have the actions of `[attacks]` and of
+/// `guarantee.scope = "group"`, which this type does not cover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Act {
@@ -150,7 +158,8 @@ impl Act {
                 format!("an attacker at {node} sends the {nth} message from {from} to {to} {how}")
             }
             Self::PutBack(DiskRollback { taken_us, down_us }) => {
-                let (taken, down) = (time(*taken_us), time(*down_us));
+                let taken = time(*taken_us);
+                let down = time(*down_us);
                 format!(
                     "the disk of {node} is restored to its state at {taken}, and the node is down for {down}"
                 )
@@ -159,9 +168,9 @@ impl Act {
     }
 }
 
-/// An action as the simulator executes it.
+/// An [`Act`] or an [`Attack`], in the form in which the simulator executes it.
 #[derive(Clone)]
-pub(super) enum Step {
+pub(super) enum ParsedAction {
     Send(Burst),
     Replay { recorded: RecordedPacket, target: NodeId },
     Restore(DiskRollback),
@@ -172,7 +181,7 @@ pub(super) enum Step {
     Race { to: NodeId, target: NodeId },
 }
 
-impl From<Attack> for Step {
+impl From<Attack> for ParsedAction {
     fn from(attack: Attack) -> Self {
         match attack {
             Attack::Redirect { from, to, number, target } => Self::Replay {
@@ -188,8 +197,8 @@ impl From<Attack> for Step {
     }
 }
 
-impl Step {
-    pub fn read(entry: &Entry) -> Result<Self, serde_json::Error> {
+impl ParsedAction {
+    pub fn parse(entry: &Entry) -> Result<Self, serde_json::Error> {
         match entry.read() {
             Ok(Act::Send(burst)) => Ok(Self::Send(burst)),
             Ok(Act::PutBack(snapshot)) => Ok(Self::Restore(snapshot)),
@@ -198,72 +207,84 @@ impl Step {
                     if recorded.manner == ReplayMode::Returned { recorded.from } else { recorded.to };
                 Ok(Self::Replay { recorded, target })
             }
-            Err(_)
-                if entry
-                    .fields()
-                    .get("do")
-                    .is_some_and(|kind| Attack::KINDS.iter().any(|known| kind == known)) =>
-            {
-                entry.read::<Attack>().map(Self::from)
-            }
+            Err(_) if Attack::is_named_by(entry) => entry.read::<Attack>().map(Self::from),
             Err(error) => Err(error),
         }
     }
 }
 
 /// Parses and validates the actions of a plan.
-pub(super) fn acts_of(plan: &Plan) -> Result<Vec<Step>, PlanError> {
+pub(super) fn parse_actions(plan: &Plan) -> Result<Vec<ParsedAction>, PlanError> {
     let links: BTreeSet<_> = plan.links.iter().map(|link| (link.a, link.b)).collect();
     let mut messages = MessageTotal::default();
-    let read = |action: &Action| {
-        let (node, place) = (action.node, format_args!("action {}", action.id.0));
-        let act = Step::read(&action.act).map_err(|error| PlanError::wrong(place, error))?;
+    let are_linked = |a: NodeId, b: NodeId| links.contains(&(a.min(b), a.max(b)));
+    let parse = |action: &Action| {
+        let node = action.node;
+        let location = format_args!("action {}", action.id.0);
+        let act = ParsedAction::parse(&action.act).map_err(|error| PlanError::wrong(location, error))?;
+        // The node that the action sends to.
         let to = match &act {
-            Step::Send(Burst { to, count, bytes, .. }) => {
-                ensure(*count > 0, place, "`count` must be at least 1")?;
+            ParsedAction::Send(Burst { to, count, bytes, .. }) => {
+                ensure(*count > 0, location, "`count` must be at least 1")?;
                 messages.add(action.id, (*count).into())?;
                 check_message_size(action.id, *bytes)?;
                 *to
             }
-            Step::NumberGaps { to, count, .. } => {
-                ensure(*count > 0, place, "`count` must be at least 1")?;
+            ParsedAction::NumberGaps { to, count, .. } => {
+                ensure(*count > 0, location, "`count` must be at least 1")?;
                 *to
             }
-            Step::Replay { target: to, .. } | Step::Forge { to, .. } => *to,
-            Step::Retry { to, after_us } => {
+            ParsedAction::Replay { target: to, .. } | ParsedAction::Forge { to, .. } => *to,
+            ParsedAction::Retry { to, after_us } => {
                 within(format_args!("after_us of action {}", action.id.0), *after_us, 0, MAX_RUN_US)?;
                 *to
             }
-            Step::Race { to, target } => {
-                let is_linked = links.contains(&(*to.min(target), *to.max(target)));
-                ensure(is_linked, place, format_args!("{to} and {target} are not linked"))?;
+            ParsedAction::Race { to, target } => {
+                ensure(are_linked(*to, *target), location, format_args!("{to} and {target} are not linked"))?;
                 *to
             }
-            Step::ReplayAccepted(_) => return Ok(act),
-            Step::Restore(DiskRollback { taken_us, .. }) => {
-                ensure(*taken_us <= action.at_us, place, "`taken_us` must not be after `at_us`")?;
+            ParsedAction::ReplayAccepted(_) => return Ok(act),
+            ParsedAction::Restore(DiskRollback { taken_us, .. }) => {
+                ensure(*taken_us <= action.at_us, location, "`taken_us` must not be after `at_us`")?;
                 return Ok(act);
             }
         };
-        let is_linked = links.contains(&(node.min(to), node.max(to)));
-        ensure(is_linked, place, format_args!("{node} and {to} are not linked"))?;
+        ensure(are_linked(node, to), location, format_args!("{node} and {to} are not linked"))?;
         Ok(act)
     };
-    plan.actions.iter().map(read).collect()
+    plan.actions.iter().map(parse).collect()
 }
 
-/// The bursts that start during the period with faults, with their start times, by sender and receiver.
-pub(super) type BurstsByRoute = Vec<((NodeId, NodeId), Vec<(u64, Burst)>)>;
+pub(super) struct TimedBurst {
+    start_us: u64,
+    burst: Burst,
+}
+
+/// The bursts from one node to another that start during the period with faults. Attackers pick their
+/// packets.
+pub(super) struct RouteBursts {
+    pub from: NodeId,
+    pub to: NodeId,
+    pub bursts: Vec<TimedBurst>,
+}
+
+/// A packet that a route is expected to carry.
+pub(super) struct ExpectedPacket {
+    /// Its index among the route's packets.
+    pub number: u64,
+    pub sent_us: u64,
+}
 
 /// Generates the bursts of `[load]` and the steady traffic of `senders`.
-pub(super) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> BurstsByRoute {
+pub(super) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> Vec<RouteBursts> {
     draft.check_dependencies(DEPENDENCIES);
     let settle_us = draft.end_us - draft.chaos_us;
-    let mut sent: BTreeMap<(NodeId, NodeId), Vec<(u64, Burst)>> = BTreeMap::new();
+    let mut by_route: BTreeMap<(NodeId, NodeId), Vec<TimedBurst>> = BTreeMap::new();
     for sender in senders {
         let Sender { node, to, at_us, count, every_us, bytes, .. } = *sender;
         let burst = Burst { to, count, every_us, bytes };
-        sent.entry((node, to)).or_default().push((at_us, burst.clone()));
+        by_route.entry((node, to)).or_default().push(TimedBurst { start_us: at_us, burst: burst.clone() });
+        // Faults strike busy nodes more often.
         draft.busy.push(node);
         let act = sender.scheduled(&Entry::of(&Act::Send(burst)));
         draft.actions.push(Action { id: ActionId(0), at_us, node, act });
@@ -277,35 +298,39 @@ pub(super) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> BurstsByR
                 every_us: draft.roll(&LOAD.every_us, &mut dice),
                 bytes: draft.roll(&LOAD.bytes, &mut dice),
             };
-            let after_us = draft.chaos_us + settle_us / 4 + dice.below(settle_us / 4 + 1);
-            let at_us = if key.path == LOAD.bursts.path {
-                draft.start_us(&mut dice, draft.chaos_us, 0)
-            } else {
-                after_us
-            };
+            // A time in the second quarter of the period without faults. It is sampled for both kinds of
+            // burst, because skipping the sample would change the plans of existing seeds.
+            let after_faults_us = draft.chaos_us + settle_us / 4 + dice.below(settle_us / 4 + 1);
+            let is_during_faults = key.path == LOAD.bursts.path;
+            let at_us =
+                if is_during_faults { draft.start_us(&mut dice, draft.chaos_us, 0) } else { after_faults_us };
             if at_us < draft.chaos_us {
-                sent.entry((node, to)).or_default().push((at_us, burst.clone()));
+                by_route
+                    .entry((node, to))
+                    .or_default()
+                    .push(TimedBurst { start_us: at_us, burst: burst.clone() });
             }
             draft.busy.push(node);
             add_action(draft, at_us, node, &Act::Send(burst));
         }
     }
-    sent.into_iter().collect()
+    by_route.into_iter().map(|((from, to), bursts)| RouteBursts { from, to, bursts }).collect()
 }
 
-/// Picks a message of one route. Returns its expected packet number and send time.
-pub(super) fn sample_packet(bursts: &[(u64, Burst)], dice: &mut Dice) -> (u64, u64) {
-    let (start_us, burst) = dice.pick(bursts).expect("a route has at least one burst");
+/// Picks a random packet from the bursts of one route.
+pub(super) fn sample_packet(bursts: &[TimedBurst], dice: &mut Dice) -> ExpectedPacket {
+    let TimedBurst { start_us, burst } = dice.pick(bursts).expect("a route has at least one burst");
     let sent_us = start_us + burst.every_us * dice.below(burst.count.into());
-    (sent_before(bursts, sent_us), sent_us)
+    ExpectedPacket { number: sent_before(bursts, sent_us), sent_us }
 }
 
 /// The expected number of packets that a route has carried before a time.
-fn sent_before(bursts: &[(u64, Burst)], at_us: u64) -> u64 {
-    let sent = |(start_us, burst): &(u64, Burst)| {
-        at_us.saturating_sub(*start_us).div_ceil(burst.every_us.max(1)).min(burst.count.into())
+fn sent_before(bursts: &[TimedBurst], at_us: u64) -> u64 {
+    let sent_in_burst = |TimedBurst { start_us, burst }: &TimedBurst| {
+        let elapsed_us = at_us.saturating_sub(*start_us);
+        elapsed_us.div_ceil(burst.every_us.max(1)).min(burst.count.into())
     };
-    bursts.iter().map(sent).sum()
+    bursts.iter().map(sent_in_burst).sum()
 }
 
 /// Whether any seed of the scenario can have replays.
@@ -315,70 +340,80 @@ pub(crate) fn has_replays(scenario: &crate::plan::Scenario) -> bool {
 }
 
 /// Generates the replays of `[load]`.
-pub(super) fn generate_replays(draft: &mut Draft, routes: &BurstsByRoute) {
+pub(super) fn generate_replays(draft: &mut Draft, routes: &[RouteBursts]) {
     for mut dice in draft.occurrences(&LOAD.replays, draft.faults_of(&LOAD.replays, "replays"), "replay") {
-        let Some(((from, to), sent)) = dice.pick(routes) else {
+        let Some(&RouteBursts { from, to, ref bursts }) = dice.pick(routes) else {
             return draft.unused(&[LOAD.replays.path], "set load.bursts");
         };
-        let (from, to) = (*from, *to);
-        let mut node = dice.pick(&draft.neighbours(to)).copied().unwrap_or(from);
-        let first_us = sent.iter().map(|(began_us, _)| *began_us).min().unwrap_or_default();
+        // By default, any neighbour of the receiver replays any packet of the route at any time.
+        let mut attacker = dice.pick(&draft.neighbours(to)).copied().unwrap_or(from);
+        let first_us = bursts.iter().map(|timed| timed.start_us).min().unwrap_or_default();
         let mut at_us = dice.between(first_us, draft.chaos_us - 1);
-        let mut number = dice.below(sent.iter().map(|(_, burst)| u64::from(burst.count)).sum());
+        let mut number = dice.below(bursts.iter().map(|timed| u64::from(timed.burst.count)).sum());
+        // With steady traffic, the time of each replay is given.
         if let Some(aim) = dice.aim {
             at_us = aim.at_us;
             // The older half of the messages has been sent by then, even if arrivals are random.
-            number = dice.below(sent_before(sent, at_us) / 2 + 1);
+            number = dice.below(sent_before(bursts, at_us) / 2 + 1);
         }
+        // A fixed delay overrides both choices.
         let after_us = draft.roll::<u64>(&LOAD.replay_after_ms, &mut dice) * 1_000;
         if after_us > 0 {
-            let (sampled, sent_us) = sample_packet(sent, &mut dice);
-            number = sampled;
-            at_us = (sent_us + after_us).min(draft.chaos_us - 1);
-            let applied_ms = at_us.saturating_sub(sent_us) / 1_000;
+            let packet = sample_packet(bursts, &mut dice);
+            number = packet.number;
+            at_us = (packet.sent_us + after_us).min(draft.chaos_us - 1);
+            let applied_ms = at_us.saturating_sub(packet.sent_us) / 1_000;
             draft.adjusted(&LOAD.replay_after_ms, after_us / 1_000, applied_ms, LONGER_CHAOS);
         }
         let manner = if draft.chance(&LOAD.altered_per_mille, &mut dice) {
             ReplayMode::Altered
         } else if draft.chance(&LOAD.returned_per_mille, &mut dice) {
-            node = dice.pick(&draft.neighbours(from)).copied().unwrap_or(to);
+            attacker = dice.pick(&draft.neighbours(from)).copied().unwrap_or(to);
             ReplayMode::Returned
         } else {
             ReplayMode::Plain
         };
-        add_action(draft, at_us, node, &Act::Replay(RecordedPacket { from, to, number, manner }));
+        add_action(draft, at_us, attacker, &Act::Replay(RecordedPacket { from, to, number, manner }));
     }
 }
 
+/// Adds an action of `node`. Its id is a placeholder until the plan is complete.
 pub(crate) fn add_action(draft: &mut Draft, at_us: u64, node: NodeId, act: &impl Serialize) {
     draft.actions.push(Action { id: ActionId(0), at_us, node, act: Entry::of(act) });
 }
+
+/// How long a node is down while its disk is restored.
+const RESTORE_DOWN_US: u64 = 1_000;
 
 /// Generates the faults of `[stores]`.
 pub(super) fn generate_store_faults(draft: &mut Draft) {
     use DiskOperation::{Flush, FlushDirectory, Write};
     let flushes = vec![Flush, FlushDirectory];
+    // Each period ends with the kind of crash that exposes its damage.
     let periods = [
         (&STORES.bit_rot, "bit-rot", DiskFault::FlippedBit, vec![Write], Death::Process),
         (&STORES.lying_flushes, "lying-flush", DiskFault::LyingFlush, flushes, Death::Power),
     ];
-    for (key, purpose, fault, operations, death) in periods {
+    for (key, purpose, fault, operations, crash_kind) in periods {
         for mut dice in draft.each_fault(key, purpose) {
             let node = draft.busy_node(&mut dice);
             let span = draft.span_of(&STORES.lasts_ms, &mut dice);
             let operations = operations.clone();
+            // With a `count` of 0, the fault strikes every such operation in the span.
             draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip: 0, count: 0 });
             let at = When::Time { us: span.until_us.saturating_sub(1) };
-            draft.add_crash(at, node, death, &mut dice);
+            draft.add_crash(at, node, crash_kind, &mut dice);
         }
     }
     for mut dice in draft.each_fault(&STORES.put_backs, "put-back") {
         let node = draft.busy_node(&mut dice);
-        let at_us =
-            dice.aim.map_or_else(|| dice.between(draft.chaos_us / 8, draft.chaos_us - 1), |aim| aim.at_us);
+        let at_us = match dice.aim {
+            Some(aim) => aim.at_us,
+            None => dice.between(draft.chaos_us / 8, draft.chaos_us - 1),
+        };
         let age_ms: u64 = draft.roll(&STORES.put_back_ms, &mut dice);
         let taken_us = at_us.saturating_sub(age_ms * 1_000);
         draft.adjusted(&STORES.put_back_ms, age_ms, (at_us - taken_us) / 1_000, LONGER_CHAOS);
-        add_action(draft, at_us, node, &Act::PutBack(DiskRollback { taken_us, down_us: 1_000 }));
+        add_action(draft, at_us, node, &Act::PutBack(DiskRollback { taken_us, down_us: RESTORE_DOWN_US }));
     }
 }

@@ -1,7 +1,12 @@
-//! Sends a forged packet just before a genuine one, to a receiver that declares that it authenticates packets.
+//! Sends a forged packet just before a genuine one, to a receiver that declares that it authenticates
+//! packets.
+//!
+//! An action of the plan *arms* a forgery for a sender and a receiver. When the next packet between them is
+//! sent, the program's own `Forge` function derives the forgery from it, with a packet number that is higher
+//! by `ahead`. A receiver that updates its window before it authenticates would then refuse genuine packets.
 
 use crate::ledger::event::Observation;
-use crate::program::transport::{self, Transport};
+use crate::program::transport::{self, FrameHeader, Transport};
 use crate::program::work::{Sent, Tampering};
 use crate::units::{Life, NodeId};
 use crate::words::count;
@@ -14,17 +19,21 @@ use std::sync::Arc;
 /// Distinguishes the random link behaviour of a forgery from that of the genuine packet.
 const SALT: u64 = u64::MAX - 2;
 
+/// Identifies [`Forgery`] among the kinds of event.
+const EVENT_KIND: u8 = 58;
+
 /// An event about a forged packet. It belongs to no message, so that no invariant takes it for a replay.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::program) struct Forgery {
     /// The sender that the packet names.
     pub from: NodeId,
     pub to: NodeId,
-    pub step: ForgeryStep,
+    pub stage: ForgeryStage,
 }
 
+/// What has happened to a forged packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::program) enum ForgeryStep {
+pub(in crate::program) enum ForgeryStage {
     Sent { ahead: u64 },
     Accepted,
     Refused(&'static str),
@@ -38,6 +47,7 @@ pub(in crate::program) struct Armed {
     pub ahead: u64,
 }
 
+/// Describes a forgery's number, relative to that of the genuine packet.
 pub(in crate::program) fn describe_number(ahead: u64) -> String {
     match ahead {
         0 => "the same number".to_owned(),
@@ -46,8 +56,8 @@ pub(in crate::program) fn describe_number(ahead: u64) -> String {
 }
 
 /// Sends the first forgery that is armed on the route of a packet that is about to be sent.
-pub(in crate::program) fn precede(world: &mut World, genuine: &Sent, bytes: &Bytes) {
-    let from = genuine.by;
+pub(in crate::program) fn send_if_armed(world: &mut World, genuine: &Sent, bytes: &Bytes) {
+    let from = genuine.sender;
     let to = genuine.message.to;
     let transport = world.protection_state::<Transport>();
     let Some(forge) = transport.abilities[to.index()].forge else { return };
@@ -59,33 +69,36 @@ pub(in crate::program) fn precede(world: &mut World, genuine: &Sent, bytes: &Byt
         return;
     }
     let Armed { ahead, .. } = world.protection_state_mut::<Transport>().forgeries.remove(index);
-    world.see(&Forgery { from, to, step: ForgeryStep::Sent { ahead } });
+    world.see(&Forgery { from, to, stage: ForgeryStage::Sent { ahead } });
     let forged = Arc::new(Sent { tampering: Some(Tampering::Forged), ..*genuine });
-    transport::send_frame(world, (from, to), (None, 0), [genuine.number, SALT], forged, forge(bytes, ahead));
+    let header = FrameHeader { from, to, message: None, copy: 0, number: genuine.number, salt: SALT };
+    transport::send_frame(world, header, forged, forge(bytes, ahead));
 }
 
 impl Observation for Forgery {
+    /// The node at which the event occurred. It belongs to no particular boot.
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
-        let is_sent = matches!(self.step, ForgeryStep::Sent { .. });
+        let is_sent = matches!(self.stage, ForgeryStage::Sent { .. });
         (Some(if is_sent { self.from } else { self.to }), None)
     }
 }
 
 impl Reported for Forgery {
+    /// Writes the text that follows the word `forgery` in a timeline.
     fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
-        match self.step {
-            ForgeryStep::Sent { ahead } => {
+        match self.stage {
+            ForgeryStage::Sent { ahead } => {
                 write!(out, "of the next packet to n{}, with {}", self.to.0, describe_number(ahead))
             }
-            ForgeryStep::Accepted => out.write_str("accepted"),
-            ForgeryStep::Refused(why) => write!(out, "refused: {why}"),
+            ForgeryStage::Accepted => out.write_str("accepted"),
+            ForgeryStage::Refused(why) => write!(out, "refused: {why}"),
         }
     }
 }
 
 impl observe::Event for Forgery {
     fn kind(&self) -> u8 {
-        58
+        EVENT_KIND
     }
 
     fn word(&self) -> &'static str {
@@ -94,12 +107,13 @@ impl observe::Event for Forgery {
 }
 
 impl Encode for Forgery {
+    /// Writes the bytes that are hashed into the fingerprint: the nodes, a tag for the stage, and its field.
     fn encode(&self, out: &mut Vec<u8>) {
         (self.from.0, self.to.0).encode(out);
-        match self.step {
-            ForgeryStep::Sent { ahead } => (0_u8, ahead).encode(out),
-            ForgeryStep::Accepted => 1_u8.encode(out),
-            ForgeryStep::Refused(why) => (2_u8, why).encode(out),
+        match self.stage {
+            ForgeryStage::Sent { ahead } => (0_u8, ahead).encode(out),
+            ForgeryStage::Accepted => 1_u8.encode(out),
+            ForgeryStage::Refused(why) => (2_u8, why).encode(out),
         }
     }
 }

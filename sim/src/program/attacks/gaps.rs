@@ -1,26 +1,30 @@
-//! The numbers that a sender skips to: three around each power of two, and the three highest of its width.
+//! The packet numbers that the number-gaps attack makes a sender skip to, to expose truncation and overflow.
 //!
-//! No gap reaches half of the range, so a receiver that compares numbers modulo their width sees each one as newer.
+//! For numbers of `bits` bits, the series has 2^p - 1, 2^p and 2^p + 1 for each power p below `bits`, and
+//! ends with the three highest numbers. No gap reaches half of the range, so a receiver that compares numbers
+//! modulo their width sees each one as newer.
 
-const PER_POWER: u32 = 3;
+const NUMBERS_PER_POWER: u32 = 3;
 
-/// The numbers around lower powers of two overlap.
+/// The series starts at 2^2, because the numbers around lower powers of two overlap.
 const FIRST_POWER: u32 = 2;
 
 /// The length of the series for numbers of this width.
-pub(super) const fn count(bits: u32) -> u32 {
-    (bits + 1 - FIRST_POWER) * PER_POWER
+pub(super) const fn series_length(bits: u32) -> u32 {
+    (bits + 1 - FIRST_POWER) * NUMBERS_PER_POWER
 }
 
 /// The number at this index of the series, or `None` beyond its end.
-pub(in crate::program) fn number(bits: u32, index: u32) -> Option<u64> {
-    if index >= count(bits) {
+pub(in crate::program) fn skip_target(bits: u32, index: u32) -> Option<u64> {
+    if index >= series_length(bits) {
         return None;
     }
-    let power = FIRST_POWER + index / PER_POWER;
+    let power = FIRST_POWER + index / NUMBERS_PER_POWER;
+    // 2^power - 1, computed so that a power of 64 does not overflow.
     let below_power = u64::MAX >> (u64::BITS - power);
-    let first = if power == bits { below_power - u64::from(PER_POWER - 1) } else { below_power };
-    Some(first + u64::from(index % PER_POWER))
+    // 2^bits does not fit, so the last group ends at the highest number.
+    let first = if power == bits { below_power - u64::from(NUMBERS_PER_POWER - 1) } else { below_power };
+    Some(first + u64::from(index % NUMBERS_PER_POWER))
 }
 
 #[cfg(test)]
@@ -28,7 +32,7 @@ mod tests {
     use super::*;
 
     fn series(bits: u32) -> Vec<u64> {
-        (0..).map_while(|index| number(bits, index)).collect()
+        (0..).map_while(|index| skip_target(bits, index)).collect()
     }
 
     #[test]

@@ -1,10 +1,14 @@
 //! The `[attacks]` section of a scenario, and the actions that it generates.
+//!
+//! The functions add to a [`Draft`], the plan under construction, whose period with faults ends at
+//! `chaos_us`. `draft.dice(purpose, index)` is an independent random stream, and `draft.roll` samples a key
+//! from one. To *arm* an attack is to add an action that makes it wait for the next packet between two nodes.
 
 use super::{Attack, Selection, gaps};
 use crate::plan::generator::machines::MACHINES;
 use crate::plan::scenario::COUNT;
 use crate::plan::{Dice, Draft, Key};
-use crate::program::workload::{BurstsByRoute, LOAD, Step, add_action, sample_packet};
+use crate::program::workload::{LOAD, ParsedAction, RouteBursts, add_action, sample_packet};
 use crate::program::{Abilities, Act, Burst};
 use crate::tested::MAX_LONG_RUN_MESSAGES;
 use crate::units::NodeId;
@@ -28,79 +32,110 @@ crate::section! {
     }
 }
 
-/// How far the number of a forgery is ahead, with weights: upcoming, within a typical window, and beyond it.
+/// Pairs of how far a forgery's number is ahead and the weight of that choice. They cover the upcoming
+/// numbers, one within a typical window, and two beyond it.
 const FORGED_AHEAD: [(u64, u32); 6] = [(0, 3), (1, 1), (2, 1), (40, 1), (5_000, 1), (1_000_000, 2)];
 
-/// The range of a sender's timeout, in microseconds.
-const RETRY_AFTER_US: (u64, u64) = (1_000, 40_000);
+// The range of a sender's timeout.
+const MIN_RETRY_AFTER_US: u64 = 1_000;
+const MAX_RETRY_AFTER_US: u64 = 40_000;
 
-/// The messages of a long run are this many flushes apart, so that no backlog builds up for a crash to discard.
+/// The messages of a long run are this many flushes apart, so that no backlog builds up for a crash to
+/// discard.
 const FLUSHES_PER_MESSAGE: u64 = 10;
 
-/// Crashed nodes are up again after an eighth of the settling time, and new traffic starts after a quarter.
+/// The final replays come after a fifth of the period without faults. Crashed nodes are up again after an
+/// eighth of it, and new traffic starts after a quarter.
 const SETTLE_DIVISOR: u64 = 5;
 
-fn value(draft: &Draft, key: &Key) -> u64 {
+/// The value of a key in this seed. Repeated calls give the same value.
+fn sample_key(draft: &Draft, key: &Key) -> u64 {
     draft.roll(key, &mut draft.dice(key.path, 0))
 }
 
-/// Generates the long run and the number gaps. They extend the period with faults, so call this before the rest of the workload.
+/// Generates the long run and the number gaps. They extend the period with faults, so call this before the
+/// rest of the workload.
 pub(in crate::program) fn long_bursts(draft: &mut Draft, abilities: &Abilities) {
-    let flush_us = |key| draft.scenario.draw(key).bounds().1.unsigned_abs();
-    let every_us =
-        flush_us(&MACHINES.flush_us).max(flush_us(&MACHINES.flush_directory_us)) * FLUSHES_PER_MESSAGE;
-    // Each kind occurs in every Nth seed. The offsets put long runs and gaps in different seeds if both periods are even.
-    let is_due = |key, offset: u64| draft.seed.wrapping_add(offset).checked_rem(value(draft, key)) == Some(0);
-    let has_long_run = is_due(&ATTACKS.long_run_every, 1);
-    let has_gaps = is_due(&ATTACKS.number_gaps_every, 2);
+    let max_value = |key| {
+        let (_, max) = draft.scenario.draw(key).bounds();
+        max.unsigned_abs()
+    };
+    let slowest_flush_us = max_value(&MACHINES.flush_us).max(max_value(&MACHINES.flush_directory_us));
+    let every_us = slowest_flush_us * FLUSHES_PER_MESSAGE;
+    // The offsets put long runs and gaps in different seeds if both periods are even.
+    let has_long_run = is_nth_seed(draft, &ATTACKS.long_run_every, 1);
+    let has_gaps = is_nth_seed(draft, &ATTACKS.number_gaps_every, 2);
     if has_long_run {
         let mut dice = draft.dice("long-run", 0);
         let count = draft.roll(&ATTACKS.long_run_messages, &mut dice);
         let bytes = draft.roll(&LOAD.bytes, &mut dice);
-        let (at_us, from, to) = make_room(draft, u64::from(count) * every_us, &mut dice);
+        let BurstSlot { at_us, from, to } = make_room(draft, u64::from(count) * every_us, &mut dice);
         add_action(draft, at_us, from, &Act::Send(Burst { to, count, every_us, bytes }));
     }
-    if has_gaps && let Some(count @ 1..) = abilities.number_bits.map(gaps::count) {
+    let count = abilities.number_bits.map_or(0, gaps::series_length);
+    if has_gaps && count > 0 {
         let mut dice = draft.dice("number-gaps", 0);
-        let (at_us, from, to) = make_room(draft, u64::from(count) * every_us, &mut dice);
+        let BurstSlot { at_us, from, to } = make_room(draft, u64::from(count) * every_us, &mut dice);
         add_action(draft, at_us, from, &Attack::NumberGaps { to, count, every_us });
     }
 }
 
-/// Extends the period with faults for a burst. Returns its start, sender and receiver, which is a hub if there is one.
-fn make_room(draft: &mut Draft, length_us: u64, dice: &mut Dice) -> (u64, NodeId, NodeId) {
+/// Whether the seed plus `offset` is a multiple of the value of `period`. A period of 0 matches no seed.
+fn is_nth_seed(draft: &Draft, period: &Key, offset: u64) -> bool {
+    draft.seed.wrapping_add(offset).checked_rem(sample_key(draft, period)) == Some(0)
+}
+
+/// When and between which nodes a burst is sent.
+struct BurstSlot {
+    at_us: u64,
+    from: NodeId,
+    to: NodeId,
+}
+
+/// Extends the period with faults for a burst, and picks its start and its link. If one end of the link is a
+/// hub (a node that many others talk to), that end receives.
+fn make_room(draft: &mut Draft, length_us: u64, dice: &mut Dice) -> BurstSlot {
     let at_us = dice.below(draft.chaos_us);
     draft.chaos_us += length_us;
     draft.end_us += length_us;
-    let (one, other) = draft.busy_link(dice);
-    let (from, to) = if draft.hubs.iter().any(|hub| hub.node == one) { (other, one) } else { (one, other) };
+    let (a, b) = draft.busy_link(dice);
+    let (from, to) = if draft.hubs.iter().any(|hub| hub.node == a) { (b, a) } else { (a, b) };
+    // Faults strike busy nodes more often.
     draft.busy.push(from);
-    (at_us, from, to)
+    BurstSlot { at_us, from, to }
 }
 
 /// Generates the attacks on the packets of the workload.
-pub(in crate::program) fn attacks(draft: &mut Draft, abilities: &Abilities, routes: &BurstsByRoute) {
+pub(in crate::program) fn attacks(draft: &mut Draft, abilities: &Abilities, routes: &[RouteBursts]) {
     report_unused_keys(draft, abilities);
     if abilities.forge.is_some() {
         let forge = |to, dice: &mut Dice| Attack::Forge { to, ahead: dice.weighted(&FORGED_AHEAD) };
         arm_at_packets(draft, &ATTACKS.forgeries, routes, forge);
     }
     if abilities.retries {
-        let (min_us, max_us) = RETRY_AFTER_US;
-        let retry = |to, dice: &mut Dice| Attack::Retry { to, after_us: dice.between(min_us, max_us) };
+        let retry = |to, dice: &mut Dice| Attack::Retry {
+            to,
+            after_us: dice.between(MIN_RETRY_AFTER_US, MAX_RETRY_AFTER_US),
+        };
         arm_at_packets(draft, &ATTACKS.retries, routes, retry);
     }
-    if let latest @ 1.. = final_replays(draft) {
+    let latest = final_replays(draft);
+    if latest > 0 {
         replay_after_faults(draft, Selection { latest, older: true, altered: false });
     }
 }
 
+/// Warns about keys that the scenario sets, but that have no effect without a declaration or another key.
 fn report_unused_keys(draft: &Draft, abilities: &Abilities) {
     for (key, is_used, remedy) in [
         (&ATTACKS.forgeries, abilities.forge.is_some(), "declare Abilities::authenticates"),
         (&ATTACKS.retries, abilities.retries, "declare Abilities::retries"),
         (&ATTACKS.number_gaps_every, abilities.number_bits.is_some(), "declare Abilities::number_bits"),
-        (&ATTACKS.long_run_messages, value(draft, &ATTACKS.long_run_every) > 0, "set attacks.long_run_every"),
+        (
+            &ATTACKS.long_run_messages,
+            sample_key(draft, &ATTACKS.long_run_every) > 0,
+            "set attacks.long_run_every",
+        ),
     ] {
         if !is_used {
             draft.unused(&[key.path], remedy);
@@ -112,14 +147,14 @@ fn report_unused_keys(draft: &Draft, abilities: &Abilities) {
 fn arm_at_packets(
     draft: &mut Draft,
     key: &Key,
-    routes: &BurstsByRoute,
+    routes: &[RouteBursts],
     attack: impl Fn(NodeId, &mut Dice) -> Attack,
 ) {
     for mut dice in draft.each(draft.count(key, key.path), key.path) {
-        let Some(&((from, to), ref bursts)) = dice.pick(routes) else {
+        let Some(&RouteBursts { from, to, ref bursts }) = dice.pick(routes) else {
             return draft.unused(&[key.path], "set load.bursts");
         };
-        let (_, sent_us) = sample_packet(bursts, &mut dice);
+        let sent_us = sample_packet(bursts, &mut dice).sent_us;
         let at_us = sent_us.min(draft.chaos_us);
         add_action(draft, at_us, from, &attack(to, &mut dice));
     }
@@ -135,7 +170,9 @@ pub(crate) fn replay_after_faults(draft: &mut Draft, selection: Selection) {
     let at_us = draft.chaos_us + (draft.end_us - draft.chaos_us) / SETTLE_DIVISOR;
     let mut receivers = BTreeSet::new();
     for action in draft.actions.iter().filter(|action| action.at_us < at_us) {
-        if let Ok(Step::Send(Burst { to, .. }) | Step::NumberGaps { to, .. }) = Step::read(&action.act) {
+        if let Ok(ParsedAction::Send(Burst { to, .. }) | ParsedAction::NumberGaps { to, .. }) =
+            ParsedAction::parse(&action.act)
+        {
             receivers.insert(to);
         }
     }

@@ -1,10 +1,13 @@
 //! Generates the replays that test a stated guarantee, in addition to the workload's ordinary replays.
+//!
+//! With group scope, a packet is redirected to a node other than its receiver. With a horizon, it is replayed
+//! to its receiver shortly before the horizon ends.
 
 use super::Attack;
 use crate::plan::check::MAX_RUN_US;
 use crate::plan::{Dice, Draft};
 use crate::program::guarantee::{Guarantee, HorizonStart, Scope};
-use crate::program::workload::{BurstsByRoute, LOAD, add_action, sample_packet};
+use crate::program::workload::{ExpectedPacket, LOAD, RouteBursts, add_action, sample_packet};
 use crate::program::{Act, RecordedPacket, ReplayMode};
 use crate::units::NodeId;
 use serde::Serialize;
@@ -12,17 +15,21 @@ use serde::Serialize;
 /// Three replays of one packet test whether each refusal extends the horizon again.
 const RENEWING_REPLAYS: usize = 3;
 
-/// Generates replays of another `load.replays` packets. A long horizon extends the run beyond the period with faults.
-pub(in crate::program) fn generate(draft: &mut Draft, guarantee: Guarantee, routes: &BurstsByRoute) {
+/// Generates replays of another `load.replays` packets. A long horizon extends the run beyond the period with
+/// faults.
+pub(in crate::program) fn generate(draft: &mut Draft, guarantee: Guarantee, routes: &[RouteBursts]) {
     let horizon_us = guarantee.horizon_ms * 1_000;
     if guarantee.scope == Scope::Node && horizon_us == 0 {
         return;
     }
-    for mut dice in draft.each(draft.faults_of(&LOAD.replays, "replays"), "guarantee") {
-        let Some(&((from, to), ref bursts)) = dice.pick(routes) else { return };
-        let (number, sent_us) = sample_packet(bursts, &mut dice);
+    let packet_count = draft.faults_of(&LOAD.replays, "replays");
+    // Each packet has its own random stream.
+    for mut dice in draft.each(packet_count, "guarantee") {
+        let Some(&RouteBursts { from, to, ref bursts }) = dice.pick(routes) else { return };
+        let ExpectedPacket { number, sent_us } = sample_packet(bursts, &mut dice);
         if guarantee.scope == Scope::Group {
             let target = draft.other_than(to, &mut dice);
+            // Within the horizon, or else before the period with faults ends.
             let max_delay_us =
                 if horizon_us > 0 { horizon_us } else { draft.chaos_us.saturating_sub(sent_us) };
             let at_us = sent_us.saturating_add(dice.between(1, max_delay_us.max(1)));
@@ -34,14 +41,15 @@ pub(in crate::program) fn generate(draft: &mut Draft, guarantee: Guarantee, rout
             let replay = Act::Replay(RecordedPacket { from, to, number, manner: ReplayMode::Plain });
             let mut at_us = sent_us;
             for _ in 0..replays {
-                at_us = at_us.saturating_add(delay_within(horizon_us, &mut dice));
+                at_us = at_us.saturating_add(delay_near_horizon(horizon_us, &mut dice));
                 add_attack(draft, at_us, from, &replay);
             }
         }
     }
 }
 
-/// A neighbour of `target`. The sender's own connection is preferred, because a program may reject packets on any other.
+/// A neighbour of `target`. The sender's own connection is preferred, because a program may reject packets on
+/// any other.
 fn attacker_near(draft: &Draft, target: NodeId, sender: NodeId, dice: &mut Dice) -> NodeId {
     let neighbours = draft.neighbours(target);
     if neighbours.contains(&sender) {
@@ -52,12 +60,13 @@ fn attacker_near(draft: &Draft, target: NodeId, sender: NodeId, dice: &mut Dice)
 }
 
 /// A delay in the second half of the horizon, often very close to its end.
-fn delay_within(horizon_us: u64, dice: &mut Dice) -> u64 {
+fn delay_near_horizon(horizon_us: u64, dice: &mut Dice) -> u64 {
+    // From a half down to 1/256 of the horizon.
     let max_margin_us = horizon_us >> dice.between(1, 8);
     horizon_us - dice.between(1, max_margin_us)
 }
 
-/// A burst can outlast the longest run, and then its last packets are never sent.
+/// Adds an attack, unless it falls after the longest possible run. That happens if a burst outlasts the run.
 fn add_attack(draft: &mut Draft, at_us: u64, node: NodeId, attack: &impl Serialize) {
     if at_us < MAX_RUN_US {
         add_action(draft, at_us, node, attack);

@@ -1,14 +1,17 @@
 //! Replays the packets that a node has accepted, as soon as the node is idle.
+//!
+//! [`History`] keeps each sender's first and latest accepted packets. An action of the plan *arms* a replay
+//! of a [`Selection`] of them, which then waits until the node has no work and is connected to those senders.
 
 use crate::program::transport::{self, Transport};
-use crate::program::work::{OnWire, Packet};
+use crate::program::work::{CapturedPacket, Packet};
 use crate::units::{ActionId, NodeId};
 use crate::world::World;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The number of each sender's first packets that are always kept.
-const OLDEST: usize = 4;
+const OLDEST_KEPT: usize = 4;
 
 /// The number of packets that are kept for each sender, which covers a window of 4,096.
 const CAPACITY: usize = 4_200;
@@ -35,7 +38,8 @@ impl Selection {
     fn indices(self, length: usize) -> BTreeSet<usize> {
         let mut indices: BTreeSet<usize> = (length.saturating_sub(self.latest as usize)..length).collect();
         if self.older {
-            indices.extend(0..length.min(OLDEST));
+            indices.extend(0..length.min(OLDEST_KEPT));
+            // The latest packet has age 0.
             let windows = (0..=CAPACITY.ilog2()).map(|power| 1_usize << power);
             let ages = windows.flat_map(|window| [window - 1, window, window + 1]);
             indices.extend(ages.filter_map(|age| length.checked_sub(age + 1)));
@@ -44,65 +48,80 @@ impl Selection {
     }
 }
 
+/// A replay that waits for its target to become idle.
+struct ArmedReplay {
+    action: ActionId,
+    target: NodeId,
+    selection: Selection,
+}
+
+/// The packets that each node has accepted, and the replays that wait for them.
 #[derive(Default)]
 pub(in crate::program) struct History {
     /// Packets are kept only if the plan replays them.
-    pub is_kept: bool,
+    pub is_enabled: bool,
     /// The accepted packets, by receiver and by the neighbour that can deliver them again.
-    accepted: BTreeMap<NodeId, BTreeMap<NodeId, VecDeque<OnWire>>>,
-    armed: Vec<(ActionId, NodeId, Selection)>,
+    accepted: BTreeMap<NodeId, BTreeMap<NodeId, VecDeque<CapturedPacket>>>,
+    armed: Vec<ArmedReplay>,
 }
 
 impl History {
+    /// Remembers a packet that `node` has accepted.
     pub fn record(&mut self, node: NodeId, packet: &Packet) {
-        if !self.is_kept {
+        if !self.is_enabled {
             return;
         }
-        let from = if packet.sent.message.to == node { packet.sent.by } else { packet.from };
+        // If the packet was addressed to another node, its sender may have no link to this one.
+        let from = if packet.sent.message.to == node { packet.sent.sender } else { packet.from };
         let packets = self.accepted.entry(node).or_default().entry(from).or_default();
         if packets.len() == CAPACITY {
-            packets.remove(OLDEST);
+            // Drop the oldest packet apart from those that are always kept.
+            packets.remove(OLDEST_KEPT);
         }
-        packets.push_back(packet.on_wire());
+        packets.push_back(packet.capture());
     }
 
-    fn senders(&self, node: NodeId) -> impl Iterator<Item = (&NodeId, &VecDeque<OnWire>)> {
+    fn packets_by_sender(&self, node: NodeId) -> impl Iterator<Item = (&NodeId, &VecDeque<CapturedPacket>)> {
         self.accepted.get(&node).into_iter().flatten()
     }
 }
 
-pub(in crate::program) fn arm(world: &mut World, action: ActionId, node: NodeId, selection: Selection) {
-    world.protection_state_mut::<Transport>().history.armed.push((action, node, selection));
+/// Replays a selection of the packets that `target` has accepted, now or as soon as it is idle.
+pub(in crate::program) fn arm(world: &mut World, action: ActionId, target: NodeId, selection: Selection) {
+    world.protection_state_mut::<Transport>().history.armed.push(ArmedReplay { action, target, selection });
     replay_to_idle_nodes(world);
 }
 
 /// Carries out the armed replays whose target is idle and connected to all of its senders.
 pub(in crate::program) fn replay_to_idle_nodes(world: &mut World) {
-    for (action, node, selection) in
-        std::mem::take(&mut world.protection_state_mut::<Transport>().history.armed)
-    {
+    let waiting = std::mem::take(&mut world.protection_state_mut::<Transport>().history.armed);
+    for armed in waiting {
+        let target = armed.target;
         let transport = world.protection_state::<Transport>();
-        let is_connected =
-            transport.history.senders(node).all(|(from, _)| world.connection(*from, node).is_some());
-        if is_connected && transport.is_idle(node) {
-            replay(world, action, node, selection);
+        let is_connected = transport
+            .history
+            .packets_by_sender(target)
+            .all(|(from, _)| world.connection(*from, target).is_some());
+        if is_connected && transport.is_idle(target) {
+            replay(world, armed);
         } else {
-            world.protection_state_mut::<Transport>().history.armed.push((action, node, selection));
+            world.protection_state_mut::<Transport>().history.armed.push(armed);
         }
     }
 }
 
-fn replay(world: &mut World, action: ActionId, node: NodeId, selection: Selection) {
+fn replay(world: &mut World, armed: ArmedReplay) {
+    let ArmedReplay { action, target, selection } = armed;
     let transport = world.protection_state::<Transport>();
     let mut replays = Vec::new();
-    for (from, packets) in transport.history.senders(node) {
+    for (from, packets) in transport.history.packets_by_sender(target) {
         for index in selection.indices(packets.len()) {
             let packet = packets[index].clone();
             replays.push((*from, if selection.altered { transport.altered(packet) } else { packet }));
         }
     }
     for (from, packet) in replays {
-        transport::replay(world, (from, node), SALT + u64::from(action.0), packet);
+        transport::replay(world, from, target, SALT + u64::from(action.0), packet);
     }
 }
 
@@ -114,6 +133,9 @@ mod tests {
     fn older_packets_are_the_first_ones_and_those_at_the_edges_of_windows() {
         let latest = Selection { latest: 2, older: false, altered: false };
         assert_eq!(latest.indices(1_000), [998, 999].into());
+
+        // The latest packet, the edges of windows of 64 and 512, and the first four packets, but few in
+        // total.
         let older = Selection { older: true, ..latest };
         let ages: BTreeSet<usize> = older.indices(1_000).iter().map(|index| 999 - index).collect();
         assert!(ages.is_superset(&[0, 63, 64, 65, 511, 512, 513, 996, 999].into()), "{ages:?}");

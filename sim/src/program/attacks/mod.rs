@@ -1,6 +1,8 @@
 //! The attacks beyond the timed replays of `[load]`.
 //!
-//! Most of them wait for an event. Their action in the plan only arms them, so their timing adapts to a disk of any speed.
+//! Most of them wait for an event. Their action in the plan only *arms* them, so their timing adapts to a
+//! disk of any speed. `generate` and `guarantee` add the actions to a plan, and each other module carries out
+//! one attack.
 
 pub(super) mod forgeries;
 pub(super) mod gaps;
@@ -10,17 +12,20 @@ pub(super) mod history;
 pub(super) mod races;
 pub(super) mod retries;
 
+use crate::plan::Entry;
 use crate::units::NodeId;
 use crate::words::{apart, counted, nth, time};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use history::Selection;
 
-/// Actions that the public [`Act`](super::Act) has no variant for.
+/// Actions that the public [`Act`](super::Act) has no variant for. "The node" is the one that performs the
+/// action.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) enum Attack {
-    /// Replays a packet, identified as in [`RecordedPacket`](super::RecordedPacket), to `target` instead of its receiver.
+    /// Replays a packet, identified as in [`RecordedPacket`](super::RecordedPacket), to `target` instead of
+    /// its receiver.
     Redirect { from: NodeId, to: NodeId, number: u64, target: NodeId },
     /// Replays packets that the node has accepted, as soon as it is ready and idle.
     ReplayAccepted(Selection),
@@ -36,9 +41,14 @@ pub(crate) enum Attack {
 
 impl Attack {
     /// The values of an action's `do` field that select an attack.
-    pub(super) const KINDS: [&str; 6] =
-        ["redirect", "replay-accepted", "forge", "retry", "number-gaps", "race"];
+    const KINDS: [&str; 6] = ["redirect", "replay-accepted", "forge", "retry", "number-gaps", "race"];
 
+    /// Whether an action's `do` field names an attack, even if its other fields are invalid.
+    pub(super) fn is_named_by(action: &Entry) -> bool {
+        action.fields().get("do").is_some_and(|kind| Self::KINDS.iter().any(|known| kind == known))
+    }
+
+    /// Describes this attack for a report, as performed by `node`.
     pub(super) fn describe(self, node: NodeId) -> String {
         match self {
             Self::Redirect { from, to, number, target } => {

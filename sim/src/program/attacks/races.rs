@@ -1,4 +1,8 @@
-//! Hands a copy of a packet to a second node at the instant when the original arrives, so that both decide it at once.
+//! Hands a copy of a packet to a second node at the instant when the original arrives, so that both decide it
+//! at once. This exposes replicas that check and record a message in separate calls to their shared server.
+//!
+//! An action of the plan *arms* the race for a sender and a receiver, and the next new packet between them
+//! triggers it.
 
 use crate::program::event::NodeEvent;
 use crate::program::transport::{self, Transport};
@@ -7,7 +11,7 @@ use crate::units::{NodeId, REPLAYED};
 use crate::world::World;
 use std::sync::Arc;
 
-/// The note that an attacker's copy has arrived.
+/// The label of the event which notes that an attacker's copy has arrived.
 const COPY_ARRIVES: &str = "racing-copy";
 
 /// A race that waits for the next new packet on its route.
@@ -15,14 +19,17 @@ const COPY_ARRIVES: &str = "racing-copy";
 pub(in crate::program) struct Armed {
     pub from: NodeId,
     pub to: NodeId,
+    /// The node that gets the copy.
     pub target: NodeId,
 }
 
 /// Copies a packet that is arriving at `to`, if a race is armed on its route.
-pub(in crate::program) fn copy(world: &mut World, to: NodeId, original: &Packet) {
-    let is_due =
-        |armed: &Armed| armed.from == original.sent.by && armed.to == to && world.is_ready(armed.target);
-    let Some(index) = world.protection_state::<Transport>().races.iter().position(is_due) else { return };
+pub(in crate::program) fn copy_if_armed(world: &mut World, to: NodeId, original: &Packet) {
+    let is_triggered =
+        |armed: &Armed| armed.from == original.sent.sender && armed.to == to && world.is_ready(armed.target);
+    let Some(index) = world.protection_state::<Transport>().races.iter().position(is_triggered) else {
+        return;
+    };
     let Armed { target, .. } = world.protection_state_mut::<Transport>().races.remove(index);
     let life = world.life(target);
     world.see(&NodeEvent::Noted {

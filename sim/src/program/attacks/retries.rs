@@ -1,7 +1,12 @@
-//! Makes a sender that declares retries send a message again, as an application does after a timeout or an error reply.
+//! Makes a sender that declares retries send a message again, as an application does after a timeout or an
+//! error reply.
+//!
+//! A retry has one of two causes. Either an action of the plan has *armed* one for the next message that a
+//! receiver accepts, or the receiver attached a reply to its decision (`Peer::reply`). In both cases a timer
+//! later puts the message back into the sender's inbox.
 
 use crate::plan::Dice;
-use crate::program::transport::{self, MAX_RETRIES, Transport};
+use crate::program::transport::{self, MAX_RETRIES, Transport, Verdict};
 use crate::program::work::{Message, Packet, Work};
 use crate::units::{FrameNumber, Life, MessageId, NodeId};
 use crate::world::World;
@@ -11,6 +16,7 @@ use std::collections::BTreeMap;
 /// The chance that a reply to the first copy of a message causes a retry. It halves with each further copy.
 const AFTER_REPLY_PER_MILLE: u64 = 800;
 
+/// The delay of a retry that a reply causes.
 const AFTER_REPLY_US: u64 = 2_000;
 
 /// A retry that waits for the next message that is accepted on its route.
@@ -21,21 +27,37 @@ pub(in crate::program) struct Armed {
     pub after_us: u64,
 }
 
+struct Reply {
+    /// The frame of the packet that it answers.
+    frame: FrameNumber,
+    bytes: Bytes,
+}
+
+struct ScheduledRetry {
+    sender: NodeId,
+    /// The boot that sent the message. The retry is dropped if that boot has ended.
+    sender_boot: Life,
+    message: Message,
+}
+
+/// The retries of one run.
 #[derive(Default)]
 pub(in crate::program) struct Retries {
     pub armed: Vec<Armed>,
-    /// The reply that each message's next send gets, and the packet that it answers.
-    replies: BTreeMap<MessageId, (FrameNumber, Bytes)>,
-    /// The scheduled retries, by timer number. Each belongs to one incarnation of its sender.
-    scheduled: BTreeMap<u32, (NodeId, Life, Message)>,
-    timers: u32,
+    /// The reply that the sender can read when it retries each message.
+    replies: BTreeMap<MessageId, Reply>,
+    /// By timer number.
+    scheduled: BTreeMap<u32, ScheduledRetry>,
+    next_timer: u32,
 }
 
 impl Retries {
     pub fn take_reply(&mut self, message: MessageId) -> Option<Bytes> {
-        self.replies.remove(&message).map(|(_, reply)| reply)
+        self.replies.remove(&message).map(|reply| reply.bytes)
     }
 
+    /// Removes the first retry that is armed for this sender and receiver, and returns its delay in
+    /// microseconds.
     fn take_armed(&mut self, from: NodeId, to: NodeId) -> Option<u64> {
         let index = self.armed.iter().position(|armed| armed.from == from && armed.to == to)?;
         Some(self.armed.remove(index).after_us)
@@ -44,50 +66,60 @@ impl Retries {
 
 /// Whether a packet's sender waits for its result, and may try again.
 fn can_retry(transport: &Transport, packet: &Packet) -> bool {
-    transport.abilities[packet.sent.by.index()].retries && !packet.duplicate && packet.copy < MAX_RETRIES
+    transport.abilities[packet.sent.sender.index()].retries && !packet.duplicate && packet.copy < MAX_RETRIES
 }
 
-pub(in crate::program) fn reply(world: &mut World, packet: &Packet, reply: Bytes) {
+/// Stores the receiver's reply to a packet, if its sender can retry.
+pub(in crate::program) fn store_reply(world: &mut World, packet: &Packet, bytes: Bytes) {
     let transport = world.protection_state_mut::<Transport>();
     if can_retry(transport, packet) {
-        transport.retries.replies.insert(packet.id(), (packet.frame, reply));
+        transport.retries.replies.insert(packet.id(), Reply { frame: packet.frame, bytes });
     }
 }
 
-/// Schedules a retry of a packet that was just accepted or refused, if one is armed or the receiver has replied.
-pub(in crate::program) fn after_decision(world: &mut World, packet: &Packet, is_accepted: bool) {
+/// Makes the random choice, which depends only on the seed and the packet.
+fn reply_causes_retry(seed: u64, packet: &Packet) -> bool {
+    let sent = &packet.sent;
+    // The sender, the receiver and the packet's number, packed into one word.
+    let packet_key = u64::from(sent.sender.0) << 48 | u64::from(sent.message.to.0) << 32 | sent.number;
+    Dice::new(seed, "reply", packet_key).per_mille(AFTER_REPLY_PER_MILLE >> packet.copy)
+}
+
+/// Schedules a retry of a packet that was just accepted or refused, if one is armed or the receiver has
+/// replied.
+pub(in crate::program) fn after_decision(world: &mut World, packet: &Packet, verdict: Verdict) {
     if !can_retry(world.protection_state(), packet) {
         return;
     }
-    let sender = packet.sent.by;
+    let sender = packet.sent.sender;
     let message = packet.sent.message;
     let seed = world.plan.seed;
     let retries = &mut world.protection_state_mut::<Transport>().retries;
-    let has_reply = retries.replies.get(&message.id).is_some_and(|(frame, _)| *frame == packet.frame);
-    let packet_key = u64::from(sender.0) << 48 | u64::from(message.to.0) << 32 | packet.sent.number;
-    let after_us = if is_accepted && let Some(after_us) = retries.take_armed(sender, message.to) {
-        after_us
-    } else if has_reply
-        && Dice::new(seed, "reply", packet_key).per_mille(AFTER_REPLY_PER_MILLE >> packet.copy)
+    let has_reply = retries.replies.get(&message.id).is_some_and(|reply| reply.frame == packet.frame);
+    let after_us = if verdict == Verdict::Accepted
+        && let Some(after_us) = retries.take_armed(sender, message.to)
     {
+        after_us
+    } else if has_reply && reply_causes_retry(seed, packet) {
         AFTER_REPLY_US
     } else {
+        // There is no retry, so nobody will read the reply.
         retries.take_reply(message.id);
         return;
     };
     let copy = packet.copy + 1;
     let retry = Message { copy, first_copy: copy, token: None, skip_to: None, is_repeat: true, ..message };
-    let timer = retries.timers;
-    retries.timers += 1;
-    retries.scheduled.insert(timer, (sender, packet.from_life, retry));
+    let timer = retries.next_timer;
+    retries.next_timer += 1;
+    retries.scheduled.insert(timer, ScheduledRetry { sender, sender_boot: packet.from_life, message: retry });
     world.due_at(world.now().plus_ns(after_us.saturating_mul(1_000)), Some(sender), timer);
 }
 
 /// Hands a scheduled retry to its sender, unless the sender has crashed since.
-pub(in crate::program) fn due(world: &mut World, timer: u32) {
+pub(in crate::program) fn timer_fired(world: &mut World, timer: u32) {
     let scheduled = world.protection_state_mut::<Transport>().retries.scheduled.remove(&timer);
-    let (sender, life, retry) = scheduled.expect("only retries set timers");
-    if world.is_alive(sender, life) {
-        transport::inbox(world, sender).work.push(Work::Send(retry));
+    let ScheduledRetry { sender, sender_boot, message } = scheduled.expect("only retries set timers");
+    if world.is_alive(sender, sender_boot) {
+        transport::inbox(world, sender).work.push(Work::Send(message));
     }
 }

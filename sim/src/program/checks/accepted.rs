@@ -1,6 +1,9 @@
-//! Checks `program/accepted`.
+//! Checks `program/accepted`: a node does not refuse a new packet that arrives in order.
+//!
+//! [`Accepted`] is the plain rule. [`AcceptedAsGuaranteed`] adds the exceptions: challenges and refusals that
+//! the guarantee permits, reasons that the program declares, and refusals that a shared server explains.
 
-use super::forged::{FORGERY_HINT, ForgeryLog};
+use super::forgery_log::{FORGERY_HINT, ForgeryLog};
 use super::server_requests::ServerRequests;
 use crate::program::CHALLENGE;
 use crate::program::event::RETRY_REQUESTED;
@@ -8,7 +11,8 @@ use crate::program::guarantee::{Guarantee, NewPackets, Scope};
 use crate::program::prelude::*;
 use std::any::Any;
 
-/// Checks that new packets are accepted if they arrive in order. A scenario relaxes this with `guarantee.new_packets`.
+/// Checks that new packets are accepted if they arrive in order. A scenario relaxes this with
+/// `guarantee.new_packets`.
 #[derive(Debug, Default)]
 pub struct Accepted;
 
@@ -25,18 +29,24 @@ impl Judge for Accepted {
         if let Some(NodeEvent::Refused { message, node, copy, in_order: true, why, .. }) =
             event.seen::<NodeEvent>()
         {
-            report_refusal(found, node, (message, copy), why, &ForgeryLog::default());
+            report_refusal(found, Refusal { node, message, copy, why }, &ForgeryLog::default());
         }
     }
 }
 
-fn report_refusal(
-    found: &mut Found<'_>,
+/// A node's refusal of a new packet that arrived in order.
+#[derive(Clone, Copy)]
+struct Refusal {
     node: NodeId,
-    (message, copy): (MessageId, u32),
-    why: &str,
-    forgeries: &ForgeryLog,
-) {
+    message: MessageId,
+    /// 0 for the original, and higher for a retry.
+    copy: u32,
+    why: &'static str,
+}
+
+/// Reports a refusal as a violation, with a hint at its likely cause or at the setting that would permit it.
+fn report_refusal(found: &mut Found<'_>, refusal: Refusal, forgeries: &ForgeryLog) {
+    let Refusal { node, message, copy, why } = refusal;
     let follows_forgery = forgeries.has_reached(node);
     let remark = if follows_forgery { ", but after a forged packet" } else { "" };
     let retry = if copy > 0 { "the retry of " } else { "" };
@@ -51,27 +61,23 @@ fn report_refusal(
     } else if let Some(hint) = found.external_refusal_hint(why) {
         text += &format!("; if that is by design, {hint}");
     }
-    found.violated(forgeries.add_to(ViolationSubject::message(node, message).with_crash(SimTime(0))), text);
+    // The causes are the node's latest crash, however long ago, and any forgeries.
+    let subject = ViolationSubject::message(node, message).with_crash(SimTime(0));
+    found.violated(forgeries.add_as_causes(subject), text);
 }
 
-/// Replaces [`Accepted`] in a run with a guarantee or abilities. The exceptions need state, which that unit struct cannot hold.
+/// Replaces [`Accepted`] in a run with a guarantee or abilities. The exceptions need state, which that unit
+/// struct cannot hold.
 #[derive(Default)]
 pub(in crate::program) struct AcceptedAsGuaranteed {
     guarantee: Guarantee,
     /// Messages that have not been acted on.
     pending: BTreeMap<MessageId, Route>,
-    boots: BTreeMap<NodeId, Boot>,
+    boots: BTreeMap<NodeId, BootHistory>,
     forgeries: ForgeryLog,
     server_requests: ServerRequests,
     /// Refusals that are right only if another replica, which is still deciding a copy, accepts it.
     postponed: Vec<Refusal>,
-}
-
-struct Refusal {
-    node: NodeId,
-    message: MessageId,
-    copy: u32,
-    why: &'static str,
 }
 
 #[derive(Clone, Copy)]
@@ -82,14 +88,17 @@ struct Route {
 
 /// What a node has done since it booted.
 #[derive(Default)]
-struct Boot {
+struct BootHistory {
+    /// The senders from which it has accepted a packet. It has no need to challenge them again.
     accepted_senders: BTreeSet<NodeId>,
     challenged: BTreeSet<MessageId>,
 }
 
 impl AcceptedAsGuaranteed {
+    /// Updates `pending` and `boots`.
     fn track(&mut self, event: &Event<'_>) {
         match (*event, event.seen::<NodeEvent>()) {
+            // The workload requests a message.
             (Event::Intended { message, node, to, .. }, _) => {
                 self.pending.insert(message, Route { sender: node, receiver: to });
             }
@@ -111,17 +120,13 @@ impl AcceptedAsGuaranteed {
     }
 
     /// Reports a challenge that the guarantee does not permit.
-    fn check_challenge(
-        &self,
-        route: Route,
-        node: NodeId,
-        (message, copy): (MessageId, u32),
-        found: &mut Found<'_>,
-    ) {
+    fn check_challenge(&self, route: Route, challenge: Refusal, found: &mut Found<'_>) {
+        let Refusal { node, message, copy, .. } = challenge;
         let Some(boot) = self.boots.get(&node) else { return };
         let name = found.name(message);
         let sender = route.sender;
-        // Any other retry carries the token of an earlier boot.
+        // A retry that this boot did not ask for carries the token of an earlier boot, so it may be
+        // challenged.
         let is_needless = copy == 0 && boot.accepted_senders.contains(&sender);
         let text = if boot.challenged.contains(&message) {
             format!("challenged the retry of message {name}, which answered its last challenge")
@@ -147,10 +152,10 @@ impl Judge for AcceptedAsGuaranteed {
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
-        self.forgeries.follow(found.at, event);
+        self.forgeries.track(found.at, event);
         self.track(event);
         self.check(event, found);
-        self.server_requests.follow(event);
+        self.server_requests.end_request(event);
         self.check_postponed(found);
     }
 
@@ -160,39 +165,47 @@ impl Judge for AcceptedAsGuaranteed {
 }
 
 impl AcceptedAsGuaranteed {
+    /// Judges the postponed refusals whose message no other replica is still deciding.
     fn check_postponed(&mut self, found: &mut Found<'_>) {
-        let is_due = |refusal: &mut Refusal| !self.server_requests.has_rival(refusal.node, refusal.message);
-        for Refusal { node, message, copy, why } in self.postponed.extract_if(.., is_due) {
-            let is_pending = self.pending.contains_key(&message);
-            if found.checked_if(!is_pending || !self.server_requests.is_in_doubt(message)) && is_pending {
-                report_refusal(found, node, (message, copy), why, &self.forgeries);
+        let is_due =
+            |refusal: &mut Refusal| !self.server_requests.has_rival_request(refusal.node, refusal.message);
+        for refusal in self.postponed.extract_if(.., is_due) {
+            if !self.pending.contains_key(&refusal.message) {
+                // Another replica accepted the message, so the refusal was right.
+                found.checked();
+            } else if self.server_requests.is_in_doubt(refusal.message) {
+                found.skipped();
+            } else {
+                found.checked();
+                report_refusal(found, refusal, &self.forgeries);
             }
         }
     }
 
+    /// Judges the event if it refuses a new packet that arrived in order.
     fn check(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some(NodeEvent::Refused { message, node, copy, in_order: true, why, .. }) =
             event.seen::<NodeEvent>()
         else {
+            // Other decisions are only counted.
             return Accepted.event(event, found);
         };
         // If an attacker's copy was acted on first, this one must be refused.
         let Some(route) = self.pending.get(&message).copied() else { return found.checked() };
+        let refusal = Refusal { node, message, copy, why };
         match self.guarantee.new_packets {
             NewPackets::MayRefuse => found.skipped(),
             NewPackets::Challenge | NewPackets::AlwaysChallenge if why == CHALLENGE => {
                 found.checked();
-                self.check_challenge(route, node, (message, copy), found);
+                self.check_challenge(route, refusal, found);
             }
             _ if found.is_expected(node, why) || self.server_requests.excuses(node, message) => {
                 found.skipped()
             }
-            _ if self.server_requests.has_rival(node, message) => {
-                self.postponed.push(Refusal { node, message, copy, why })
-            }
+            _ if self.server_requests.has_rival_request(node, message) => self.postponed.push(refusal),
             _ => {
                 found.checked();
-                report_refusal(found, node, (message, copy), why, &self.forgeries);
+                report_refusal(found, refusal, &self.forgeries);
             }
         }
     }

@@ -1,4 +1,8 @@
-//! Checks `program/acted-once`.
+//! Checks `program/acted-once`: no message is acted on twice.
+//!
+//! The checker keeps the latest act on each message, and a second act violates the invariant unless the
+//! guarantee's horizon has passed. Two more maps serve that check: when a node *took* a packet from its
+//! inbox, which starts the horizon, and when the packet arrived, which narrows down the cause of a violation.
 
 use crate::program::event::TAKEN;
 use crate::program::guarantee::{Guarantee, HorizonStart, Scope};
@@ -10,29 +14,32 @@ const NS_PER_MS: u64 = 1_000_000;
 /// Clocks report whole milliseconds, so a correct cache can expire an entry this much early.
 const CLOCK_RESOLUTION_MS: u64 = 1;
 
-/// Checks that no message is acted on twice, within the scope and the horizon of the scenario's `[guarantee]`.
+/// Checks that no message is acted on twice, within the scope and the horizon of the scenario's
+/// `[guarantee]`.
 #[derive(Debug, Default)]
 pub struct ActedOnce {
     guarantee: Guarantee,
     /// The latest act on each message: per node, or under `None` for the whole group.
     acts: BTreeMap<(Option<NodeId>, MessageId), LatestAct>,
-    /// Empty unless the guarantee has a horizon.
+    /// The packets that each node has taken and not decided. Empty unless the guarantee has a horizon.
     undecided: BTreeMap<(NodeId, MessageId), Undecided>,
     /// The first arrival of each message that a node has not decided yet.
     arrivals: BTreeMap<(NodeId, MessageId), Arrival>,
 }
 
-/// A node can record a message only with disk operations that follow its arrival.
+/// When a packet reached a node. The node can have recorded the message only with later disk operations.
 #[derive(Clone, Copy, Debug, Default)]
 struct Arrival {
     at: SimTime,
+    /// The number of disk operations that the node had done by then.
     disk_operations: u64,
 }
 
-/// The packets of one message that a node has taken. It may decide them in any order, so all count from the first.
+/// The packets of one message that a node has taken. It may decide them in any order, so all count from the
+/// first.
 #[derive(Clone, Copy, Debug)]
 struct Undecided {
-    since: SimTime,
+    first_taken_at: SimTime,
     packets: u64,
 }
 
@@ -42,17 +49,21 @@ struct LatestAct {
     at: SimTime,
     arrival: Arrival,
     horizon_start: SimTime,
+    /// Whether a refused duplicate has restarted the horizon.
     is_renewed: bool,
 }
 
 impl LatestAct {
-    fn is_protected(&self, horizon_ms: u64, now: SimTime) -> bool {
+    /// Whether acting again at `now` would violate the guarantee. A horizon of 0 never ends.
+    fn is_within_horizon(&self, horizon_ms: u64, now: SimTime) -> bool {
         horizon_ms == 0 || now < self.horizon_start.plus_ns((horizon_ms - CLOCK_RESOLUTION_MS) * NS_PER_MS)
     }
 
-    /// The subject of a violation: the message, and the disk changes since the packet's arrival that its node has lost.
+    /// The subject of a violation: the message, and the disk changes since the packet's arrival that its node
+    /// has lost.
     fn subject(&self, message: MessageId, found: &Found<'_>) -> ViolationSubject {
         let Arrival { at, disk_operations } = self.arrival;
+        // What faults did to the node's files in all boots, from the arrival on.
         let mut effects = found.view.effects(self.node, Life(0));
         effects.retain(|effect| {
             effect.at >= at && effect.undone_operation.is_none_or(|undone| undone > disk_operations)
@@ -62,26 +73,28 @@ impl LatestAct {
 }
 
 impl ActedOnce {
-    fn key(&self, node: NodeId, message: MessageId) -> (Option<NodeId>, MessageId) {
+    /// The key of a message in `acts`.
+    fn act_key(&self, node: NodeId, message: MessageId) -> (Option<NodeId>, MessageId) {
         match self.guarantee.scope {
             Scope::Node => (Some(node), message),
             Scope::Group => (None, message),
         }
     }
 
-    /// When the program took the packet that it decides `now`. It may have read its clock at any time between the two, so a
-    /// horizon runs from taking one packet to deciding the next.
-    fn taken_at(&mut self, node: NodeId, message: MessageId, now: SimTime) -> SimTime {
+    /// Counts one packet as decided `now`, and returns when the program took it. The program may have read
+    /// its clock at any time between the two, so a horizon runs from taking one packet to deciding the next.
+    fn release_packet(&mut self, node: NodeId, message: MessageId, now: SimTime) -> SimTime {
         let Some(undecided) = self.undecided.get_mut(&(node, message)) else { return now };
-        let since = undecided.since;
+        let first_taken_at = undecided.first_taken_at;
         undecided.packets -= 1;
         if undecided.packets == 0 {
             self.undecided.remove(&(node, message));
         }
-        since
+        first_taken_at
     }
 
-    fn acted(&mut self, node: NodeId, message: MessageId, found: &mut Found<'_>) {
+    /// Records an act, and reports it if an earlier act on the message is still within its horizon.
+    fn check_act(&mut self, node: NodeId, message: MessageId, found: &mut Found<'_>) {
         let now = found.at;
         let horizon_ms = self.guarantee.horizon_ms;
         let arrival = self.arrivals.remove(&(node, message)).unwrap_or_default();
@@ -89,11 +102,15 @@ impl ActedOnce {
             node,
             at: now,
             arrival,
-            horizon_start: self.taken_at(node, message, now),
+            horizon_start: self.release_packet(node, message, now),
             is_renewed: false,
         };
-        let Some(earlier) = self.acts.insert(self.key(node, message), act) else { return found.checked() };
-        if !found.checked_if(earlier.is_protected(horizon_ms, now)) {
+        let Some(earlier) = self.acts.insert(self.act_key(node, message), act) else {
+            found.checked();
+            return;
+        };
+        // A second act after the horizon is allowed, and counts as a skipped case.
+        if !found.checked_if(earlier.is_within_horizon(horizon_ms, now)) {
             return;
         }
         let again =
@@ -111,16 +128,17 @@ impl ActedOnce {
         found.explain(if horizon_ms > 0 { subject.with_clocks(earlier.at) } else { subject });
     }
 
-    fn refused(&mut self, node: NodeId, message: MessageId, now: SimTime) {
+    /// Records a refusal, which restarts the horizon if the guarantee counts from the last duplicate.
+    fn record_refusal(&mut self, node: NodeId, message: MessageId, now: SimTime) {
         let Guarantee { horizon_ms, horizon_from, .. } = self.guarantee;
-        let taken_at = self.taken_at(node, message, now);
+        let taken_at = self.release_packet(node, message, now);
         self.arrivals.remove(&(node, message));
         // Other nodes of a group can refuse the packet without having an entry to renew.
         if horizon_ms > 0
             && horizon_from == HorizonStart::LastSeen
-            && let Some(act) = self.acts.get_mut(&self.key(node, message))
+            && let Some(act) = self.acts.get_mut(&self.act_key(node, message))
             && act.node == node
-            && act.is_protected(horizon_ms, now)
+            && act.is_within_horizon(horizon_ms, now)
         {
             act.horizon_start = taken_at;
             act.is_renewed = true;
@@ -140,6 +158,7 @@ impl Judge for ActedOnce {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         match *event {
+            // A crash discards the packets that the node held.
             Event::Died { node, .. } => {
                 self.undecided.retain(|(holder, _), _| *holder != node);
                 self.arrivals.retain(|(holder, _), _| *holder != node);
@@ -152,11 +171,11 @@ impl Judge for ActedOnce {
         }
         match event.seen::<NodeEvent>() {
             Some(NodeEvent::Noted { message, node, what: TAKEN, .. }) => {
-                let first = Undecided { since: found.at, packets: 0 };
+                let first = Undecided { first_taken_at: found.at, packets: 0 };
                 self.undecided.entry((node, message)).or_insert(first).packets += 1;
             }
-            Some(NodeEvent::Acted { message, node, .. }) => self.acted(node, message, found),
-            Some(NodeEvent::Refused { message, node, .. }) => self.refused(node, message, found.at),
+            Some(NodeEvent::Acted { message, node, .. }) => self.check_act(node, message, found),
+            Some(NodeEvent::Refused { message, node, .. }) => self.record_refusal(node, message, found.at),
             _ => {}
         }
     }

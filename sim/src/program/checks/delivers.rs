@@ -1,6 +1,11 @@
-//! Checks `recovery/delivers`.
+//! Checks `recovery/delivers`: once all faults have ended (*quiescence*), each sender gets a new message
+//! through to each of its receivers.
+//!
+//! The checker tracks the [`Fate`] of every message that the workload requests after quiescence. At the end
+//! of the run, each pair of sender and receiver is one case. It passes if any of its messages was delivered,
+//! and is skipped if all of them are excused or a lasting effect of a fault explains the last failure.
 
-use super::forged::{FORGERY_HINT, ForgeryLog};
+use super::forgery_log::{FORGERY_HINT, ForgeryLog};
 use super::server_requests::ServerRequests;
 use crate::invariants::{EffectCause, FileId, LoadedRecord, RecordImage, View};
 use crate::ledger::loss::LossCause;
@@ -17,38 +22,59 @@ use std::any::Any;
 /// The refusal reason of a message that its sender [withholds](Peer::withhold).
 pub const WITHHELD: &str = "withheld";
 
-/// A node may notice a past fault only when it next uses its disk, so this many restarts still belong to its recovery.
+/// A node may notice a past fault only when it next uses its disk, so this many restarts still belong to its
+/// recovery.
 const TOLERATED_RESTARTS: u32 = 1;
 
-/// A write that failed just before the faults ended can fail this many batches: its own, and the one waiting behind it.
+/// A write that failed just before the faults ended can fail this many batches: its own, and the one waiting
+/// behind it.
 const FAILING_BATCHES: u64 = 2;
 
-/// A clock that is ahead runs at half speed after the faults end, so it needs twice its error to become correct.
+/// A clock that is ahead runs at half speed after the faults end, so it needs twice its error to become
+/// correct.
 const CLOCK_CORRECTION_FACTOR: u64 = 2;
 
 /// What happened to a message. If its copies fared differently, the variant that is declared last counts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Delivery {
+enum Fate {
     Unresolved,
-    Lost(&'static str),
-    Refused(&'static str),
-    /// It was lost or refused for a reason that says nothing about recovery.
+    Lost {
+        cause: &'static str,
+    },
+    Refused {
+        reason: &'static str,
+    },
+    /// It was lost or refused for a reason that is unrelated to recovery.
     Excused,
     Delivered,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Route {
+    from: NodeId,
+    to: NodeId,
+}
+
+impl Route {
+    const fn ends(self) -> [NodeId; 2] {
+        [self.from, self.to]
+    }
+}
+
 /// A message that was sent after the faults ended.
 struct NewMessage {
-    ends: [NodeId; 2],
+    route: Route,
     sent_at: SimTime,
-    fate: Delivery,
+    fate: Fate,
 }
 
 /// New traffic is delivered once all faults have ended.
 pub(in crate::program) struct Delivers {
     expected_refusals: &'static [&'static str],
+    /// The stored record without which a sender withholds its messages, if the program has one.
     lease: Option<RecordName>,
     recovery: Recovery,
+    /// For this long after quiescence, a message may still fail because of an earlier disk error.
     settling_ns: u64,
     messages: BTreeMap<MessageId, NewMessage>,
     forgeries: ForgeryLog,
@@ -68,54 +94,65 @@ impl Delivers {
         }
     }
 
+    /// Whether the node is ready, or has restarted too often to be still recovering.
     fn should_have_recovered(&self, node: NodeId) -> bool {
         let node = self.recovery.of(node);
         node.ready_since.is_some() || node.restarts > TOLERATED_RESTARTS
     }
 
-    fn refusal(&self, node: NodeId, reason: &'static str, found: &Found<'_>) -> Delivery {
+    /// The fate of a message that `node` refused for this reason.
+    fn fate_of_refusal(&self, node: NodeId, reason: &'static str, found: &Found<'_>) -> Fate {
         let is_expected = self.expected_refusals.contains(&reason) || found.is_expected(node, reason);
-        if is_expected { Delivery::Excused } else { Delivery::Refused(reason) }
+        if is_expected { Fate::Excused } else { Fate::Refused { reason } }
     }
 
-    fn fate_in(&self, event: &Event<'_>, found: &Found<'_>) -> Option<(MessageId, Delivery)> {
+    /// The message whose fate this event decides, and that fate.
+    fn fate_decided_by(&self, event: &Event<'_>, found: &Found<'_>) -> Option<(MessageId, Fate)> {
         if let Event::NotSent { message, cause, .. }
         | Event::FrameLost { message: Some(message), cause, .. } = *event
         {
             let fate = match cause {
-                LossCause::LINK_LOSS | LossCause::LANE_FULL | NUMBERS_USED_UP => Delivery::Excused,
-                LossCause::REFUSED => self.refusal(self.messages.get(&message)?.ends[0], WITHHELD, found),
-                _ => Delivery::Lost(cause.id()),
+                LossCause::LINK_LOSS | LossCause::LANE_FULL | NUMBERS_USED_UP => Fate::Excused,
+                // The sender withheld the message.
+                LossCause::REFUSED => {
+                    self.fate_of_refusal(self.messages.get(&message)?.route.from, WITHHELD, found)
+                }
+                _ => Fate::Lost { cause: cause.id() },
             };
             return Some((message, fate));
         }
         match event.seen::<NodeEvent>()? {
-            NodeEvent::Acted { message, .. } => Some((message, Delivery::Delivered)),
+            NodeEvent::Acted { message, .. } => Some((message, Fate::Delivered)),
             NodeEvent::Refused { copy: REPLAYED, .. }
             | NodeEvent::Blamed { .. }
             | NodeEvent::Noted { .. } => None,
             NodeEvent::Refused { message, node, .. } if self.server_requests.excuses(node, message) => {
-                Some((message, Delivery::Excused))
+                Some((message, Fate::Excused))
             }
             NodeEvent::Refused { message, node, in_order: true, why, .. } => {
-                Some((message, self.refusal(node, why, found)))
+                Some((message, self.fate_of_refusal(node, why, found)))
             }
-            // An overtaken message may be refused, but refusing a duplicate does not excuse refusing the original.
+            // An overtaken message may be refused, but refusing a duplicate does not excuse refusing the
+            // original.
             NodeEvent::Refused { message, .. } => match self.messages.get(&message)?.fate {
-                Delivery::Refused(_) => None,
-                _ => Some((message, Delivery::Excused)),
+                Fate::Refused { .. } => None,
+                _ => Some((message, Fate::Excused)),
             },
         }
     }
 }
 
 impl NewMessage {
-    /// Whether the sender's or the receiver's clock was so far ahead that the clock, or a timestamp taken from it,
-    /// may still have been in the future.
+    fn is_withheld(&self) -> bool {
+        self.fate == Fate::Refused { reason: WITHHELD }
+    }
+
+    /// Whether the sender's or the receiver's clock was so far ahead that the clock, or a timestamp taken
+    /// from it, may still have been in the future.
     fn may_be_skewed(&self, view: &dyn View, quiesced_at: SimTime) -> bool {
         let elapsed_ms = (self.sent_at.0 - quiesced_at.0) / 1_000_000;
         let ahead_ms = |node| view.clock_span(node, SimTime(0), self.sent_at).ahead_ms;
-        self.ends.into_iter().any(|node| elapsed_ms < ahead_ms(node) * CLOCK_CORRECTION_FACTOR)
+        self.route.ends().into_iter().any(|node| elapsed_ms < ahead_ms(node) * CLOCK_CORRECTION_FACTOR)
     }
 }
 
@@ -140,28 +177,35 @@ impl Judge for Delivers {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         self.recovery.event(found.at, event);
-        self.forgeries.follow(found.at, event);
-        let fate = self.recovery.quiesced_at.and_then(|_| self.fate_in(event, found));
-        self.server_requests.follow(event);
+        self.forgeries.track(found.at, event);
+        // The fate depends on the server request that this event ends, so it is computed first.
+        let fate =
+            if self.recovery.quiesced_at.is_some() { self.fate_decided_by(event, found) } else { None };
+        self.server_requests.end_request(event);
         let Some(quiesced_at) = self.recovery.quiesced_at else { return };
         // The retry decides the fate of a challenged message.
         if let Some(NodeEvent::Noted { message, what: RETRY_REQUESTED, .. }) = event.seen::<NodeEvent>()
-            && let Some(NewMessage { fate: fate @ Delivery::Refused(_), .. }) =
+            && let Some(NewMessage { fate: fate @ Fate::Refused { .. }, .. }) =
                 self.messages.get_mut(&message)
         {
-            *fate = Delivery::Unresolved;
+            *fate = Fate::Unresolved;
         }
         match *event {
+            // The workload requests a message.
             Event::Intended { message, node, to, .. } => {
-                let is_due = found.at >= quiesced_at.plus_ns(self.settling_ns)
+                let must_be_delivered = found.at >= quiesced_at.plus_ns(self.settling_ns)
                     && self.should_have_recovered(node)
                     && self.should_have_recovered(to);
-                let fate = if is_due { Delivery::Unresolved } else { Delivery::Excused };
-                self.messages.insert(message, NewMessage { ends: [node, to], sent_at: found.at, fate });
+                let fate = if must_be_delivered { Fate::Unresolved } else { Fate::Excused };
+                self.messages
+                    .insert(message, NewMessage { route: Route { from: node, to }, sent_at: found.at, fate });
             }
+            // A restart that still belongs to the recovery excuses the node's messages so far.
             Event::Died { node, .. } if self.recovery.of(node).restarts <= TOLERATED_RESTARTS => {
-                for message in self.messages.values_mut().filter(|message| message.ends.contains(&node)) {
-                    message.fate = message.fate.max(Delivery::Excused);
+                for message in
+                    self.messages.values_mut().filter(|message| message.route.ends().contains(&node))
+                {
+                    message.fate = message.fate.max(Fate::Excused);
                 }
             }
             _ => {
@@ -180,57 +224,73 @@ impl Judge for Delivers {
 
     fn end(&mut self, found: &mut Found<'_>) {
         let Some(quiesced_at) = self.recovery.quiesced_at else { return };
-        let mut by_pair: BTreeMap<[NodeId; 2], Vec<&NewMessage>> = BTreeMap::new();
+        let mut by_route: BTreeMap<Route, Vec<&NewMessage>> = BTreeMap::new();
         for message in self.messages.values() {
-            by_pair.entry(message.ends).or_default().push(message);
+            by_route.entry(message.route).or_default().push(message);
         }
-        for ([from, to], messages) in by_pair {
-            if messages.iter().any(|message| message.fate == Delivery::Delivered) {
+        for messages in by_route.into_values() {
+            if messages.iter().any(|message| message.fate == Fate::Delivered) {
                 found.checked();
                 continue;
             }
-            let failed = messages.iter().filter(|message| message.fate != Delivery::Excused);
+            let failed = messages.iter().filter(|message| message.fate != Fate::Excused);
             let Some(last) = failed.max_by_key(|message| message.sent_at) else {
                 found.skipped();
                 continue;
             };
-            // `recovery/ready` reports a node that is still not running.
-            let are_ready = [from, to].iter().all(|node| self.recovery.of(*node).ready_since.is_some());
-            let is_skewed =
-                matches!(last.fate, Delivery::Refused(_)) && last.may_be_skewed(found.view, quiesced_at);
-            // Only the sender's state can make it withhold a message.
-            let is_withheld = last.fate == Delivery::Refused(WITHHELD);
-            let suspects: &[NodeId] = if is_withheld { &[from] } else { &[from, to] };
-            let lease = self.lease.filter(|_| is_withheld).map(|name| found.view.loaded_record(from, name));
-            let is_damaged = match &lease {
-                Some(lease) => {
-                    lease.is_bad() && !lease.damage.is_empty() && !is_readable_again(found.view, from, lease)
-                }
-                None => suspects.iter().any(|node| recovery::has_read_corruption(found.view, *node)),
-            };
-            let is_full = suspects.iter().any(|node| self.recovery.of(*node).is_disk_full);
-            if !found.checked_if(are_ready && !is_damaged && !is_full && !is_skewed) {
-                continue;
+            if self.is_explained_by_fault(last, quiesced_at, found.view) {
+                found.skipped();
+            } else {
+                found.checked();
+                self.report_undelivered(last, messages.len(), found);
             }
-            let cause = match last.fate {
-                Delivery::Lost(cause) => format!("lost ({cause})"),
-                Delivery::Refused(reason) if !is_withheld && self.forgeries.has_reached(to) => {
-                    format!("refused as {reason}; {FORGERY_HINT}")
-                }
-                Delivery::Refused(reason) => {
-                    let hint = found.external_refusal_hint(reason);
-                    let hint = hint.as_deref().unwrap_or("list it in Program::EXPECTED_REFUSALS");
-                    format!("refused as {reason}; if that is by design, {hint}")
-                }
-                _ => "never decided".to_owned(),
-            };
-            let sent = counted(messages.len() as u64, "message");
-            let did = format!(
-                "acted on none of {sent} from {from} after all faults had ended: the last was {cause}"
-            );
-            found.did_wrong(to, did);
-            let subject = recovery::stored_state(found.view, if is_withheld { from } else { to });
-            found.explain(if is_withheld { subject } else { self.forgeries.add_to(subject) });
         }
+    }
+}
+
+impl Delivers {
+    /// Whether a lasting effect of a fault explains why this message was not delivered.
+    fn is_explained_by_fault(&self, message: &NewMessage, quiesced_at: SimTime, view: &dyn View) -> bool {
+        let Route { from, to } = message.route;
+        // `recovery/ready` reports a node that is still not running.
+        let are_ready = [from, to].iter().all(|node| self.recovery.of(*node).ready_since.is_some());
+        let is_skewed =
+            matches!(message.fate, Fate::Refused { .. }) && message.may_be_skewed(view, quiesced_at);
+        // Only the sender's state can make it withhold a message.
+        let suspects: &[NodeId] = if message.is_withheld() { &[from] } else { &[from, to] };
+        let is_damaged = match self.lease {
+            Some(name) if message.is_withheld() => {
+                let lease = view.loaded_record(from, name);
+                lease.is_bad() && !lease.damage.is_empty() && !is_readable_again(view, from, &lease)
+            }
+            _ => suspects.iter().any(|node| recovery::has_read_corruption(view, *node)),
+        };
+        let is_disk_full = suspects.iter().any(|node| self.recovery.of(*node).is_disk_full);
+        !are_ready || is_damaged || is_disk_full || is_skewed
+    }
+
+    /// Reports a route that delivered none of its `sent_count` messages. `last` is the latest that has no
+    /// excuse.
+    fn report_undelivered(&self, last: &NewMessage, sent_count: usize, found: &mut Found<'_>) {
+        let Route { from, to } = last.route;
+        let is_withheld = last.is_withheld();
+        let cause = match last.fate {
+            Fate::Lost { cause } => format!("lost ({cause})"),
+            Fate::Refused { reason } if !is_withheld && self.forgeries.has_reached(to) => {
+                format!("refused as {reason}; {FORGERY_HINT}")
+            }
+            Fate::Refused { reason } => {
+                let hint = found.external_refusal_hint(reason);
+                let hint = hint.as_deref().unwrap_or("list it in Program::EXPECTED_REFUSALS");
+                format!("refused as {reason}; if that is by design, {hint}")
+            }
+            _ => "never decided".to_owned(),
+        };
+        let sent = counted(sent_count as u64, "message");
+        let text =
+            format!("acted on none of {sent} from {from} after all faults had ended: the last was {cause}");
+        found.did_wrong(to, text);
+        let subject = recovery::stored_state(found.view, if is_withheld { from } else { to });
+        found.explain(if is_withheld { subject } else { self.forgeries.add_as_causes(subject) });
     }
 }

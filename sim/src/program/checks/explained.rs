@@ -1,4 +1,7 @@
-//! Checks `program/explained`.
+//! Checks `program/explained`: no message disappears.
+//!
+//! A message is *unresolved* from when the workload requests it (`Event::Intended`) until it is acted on,
+//! refused or lost. None may be unresolved when the run ends.
 
 use crate::invariants::Explanation;
 use crate::ledger::mask::{EventMask, event_kinds};
@@ -7,25 +10,30 @@ use crate::program::prelude::*;
 use crate::world::network::REPLAYED;
 use rustc_hash::FxHashSet;
 
+type UnresolvedMessages = FxHashSet<MessageId>;
+
 /// Checks that every message is acted on, refused, or lost for a known cause.
 #[derive(Debug, Default)]
-pub struct Explained(FxHashSet<MessageId>);
+pub struct Explained(UnresolvedMessages);
 
 impl Explained {
     /// Updates the set of messages that are neither decided nor lost.
     pub(in crate::program) fn track(&mut self, event: &Event<'_>) {
+        let Self(unresolved) = self;
         match (*event, event.seen::<NodeEvent>()) {
+            // A challenge refuses the packet, but leaves its message unresolved until the retry is decided.
             (Event::Intended { message, .. }, _)
             | (_, Some(NodeEvent::Noted { message, what: RETRY_REQUESTED, .. })) => {
-                self.0.insert(message);
+                unresolved.insert(message);
             }
             (Event::NotSent { message, .. } | Event::FrameLost { message: Some(message), .. }, _) => {
-                self.0.remove(&message);
+                unresolved.remove(&message);
             }
+            // A decision about an attacker's copy does not explain what became of the original.
             (_, Some(NodeEvent::Acted { message, copy, .. } | NodeEvent::Refused { message, copy, .. }))
                 if copy != REPLAYED =>
             {
-                self.0.remove(&message);
+                unresolved.remove(&message);
             }
             _ => {}
         }
@@ -51,8 +59,9 @@ impl Judge for Explained {
     }
 
     fn end(&mut self, found: &mut Found<'_>) {
-        if let Some(first) = self.0.iter().min() {
-            let total = self.0.len();
+        let Self(unresolved) = self;
+        if let Some(first) = unresolved.iter().min() {
+            let total = unresolved.len();
             let first = found.name(*first);
             let text =
                 format!("message {first} was not acted on, refused or lost ({total} unresolved in total)");

@@ -1,11 +1,12 @@
-//! The default invariants of a program, one per file.
+//! The default invariants of a program, one per file. `forgery_log` and `server_requests` hold state that
+//! several of them need.
 
 mod accepted;
 mod acted_once;
 mod authentic;
 mod delivers;
 mod explained;
-mod forged;
+mod forgery_log;
 mod refusal_bound;
 mod server_requests;
 #[cfg(test)]

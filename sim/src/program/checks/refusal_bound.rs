@@ -1,4 +1,8 @@
-//! Checks `program/refusal-bound`.
+//! Checks `program/refusal-bound`: the share of new messages that are refused and never acted on stays within
+//! `guarantee.max_refused_percent`.
+//!
+//! The checker keeps the latest decision about each message, and compares the share at the end of the run. It
+//! reports the share as a metric even if the guarantee sets no bound.
 
 use crate::figures::LimitUse;
 use crate::invariants::Explanation;
@@ -9,34 +13,44 @@ use crate::program::prelude::*;
 use crate::words::{count, counted};
 use crate::world::network::REPLAYED;
 
-/// The id of the metric that `guarantee.max_refused_percent` bounds. It is a gauge, so several seeds report the worst run.
+/// The id of the metric that `guarantee.max_refused_percent` bounds. It is a gauge, so several seeds report
+/// the worst run.
 pub const REFUSED_NEW: &str = "refused-new";
 
+/// The latest decision about a message. `Acted` is final.
 #[derive(Clone, Copy)]
 enum Decision {
     Acted,
-    Refused(&'static str),
+    Refused {
+        reason: &'static str,
+    },
     /// This copy was challenged, and the retry has not been decided.
-    Challenged(u32),
+    Challenged {
+        copy: u32,
+    },
 }
 
 /// Bounds the share of messages that reach their receiver and are never acted on.
 #[derive(Default)]
 pub(in crate::program) struct RefusalBound {
+    /// The bound, in millionths of a percent.
     max_micropercent: i64,
     decisions: BTreeMap<MessageId, Decision>,
 }
 
 impl RefusalBound {
+    /// The messages that have been refused and not acted on, each with the reason.
     fn refusals(&self) -> impl Iterator<Item = (MessageId, &'static str)> {
         self.decisions.iter().filter_map(|(message, decision)| match decision {
-            Decision::Refused(why) => Some((*message, *why)),
-            Decision::Acted | Decision::Challenged(_) => None,
+            Decision::Refused { reason } => Some((*message, *reason)),
+            Decision::Acted | Decision::Challenged { .. } => None,
         })
     }
 
-    fn share(&self) -> LimitUse {
-        let decided = self.decisions.values().filter(|decision| !matches!(decision, Decision::Challenged(_)));
+    /// The number of refused messages (`most`) out of all decided ones (`limit`).
+    fn refused_share(&self) -> LimitUse {
+        let decided =
+            self.decisions.values().filter(|decision| !matches!(decision, Decision::Challenged { .. }));
         LimitUse { most: self.refusals().count() as u64, limit: decided.count() as u64 }
     }
 }
@@ -51,22 +65,22 @@ impl Judge for RefusalBound {
     }
 
     fn event(&mut self, event: &Event<'_>, _: &mut Found<'_>) {
-        let Some(seen) = event.seen::<NodeEvent>() else { return };
-        let (message, _, _, copy) = seen.subjects();
-        let decision = match (seen, self.decisions.get(&message)) {
+        let Some(node_event) = event.seen::<NodeEvent>() else { return };
+        let (message, _node, _boot, copy) = node_event.subjects();
+        let decision = match (node_event, self.decisions.get(&message)) {
             (NodeEvent::Acted { .. }, _) => Decision::Acted,
             (_, Some(Decision::Acted)) => return,
             // Refusing a duplicate of the challenged copy does not decide the retry.
-            (_, Some(Decision::Challenged(challenged))) if copy <= *challenged => return,
-            (NodeEvent::Refused { why, .. }, _) if copy != REPLAYED => Decision::Refused(why),
-            (NodeEvent::Noted { what: RETRY_REQUESTED, .. }, _) => Decision::Challenged(copy),
+            (_, Some(Decision::Challenged { copy: challenged })) if copy <= *challenged => return,
+            (NodeEvent::Refused { why, .. }, _) if copy != REPLAYED => Decision::Refused { reason: why },
+            (NodeEvent::Noted { what: RETRY_REQUESTED, .. }, _) => Decision::Challenged { copy },
             _ => return,
         };
         self.decisions.insert(message, decision);
     }
 
     fn end(&mut self, found: &mut Found<'_>) {
-        let LimitUse { most: refused, limit: decided } = self.share();
+        let LimitUse { most: refused, limit: decided } = self.refused_share();
         if self.max_micropercent == HUNDRED_PERCENT || !found.checked_if(decided > 0) {
             return;
         }
@@ -87,7 +101,7 @@ impl Judge for RefusalBound {
     }
 
     fn figures(&mut self) -> Vec<(&'static str, Figure)> {
-        let shape = Shape::Limit { used: self.share(), over_time: Vec::new() };
+        let shape = Shape::Limit { used: self.refused_share(), over_time: Vec::new() };
         vec![(REFUSED_NEW, Figure::new("New messages refused", "messages", shape))]
     }
 }

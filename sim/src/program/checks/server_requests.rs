@@ -1,4 +1,8 @@
 //! Decides when a replica is right to refuse a new packet because of its shared server.
+//!
+//! A *request* is a replica's handling of one packet, during which it calls the server. A refusal is excused
+//! if the request met a fault. It is also excused if the message is *in doubt*: an earlier request reached
+//! the server and was then interrupted, so the server may have recorded a message that nobody acted on.
 
 use crate::program::prelude::*;
 use std::any::Any;
@@ -14,6 +18,7 @@ pub(crate) enum ServerAccess {
     MetFault,
 }
 
+/// A replica's handling of one message.
 struct Request {
     message: MessageId,
     has_reached_server: bool,
@@ -22,12 +27,14 @@ struct Request {
 
 #[derive(Default)]
 pub(super) struct ServerRequests {
+    /// The request that each replica is handling.
     current: BTreeMap<NodeId, Request>,
     /// Messages that the server may have recorded for a request that a fault then kept from accepting them.
     in_doubt: BTreeSet<MessageId>,
 }
 
 impl ServerRequests {
+    /// Updates the node's current request, if `value` is a [`ServerAccess`].
     pub fn observe(&mut self, node: NodeId, value: &dyn Any) {
         match (value.downcast_ref::<ServerAccess>(), self.current.get_mut(&node)) {
             (Some(&ServerAccess::Began(Some(message))), _) => {
@@ -44,7 +51,7 @@ impl ServerRequests {
     }
 
     /// Ends the request that this event decides or interrupts. Call it after judging the event.
-    pub fn follow(&mut self, event: &Event<'_>) {
+    pub fn end_request(&mut self, event: &Event<'_>) {
         if self.current.is_empty() {
             return;
         }
@@ -61,7 +68,8 @@ impl ServerRequests {
         }
     }
 
-    /// Whether the request in which `node` refuses a message met a fault, or an earlier one left the message in doubt.
+    /// Whether the request in which `node` refuses a message met a fault, or an earlier one left the message
+    /// in doubt.
     pub fn excuses(&self, node: NodeId, message: MessageId) -> bool {
         self.current.get(&node).is_some_and(|request| request.has_met_fault) || self.is_in_doubt(message)
     }
@@ -71,7 +79,7 @@ impl ServerRequests {
     }
 
     /// Whether another replica may have recorded the message, and has not decided it yet.
-    pub fn has_rival(&self, node: NodeId, message: MessageId) -> bool {
+    pub fn has_rival_request(&self, node: NodeId, message: MessageId) -> bool {
         let mut others = self.current.iter().filter(|(other, _)| **other != node);
         others.any(|(_, request)| request.message == message && request.has_reached_server)
     }
@@ -97,15 +105,15 @@ mod tests {
             in_order: true,
             why: "error",
         };
-        requests.follow(&Event::Seen { event: &refusal });
+        requests.end_request(&Event::Seen { event: &refusal });
         requests
     }
 
     #[test]
     fn only_a_fault_after_a_call_excuses_a_later_request() {
-        let excuses = |steps| after_refusal(steps).excuses(NodeId(0), MESSAGE);
-        assert!(excuses(&[ServerAccess::Reached(MESSAGE), ServerAccess::MetFault]));
-        assert!(!excuses(&[ServerAccess::MetFault]));
-        assert!(!excuses(&[ServerAccess::Reached(MESSAGE)]));
+        let excuses_later_request = |steps| after_refusal(steps).excuses(NodeId(0), MESSAGE);
+        assert!(excuses_later_request(&[ServerAccess::Reached(MESSAGE), ServerAccess::MetFault]));
+        assert!(!excuses_later_request(&[ServerAccess::MetFault]));
+        assert!(!excuses_later_request(&[ServerAccess::Reached(MESSAGE)]));
     }
 }

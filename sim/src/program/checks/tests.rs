@@ -1,4 +1,7 @@
 //! Feeds the default invariants short event sequences at the edges of each guarantee.
+//!
+//! A test lists [`Input`]s, and [`holds`] turns them into events and returns whether an invariant accepts
+//! them. A guarantee of `json!({})` is the default one.
 
 use super::*;
 use crate::ledger::loss::LossCause;
@@ -14,29 +17,50 @@ use Input::*;
 use groundhog_engine::host::disk::DiskPath;
 use serde_json::{Value, json};
 
-/// Node 0 sends this many messages to node 1.
+const SENDER: NodeId = NodeId(0);
+const RECEIVER: NodeId = NodeId(1);
+const OTHER_NODE: NodeId = NodeId(2);
+const NODE_COUNT: u32 = 3;
+
+/// The sender sends this many messages to the receiver.
 const MESSAGES: u32 = 4;
 
-/// A message's ordinal and a copy number.
-type PacketId = (u32, u32);
+#[derive(Clone, Copy)]
+struct PacketId {
+    /// Which message it holds.
+    ordinal: u32,
+    copy: u32,
+}
 
-const FIRST: PacketId = (0, 0);
-const RETRY: PacketId = (0, 1);
-const REPLAY: PacketId = (0, REPLAYED);
+// The original packet of each message.
+const FIRST: PacketId = PacketId { ordinal: 0, copy: 0 };
+const SECOND: PacketId = PacketId { ordinal: 1, copy: 0 };
+const THIRD: PacketId = PacketId { ordinal: 2, copy: 0 };
+const FOURTH: PacketId = PacketId { ordinal: 3, copy: 0 };
+
+// Other copies of the first message.
+const RETRY: PacketId = PacketId { copy: 1, ..FIRST };
+const REPLAY: PacketId = PacketId { copy: REPLAYED, ..FIRST };
 
 #[derive(Clone, Copy)]
 enum Input {
+    /// Sets the time of the inputs that follow. It starts at 0.
     AtMs(u64),
-    AtNode(u16),
+    /// Sets the node of the inputs that follow. It starts as [`RECEIVER`].
+    AtNode(NodeId),
     Crash,
-    Lose(u32),
+    /// The link loses a frame of this packet's message.
+    Lose(PacketId),
+    /// The program takes the packet from its inbox.
     Take(PacketId),
     Act(PacketId),
+    /// Refuses a packet that was overtaken or is not new.
     Refuse(PacketId),
     RefuseInOrder(PacketId),
     Challenge(PacketId),
 }
 
+/// A program that does nothing. The invariants only need a plan to read the guarantee from.
 struct Idle;
 
 impl Program for Idle {
@@ -47,20 +71,27 @@ impl Program for Idle {
     }
 }
 
-fn plan(guarantee: &Value) -> Plan {
-    let scenario = Scenario::new("idle", protected(Idle), 3);
+fn plan_with(guarantee: &Value) -> Plan {
+    let scenario = Scenario::new("idle", protected(Idle), NODE_COUNT);
     Plan { own: Entry::of(&json!({ "guarantee": guarantee })), ..generate(&scenario, 0) }
 }
 
-fn id(ordinal: u32) -> MessageId {
+fn message_id(ordinal: u32) -> MessageId {
     MessageId { action: ActionId(0), ordinal }
 }
 
-fn decisions(input: Input, node: NodeId) -> Vec<NodeEvent> {
+/// The events that `node` records for an input.
+fn events_of(input: Input, node: NodeId) -> Vec<NodeEvent> {
     let life = Life(0);
-    let noted = |(ordinal, copy), what| NodeEvent::Noted { message: id(ordinal), node, life, copy, what };
-    let refused = |(ordinal, copy), in_order, why| NodeEvent::Refused {
-        message: id(ordinal),
+    let noted = |PacketId { ordinal, copy }, what| NodeEvent::Noted {
+        message: message_id(ordinal),
+        node,
+        life,
+        copy,
+        what,
+    };
+    let refused = |PacketId { ordinal, copy }, in_order, why| NodeEvent::Refused {
+        message: message_id(ordinal),
         node,
         life,
         copy,
@@ -68,8 +99,15 @@ fn decisions(input: Input, node: NodeId) -> Vec<NodeEvent> {
         why,
     };
     match input {
-        Act((ordinal, copy)) => {
-            vec![NodeEvent::Acted { message: id(ordinal), node, life, copy, intended_ns: 0, sent_ns: 0 }]
+        Act(PacketId { ordinal, copy }) => {
+            vec![NodeEvent::Acted {
+                message: message_id(ordinal),
+                node,
+                life,
+                copy,
+                intended_ns: 0,
+                sent_ns: 0,
+            }]
         }
         Take(packet) => vec![noted(packet, TAKEN)],
         Refuse(packet) => vec![refused(packet, false, "replay")],
@@ -79,23 +117,27 @@ fn decisions(input: Input, node: NodeId) -> Vec<NodeEvent> {
     }
 }
 
+/// Whether the invariant `J` finds no violation if the workload requests all messages and `inputs` follow.
 fn holds<J: Judge + Default>(guarantee: &Value, inputs: &[Input]) -> bool {
     let mut invariant = judged(J::default());
-    invariant.begin(&plan(guarantee));
+    invariant.begin(&plan_with(guarantee));
     let disks = Vec::<Disk>::new();
     let root = DiskPath::root();
     let view = DiskView::new(&disks, &[], &root);
     let mut violations = Vec::new();
     let mut record = |at, event: Event<'_>| invariant.event(at, &event, &view, &mut violations);
     let mut at = SimTime(0);
-    let mut node = NodeId(1);
+    let mut node = RECEIVER;
     for ordinal in 0..MESSAGES {
-        record(at, Event::Intended { message: id(ordinal), node: NodeId(0), to: node, lane: Lane(0) });
+        record(
+            at,
+            Event::Intended { message: message_id(ordinal), node: SENDER, to: RECEIVER, lane: Lane(0) },
+        );
     }
     for &input in inputs {
         match input {
             AtMs(ms) => at = SimTime::from_us(ms * 1_000),
-            AtNode(other) => node = NodeId(other),
+            AtNode(other) => node = other,
             Crash => {
                 let death = Death::Process;
                 record(
@@ -103,11 +145,11 @@ fn holds<J: Judge + Default>(guarantee: &Value, inputs: &[Input]) -> bool {
                     Event::Died { node, life: Life(0), death, gathering: false, fault: None, during: None },
                 );
             }
-            Lose(ordinal) => {
-                let message = Some(id(ordinal));
+            Lose(PacketId { ordinal, .. }) => {
+                let message = Some(message_id(ordinal));
                 record(at, Event::FrameLost { frame: FrameNumber(0), message, cause: LossCause::LINK_LOSS });
             }
-            _ => decisions(input, node).iter().for_each(|event| record(at, Event::Seen { event })),
+            _ => events_of(input, node).iter().for_each(|event| record(at, Event::Seen { event })),
         }
     }
     invariant.end(at, &view, &mut violations);
@@ -116,9 +158,9 @@ fn holds<J: Judge + Default>(guarantee: &Value, inputs: &[Input]) -> bool {
 
 #[test]
 fn the_scope_decides_whether_another_node_may_act_again() {
-    assert!(holds::<ActedOnce>(&json!({}), &[Act(FIRST), Act((1, 0))]));
+    assert!(holds::<ActedOnce>(&json!({}), &[Act(FIRST), Act(SECOND)]));
     assert!(!holds::<ActedOnce>(&json!({}), &[Act(FIRST), Crash, Act(REPLAY)]));
-    let elsewhere = [Act(FIRST), AtNode(2), Act(REPLAY)];
+    let elsewhere = [Act(FIRST), AtNode(OTHER_NODE), Act(REPLAY)];
     assert!(holds::<ActedOnce>(&json!({}), &elsewhere));
     assert!(!holds::<ActedOnce>(&json!({ "scope": "group" }), &elsewhere));
 }
@@ -126,10 +168,13 @@ fn the_scope_decides_whether_another_node_may_act_again() {
 #[test]
 fn a_horizon_runs_from_taking_the_packet_and_restarts_with_each_act() {
     let holds = |inputs: &[Input]| holds::<ActedOnce>(&json!({ "horizon_ms": 100 }), inputs);
+    // The horizon ends 1 ms early, to allow for the resolution of clocks.
     assert!(!holds(&[Act(FIRST), AtMs(98), Act(REPLAY)]));
     assert!(holds(&[Act(FIRST), AtMs(99), Act(REPLAY)]));
+    // It starts when the packet is taken, unless a crash discards that packet.
     assert!(holds(&[Take(FIRST), AtMs(30), Act(FIRST), AtMs(100), Act(REPLAY)]));
     assert!(!holds(&[Take(FIRST), Crash, AtMs(30), Take(REPLAY), Act(REPLAY), AtMs(100), Act(REPLAY)]));
+    // A permitted second act starts a new horizon, but by default a refusal does not.
     assert!(!holds(&[Act(FIRST), AtMs(200), Act(REPLAY), AtMs(250), Act(REPLAY)]));
     assert!(holds(&[Act(FIRST), AtMs(80), Refuse(REPLAY), AtMs(160), Act(REPLAY)]));
 }
@@ -137,20 +182,30 @@ fn a_horizon_runs_from_taking_the_packet_and_restarts_with_each_act() {
 #[test]
 fn only_a_timely_duplicate_at_the_acting_node_renews_the_horizon() {
     let guarantee = json!({ "horizon_ms": 100, "horizon_from": "last-seen", "scope": "group" });
-    let holds = |node, ms| {
+    let holds = |refusing_node, refused_at_ms| {
         holds::<ActedOnce>(
             &guarantee,
-            &[Act(FIRST), AtNode(node), AtMs(ms), Refuse(REPLAY), AtNode(1), AtMs(160), Act(REPLAY)],
+            &[
+                Act(FIRST),
+                AtNode(refusing_node),
+                AtMs(refused_at_ms),
+                Refuse(REPLAY),
+                AtNode(RECEIVER),
+                AtMs(160),
+                Act(REPLAY),
+            ],
         )
     };
-    assert!(!holds(1, 80));
-    assert!(holds(2, 80));
-    assert!(holds(1, 120));
+    // Only the first refusal extends the horizon past the second act at 160 ms.
+    assert!(!holds(RECEIVER, 80));
+    assert!(holds(OTHER_NODE, 80));
+    assert!(holds(RECEIVER, 120));
 }
 
 #[test]
 fn a_replay_or_a_challenge_does_not_explain_a_message() {
-    let holds = |input| holds::<Explained>(&json!({}), &[Lose(1), Refuse((2, 0)), Act((3, 0)), input]);
+    // The other three messages are explained, so the result depends on the first.
+    let holds = |input| holds::<Explained>(&json!({}), &[Lose(SECOND), Refuse(THIRD), Act(FOURTH), input]);
     assert!(holds(Act(FIRST)));
     assert!(!holds(Act(REPLAY)));
     assert!(!holds(Challenge(FIRST)));
@@ -161,7 +216,8 @@ fn only_new_packets_in_order_must_be_accepted() {
     assert!(holds::<Accepted>(&json!({}), &[Refuse(FIRST)]));
     assert!(!holds::<Accepted>(&json!({}), &[RefuseInOrder(FIRST)]));
     assert!(holds::<AcceptedAsGuaranteed>(&json!({ "new_packets": "may-refuse" }), &[RefuseInOrder(FIRST)]));
-    let overtaken = [AtNode(2), Act(REPLAY), AtNode(1), RefuseInOrder(FIRST)];
+    // Another node accepted a copy first, which justifies the refusal only with group scope.
+    let overtaken = [AtNode(OTHER_NODE), Act(REPLAY), AtNode(RECEIVER), RefuseInOrder(FIRST)];
     assert!(holds::<AcceptedAsGuaranteed>(&json!({ "scope": "group" }), &overtaken));
     assert!(!holds::<AcceptedAsGuaranteed>(&json!({ "horizon_ms": 5 }), &overtaken));
 }
@@ -170,24 +226,29 @@ fn only_new_packets_in_order_must_be_accepted() {
 fn challenges_are_permitted_after_a_boot_and_their_retries_must_be_accepted() {
     let holds =
         |inputs: &[Input]| holds::<AcceptedAsGuaranteed>(&json!({ "new_packets": "challenge" }), inputs);
-    assert!(holds(&[Challenge(FIRST), Challenge((1, 0)), Act(RETRY), Crash, Challenge((2, 0))]));
+    // A node may challenge until it accepts a packet, and again after a crash.
+    assert!(holds(&[Challenge(FIRST), Challenge(SECOND), Act(RETRY), Crash, Challenge(THIRD)]));
     assert!(holds(&[Challenge(FIRST), Crash, Challenge(RETRY)]));
+    // In the same boot, it must accept the retry, and must not challenge a sender that it has accepted.
     assert!(!holds(&[Challenge(FIRST), Challenge(RETRY)]));
     assert!(!holds(&[Challenge(FIRST), RefuseInOrder(RETRY)]));
-    assert!(!holds(&[Act(FIRST), Challenge((1, 0))]));
+    assert!(!holds(&[Act(FIRST), Challenge(SECOND)]));
 }
 
 #[test]
 fn the_refusal_bound_counts_only_messages_that_are_never_acted_on() {
-    let holds = |max: u64, inputs: &[Input]| {
-        holds::<RefusalBound>(&json!({ "max_refused_micropercent": max }), inputs)
+    let holds = |max_micropercent: u64, inputs: &[Input]| {
+        holds::<RefusalBound>(&json!({ "max_refused_micropercent": max_micropercent }), inputs)
     };
-    let one_of_four = [Refuse(FIRST), Act((1, 0)), Act((2, 0)), Act((3, 0))];
+    // One refusal in four messages is exactly 25 %.
+    let one_of_four = [Refuse(FIRST), Act(SECOND), Act(THIRD), Act(FOURTH)];
     assert!(holds(25_000_000, &one_of_four));
     assert!(!holds(24_999_999, &one_of_four));
-    assert!(holds(0, &[Refuse(REPLAY), Act((1, 0)), Refuse((1, 0))]));
+    // Refused replays and duplicates do not count, nor does a refusal whose retry is accepted.
+    assert!(holds(0, &[Refuse(REPLAY), Act(SECOND), Refuse(SECOND)]));
     assert!(holds(0, &[Refuse(FIRST), Act(RETRY)]));
-    assert!(holds(0, &[Challenge(FIRST), Refuse(FIRST), Lose(0)]));
+    // After a challenge, only a refusal of the retry counts.
+    assert!(holds(0, &[Challenge(FIRST), Refuse(FIRST), Lose(FIRST)]));
     assert!(!holds(0, &[Challenge(FIRST), Refuse(RETRY)]));
 }
 
@@ -199,7 +260,7 @@ fn a_plan_with_an_invalid_guarantee_is_rejected() {
         (json!({ "horizon_ms": u64::MAX }), "from 0 to 604800000"),
         (json!({ "max_refused_micropercent": -1 }), "from 0 to 100"),
     ] {
-        let error = plan(&guarantee).check().unwrap_err().to_string();
+        let error = plan_with(&guarantee).check().unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
 }
