@@ -1,4 +1,9 @@
-//! Orders the crashes behind a violation, and their losses, by how likely they are to be its cause.
+//! Writes the `cause` lines of a failure report: the crashes behind a violation and what each of them lost.
+//!
+//! [`diagnosis`](super::diagnosis) selects the crashes. This module orders them and their losses by how
+//! likely they are to be the cause. If the violation is a repeated action, such as accepting a message twice,
+//! the best evidence is a lost write of the *first request*, which is the request that performed the action
+//! the first time.
 
 use super::diagnosis::Diagnosis;
 use super::directory::Directory;
@@ -8,15 +13,17 @@ use crate::plan::Death;
 use crate::units::{NodeId, SimTime};
 use std::sync::Arc;
 
-/// The limits of the short account. [`Diagnosis::lost`] has none.
+/// The summary in [`Diagnosis::crashes`] shows this many crashes. [`Diagnosis::lost`] has no limits.
 const MAX_CRASHES: usize = 2;
+/// The number of losses that the summary shows for each crash.
 const MAX_LOSSES: usize = 4;
+/// The number of interrupted operations that the summary shows for each crash.
 const MAX_OPERATIONS: usize = 3;
 
 /// The end of one boot.
 pub struct Crash {
     description: String,
-    /// False if the program ended by itself.
+    /// True for an injected crash, and false if the program ended by itself.
     is_fault: bool,
     /// The operations that had begun since the last answer.
     interrupted: Vec<Operation>,
@@ -25,11 +32,11 @@ pub struct Crash {
     pub files: Option<Arc<Directory>>,
 }
 
-/// The request that first did what the node later repeated.
+/// The request that first performed an action that the node later repeated.
 pub struct FirstTime {
-    /// The action, as a predicate.
-    pub did: &'static str,
-    pub request: Arc<RequestWork>,
+    /// The action in the past tense, such as "accepted the message".
+    pub action: &'static str,
+    pub work: Arc<RequestWork>,
 }
 
 /// How a loss is related to a [`FirstTime`], closest first.
@@ -44,13 +51,30 @@ enum Relation {
     Other,
 }
 
+/// The sort key of a loss. The most relevant loss has the lowest key.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct LossRank {
+    /// A mapped file that is never flushed usually holds a cache, so its losses come last.
+    is_mapped: bool,
+    relation: Relation,
+}
+
+/// The sort key of a crash. The likeliest cause has the lowest key, and `false` sorts before `true`.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct CrashRank {
+    closest_loss: Relation,
+    /// False only if the crash interrupted a change and no loss is related to a known first request.
+    is_unsuspicious: bool,
+    has_no_losses: bool,
+}
+
 impl Loss {
     fn relation(&self, first_time: Option<&FirstTime>) -> Relation {
-        let Some(FirstTime { request, .. }) = first_time else { return Relation::Other };
-        let is_same_file = request.changed.iter().any(|path| is_within(path, &self.path));
+        let Some(FirstTime { work, .. }) = first_time else { return Relation::Other };
+        let is_same_file = work.changed.iter().any(|path| is_within(path, &self.path));
         if is_same_file && self.is_unavoidable {
             Relation::UnavoidableDamage
-        } else if self.operations.iter().any(|number| request.operations.contains(number)) {
+        } else if self.operations.iter().any(|number| work.operations.contains(number)) {
             Relation::OwnOperation
         } else if is_same_file {
             Relation::SameFile
@@ -59,9 +83,8 @@ impl Loss {
         }
     }
 
-    /// Lower values come first.
-    fn rank(&self, first_time: Option<&FirstTime>) -> (bool, Relation) {
-        (self.is_mapped, self.relation(first_time))
+    fn rank(&self, first_time: Option<&FirstTime>) -> LossRank {
+        LossRank { is_mapped: self.is_mapped, relation: self.relation(first_time) }
     }
 }
 
@@ -75,15 +98,17 @@ impl Crash {
         Self { description, is_fault, interrupted, losses: Arc::default(), files: None }
     }
 
-    /// Lower values come first: a crash that lost something relevant, then one that interrupted a change, then one that lost anything.
-    fn rank(&self, first_time: Option<&FirstTime>) -> (Relation, bool, bool) {
-        let durable = self.losses.iter().filter(|loss| !loss.is_mapped);
-        let closest = durable.map(|loss| loss.relation(first_time)).min().unwrap_or(Relation::Other);
-        let has_interrupted = self.interrupted.iter().any(|operation| !operation.changed_paths().is_empty());
-        let is_suspect = has_interrupted && closest == Relation::Other && first_time.is_some();
-        (closest, !is_suspect, self.losses.is_empty())
+    fn rank(&self, first_time: Option<&FirstTime>) -> CrashRank {
+        let unmapped_losses = self.losses.iter().filter(|loss| !loss.is_mapped);
+        let closest_loss =
+            unmapped_losses.map(|loss| loss.relation(first_time)).min().unwrap_or(Relation::Other);
+        let interrupted_change =
+            self.interrupted.iter().any(|operation| !operation.changed_paths().is_empty());
+        let is_suspicious = interrupted_change && closest_loss == Relation::Other && first_time.is_some();
+        CrashRank { closest_loss, is_unsuspicious: !is_suspicious, has_no_losses: self.losses.is_empty() }
     }
 
+    /// Describes the crash and the last operations that it interrupted.
     fn headline(&self) -> String {
         let latest = &self.interrupted[self.interrupted.len().saturating_sub(MAX_OPERATIONS)..];
         if latest.is_empty() || !self.is_fault {
@@ -93,12 +118,15 @@ impl Crash {
         format!("{} during {}", self.description, latest.join(", "))
     }
 
+    /// Describes the losses, the most relevant first.
     fn ordered_losses(&self, first_time: Option<&FirstTime>) -> Vec<String> {
         let mut losses: Vec<&Loss> = self.losses.iter().collect();
         losses.sort_by_key(|loss| loss.rank(first_time));
         let describe = |loss: &Loss| match first_time {
-            Some(FirstTime { did, .. }) if loss.rank(first_time) == (false, Relation::OwnOperation) => {
-                format!("{} (in the request that first {did})", loss.description)
+            Some(FirstTime { action, .. })
+                if !loss.is_mapped && loss.relation(first_time) == Relation::OwnOperation =>
+            {
+                format!("{} (in the request that first {action})", loss.description)
             }
             _ => loss.description.clone(),
         };
@@ -106,38 +134,39 @@ impl Crash {
     }
 }
 
-/// What to say of the first request if no loss concerns it.
-fn acquittal(crashes: &[Crash], first_time: &FirstTime) -> Option<String> {
-    let FirstTime { did, request } = first_time;
-    if request.changed.is_empty() {
-        return Some(format!("the request that first {did} wrote nothing before its answer"));
+/// If no loss is related to the first request, returns a sentence that reports this.
+fn describe_unrelated_request(crashes: &[Crash], first_time: &FirstTime) -> Option<String> {
+    let FirstTime { action, work } = first_time;
+    if work.changed.is_empty() {
+        return Some(format!("the request that first {action} wrote nothing before its answer"));
     }
     let mut losses = crashes.iter().flat_map(|crash| &*crash.losses);
     let is_intact = losses.all(|loss| loss.relation(Some(first_time)) == Relation::Other);
-    is_intact.then(|| format!("no write of the request that first {did} was lost"))
+    is_intact.then(|| format!("no write of the request that first {action} was lost"))
 }
 
 /// Whether the first request wrote something, and no crash undid or damaged it.
-pub fn has_survived(crashes: &[Crash], first_time: &FirstTime) -> bool {
+pub fn has_request_survived(crashes: &[Crash], first_time: &FirstTime) -> bool {
     let mut losses = crashes.iter().flat_map(|crash| &*crash.losses);
-    !first_time.request.changed.is_empty()
+    !first_time.work.changed.is_empty()
         && losses.all(|loss| loss.relation(Some(first_time)) > Relation::OwnOperation)
 }
 
 /// Describes the crashes since the node was last known to be correct.
-pub fn of_crashes(crashes: &[Crash], first_time: Option<&FirstTime>) -> Diagnosis {
+pub fn describe_crashes(crashes: &[Crash], first_time: Option<&FirstTime>) -> Diagnosis {
     let mut suspects: Vec<&Crash> = crashes.iter().collect();
-    // A program that cannot start exits again and again.
+    // A program that cannot start exits repeatedly. Omit such exits unless they may explain something.
     suspects.retain(|crash| crash.is_fault || first_time.is_some() || !crash.losses.is_empty());
     suspects.sort_by_key(|crash| crash.rank(first_time));
-    let mut account = Vec::from_iter(first_time.and_then(|first_time| acquittal(crashes, first_time)));
-    let mut lost = account.clone();
+    let opening_line = first_time.and_then(|first_time| describe_unrelated_request(crashes, first_time));
+    let mut summary = Vec::from_iter(opening_line);
+    let mut lost = summary.clone();
     for (index, crash) in suspects.iter().enumerate() {
         let losses = crash.ordered_losses(first_time);
         if index < MAX_CRASHES {
-            account.push(crash.headline());
-            account.extend(losses.iter().take(MAX_LOSSES).cloned());
-            account.extend(more(losses.len(), MAX_LOSSES, "loss", "losses"));
+            summary.push(crash.headline());
+            summary.extend(losses.iter().take(MAX_LOSSES).cloned());
+            summary.extend(omission_line(losses.len(), MAX_LOSSES, "loss", "losses"));
         }
         for loss in losses {
             if !lost.contains(&loss) {
@@ -145,12 +174,13 @@ pub fn of_crashes(crashes: &[Crash], first_time: Option<&FirstTime>) -> Diagnosi
             }
         }
     }
-    account.extend(more(suspects.len(), MAX_CRASHES, "crash", "crashes"));
+    summary.extend(omission_line(suspects.len(), MAX_CRASHES, "crash", "crashes"));
     let files = suspects.first().and_then(|crash| crash.files.clone());
-    Diagnosis { lost, crashes: account, files, ..Diagnosis::default() }
+    Diagnosis { lost, crashes: summary, files, ..Diagnosis::default() }
 }
 
-fn more(total: usize, shown: usize, singular: &str, plural: &str) -> Option<String> {
+/// A line such as "and 2 more losses", if `total` exceeds `shown`.
+fn omission_line(total: usize, shown: usize, singular: &str, plural: &str) -> Option<String> {
     match total.saturating_sub(shown) {
         0 => None,
         1 => Some(format!("and 1 more {singular}")),
@@ -162,7 +192,7 @@ fn more(total: usize, shown: usize, singular: &str, plural: &str) -> Option<Stri
 mod tests {
     use super::*;
 
-    /// A power failure that undid one operation on each of these files.
+    /// A power failure that undid these operations, each given by its number and its file.
     fn power_failure(undone: &[(u64, &str)]) -> Crash {
         let loss = |&(number, path): &(u64, &str)| Loss {
             description: format!("lost {path}"),
@@ -171,30 +201,33 @@ mod tests {
             is_mapped: false,
             is_unavoidable: false,
         };
-        let crash = Crash::new(NodeId(1), SimTime(0), Death::Power, true, Vec::new());
+        let is_fault = true;
+        let crash = Crash::new(NodeId(1), SimTime(0), Death::Power, is_fault, Vec::new());
         Crash { losses: undone.iter().map(loss).collect(), ..crash }
     }
 
-    /// A request whose operations have the numbers 10 to 19.
-    fn request(changed: &[&str]) -> FirstTime {
+    /// A first request that changed these paths, with the operations numbered 10 to 19.
+    fn first_request(changed: &[&str]) -> FirstTime {
         let changed = changed.iter().map(|path| (*path).to_owned()).collect();
-        FirstTime { did: "acted", request: Arc::new(RequestWork { operations: 10..20, changed }) }
+        FirstTime { action: "acted", work: Arc::new(RequestWork { operations: 10..20, changed }) }
     }
 
     #[test]
     fn the_losses_of_the_repeated_request_come_first_and_none_is_dropped() {
+        // Only operation 12 belongs to the request, and `db` is the directory of its file.
         let noise = power_failure(&[(21, "log")]);
         let culprit = power_failure(&[(1, "a"), (2, "b"), (3, "c"), (4, "d"), (5, "db"), (12, "db/ids")]);
-        let diagnosis = of_crashes(&[noise, culprit], Some(&request(&["db/ids"])));
-        let own = "lost db/ids (in the request that first acted)";
-        assert_eq!(diagnosis.lost, [own, "lost db", "lost a", "lost b", "lost c", "lost d", "lost log"]);
-        assert_eq!(diagnosis.crashes[1..6], [own, "lost db", "lost a", "lost b", "and 2 more losses"]);
+        let diagnosis = describe_crashes(&[noise, culprit], Some(&first_request(&["db/ids"])));
+        let own_loss = "lost db/ids (in the request that first acted)";
+        assert_eq!(diagnosis.lost, [own_loss, "lost db", "lost a", "lost b", "lost c", "lost d", "lost log"]);
+        assert_eq!(diagnosis.crashes[1..6], [own_loss, "lost db", "lost a", "lost b", "and 2 more losses"]);
     }
 
     #[test]
     fn a_request_that_lost_nothing_is_not_blamed_for_other_losses() {
         let crashes = [power_failure(&[(1, "log")])];
-        let first_line = |changed| of_crashes(&crashes, Some(&request(changed))).crashes.remove(0);
+        let first_line =
+            |changed| describe_crashes(&crashes, Some(&first_request(changed))).crashes.remove(0);
         assert_eq!(first_line(&[]), "the request that first acted wrote nothing before its answer");
         assert_eq!(first_line(&["logs"]), "no write of the request that first acted was lost");
     }

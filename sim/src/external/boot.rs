@@ -1,7 +1,12 @@
-//! What every boot of a real process has, whether it answers requests or is a server.
+//! The steps that all boots of a real process share: starting it, reporting that it is ready, and handling
+//! its exit.
+//!
+//! [`node`](super::node) uses a [`Boot`] for a program that answers requests, and
+//! [`gate::server`](super::gate::server) uses one for the shared server. A simulated crash drops the `Boot`,
+//! so the process itself is kept in the node's [`Session`].
 
 use super::ExternalProgram;
-use super::clock::Reading;
+use super::clock::ClockReading;
 use super::command::Role;
 use super::event::{ProgramEvent, Step};
 use super::mirror::Mirror;
@@ -11,11 +16,23 @@ use crate::program::Peer;
 use crate::program::tried::TopicReport;
 use crate::tested::Topic;
 use crate::units::Life;
+use crate::world::World;
 use std::process::ExitStatus;
+
+/// The `purpose` for [`Peer::random`] that yields the random seed of a boot's process.
+pub const SEED_PURPOSE: u64 = 0;
+
+/// Calls `action` with the simulated world that the node belongs to. `action` must not call back into the
+/// node.
+pub fn with_world<T>(peer: &Peer, action: impl FnOnce(&mut World) -> T) -> T {
+    let Peer(node) = peer;
+    node.shared().with(action)
+}
 
 /// Why a boot ended without a simulated crash.
 pub enum Stop {
     Exited(ExitStatus),
+    /// The program answered `open` with `"ready":false`.
     NotReady,
     /// The run cannot continue, for this reason.
     Aborted(String),
@@ -27,8 +44,10 @@ impl From<String> for Stop {
     }
 }
 
+/// One boot of one node.
 pub struct Boot {
     pub peer: Peer,
+    /// Applies the file operations of the process to the simulated disk.
     pub mirror: Mirror,
     role: Role,
     is_ready: bool,
@@ -38,49 +57,48 @@ pub struct Boot {
 
 impl Boot {
     pub fn new(peer: Peer, role: Role) -> Self {
-        Self {
-            mirror: Mirror::new(peer.clone()),
-            has_met_fault: peer.life() > Life(0),
-            peer,
-            role,
-            is_ready: false,
-        }
+        let follows_crash = peer.life() > Life(0);
+        Self { mirror: Mirror::new(peer.clone()), has_met_fault: follows_crash, peer, role, is_ready: false }
     }
 
     /// Starts the process on the node's disk. `port` is the value of `{port}`.
     pub fn start(&self, port: Option<u16>) -> Result<(), String> {
         let program = ExternalProgram::installed().ok_or("no command was given")?;
-        if let Some(image) = program.image(self.role)
-            && !self.session(|session| std::mem::replace(&mut session.has_image, true))
-        {
-            self.peer.0.shared().with(|world| image.copy_to(world.disk_mut(self.peer.id())));
+        if let Some(image) = program.image(self.role) {
+            let was_copied = self.with_session(|session| std::mem::replace(&mut session.has_image, true));
+            if !was_copied {
+                with_world(&self.peer, |world| image.copy_to(world.disk_mut(self.peer.id())));
+            }
         }
         let contents = self.mirror.start();
         let now = self.now();
-        let random_seed = (self.role == Role::Server).then(|| self.peer.random(0));
+        let random_seed = (self.role == Role::Server).then(|| self.peer.random(SEED_PURPOSE));
         let started =
-            self.session(|session| session.start(program, self.role, port, now, random_seed, &contents));
+            self.with_session(|session| session.start(program, self.role, port, now, random_seed, &contents));
         started.map_err(|error| format!("cannot start the program: {error}"))
     }
 
-    /// Reports that the node can take work, and whether it follows the simulated clocks.
+    /// Reports that the node can take work. If it reads the real clocks, the `not tested` line will list
+    /// that.
     pub fn become_ready(&mut self) -> Result<(), String> {
         self.is_ready = true;
         if ExternalProgram::installed().is_some_and(|program| !program.has_simulated_clock()) {
             self.peer.observe(&TopicReport::Unavailable(Topic::RealClock));
-        } else if self.process(|process| Ok(process.ignores_clock()))? {
+        } else if self.with_process(|process| Ok(process.ignores_clock()))? {
             self.peer.observe(&TopicReport::Unavailable(Topic::IgnoredClock));
         }
         self.peer.ready();
         Ok(())
     }
 
+    /// Ends the boot. `gives_up` restarts the node after a delay, and `abort` ends the whole run.
     pub fn end(&self, stop: Stop) {
         match stop {
             Stop::Aborted(cause) if self.role == Role::Server => {
                 self.abort(format!("in the server, {cause}"))
             }
             Stop::Aborted(cause) => self.abort(cause),
+            // No fault explains this exit, so the command itself is probably wrong.
             Stop::Exited(status) if !self.is_ready && !self.has_met_fault => self.abort(match self.role {
                 Role::Program => format!("the program exited before its first answer ({status})"),
                 Role::Server => format!("the server exited before it listened on {{port}} ({status})"),
@@ -89,7 +107,7 @@ impl Boot {
                 self.report(Step::Exited {
                     status,
                     was_ready: self.is_ready,
-                    stderr: self.session(Session::stderr),
+                    stderr: self.with_session(Session::stderr),
                 });
                 self.peer.gives_up("exited");
             }
@@ -97,24 +115,29 @@ impl Boot {
         }
     }
 
-    pub fn now(&self) -> Reading {
-        Reading::of(self.peer.host())
+    pub fn now(&self) -> ClockReading {
+        ClockReading::from_host(self.peer.host())
     }
 
-    pub fn session<T>(&self, action: impl FnOnce(&mut Session) -> T) -> T {
+    pub fn with_session<T>(&self, action: impl FnOnce(&mut Session) -> T) -> T {
         sessions::with(self.peer.id(), action)
     }
 
-    pub fn process<T>(&self, action: impl FnOnce(&mut Process) -> Result<T, String>) -> Result<T, String> {
-        self.session(|session| action(session.process.as_mut().ok_or("the program is not running")?))
+    pub fn with_process<T>(
+        &self,
+        action: impl FnOnce(&mut Process) -> Result<T, String>,
+    ) -> Result<T, String> {
+        self.with_session(|session| action(session.process.as_mut().ok_or("the program is not running")?))
     }
 
+    /// Records an event of this boot.
     pub fn report(&self, step: Step) {
         self.peer.see(&ProgramEvent { node: self.peer.id(), life: self.peer.life(), step });
     }
 
+    /// Ends the run as INCOMPLETE, with the program's standard error appended to the cause.
     fn abort(&self, cause: String) {
-        let cause = self.session(|session| session.explain(cause));
-        self.peer.0.shared().with(|world| world.abort(cause));
+        let cause = self.with_session(|session| session.append_stderr(cause));
+        with_world(&self.peer, |world| world.abort(cause));
     }
 }

@@ -1,4 +1,7 @@
-//! The command that starts the program, and its options.
+//! The command that starts the program under test, and its options.
+//!
+//! The command line builds one [`ExternalProgram`] and installs it for the whole process. Every boot reads it
+//! from there, because plans never contain a command.
 
 use super::image::Image;
 use super::user::User;
@@ -17,9 +20,11 @@ static INSTALLED: OnceLock<ExternalProgram> = OnceLock::new();
 #[derive(Clone, Debug)]
 pub struct ExternalProgram {
     command_line: CommandLine,
-    /// The error is the name of an executable that was not found.
+    /// The command of `--server`. The error is the name of an executable that was not found.
     server: Option<Result<CommandLine, OsString>>,
+    /// The initial files of `--image`.
     image: Option<Arc<Image>>,
+    /// The user of `--user`, unless that user already runs Groundhog.
     user: Option<User>,
     /// Files, directories and Unix sockets outside its working directory that it may write to.
     pub allowed: Vec<PathBuf>,
@@ -38,6 +43,7 @@ pub(super) enum Role {
     Server,
 }
 
+/// An executable and its arguments, with existing paths made absolute.
 #[derive(Clone, Debug)]
 pub(super) struct CommandLine {
     pub executable: PathBuf,
@@ -45,7 +51,7 @@ pub(super) struct CommandLine {
 }
 
 impl CommandLine {
-    /// The error is `name`, if it is not an executable.
+    /// Fails with `name` if that is not an executable.
     fn new(name: &OsStr, arguments: &[OsString]) -> Result<Self, OsString> {
         let executable = find_executable(name).ok_or(name)?;
         Ok(Self {
@@ -54,6 +60,7 @@ impl CommandLine {
         })
     }
 
+    /// Whether an argument contains `{port}`.
     pub fn has_port(&self) -> bool {
         self.arguments
             .iter()
@@ -100,7 +107,8 @@ pub enum SetupError {
 }
 
 impl ExternalProgram {
-    /// Resolves a command. The program runs in another directory, so arguments that name existing paths become absolute.
+    /// Resolves a command. The program runs in another directory, so arguments that name existing paths
+    /// become absolute.
     ///
     /// # Errors
     /// [`SetupError::NotFound`].
@@ -117,7 +125,8 @@ impl ExternalProgram {
         })
     }
 
-    /// Adds a node that runs a server, which all other nodes reach at `{port}`. If the executable is missing, each run says so.
+    /// Adds a node that runs a server, which all other nodes reach at `{port}`. If the executable is missing,
+    /// each run reports that.
     ///
     /// # Errors
     /// If `words` is empty, or no argument of the program has `{port}`.
@@ -132,7 +141,8 @@ impl ExternalProgram {
         Ok(())
     }
 
-    /// Reads the files that are durable before the first boot: on the server's disk if there is one, and otherwise on each node's.
+    /// Reads the files that are durable before the first boot: on the server's disk if there is one, and
+    /// otherwise on each node's.
     ///
     /// # Errors
     /// If the directory cannot be read, or holds something that cannot be simulated.
@@ -150,7 +160,8 @@ impl ExternalProgram {
         Ok(())
     }
 
-    /// Makes this the program that [`protection`](super::protection()) runs. Call [`shut_down`](super::shut_down) at the end.
+    /// Makes this the program that [`protection`](super::protection()) runs. Call
+    /// [`shut_down`](super::shut_down) at the end.
     ///
     /// # Errors
     /// If strace or the temporary directory is not available, or there is a server and tracing is off.
@@ -164,11 +175,14 @@ impl ExternalProgram {
             return Err(SetupError::Server("a server needs tracing"));
         }
         self.command_line.resolve_shim();
-        self.server.iter_mut().flatten().for_each(CommandLine::resolve_shim);
-        // The trace resolves symbolic links in descriptors but not in path arguments, so both forms are needed.
-        let typed: Vec<PathBuf> = self.allowed.iter().flat_map(absolute).collect();
-        self.allowed = typed.iter().filter_map(|path| resolve_links(path)).collect();
-        self.allowed.extend(typed);
+        if let Some(Ok(server)) = &mut self.server {
+            server.resolve_shim();
+        }
+        // The trace resolves symbolic links in descriptors but not in path arguments, so both forms are
+        // needed.
+        let as_given: Vec<PathBuf> = self.allowed.iter().flat_map(absolute).collect();
+        self.allowed = as_given.iter().filter_map(|path| resolve_links(path)).collect();
+        self.allowed.extend(as_given);
         let user = self.user.clone();
         INSTALLED.set(self).expect("a process tests one external program");
         let root = workspace::open()?;
@@ -198,23 +212,24 @@ impl ExternalProgram {
         }
     }
 
-    /// Whether nodes in this role keep the state.
-    fn is_store(&self, role: Role) -> bool {
+    /// Whether nodes in this role keep the state. `--image` and `--user` apply only to those.
+    fn keeps_state(&self, role: Role) -> bool {
         role == Role::Server || !self.has_server()
     }
 
     pub(super) fn image(&self, role: Role) -> Option<&Image> {
-        if self.is_store(role) { self.image.as_deref() } else { None }
+        if self.keeps_state(role) { self.image.as_deref() } else { None }
     }
 
     pub(super) fn user(&self, role: Role) -> Option<&User> {
-        if self.is_store(role) { self.user.as_ref() } else { None }
+        if self.keeps_state(role) { self.user.as_ref() } else { None }
     }
 }
 
-/// Asks a version manager which executable its shim selects here. In the node's directory the shim could select another version,
-/// and under strace it takes several times as long as the interpreter to start.
+/// Asks a version manager which executable its shim selects here. In the node's directory the shim could
+/// select another version, and under strace it takes several times as long as the interpreter to start.
 fn resolve_shim(shim: &Path) -> Option<PathBuf> {
+    // A shim has a path such as `~/.pyenv/shims/python3`.
     let root = shim.parent().filter(|directory| directory.ends_with("shims"))?.parent()?;
     let name = root.file_name()?.to_str()?.trim_start_matches('.');
     if !["pyenv", "rbenv", "nodenv"].contains(&name) {
@@ -228,15 +243,21 @@ fn resolve_shim(shim: &Path) -> Option<PathBuf> {
 
 /// Like `canonicalize`, for a path whose last components may not exist yet.
 fn resolve_links(path: &Path) -> Option<PathBuf> {
-    path.ancestors().find_map(|base| Some(base.canonicalize().ok()?.join(path.strip_prefix(base).ok()?)))
+    path.ancestors().find_map(|ancestor| {
+        let resolved = ancestor.canonicalize().ok()?;
+        let rest = path.strip_prefix(ancestor).ok()?;
+        Some(resolved.join(rest))
+    })
 }
 
 fn has_slash(word: &OsStr) -> bool {
     word.as_encoded_bytes().contains(&b'/')
 }
 
-/// Symbolic links are kept, because a Python virtual environment is identified by the path of its link.
+/// Looks up a command as a shell does. Symbolic links are kept, because a Python virtual environment is
+/// identified by the path of its link.
 fn find_executable(name: &OsStr) -> Option<PathBuf> {
+    const EXECUTE_BITS: u32 = 0o111;
     let directories = if has_slash(name) {
         vec![PathBuf::new()]
     } else {
@@ -244,10 +265,11 @@ fn find_executable(name: &OsStr) -> Option<PathBuf> {
     };
     let mut candidates = directories.iter().flat_map(|directory| absolute(directory.join(name)));
     candidates.find(|path| {
-        path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
+        path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & EXECUTE_BITS != 0)
     })
 }
 
+/// Makes an argument, or the value in `NAME=VALUE`, absolute if it names an existing path.
 fn resolve_argument(argument: &OsStr) -> OsString {
     // A bare word such as `test` or `.` is more likely a subcommand, or a directory on the node's disk.
     let resolve = |word: &OsStr| {

@@ -1,4 +1,8 @@
 //! Finds the crashes behind a violation, what they lost, and the files that they left.
+//!
+//! An [`Investigation`] reads the timeline of a run, one [`Line`] per event, and keeps a [`History`] of each
+//! node's crashes and of the actions that it must not repeat. At the first violation it selects the crashes
+//! that can explain it, and [`account`] turns those into sentences.
 
 use super::account::{self, Crash, FirstTime};
 use super::directory::Directory;
@@ -19,27 +23,32 @@ use crate::words::time;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
+/// Completes the phrase "the request that first ...".
 const ACCEPTED: &str = "accepted the message";
 
 /// The evidence for one violation.
 #[derive(Clone, Debug, Default)]
 pub struct Diagnosis {
-    /// Descriptions of all file operations that the crashes behind the violation lost, the most relevant first.
+    /// Descriptions of all file operations that the crashes behind the violation lost, the most relevant
+    /// first.
     pub lost: Vec<String>,
     /// The first and the last lines of standard error, if the program exited.
     pub stderr: Vec<String>,
-    /// A short account of those crashes and their losses, one sentence each. Empty if no crash is known to be involved.
-    /// If replicas accepted a message twice and no crash of their server explains it, this describes their requests instead.
+    /// A short account of those crashes and their losses, one sentence each. Empty if no crash is known to be
+    /// involved. If replicas accepted a message twice and no crash of their server explains it, this
+    /// describes their requests instead.
     pub crashes: Vec<String>,
     /// Whether the node did something twice without crashing in between.
     pub needs_no_crash: bool,
-    /// If the node accepted a message twice: the kind of the second packet, and how many newer ones it had accepted by then.
+    /// If the node accepted a message twice: the kind of the second packet, and how many newer ones it had
+    /// accepted by then.
     pub repetition: Option<String>,
     pub(super) files: Option<Arc<Directory>>,
 }
 
 impl Diagnosis {
-    /// Creates `folder` with the files that the crash left. Returns false if no traced crash preceded the violation.
+    /// Creates `folder` with the files that the crash left. Returns false if no traced crash preceded the
+    /// violation.
     ///
     /// # Errors
     /// If `folder` exists or cannot be written.
@@ -50,15 +59,19 @@ impl Diagnosis {
 
 /// Something that a node must do at most once.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Unique {
+enum AtMostOnceAction {
     Acceptance(MessageId),
-    Number(NodeId, u64),
+    /// Giving `number` to a packet for the receiver `to`.
+    Number {
+        to: NodeId,
+        number: u64,
+    },
 }
 
-/// One occurrence of a [`Unique`] action.
+/// One occurrence of a [`AtMostOnceAction`].
 struct Occurrence {
-    /// The number of crashes before it.
-    crashes: usize,
+    /// The number of crashes before it, which is also the index of the next one in [`History::crashes`].
+    crashes_before: usize,
     first_time: FirstTime,
 }
 
@@ -68,8 +81,10 @@ struct History {
     crashes: Vec<Crash>,
     /// The operations since the latest answer.
     unanswered: Vec<Operation>,
+    /// The file operations of the latest request that was answered.
     latest_request: Arc<RequestWork>,
-    done: BTreeMap<Unique, Occurrence>,
+    /// The latest occurrence of each action.
+    occurrences: BTreeMap<AtMostOnceAction, Occurrence>,
     /// If the node's latest event repeats an action, its previous occurrence.
     repeated: Option<Occurrence>,
     /// The number of crashes when the node last became ready.
@@ -78,7 +93,8 @@ struct History {
 }
 
 impl History {
-    fn follow(&mut self, node: NodeId, line: &Line<'_>) {
+    /// Updates the history with an event of `node`.
+    fn record_event(&mut self, node: NodeId, line: &Line<'_>) {
         self.repeated = None;
         match *line.event {
             Event::Ready { .. } => {
@@ -87,14 +103,16 @@ impl History {
             }
             Event::Died { death, fault, .. } => {
                 let interrupted = std::mem::take(&mut self.unanswered);
-                self.crashes.push(Crash::new(node, line.at, death, fault.is_some(), interrupted));
+                let is_fault = fault.is_some();
+                self.crashes.push(Crash::new(node, line.at, death, is_fault, interrupted));
             }
             _ => {}
         }
         if let Some(NodeEvent::Acted { message, .. }) = line.event.seen() {
-            self.occurs(Unique::Acceptance(message), ACCEPTED);
+            self.record_action(AtMostOnceAction::Acceptance(message), ACCEPTED);
         }
-        let Some((_, step)) = ProgramEvent::of(line.event) else { return };
+        let Some((_, step)) = ProgramEvent::node_and_step(line.event) else { return };
+        // The next boot reports what the latest crash left and what it lost.
         match (step, self.crashes.last_mut()) {
             (Step::Started(files), Some(crash)) if is_traced() => crash.files = Some(files),
             (Step::Lost(losses), Some(crash)) => crash.losses = losses,
@@ -103,37 +121,44 @@ impl History {
                 self.unanswered.clear();
                 self.latest_request = request;
             }
-            (Step::Numbered { to, number }, _) => self.occurs(Unique::Number(to, number), "used the number"),
+            (Step::Numbered { to, number }, _) => {
+                self.record_action(AtMostOnceAction::Number { to, number }, "used the number")
+            }
             (Step::Exited { stderr, .. }, _) => self.stderr = stderr,
             _ => {}
         }
     }
 
-    fn occurs(&mut self, action: Unique, did: &'static str) {
-        let first_time = FirstTime { did, request: Arc::clone(&self.latest_request) };
-        self.repeated = self.done.insert(action, Occurrence { crashes: self.crashes.len(), first_time });
+    fn record_action(&mut self, action: AtMostOnceAction, description: &'static str) {
+        let first_time = FirstTime { action: description, work: Arc::clone(&self.latest_request) };
+        self.repeated =
+            self.occurrences.insert(action, Occurrence { crashes_before: self.crashes.len(), first_time });
     }
 
     fn has_repeated_without_crash(&self) -> bool {
-        self.repeated.as_ref().is_some_and(|earlier| earlier.crashes == self.crashes.len())
+        self.repeated.as_ref().is_some_and(|earlier| earlier.crashes_before == self.crashes.len())
     }
 
-    /// Considers only the crashes since the node was last known to be correct. If that time is unknown, it blames none.
+    /// Explains a violation at this point of the history. Considers only the crashes since the node was last
+    /// known to be correct. If that time is unknown, it blames none.
     fn diagnosis(&self, invariant: &str) -> Diagnosis {
-        let latest = &self.crashes[self.crashes.len().saturating_sub(1)..];
+        let latest_crash = &self.crashes[self.crashes.len().saturating_sub(1)..];
         let diagnosis = match &self.repeated {
-            _ if invariant == READY.id => account::of_crashes(&self.crashes[self.crashes_when_ready..], None),
-            _ if invariant == NoExit::ID => account::of_crashes(latest, None),
+            // These two invariants are not about a repetition, so there is no first request.
+            _ if invariant == READY.id => {
+                account::describe_crashes(&self.crashes[self.crashes_when_ready..], None)
+            }
+            _ if invariant == NoExit::ID => account::describe_crashes(latest_crash, None),
             _ if self.has_repeated_without_crash() => {
                 Diagnosis { needs_no_crash: true, ..Diagnosis::default() }
             }
             Some(earlier) => {
                 // Without tracing, it is unknown what the request wrote.
                 let first_time = is_traced().then_some(&earlier.first_time);
-                account::of_crashes(&self.crashes[earlier.crashes..], first_time)
+                account::describe_crashes(&self.crashes[earlier.crashes_before..], first_time)
             }
             None => Diagnosis {
-                files: latest.first().and_then(|crash| crash.files.clone()),
+                files: latest_crash.first().and_then(|crash| crash.files.clone()),
                 ..Diagnosis::default()
             },
         };
@@ -148,13 +173,13 @@ pub struct Investigation {
     repetitions: Repetitions,
     server_use: ServerUse,
     /// The diagnosis of the first violation, once that has happened.
-    first: Option<Diagnosis>,
+    first_diagnosis: Option<Diagnosis>,
     /// When the invariant was first violated by a repetition that no crash explains.
-    repeated_without_crash: Option<SimTime>,
+    repeated_without_crash_at: Option<SimTime>,
 }
 
 impl Investigation {
-    /// Starts before the run's first line.
+    /// Starts an investigation of the invariant with this id. Pass it every line of the run.
     pub fn new(invariant: &str) -> Self {
         let invariant = invariant.to_owned();
         Self {
@@ -162,36 +187,39 @@ impl Investigation {
             histories: BTreeMap::new(),
             repetitions: Repetitions::default(),
             server_use: ServerUse::default(),
-            first: None,
-            repeated_without_crash: None,
+            first_diagnosis: None,
+            repeated_without_crash_at: None,
         }
     }
 
-    /// Takes the next line.
+    /// Processes the next line of the run's timeline.
     pub fn follow(&mut self, line: &Line<'_>) {
-        let repetition = self.repetitions.follow(line.event);
+        let repetition = self.repetitions.describe_repetition(line.event);
         if let Some(node) = line.node {
-            self.histories.entry(node).or_default().follow(node, line);
+            self.histories.entry(node).or_default().record_event(node, line);
         }
-        let acceptance = self.server_use.follow(line);
+        let acceptance = self.server_use.record_event(line);
         if let Some((server, acceptance)) = self.server_use.server.zip(acceptance.as_ref()) {
-            // The server's disk is what remembers the message.
+            // The record of the message is on the server's disk, so the acceptance belongs to the server's
+            // history.
             let history = self.histories.entry(server).or_default();
-            let first_time = FirstTime { did: ACCEPTED, request: Arc::clone(&acceptance.work) };
-            let occurrence = Occurrence { crashes: acceptance.crashes, first_time };
-            history.repeated = history.done.insert(Unique::Acceptance(acceptance.message), occurrence);
+            let first_time = FirstTime { action: ACCEPTED, work: Arc::clone(&acceptance.work) };
+            let occurrence = Occurrence { crashes_before: acceptance.server_crashes, first_time };
+            history.repeated =
+                history.occurrences.insert(AtMostOnceAction::Acceptance(acceptance.message), occurrence);
         }
-        for violation in line.broken.iter().filter(|violation| violation.invariant == self.invariant) {
-            if self.first.is_none() {
-                let of_server =
+        let violations = line.broken.iter();
+        for violation in violations.filter(|violation| violation.invariant == self.invariant) {
+            if self.first_diagnosis.is_none() {
+                let server_diagnosis =
                     acceptance.as_ref().and_then(|acceptance| self.diagnosis_at_server(acceptance));
-                let diagnosis = of_server.unwrap_or_else(|| self.diagnosis_now(violation));
-                self.first = Some(Diagnosis { repetition: repetition.clone(), ..diagnosis });
+                let diagnosis = server_diagnosis.unwrap_or_else(|| self.diagnosis_at_node(violation));
+                self.first_diagnosis = Some(Diagnosis { repetition: repetition.clone(), ..diagnosis });
             }
             if acceptance.is_none()
                 && self.history(violation).is_some_and(History::has_repeated_without_crash)
             {
-                self.repeated_without_crash.get_or_insert(violation.at);
+                self.repeated_without_crash_at.get_or_insert(violation.at);
             }
         }
     }
@@ -200,21 +228,19 @@ impl Investigation {
     fn diagnosis_at_server(&self, acceptance: &Acceptance) -> Option<Diagnosis> {
         let history = self.histories.get(&self.server_use.server?)?;
         let earlier = history.repeated.as_ref()?;
-        let only = |account| Some(Diagnosis { crashes: account, ..Diagnosis::default() });
+        let diagnosis_with = |sentences| Some(Diagnosis { crashes: sentences, ..Diagnosis::default() });
         if !acceptance.causes.is_empty() {
-            return only(acceptance.causes.clone());
+            return diagnosis_with(acceptance.causes.clone());
         }
-        let since_first_us = acceptance.since_first_us;
-        let apart =
-            time(if since_first_us < 1_000 { since_first_us } else { since_first_us / 1_000 * 1_000 });
+        let apart = time(round_down_to_ms(acceptance.since_previous_us));
         let advice = format!(
             "the two times are {apart} apart, so look for expiry, eviction or a call that removes the record"
         );
         if history.has_repeated_without_crash() {
-            return only(vec![format!("the server did not crash in between; {advice}")]);
+            return diagnosis_with(vec![format!("the server did not crash in between; {advice}")]);
         }
         let mut diagnosis = history.diagnosis(&self.invariant);
-        if account::has_survived(&history.crashes[earlier.crashes..], &earlier.first_time) {
+        if account::has_request_survived(&history.crashes[earlier.crashes_before..], &earlier.first_time) {
             diagnosis.crashes =
                 vec![format!("no crash of the server lost what it wrote for the first acceptance; {advice}")];
         }
@@ -224,8 +250,8 @@ impl Investigation {
     /// Explains `violation`, which must be the run's first of the invariant.
     pub fn conclude(&self, violation: &Violation) -> Diagnosis {
         // A violation that is found at the end of the run has no line.
-        let mut diagnosis = self.first.clone().unwrap_or_else(|| self.diagnosis_now(violation));
-        if let Some(at) = self.repeated_without_crash
+        let mut diagnosis = self.first_diagnosis.clone().unwrap_or_else(|| self.diagnosis_at_node(violation));
+        if let Some(at) = self.repeated_without_crash_at
             && !diagnosis.crashes.is_empty()
         {
             let sentence =
@@ -240,12 +266,19 @@ impl Investigation {
         self.histories.get(&violation.node?)
     }
 
-    fn diagnosis_now(&self, violation: &Violation) -> Diagnosis {
+    /// Explains a violation from the history of its node so far.
+    fn diagnosis_at_node(&self, violation: &Violation) -> Diagnosis {
         self.history(violation).map(|history| history.diagnosis(&self.invariant)).unwrap_or_default()
     }
 }
 
-/// Runs the plan again and explains its first violation of `invariant`. Returns `None` if the violation does not recur.
+/// Rounds down to whole milliseconds, unless that would give 0. The result is in microseconds.
+fn round_down_to_ms(duration_us: u64) -> u64 {
+    if duration_us < 1_000 { duration_us } else { duration_us / 1_000 * 1_000 }
+}
+
+/// Runs the plan again and explains its first violation of `invariant`. Returns `None` if the violation does
+/// not recur.
 pub fn diagnose(plan: &Plan, invariant: &str) -> Option<Diagnosis> {
     let investigation = Arc::new(Mutex::new(Investigation::new(invariant)));
     let shared = Arc::clone(&investigation);

@@ -1,4 +1,8 @@
 //! The contents of a program's working directory. Paths are [encoded](super::file_name) and relative to it.
+//!
+//! The trace recorder applies each operation to a [`Directory`], and so knows what the real directory should
+//! contain at each point of the trace. A `Directory` also carries the files of the simulated disk into the
+//! real directory at a boot.
 
 use super::file_name;
 use super::operation::{Operation, UNNAMED};
@@ -13,6 +17,7 @@ use std::path::{Path, PathBuf};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FileId(pub u64);
 
+/// A file, which has several names if it has hard links.
 #[derive(Clone, Debug)]
 struct Content {
     bytes: Vec<u8>,
@@ -20,9 +25,10 @@ struct Content {
     names: Vec<String>,
 }
 
+/// An in-memory tree of files. The root has the empty path.
 #[derive(Clone, Debug, Default)]
 pub struct Directory {
-    /// `None` for a subdirectory.
+    /// The file at each path, or `None` for a subdirectory.
     entries: BTreeMap<String, Option<FileId>>,
     files: BTreeMap<FileId, Content>,
     highest_id: FileId,
@@ -42,6 +48,7 @@ impl Directory {
         self.highest_id = self.highest_id.max(id);
     }
 
+    /// The file at `path`. `None` if the path is missing or is a directory.
     pub fn id(&self, path: &str) -> Option<FileId> {
         *self.entries.get(path)?
     }
@@ -68,9 +75,13 @@ impl Directory {
         self.entries.keys().cloned().chain([String::new()]).collect()
     }
 
+    /// Applies an operation. Fails if it refers to an unknown path or makes a file too large.
     pub fn apply(&mut self, operation: &Operation) -> Result<(), String> {
         match operation {
-            Operation::Create(path) => self.add_file(path, FileId(self.highest_id.0 + 1), &[]),
+            Operation::Create(path) => {
+                let unused_id = FileId(self.highest_id.0 + 1);
+                self.add_file(path, unused_id, &[]);
+            }
             Operation::CreateDirectory(path) => self.add_directory(path),
             Operation::Write { path, offset, bytes, .. } => {
                 let end = offset.saturating_add(bytes.len() as u64);
@@ -93,17 +104,18 @@ impl Directory {
         Ok(())
     }
 
-    /// Replaces whatever is at `to`.
+    /// Gives the file at `from` the additional name `to`, and replaces whatever was there.
     fn link(&mut self, from: &str, to: &str) -> Result<(), String> {
         if from != to && self.entries.contains_key(to) {
             self.remove(to)?;
         }
-        self.add_file(to, self.id(from).ok_or_else(|| unknown(from))?, &[]);
+        self.add_file(to, self.id(from).ok_or_else(|| unknown_path_error(from))?, &[]);
         Ok(())
     }
 
+    /// Removes a name, and the file too if that was its last one.
     fn remove(&mut self, path: &str) -> Result<(), String> {
-        if let Some(id) = self.entries.remove(path).ok_or_else(|| unknown(path))?
+        if let Some(id) = self.entries.remove(path).ok_or_else(|| unknown_path_error(path))?
             && let Some(content) = self.files.get_mut(&id)
         {
             content.names.retain(|name| name != path);
@@ -116,12 +128,14 @@ impl Directory {
 
     fn resize(&mut self, path: &str, length: u64) -> Result<&mut [u8], String> {
         check_length(path, length)?;
-        let content = self.id(path).and_then(|id| self.files.get_mut(&id)).ok_or_else(|| unknown(path))?;
+        let content =
+            self.id(path).and_then(|id| self.files.get_mut(&id)).ok_or_else(|| unknown_path_error(path))?;
         content.bytes.resize(length as usize, 0);
         Ok(&mut content.bytes)
     }
 
-    /// Creates `root` with these contents. Permissions are not simulated, and some programs insist on private ones.
+    /// Creates `root` with these contents. Permissions are not simulated, and some programs insist on private
+    /// ones.
     pub fn write_to(&self, root: &Path) -> io::Result<()> {
         let create_directory = |path: &Path| DirBuilder::new().mode(0o700).create(path);
         create_directory(root)?;
@@ -136,22 +150,28 @@ impl Directory {
         Ok(())
     }
 
-    /// The first path that is missing, unexpected or different in the real directory `root`. Sockets hold no data.
+    /// The first path that is missing, unexpected or different in the real directory `root`.
     pub fn first_difference(&self, root: &Path) -> Option<String> {
-        self.paths().into_iter().filter(|path| !path.starts_with(UNNAMED)).find_map(|path| {
-            let real = real_path(root, &path);
-            if let Some(expected) = self.file(&path) {
-                let is_equal = real.is_file() && fs::read(real).is_ok_and(|actual| actual == expected);
-                return if is_equal { None } else { Some(path) };
-            }
-            let Ok(entries) = fs::read_dir(real) else { return Some(path) };
-            entries
-                .flatten()
-                .filter(|entry| !entry.file_type().is_ok_and(|kind| kind.is_socket()))
-                .map(|entry| file_name::encode(&file_name::decode(&path).join(entry.file_name())))
-                .filter(|entry| !self.entries.contains_key(entry))
-                .min()
-        })
+        // A file opened with `O_TMPFILE` has no real path to compare.
+        let mut named_paths = self.paths().into_iter().filter(|path| !path.starts_with(UNNAMED));
+        named_paths.find_map(|path| self.difference_at(root, path))
+    }
+
+    /// Returns `path` if it is missing or differs below `root`, or else its first unexpected entry.
+    fn difference_at(&self, root: &Path, path: String) -> Option<String> {
+        let real = real_path(root, &path);
+        if let Some(expected) = self.file(&path) {
+            let is_equal = real.is_file() && fs::read(real).is_ok_and(|actual| actual == expected);
+            return if is_equal { None } else { Some(path) };
+        }
+        let Ok(entries) = fs::read_dir(real) else { return Some(path) };
+        entries
+            .flatten()
+            // Sockets hold no data, so they are not tracked.
+            .filter(|entry| !entry.file_type().is_ok_and(|kind| kind.is_socket()))
+            .map(|entry| file_name::encode(&file_name::decode(&path).join(entry.file_name())))
+            .filter(|entry| !self.entries.contains_key(entry))
+            .min()
     }
 }
 
@@ -159,14 +179,15 @@ pub fn real_path(root: &Path, path: &str) -> PathBuf {
     root.join(file_name::decode(path))
 }
 
+/// Fails if a simulated file cannot have this length.
 pub fn check_length(path: &str, length: u64) -> Result<(), String> {
     if length <= FILE_BYTES_MAX {
         return Ok(());
     }
-    let limit = FILE_BYTES_MAX >> 20;
-    Err(format!("{path} grows to {length} bytes; a simulated file holds at most {limit} MiB"))
+    let limit_mib = FILE_BYTES_MAX >> 20;
+    Err(format!("{path} grows to {length} bytes; a simulated file holds at most {limit_mib} MiB"))
 }
 
-fn unknown(path: &str) -> String {
+fn unknown_path_error(path: &str) -> String {
     format!("the program changes {path}, which it was not seen to create")
 }

@@ -1,4 +1,7 @@
-//! The events of an external program.
+//! The events that an external program or its server adds to a run.
+//!
+//! They appear in the timeline and in the sequence diagram. The invariants of `exec` and the diagnosis of a
+//! failure read them.
 
 use super::directory::Directory;
 use super::losses::{Loss, RequestWork};
@@ -10,43 +13,29 @@ use std::fmt;
 use std::process::ExitStatus;
 use std::sync::Arc;
 
+/// What happened at a node.
 #[derive(Clone, Debug)]
 pub enum Step {
     /// The program starts on these files.
     Started(Arc<Directory>),
     /// What faults have done to the files since the previous boot.
     Lost(Arc<[Loss]>),
+    /// The simulated disk begins this operation of the program.
     File(Operation),
     /// The program's answer takes effect, after this work.
     Answered(Arc<RequestWork>),
     /// The program gave a number to its own packet.
-    Numbered {
-        to: NodeId,
-        number: u64,
-    },
+    Numbered { to: NodeId, number: u64 },
     /// The program exited instead of answering.
-    Exited {
-        status: ExitStatus,
-        was_ready: bool,
-        stderr: Vec<String>,
-    },
+    Exited { status: ExitStatus, was_ready: bool, stderr: Vec<String> },
     /// The server takes calls from now on.
     Listening,
     /// The server gets a call from a replica.
-    Called {
-        from: NodeId,
-        text: String,
-    },
+    Called { from: NodeId, text: String },
     /// A replica gets a reply from the server.
-    Replied {
-        from: NodeId,
-        text: String,
-    },
+    Replied { from: NodeId, text: String },
     /// The server's reply will never arrive.
-    ReplyLost {
-        to: NodeId,
-        text: String,
-    },
+    ReplyLost { to: NodeId, text: String },
     /// A replica has tried to connect during an outage.
     ConnectionRefused,
     /// A replica finds that a connection to the server is broken.
@@ -65,21 +54,28 @@ pub fn printable(bytes: &[u8]) -> String {
         }
         text.push(' ');
     }
-    if text.pop().is_some() { text } else { format!("({} B)", bytes.len()) }
+    // Removes the space after the last word.
+    let has_words = text.pop().is_some();
+    if has_words { text } else { format!("({} B)", bytes.len()) }
 }
 
+/// A [`Step`] with the node and the boot in which it happened.
 #[derive(Clone, Debug)]
 pub struct ProgramEvent {
     pub node: NodeId,
+    /// The boot number.
     pub life: Life,
     pub step: Step,
 }
 
 impl ProgramEvent {
-    pub fn of(event: &Event<'_>) -> Option<(NodeId, Step)> {
+    /// Returns the node and the step, if `event` is a `ProgramEvent`.
+    pub fn node_and_step(event: &Event<'_>) -> Option<(NodeId, Step)> {
         event.seen::<Self>().map(|event| (event.node, event.step))
     }
 
+    /// The number that identifies the kind of event in the fingerprint, and the word that starts its line in
+    /// the timeline. Changing a number changes fingerprints.
     const fn kind_and_word(&self) -> (u8, &'static str) {
         match self.step {
             Step::Started(_) => (50, "start"),
@@ -98,7 +94,8 @@ impl ProgramEvent {
     }
 }
 
-/// File names, file contents, packet numbers and the bytes of calls may be random, so they stay out of the fingerprint.
+/// File names, file contents, packet numbers and the bytes of calls may be random, so they stay out of the
+/// fingerprint.
 impl Encode for ProgramEvent {
     fn encode(&self, out: &mut Vec<u8>) {
         (self.node.0, self.life.0).encode(out);
@@ -107,15 +104,18 @@ impl Encode for ProgramEvent {
 
 impl observe::Event for ProgramEvent {
     fn kind(&self) -> u8 {
-        self.kind_and_word().0
+        let (kind, _) = self.kind_and_word();
+        kind
     }
 
     fn word(&self) -> &'static str {
-        self.kind_and_word().1
+        let (_, word) = self.kind_and_word();
+        word
     }
 }
 
 impl Reported for ProgramEvent {
+    /// Writes the text that follows the event's word in the timeline, such as `the program` after `start`.
     fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
         match &self.step {
             Step::Started(_) => out.write_str("the program"),
@@ -140,6 +140,7 @@ impl Reported for ProgramEvent {
 }
 
 impl Observation for ProgramEvent {
+    /// The node and the boot that the event belongs to.
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
         (Some(self.node), Some(self.life))
     }

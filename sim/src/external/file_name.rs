@@ -1,7 +1,7 @@
 //! Converts between real paths and the names that the simulated disk and all reports use.
 //!
-//! A real name can hold any byte. Each byte of a control character, of a backslash or of invalid UTF-8 becomes `\xNN`, so a name
-//! is always one line of plain text.
+//! A real name can hold any byte. Each byte of a control character, of a backslash or of invalid UTF-8
+//! becomes `\xNN`, so a name is always one line of plain text.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 /// Whether a character would end a line, command a terminal or reorder the text around it.
 pub fn is_unprintable(character: char) -> bool {
+    // The ranges are Unicode's line and paragraph separators and its bidirectional controls.
     character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
@@ -29,6 +30,7 @@ pub fn escape(bytes: &[u8], must_escape: impl Fn(char) -> bool) -> String {
     text
 }
 
+/// Converts a real path to its printable name.
 pub fn encode(path: &Path) -> String {
     escape(path.as_os_str().as_bytes(), |character| character == '\\' || is_unprintable(character))
 }
@@ -37,6 +39,7 @@ pub fn encode(path: &Path) -> String {
 pub fn decode(name: &str) -> PathBuf {
     let mut parts = name.split("\\x");
     let mut bytes = Vec::from(parts.next().unwrap_or_default());
+    // Each further part starts with the two hexadecimal digits of an escaped byte.
     for part in parts {
         let (digits, rest) = part.split_at_checked(2).unwrap_or((part, ""));
         bytes.extend(u8::from_str_radix(digits, 16));

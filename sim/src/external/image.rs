@@ -1,4 +1,6 @@
-//! The files that are durable on a node's disk before its first boot.
+//! The files of `--image`, which are durable on a node's disk before its first boot.
+//!
+//! They are read from the real directory once, and copied to the simulated disk in every run.
 
 use super::file_name;
 use crate::world::DATA_DIRECTORY;
@@ -8,9 +10,18 @@ use groundhog_engine::host::disk::DiskPath;
 use std::fs;
 use std::path::Path;
 
-/// Each path with its bytes, or `None` for a directory. A directory precedes its entries.
+#[derive(Debug)]
+struct ImageEntry {
+    path: DiskPath,
+    /// `None` for a directory.
+    bytes: Option<Bytes>,
+}
+
 #[derive(Debug, Default)]
-pub struct Image(Vec<(DiskPath, Option<Bytes>)>);
+pub struct Image {
+    /// A directory precedes its contents.
+    entries: Vec<ImageEntry>,
+}
 
 impl Image {
     pub fn read(directory: &Path) -> Result<Self, String> {
@@ -19,36 +30,41 @@ impl Image {
         Ok(image)
     }
 
-    fn add_entries(&mut self, directory: &Path, simulated: &str) -> Result<(), String> {
+    /// Adds everything below the real `directory`, which has the path `simulated_directory` on the simulated
+    /// disk.
+    fn add_entries(&mut self, directory: &Path, simulated_directory: &str) -> Result<(), String> {
         let unreadable = |path: &Path, error| format!("cannot read {}: {error}", file_name::encode(path));
         let entries = fs::read_dir(directory).and_then(Iterator::collect::<Result<Vec<_>, _>>);
         let mut entries = entries.map_err(|error| unreadable(directory, error))?;
         entries.sort_by_key(fs::DirEntry::file_name);
         for entry in entries {
-            let real = entry.path();
-            let path = format!("{simulated}/{}", file_name::encode(entry.file_name().as_ref()));
-            let metadata = entry.metadata().map_err(|error| unreadable(&real, error))?;
+            let real_path = entry.path();
+            let path = format!("{simulated_directory}/{}", file_name::encode(entry.file_name().as_ref()));
+            let metadata = entry.metadata().map_err(|error| unreadable(&real_path, error))?;
             if metadata.is_dir() {
-                self.0.push((DiskPath::new(&path), None));
-                self.add_entries(&real, &path)?;
+                self.entries.push(ImageEntry { path: DiskPath::new(&path), bytes: None });
+                self.add_entries(&real_path, &path)?;
             } else if !metadata.is_file() {
                 return Err(format!(
                     "{} is neither an ordinary file nor a directory",
-                    file_name::encode(&real)
+                    file_name::encode(&real_path)
                 ));
             } else if metadata.len() > FILE_BYTES_MAX {
-                let limit = FILE_BYTES_MAX >> 20;
-                return Err(format!("{} is larger than the limit of {limit} MiB", file_name::encode(&real)));
+                let limit_mib = FILE_BYTES_MAX >> 20;
+                return Err(format!(
+                    "{} is larger than the limit of {limit_mib} MiB",
+                    file_name::encode(&real_path)
+                ));
             } else {
-                let bytes = fs::read(&real).map_err(|error| unreadable(&real, error))?;
-                self.0.push((DiskPath::new(&path), Some(bytes.into())));
+                let bytes = fs::read(&real_path).map_err(|error| unreadable(&real_path, error))?;
+                self.entries.push(ImageEntry { path: DiskPath::new(&path), bytes: Some(bytes.into()) });
             }
         }
         Ok(())
     }
 
     pub fn copy_to(&self, disk: &mut Disk) {
-        for (path, bytes) in &self.0 {
+        for ImageEntry { path, bytes } in &self.entries {
             disk.add_durable(path, bytes.clone());
         }
     }

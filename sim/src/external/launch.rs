@@ -1,7 +1,9 @@
 //! Prepares the directories, the clocks and the command of one boot.
+//!
+//! [`Process`](super::process::Process) adds the standard streams to the command and spawns it.
 
 use super::ExternalProgram;
-use super::clock::{Reading, SharedClock};
+use super::clock::{ClockReading, SharedClock};
 use super::command::Role;
 use super::directory::Directory;
 use super::random::SharedGenerator;
@@ -24,26 +26,30 @@ pub struct Launch<'a> {
     pub home: &'a NodeDirectory,
     /// The value of `{port}`.
     pub port: Option<u16>,
-    pub now: Reading,
+    /// The node's clocks at the start.
+    pub now: ClockReading,
     /// The seed of a server's random bytes. `None` leaves the kernel's.
     pub random_seed: Option<u64>,
 }
 
-/// A command that lacks only its standard streams.
-pub struct Launched {
+/// A command that lacks only its standard streams, and the means to observe it and to set its clocks.
+pub struct PreparedCommand {
     pub command: Command,
+    /// `None` if tracing is off.
     pub recorder: Option<Recorder>,
+    /// `None` if the program sees the real clocks.
     pub clock: Option<SharedClock>,
 }
 
 impl Launch<'_> {
-    /// `trace` receives the output of strace, and `stdout` the program's answers.
+    /// Writes `contents` to the working directory and builds the command. `trace` receives the output of
+    /// strace, and `stdout` the program's answers.
     pub fn prepare(
         &self,
         contents: &Directory,
         trace: &PipeWriter,
         stdout: &PipeWriter,
-    ) -> io::Result<Launched> {
+    ) -> io::Result<PreparedCommand> {
         let Self { program, role, home, port, now, random_seed } = *self;
         let command_line = program.command_line(role).map_err(io::Error::other)?;
         self.create_directories(contents)?;
@@ -56,39 +62,45 @@ impl Launch<'_> {
         let mut command = Command::new(&command_line.executable);
         let mut recorder = None;
         if program.is_traced {
-            let mut options = Vec::new();
-            // These must not apply to strace itself.
+            let mut strace_options = Vec::new();
+            // `-E` sets a variable for the program alone. The preloaded library must not affect strace
+            // itself.
             for (name, value) in environment {
-                options.extend(["-E".into(), [name.as_ref(), value.as_os_str()].join(OsStr::new("="))]);
+                strace_options
+                    .extend(["-E".into(), [name.as_ref(), value.as_os_str()].join(OsStr::new("="))]);
             }
             if let Some(user) = program.user(role) {
-                options.extend(["-u".into(), user.name.clone().into()]);
+                strace_options.extend(["-u".into(), user.name.clone().into()]);
             }
-            command = trace::strace(&descriptor_path(trace)?, workspace::is_in_memory(&disk), &options);
+            let trace_path = descriptor_path(trace)?;
+            let flushes_are_free = workspace::is_in_memory(&disk);
+            command = trace::strace(&trace_path, flushes_are_free, &strace_options);
             command.arg(&command_line.executable);
-            let mut allowed = AllowedPaths(program.allowed.to_vec());
-            allowed.0.push(home.join(SCRATCH));
-            allowed.0.extend(generator.map(|generator| generator.path));
+            let mut allowed = AllowedPaths { listed: program.allowed.to_vec() };
+            allowed.listed.push(home.join(SCRATCH));
+            allowed.listed.extend(generator.map(|generator| generator.path));
+            // The trace names the pipe as this link does, such as `pipe:[7]`.
             let stdout_name = descriptor_path(stdout)?.read_link()?;
             recorder = Some(Recorder::new(disk.clone(), contents.clone(), stdout_name, allowed, port));
         } else {
             command.envs(environment);
             if let Some(user) = program.user(role) {
-                user.switch(&mut command);
+                user.apply_to(&mut command);
             }
         }
         command.args(command_line.arguments_with(port));
         command.current_dir(&disk).env("PWD", &disk).env("TMPDIR", home.join(SCRATCH));
-        Ok(Launched { command, recorder, clock })
+        Ok(PreparedCommand { command, recorder, clock })
     }
 
     fn create_directories(&self, contents: &Directory) -> io::Result<()> {
-        let hand_over =
-            |path: &Path| self.program.user(self.role).map_or(Ok(()), |user| user.take_over(path));
+        let give_to_user =
+            |path: &Path| self.program.user(self.role).map_or(Ok(()), |user| user.chown_recursively(path));
+        // Without tracing, the simulated disk is not used, so the files of the previous boot are kept.
         if self.program.is_traced || !self.home.join(DISK).exists() {
-            self.home.replace(DISK, |path| contents.write_to(path).and_then(|()| hand_over(path)))?;
+            self.home.replace(DISK, |path| contents.write_to(path).and_then(|()| give_to_user(path)))?;
         }
-        self.home.replace(SCRATCH, |path| std::fs::create_dir(path).and_then(|()| hand_over(path)))
+        self.home.replace(SCRATCH, |path| std::fs::create_dir(path).and_then(|()| give_to_user(path)))
     }
 }
 

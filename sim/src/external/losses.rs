@@ -1,7 +1,8 @@
 //! Describes what faults did to a program's files between two boots.
 //!
-//! The world's record says which files a fault changed, and why. For a power failure, the disk adds the operations that it undid.
-//! An undone operation that left no difference in any file is not a loss.
+//! The world records an [`Effect`] for each file that a fault changed, with its cause. The simulated disk
+//! numbers its operations, and lists those that a power failure undid. This module combines both into
+//! [`Loss`]es. An undone operation that left no difference in any file is not a loss.
 
 use super::operation::{Operation, parent};
 use crate::ledger::effects::{Effect, EffectCause};
@@ -13,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// The path within the program's directory. Empty for a path outside it.
-pub fn relative(path: &DiskPath) -> &str {
+pub fn relative_path(path: &DiskPath) -> &str {
     path.as_str().strip_prefix(DATA_DIRECTORY).and_then(|below| below.strip_prefix('/')).unwrap_or_default()
 }
 
@@ -27,14 +28,17 @@ pub fn is_within(path: &str, ancestor: &str) -> bool {
 pub struct RequestWork {
     /// The numbers of the simulated disk's operations.
     pub operations: Range<u64>,
+    /// The paths whose content or existence it changed.
     pub changed: BTreeSet<String>,
 }
 
 impl RequestWork {
     /// The work of both, and of whatever happened in between.
     pub fn followed_by(&self, later: &Self) -> Self {
+        // If the earlier work changed nothing, the range starts with the later work.
         let start = if self.changed.is_empty() { later.operations.start } else { self.operations.start };
-        Self { operations: start..later.operations.end, changed: &self.changed | &later.changed }
+        let changed_by_either = &self.changed | &later.changed;
+        Self { operations: start..later.operations.end, changed: changed_by_either }
     }
 }
 
@@ -52,29 +56,37 @@ pub struct Loss {
     pub is_unavoidable: bool,
 }
 
-/// Follows one node over all its boots.
+/// A call that the program may have taken for a full flush, although it is not one.
+struct FalseFlush {
+    call: &'static str,
+    /// The number of the disk's latest operation at the time of the call.
+    after_operation: u64,
+}
+
+/// Collects what is needed to describe the losses of one node, over all its boots.
 #[derive(Default)]
 pub struct LossTracker {
     /// The number of disk operations at the last answer that took effect.
     pub answered_operations: u64,
     /// The files that were changed through a mapping.
     mapped_files: BTreeSet<String>,
-    /// The latest call on each path that the program may have taken for a full flush, and the number of disk operations by then.
-    false_flushes: BTreeMap<String, (&'static str, u64)>,
+    /// The latest false flush of each path.
+    false_flushes: BTreeMap<String, FalseFlush>,
     /// The number of the latest effect that has been described.
-    described_effect: u64,
+    last_described_effect: u64,
 }
 
 impl LossTracker {
     /// Notes a completed operation. `number` is that of the disk's latest operation.
-    pub fn follow(&mut self, operation: &Operation, number: u64) {
+    pub fn record_operation(&mut self, operation: &Operation, number: u64) {
         match operation {
             Operation::Write { path, is_mapped: true, .. } => _ = self.mapped_files.insert(path.clone()),
             Operation::FalseFlush { path, call } => {
-                _ = self.false_flushes.insert(path.clone(), (call, number))
+                self.false_flushes.insert(path.clone(), FalseFlush { call, after_operation: number });
             }
             Operation::FlushRange { path, .. } => {
-                self.false_flushes.insert(path.clone(), ("msync of another range", number));
+                let call = "msync of another range";
+                self.false_flushes.insert(path.clone(), FalseFlush { call, after_operation: number });
             }
             Operation::Rename { from, to } => {
                 if let Some(false_flush) = self.false_flushes.remove(from) {
@@ -87,20 +99,24 @@ impl LossTracker {
 
     /// The losses since the previous call, oldest first.
     pub fn since_last_boot(&mut self, world: &World, node: NodeId) -> Vec<Loss> {
-        let mut effects = world.effects_after(node, self.described_effect);
-        self.described_effect = effects.last().map_or(self.described_effect, |effect| effect.number);
-        effects.retain(|effect| !relative(&effect.path).is_empty());
+        let mut effects = world.effects_after(node, self.last_described_effect);
+        self.last_described_effect =
+            effects.last().map_or(self.last_described_effect, |effect| effect.number);
+        // Ignore effects outside the program's directory.
+        effects.retain(|effect| !relative_path(&effect.path).is_empty());
         let undone = world.disk(node).lost_operations();
         let mut losses = Vec::<Loss>::new();
+        // First the undone operations that had an effect. Those with the same description form one loss.
         for lost in undone.iter().filter(|lost| effects.iter().any(|effect| explains(lost, effect))) {
             let loss = self.describe(lost);
-            match losses.iter_mut().find(|known| known.description == loss.description) {
-                Some(known) => known.operations.push(lost.number),
+            match losses.iter_mut().find(|existing| existing.description == loss.description) {
+                Some(existing) => existing.operations.push(lost.number),
                 None => losses.push(loss),
             }
         }
+        // Then the effects that no undone operation explains, such as a flipped bit.
         for effect in effects.iter().filter(|effect| !undone.iter().any(|lost| explains(lost, effect))) {
-            let path = relative(&effect.path).to_owned();
+            let path = relative_path(&effect.path).to_owned();
             losses.push(Loss {
                 description: effect.describe(&path),
                 path,
@@ -112,11 +128,12 @@ impl LossTracker {
         losses
     }
 
+    /// Describes an undone operation, and names the fsync that would have saved it.
     fn describe(&self, lost: &LostOperation) -> Loss {
-        let old_path = relative(&lost.path);
-        let path = if let LostKind::Rename { to } = &lost.kind { relative(to) } else { old_path };
-        let is_content = matches!(lost.kind, LostKind::Write { .. } | LostKind::SetLen { .. });
-        let is_mapped = is_content && self.mapped_files.contains(path);
+        let old_path = relative_path(&lost.path);
+        let path = if let LostKind::Rename { to } = &lost.kind { relative_path(to) } else { old_path };
+        let changes_content = matches!(lost.kind, LostKind::Write { .. } | LostKind::SetLen { .. });
+        let is_mapped = changes_content && self.mapped_files.contains(path);
         // Until it answers, a program may still be about to fsync.
         let is_answered = lost.number <= self.answered_operations;
         let describe = |change: String, missing_flush: &str| {
@@ -126,22 +143,23 @@ impl LossTracker {
                 format!("{change} was lost before its request was answered")
             }
         };
-        let of_content = |change| describe(change, " was not fsynced");
-        let of_name = |change| describe(change, ": its directory was not fsynced");
+        let describe_content_change = |change| describe(change, " was not fsynced");
+        let describe_name_change = |change| describe(change, ": its directory was not fsynced");
         let mut description = match &lost.kind {
             _ if is_mapped => format!("change to the mapped file {path}, which is never flushed"),
-            LostKind::Write { .. } => of_content(format!("write to {path}")),
-            LostKind::SetLen { .. } => of_content(format!("new length of {path}")),
-            LostKind::Create => of_name(format!("creation of {path}")),
-            LostKind::Remove => of_name(format!("removal of {path}")),
+            LostKind::Write { .. } => describe_content_change(format!("write to {path}")),
+            LostKind::SetLen { .. } => describe_content_change(format!("new length of {path}")),
+            LostKind::Create => describe_name_change(format!("creation of {path}")),
+            LostKind::Remove => describe_name_change(format!("removal of {path}")),
             LostKind::Rename { .. } if old_path.is_empty() => {
-                of_name(format!("link of an unnamed file to {path}"))
+                describe_name_change(format!("link of an unnamed file to {path}"))
             }
-            LostKind::Rename { .. } => of_name(format!("rename of {old_path} to {path}")),
+            LostKind::Rename { .. } => describe_name_change(format!("rename of {old_path} to {path}")),
         };
-        let needed_flush = if is_content { path } else { parent(path) };
-        if let Some((call, _)) =
-            self.false_flushes.get(needed_flush).filter(|(_, number)| *number >= lost.number)
+        let path_to_flush = if changes_content { path } else { parent(path) };
+        // Mention a later call that the program may have mistaken for the flush that was needed.
+        if let Some(FalseFlush { call, after_operation }) = self.false_flushes.get(path_to_flush)
+            && *after_operation >= lost.number
         {
             description += &format!(", and {call} does not make it durable");
         }

@@ -1,4 +1,7 @@
 //! Finds writes through shared memory mappings, which make no system call.
+//!
+//! At each answer, every mapped file in the real directory is compared with the contents that the trace
+//! implies. A difference becomes one unflushed write.
 
 use super::directory::{Directory, FileId, real_path};
 use super::operation::{Operation, UNNAMED};
@@ -19,23 +22,26 @@ struct MappedFile {
 
 /// The files of which one boot has made a writable shared mapping.
 #[derive(Default)]
-pub struct Mappings(BTreeMap<FileId, MappedFile>);
+pub struct Mappings {
+    files: BTreeMap<FileId, MappedFile>,
+}
 
 impl Mappings {
     pub fn add(&mut self, file: FileId) {
-        self.0.entry(file).or_default();
+        self.files.entry(file).or_default();
     }
 
     pub fn note_flush(&mut self, file: FileId) {
-        if let Some(mapped) = self.0.get_mut(&file) {
+        if let Some(mapped) = self.files.get_mut(&file) {
             mapped.is_flushed = true;
         }
     }
 
-    /// One unflushed write for each mapped file below `root` that differs from `expected`.
+    /// Returns one unflushed write for each mapped file below `root` that differs from `expected`. Fails if a
+    /// file was both changed through its mapping and flushed, because their order is unknown.
     pub fn changes(&mut self, root: &Path, expected: &Directory) -> Result<Vec<Operation>, String> {
         let mut writes = Vec::new();
-        for (file, MappedFile { is_changed, is_flushed }) in &mut self.0 {
+        for (file, MappedFile { is_changed, is_flushed }) in &mut self.files {
             let Some(path) = expected.name(*file).filter(|path| !path.starts_with(UNNAMED)) else { continue };
             // The program may have removed the file after its answer. The trace will show that next.
             let actual = std::fs::read(real_path(root, path)).unwrap_or_default();
@@ -59,6 +65,7 @@ impl Mappings {
     }
 }
 
+/// The bytes from the first differing page to the last, within the length that both versions have.
 fn changed_pages(old: &[u8], new: &[u8]) -> Option<Range<usize>> {
     let length = old.len().min(new.len());
     let pages = || old[..length].chunks(PAGE_BYTES).zip(new[..length].chunks(PAGE_BYTES));

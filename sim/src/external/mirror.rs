@@ -1,8 +1,13 @@
-//! Connects the program's directory to the node's simulated disk.
+//! Connects the program's real directory to the node's simulated disk.
+//!
+//! At a boot, a [`Mirror`] reads the files that the program starts on from the simulated disk. It then
+//! repeats each traced operation on that disk, where the operation takes simulated time and a crash can undo
+//! it.
 
+use super::boot::with_world;
 use super::directory::{Directory, FileId};
 use super::event::{ProgramEvent, Step};
-use super::losses::{RequestWork, relative};
+use super::losses::{RequestWork, relative_path};
 use super::operation::{Operation, UNNAMED};
 use super::trace::Batch;
 use super::{outside_server, sessions};
@@ -21,18 +26,33 @@ fn contents(disk: &Disk) -> Directory {
     let mut directory = Directory::default();
     for (path, bytes) in disk.snapshot(&DiskPath::new(DATA_DIRECTORY)) {
         match bytes.zip(disk.inode_number(&path)) {
-            Some((bytes, number)) => directory.add_file(relative(&path), FileId(number), &bytes),
-            None => directory.add_directory(relative(&path)),
+            Some((bytes, number)) => directory.add_file(relative_path(&path), FileId(number), &bytes),
+            None => directory.add_directory(relative_path(&path)),
         }
     }
     directory
 }
 
+/// Identifies a handle. A file can have two, because `O_DSYNC` is chosen when it is opened.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct HandleKey {
+    /// The file's current path.
+    path: String,
+    mode: WriteMode,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum WriteMode {
+    Buffered,
+    /// `O_DSYNC`.
+    Synchronous,
+}
+
 /// Applies the operations of one boot to the simulated disk.
 pub struct Mirror {
     peer: Peer,
-    /// Open files, by their current path and whether writes are synchronous.
-    handles: BTreeMap<(String, bool), FileHandle>,
+    /// The files that are open on the simulated disk.
+    handles: BTreeMap<HandleKey, FileHandle>,
 }
 
 impl Mirror {
@@ -45,54 +65,67 @@ impl Mirror {
         let node = self.peer.id();
         let contents = Arc::new(self.peer.inspect_disk(contents));
         self.report(Step::Started(Arc::clone(&contents)));
-        // The event does not depend on what was lost, because that can depend on random file contents.
-        if self.peer.life().0 > 0 {
-            let losses =
-                self.peer.0.shared().with(|world| {
-                    sessions::with(node, |session| session.losses.since_last_boot(world, node))
-                });
+        // Every restart records this event, even without losses. They can depend on random file contents,
+        // which must not affect the fingerprint.
+        let is_restart = self.boot_number() > 0;
+        if is_restart {
+            let losses = with_world(&self.peer, |world| {
+                sessions::with(node, |session| session.losses.since_last_boot(world, node))
+            });
             self.report(Step::Lost(losses.into()));
         }
         contents
     }
 
-    /// Completes the operations that preceded an answer, or other ones if `is_answered` is false.
+    /// Applies a batch to the simulated disk. If `is_answered`, an answer follows the batch, and the
+    /// request's work is reported.
     pub async fn apply(&mut self, batch: &Batch, is_answered: bool) -> Result<(), String> {
         let node = self.peer.id();
         if let Some(socket) = &batch.outside_server {
             outside_server::record(socket);
             self.peer.observe(&TopicReport::Unavailable(Topic::OutsideServer));
         }
-        let mut last = self.peer.inspect_disk(Disk::operations);
-        let mut first = last + 1;
+        // The disk numbers its operations. `first_number..=last_number` are those of the current request.
+        let mut last_number = self.peer.inspect_disk(Disk::operations);
+        let mut first_number = last_number + 1;
         let mut changed = BTreeSet::new();
         for (index, operation) in batch.operations.iter().enumerate() {
             self.report(Step::File(operation.clone()));
             let applied = self.apply_one(operation).await;
             applied.map_err(|error| format!("the simulated disk rejected `{operation}`: {error}"))?;
-            last = self.peer.inspect_disk(Disk::operations);
-            sessions::with(node, |session| session.losses.follow(operation, last));
+            last_number = self.peer.inspect_disk(Disk::operations);
+            sessions::with(node, |session| session.losses.record_operation(operation, last_number));
             if index < batch.before_request.unwrap_or(0) {
-                first = last + 1;
+                // This is background work from before the program read the request.
+                first_number = last_number + 1;
             } else {
                 changed.extend(operation.changed_paths().into_iter().map(str::to_owned));
             }
         }
         if is_answered {
-            sessions::with(node, |session| session.losses.answered_operations = last);
-            self.report(Step::Answered(Arc::new(RequestWork { operations: first..last + 1, changed })));
+            sessions::with(node, |session| session.losses.answered_operations = last_number);
+            self.report(Step::Answered(Arc::new(RequestWork {
+                operations: first_number..last_number + 1,
+                changed,
+            })));
         }
         Ok(())
     }
 
+    fn boot_number(&self) -> u32 {
+        self.peer.life().0
+    }
+
+    /// Records an event of this boot.
     fn report(&self, step: Step) {
         self.peer.see(&ProgramEvent { node: self.peer.id(), life: self.peer.life(), step });
     }
 
+    /// The path on the simulated disk for a path in the program's directory.
     fn disk_path(&self, path: &str) -> DiskPath {
         match path.strip_prefix(UNNAMED) {
-            // Outside the program's directory, so that no later boot sees it.
-            Some(number) => DiskPath::new(&format!("unnamed-{}-{number}", self.peer.life().0)),
+            // An `O_TMPFILE` file is kept outside the program's directory, so that no later boot sees it.
+            Some(number) => DiskPath::new(&format!("unnamed-{}-{number}", self.boot_number())),
             None => DiskPath::new(format!("{DATA_DIRECTORY}/{path}").trim_end_matches('/')),
         }
     }
@@ -102,17 +135,18 @@ impl Mirror {
         match operation {
             Operation::Create(path) => {
                 let file = host.open_with(&self.disk_path(path), OpenOptions::new().create_new(true)).await?;
-                self.handles.insert((path.clone(), false), file);
+                self.handles.insert(HandleKey { path: path.clone(), mode: WriteMode::Buffered }, file);
                 Ok(())
             }
             Operation::Write { path, offset, bytes, is_synchronous, .. } => {
-                host.write(self.open(path, *is_synchronous).await?, *offset, bytes.clone()).await
+                let mode = if *is_synchronous { WriteMode::Synchronous } else { WriteMode::Buffered };
+                host.write(self.open(path, mode).await?, *offset, bytes.clone()).await
             }
             Operation::SetLength { path, length } => {
-                host.set_len(self.open(path, false).await?, *length).await
+                host.set_len(self.open(path, WriteMode::Buffered).await?, *length).await
             }
-            Operation::Flush(path) => host.flush(self.open(path, false).await?).await,
-            Operation::FlushData(path) => host.flush_data(self.open(path, false).await?).await,
+            Operation::Flush(path) => host.flush(self.open(path, WriteMode::Buffered).await?).await,
+            Operation::FlushData(path) => host.flush_data(self.open(path, WriteMode::Buffered).await?).await,
             Operation::FlushRange { path, range } => self.flush_range(path, range).await,
             Operation::FalseFlush { .. } => Ok(()),
             Operation::Rename { from, to } => {
@@ -120,6 +154,7 @@ impl Mirror {
                 self.close(to);
                 host.rename(&self.disk_path(from), &self.disk_path(to)).await
             }
+            // `Host` has no hard links, so this calls the simulated node directly.
             Operation::Link { from, to } => self.peer.0.link(self.disk_path(from), self.disk_path(to)).await,
             Operation::Remove(path) => {
                 self.close(path);
@@ -131,31 +166,34 @@ impl Mirror {
         }
     }
 
-    /// Writes the range again with `O_DSYNC`. Linux implements that flush and an msync with the same function.
+    /// Models a partial msync by writing the range again with `O_DSYNC`. Linux implements both flushes with
+    /// the same function.
     async fn flush_range(&mut self, path: &str, range: &Range<u64>) -> Result<(), DiskError> {
-        let file = self.open(path, true).await?;
+        let file = self.open(path, WriteMode::Synchronous).await?;
         let cached = self.peer.inspect_disk(|disk| disk.visible(&self.disk_path(path))).unwrap_or_default();
         let within_file = |offset: u64| cached.len().min(offset as usize);
-        // A slice would make the disk copy the whole file when it is written.
+        // Copy the range and drop the rest. A shared slice would make the disk copy the whole file on the
+        // write.
         let bytes = cached[within_file(range.start)..within_file(range.end)].to_vec();
         drop(cached);
         self.peer.host().write(file, range.start, bytes.into()).await
     }
 
-    async fn open(&mut self, path: &str, is_synchronous: bool) -> Result<FileHandle, DiskError> {
-        let key = (path.to_owned(), is_synchronous);
+    /// Returns the handle of a file, and opens it on first use.
+    async fn open(&mut self, path: &str, mode: WriteMode) -> Result<FileHandle, DiskError> {
+        let key = HandleKey { path: path.to_owned(), mode };
         if let Some(file) = self.handles.get(&key) {
             return Ok(*file);
         }
-        let options = OpenOptions::new().dsync(is_synchronous);
+        let options = OpenOptions::new().dsync(mode == WriteMode::Synchronous);
         let file = self.peer.host().open_with(&self.disk_path(path), options).await?;
         self.handles.insert(key, file);
         Ok(file)
     }
 
     fn close(&mut self, path: &str) {
-        for is_synchronous in [false, true] {
-            if let Some(file) = self.handles.remove(&(path.to_owned(), is_synchronous)) {
+        for mode in [WriteMode::Buffered, WriteMode::Synchronous] {
+            if let Some(file) = self.handles.remove(&HandleKey { path: path.to_owned(), mode }) {
                 self.peer.host().close(file);
             }
         }

@@ -1,14 +1,25 @@
-//! Runs a real program, in any language, as every node of a simulation. This is the engine of `groundhog exec`.
+//! Runs a real program, in any language, as every node of a simulation. This is the engine of
+//! `groundhog exec`.
 //!
-//! At each boot, the node's simulated disk is written to a real directory and the program starts there under strace. For each
-//! request, the trace is read up to the program's answer. The traced file operations are then applied to the simulated disk, and
-//! only after that does the answer take effect. A simulated crash in between discards the remaining operations and the answer,
-//! so the real process never has to be stopped inside a system call.
+//! At each boot, the node's simulated disk is written to a real directory and the program starts there under
+//! strace. For each request, the trace is read up to the program's answer. The traced file operations are
+//! then applied to the simulated disk, and only after that does the answer take effect. A simulated crash in
+//! between discards the remaining operations and the answer, so the real process never has to be stopped
+//! inside a system call.
 //!
 //! The processes see their node's simulated clocks, and the nodes can share one real server through a gate.
 //!
 //! If the program hangs, violates the protocol or keeps state that cannot be observed, the run ends with a
 //! [`RunError`](crate::run::RunError) that gives the cause.
+//!
+//! | Part | Main modules |
+//! |---|---|
+//! | The command and its scenario | `command`, `settings`, `protection`, `replays`, `crash_times` |
+//! | One boot of a node | `boot`, `node`, `protocol`, `wire`, `sessions` |
+//! | Real processes | `launch`, `process`, `threads`, `clock`, `random`, `workspace`, `watchdog` |
+//! | From system calls to the simulated disk | `trace`, `operation`, `directory`, `mirror` |
+//! | A shared server | `gate`, `port` |
+//! | Finding and explaining violations | `invariants`, `diagnosis`, `account`, `losses`, `server_use` |
 
 mod account;
 mod boot;

@@ -1,13 +1,19 @@
 //! One boot of a node: turns the simulator's work into requests, and the program's answers into decisions.
+//!
+//! The node starts the process and sends it `open`. It then handles one piece of [`Work`] at a time: a
+//! message to send, or a packet to accept or refuse. [`protocol`](super::protocol) defines the requests and
+//! answers.
 
 use super::ExternalProgram;
-use super::boot::{Boot, Stop};
+use super::boot::{Boot, SEED_PURPOSE, Stop};
 use super::command::{CommandLine, Role};
 use super::event::Step;
 use super::gate::replica::Replica;
 use super::port::Port;
-use super::process::{NO_ANSWER_ADVICE, Progress, Turn};
-use super::protocol::{Answer, Decision, NUMBER_LIMIT, Numbered, Opened, Request, VERSION, Verdict};
+use super::process::{NO_ANSWER_ADVICE, Turn, TurnEnd};
+use super::protocol::{
+    Answer, Decision, NUMBER_LIMIT, Number, NumberBits, Numbered, Opened, Request, VERSION, Verdict,
+};
 use super::settings::{Config, is_traced};
 use super::wire::{self, Wire};
 use crate::program::peer::NUMBERS_USED_UP;
@@ -20,9 +26,14 @@ use std::convert::Infallible;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-const NEED_TRACING: [Topic; 5] =
+/// The topics that the `not tested` line lists if tracing is off.
+const TOPICS_THAT_NEED_TRACING: [Topic; 5] =
     [Topic::Durability, Topic::StrictDisk, Topic::Sweep, Topic::Corruption, Topic::Backups];
 
+/// The `message` argument of a request that decides no packet.
+const NO_PACKET: Option<MessageId> = None;
+
+/// A node that runs the program, during one boot.
 struct Program {
     boot: Boot,
     peer: Peer,
@@ -31,6 +42,7 @@ struct Program {
     replica: Option<Replica>,
 }
 
+/// Runs one boot, until the program stops or a simulated crash drops this future.
 pub async fn run(peer: Peer, has_server: bool) {
     let boot = Boot::new(peer.clone(), Role::Program);
     let mut program = Program { boot, config: peer.config(), peer, replica: None };
@@ -40,12 +52,13 @@ pub async fn run(peer: Peer, has_server: bool) {
 
 impl Program {
     async fn serve(&mut self, has_server: bool) -> Result<Infallible, Stop> {
+        // The port stays reserved for as long as this value exists.
         let _own_port = self.start(has_server).await?;
-        let opened = self.open().await?;
-        if !opened.ready {
+        let declarations = self.open().await?;
+        if !declarations.ready {
             return Err(Stop::NotReady);
         }
-        self.declare(&opened);
+        self.declare(&declarations);
         self.boot.become_ready()?;
         loop {
             let work = match &mut self.replica {
@@ -53,24 +66,33 @@ impl Program {
                 None => self.peer.next().await,
             };
             match work {
-                Work::Send(message) => self.send(message, &opened).await?,
-                Work::Packet(packet) => self.receive(packet, &opened).await?,
+                Work::Send(message) => self.send(message, &declarations).await?,
+                Work::Packet(packet) => self.receive(packet, &declarations).await?,
             }
         }
     }
 
-    /// Starts the process. `{port}` leads to the gate, or else is a port for the program's own use, which is returned.
+    /// Starts the process. With a server, `{port}` leads to the gate. Otherwise it is for the program's own
+    /// use, and its reservation is returned.
     async fn start(&mut self, has_server: bool) -> Result<Option<Port>, String> {
         let command_line =
             ExternalProgram::installed().and_then(|program| program.command_line(Role::Program).ok());
-        let port = command_line.is_some_and(CommandLine::has_port).then(Port::reserve).transpose();
-        match port.map_err(|error| format!("cannot reserve a port: {error}"))? {
+        let port = if command_line.is_some_and(CommandLine::has_port) {
+            Some(Port::reserve().map_err(|error| format!("cannot reserve a port: {error}"))?)
+        } else {
+            None
+        };
+        match port {
             Some(port) if has_server => {
                 let replica = self.replica.insert(Replica::new(self.peer.clone(), port).await);
                 replica.update_listener()?;
-                self.boot.start(Some(replica.port())).map(|()| None)
+                self.boot.start(Some(replica.port()))?;
+                Ok(None)
             }
-            port => self.boot.start(port.as_ref().map(|port| port.number)).map(|()| port),
+            own_port => {
+                self.boot.start(own_port.as_ref().map(|port| port.number))?;
+                Ok(own_port)
+            }
         }
     }
 
@@ -80,54 +102,58 @@ impl Program {
             node: self.peer.id().0,
             boot: self.peer.life().0,
             at_ms: self.now_ms(),
-            seed: self.peer.random(0) % NUMBER_LIMIT,
+            seed: self.peer.random(SEED_PURPOSE) % NUMBER_LIMIT,
             parameter: self.config.parameter,
         };
-        self.ask(&request, None).await
+        self.ask(&request, NO_PACKET).await
     }
 
     /// Enables the attacks that the program has declared, and reports which ones cannot be tried.
-    fn declare(&self, opened: &Opened) {
-        let reasons: Vec<_> = opened.expected_refusals.iter().flatten().cloned().map(intern).collect();
+    fn declare(&self, declarations: &Opened) {
+        let reasons: Vec<_> = declarations.expected_refusals.iter().flatten().cloned().map(intern).collect();
         let mut abilities = Abilities::new().expected_refusals(&reasons);
-        if opened.authenticates {
+        if declarations.authenticates {
             abilities = abilities.authenticates(wire::forged);
         }
-        if opened.retries {
+        if declarations.retries {
             abilities = abilities.retries();
         }
-        if let Some(bits) = opened.number_bits {
-            abilities = abilities.number_bits(bits.0);
+        if let Some(NumberBits(bits)) = declarations.number_bits {
+            abilities = abilities.number_bits(bits);
         }
         self.peer.declare(abilities);
-        if opened.sends && opened.number_bits.is_some() {
+        if declarations.sends && declarations.number_bits.is_some() {
             self.peer.observe(&TopicReport::Unavailable(Topic::CrashAfterSkip));
         }
         if !is_traced() {
-            for topic in NEED_TRACING {
+            for topic in TOPICS_THAT_NEED_TRACING {
                 self.peer.observe(&TopicReport::Unavailable(topic));
             }
         }
     }
 
-    async fn send(&mut self, mut message: Message, opened: &Opened) -> Result<(), Stop> {
+    /// Numbers a message and sends it as a packet. If it gets no number, records why it was not sent.
+    async fn send(&mut self, mut message: Message, declarations: &Opened) -> Result<(), Stop> {
         let stamp_ms = self.now_ms();
         let from = self.peer.id().0;
-        let stable_id =
-            opened.retries.then(|| self.boot.session(|session| session.numbering.stable_id(message.id)));
-        let number = if opened.sends {
-            self.ask_for_number(&message, stable_id, opened).await?
+        let stable_id = declarations
+            .retries
+            .then(|| self.boot.with_session(|session| session.numbering.stable_id(message.id)));
+        let number = if declarations.sends {
+            self.ask_for_number(&message, stable_id, declarations).await?
         } else {
-            self.boot.session(|session| session.numbering.next(message.skip_to(), opened.max_number()))
+            self.boot
+                .with_session(|session| session.numbering.next(message.skip_to(), declarations.max_number()))
         };
         let Some(number) = number else {
-            if opened.sends {
+            if declarations.sends {
                 self.peer.withhold(&message);
             } else {
                 self.peer.discard(&message, NUMBERS_USED_UP);
             }
             return Ok(());
         };
+        // The program has not raised its counter as requested, so the packet does not count as a skip.
         if message.skip_to().is_some_and(|skip_to| number < skip_to) {
             message = message.without_skip();
         }
@@ -135,14 +161,16 @@ impl Program {
             from,
             to: message.to.0,
             number,
-            sends: opened.sends,
+            sends: declarations.sends,
             stamp_ms,
             token: message.challenge(),
             message: stable_id,
             unsigned: 0,
             forged: false,
         };
-        if message.copy == 0 {
+        let is_original = message.copy == 0;
+        if is_original {
+            // Failure reports then call the message by the name that the program knows.
             self.peer.name_message(message.id, &wire.message_name());
         }
         self.peer.send(&message, wire.encode(message.bytes));
@@ -154,7 +182,7 @@ impl Program {
         &mut self,
         message: &Message,
         stable_id: Option<u64>,
-        opened: &Opened,
+        declarations: &Opened,
     ) -> Result<Option<u64>, Stop> {
         let reply = self.peer.take_reply(message);
         let request = Request::Send {
@@ -165,26 +193,29 @@ impl Program {
             skip_to: message.skip_to(),
         };
         self.spend_cpu_time().await;
-        let Numbered::Number(number) = self.ask(&request, None).await? else { return Ok(None) };
-        if number > opened.max_number() {
+        let Numbered::Number(number) = self.ask(&request, NO_PACKET).await? else { return Ok(None) };
+        if number > declarations.max_number() {
             let cause =
                 format!("the program gave a packet the number {number}, which exceeds its number_bits");
             return Err(Stop::Aborted(cause));
         }
-        // A retry may reuse a number of its own message.
-        let is_reused =
-            opened.retries && !self.boot.session(|session| session.numbering.record(message.id, number));
+        // A retry may reuse a number of its own message, so `exec/number-once` must not see that number
+        // twice.
+        let is_reused = declarations.retries
+            && !self.boot.with_session(|session| session.numbering.record_if_new(message.id, number));
         if !is_reused {
             self.boot.report(Step::Numbered { to: message.to, number });
         }
         Ok(Some(number))
     }
 
-    async fn receive(&mut self, packet: Packet, opened: &Opened) -> Result<(), Stop> {
-        let header = Wire::decode(&packet.bytes).header(opened);
+    /// Asks the program to decide a packet, and records its verdict.
+    async fn receive(&mut self, packet: Packet, declarations: &Opened) -> Result<(), Stop> {
+        let header = Wire::decode(&packet.bytes).header(declarations);
         let request = Request::Packet { at_ms: self.now_ms(), header: &header };
         self.spend_cpu_time().await;
-        let message = (header.authentic != Some(false)).then(|| packet.id());
+        let is_forged = header.authentic == Some(false);
+        let message = if is_forged { None } else { Some(packet.id()) };
         let Decision { verdict, reply } = self.ask(&request, message).await?;
         if let Some(reply) = reply {
             self.peer.reply(&packet, reply.to_string().into());
@@ -192,7 +223,7 @@ impl Program {
         match verdict {
             Verdict::Accept => self.peer.act(packet),
             Verdict::Refuse { reason } => self.peer.refuse(packet, reason.map_or("unspecified", intern)),
-            Verdict::Challenge { token } => self.peer.challenge(packet, token.0),
+            Verdict::Challenge { token: Number(token) } => self.peer.challenge(packet, token),
         }
         Ok(())
     }
@@ -209,27 +240,31 @@ impl Program {
     async fn ask<A: Answer>(&mut self, request: &Request<'_>, message: Option<MessageId>) -> Result<A, Stop> {
         let line = match &mut self.replica {
             Some(replica) => replica.ask(&mut self.boot, request, message).await?,
-            None => self.ask_alone(request).await?,
+            None => self.ask_without_server(request).await?,
         };
         Ok(A::parse(&line)?)
     }
 
-    /// Without a server, nothing else happens in the simulation until the real process has answered.
-    async fn ask_alone(&mut self, request: &Request<'_>) -> Result<Vec<u8>, Stop> {
+    /// Asks a program that has no server. Nothing else happens in the simulation until the real process has
+    /// answered.
+    async fn ask_without_server(&mut self, request: &Request<'_>) -> Result<Vec<u8>, Stop> {
         let now = self.boot.now();
-        let (batch, answer) = self.boot.process(|process| {
+        // An exit is kept in `answer` instead of being returned at once, because the operations that preceded
+        // it must still reach the disk.
+        let (batch, answer) = self.boot.with_process(|process| {
             process.set_clock(now)?;
             process.send(request)?;
             let Turn { batch, end } = process.wait_for_answer()?;
             match end {
-                Progress::Answered(line) => Ok((batch, Ok(line))),
-                Progress::Exited(status) => Ok((batch, Err(Stop::Exited(status)))),
-                Progress::Asleep | Progress::TimedOut => {
-                    Err(format!("{}; {NO_ANSWER_ADVICE}", process.no_answer(request)))
+                TurnEnd::Answered(line) => Ok((batch, Ok(line))),
+                TurnEnd::Exited(status) => Ok((batch, Err(Stop::Exited(status)))),
+                TurnEnd::Asleep | TurnEnd::TimedOut => {
+                    Err(format!("{}; {NO_ANSWER_ADVICE}", process.timeout_message(request)))
                 }
             }
         })?;
-        self.boot.mirror.apply(&batch, answer.is_ok()).await?;
+        let is_answered = answer.is_ok();
+        self.boot.mirror.apply(&batch, is_answered).await?;
         answer
     }
 

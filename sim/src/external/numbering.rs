@@ -1,4 +1,5 @@
-//! The numbers and message ids of one sender. They outlast its boots.
+//! The packet numbers and message ids of one sender. They are kept in its session, so they survive its
+//! crashes.
 
 use crate::units::MessageId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,13 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Numbering {
     /// The last number that the simulator assigned for a program that does not number its own packets.
     last_number: u64,
+    /// The ids that [`stable_id`](Self::stable_id) has assigned.
     stable_ids: BTreeMap<MessageId, u64>,
     /// The numbers that the program gave to each message, if it declares retries.
     used: BTreeSet<(MessageId, u64)>,
 }
 
 impl Numbering {
-    /// Assigns the next number, or returns `None` if `max` has been used.
+    /// Assigns the next number, which is at least `skip_to`. Returns `None` if it would exceed `max`.
     pub fn next(&mut self, skip_to: Option<u64>, max: u64) -> Option<u64> {
         let number = (self.last_number + 1).max(skip_to.unwrap_or(0));
         if number > max {
@@ -23,14 +25,15 @@ impl Numbering {
         Some(number)
     }
 
-    /// A count from 1 that is the same for every copy of a message.
+    /// The id by which the program knows a message. Ids count from 1, and all retries of a message have the
+    /// same one.
     pub fn stable_id(&mut self, message: MessageId) -> u64 {
         let next = self.stable_ids.len() as u64 + 1;
         *self.stable_ids.entry(message).or_insert(next)
     }
 
-    /// Returns false if the program has given this number to this message before.
-    pub fn record(&mut self, message: MessageId, number: u64) -> bool {
+    /// Records that the program gave this number to this message. Returns false if it has done so before.
+    pub fn record_if_new(&mut self, message: MessageId, number: u64) -> bool {
         self.used.insert((message, number))
     }
 }

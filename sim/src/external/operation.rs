@@ -1,10 +1,15 @@
-//! The file operations of a program. Paths are [encoded](super::file_name) and relative to its working directory.
+//! The file operations of a program. Paths are [encoded](super::file_name) and relative to its working
+//! directory.
+//!
+//! The trace recorder derives them from system calls, and the [`Mirror`](super::mirror::Mirror) applies them
+//! to the simulated disk.
 
 use bytes::Bytes;
 use std::fmt;
 use std::ops::Range;
 
-/// Starts the path that stands for a file opened with `O_TMPFILE`. No relative path starts like this.
+/// The prefix of the placeholder path of a file opened with `O_TMPFILE`. It cannot collide with a relative
+/// path.
 pub const UNNAMED: &str = "/unnamed-";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,14 +19,18 @@ pub enum Operation {
         path: String,
         offset: u64,
         bytes: Bytes,
+        /// Whether it is durable when it returns, as with `O_DSYNC`.
         is_synchronous: bool,
+        /// Whether it went through a shared memory mapping.
         is_mapped: bool,
     },
     SetLength {
         path: String,
         length: u64,
     },
+    /// An fsync of a file.
     Flush(String),
+    /// An fdatasync of a file, or an msync of all of it.
     FlushData(String),
     /// An msync of part of a file. The range is within the file.
     FlushRange {
@@ -31,6 +40,7 @@ pub enum Operation {
     /// A call that looks like a flush but makes nothing durable.
     FalseFlush {
         path: String,
+        /// How reports name the call, such as `sync_file_range`.
         call: &'static str,
     },
     Rename {

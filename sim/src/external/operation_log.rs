@@ -1,4 +1,5 @@
-//! Compares the file operations of two runs of one plan.
+//! Compares the file operations of two runs of one plan, so that a report can name the file at which a
+//! nondeterministic program first behaved differently.
 
 use super::event::{ProgramEvent, Step};
 use super::operation::Operation;
@@ -12,33 +13,48 @@ struct Shape {
     node: NodeId,
     /// `None` for an answer.
     kind: Option<Discriminant<Operation>>,
+    /// The length of a write, and otherwise 0.
     bytes: usize,
+}
+
+#[derive(Clone, Debug)]
+struct LogEntry {
+    shape: Shape,
+    /// `None` for an answer.
+    path: Option<String>,
 }
 
 /// The file operations and answers of one run of an external program.
 #[derive(Clone, Debug, Default)]
-pub struct OperationLog(Vec<(Shape, Option<String>)>);
+pub struct OperationLog {
+    entries: Vec<LogEntry>,
+}
 
 impl OperationLog {
-    /// Takes the run's next line.
+    /// Processes the next line of the run's timeline.
     pub fn follow(&mut self, line: &Line<'_>) {
-        match ProgramEvent::of(line.event) {
+        match ProgramEvent::node_and_step(line.event) {
             Some((node, Step::File(operation))) => {
                 let bytes = if let Operation::Write { bytes, .. } = &operation { bytes.len() } else { 0 };
                 let shape = Shape { node, kind: Some(std::mem::discriminant(&operation)), bytes };
                 let path = if operation.path().is_empty() { "." } else { operation.path() };
-                self.0.push((shape, Some(path.to_owned())));
+                self.entries.push(LogEntry { shape, path: Some(path.to_owned()) });
             }
-            Some((node, Step::Answered(_))) => self.0.push((Shape { node, kind: None, bytes: 0 }, None)),
+            Some((node, Step::Answered(_))) => {
+                let shape = Shape { node, kind: None, bytes: 0 };
+                self.entries.push(LogEntry { shape, path: None });
+            }
             _ => {}
         }
     }
 
-    /// The file of the first operation that differs. If the two runs name different files there, both are returned.
+    /// The file of the first operation that differs. If the two runs name different files there, both are
+    /// returned.
     pub fn first_differing_files(&self, other: &Self) -> Vec<String> {
-        let common = self.0.iter().zip(&other.0).take_while(|(one, other)| one.0 == other.0).count();
-        let mut files: Vec<String> =
-            [self, other].iter().filter_map(|log| log.0.get(common)?.1.clone()).collect();
+        let pairs = self.entries.iter().zip(&other.entries);
+        let first_difference = pairs.take_while(|(left, right)| left.shape == right.shape).count();
+        let differing_path = |log: &Self| log.entries.get(first_difference)?.path.clone();
+        let mut files: Vec<String> = [self, other].into_iter().filter_map(differing_path).collect();
         files.dedup();
         files
     }

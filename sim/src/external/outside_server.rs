@@ -1,7 +1,11 @@
 //! Remembers that a program has connected to a server that Groundhog did not start.
+//!
+//! `--allow` can permit the Unix socket of such a server. The command prints one warning about it when it
+//! exits.
 
 use std::sync::OnceLock;
 
+/// The path of the first such socket in any run.
 static SOCKET: OnceLock<String> = OnceLock::new();
 
 pub(super) fn record(socket: &str) {

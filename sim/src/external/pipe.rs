@@ -1,4 +1,5 @@
-//! Reads several pipes with a timeout and without threads, which a simulation forbids.
+//! Reads a program's output pipes line by line, with a timeout in real time. It polls them, because a
+//! simulation forbids threads.
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::time::{ClockId, clock_gettime};
@@ -20,10 +21,12 @@ pub struct Lines {
 
 impl Lines {
     pub fn extend(&mut self, bytes: &[u8]) {
-        self.bytes.drain(..std::mem::take(&mut self.start));
+        let consumed = std::mem::take(&mut self.start);
+        self.bytes.drain(..consumed);
         self.bytes.extend_from_slice(bytes);
     }
 
+    /// The bytes that have not been consumed.
     pub fn pending(&self) -> &[u8] {
         &self.bytes[self.start..]
     }
@@ -40,7 +43,8 @@ impl Lines {
             self.searched = self.pending().len();
             return None;
         };
-        let line = self.start..self.start + std::mem::take(&mut self.searched) + index;
+        let length = std::mem::take(&mut self.searched) + index;
+        let line = self.start..self.start + length;
         self.start = line.end + 1;
         Some(&self.bytes[line])
     }
@@ -70,10 +74,13 @@ impl Pipe {
     }
 }
 
-/// A limit on real time. `Instant` is simulated during a run, so this asks the kernel. On platforms where that call is
-/// simulated too, the time spent waiting still counts.
+/// A limit on real time. `Instant` is simulated during a run, so this asks the kernel. On platforms where
+/// that call is simulated too, the time spent waiting still counts.
 pub struct Deadline {
+    /// When the limit expires, on the kernel's monotonic clock.
     end: Duration,
+    /// The limit minus all waits in [`read_ready`] that timed out. It expires even if that clock is
+    /// simulated.
     wait_left: Duration,
 }
 
@@ -102,7 +109,8 @@ pub fn read_ready(pipes: [&mut Pipe; 3], deadline: &mut Deadline, wait: Duration
         open.iter().flat_map(|pipe| &pipe.reader).map(|reader| PollFd::new(reader, PollFlags::IN)).collect();
     let wait = deadline.wait_left.min(wait);
     let timeout = Timespec::try_from(wait).map_err(io::Error::other)?;
-    if rustix::io::retry_on_intr(|| poll(&mut polled, Some(&timeout)))? == 0 {
+    let ready_count = rustix::io::retry_on_intr(|| poll(&mut polled, Some(&timeout)))?;
+    if ready_count == 0 {
         deadline.wait_left -= wait;
         return Ok(false);
     }

@@ -1,4 +1,7 @@
 //! Reserves loopback ports, so that parallel runs and other Groundhog processes never use the same one.
+//!
+//! Ports are taken in pairs. The even port is handed out, and must stay free for a server to bind. Groundhog
+//! listens on the odd port above it, which acts as a machine-wide lock on the pair.
 
 use std::io;
 use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
@@ -8,25 +11,29 @@ use std::sync::atomic::{AtomicU32, Ordering};
 /// Replaced with a port in the arguments of a program or a server.
 pub const PLACEHOLDER: &str = "{port}";
 
-/// The ports lie below those that kernels assign, and all have five digits, so that a logged port always has the same length.
-const FIRST: u32 = 20_000;
-const PAIRS: u32 = 6_000;
+/// The ports are below the range that kernels assign, and all have five digits, so that a logged port always
+/// has the same length.
+const FIRST_PORT: u32 = 20_000;
+const PAIR_COUNT: u32 = 6_000;
 
-/// An even port that is free. Listening on the next one reserves it, and leaves the port itself to a server.
+/// A free port, which is reserved until this is dropped.
 pub struct Port {
     pub number: u16,
+    /// Listens on `number + 1`.
     _reservation: TcpListener,
 }
 
 impl Port {
     pub fn reserve() -> io::Result<Self> {
-        // Connections of a crashed server linger, so a port is reused as late as possible.
+        // The search continues where the last one ended. Connections of a crashed server linger, so a port is
+        // reused as late as possible.
         static ATTEMPTS: AtomicU32 = AtomicU32::new(0);
+        // Processes with adjacent ids start their searches this far apart, so that they rarely compete.
         const PAIRS_PER_PROCESS_ID: u32 = 601;
         let start = std::process::id().wrapping_mul(PAIRS_PER_PROCESS_ID);
-        for _ in 0..PAIRS {
-            let pair = start.wrapping_add(ATTEMPTS.fetch_add(1, Ordering::Relaxed)) % PAIRS;
-            match Self::try_reserve((FIRST + 2 * pair) as u16) {
+        for _ in 0..PAIR_COUNT {
+            let pair = start.wrapping_add(ATTEMPTS.fetch_add(1, Ordering::Relaxed)) % PAIR_COUNT;
+            match Self::try_reserve((FIRST_PORT + 2 * pair) as u16) {
                 Err(error) if error.kind() == io::ErrorKind::AddrInUse => {}
                 reserved => return reserved,
             }
@@ -36,6 +43,7 @@ impl Port {
 
     fn try_reserve(number: u16) -> io::Result<Self> {
         let port = Self { number, _reservation: TcpListener::bind((Ipv4Addr::LOCALHOST, number + 1))? };
+        // Check that the port itself is free.
         stop_listening(port.listen()?);
         Ok(port)
     }
@@ -47,7 +55,8 @@ impl Port {
     }
 }
 
-/// Closing is not enough, because a process that another thread is starting holds a copy of every descriptor for a moment.
+/// Makes the kernel refuse connections at once. Closing is not enough, because a process that another thread
+/// is starting holds a copy of every descriptor for a moment.
 pub fn stop_listening(listener: TcpListener) {
     // Some systems cannot shut a listener down.
     let _ = TcpStream::from(OwnedFd::from(listener)).shutdown(Shutdown::Both);

@@ -1,9 +1,14 @@
 //! One boot of a program or a server: real processes that Groundhog drives and observes.
+//!
+//! The program runs in *turns*. Groundhog gives it some input, and reads its trace and its output until it
+//! answers, exits, times out or is *asleep*, which means that all of its threads are blocked. A [`Turn`]
+//! holds the file operations up to that point. These methods block in real time, during which no simulated
+//! time passes.
 
-use super::clock::{self, Reading, SharedClock, Steps};
+use super::clock::{self, ClockReading, SharedClock, WaitSteps};
 use super::command::Role;
 use super::directory::Directory;
-use super::launch::{Launch, Launched};
+use super::launch::{Launch, PreparedCommand};
 use super::pipe::{self, Deadline, Lines, Pipe};
 use super::protocol::{MAX_ANSWER_BYTES, Request, excerpt, extra_output};
 use super::stderr::StderrExcerpt;
@@ -17,17 +22,20 @@ use std::time::Duration;
 /// How long the trace may lag behind a change to the real directory.
 const TRACE_LAG: Duration = Duration::from_secs(2);
 
-/// The range of the silence after which Groundhog checks whether the program is asleep. It doubles while the program is busy.
+/// After the pipes have been silent for some time, Groundhog checks whether the program is asleep. That time
+/// doubles within this range while the program is busy.
 const SHORTEST_SILENCE: Duration = Duration::from_micros(200);
 const LONGEST_SILENCE: Duration = Duration::from_millis(10);
 
-/// If one thread sleeps while another stays busy for this long, the sleep is what the program waits for.
+/// If one thread sleeps while another stays busy for this long, the program is assumed to wait for the end of
+/// the sleep, and its clocks are advanced.
 const BUSY_LIMIT: Duration = Duration::from_secs(2);
 
 pub const NO_ANSWER_ADVICE: &str = "end each answer with a newline and flush it, or raise --answer-timeout";
 
-/// Why a program stopped making progress.
-pub enum Progress {
+/// Why a turn ended.
+pub enum TurnEnd {
+    /// The program wrote this line.
     Answered(Vec<u8>),
     Exited(ExitStatus),
     /// All of its threads are blocked.
@@ -36,14 +44,16 @@ pub enum Progress {
     TimedOut,
 }
 
-/// What the program did until it stopped making progress.
+/// The file operations of one turn, and why it ended.
 pub struct Turn {
     pub batch: Batch,
-    pub end: Progress,
+    pub end: TurnEnd,
 }
 
+/// A running program with its descendants. Dropping it kills them.
 pub struct Process {
-    // Declared first, so that the program is killed before it can see the end of its input and shut down cleanly.
+    // Declared first, so that the program is killed before it can see the end of its input and shut down
+    // cleanly.
     group: ProcessGroup,
     stdin: PipeWriter,
     stdout: Pipe,
@@ -59,6 +69,7 @@ pub struct Process {
     threads: Threads,
     /// Standard output. With tracing it comes from the trace, which orders it among the file operations.
     answers: Lines,
+    /// The real time allowed for one answer.
     pub timeout: Duration,
     /// What remains of the timeout. It runs only while Groundhog waits for this program.
     time_left: Duration,
@@ -68,20 +79,22 @@ impl Process {
     /// Starts the program on `contents`. Without tracing, it finds the files of its previous boot instead.
     pub fn start(launch: &Launch<'_>, contents: &Directory) -> io::Result<Self> {
         let (stdin_reader, stdin) = io::pipe()?;
-        // A program that answers without reading must not block the simulation once the pipe is full.
+        // Make the pipe non-blocking. A program that answers without reading must not block the simulation
+        // once the pipe is full.
         rustix::io::ioctl_fionbio(&stdin, true)?;
         let (stdout, stdout_writer) = Pipe::new()?;
         let (stderr, stderr_writer) = Pipe::new()?;
         let (trace, trace_writer) = Pipe::new()?;
-        let Launched { mut command, recorder, clock } =
+        let PreparedCommand { mut command, recorder, clock } =
             launch.prepare(contents, &trace_writer, &stdout_writer)?;
         // A server's standard output is its log.
         let stdout_writer =
             if launch.role == Role::Server { stderr_writer.try_clone()? } else { stdout_writer };
         command.stdin(stdin_reader).stdout(stdout_writer).stderr(stderr_writer);
         let group = ProcessGroup::spawn(command)?;
+        let is_traced = recorder.is_some();
         Ok(Self {
-            threads: Threads::new(group.0.id(), recorder.is_some()),
+            threads: Threads::new(group.leader.id(), is_traced),
             group,
             stdin,
             stdout,
@@ -97,7 +110,7 @@ impl Process {
         })
     }
 
-    pub fn set_clock(&mut self, now: Reading) -> Result<(), String> {
+    pub fn set_clock(&mut self, now: ClockReading) -> Result<(), String> {
         self.clock.as_mut().map_or(Ok(()), |clock| clock.set(now)).map_err(clock_error)
     }
 
@@ -106,7 +119,8 @@ impl Process {
         self.clock.is_some() && self.threads.processes().into_iter().any(clock::is_ignored_by)
     }
 
-    /// Whether a thread is in a sleep that only the simulated clock ends.
+    /// Whether a thread is in a sleep that only the simulated clock ends. The check wakes it to read the
+    /// clock.
     pub fn has_sleeper(&self) -> bool {
         self.clock.as_ref().is_some_and(SharedClock::wake_sleepers)
     }
@@ -137,23 +151,29 @@ impl Process {
         self.wait_while(|_| true)
     }
 
-    /// Like [`wait_for_answer`](Self::wait_for_answer), but also ends once the program is asleep and listens on its port.
+    /// Like [`wait_for_answer`](Self::wait_for_answer), but also ends once the program is asleep and listens
+    /// on its port.
     pub fn wait_until_listening(&mut self) -> Result<Turn, String> {
-        self.wait_while(|process| {
-            process.recorder.as_ref().is_none_or(|recorder| !recorder.sockets.is_listening)
-        })
+        self.wait_while(|process| !process.is_listening())
     }
 
-    fn wait_while(&mut self, is_waiting: impl Fn(&Self) -> bool) -> Result<Turn, String> {
-        let mut steps = Steps::default();
+    fn is_listening(&self) -> bool {
+        self.recorder.as_ref().is_some_and(|recorder| recorder.sockets.is_listening)
+    }
+
+    /// Runs one turn. While the program is asleep and `should_wait` returns true, the turn continues and its
+    /// clocks run ahead in growing steps.
+    fn wait_while(&mut self, should_wait: impl Fn(&Self) -> bool) -> Result<Turn, String> {
+        let mut steps = WaitSteps::default();
         loop {
-            let step = match self.advance(BUSY_LIMIT)? {
-                Some(Progress::Asleep) if is_waiting(self) => {
-                    let step = steps.take();
+            let step = match self.await_turn_end_within(BUSY_LIMIT)? {
+                Some(TurnEnd::Asleep) if should_wait(self) => {
+                    let step = steps.next_step();
                     self.pause(step);
                     step
                 }
                 Some(end) => return self.end_turn(end),
+                // The program is still busy after `BUSY_LIMIT`.
                 None if self.has_sleeper() => BUSY_LIMIT,
                 None => continue,
             };
@@ -161,15 +181,15 @@ impl Process {
         }
     }
 
-    /// Waits until the program is asleep, even if it answers before that. Its clocks stand still.
+    /// Runs one turn without moving the clocks. After an answer, it also waits until the program is asleep.
     pub fn take_turn(&mut self) -> Result<Turn, String> {
-        let end = self.advance_fully()?;
+        let end = self.await_turn_end()?;
         let turn = self.end_turn(end)?;
-        if let Progress::Answered(_) = turn.end {
-            match self.advance_fully()? {
-                Progress::Answered(extra) => return Err(extra_output(&extra)),
-                Progress::TimedOut => return Err("the program stays busy after its answer".to_owned()),
-                Progress::Exited(_) | Progress::Asleep => {}
+        if let TurnEnd::Answered(_) = turn.end {
+            match self.await_turn_end()? {
+                TurnEnd::Answered(extra) => return Err(extra_output(&extra)),
+                TurnEnd::TimedOut => return Err("the program stays busy after its answer".to_owned()),
+                TurnEnd::Exited(_) | TurnEnd::Asleep => {}
             }
         }
         Ok(turn)
@@ -184,11 +204,11 @@ impl Process {
 
     /// The number of attempts to connect to `{port}` since the previous call.
     pub fn take_connection_attempts(&mut self) -> u64 {
-        self.recorder.as_mut().map_or(0, |recorder| std::mem::take(&mut recorder.sockets.attempts))
+        self.recorder.as_mut().map_or(0, |recorder| std::mem::take(&mut recorder.sockets.connection_attempts))
     }
 
-    fn end_turn(&mut self, end: Progress) -> Result<Turn, String> {
-        if let Progress::Exited(_) = end {
+    fn end_turn(&mut self, end: TurnEnd) -> Result<Turn, String> {
+        if let TurnEnd::Exited(_) = end {
             // The trace does not show every such failure: a full disk can also end a program with SIGBUS.
             workspace::check_free_space()?;
         }
@@ -196,20 +216,26 @@ impl Process {
         Ok(Turn { batch, end })
     }
 
-    fn advance_fully(&mut self) -> Result<Progress, String> {
-        Ok(self.advance(self.time_left)?.unwrap_or(Progress::TimedOut))
+    /// Waits for the end of a turn, for as long as the timeout permits.
+    fn await_turn_end(&mut self) -> Result<TurnEnd, String> {
+        Ok(self.await_turn_end_within(self.time_left)?.unwrap_or(TurnEnd::TimedOut))
     }
 
-    /// Follows the program for at most `limit`. Returns `None` if it is still busy then.
-    fn advance(&mut self, limit: Duration) -> Result<Option<Progress>, String> {
+    /// Waits at most `limit` for the end of a turn, and counts the wait towards the timeout. Returns `None`
+    /// if the program is still busy then.
+    fn await_turn_end_within(&mut self, limit: Duration) -> Result<Option<TurnEnd>, String> {
         let limit = limit.min(self.time_left);
         let mut deadline = Deadline::after(limit);
-        let progress = self.follow(&mut deadline)?;
+        let end = self.read_until_turn_end(&mut deadline)?;
         self.time_left -= limit - deadline.time_left();
-        Ok(if progress.is_none() && self.time_left.is_zero() { Some(Progress::TimedOut) } else { progress })
+        if end.is_none() && self.time_left.is_zero() {
+            return Ok(Some(TurnEnd::TimedOut));
+        }
+        Ok(end)
     }
 
-    fn follow(&mut self, deadline: &mut Deadline) -> Result<Option<Progress>, String> {
+    /// Reads the pipes until the program answers, exits or is asleep. Returns `None` at the deadline.
+    fn read_until_turn_end(&mut self, deadline: &mut Deadline) -> Result<Option<TurnEnd>, String> {
         let mut silence = SHORTEST_SILENCE;
         loop {
             if self.answers.pending().len() > MAX_ANSWER_BYTES {
@@ -217,36 +243,41 @@ impl Process {
                 return Err(format!("the program's answer is longer than {MAX_ANSWER_BYTES} bytes: {start}"));
             }
             if let Some(line) = self.answers.next_line() {
-                return Ok(Some(Progress::Answered(line.to_vec())));
+                return Ok(Some(TurnEnd::Answered(line.to_vec())));
             }
-            if self.consume()? {
+            if self.process_buffered_input()? {
                 continue;
             }
             if deadline.has_passed() {
                 return Ok(None);
             }
-            if self.read(deadline, silence)? {
+            if self.read_pipes(deadline, silence)? {
                 silence = SHORTEST_SILENCE;
                 continue;
             }
             silence = LONGEST_SILENCE.min(silence * 2);
             // It may have written something just before it stopped.
-            if let Some(progress) = self.stopped()?
-                && !self.read(deadline, Duration::ZERO)?
+            if let Some(end) = self.check_exited_or_asleep()?
+                && !self.read_pipes(deadline, Duration::ZERO)?
             {
-                return Ok(Some(progress));
+                return Ok(Some(end));
             }
         }
     }
 
-    fn stopped(&mut self) -> Result<Option<Progress>, String> {
+    fn check_exited_or_asleep(&mut self) -> Result<Option<TurnEnd>, String> {
         let exit =
-            self.group.0.try_wait().map_err(|error| format!("cannot wait for the program: {error}"))?;
-        Ok(exit.map(Progress::Exited).or_else(|| self.threads.are_asleep().then_some(Progress::Asleep)))
+            self.group.leader.try_wait().map_err(|error| format!("cannot wait for the program: {error}"))?;
+        Ok(match exit {
+            Some(status) => Some(TurnEnd::Exited(status)),
+            None if self.threads.are_asleep() => Some(TurnEnd::Asleep),
+            None => None,
+        })
     }
 
-    /// Processes the next piece of buffered input. Returns false if there is none.
-    fn consume(&mut self) -> Result<bool, String> {
+    /// Processes the next buffered line of the trace, or all buffered output if tracing is off. Returns false
+    /// if there is none.
+    fn process_buffered_input(&mut self) -> Result<bool, String> {
         let output = match &mut self.recorder {
             Some(recorder) => {
                 let line = self.trace.lines.next_line();
@@ -257,13 +288,15 @@ impl Process {
             None if self.stdout.lines.pending().is_empty() => None,
             None => Some(self.stdout.lines.pending().to_vec()),
         };
+        // The output has just been copied, or it comes from the trace.
         self.stdout.lines.keep_last(0);
         let Some(output) = output else { return Ok(false) };
         self.answers.extend(&output);
         Ok(true)
     }
 
-    fn read(&mut self, deadline: &mut Deadline, wait: Duration) -> Result<bool, String> {
+    /// Waits at most `wait` for output on any pipe. Returns whether one was ready.
+    fn read_pipes(&mut self, deadline: &mut Deadline, wait: Duration) -> Result<bool, String> {
         let read = pipe::read_ready([&mut self.trace, &mut self.stdout, &mut self.stderr], deadline, wait);
         self.stderr_excerpt.take_from(&mut self.stderr.lines);
         read.map_err(|error| format!("cannot read from the program: {error}"))
@@ -277,31 +310,32 @@ impl Process {
         }
     }
 
-    /// Checks that the trace explains everything in the real directory.
+    /// Checks that the trace explains everything in the real directory, and waits for a trace that lags
+    /// behind.
     pub fn verify(&mut self) -> Result<(), String> {
         let mut deadline = Deadline::after(TRACE_LAG);
-        self.read(&mut deadline, Duration::ZERO)?;
+        self.read_pipes(&mut deadline, Duration::ZERO)?;
         loop {
-            while self.consume()? {}
+            while self.process_buffered_input()? {}
             self.check_no_extra_output()?;
             let Some(recorder) = &mut self.recorder else { return Ok(()) };
             let Some(path) = recorder.unexplained_change()? else { return Ok(()) };
             if deadline.has_passed() {
                 return Err(format!("{path} changed in a way that the trace does not show"));
             }
-            self.read(&mut deadline, LONGEST_SILENCE)?;
+            self.read_pipes(&mut deadline, LONGEST_SILENCE)?;
         }
     }
 
     /// The first and the last lines of standard error.
     pub fn stderr(&mut self) -> Vec<String> {
         // Whatever has been read is still worth reporting if this fails.
-        let _ = self.read(&mut Deadline::after(Duration::ZERO), Duration::ZERO);
+        let _ = self.read_pipes(&mut Deadline::after(Duration::ZERO), Duration::ZERO);
         self.stderr_excerpt.lines()
     }
 
     /// The reason for ending a run in which the program has timed out.
-    pub fn no_answer(&self, request: &Request<'_>) -> String {
+    pub fn timeout_message(&self, request: &Request<'_>) -> String {
         format!("the program did not answer {} within {:?}", request.to_json(), self.timeout)
     }
 }

@@ -1,5 +1,10 @@
-//! Presents the external program to the simulator.
+//! Presents the external program to the simulator as the protection `exec`.
+//!
+//! It has two layers. [`Proxy`] is a [`Program`], so it gets the workload, the attacks and the invariants
+//! that every program has. [`Supervised`] wraps the result to add what real processes and a shared server
+//! need.
 
+use super::boot::with_world;
 use super::gate::generate::{self, ServerKeys};
 use super::gate::{self, faults, server};
 use super::invariants::{NoExit, NumberOnce};
@@ -36,11 +41,13 @@ impl Program for Proxy {
     const SECTIONS: &'static [Section] = &[Exec::SECTION];
     const OPTIONAL_SECTIONS: &'static [Section] = &[Timing::SECTION];
 
-    /// A plan does not depend on the program, so it has every attack. Those that the program does not declare have no effect.
+    /// A plan does not depend on the program, so it has every attack. Those that the program does not declare
+    /// have no effect.
     fn abilities(&self) -> Abilities {
         Abilities::new().authenticates(wire::forged).retries().number_bits(NUMBER_BITS)
     }
 
+    /// Returns the packet with its unsigned field changed, for a replay.
     fn altered(&self, packet: &Bytes) -> Bytes {
         wire::altered(packet)
     }
@@ -49,22 +56,28 @@ impl Program for Proxy {
         settings::conflict(scenario)
     }
 
+    /// Runs one boot of a node, as the server or as the program.
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
-        match peer.0.shared().with(|world| PlanFields::of(&world.plan).server) {
+        match with_world(&peer, |world| PlanFields::of(&world.plan).server) {
             Some(server) if server == peer.id() => Box::pin(server::run(peer)),
-            server => Box::pin(node::run(peer, server.is_some())),
+            server => {
+                let has_server = server.is_some();
+                Box::pin(node::run(peer, has_server))
+            }
         }
     }
 
     fn invariants(&self) -> Vec<Box<dyn Invariant>> {
         let mut invariants = default_invariants();
-        // Only acting twice is more severe. A reused number also causes refusals, so it must outrank them.
+        // The list is ordered by severity, and only its first entry, `program/acted-once`, is more severe
+        // than these. A reused number also causes refusals, so it must outrank their invariants.
         invariants.splice(1..1, [judged(NumberOnce::default()), judged(NoExit::default())]);
         invariants
     }
 }
 
-/// Adds what a [`Program`] has no hooks for: aimed replays, plan restrictions, a server, and stopping processes.
+/// Adds what a [`Program`] has no hooks for: aimed replays, plan restrictions, a server, and stopping
+/// processes.
 struct Supervised {
     inner: Protected,
     vocabulary: Vocabulary,
@@ -75,19 +88,21 @@ impl Protection for Supervised {
         true
     }
 
+    /// Generates the nodes, actions and faults of a plan.
     fn draw(&self, draft: &mut Draft) {
         if settings::has_server() {
             generate::add_server(draft);
         }
         self.inner.draw(draft);
-        generate::attacks_and_faults(draft);
+        generate::add_attacks_and_faults(draft);
         replays::generate(draft);
         crash_times::spread(draft);
-        let timed_boots: u8 = draft.roll(&TIMING.timed_boots, &mut draft.dice(TIMING.timed_boots.path, 0));
+        let timed_boots: u8 = settings::sample(draft, &TIMING.timed_boots);
         draft.own.change(|fields: &mut PlanFields| fields.instant_boots = timed_boots == 0);
     }
 
     fn check(&self, plan: &Plan) -> Result<(), PlanError> {
+        // The inner protection does not know the faults of the gate, so it checks the plan without them.
         let without_gate_faults = settings::check_server(plan)?;
         self.inner.check(without_gate_faults.as_ref().unwrap_or(plan))?;
         settings::check(plan)
@@ -97,12 +112,14 @@ impl Protection for Supervised {
         PlanFields::of(plan).server
     }
 
+    /// Describes a fault for reports.
     fn told_fault(&self, plan: &Plan, fault: &Fault, own: &Entry) -> FaultDescription {
         faults::describe(plan, own).unwrap_or_else(|| self.inner.told_fault(plan, fault, own))
     }
 
     fn begin_fault(&self, world: &mut World, index: usize) -> bool {
         faults::begin(world, index);
+        // The world is to end the fault at its planned time.
         true
     }
 
@@ -110,16 +127,18 @@ impl Protection for Supervised {
         faults::end(world, index);
     }
 
+    /// Breaks the connections of a crashed node, and kills its processes.
     fn died(&self, world: &mut World, node: NodeId) {
         self.inner.died(world, node);
         if settings::has_server() {
-            gate::with(world, |gate| gate.node_crashed(node));
+            gate::with_gate(world, |gate| gate.node_crashed(node));
         }
         if let Err(cause) = sessions::with(node, Session::stop) {
             world.abort(cause);
         }
     }
 
+    /// Kills all processes at the end of a run.
     fn over(&self, world: &mut World) {
         self.inner.over(world);
         gate::remove();
@@ -140,6 +159,7 @@ impl Protection for Supervised {
         self.inner.at_rest_us(plan)
     }
 
+    /// Describes an action for reports, with the declaration that an attack depends on.
     fn told(&self, node: NodeId, act: &Entry) -> String {
         let description = self.inner.told(node, act);
         let declaration = match act.read::<Attack>() {
@@ -150,6 +170,8 @@ impl Protection for Supervised {
         };
         format!("only if the program declares {declaration}: {description}")
     }
+
+    // The remaining methods only delegate.
 
     fn set_up(&self, plan: &Arc<Plan>, invariants: &InvariantSelection) -> Result<Setup, PlanError> {
         self.inner.set_up(plan, invariants)

@@ -1,4 +1,7 @@
 //! Version 1 of the JSON-lines protocol, which `docs/exec.md` specifies.
+//!
+//! Groundhog writes one [`Request`] per line, and parses the line that the program returns as the matching
+//! [`Answer`].
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -11,6 +14,7 @@ pub const MAX_ANSWER_BYTES: usize = 16_384;
 /// JavaScript represents every integer of this width exactly.
 pub const NUMBER_BITS: u32 = 53;
 
+/// All numbers in the protocol are below this.
 pub const NUMBER_LIMIT: u64 = 1 << NUMBER_BITS;
 
 #[derive(Serialize)]
@@ -103,7 +107,8 @@ pub struct Opened {
 impl Opened {
     /// The highest packet number that the program supports.
     pub fn max_number(&self) -> u64 {
-        self.number_bits.map_or(NUMBER_LIMIT, |bits| 1 << bits.0) - 1
+        let limit = self.number_bits.map_or(NUMBER_LIMIT, |NumberBits(bits)| 1 << bits);
+        limit - 1
     }
 }
 
@@ -135,6 +140,7 @@ pub enum Numbered {
     Withheld,
 }
 
+/// The JSON form of [`Numbered`], before the check that exactly one field is set.
 #[derive(Deserialize)]
 struct NumberedFields {
     number: Option<Number>,
@@ -192,6 +198,7 @@ impl TryFrom<u64> for Number {
     }
 }
 
+/// The error message for output that answers no request.
 pub fn extra_output(output: &[u8]) -> String {
     format!("the program wrote more than one line for a request: {}", excerpt(output))
 }
@@ -222,7 +229,11 @@ mod tests {
             let line = format!(r#"{{"ready":true,"number_bits":{bits}}}"#);
             Opened::parse(line.as_bytes()).ok().map(|opened| opened.max_number())
         };
-        assert_eq!([8, 64, 0, 65, -1].map(max), [Some(255), Some(NUMBER_LIMIT - 1), None, None, None]);
+        assert_eq!(max(8), Some(255));
+        assert_eq!(max(64), Some(NUMBER_LIMIT - 1));
+        for invalid_bits in [0, 65, -1] {
+            assert_eq!(max(invalid_bits), None);
+        }
     }
 
     #[test]

@@ -1,12 +1,17 @@
 //! Describes the packet that a node accepted for the second time, and how much it had accepted in between.
+//!
+//! The sentence ends the `cause` of a failure. The counts show, for example, whether the replay had fallen
+//! out of a window.
 
 use crate::program::prelude::*;
 use crate::units::REPLAYED;
 use crate::words::{count, counted};
 
-/// The numbers of packets that a node had accepted when it accepted one copy of a message.
+/// One acceptance of a message, with the numbers of packets that the node had accepted up to and including
+/// it.
 #[derive(Clone, Copy)]
 struct Acceptance {
+    /// 0 for the original, [`REPLAYED`] for a replay, and otherwise the number of the retry.
     copy: u32,
     from_sender: u64,
     from_anyone: u64,
@@ -16,26 +21,33 @@ struct Acceptance {
 #[derive(Default)]
 pub struct Repetitions {
     senders: BTreeMap<MessageId, NodeId>,
+    /// The messages of which a copy other than the original was sent.
     retried: BTreeSet<MessageId>,
     /// The number of accepted packets by receiver and sender.
-    accepted: BTreeMap<NodeId, BTreeMap<NodeId, u64>>,
+    accepted_counts: BTreeMap<NodeId, BTreeMap<NodeId, u64>>,
+    /// The latest acceptance, by receiver and message.
     latest: BTreeMap<(NodeId, MessageId), Acceptance>,
 }
 
 impl Repetitions {
-    /// Returns a sentence if this event is a node's acceptance of a message that it had accepted before.
-    pub fn follow(&mut self, event: &Event<'_>) -> Option<String> {
+    /// Records an event. Returns a sentence if it is a node's acceptance of a message that the node had
+    /// accepted before.
+    pub fn describe_repetition(&mut self, event: &Event<'_>) -> Option<String> {
         match *event {
+            // The workload hands a message to its sender.
             Event::Intended { message, node, .. } => _ = self.senders.insert(message, node),
             Event::FrameSent { message: Some(message), copy: 1.., .. } => _ = self.retried.insert(message),
             _ => {}
         }
         let NodeEvent::Acted { message, node, copy, .. } = event.seen::<NodeEvent>()? else { return None };
         let sender = *self.senders.get(&message)?;
-        let accepted = self.accepted.entry(node).or_default();
-        *accepted.entry(sender).or_default() += 1;
-        let second =
-            Acceptance { copy, from_sender: accepted[&sender], from_anyone: accepted.values().sum() };
+        let accepted_counts = self.accepted_counts.entry(node).or_default();
+        *accepted_counts.entry(sender).or_default() += 1;
+        let second = Acceptance {
+            copy,
+            from_sender: accepted_counts[&sender],
+            from_anyone: accepted_counts.values().sum(),
+        };
         let first = self.latest.insert((node, message), second)?;
         let packet = match copy {
             REPLAYED if self.retried.contains(&message) => "a replay of the message or of its retry",
@@ -44,6 +56,7 @@ impl Repetitions {
             0 => "the original, which another copy had overtaken",
             _ => "a retry by the sender",
         };
+        // Count the acceptances strictly between the two.
         let from_sender = second.from_sender - first.from_sender - 1;
         let from_others = second.from_anyone - first.from_anyone - 1 - from_sender;
         let newer = counted(from_sender, "newer packet");

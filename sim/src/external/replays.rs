@@ -1,6 +1,7 @@
-//! Aims replays at the packets that a crash is most likely to lose. Real processes are too slow to rely on random replays.
+//! Adds replay attacks to a plan, aimed at the packets that a crash or an expiry is most likely to lose. Real
+//! processes are too slow to rely on random replays.
 
-use super::settings::EXEC;
+use super::settings::{EXEC, sample};
 use crate::plan::check::MAX_RUN_US;
 use crate::plan::{Draft, FaultKind, When};
 use crate::program::attacks::generate::{final_replays, replay_after_faults};
@@ -14,33 +15,38 @@ const ALTERED_REPLAYS: u32 = 2;
 /// The number of messages that follow the workload, each a little less than one horizon after the last.
 const HORIZON_ROUNDS: u64 = 4;
 
-/// The replay of such a message precedes the end of its horizon by this fraction of it.
-const HORIZON_MARGIN: u64 = 32;
+/// Such a message is replayed just before its horizon ends. The margin is the horizon divided by this.
+const HORIZON_MARGIN_DIVISOR: u64 = 32;
 
+/// Adds replays just after each timed crash, after all faults have ended, and near the end of the time
+/// horizon.
 pub fn generate(draft: &mut Draft) {
-    let latest = draft.roll(&EXEC.recent_replays, &mut draft.dice(EXEC.recent_replays.path, 0));
-    let recent = Selection { latest, older: false, altered: false };
-    if latest > 0 {
+    let recent_count: u32 = sample(draft, &EXEC.recent_replays);
+    let recent = Selection { latest: recent_count, older: false, altered: false };
+    if recent_count > 0 {
         for fault in draft.faults.clone() {
             // Crashes that wait for a trigger have no time yet, and `crashes.recent_replays` covers them.
-            if let (When::Time { us: us @ 1.. }, FaultKind::Crash { node, .. }) = (fault.at, fault.kind)
+            if let (When::Time { us: crash_us }, FaultKind::Crash { node, .. }) = (fault.at, fault.kind)
+                && crash_us > 0
                 && draft.server != Some(node)
             {
-                add_action(draft, us + 1, node, &Attack::ReplayAccepted(recent));
+                add_action(draft, crash_us + 1, node, &Attack::ReplayAccepted(recent));
             }
         }
     }
-    if latest > final_replays(draft) {
+    // Every plan ends with `attacks.final_replays` replays, so add more only if they reach further back.
+    if recent_count > final_replays(draft) {
         replay_after_faults(draft, recent);
     }
     replay_after_faults(draft, Selection { latest: ALTERED_REPLAYS, older: false, altered: true });
-    cover_horizons(draft);
+    add_horizon_replays(draft);
 }
 
-/// Keeps one message within its horizon for several horizons after the workload. Otherwise a store that drops all of its ids at
-/// once, as an expiry of a whole set does, would have only old ones by then.
-fn cover_horizons(draft: &mut Draft) {
-    let horizon_ms: u64 = draft.roll(&GUARANTEE.horizon_ms, &mut draft.dice(GUARANTEE.horizon_ms.path, 0));
+/// After the workload, repeatedly sends one message and replays it just within `guarantee.horizon_ms`. This
+/// finds a store that drops all of its ids at once, as an expiry of a whole set does. Otherwise such a store
+/// would hold only expired ids by then.
+fn add_horizon_replays(draft: &mut Draft) {
+    let horizon_ms: u64 = sample(draft, &GUARANTEE.horizon_ms);
     let first_burst = draft.actions.iter().find_map(|action| match action.act.read() {
         Ok(Act::Send(burst)) => Some((action.node, burst)),
         _ => None,
@@ -50,13 +56,15 @@ fn cover_horizons(draft: &mut Draft) {
         return;
     }
     let Some((from, burst)) = first_burst else { return };
-    let interval_us = horizon_ms * 1_000 - horizon_ms * 1_000 / HORIZON_MARGIN;
+    let horizon_us = horizon_ms * 1_000;
+    let interval_us = horizon_us - horizon_us / HORIZON_MARGIN_DIVISOR;
     for round in 0..=HORIZON_ROUNDS {
         let at_us = draft.end_us + round * interval_us;
         if at_us >= MAX_RUN_US {
             return;
         }
         if round > 0 {
+            // Replay the previous round's message.
             let latest = Selection { latest: 1, older: false, altered: false };
             add_action(draft, at_us, burst.to, &Attack::ReplayAccepted(latest));
         }

@@ -1,4 +1,8 @@
 //! Follows how each request of a replica used the shared server, to explain why a message was accepted twice.
+//!
+//! It finds the causes that need no crash of the server: a race, or a replica that accepted without a reply.
+//! For the other cases, it gives [`diagnosis`](super::diagnosis) the server's file operations for each
+//! acceptance.
 
 use super::event::{ProgramEvent, Step};
 use super::losses::RequestWork;
@@ -6,18 +10,21 @@ use crate::ledger::observer::Line;
 use crate::program::prelude::*;
 use std::sync::Arc;
 
+/// How the current request of one replica has used the server.
 #[derive(Default)]
 struct Request {
-    first_call: Option<SimTime>,
+    /// When its first call reached the server.
+    first_call_at: Option<SimTime>,
     /// Whether a connection has failed, and no reply has arrived since.
     has_met_fault: bool,
     /// What the server did to its files for the request's calls.
     work: Arc<RequestWork>,
     /// The number of the server's crashes before its latest reply.
-    crashes: usize,
+    server_crashes: usize,
 }
 
-struct Accepted {
+/// A request that ended with the acceptance of a message.
+struct AcceptingRequest {
     replica: NodeId,
     at: SimTime,
     request: Request,
@@ -26,41 +33,50 @@ struct Accepted {
 /// A replica's acceptance of a message.
 pub struct Acceptance {
     pub message: MessageId,
+    /// What the server did to its files for the request's calls.
     pub work: Arc<RequestWork>,
-    /// The number of the server's crashes before its last reply. It can crash again while that reply is in flight.
-    pub crashes: usize,
-    /// For a repeated one: the reasons that need no crash of the server.
+    /// The number of the server's crashes before its last reply. It can crash again while that reply is in
+    /// flight.
+    pub server_crashes: usize,
+    /// If the message was accepted before: the explanations that need no crash of the server.
     pub causes: Vec<String>,
-    /// For a repeated one: the time since the previous acceptance.
-    pub since_first_us: u64,
+    /// If the message was accepted before: the time since then.
+    pub since_previous_us: u64,
 }
 
+/// Tracks the requests of all replicas over one run.
 #[derive(Default)]
 pub struct ServerUse {
+    /// `None` until a server has started to listen.
     pub server: Option<NodeId>,
     /// The number of its crashes before its current boot.
-    crashes: usize,
+    server_crashes: usize,
+    /// The replica whose call the server ran last.
     caller: Option<NodeId>,
+    /// The current request of each replica.
     requests: BTreeMap<NodeId, Request>,
-    accepted: BTreeMap<MessageId, Accepted>,
+    /// The latest request that accepted each message.
+    accepted: BTreeMap<MessageId, AcceptingRequest>,
 }
 
 impl ServerUse {
-    /// Returns the acceptance in this line, if the run has a server.
-    pub fn follow(&mut self, line: &Line<'_>) -> Option<Acceptance> {
-        match ProgramEvent::of(line.event) {
+    /// Records a line of the timeline. If the run has a server and the line is an acceptance, returns that.
+    pub fn record_event(&mut self, line: &Line<'_>) -> Option<Acceptance> {
+        match ProgramEvent::node_and_step(line.event) {
             Some((node, Step::Listening)) => {
                 self.server = Some(node);
-                self.crashes = line.event.seen::<ProgramEvent>()?.life.0 as usize;
+                // Boots count from 0, so the boot number is the number of earlier crashes.
+                let boot = line.event.seen::<ProgramEvent>()?.life;
+                self.server_crashes = boot.0 as usize;
             }
             Some((_, Step::Called { from, .. })) => {
                 self.caller = Some(from);
-                self.requests.entry(from).or_default().first_call.get_or_insert(line.at);
+                self.requests.entry(from).or_default().first_call_at.get_or_insert(line.at);
             }
             Some((node, Step::Answered(work))) if Some(node) == self.server => {
                 let request = self.requests.entry(self.caller?).or_default();
                 request.work = Arc::new(request.work.followed_by(&work));
-                request.crashes = self.crashes;
+                request.server_crashes = self.server_crashes;
             }
             Some((node, Step::ConnectionRefused | Step::Disconnected)) => {
                 self.requests.entry(node).or_default().has_met_fault = true;
@@ -70,11 +86,13 @@ impl ServerUse {
             }
             _ => {}
         }
+        // Without a server there is nothing to explain.
         self.server?;
         match (*line.event, line.event.seen::<NodeEvent>()) {
             (_, Some(NodeEvent::Acted { message, node, .. })) => {
                 return Some(self.accept(node, message, line.at));
             }
+            // A request also ends with a refusal, or with the answer to `open`.
             (Event::Ready { node, .. }, _) | (_, Some(NodeEvent::Refused { node, .. })) => {
                 _ = self.requests.remove(&node)
             }
@@ -84,37 +102,41 @@ impl ServerUse {
     }
 
     fn accept(&mut self, replica: NodeId, message: MessageId, at: SimTime) -> Acceptance {
-        let second = Accepted { replica, at, request: self.requests.remove(&replica).unwrap_or_default() };
+        let current =
+            AcceptingRequest { replica, at, request: self.requests.remove(&replica).unwrap_or_default() };
         let mut acceptance = Acceptance {
             message,
-            work: Arc::clone(&second.request.work),
-            crashes: second.request.crashes,
+            work: Arc::clone(&current.request.work),
+            server_crashes: current.request.server_crashes,
             causes: Vec::new(),
-            since_first_us: 0,
+            since_previous_us: 0,
         };
-        if let Some(first) = self.accepted.get(&message) {
-            acceptance.causes = causes(first, &second);
-            acceptance.since_first_us = at.as_us() - first.at.as_us();
+        if let Some(previous) = self.accepted.get(&message) {
+            acceptance.causes = causes_without_crash(previous, &current);
+            acceptance.since_previous_us = at.as_us() - previous.at.as_us();
         }
-        self.accepted.insert(message, second);
+        self.accepted.insert(message, current);
         acceptance
     }
 }
 
-fn causes(first: &Accepted, second: &Accepted) -> Vec<String> {
+/// Explains two acceptances of one message without a crash of the server. Empty if nothing else explains
+/// them.
+fn causes_without_crash(first: &AcceptingRequest, second: &AcceptingRequest) -> Vec<String> {
     let mut causes = Vec::new();
-    for Accepted { replica, at, request } in [first, second] {
+    for AcceptingRequest { replica, at, request } in [first, second] {
         if request.has_met_fault {
             causes.push(format!(
                 "{replica} accepted the message (t={at}) although its connection to the server had failed"
             ));
-        } else if request.first_call.is_none() {
+        } else if request.first_call_at.is_none() {
             causes.push(format!(
                 "{replica} accepted the message (t={at}) before any call had reached the server"
             ));
         }
     }
-    if causes.is_empty() && second.request.first_call.is_some_and(|called| called <= first.at) {
+    let requests_overlap = second.request.first_call_at.is_some_and(|called_at| called_at <= first.at);
+    if causes.is_empty() && requests_overlap {
         causes.push(format!(
             "a race: the server had run calls of both {} and {} before either accepted the message",
             first.replica, second.replica

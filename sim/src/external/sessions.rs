@@ -1,7 +1,8 @@
-//! The state of each node that outlasts its boots. Every run has its own thread, so the state is thread-local.
+//! The state of each node that outlasts its boots. Every run has its own thread, so the state is
+//! thread-local.
 
 use super::ExternalProgram;
-use super::clock::Reading;
+use super::clock::ClockReading;
 use super::command::Role;
 use super::directory::Directory;
 use super::launch::Launch;
@@ -19,10 +20,12 @@ thread_local! {
     static SESSIONS: RefCell<BTreeMap<NodeId, Session>> = const { RefCell::new(BTreeMap::new()) };
 }
 
+/// One node's real process and directory, and its bookkeeping, for the length of a run.
 #[derive(Default)]
 pub struct Session {
+    /// `None` while the node is down.
     pub process: Option<Process>,
-    /// The same at every boot, in case the program stores absolute paths.
+    /// The node's real directory. It is the same at every boot, in case the program stores absolute paths.
     home: Option<NodeDirectory>,
     /// Whether the initial files have been put on its disk.
     pub has_image: bool,
@@ -30,6 +33,7 @@ pub struct Session {
     pub losses: LossTracker,
 }
 
+/// Calls `action` with the node's session, which is created on first use.
 pub fn with<T>(node: NodeId, action: impl FnOnce(&mut Session) -> T) -> T {
     SESSIONS.with_borrow_mut(|sessions| action(sessions.entry(node).or_default()))
 }
@@ -40,16 +44,20 @@ pub fn take_all() -> impl Iterator<Item = Session> {
 }
 
 impl Session {
+    /// Starts the process on the files in `contents`. [`Launch`] describes the other arguments.
     pub fn start(
         &mut self,
         program: &ExternalProgram,
         role: Role,
         port: Option<u16>,
-        now: Reading,
+        now: ClockReading,
         random_seed: Option<u64>,
         contents: &Directory,
     ) -> io::Result<()> {
-        let home = self.home.take().map_or_else(NodeDirectory::new, Ok)?;
+        let home = match self.home.take() {
+            Some(home) => home,
+            None => NodeDirectory::new()?,
+        };
         let launch = Launch { program, role, home: self.home.insert(home), port, now, random_seed };
         self.process = Some(Process::start(&launch, contents)?);
         Ok(())
@@ -60,14 +68,14 @@ impl Session {
     }
 
     /// Appends standard error to the reason for aborting a run.
-    pub fn explain(&mut self, cause: String) -> String {
+    pub fn append_stderr(&mut self, cause: String) -> String {
         join_abort_reason(&cause, &self.stderr())
     }
 
     /// Checks that no change to the directory went unobserved, and kills the process.
     pub fn stop(&mut self) -> Result<(), String> {
         let verified =
-            self.process.as_mut().map_or(Ok(()), Process::verify).map_err(|cause| self.explain(cause));
+            self.process.as_mut().map_or(Ok(()), Process::verify).map_err(|cause| self.append_stderr(cause));
         self.process = None;
         verified
     }

@@ -6,7 +6,7 @@ use crate::plan::check::{ensure, within};
 use crate::plan::crash_model::Point;
 use crate::plan::generator::clocks::TOLERANCE_MS;
 use crate::plan::scenario::WAIT_US;
-use crate::plan::{Death, DiskFault, FaultKind, Plan, PlanError, Scenario, When};
+use crate::plan::{Death, DiskFault, Draft, FaultKind, Key, Plan, PlanError, Scenario, When};
 use crate::program::Act;
 use crate::program::plan_fields::PlanFields;
 use serde::Deserialize;
@@ -33,6 +33,7 @@ crate::section! {
     }
 }
 
+/// The keys of `[exec]` that a node reads from its plan.
 #[derive(Deserialize)]
 pub struct Config {
     pub parameter: u64,
@@ -43,6 +44,7 @@ pub struct Config {
 /// Each node needs two processes and five descriptors, in every parallel run.
 const MAX_NODES: usize = 32;
 
+/// The reasons for rejecting a setting, as error messages give them.
 const NO_ERRORS: &str =
     "disk errors cannot be injected into an external program, which has already seen each call succeed";
 const NO_CASE_FOLDING: &str = "an external program sees the case sensitivity of the real file system";
@@ -90,8 +92,20 @@ pub fn has_server() -> bool {
     ExternalProgram::installed().is_some_and(ExternalProgram::has_server)
 }
 
+/// Samples a key that has one value per plan. Every call returns the same value.
+pub fn sample<T: TryFrom<i64>>(draft: &Draft, key: &Key) -> T {
+    draft.roll(key, &mut draft.dice(key.path, 0))
+}
+
+/// Whether the key is above 0 for some seed.
+pub fn can_be_positive(scenario: &Scenario, key: &Key) -> bool {
+    let (_, greatest) = scenario.draw(key).bounds();
+    greatest > 0
+}
+
+/// Finds a key that is enabled although it cannot work. Returns its path and the reason.
 pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
-    let mut enabled = scenario.protection.vocabulary().keys().filter(|key| scenario.draw(key).bounds().1 > 0);
+    let mut enabled = scenario.protection.vocabulary().keys().filter(|key| can_be_positive(scenario, key));
     enabled.find_map(|key| {
         let reason = match UNSUPPORTED.iter().find(|(paths, _)| paths.contains(&key.path)) {
             Some((_, reason)) => reason,
@@ -102,7 +116,8 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     })
 }
 
-/// Checks the server's node and the faults of its gate. Returns the plan without those faults.
+/// Checks the server's node and the faults of its gate. Returns the plan without those faults, or `None` if
+/// it has no server.
 pub fn check_server(plan: &Plan) -> Result<Option<Plan>, PlanError> {
     let PlanFields { server, call_latency_us, .. } =
         plan.own.read().map_err(|error| PlanError::wrong("plan", error))?;
@@ -119,18 +134,19 @@ pub fn check_server(plan: &Plan) -> Result<Option<Plan>, PlanError> {
         format_args!("{server} must have no links, because it exchanges no packets"),
     )?;
     within("call_latency_us", call_latency_us, 0, WAIT_US.end().unsigned_abs())?;
-    let mut rest = plan.clone();
-    rest.faults.clear();
+    let mut without_gate_faults = plan.clone();
+    without_gate_faults.faults.clear();
     for fault in &plan.faults {
         match &fault.kind {
             FaultKind::Own(entry) => faults::check(plan, fault, entry)?,
-            _ => rest.faults.push(fault.clone()),
+            _ => without_gate_faults.faults.push(fault.clone()),
         }
     }
-    Ok(Some(rest))
+    Ok(Some(without_gate_faults))
 }
 
-/// The same restrictions for a plan, which may have been edited.
+/// Applies the restrictions of [`conflict`] to a plan, which may have been edited, and limits its number of
+/// nodes.
 pub fn check(plan: &Plan) -> Result<(), PlanError> {
     use DiskFault::{FlippedBit, LyingFlush, MisdirectedWrite, Slow, Stuck, WriteBack};
     ensure(
@@ -143,20 +159,24 @@ pub fn check(plan: &Plan) -> Result<(), PlanError> {
     for fault in &plan.faults {
         let subject = format_args!("fault {}", fault.id.0);
         if let FaultKind::Disk { fault, .. } = fault.kind {
-            let succeeds = matches!(
+            let lets_call_succeed = matches!(
                 fault,
                 FlippedBit | LyingFlush | MisdirectedWrite | Slow { .. } | Stuck { fails: false } | WriteBack
             );
-            ensure(succeeds, subject, NO_ERRORS)?;
+            ensure(lets_call_succeed, subject, NO_ERRORS)?;
         }
-        let uses_disk =
-            matches!(fault.kind, FaultKind::Disk { .. } | FaultKind::Crash { death: Death::Power, .. })
-                || matches!(fault.at, When::Operation { .. })
-                || plan.trigger(fault).is_some_and(|trigger| {
-                    matches!(trigger.on, Point::Operation(_) | Point::OperationKind(_))
-                });
+        let is_disk_or_power_fault =
+            matches!(fault.kind, FaultKind::Disk { .. } | FaultKind::Crash { death: Death::Power, .. });
+        let is_triggered_by_operation = || {
+            plan.trigger(fault)
+                .is_some_and(|trigger| matches!(trigger.on, Point::Operation(_) | Point::OperationKind(_)))
+        };
+        let uses_disk = is_disk_or_power_fault
+            || matches!(fault.at, When::Operation { .. })
+            || is_triggered_by_operation();
         ensure(is_traced() || !uses_disk, subject, NEEDS_TRACE)?;
     }
+    // `PutBack` restores a disk from an earlier copy.
     let restores_disk = || plan.actions.iter().any(|action| matches!(action.act.read(), Ok(Act::PutBack(_))));
     ensure(is_traced() || !restores_disk(), "put-back", NEEDS_TRACE)
 }

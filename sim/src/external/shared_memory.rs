@@ -1,4 +1,5 @@
-//! Files in `/dev/shm` and System V objects. They outlive a killed process, so Groundhog removes them at every crash.
+//! Files in `/dev/shm` and System V objects. They outlive a killed process, so Groundhog removes them at
+//! every crash.
 
 use super::workspace;
 use std::collections::BTreeSet;
@@ -8,9 +9,20 @@ use std::process::{Command, Stdio};
 
 const DIRECTORY: &str = "/dev/shm";
 
-/// For each kind of System V object: the call that creates it, its table in `/proc/sysvipc`, and the option of `ipcrm`.
-const SYSTEM_V: [(&str, &str, &str); 3] =
-    [("shmget", "shm", "-m"), ("semget", "sem", "-s"), ("msgget", "msg", "-q")];
+/// One kind of System V object.
+struct SystemVKind {
+    creating_call: &'static str,
+    /// The file in `/proc/sysvipc` that lists the objects.
+    table: &'static str,
+    /// The option that makes `ipcrm` remove one.
+    ipcrm_option: &'static str,
+}
+
+const SYSTEM_V: [SystemVKind; 3] = [
+    SystemVKind { creating_call: "shmget", table: "shm", ipcrm_option: "-m" },
+    SystemVKind { creating_call: "semget", table: "sem", ipcrm_option: "-s" },
+    SystemVKind { creating_call: "msgget", table: "msg", ipcrm_option: "-q" },
+];
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SharedObject {
@@ -21,8 +33,9 @@ pub enum SharedObject {
 }
 
 impl SharedObject {
-    /// The entry of `/dev/shm` that is or holds `path`.
-    pub fn at(path: &Path) -> Option<Self> {
+    /// The entry of `/dev/shm` that is or contains `path`. Unusual names are rejected, because the watchdog
+    /// passes them through a shell.
+    pub fn containing(path: &Path) -> Option<Self> {
         let name = path.strip_prefix(DIRECTORY).ok()?.iter().next()?.to_str()?;
         let is_plain =
             name.chars().all(|character| character.is_ascii_alphanumeric() || "._-".contains(character));
@@ -31,23 +44,26 @@ impl SharedObject {
 
     /// The object whose id a call such as `shmget` returned.
     pub fn returned_by(call: &str, id: u64) -> Option<Self> {
-        let (_, _, option) = SYSTEM_V.iter().find(|(creating, ..)| *creating == call)?;
-        Some(Self::SystemV(format!("{option}{id}")))
+        let kind = SYSTEM_V.iter().find(|kind| kind.creating_call == call)?;
+        Some(Self::SystemV(format!("{}{id}", kind.ipcrm_option)))
     }
 
     /// All objects on this machine.
     pub fn existing() -> BTreeSet<Self> {
+        // An unreadable directory or entry is skipped.
         let entries = fs::read_dir(DIRECTORY).into_iter().flatten().flatten();
-        let mut objects: BTreeSet<Self> = entries.filter_map(|entry| Self::at(&entry.path())).collect();
-        for (call, table, _) in SYSTEM_V {
+        let mut objects: BTreeSet<Self> =
+            entries.filter_map(|entry| Self::containing(&entry.path())).collect();
+        for SystemVKind { creating_call, table, .. } in SYSTEM_V {
             let rows = fs::read_to_string(format!("/proc/sysvipc/{table}")).unwrap_or_default();
+            // The id is in the second column. The heading fails to parse and is skipped.
             let ids = rows.lines().filter_map(|row| row.split_whitespace().nth(1)?.parse().ok());
-            objects.extend(ids.filter_map(|id| Self::returned_by(call, id)));
+            objects.extend(ids.filter_map(|id| Self::returned_by(creating_call, id)));
         }
         objects
     }
 
-    /// Failures are ignored, because the program may have removed the object itself.
+    /// Removes the object. Failures are ignored, because the program may have removed it already.
     pub fn remove(&self) {
         match self {
             Self::File(path) => _ = fs::remove_file(path).or_else(|_| fs::remove_dir_all(path)),
@@ -58,24 +74,27 @@ impl SharedObject {
 
 /// The objects that one boot has created. Dropping it removes them.
 #[derive(Default)]
-pub struct SharedMemory(BTreeSet<SharedObject>);
+pub struct SharedMemory {
+    owned: BTreeSet<SharedObject>,
+}
 
 impl SharedMemory {
     pub fn owns(&self, object: &SharedObject) -> bool {
-        self.0.contains(object)
+        self.owned.contains(object)
     }
 
-    /// Takes an object that the program has created or opened, unless it is older than the command or belongs to another node.
+    /// Takes an object that the program has created or opened, unless it is older than the command or belongs
+    /// to another node.
     pub fn claim(&mut self, object: SharedObject) {
         if !self.owns(&object) && workspace::claim(&object) {
-            self.0.insert(object);
+            self.owned.insert(object);
         }
     }
 }
 
 impl Drop for SharedMemory {
     fn drop(&mut self) {
-        for object in &self.0 {
+        for object in &self.owned {
             object.remove();
             workspace::release(object);
         }
@@ -88,13 +107,13 @@ mod tests {
 
     #[test]
     fn only_plain_names_in_the_shared_directory_are_objects() {
-        let at = |path: &str| SharedObject::at(path.as_ref());
+        let object_at = |path: &str| SharedObject::containing(path.as_ref());
         assert_eq!(
-            at("/dev/shm/PostgreSQL.17/a b"),
+            object_at("/dev/shm/PostgreSQL.17/a b"),
             Some(SharedObject::File("/dev/shm/PostgreSQL.17".to_owned()))
         );
         for path in ["/dev/shm", "/dev/shm/*", "/dev/shm/a b", "/dev/shmem/a", "/dev/shm/../a"] {
-            assert_eq!(at(path), None, "{path}");
+            assert_eq!(object_at(path), None, "{path}");
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Finds out from `/proc` whether all threads of a program are blocked, so that it does nothing more until it gets input.
+//! Finds out from `/proc` whether all threads of a program are blocked, so that it does nothing more until it
+//! gets input.
 
 use rustix::process::{Pid, Signal, kill_process};
 use std::collections::BTreeSet;
@@ -12,6 +13,7 @@ pub fn proc_path(thread: u32, name: &str) -> PathBuf {
 /// The fields of a thread's `status` file that matter here.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Status {
+    /// The id of the process that the thread belongs to.
     process: u32,
     state: char,
     /// It grows whenever the thread has run.
@@ -29,12 +31,12 @@ impl Status {
     }
 
     fn parse(text: &str) -> Option<Self> {
-        let first = |name: &str| text.split_once(name)?.1.split_whitespace().next();
+        let field = |name: &str| text.split_once(name)?.1.split_whitespace().next();
         // These fields are near the end.
         let switches = |name: &str| text.rsplit_once(name)?.1.split_whitespace().next()?.parse::<u64>().ok();
         Some(Self {
-            process: first("\nTgid:")?.parse().ok()?,
-            state: first("\nState:")?.chars().next()?,
+            process: field("\nTgid:")?.parse().ok()?,
+            state: field("\nState:")?.chars().next()?,
             context_switches: switches("\nvoluntary_ctxt_switches:")?
                 + switches("\nnonvoluntary_ctxt_switches:")?,
         })
@@ -62,39 +64,46 @@ impl Threads {
         self.known.extend(threads);
     }
 
-    /// Whether there was an instant during this call at which every thread was blocked. One scan could miss a thread that wakes
-    /// another and then blocks, so two must agree.
+    /// Whether there was an instant during this call at which every thread was blocked. One scan could miss a
+    /// thread that wakes another and then blocks, so two must agree.
     pub fn are_asleep(&mut self) -> bool {
         let Some(first) = self.scan() else { return false };
+        // The first status is that of the leader.
         self.processes = first.iter().skip(1).map(|status| status.process).collect();
         !self.processes.is_empty() && self.scan().is_some_and(|second| second == first)
     }
 
     /// The status of the leader and of each thread, or `None` if one of them can run.
     fn scan(&mut self) -> Option<Vec<Status>> {
-        let mut all = vec![Status::read(self.leader).filter(|leader| leader.state == Status::SLEEPING)?];
-        for thread in self.current() {
+        let leader = Status::read(self.leader)?;
+        if leader.state != Status::SLEEPING {
+            return None;
+        }
+        let mut statuses = vec![leader];
+        for thread in self.thread_ids() {
             match Status::read(thread) {
                 None => _ = self.known.remove(&thread),
                 Some(Status { state: Status::ZOMBIE, .. }) => {}
-                Some(status @ Status { state: Status::SLEEPING, .. }) => all.push(status),
+                Some(status @ Status { state: Status::SLEEPING, .. }) => statuses.push(status),
                 Some(_) => return None,
             }
         }
-        Some(all)
+        Some(statuses)
     }
 
-    fn current(&self) -> Vec<u32> {
+    /// The threads of the program, from the trace or else from `/proc`. Some may have ended.
+    fn thread_ids(&self) -> Vec<u32> {
         if self.is_traced { self.known.iter().copied().collect() } else { threads_below(self.leader) }
     }
 
     /// The processes of the program that are alive.
     pub fn processes(&self) -> BTreeSet<u32> {
-        self.current().into_iter().filter_map(Status::read).map(|status| status.process).collect()
+        self.thread_ids().into_iter().filter_map(Status::read).map(|status| status.process).collect()
     }
 
-    /// Ends the wait of each process's event loop, which then runs the timers that are due. Otherwise real time would decide
-    /// whether they run before the next call or after it. SIGURG is ignored by default, but still interrupts a traced process.
+    /// Ends the wait of each process's event loop, which then runs the timers that are due. Otherwise real
+    /// time would decide whether they run before the next call or after it. SIGURG is ignored by default, but
+    /// still interrupts a traced process.
     pub fn interrupt_event_loops(&self) {
         for process in self.processes.iter().filter_map(|process| Pid::from_raw(process.cast_signed())) {
             // It may have ended.
@@ -106,10 +115,12 @@ impl Threads {
 /// The threads of a process and of its descendants.
 fn threads_below(process: u32) -> Vec<u32> {
     let mut threads = Vec::new();
+    // Errors are ignored, because a process can end at any time.
     for task in fs::read_dir(proc_path(process, "task")).into_iter().flatten().flatten() {
         threads.extend(task.file_name().to_string_lossy().parse::<u32>());
         let children = fs::read_to_string(task.path().join("children")).unwrap_or_default();
-        threads.extend(children.split_whitespace().flat_map(str::parse).flat_map(threads_below));
+        let child_processes = children.split_whitespace().flat_map(str::parse::<u32>);
+        threads.extend(child_processes.flat_map(threads_below));
     }
     threads
 }
@@ -119,7 +130,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_status_is_read_whatever_the_threads_name() {
+    fn a_thread_name_that_looks_like_a_field_is_ignored() {
+        // The thread is called "State: R", which must not be taken for its state.
         let text = "Name:\tState: R\nState:\tS (sleeping)\nTgid:\t41\nPid:\t42\nvoluntary_ctxt_switches:\t7\n\
             nonvoluntary_ctxt_switches:\t2\n";
         assert_eq!(Status::parse(text), Some(Status { process: 41, state: 'S', context_switches: 9 }));

@@ -15,7 +15,8 @@ pub struct User {
 }
 
 impl User {
-    /// Returns `None` if that user is already running Groundhog.
+    /// Looks up a user by name. Returns `None` if that user is already running Groundhog, so that no switch
+    /// is needed.
     pub fn find(name: &str) -> Result<Option<Self>, String> {
         let look_up = |option: &str| {
             let output = Command::new("id").args([option, "--", name]).output();
@@ -34,14 +35,16 @@ impl User {
         Ok(Some(user))
     }
 
-    pub fn switch<'c>(&self, command: &'c mut Command) -> &'c mut Command {
+    /// Makes `command` run as this user.
+    pub fn apply_to<'c>(&self, command: &'c mut Command) -> &'c mut Command {
         command.uid(self.id).gid(self.group)
     }
 
+    /// Fails if this user cannot enter `directory`.
     pub fn check_access(&self, directory: &Path) -> Result<(), String> {
         let mut probe = Command::new("/bin/sh");
         probe.args(["-c", r#"test -x "$0""#]).arg(directory).stdin(Stdio::null());
-        if self.switch(&mut probe).status().is_ok_and(|status| status.success()) {
+        if self.apply_to(&mut probe).status().is_ok_and(|status| status.success()) {
             return Ok(());
         }
         Err(format!(
@@ -51,10 +54,11 @@ impl User {
         ))
     }
 
-    /// Makes the user own a directory and everything in it. The directory comes last, so the user cannot change it meanwhile.
-    pub fn take_over(&self, path: &Path) -> io::Result<()> {
+    /// Makes the user own a directory and everything in it. The directory comes last, so the user cannot
+    /// change it meanwhile.
+    pub fn chown_recursively(&self, path: &Path) -> io::Result<()> {
         if path.symlink_metadata()?.is_dir() {
-            fs::read_dir(path)?.try_for_each(|entry| self.take_over(&entry?.path()))?;
+            fs::read_dir(path)?.try_for_each(|entry| self.chown_recursively(&entry?.path()))?;
         }
         std::os::unix::fs::lchown(path, Some(self.id), Some(self.group))
     }

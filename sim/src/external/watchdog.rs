@@ -1,4 +1,8 @@
-//! Kills the programs under test and removes their shared memory if this process ends without doing so, for example by SIGKILL or SIGQUIT.
+//! Kills the programs under test and removes their shared memory if this process ends without doing so, for
+//! example by SIGKILL or SIGQUIT.
+//!
+//! The watchdog is a small shell script in a child process. Groundhog keeps it informed through a pipe, and
+//! the script cleans up when that pipe closes.
 
 use super::shared_memory::SharedObject;
 use rustix::process::Pid;
@@ -7,7 +11,8 @@ use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 
-/// Each line of input replaces the lists of process groups, files and System V objects. The input ends when this process does.
+/// Each line of input replaces the lists of process groups, files and System V objects. The input ends when
+/// this process does.
 const SCRIPT: &str = r#"
 while IFS=: read -r first second third; do groups=$first files=$second objects=$third; done
 [ -z "$groups" ] || kill -s KILL -- $groups
@@ -15,7 +20,9 @@ while IFS=: read -r first second third; do groups=$first files=$second objects=$
 [ -z "$objects" ] || ipcrm $objects
 "#;
 
-pub struct Watchdog(Child);
+pub struct Watchdog {
+    shell: Child,
+}
 
 impl Watchdog {
     pub fn start() -> io::Result<Self> {
@@ -23,10 +30,12 @@ impl Watchdog {
         shell.args(["-c", SCRIPT, "groundhog-watchdog"]).env_clear().current_dir("/");
         shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
         // In its own group, it survives a signal that a terminal or a CI runner sends to ours.
-        shell.process_group(0).spawn().map(Self)
+        shell.process_group(0).spawn().map(|shell| Self { shell })
     }
 
-    pub fn watch(&mut self, groups: &[Pid], shared: &BTreeSet<SharedObject>) {
+    /// Replaces the lists of what the watchdog kills and removes.
+    pub fn set_cleanup_lists(&mut self, groups: &[Pid], shared: &BTreeSet<SharedObject>) {
+        // `kill` takes a negative id to mean a process group.
         let groups: Vec<String> = groups.iter().map(|group| format!("-{}", group.as_raw_nonzero())).collect();
         let mut files = Vec::new();
         let mut objects = Vec::new();
@@ -37,7 +46,7 @@ impl Watchdog {
             }
         }
         let line = format!("{}:{}:{}\n", groups.join(" "), files.join(" "), objects.join(" "));
-        if let Some(input) = &mut self.0.stdin {
+        if let Some(input) = &mut self.shell.stdin {
             // If somebody has killed the watchdog, an orderly shutdown still ends the programs.
             let _ = input.write_all(line.as_bytes());
         }
@@ -46,8 +55,9 @@ impl Watchdog {
 
 impl Drop for Watchdog {
     fn drop(&mut self) {
-        self.watch(&[], &BTreeSet::new());
-        // This closes its input first.
-        let _ = self.0.wait();
+        // This is an orderly shutdown, so the watchdog has nothing to do.
+        self.set_cleanup_lists(&[], &BTreeSet::new());
+        // `wait` closes the input first, which ends the script.
+        let _ = self.shell.wait();
     }
 }

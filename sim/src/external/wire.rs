@@ -1,12 +1,17 @@
 //! The packets of an external program as the simulated network carries them, and what attackers do to them.
+//!
+//! A packet is a [`Wire`] in JSON, padded with spaces to the size of a header plus the payload. The program
+//! never sees this form: it gets a [`Header`].
 
 use super::protocol::{Header, Opened};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// The size is fixed, so that random numbers do not change the timing.
+/// The size of a packet without its payload. It is fixed, so that the digits of random numbers do not change
+/// the timing.
 const HEADER_BYTES: usize = 192;
 
+/// The contents of a packet.
 #[derive(Serialize, Deserialize)]
 pub struct Wire {
     pub from: u16,
@@ -14,10 +19,13 @@ pub struct Wire {
     pub number: u64,
     /// Whether the program chose the number.
     pub sends: bool,
+    /// The sender's wall clock when it sent the packet.
     pub stamp_ms: u64,
+    /// The token of the challenge that this packet answers.
     pub token: Option<u64>,
     /// The stable id of its message, if the sender declares retries.
     pub message: Option<u64>,
+    /// The field that no signature covers. It is 0 unless an attacker has altered it.
     pub unsigned: u8,
     pub forged: bool,
 }
@@ -51,8 +59,10 @@ impl Wire {
     /// The fields that a receiver with these declarations gets.
     pub fn header(mut self, receiver: &Opened) -> Header {
         if self.forged {
+            // A forgery must still fit the width that the receiver has declared.
             self.number = self.number.min(receiver.max_number());
         }
+        let reports_authenticity = receiver.authenticates || self.forged;
         Header {
             from: self.from,
             to: self.to,
@@ -61,7 +71,7 @@ impl Wire {
             stamp_ms: self.stamp_ms,
             token: self.token,
             unsigned: self.unsigned.into(),
-            authentic: (receiver.authenticates || self.forged).then_some(!self.forged),
+            authentic: if reports_authenticity { Some(!self.forged) } else { None },
             message: self.message.map(|id| message_field(self.from, id)),
         }
     }
@@ -72,11 +82,15 @@ pub fn message_field(sender: u16, stable_id: u64) -> String {
     format!("m{sender}-{stable_id}")
 }
 
+/// A copy of the packet with another value in `unsigned`.
 pub fn altered(packet: &Bytes) -> Bytes {
     let wire = Wire::decode(packet);
-    Wire { unsigned: wire.unsigned % u8::MAX + 1, ..wire }.padded(packet.len())
+    // Cycles through 1 to 255, so it never returns to the original 0.
+    let unsigned = wire.unsigned % u8::MAX + 1;
+    Wire { unsigned, ..wire }.padded(packet.len())
 }
 
+/// A forgery of the packet, whose number is higher by `ahead`.
 pub fn forged(packet: &Bytes, ahead: u64) -> Bytes {
     let wire = Wire::decode(packet);
     Wire { number: wire.number.saturating_add(ahead), forged: true, ..wire }.padded(packet.len())

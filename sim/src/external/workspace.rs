@@ -1,4 +1,8 @@
-//! Owns all child processes, temporary directories and shared memory, so that any thread can remove them before this process exits.
+//! Owns all child processes, temporary directories and shared memory, so that any thread can remove them
+//! before this process exits.
+//!
+//! All parallel runs share one [`Workspace`]. It also keeps the [`Watchdog`] informed, which cleans up if
+//! this process is killed.
 
 use super::shared_memory::SharedObject;
 use super::watchdog::Watchdog;
@@ -13,18 +17,22 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tempfile::TempDir;
 
 struct Workspace {
+    /// The parent of all node directories.
     root: TempDir,
-    directories: u64,
+    /// The number of node directories created so far, which names the next one.
+    directory_count: u64,
+    /// The process groups of the running programs.
     groups: Vec<Pid>,
     /// The shared memory that existed before the command, which it must not remove.
-    foreign: BTreeSet<SharedObject>,
+    preexisting: BTreeSet<SharedObject>,
+    /// The shared memory that belongs to running nodes.
     claimed: BTreeSet<SharedObject>,
     watchdog: Watchdog,
 }
 
 impl Workspace {
     fn update_watchdog(&mut self) {
-        self.watchdog.watch(&self.groups, &self.claimed);
+        self.watchdog.set_cleanup_lists(&self.groups, &self.claimed);
     }
 }
 
@@ -35,13 +43,15 @@ fn lock() -> MutexGuard<'static, Option<Workspace>> {
     WORKSPACE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn with<T>(action: impl FnOnce(&mut Workspace) -> io::Result<T>) -> io::Result<T> {
+fn with_workspace<T>(action: impl FnOnce(&mut Workspace) -> io::Result<T>) -> io::Result<T> {
     action(lock().as_mut().ok_or_else(|| io::Error::other("Groundhog is shutting down"))?)
 }
 
-/// Returns the temporary directory. Must be called outside a simulation, whose entropy would give every process the same directory name.
+/// Creates the workspace and returns its temporary directory. Must be called outside a simulation, whose
+/// seeded entropy would give every process the same directory name.
 pub(super) fn open() -> io::Result<PathBuf> {
-    // Killing strace orphans the program. Adopt it, because the first process of a container often reaps nothing.
+    // Killing strace orphans the program. Adopt it, because the first process of a container often reaps
+    // nothing.
     #[cfg(target_os = "linux")]
     rustix::process::set_child_subreaper(Some(rustix::process::getpid()))?;
     // The trace reports paths with symbolic links resolved.
@@ -49,19 +59,20 @@ pub(super) fn open() -> io::Result<PathBuf> {
     let path = root.path().to_owned();
     *lock() = Some(Workspace {
         root,
-        directories: 0,
+        directory_count: 0,
         groups: Vec::new(),
-        foreign: SharedObject::existing(),
+        preexisting: SharedObject::existing(),
         claimed: BTreeSet::new(),
         watchdog: Watchdog::start()?,
     });
     Ok(path)
 }
 
-/// Returns false if the object is older than the command, or another node has claimed it.
+/// Registers shared memory for removal. Returns false if the object is older than the command, or another
+/// node has claimed it.
 pub(super) fn claim(object: &SharedObject) -> bool {
-    let claimed = with(|workspace| {
-        let is_new = !workspace.foreign.contains(object) && workspace.claimed.insert(object.clone());
+    let claimed = with_workspace(|workspace| {
+        let is_new = !workspace.preexisting.contains(object) && workspace.claimed.insert(object.clone());
         workspace.update_watchdog();
         Ok(is_new)
     });
@@ -75,7 +86,8 @@ pub(super) fn release(object: &SharedObject) {
     }
 }
 
-/// Kills every external program and removes its temporary directories and shared memory. Call this before the process exits.
+/// Kills every external program and removes its temporary directories and shared memory. Call this before the
+/// process exits.
 pub fn shut_down() {
     let mut guard = lock();
     if let Some(workspace) = guard.take() {
@@ -87,6 +99,7 @@ pub fn shut_down() {
 fn kill_and_reap(group: Pid) {
     // This fails only if the group has already ended.
     let _ = kill_process_group(group, Signal::KILL);
+    // Reap until no child of the group is left.
     while matches!(waitpgid(group, WaitOptions::empty()), Ok(_) | Err(Errno::INTR)) {}
 }
 
@@ -100,7 +113,9 @@ pub(super) fn real_disk_failed(symptom: &str) -> String {
 /// Fails if the real file system is so full that it may be the reason why a program exited.
 pub(super) fn check_free_space() -> Result<(), String> {
     const MIN_FREE_BYTES: u64 = 64 << 10;
-    let Ok(space) = with(|workspace| Ok(rustix::fs::statvfs(workspace.root.path())?)) else { return Ok(()) };
+    let Ok(space) = with_workspace(|workspace| Ok(rustix::fs::statvfs(workspace.root.path())?)) else {
+        return Ok(());
+    };
     // A file system without a limit reports a total of 0.
     let lacks_blocks = space.f_blocks > 0 && space.f_bfree.saturating_mul(space.f_frsize) < MIN_FREE_BYTES;
     let lacks_inodes = space.f_files > 0 && space.f_ffree == 0;
@@ -120,26 +135,29 @@ pub(super) const fn is_in_memory(_: &Path) -> bool {
 }
 
 /// The real directory of one node in one run. Dropping it removes the directory.
-pub(super) struct NodeDirectory(PathBuf);
+pub(super) struct NodeDirectory {
+    path: PathBuf,
+}
 
 impl NodeDirectory {
     pub fn new() -> io::Result<Self> {
-        with(|workspace| {
-            workspace.directories += 1;
-            // The width is fixed because a program that logs its path must write the same length in every run.
-            let path = workspace.root.path().join(format!("{:012}", workspace.directories));
+        with_workspace(|workspace| {
+            workspace.directory_count += 1;
+            // The width is fixed because a program that logs its path must write the same length in every
+            // run.
+            let path = workspace.root.path().join(format!("{:012}", workspace.directory_count));
             std::fs::create_dir(&path)?;
-            Ok(Self(path))
+            Ok(Self { path })
         })
     }
 
     pub fn join(&self, name: &str) -> PathBuf {
-        self.0.join(name)
+        self.path.join(name)
     }
 
     /// A path in the directory that holds those of all nodes.
     pub fn sibling(&self, name: &str) -> PathBuf {
-        self.0.with_file_name(name)
+        self.path.with_file_name(name)
     }
 
     /// Removes the subdirectory `name`, if it exists, and calls `create` with its path.
@@ -149,34 +167,36 @@ impl NodeDirectory {
             std::fs::remove_dir_all(&path)?;
         }
         // The lock keeps new files from appearing during a shutdown.
-        with(|_| create(&path))
+        with_workspace(|_| create(&path))
     }
 }
 
 impl Drop for NodeDirectory {
     fn drop(&mut self) {
-        // The shutdown tries again.
-        let _ = std::fs::remove_dir_all(&self.0);
+        // If this fails, `shut_down` tries again.
+        let _ = std::fs::remove_dir_all(&self.path);
     }
 }
 
 /// A child process and its descendants. Dropping it kills them and waits until they are gone.
-pub(super) struct ProcessGroup(pub Child);
+pub(super) struct ProcessGroup {
+    pub leader: Child,
+}
 
 impl ProcessGroup {
     pub fn spawn(mut command: Command) -> io::Result<Self> {
-        with(|workspace| {
+        with_workspace(|workspace| {
             let child = command.process_group(0).spawn()?;
             workspace.groups.push(Pid::from_child(&child));
             workspace.update_watchdog();
-            Ok(Self(child))
+            Ok(Self { leader: child })
         })
     }
 }
 
 impl Drop for ProcessGroup {
     fn drop(&mut self) {
-        let group = Pid::from_child(&self.0);
+        let group = Pid::from_child(&self.leader);
         kill_and_reap(group);
         if let Some(workspace) = lock().as_mut() {
             workspace.groups.retain(|other| *other != group);

@@ -1,4 +1,8 @@
 //! Shows a node's simulated clocks to its real processes, through the library in `preload.c`.
+//!
+//! Groundhog writes the wall clock and the monotonic clock to a file, which the library maps into each
+//! process. A thread that sleeps holds a FIFO open for reading. After each update, Groundhog opens and closes
+//! the other end of that FIFO, which wakes the thread to read the clock again.
 
 use super::threads;
 use super::workspace::NodeDirectory;
@@ -11,45 +15,46 @@ use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Empty on a platform that the library does not support.
+/// The compiled library. Empty on a platform that it does not support.
 const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/clock.so"));
 
 const LIBRARY_NAME: &str = "groundhog-clock.so";
 
-/// The library tells the clock of a deadline from its value, so the monotonic clock starts years away from 1970 and from today.
+/// The library infers from the value of a deadline which clock it refers to. The monotonic clock therefore
+/// starts years away from both 1970 and today.
 const MONOTONIC_START: Duration = Duration::from_secs(100_000_000);
 
 pub const IS_SUPPORTED: bool = !LIBRARY.is_empty();
 
-/// Writes the library into the directory that holds those of the nodes.
+/// Writes the library into `root`, the parent of all node directories.
 pub fn install_library(root: &Path) -> io::Result<()> {
     let path = root.join(LIBRARY_NAME);
     fs::write(&path, LIBRARY)?;
     make_readable(&path)
 }
 
-/// The program may run as another user.
+/// Lets every user read the file, because the program may run as another user.
 fn make_readable(path: &Path) -> io::Result<()> {
     fs::set_permissions(path, Permissions::from_mode(0o644))
 }
 
 /// Both clocks of a node at one instant.
 #[derive(Clone, Copy, Default)]
-pub struct Reading {
+pub struct ClockReading {
     wall: Duration,
     monotonic: Duration,
 }
 
-impl Reading {
-    pub fn of(host: &Host) -> Self {
+impl ClockReading {
+    pub fn from_host(host: &Host) -> Self {
         Self {
             wall: Duration::from_millis(host.wall_now().0),
             monotonic: MONOTONIC_START + Duration::from_nanos(host.monotonic_now().0),
         }
     }
 
-    fn later(self, by: Duration) -> Self {
-        Self { wall: self.wall + by, monotonic: self.monotonic + by }
+    fn advanced_by(self, duration: Duration) -> Self {
+        Self { wall: self.wall + duration, monotonic: self.monotonic + duration }
     }
 }
 
@@ -59,11 +64,13 @@ pub struct SharedClock {
     file_path: PathBuf,
     fifo_path: PathBuf,
     library_path: PathBuf,
-    shown: Reading,
+    /// The reading that the file holds.
+    published: ClockReading,
 }
 
 impl SharedClock {
-    pub fn new(home: &NodeDirectory, now: Reading) -> io::Result<Self> {
+    /// Creates the clock file and the FIFO in the node's directory.
+    pub fn new(home: &NodeDirectory, now: ClockReading) -> io::Result<Self> {
         let directory = home.join("clock");
         let file_path = directory.join("time");
         let fifo_path = directory.join("changed");
@@ -78,14 +85,14 @@ impl SharedClock {
         make_readable(&fifo_path)?;
         let file = File::options().write(true).open(&file_path)?;
         let library_path = home.sibling(LIBRARY_NAME);
-        let mut clock = Self { file, file_path, fifo_path, library_path, shown: Reading::default() };
-        clock.show(now)?;
+        let mut clock = Self { file, file_path, fifo_path, library_path, published: ClockReading::default() };
+        clock.publish(now)?;
         Ok(clock)
     }
 
     /// The variables that make a process use these clocks.
     pub fn environment(&self) -> [(&'static str, OsString); 4] {
-        let before_existing = |name: &'static str, mut value: OsString| {
+        let prepend_to_variable = |name: &'static str, mut value: OsString| {
             if let Some(existing) = std::env::var_os(name) {
                 value.push(":");
                 value.push(existing);
@@ -93,35 +100,41 @@ impl SharedClock {
             (name, value)
         };
         [
-            before_existing("LD_PRELOAD", self.library_path.clone().into()),
+            prepend_to_variable("LD_PRELOAD", self.library_path.clone().into()),
             // AddressSanitizer otherwise refuses to start after a preloaded library.
-            before_existing("ASAN_OPTIONS", "verify_asan_link_order=0".into()),
+            prepend_to_variable("ASAN_OPTIONS", "verify_asan_link_order=0".into()),
             ("GROUNDHOG_CLOCK", self.file_path.clone().into()),
             ("GROUNDHOG_CLOCK_CHANGED", self.fifo_path.clone().into()),
         ]
     }
 
-    /// Shows the node's clocks. If they have [run ahead](Self::run_ahead), they stand still until the node has caught up.
-    pub fn set(&mut self, now: Reading) -> io::Result<()> {
-        self.show(now.later(self.shown.monotonic.saturating_sub(now.monotonic)))
+    /// Updates the clocks to the node's. If they have [run ahead](Self::run_ahead), they pause until the node
+    /// has caught up.
+    pub fn set(&mut self, now: ClockReading) -> io::Result<()> {
+        let lead = self.published.monotonic.saturating_sub(now.monotonic);
+        self.publish(now.advanced_by(lead))
     }
 
     /// Advances the clocks without the simulation, for a program that waits for a timer before it answers.
-    pub fn run_ahead(&mut self, by: Duration) -> io::Result<()> {
-        self.show(self.shown.later(by))
+    pub fn run_ahead(&mut self, duration: Duration) -> io::Result<()> {
+        self.publish(self.published.advanced_by(duration))
     }
 
-    fn show(&mut self, reading: Reading) -> io::Result<()> {
-        self.shown = reading;
+    /// Writes `reading` to the file, in the layout of `struct reading` in `preload.c`.
+    fn publish(&mut self, reading: ClockReading) -> io::Result<()> {
+        self.published = reading;
         let encode = |time: Duration| i64::try_from(time.as_nanos()).unwrap_or(i64::MAX).to_ne_bytes();
         let copy = [encode(reading.wall), encode(reading.monotonic)];
-        self.file.write_all_at([copy, copy].as_flattened().as_flattened(), 0)?;
+        // The reading is stored twice, so that the library can detect a partial write.
+        let copies = [copy, copy];
+        self.file.write_all_at(copies.as_flattened().as_flattened(), 0)?;
         self.wake_sleepers();
         Ok(())
     }
 
     /// Makes every sleeping thread read the clock again. Returns whether there was one.
     pub fn wake_sleepers(&self) -> bool {
+        // A non-blocking open for writing fails if no thread has the FIFO open for reading.
         let flags = OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
         rustix::fs::open(&self.fifo_path, flags, Mode::empty()).is_ok()
     }
@@ -134,7 +147,7 @@ pub fn is_ignored_by(process: u32) -> bool {
     !maps.is_empty() && (!contains(&maps, LIBRARY_NAME.as_bytes()) || is_go(process))
 }
 
-/// Go reads the clocks without the C library, even if it loads it.
+/// Whether the process runs a Go executable. Go reads the clocks without the C library, even if it loads it.
 fn is_go(process: u32) -> bool {
     /// The type and the name of the ELF note with Go's build id, which the linker puts near the start.
     const GO_NOTE: &[u8] = b"\x04\0\0\0Go\0\0";
@@ -149,19 +162,21 @@ fn contains(bytes: &[u8], part: &[u8]) -> bool {
     bytes.windows(part.len()).any(|window| window == part)
 }
 
-/// The lengths of the steps by which time passes for a program that waits. They grow, so that a long wait needs few of them.
+/// The lengths of the steps by which time passes for a program that waits. They grow, so that a long wait
+/// needs few of them.
 #[derive(Default)]
-pub struct Steps {
+pub struct WaitSteps {
+    /// The sum of the steps so far.
     pub total: Duration,
 }
 
-impl Steps {
+impl WaitSteps {
     const SHORTEST: Duration = Duration::from_millis(1);
-    /// A wait ends late by at most this fraction of its length.
-    const PRECISION: u32 = 8;
+    /// A wait ends late by at most its length divided by this.
+    const OVERSHOOT_DIVISOR: u32 = 8;
 
-    pub fn take(&mut self) -> Duration {
-        let step = Self::SHORTEST.max(self.total / Self::PRECISION);
+    pub fn next_step(&mut self) -> Duration {
+        let step = Self::SHORTEST.max(self.total / Self::OVERSHOOT_DIVISOR);
         self.total += step;
         step
     }
@@ -173,12 +188,13 @@ mod tests {
 
     #[test]
     fn a_long_wait_takes_few_steps_and_overshoots_little() {
-        let mut steps = Steps::default();
+        let mut steps = WaitSteps::default();
         let mut count = 0;
         while steps.total < Duration::from_secs(8) {
-            steps.take();
+            steps.next_step();
             count += 1;
         }
+        // Fixed steps of 1 ms would take 8,000. The overshoot is at most an eighth of the 8 s.
         assert!(count < 80 && steps.total <= Duration::from_secs(9), "{count} steps for {:?}", steps.total);
     }
 

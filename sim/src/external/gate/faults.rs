@@ -1,6 +1,9 @@
-//! The faults between the replicas and their server.
+//! The faults between the replicas and their server: outages, lost replies and slow calls.
+//!
+//! A plan stores each [`GateFault`] as JSON in a `FaultKind::Own`. The world calls [`begin`] and [`end`], and
+//! in between the [`Gate`] consults the fault for every connection, call and reply.
 
-use super::{Gate, with};
+use super::{Gate, with_gate};
 use crate::ledger::event::Event;
 use crate::plan::check::{MAX_RUN_US, ensure, within};
 use crate::plan::{Entry, Fault, FaultDescription, FaultKind, Plan, PlanError};
@@ -9,23 +12,16 @@ use crate::words::{nth, time};
 use crate::world::World;
 use serde::{Deserialize, Serialize};
 
-/// Each concerns one replica, or all of them if `node` is the server.
+/// A fault that affects the replica `node`, or all replicas if `node` is the server.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum GateFault {
     /// Breaks the connections, and refuses new ones.
-    Outage {
-        node: NodeId,
-    },
+    Outage { node: NodeId },
     /// Lets `skip` replies pass, and breaks the connection of the next one.
-    LostReply {
-        node: NodeId,
-        skip: u32,
-    },
-    SlowCalls {
-        node: NodeId,
-        delay_us: u64,
-    },
+    LostReply { node: NodeId, skip: u32 },
+    /// Adds `delay_us` to the latency of each call.
+    SlowCalls { node: NodeId, delay_us: u64 },
 }
 
 impl GateFault {
@@ -35,21 +31,27 @@ impl GateFault {
         }
     }
 
-    fn concerns(self, replica: NodeId, server: NodeId) -> bool {
+    fn affects(self, replica: NodeId, server: NodeId) -> bool {
         self.node() == replica || self.node() == server
     }
 }
 
+/// Validates a fault of a plan. `entry` is its JSON.
 pub fn check(plan: &Plan, fault: &Fault, entry: &Entry) -> Result<(), PlanError> {
     let subject = format_args!("fault {}", fault.id.0);
-    let read: GateFault = entry.read().map_err(|error| PlanError::wrong(subject, error))?;
-    ensure(read.node().index() < plan.nodes.len(), subject, format_args!("there is no {}", read.node()))?;
-    match read {
+    let gate_fault: GateFault = entry.read().map_err(|error| PlanError::wrong(subject, error))?;
+    ensure(
+        gate_fault.node().index() < plan.nodes.len(),
+        subject,
+        format_args!("there is no {}", gate_fault.node()),
+    )?;
+    match gate_fault {
         GateFault::SlowCalls { delay_us, .. } => within(subject, delay_us, 0, MAX_RUN_US),
         _ => Ok(()),
     }
 }
 
+/// Describes a fault for reports. Returns `None` if `entry` is not a gate fault.
 pub fn describe(plan: &Plan, entry: &Entry) -> Option<FaultDescription> {
     let fault: GateFault = entry.read().ok()?;
     let node = fault.node();
@@ -60,8 +62,8 @@ pub fn describe(plan: &Plan, entry: &Entry) -> Option<FaultDescription> {
             FaultDescription::lasting("outage", node, format!("the server is out of reach of {replica}"))
         }
         GateFault::LostReply { skip, .. } => {
-            let what = format!("the {} reply to {replica} is lost", nth(u64::from(skip) + 1));
-            FaultDescription::lasting("lost-reply", node, what)
+            let description = format!("the {} reply to {replica} is lost", nth(u64::from(skip) + 1));
+            FaultDescription::lasting("lost-reply", node, description)
         }
         GateFault::SlowCalls { delay_us, .. } => FaultDescription::lasting(
             "slow-calls",
@@ -71,6 +73,7 @@ pub fn describe(plan: &Plan, entry: &Entry) -> Option<FaultDescription> {
     })
 }
 
+/// Activates the fault at this index of the plan.
 pub fn begin(world: &mut World, index: usize) {
     let Fault { id, kind: FaultKind::Own(entry), .. } = &world.plan.faults[index] else {
         unreachable!("the world handles the other faults");
@@ -78,46 +81,52 @@ pub fn begin(world: &mut World, index: usize) {
     let id = *id;
     let fault: GateFault = entry.read().expect("the plan was checked before the run");
     world.record(&Event::FaultBegan { fault: id });
-    world.set_fault_idle(id, matches!(fault, GateFault::LostReply { .. }));
-    with(world, |gate| {
+    // An idle fault is left out of the outcome. A lost reply is idle until a reply is really lost.
+    let is_idle = matches!(fault, GateFault::LostReply { .. });
+    world.set_fault_idle(id, is_idle);
+    with_gate(world, |gate| {
         gate.faults.insert(index, fault);
         if let GateFault::Outage { .. } = fault {
             let server = gate.server;
-            gate.break_connections(|connection| fault.concerns(connection.replica, server));
+            gate.break_connections(|connection| fault.affects(connection.replica, server));
         }
     });
 }
 
+/// Deactivates the fault at this index of the plan.
 pub fn end(world: &World, index: usize) {
-    with(world, |gate| gate.faults.remove(&index));
+    with_gate(world, |gate| gate.faults.remove(&index));
 }
 
 /// Counts a reply to a replica, and returns whether it is lost. That ends the fault.
 pub(super) fn loses_reply(world: &mut World, replica: NodeId) -> bool {
-    let Some(index) = with(world, |gate| gate.count_reply(replica)) else { return false };
-    world.set_fault_idle(world.plan.faults[index].id, false);
+    let Some(index) = with_gate(world, |gate| gate.count_reply(replica)) else { return false };
+    let is_idle = false;
+    world.set_fault_idle(world.plan.faults[index].id, is_idle);
     world.end_fault(index);
     true
 }
 
 impl Gate {
-    fn faults_of(&self, replica: NodeId) -> impl Iterator<Item = GateFault> {
-        self.faults.values().copied().filter(move |fault| fault.concerns(replica, self.server))
+    fn faults_affecting(&self, replica: NodeId) -> impl Iterator<Item = GateFault> {
+        self.faults.values().copied().filter(move |fault| fault.affects(replica, self.server))
     }
 
     pub(super) fn is_reachable(&self, replica: NodeId) -> bool {
         self.is_server_ready
-            && !self.faults_of(replica).any(|fault| matches!(fault, GateFault::Outage { .. }))
+            && !self.faults_affecting(replica).any(|fault| matches!(fault, GateFault::Outage { .. }))
     }
 
+    /// The extra latency of a replica's calls: the longest delay of its active faults.
     pub(super) fn delay_ns(&self, replica: NodeId) -> u64 {
         let delay_us = |fault| if let GateFault::SlowCalls { delay_us, .. } = fault { delay_us } else { 0 };
-        self.faults_of(replica).map(delay_us).max().unwrap_or(0) * 1_000
+        self.faults_affecting(replica).map(delay_us).max().unwrap_or(0) * 1_000
     }
 
-    /// Returns the index of the fault that loses this reply.
+    /// Counts a reply against the `skip` of each lost-reply fault. Returns the index of the first fault that
+    /// has none left, which loses this reply.
     fn count_reply(&mut self, replica: NodeId) -> Option<usize> {
-        for (index, fault) in self.faults.iter_mut().filter(|(_, fault)| fault.concerns(replica, self.server))
+        for (index, fault) in self.faults.iter_mut().filter(|(_, fault)| fault.affects(replica, self.server))
         {
             match fault {
                 GateFault::LostReply { skip: 0, .. } => return Some(*index),

@@ -1,6 +1,10 @@
 //! The `[server]` section of a scenario, and the node, the attacks and the faults that it adds to a plan.
+//!
+//! Each attack or fault is aimed at one message of the workload, its [`Target`], so that it meets a call to
+//! the server. `Dice` is a seeded random stream, and `draft.chaos_us` is the end of the period with faults.
 
 use super::faults::GateFault;
+use crate::external::settings::{can_be_positive, sample};
 use crate::plan::scenario::{COUNT, TIME_MS, TIME_US, WAIT_US};
 use crate::plan::{Dice, Draft, Draw, Entry, FaultKind, Key, When};
 use crate::program::attacks::{Attack, Selection};
@@ -35,13 +39,13 @@ const GROUP_SCOPE: i64 = 1;
 /// The share of outages that affect every replica, per 1,000.
 const TOTAL_OUTAGES_PER_MILLE: u64 = 600;
 
-/// A lost reply is one of this many next ones, which covers the calls of a short transaction.
+/// The reply to lose is chosen among this many next ones, which covers the calls of a short transaction.
 const REPLIES_AHEAD: u64 = 4;
 
 /// What is replayed to a replica during an outage.
 const REPLAYED_IN_OUTAGE: Selection = Selection { latest: 2, older: false, altered: false };
 
-/// A message of the workload.
+/// A message of the workload, at which an attack or a fault is aimed.
 #[derive(Clone, Copy)]
 struct Target {
     from: NodeId,
@@ -49,42 +53,47 @@ struct Target {
     sent_us: u64,
 }
 
-/// Adds the server's node. Call this first, so that the faults of disks and clocks and the crashes can be aimed at it.
+/// Adds the server's node. Call this first, so that the faults of disks and clocks and the crashes can be
+/// aimed at it.
 pub fn add_server(draft: &mut Draft) {
-    let server = NodeId((draft.scenario.nodes as usize + draft.more.len()) as u16);
+    // `draft.more` lists the nodes that are added to the scenario's own.
+    let node_count = draft.scenario.nodes as usize + draft.more.len();
+    let server = NodeId(node_count as u16);
     draft.more.push(server);
     draft.server = Some(server);
-    // Without these no copy reaches another replica, and the scope would be reported as an unused setting.
-    let copying = [&LOAD.replays, &SERVER.races, &SERVER.outages, &SERVER.slow_calls];
-    if copying.iter().any(|key| draft.scenario.draw(key).bounds().1 > 0) {
+    // Default to the scope `group`, but only if one of these keys can give another replica a copy of a
+    // packet. Otherwise the scope would be reported as an unused setting.
+    let copying_keys = [&LOAD.replays, &SERVER.races, &SERVER.outages, &SERVER.slow_calls];
+    if copying_keys.iter().any(|key| can_be_positive(&draft.scenario, key)) {
         draft.scenario.draws.entry(GUARANTEE.scope.path).or_insert(Draw::Fixed(GROUP_SCOPE));
     }
 }
 
 /// Aims the attacks and the faults of `[server]` at the workload.
-pub fn attacks_and_faults(draft: &mut Draft) {
+pub fn add_attacks_and_faults(draft: &mut Draft) {
     let Some(server) = draft.server else {
         let keys: Vec<&str> = ServerKeys::SECTION.keys.iter().map(|key| key.path).collect();
+        // Warns about each of these keys that the scenario has set.
         return draft.unused(&keys, "pass --server COMMAND");
     };
-    let call_latency_us = value(draft, &SERVER.latency_us);
+    let call_latency_us = sample(draft, &SERVER.latency_us);
     draft.own.change(|fields: &mut PlanFields| {
         fields.server = Some(server);
         fields.call_latency_us = call_latency_us;
     });
-    if !is_group(draft) {
+    if !has_group_scope(draft) {
         draft.unused(&[SERVER.races.path], "set guarantee.scope=group");
     }
-    for (target, mut dice) in targets(draft, &SERVER.races) {
+    for (target, mut dice) in pick_targets(draft, &SERVER.races) {
         add_race(draft, target, &mut dice);
     }
-    for (target, mut dice) in targets(draft, &SERVER.outages) {
+    for (target, mut dice) in pick_targets(draft, &SERVER.outages) {
         let node = if dice.per_mille(TOTAL_OUTAGES_PER_MILLE) { server } else { target.to };
-        let from_us = add_period(draft, target, GateFault::Outage { node }, &mut dice);
+        let from_us = add_lasting_fault(draft, target, GateFault::Outage { node }, &mut dice);
         add_action(draft, from_us + 1, target.to, &Attack::ReplayAccepted(REPLAYED_IN_OUTAGE));
         add_race(draft, target, &mut dice);
     }
-    for (target, mut dice) in targets(draft, &SERVER.lost_replies) {
+    for (target, mut dice) in pick_targets(draft, &SERVER.lost_replies) {
         let fault = GateFault::LostReply { node: target.to, skip: dice.below(REPLIES_AHEAD) as u32 };
         draft.fault(
             When::Time { us: target.sent_us },
@@ -92,24 +101,22 @@ pub fn attacks_and_faults(draft: &mut Draft) {
             FaultKind::Own(Entry::of(&fault)),
         );
     }
-    for (target, mut dice) in targets(draft, &SERVER.slow_calls) {
+    for (target, mut dice) in pick_targets(draft, &SERVER.slow_calls) {
         let fault =
             GateFault::SlowCalls { node: target.to, delay_us: draft.roll(&SERVER.delay_us, &mut dice) };
-        add_period(draft, target, fault, &mut dice);
+        add_lasting_fault(draft, target, fault, &mut dice);
         add_race(draft, target, &mut dice);
     }
 }
 
-fn value<T: TryFrom<i64>>(draft: &Draft, key: &Key) -> T {
-    draft.roll(key, &mut draft.dice(key.path, 0))
+/// Whether the guarantee is that the replicas as a group act on a message at most once.
+fn has_group_scope(draft: &Draft) -> bool {
+    sample::<i64>(draft, &GUARANTEE.scope) == GROUP_SCOPE
 }
 
-fn is_group(draft: &Draft) -> bool {
-    value::<i64>(draft, &GUARANTEE.scope) == GROUP_SCOPE
-}
-
-/// Picks as many messages from the period with faults as `key` specifies.
-fn targets(draft: &Draft, key: &Key) -> Vec<(Target, Dice)> {
+/// Picks as many messages from the period with faults as `key` specifies. Each comes with its own random
+/// stream for further choices.
+fn pick_targets(draft: &Draft, key: &Key) -> Vec<(Target, Dice)> {
     let mut bursts = Vec::new();
     for action in draft.actions.iter().filter(|action| action.at_us < draft.chaos_us) {
         if let Ok(Act::Send(burst)) = action.act.read() {
@@ -125,22 +132,27 @@ fn targets(draft: &Draft, key: &Key) -> Vec<(Target, Dice)> {
         let sent_us = action.at_us.saturating_add(offset_us).min(draft.chaos_us - 1);
         Some((Target { from: action.node, to: burst.to, sent_us }, dice))
     };
-    draft.each(draft.count(key, key.path), key.path).into_iter().filter_map(pick).collect()
+    let count = draft.count(key, key.path);
+    let random_streams = draft.each(count, key.path);
+    random_streams.into_iter().filter_map(pick).collect()
 }
 
-/// If each replica may act on a message once, the copy would only make a correct receiver refuse the original.
+/// Gives a second replica a copy of the target's packet at the same instant. This needs the scope `group`: if
+/// each replica may act on a message once, the copy would only make a correct receiver refuse the original.
 fn add_race(draft: &mut Draft, Target { from, to, sent_us }: Target, dice: &mut Dice) {
-    if is_group(draft)
-        && let Some(&target) = dice.pick(&draft.neighbours(to))
+    if has_group_scope(draft)
+        && let Some(&second_replica) = dice.pick(&draft.neighbours(to))
     {
-        add_action(draft, sent_us, from, &Attack::Race { to, target });
+        add_action(draft, sent_us, from, &Attack::Race { to, target: second_replica });
     }
 }
 
 /// Adds a fault that begins when the target is sent. Returns its start.
-fn add_period(draft: &mut Draft, target: Target, fault: GateFault, dice: &mut Dice) -> u64 {
+fn add_lasting_fault(draft: &mut Draft, target: Target, fault: GateFault, dice: &mut Dice) -> u64 {
     let lasts_ms = draft.roll(&SERVER.lasts_ms, dice);
-    let span = draft.reported(&SERVER.lasts_ms, lasts_ms, draft.span_from(target.sent_us, lasts_ms));
+    let span = draft.span_from(target.sent_us, lasts_ms);
+    // Warns if the span had to be shortened to fit into the period with faults.
+    let span = draft.reported(&SERVER.lasts_ms, lasts_ms, span);
     draft.fault_within(span, FaultKind::Own(Entry::of(&fault)));
     span.from_us
 }

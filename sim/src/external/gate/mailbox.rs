@@ -1,6 +1,8 @@
 //! A queue whose items arrive at given simulated times, for one waiting task.
+//!
+//! The gate has one for the calls to the server, and one for the replies to each replica.
 
-use super::{Gate, with_peer};
+use super::{Gate, with_peer_gate};
 use crate::program::Peer;
 use crate::units::SimTime;
 use futures_util::future::select;
@@ -11,8 +13,9 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 pub struct Mailbox<T> {
-    /// In order of arrival.
+    /// Each item with the time at which it is due, earliest first.
     items: VecDeque<(SimTime, T)>,
+    /// Wakes the receiving task when an item is posted.
     waker: Option<Waker>,
 }
 
@@ -23,6 +26,7 @@ impl<T> Default for Mailbox<T> {
 }
 
 impl<T> Mailbox<T> {
+    /// Adds an item that arrives at `due`, after all others that are due by then.
     pub fn post(&mut self, due: SimTime, item: T) {
         let index = self.items.partition_point(|(other, _)| *other <= due);
         self.items.insert(index, (due, item));
@@ -39,23 +43,26 @@ impl<T> Mailbox<T> {
 /// Waits for the next item of the mailbox that `select_mailbox` returns. It is cancel safe.
 pub async fn receive<T>(peer: &Peer, select_mailbox: impl Fn(&mut Gate) -> &mut Mailbox<T>) -> T {
     loop {
-        let (now, first_due) = with_peer(peer, |gate| (gate.now, select_mailbox(gate).first_due()));
-        let has_changed = poll_fn(|task| {
-            with_peer(peer, |gate| {
+        let (now, first_due) = with_peer_gate(peer, |gate| (gate.now, select_mailbox(gate).first_due()));
+        // Completes if an item is posted that is due earlier than the current first one.
+        let earlier_item_posted = poll_fn(|context| {
+            with_peer_gate(peer, |gate| {
                 let mailbox = select_mailbox(gate);
-                mailbox.waker = Some(task.waker().clone());
+                mailbox.waker = Some(context.waker().clone());
                 if mailbox.first_due() == first_due { Poll::Pending } else { Poll::Ready(()) }
             })
         });
         match first_due {
             Some(due) if due <= now => {
-                let first = with_peer(peer, |gate| select_mailbox(gate).items.pop_front());
-                return first.expect("an item is due").1;
+                let first = with_peer_gate(peer, |gate| select_mailbox(gate).items.pop_front());
+                let (_, item) = first.expect("an item is due");
+                return item;
             }
             Some(due) => {
-                _ = select(has_changed, pin!(peer.host().sleep(Duration::from_nanos(due.0 - now.0)))).await
+                let time_until_due = Duration::from_nanos(due.0 - now.0);
+                _ = select(earlier_item_posted, pin!(peer.host().sleep(time_until_due))).await;
             }
-            None => has_changed.await,
+            None => earlier_item_posted.await,
         }
     }
 }

@@ -1,11 +1,14 @@
 //! Carries the TCP connections of replicas to their shared server, which is one more node.
 //!
-//! The gate knows no database protocol. One process runs at a time, until all of its threads are blocked. What a replica has
-//! written by then is one call, and what the server has written is one reply. Each takes a seeded latency, which orders the calls
-//! of different replicas.
+//! The gate knows no database protocol. One process runs at a time, until all of its threads are blocked.
+//! What a replica has written by then is one call, and what the server has written is one reply. Each takes a
+//! seeded latency, which orders the calls of different replicas.
 //!
-//! An outage, a lost reply or a crash of the server breaks connections. As on a real network, a replica learns of that only when
-//! it uses one, so Groundhog observes which request met the fault.
+//! An outage, a lost reply or a crash of the server breaks connections. As on a real network, a replica
+//! learns of that only when it uses one, so Groundhog observes which request met the fault.
+//!
+//! This file holds the simulated part: the calls and replies in flight. [`replica`] and [`server`] connect it
+//! to the real sockets at either end.
 
 pub(super) mod faults;
 pub(super) mod generate;
@@ -14,6 +17,7 @@ pub(super) mod replica;
 pub(super) mod server;
 mod socket;
 
+use super::boot::with_world;
 use crate::plan::{Dice, Plan};
 use crate::program::Peer;
 use crate::program::plan_fields::PlanFields;
@@ -24,10 +28,11 @@ use mailbox::Mailbox;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The shortest latency is this fraction of the longest.
+/// The shortest latency is the longest divided by this.
 const LATENCY_SPREAD: u64 = 5;
 
 thread_local! {
+    /// The gate of the current run. Every run has its own thread.
     static GATE: RefCell<Option<Gate>> = const { RefCell::new(None) };
 }
 
@@ -41,11 +46,13 @@ struct ConnectionId {
 struct Call {
     connection: ConnectionId,
     bytes: Vec<u8>,
+    /// Whether the replica has closed its side of the connection.
     is_last: bool,
     /// The message of the packet that the replica was deciding.
     message: Option<MessageId>,
 }
 
+/// An item in the server's mailbox.
 enum ToServer {
     Call(Call),
     Broken(ConnectionId),
@@ -53,14 +60,22 @@ enum ToServer {
     Tick,
 }
 
+/// An item in a replica's mailbox.
 enum ToReplica {
-    Reply { connection: ConnectionId, bytes: Vec<u8>, is_last: bool },
+    /// `is_last` means that the server has closed its side of the connection.
+    Reply {
+        connection: ConnectionId,
+        bytes: Vec<u8>,
+        is_last: bool,
+    },
     Broken(ConnectionId),
 }
 
 /// The path between one replica and the server. Each direction keeps its order.
-struct Line {
+struct Route {
+    /// The seeded random stream from which latencies are sampled.
     latencies: Dice,
+    /// When the latest call and the latest reply arrive. Later ones must not overtake them.
     last_call_due: SimTime,
     last_reply_due: SimTime,
     replies: Mailbox<ToReplica>,
@@ -68,27 +83,31 @@ struct Line {
     calls_in_flight: u64,
     /// The message of the packet that the replica is deciding.
     message: Option<MessageId>,
-    /// The calls of a boot take no time unless boots are timed.
+    /// Whether latencies are skipped. They are during a boot, unless `exec.timed_boots` is set.
     is_instant: bool,
 }
 
+/// The simulated network between all replicas and the server.
 pub(super) struct Gate {
+    /// The simulated time, which [`with_gate`] updates.
     now: SimTime,
     server: NodeId,
-    latency_us: u64,
+    /// The longest latency of a call or a reply.
+    max_latency_us: u64,
     is_server_ready: bool,
     calls: Mailbox<ToServer>,
-    /// By node.
-    lines: Vec<Line>,
+    /// Indexed by node.
+    routes: Vec<Route>,
     /// The connections that no fault has broken.
     intact: BTreeSet<ConnectionId>,
-    opened: u64,
+    /// The number of connections so far, which numbers the next one.
+    connection_count: u64,
     /// The active faults, by their index in the plan.
     faults: BTreeMap<usize, GateFault>,
 }
 
-/// Calls `action` with the gate of a run that has a server.
-pub(super) fn with<T>(world: &World, action: impl FnOnce(&mut Gate) -> T) -> T {
+/// Calls `action` with the gate, which is created on first use. The run must have a server.
+pub(super) fn with_gate<T>(world: &World, action: impl FnOnce(&mut Gate) -> T) -> T {
     GATE.with_borrow_mut(|gate| {
         let gate = gate.get_or_insert_with(|| Gate::new(&world.plan));
         gate.now = world.now();
@@ -96,11 +115,12 @@ pub(super) fn with<T>(world: &World, action: impl FnOnce(&mut Gate) -> T) -> T {
     })
 }
 
-fn with_peer<T>(peer: &Peer, action: impl FnOnce(&mut Gate) -> T) -> T {
-    peer.0.shared().with(|world| with(world, action))
+/// Like [`with_gate`], from a node's task.
+fn with_peer_gate<T>(peer: &Peer, action: impl FnOnce(&mut Gate) -> T) -> T {
+    with_world(peer, |world| with_gate(world, action))
 }
 
-/// Call this at the end of a run.
+/// Discards the gate. Call this at the end of a run.
 pub(super) fn remove() {
     GATE.take();
 }
@@ -108,7 +128,7 @@ pub(super) fn remove() {
 impl Gate {
     fn new(plan: &Plan) -> Self {
         let fields = PlanFields::of(plan);
-        let line = |index: usize| Line {
+        let route = |index: usize| Route {
             latencies: Dice::new(plan.seed, "call-latency", index as u64),
             last_call_due: SimTime(0),
             last_reply_due: SimTime(0),
@@ -120,89 +140,97 @@ impl Gate {
         Self {
             now: SimTime(0),
             server: fields.server.expect("only a plan with a server has a gate"),
-            latency_us: fields.call_latency_us,
+            max_latency_us: fields.call_latency_us,
             is_server_ready: false,
             calls: Mailbox::default(),
-            lines: (0..plan.nodes.len()).map(line).collect(),
+            routes: (0..plan.nodes.len()).map(route).collect(),
             intact: BTreeSet::new(),
-            opened: 0,
+            connection_count: 0,
             faults: BTreeMap::new(),
         }
     }
 
-    fn line(&mut self, replica: NodeId) -> &mut Line {
-        &mut self.lines[replica.index()]
+    fn route(&mut self, replica: NodeId) -> &mut Route {
+        &mut self.routes[replica.index()]
     }
 
-    /// When something that is sent now on a replica's line arrives. It is never now, so that time passes in a loop of calls.
-    fn arrival(&mut self, replica: NodeId) -> SimTime {
-        let longest_ns = self.latency_us * 1_000;
-        let line = self.line(replica);
-        let latency_ns =
-            if line.is_instant { 0 } else { line.latencies.between(longest_ns / LATENCY_SPREAD, longest_ns) };
+    /// Samples the arrival time of something that is sent now on a replica's route. It is never now, so that
+    /// time passes in a loop of calls.
+    fn sample_arrival(&mut self, replica: NodeId) -> SimTime {
+        let longest_ns = self.max_latency_us * 1_000;
+        let route = self.route(replica);
+        let latency_ns = if route.is_instant {
+            0
+        } else {
+            route.latencies.between(longest_ns / LATENCY_SPREAD, longest_ns)
+        };
         self.now.plus_ns(latency_ns.max(1))
     }
 
-    fn open(&mut self, replica: NodeId) -> ConnectionId {
-        self.opened += 1;
-        let connection = ConnectionId { replica, number: self.opened };
+    fn open_connection(&mut self, replica: NodeId) -> ConnectionId {
+        self.connection_count += 1;
+        let connection = ConnectionId { replica, number: self.connection_count };
         self.intact.insert(connection);
         connection
     }
 
-    fn call(&mut self, call: Call) {
+    /// Sends a call to the server, unless its connection is broken.
+    fn send_call(&mut self, call: Call) {
         let replica = call.connection.replica;
         if !self.intact.contains(&call.connection) {
             return;
         }
-        let arrival = self.arrival(replica).plus_ns(self.delay_ns(replica));
-        let line = self.line(replica);
-        line.calls_in_flight += 1;
-        line.last_call_due = line.last_call_due.max(arrival);
-        let due = line.last_call_due;
+        let arrival = self.sample_arrival(replica).plus_ns(self.delay_ns(replica));
+        let route = self.route(replica);
+        route.calls_in_flight += 1;
+        route.last_call_due = route.last_call_due.max(arrival);
+        let due = route.last_call_due;
         self.calls.post(due, ToServer::Call(call));
     }
 
-    fn deliver(&mut self, replica: NodeId, item: ToReplica) {
-        let arrival = self.arrival(replica);
-        let line = self.line(replica);
-        line.last_reply_due = line.last_reply_due.max(arrival);
-        line.replies.post(line.last_reply_due, item);
+    /// Sends a reply or the news of a broken connection to a replica.
+    fn send_to_replica(&mut self, replica: NodeId, item: ToReplica) {
+        let arrival = self.sample_arrival(replica);
+        let route = self.route(replica);
+        route.last_reply_due = route.last_reply_due.max(arrival);
+        route.replies.post(route.last_reply_due, item);
     }
 
     /// Whether the simulation still has a call or a reply of this replica to carry.
     fn has_traffic(&mut self, replica: NodeId) -> bool {
-        let line = self.line(replica);
-        line.calls_in_flight > 0 || line.replies.first_due().is_some()
+        let route = self.route(replica);
+        route.calls_in_flight > 0 || route.replies.first_due().is_some()
     }
 
     /// Whether another replica is deciding a copy of the same packet.
-    fn has_rival(&self, replica: NodeId, message: MessageId) -> bool {
-        let mut lines = self.lines.iter().enumerate();
-        lines.any(|(index, line)| index != replica.index() && line.message == Some(message))
+    fn is_racing(&self, replica: NodeId, message: MessageId) -> bool {
+        let mut routes = self.routes.iter().enumerate();
+        routes.any(|(index, route)| index != replica.index() && route.message == Some(message))
     }
 
-    /// Breaks connections. Their calls in flight are lost, but replies that have left the server still arrive.
+    /// Breaks connections. Their calls in flight are lost, but replies that have left the server still
+    /// arrive.
     fn break_connections(&mut self, is_affected: impl Fn(ConnectionId) -> bool) {
         let affected: Vec<ConnectionId> =
             self.intact.extract_if(.., |connection| is_affected(*connection)).collect();
         for connection in affected {
             self.calls.post(self.now, ToServer::Broken(connection));
-            self.deliver(connection.replica, ToReplica::Broken(connection));
+            self.send_to_replica(connection.replica, ToReplica::Broken(connection));
         }
     }
 
+    /// Breaks the connections of a crashed node, and discards what was in flight to it.
     pub(super) fn node_crashed(&mut self, node: NodeId) {
         if node == self.server {
             self.is_server_ready = false;
             self.break_connections(|_| true);
             self.calls = Mailbox::default();
-            self.lines.iter_mut().for_each(|line| line.calls_in_flight = 0);
+            self.routes.iter_mut().for_each(|route| route.calls_in_flight = 0);
         } else {
             self.break_connections(|connection| connection.replica == node);
-            let line = self.line(node);
-            line.replies = Mailbox::default();
-            line.message = None;
+            let route = self.route(node);
+            route.replies = Mailbox::default();
+            route.message = None;
         }
     }
 }

@@ -1,12 +1,18 @@
-//! A replica's side of the gate. While the replica waits for the server or for a timer, the rest of the simulation runs.
+//! A replica's side of the gate. While the replica waits for the server or for a timer, the rest of the
+//! simulation runs.
+//!
+//! The gate listens on the replica's `{port}`. The replica runs in *turns*, each until all of its threads are
+//! blocked ([`TurnEnd::Asleep`]). After each turn, its file operations are applied to the simulated disk, and
+//! what it has written to its sockets is sent as calls. A *delivery*, which is a reply or the news of a
+//! broken connection, starts the next turn, and so does the passing of time.
 
-use super::socket::Socket;
-use super::{Call, ConnectionId, ToReplica, ToServer, mailbox, with_peer};
-use crate::external::boot::{Boot, Stop};
-use crate::external::clock::Steps;
+use super::socket::{Received, Socket};
+use super::{Call, ConnectionId, ToReplica, ToServer, mailbox, with_peer_gate};
+use crate::external::boot::{Boot, Stop, with_world};
+use crate::external::clock::WaitSteps;
 use crate::external::event::{Step, printable};
 use crate::external::port::{self, Port};
-use crate::external::process::{NO_ANSWER_ADVICE, Process, Progress};
+use crate::external::process::{NO_ANSWER_ADVICE, Process, TurnEnd};
 use crate::external::protocol::{Request, extra_output};
 use crate::program::plan_fields::PlanFields;
 use crate::program::tried::TopicReport;
@@ -19,10 +25,12 @@ use std::net::TcpListener;
 use std::pin::pin;
 use std::time::Duration;
 
-/// A replica that has been blocked for this long may be reading a broken connection on which it has made no call.
+/// After a replica has been blocked for this long, its broken connections are closed. It may be reading one
+/// on which it has made no call.
 const BLOCKED_BEFORE_RESET: Duration = Duration::from_millis(100);
 
-/// How much faster than real time a replica's sleep passes. Its other threads may be waiting in real time.
+/// How much faster than real time a replica's sleep passes. It is not skipped, because other threads may be
+/// waiting in real time.
 const SLEEP_SPEED_UP: u32 = 50;
 
 /// The range of the interval at which a first boot checks whether the server has started.
@@ -32,34 +40,48 @@ const LONGEST_POLL: Duration = Duration::from_secs(1);
 /// A connection that the replica has made to the gate.
 struct Client {
     socket: Socket,
+    /// Whether a fault has broken it. The socket stays open until the replica uses it.
     is_broken: bool,
-    /// The latest call of the current request, until a reply arrives.
+    /// The printable text of the latest call of the current request, until a reply arrives.
     unanswered: Option<String>,
 }
 
+/// What the gate knows about the request in progress. The default value means that there is none.
+#[derive(Default)]
+struct CurrentRequest {
+    /// The message of the packet to decide.
+    message: Option<MessageId>,
+    /// Whether its calls skip their latency.
+    is_instant: bool,
+}
+
+/// The real sockets between one boot of a replica and the gate.
 pub struct Replica {
     peer: Peer,
     port: Port,
     /// `None` during an outage, so that the kernel refuses connections.
     listener: Option<TcpListener>,
     clients: BTreeMap<ConnectionId, Client>,
+    /// The message of the packet that the replica is deciding.
     message: Option<MessageId>,
 }
 
 impl Replica {
-    /// Only a first boot waits for the server, as a deployment would.
+    /// At the first boot, waits until the server is ready, as a deployment would. A restart does not wait.
     pub async fn new(peer: Peer, port: Port) -> Self {
         let mut interval = FIRST_POLL;
-        while peer.life() == Life(0) && !with_peer(&peer, |gate| gate.is_server_ready) {
+        let is_first_boot = peer.life() == Life(0);
+        while is_first_boot && !with_peer_gate(&peer, |gate| gate.is_server_ready) {
             peer.host().sleep(interval).await;
             interval = LONGEST_POLL.min(interval * 2);
         }
         Self { peer, port, listener: None, clients: BTreeMap::new(), message: None }
     }
 
-    /// Opens or closes `{port}`. Call this before the program runs.
+    /// Listens on `{port}` if the server is reachable, and stops listening if not. Call this before each
+    /// turn.
     pub fn update_listener(&mut self) -> Result<(), String> {
-        let is_reachable = with_peer(&self.peer, |gate| gate.is_reachable(self.peer.id()));
+        let is_reachable = with_peer_gate(&self.peer, |gate| gate.is_reachable(self.peer.id()));
         match self.listener.take() {
             None if is_reachable => self.listener = Some(self.port.listen().map_err(gate_error)?),
             Some(listener) if !is_reachable => port::stop_listening(listener),
@@ -80,19 +102,19 @@ impl Replica {
                 Either::Left((delivery, _)) => delivery,
                 Either::Right((work, _)) => return Ok(work),
             };
-            boot.process(|process| {
+            boot.with_process(|process| {
                 process.restart_timeout();
                 Ok(())
             })?;
             self.prepare_turn(boot)?;
             self.deliver(boot, delivery);
             match self.take_turn(boot).await? {
-                Progress::Answered(line) => return Err(extra_output(&line).into()),
-                Progress::Exited(status) => return Err(Stop::Exited(status)),
-                Progress::TimedOut => {
+                TurnEnd::Answered(line) => return Err(extra_output(&line).into()),
+                TurnEnd::Exited(status) => return Err(Stop::Exited(status)),
+                TurnEnd::TimedOut => {
                     return Err("the program stays busy after its answer".to_owned().into());
                 }
-                Progress::Asleep => {}
+                TurnEnd::Asleep => {}
             }
         }
     }
@@ -105,33 +127,33 @@ impl Replica {
         message: Option<MessageId>,
     ) -> Result<Vec<u8>, Stop> {
         let is_boot = matches!(request, Request::Open { .. });
-        let is_instant =
-            is_boot && self.peer.0.shared().with(|world| PlanFields::of(&world.plan).instant_boots);
-        self.set_request(message, is_instant);
+        let is_instant = is_boot && with_world(&self.peer, |world| PlanFields::of(&world.plan).instant_boots);
+        self.set_request(CurrentRequest { message, is_instant });
         self.peer.observe(&ServerAccess::Began(message));
         self.prepare_turn(boot)?;
-        boot.process(|process| process.send(request))?;
-        let mut blocked = Steps::default();
+        boot.with_process(|process| process.send(request))?;
+        let mut blocked = WaitSteps::default();
         loop {
             match self.take_turn(boot).await? {
-                Progress::Answered(line) => {
-                    self.set_request(None, false);
+                TurnEnd::Answered(line) => {
+                    self.set_request(CurrentRequest::default());
                     return Ok(line);
                 }
-                Progress::Exited(status) => return Err(Stop::Exited(status)),
-                Progress::TimedOut => return Err(self.no_answer(boot, request)?.into()),
-                Progress::Asleep => self.wait(boot, &mut blocked).await?,
+                TurnEnd::Exited(status) => return Err(Stop::Exited(status)),
+                TurnEnd::TimedOut => return Err(self.timeout_message(boot, request)?.into()),
+                TurnEnd::Asleep => self.wait_for_next_turn(boot, &mut blocked).await?,
             }
         }
     }
 
-    fn set_request(&mut self, message: Option<MessageId>, is_instant: bool) {
+    /// Records that a request begins or ends, and forgets the unanswered calls of the previous one.
+    fn set_request(&mut self, CurrentRequest { message, is_instant }: CurrentRequest) {
         self.message = message;
         self.clients.values_mut().for_each(|client| client.unanswered = None);
-        with_peer(&self.peer, |gate| {
-            let line = gate.line(self.peer.id());
-            line.message = message;
-            line.is_instant = is_instant;
+        with_peer_gate(&self.peer, |gate| {
+            let route = gate.route(self.peer.id());
+            route.message = message;
+            route.is_instant = is_instant;
         });
     }
 
@@ -139,45 +161,49 @@ impl Replica {
         self.clients.values().find_map(|client| client.unanswered.as_ref())
     }
 
-    fn no_answer(&self, boot: &Boot, request: &Request<'_>) -> Result<String, String> {
-        let timeout = boot.process(|process| Ok(process.no_answer(request)))?;
+    /// The reason for ending the run after a timeout.
+    fn timeout_message(&self, boot: &Boot, request: &Request<'_>) -> Result<String, String> {
+        let timeout = boot.with_process(|process| Ok(process.timeout_message(request)))?;
         Ok(match self.unanswered_call() {
             Some(call) => format!("{timeout}, because the server never replied to its call `{call}`"),
             None => format!("{timeout}; {NO_ANSWER_ADVICE}"),
         })
     }
 
-    /// Waits until the program has a reason to run again: a delivery, or the passing of time if nothing is in flight.
-    async fn wait(&mut self, boot: &mut Boot, blocked: &mut Steps) -> Result<(), String> {
-        let mut polls = Steps::default();
-        while with_peer(&self.peer, |gate| gate.has_traffic(self.peer.id())) {
-            if let Some(delivery) = receive_within(&self.peer, polls.take()).await {
+    /// Waits until the program has a reason to run again: a delivery, or the passing of time if nothing is in
+    /// flight. `blocked` adds up the time that the request has waited with nothing in flight.
+    async fn wait_for_next_turn(&mut self, boot: &mut Boot, blocked: &mut WaitSteps) -> Result<(), String> {
+        // A call may end without a reply, so check at growing intervals whether anything is still in flight.
+        let mut poll_steps = WaitSteps::default();
+        while with_peer_gate(&self.peer, |gate| gate.has_traffic(self.peer.id())) {
+            if let Some(delivery) = receive_within(&self.peer, poll_steps.next_step()).await {
                 self.prepare_turn(boot)?;
                 self.deliver(boot, delivery);
                 return Ok(());
             }
         }
-        let step = blocked.take();
+        // Nothing is in flight, so the program waits for a timer or a lock. Let one step pass, first in real
+        // time and then in simulated time.
+        let step = blocked.next_step();
         let waits_for_server = self.unanswered_call().is_some();
-        boot.process(|process| {
+        boot.with_process(|process| {
             let is_sleeping = !waits_for_server && blocked.total < process.timeout && process.has_sleeper();
             process.pause(if is_sleeping { step / SLEEP_SPEED_UP } else { step });
             Ok(())
         })?;
+        // The reply may depend on one of the server's timers.
         if waits_for_server {
-            with_peer(&self.peer, |gate| gate.calls.post(gate.now, ToServer::Tick));
+            with_peer_gate(&self.peer, |gate| gate.calls.post(gate.now, ToServer::Tick));
         }
         let delivery = receive_within(&self.peer, step).await;
         self.prepare_turn(boot)?;
         match delivery {
             Some(delivery) => self.deliver(boot, delivery),
-            None if blocked.total >= BLOCKED_BEFORE_RESET
-                && self.clients.values().any(|client| client.is_broken) =>
-            {
+            None if blocked.total >= BLOCKED_BEFORE_RESET && self.has_broken_connection() => {
                 self.clients.retain(|_, client| !client.is_broken);
-                self.meet_fault(boot, Step::Disconnected);
+                self.report_connection_fault(boot, Step::Disconnected);
             }
-            None => boot.process(|process| {
+            None => boot.with_process(|process| {
                 process.interrupt_event_loops();
                 Ok(())
             })?,
@@ -185,19 +211,25 @@ impl Replica {
         Ok(())
     }
 
+    fn has_broken_connection(&self) -> bool {
+        self.clients.values().any(|client| client.is_broken)
+    }
+
+    /// Brings the listener, the sockets and the clocks up to date before the program runs.
     fn prepare_turn(&mut self, boot: &Boot) -> Result<(), String> {
         self.update_listener()?;
         self.clients.values_mut().for_each(|client| client.socket.flush());
         let now = boot.now();
-        boot.process(|process| process.set_clock(now))
+        boot.with_process(|process| process.set_clock(now))
     }
 
+    /// Passes a reply or a broken connection on to the replica's real socket.
     fn deliver(&mut self, boot: &mut Boot, delivery: ToReplica) {
         match delivery {
             ToReplica::Reply { connection, bytes, is_last } => {
                 let Some(client) = self.clients.get_mut(&connection) else { return };
                 if !bytes.is_empty() {
-                    let from = with_peer(&self.peer, |gate| gate.server);
+                    let from = with_peer_gate(&self.peer, |gate| gate.server);
                     boot.report(Step::Replied { from, text: printable(&bytes) });
                 }
                 client.unanswered = None;
@@ -206,29 +238,34 @@ impl Replica {
             ToReplica::Broken(connection) => {
                 let Some(client) = self.clients.get_mut(&connection) else { return };
                 client.is_broken = true;
+                // The replica notices at once only if it is waiting for a reply on this connection.
                 if client.unanswered.is_some() {
                     self.clients.remove(&connection);
-                    self.meet_fault(boot, Step::Disconnected);
+                    self.report_connection_fault(boot, Step::Disconnected);
                 }
             }
         }
     }
 
-    /// Lets the program run until it is blocked on something other than a broken connection, and forwards its calls.
-    async fn take_turn(&mut self, boot: &mut Boot) -> Result<Progress, String> {
+    /// Lets the program run until it is blocked on something other than a broken connection, and forwards its
+    /// calls.
+    async fn take_turn(&mut self, boot: &mut Boot) -> Result<TurnEnd, String> {
         loop {
-            let turn = boot.process(Process::take_turn)?;
-            boot.mirror.apply(&turn.batch, matches!(turn.end, Progress::Answered(_))).await?;
-            if boot.process(|process| Ok(process.take_connection_attempts()))? > 0 && self.listener.is_none()
-            {
-                self.meet_fault(boot, Step::ConnectionRefused);
+            let turn = boot.with_process(Process::take_turn)?;
+            let is_answered = matches!(turn.end, TurnEnd::Answered(_));
+            boot.mirror.apply(&turn.batch, is_answered).await?;
+            let connection_attempts = boot.with_process(|process| Ok(process.take_connection_attempts()))?;
+            if connection_attempts > 0 && self.listener.is_none() {
+                self.report_connection_fault(boot, Step::ConnectionRefused);
             }
             self.accept_connections().map_err(gate_error)?;
-            let has_reset = self.forward_calls();
-            if has_reset {
-                self.meet_fault(boot, Step::Disconnected);
+            let used_broken_connection = self.forward_calls();
+            if used_broken_connection {
+                self.report_connection_fault(boot, Step::Disconnected);
             }
-            if !has_reset || !matches!(turn.end, Progress::Asleep) {
+            // Closing a broken connection wakes a blocked program, so it needs another turn.
+            let is_woken = used_broken_connection && matches!(turn.end, TurnEnd::Asleep);
+            if !is_woken {
                 return Ok(turn.end);
             }
         }
@@ -243,14 +280,15 @@ impl Replica {
                 Err(error) => return Err(error),
             };
             let replica = self.peer.id();
-            let connection = with_peer(&self.peer, |gate| {
-                let connection = gate.open(replica);
+            let connection = with_peer_gate(&self.peer, |gate| {
+                let connection = gate.open_connection(replica);
                 if !gate.is_reachable(replica) {
                     // The outage began while the disk was busy with this turn.
                     gate.break_connections(|other| other == connection);
                 }
-                // Some servers speak first.
-                gate.call(Call { connection, bytes: Vec::new(), is_last: false, message: None });
+                // An empty call opens the connection at the server, because some servers send a greeting
+                // first.
+                gate.send_call(Call { connection, bytes: Vec::new(), is_last: false, message: None });
                 connection
             });
             self.clients.insert(
@@ -260,28 +298,31 @@ impl Replica {
         }
     }
 
-    /// Returns whether a call was made on a broken connection, which is now closed.
+    /// Sends what the replica has written as calls, and drops finished connections. Returns whether a call
+    /// was made on a broken connection, which is now closed.
     fn forward_calls(&mut self) -> bool {
-        let mut has_reset = false;
+        let mut used_broken_connection = false;
         self.clients.retain(|&connection, client| {
-            if let Some((bytes, is_last)) = client.socket.receive() {
+            if let Some(Received { bytes, is_last }) = client.socket.receive() {
                 if client.is_broken {
-                    has_reset |= !bytes.is_empty();
+                    used_broken_connection |= !bytes.is_empty();
                     return false;
                 }
                 if !bytes.is_empty() {
                     client.unanswered = Some(printable(&bytes));
                 }
-                with_peer(&self.peer, |gate| {
-                    gate.call(Call { connection, bytes, is_last, message: self.message })
+                with_peer_gate(&self.peer, |gate| {
+                    gate.send_call(Call { connection, bytes, is_last, message: self.message })
                 });
             }
             !client.socket.is_finished()
         });
-        has_reset
+        used_broken_connection
     }
 
-    fn meet_fault(&self, boot: &mut Boot, step: Step) {
+    /// Records that the replica was refused a connection or used a broken one. That permits it to refuse the
+    /// current packet.
+    fn report_connection_fault(&self, boot: &mut Boot, step: Step) {
         boot.has_met_fault = true;
         boot.report(step);
         self.peer.observe(&ServerAccess::MetFault);
@@ -293,7 +334,7 @@ impl Replica {
 
 async fn receive(peer: &Peer) -> ToReplica {
     let replica = peer.id();
-    mailbox::receive(peer, |gate| &mut gate.line(replica).replies).await
+    mailbox::receive(peer, |gate| &mut gate.route(replica).replies).await
 }
 
 async fn receive_within(peer: &Peer, limit: Duration) -> Option<ToReplica> {

@@ -1,12 +1,16 @@
-//! One boot of the shared server. It runs one call at a time, and a reply leaves once the disk has done what preceded it.
+//! One boot of the shared server.
+//!
+//! The gate opens a real connection to the server for each connection of a replica, and passes on one call at
+//! a time. The server then runs for one *turn*, until all of its threads are blocked. A reply leaves once the
+//! simulated disk has completed the file operations that preceded it.
 
-use super::socket::Socket;
-use super::{Call, ConnectionId, ToReplica, ToServer, faults, mailbox, with_peer};
-use crate::external::boot::{Boot, Stop};
+use super::socket::{Received, Socket};
+use super::{Call, ConnectionId, ToReplica, ToServer, faults, mailbox, with_peer_gate};
+use crate::external::boot::{Boot, Stop, with_world};
 use crate::external::command::Role;
 use crate::external::event::{Step, printable};
 use crate::external::port::Port;
-use crate::external::process::{Process, Progress, Turn};
+use crate::external::process::{Process, Turn, TurnEnd};
 use crate::external::trace::Batch;
 use crate::program::tried::TopicReport;
 use crate::program::{Peer, ServerAccess};
@@ -24,11 +28,21 @@ struct Upstream {
     port: u16,
 }
 
+/// A reply that waits for the simulated disk.
+struct PendingReply {
+    /// The number of the turn's file operations that preceded it.
+    position: usize,
+    connection: ConnectionId,
+    bytes: Vec<u8>,
+    is_last: bool,
+}
+
 struct Server {
     boot: Boot,
     upstreams: BTreeMap<ConnectionId, Upstream>,
 }
 
+/// Runs one boot, until the server stops or a simulated crash drops this future.
 pub async fn run(peer: Peer) {
     let mut server = Server { boot: Boot::new(peer, Role::Server), upstreams: BTreeMap::new() };
     let Err(stop) = server.serve().await;
@@ -36,30 +50,32 @@ pub async fn run(peer: Peer) {
 }
 
 impl Server {
+    /// Starts the server, waits until it listens, and then handles its mailbox forever.
     async fn serve(&mut self) -> Result<Infallible, Stop> {
         let port = Port::reserve().map_err(|error| format!("cannot reserve a port: {error}"))?;
         self.boot.start(Some(port.number))?;
-        let turn = self.boot.process(Process::wait_until_listening)?;
-        if let Progress::TimedOut = turn.end {
-            let timeout = self.boot.process(|process| Ok(process.timeout))?;
+        let turn = self.boot.with_process(Process::wait_until_listening)?;
+        if let TurnEnd::TimedOut = turn.end {
+            let timeout = self.boot.with_process(|process| Ok(process.timeout))?;
             return Err(Stop::Aborted(format!(
                 "nothing listened on {{port}} and became idle within {timeout:?}; pass {{port}} to it as its TCP port, or \
                  raise --answer-timeout"
             )));
         }
-        self.finish(turn).await?;
+        self.finish_turn(turn).await?;
         self.boot.report(Step::Listening);
-        with_peer(&self.boot.peer, |gate| gate.is_server_ready = true);
+        with_peer_gate(&self.boot.peer, |gate| gate.is_server_ready = true);
         self.boot.become_ready()?;
         loop {
             match mailbox::receive(&self.boot.peer, |gate| &mut gate.calls).await {
                 ToServer::Call(call) => {
                     let replica = call.connection.replica;
-                    self.execute(call, port.number).await?;
-                    with_peer(&self.boot.peer, |gate| gate.line(replica).calls_in_flight -= 1);
+                    self.execute_call(call, port.number).await?;
+                    with_peer_gate(&self.boot.peer, |gate| gate.route(replica).calls_in_flight -= 1);
                 }
                 ToServer::Broken(connection) if self.upstreams.contains_key(&connection) => {
                     self.run_timers().await?;
+                    // This closes the socket, and the server gets a turn to notice.
                     self.upstreams.remove(&connection);
                     self.take_turn().await?;
                 }
@@ -69,19 +85,22 @@ impl Server {
         }
     }
 
-    async fn execute(&mut self, call: Call, port: u16) -> Result<(), Stop> {
+    /// Passes a call to the server, which listens on `port`, unless its connection has broken meanwhile.
+    async fn execute_call(&mut self, call: Call, port: u16) -> Result<(), Stop> {
         let Call { connection, bytes, is_last, message } = call;
         self.run_timers().await?;
         let peer = &self.boot.peer;
-        if !with_peer(peer, |gate| gate.intact.contains(&connection)) {
+        if !with_peer_gate(peer, |gate| gate.intact.contains(&connection)) {
             return Ok(());
         }
         let from = connection.replica;
         if !bytes.is_empty() {
             self.boot.report(Step::Called { from, text: printable(&bytes) });
             if let Some(message) = message {
+                // Report to the invariants, on the replica's behalf, that the server may now have a record of
+                // this message. `alive` skips this if the server has crashed.
                 peer.0.alive(|world| world.observe(from, &ServerAccess::Reached(message)));
-                if with_peer(peer, |gate| gate.has_rival(from, message)) {
+                if with_peer_gate(peer, |gate| gate.is_racing(from, message)) {
                     peer.observe(&TopicReport::Tried(Topic::Races));
                 }
             }
@@ -89,7 +108,8 @@ impl Server {
         if let Entry::Vacant(entry) = self.upstreams.entry(connection) {
             let refused = |error| format!("127.0.0.1:{{port}} does not accept connections: {error}");
             entry.insert(connect(port).map_err(refused)?);
-            // Otherwise real time would decide whether the bytes arrive before the server has accepted the connection.
+            // Otherwise real time would decide whether the bytes arrive before the server has accepted the
+            // connection.
             self.take_turn().await?;
         }
         if let Some(upstream) = self.upstreams.get_mut(&connection) {
@@ -102,7 +122,7 @@ impl Server {
     async fn run_timers(&mut self) -> Result<(), Stop> {
         let now = self.boot.now();
         self.upstreams.values_mut().for_each(|upstream| upstream.socket.flush());
-        self.boot.process(|process| {
+        self.boot.with_process(|process| {
             process.set_clock(now)?;
             process.interrupt_event_loops();
             Ok(())
@@ -110,59 +130,66 @@ impl Server {
         self.take_turn().await
     }
 
+    /// Lets the server run until it is blocked, and processes what it did.
     async fn take_turn(&mut self) -> Result<(), Stop> {
-        let turn = self.boot.process(|process| {
+        let turn = self.boot.with_process(|process| {
             process.restart_timeout();
             let turn = process.take_turn()?;
             match turn.end {
-                Progress::TimedOut => Err(format!(
+                TurnEnd::TimedOut => Err(format!(
                     "a call has not ended after {:?}; if it is only slow, raise --answer-timeout",
                     process.timeout
                 )),
                 _ => Ok(turn),
             }
         })?;
-        self.finish(turn).await
+        self.finish_turn(turn).await
     }
 
-    /// Applies the file operations of a turn, and sends each reply at its place among them.
-    async fn finish(&mut self, turn: Turn) -> Result<(), Stop> {
+    /// Applies the file operations of a turn, and sends each reply after the operations that preceded it.
+    async fn finish_turn(&mut self, turn: Turn) -> Result<(), Stop> {
         let Turn { mut batch, end } = turn;
         let mut replies = Vec::new();
         for (connection, Upstream { socket, port }) in &mut self.upstreams {
-            if let Some((bytes, is_last)) = socket.receive() {
+            if let Some(Received { bytes, is_last }) = socket.receive() {
                 // If the trace does not show the reply, it is assumed to follow everything.
-                let position = batch.replies.get(port).copied().unwrap_or(batch.operations.len());
-                replies.push((position, *connection, bytes, is_last));
+                let position = batch.reply_positions.get(port).copied().unwrap_or(batch.operations.len());
+                replies.push(PendingReply { position, connection: *connection, bytes, is_last });
             }
         }
-        replies.sort_by_key(|(position, ..)| *position);
-        let mut applied = 0;
-        for (position, connection, bytes, is_last) in replies {
-            let operations = batch.operations.drain(..position - applied).collect();
-            applied = position;
-            self.boot.mirror.apply(&Batch { operations, ..Batch::default() }, !bytes.is_empty()).await?;
+        replies.sort_by_key(|reply| reply.position);
+        let mut applied_count = 0;
+        for PendingReply { position, connection, bytes, is_last } in replies {
+            let operations = batch.operations.drain(..position - applied_count).collect();
+            applied_count = position;
+            let is_answered = !bytes.is_empty();
+            self.boot.mirror.apply(&Batch { operations, ..Batch::default() }, is_answered).await?;
             self.reply(connection, bytes, is_last);
         }
-        self.boot.mirror.apply(&batch, false).await?;
+        // No reply follows the remaining operations.
+        let is_answered = false;
+        self.boot.mirror.apply(&batch, is_answered).await?;
         for (connection, _) in self.upstreams.extract_if(.., |_, upstream| upstream.socket.is_finished()) {
-            with_peer(&self.boot.peer, |gate| gate.intact.remove(&connection));
+            with_peer_gate(&self.boot.peer, |gate| gate.intact.remove(&connection));
         }
-        if let Progress::Exited(status) = end { Err(Stop::Exited(status)) } else { Ok(()) }
+        if let TurnEnd::Exited(status) = end { Err(Stop::Exited(status)) } else { Ok(()) }
     }
 
+    /// Sends a reply to its replica, unless the connection is broken or a fault loses the reply.
     fn reply(&self, connection: ConnectionId, bytes: Vec<u8>, is_last: bool) {
         let peer = &self.boot.peer;
-        if !with_peer(peer, |gate| gate.intact.contains(&connection)) {
+        if !with_peer_gate(peer, |gate| gate.intact.contains(&connection)) {
             return;
         }
         let to = connection.replica;
-        if !bytes.is_empty() && peer.0.shared().with(|world| faults::loses_reply(world, to)) {
+        if !bytes.is_empty() && with_world(peer, |world| faults::loses_reply(world, to)) {
             self.boot.report(Step::ReplyLost { to, text: printable(&bytes) });
             peer.observe(&TopicReport::Tried(Topic::LostReplies));
-            return with_peer(peer, |gate| gate.break_connections(|other| other == connection));
+            return with_peer_gate(peer, |gate| gate.break_connections(|other| other == connection));
         }
-        with_peer(peer, |gate| gate.deliver(to, ToReplica::Reply { connection, bytes, is_last }));
+        with_peer_gate(peer, |gate| {
+            gate.send_to_replica(to, ToReplica::Reply { connection, bytes, is_last })
+        });
     }
 }
 

@@ -1,27 +1,37 @@
-//! The gate's end of a real TCP connection. It never blocks, because the other end runs only while its trace is read.
+//! The gate's end of a real TCP connection. It never blocks, because the other end runs only while its trace
+//! is read.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
 
+/// What one read of a socket has returned.
+pub struct Received {
+    pub bytes: Vec<u8>,
+    /// Whether the other end will send nothing more.
+    pub is_last: bool,
+}
+
 pub struct Socket {
     stream: TcpStream,
+    /// Output that the kernel has not taken yet.
     unsent: Vec<u8>,
     /// Whether to end the output once everything is sent.
-    is_finishing: bool,
+    should_end_output: bool,
     /// Whether the other end will send nothing more.
-    pub has_ended: bool,
+    pub has_input_ended: bool,
 }
 
 impl Socket {
     pub fn new(stream: TcpStream) -> io::Result<Self> {
         stream.set_nonblocking(true)?;
         stream.set_nodelay(true)?;
-        Ok(Self { stream, unsent: Vec::new(), is_finishing: false, has_ended: false })
+        Ok(Self { stream, unsent: Vec::new(), should_end_output: false, has_input_ended: false })
     }
 
+    /// Queues `bytes` and sends as much as possible. With `is_last`, the output ends after them.
     pub fn send(&mut self, bytes: &[u8], is_last: bool) {
         self.unsent.extend_from_slice(bytes);
-        self.is_finishing |= is_last;
+        self.should_end_output |= is_last;
         self.flush();
     }
 
@@ -35,30 +45,36 @@ impl Socket {
                 Err(_) => self.unsent.clear(),
             }
         }
-        if self.is_finishing {
+        if self.should_end_output {
             let _ = self.stream.shutdown(Shutdown::Write);
         }
     }
 
-    /// The bytes that have arrived, and whether they are the last. `None` if nothing has happened.
-    pub fn receive(&mut self) -> Option<(Vec<u8>, bool)> {
-        if self.has_ended {
+    /// Reads what has arrived. Returns `None` if there are no new bytes and the input has not just ended.
+    pub fn receive(&mut self) -> Option<Received> {
+        if self.has_input_ended {
             return None;
         }
         let mut bytes = Vec::new();
         let read = self.stream.read_to_end(&mut bytes);
-        self.has_ended = !read.is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
-        (self.has_ended || !bytes.is_empty()).then_some((bytes, self.has_ended))
+        // Only `WouldBlock` means that the connection is still open.
+        let is_open = read.is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
+        self.has_input_ended = !is_open;
+        if is_open && bytes.is_empty() {
+            return None;
+        }
+        Some(Received { bytes, is_last: self.has_input_ended })
     }
 
     /// Whether both directions have ended.
     pub fn is_finished(&self) -> bool {
-        self.has_ended && self.is_finishing && self.unsent.is_empty()
+        self.has_input_ended && self.should_end_output && self.unsent.is_empty()
     }
 }
 
 impl Drop for Socket {
-    /// Closing is not enough, because a process that another thread is starting holds a copy of every descriptor for a moment.
+    /// Closing is not enough, because a process that another thread is starting holds a copy of every
+    /// descriptor for a moment.
     fn drop(&mut self) {
         let _ = self.stream.shutdown(Shutdown::Both);
     }

@@ -21,7 +21,7 @@ impl SharedGenerator {
         home.replace("random", |directory| {
             fs::create_dir(directory)?;
             fs::write(&path, seed.to_ne_bytes())?;
-            user.map_or(Ok(()), |user| user.take_over(directory))
+            user.map_or(Ok(()), |user| user.chown_recursively(directory))
         })?;
         Ok(Self { path })
     }

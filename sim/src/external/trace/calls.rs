@@ -1,10 +1,11 @@
-//! Classifies every Linux system call that can store or flush state. This table decides what strace traces and how the recorder
-//! handles each call. Tests compare it with the kernel's list of calls and with the manual.
+//! Classifies every Linux system call that can store or flush state. This table decides what strace traces
+//! and how the recorder handles each call. Tests compare it with the kernel's list of calls and with the
+//! manual.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-/// The recorder's handler for a modelled call.
+/// Selects the recorder's handler for a modelled call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Model {
     Open,
@@ -27,23 +28,28 @@ pub enum Model {
 /// Where the arguments of a call name the file that it changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
+    /// A path at this argument index.
     Path(usize),
     /// A directory descriptor at this index, followed by a path.
     PathAt(usize),
+    /// A file descriptor at this index.
     Descriptor(usize),
 }
 
 /// When a successful call makes the run incomplete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Condition {
-    /// Unless its subject is an allowed path or a pipe other than standard output.
+    /// If it changes this subject, unless that is an allowed path or a pipe other than standard output.
     Changes(Subject),
     Always,
 }
 
+/// How Groundhog treats a system call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
+    /// Traced, and applied to the model of the files or of the processes.
     Modelled(Model),
+    /// Traced, but not modelled. It can end the run with the verdict INCOMPLETE.
     Incomplete(Condition),
     /// Not traced. If it changes a file, the comparison with the real directory makes the run incomplete.
     Compared,
@@ -55,6 +61,7 @@ pub enum Class {
     Harmless,
 }
 
+/// The names of the calls in each class.
 pub const CALLS: &[(Class, &[&str])] = {
     use Class::{Compared, Harmless, Incomplete, Modelled, Refused, Skipped};
     use Condition::{Always, Changes};
@@ -106,7 +113,8 @@ pub const CALLS: &[(Class, &[&str])] = {
 
 /// The names of all calls whose class `is_wanted`.
 pub fn names(is_wanted: impl Fn(Class) -> bool) -> Vec<&'static str> {
-    CALLS.iter().filter(|(class, _)| is_wanted(*class)).flat_map(|(_, names)| *names).copied().collect()
+    let wanted_rows = CALLS.iter().filter(|(class, _)| is_wanted(*class));
+    wanted_rows.flat_map(|(_, names)| *names).copied().collect()
 }
 
 /// The kernel's name for a call. strace prints a number for one that is newer than itself.
@@ -114,6 +122,7 @@ pub fn kernel_name(printed: &str) -> &str {
     if printed == "syscall_0x1cf" { "setxattrat" } else { printed }
 }
 
+/// The class of a call, by the name that strace prints. A call that is not in the table is harmless.
 pub fn class(name: &str) -> Class {
     static BY_NAME: LazyLock<BTreeMap<&str, Class>> = LazyLock::new(|| {
         CALLS.iter().flat_map(|(class, names)| names.iter().map(|name| (*name, *class))).collect()

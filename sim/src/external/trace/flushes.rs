@@ -1,4 +1,7 @@
 //! Records flushes, and the memory mappings that an msync refers to.
+//!
+//! These handlers of the [`Recorder`] turn each call into [`Operation`]s of the current batch. A call that
+//! makes nothing durable becomes an [`Operation::FalseFlush`], so that a failure report can point it out.
 
 use super::Recorder;
 use super::memory::{Region, pages};
@@ -8,7 +11,7 @@ use crate::external::operation::Operation;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-/// The file system that holds a path, or that held it before it was removed.
+/// The id of the file system that holds a path, or that held it before it was removed.
 fn device(path: &Path) -> Option<u64> {
     let mut ancestors = path.ancestors().filter(|path| path.is_absolute());
     ancestors.find_map(|path| path.metadata().ok()).map(|metadata| metadata.dev())
@@ -20,19 +23,26 @@ impl Recorder {
         let number = |index| call.argument(index).number();
         let mut memory = task.memory.borrow_mut();
         if call.name == "mremap" {
-            let addresses = pages(address, number(2)?);
-            let moved = memory.within(&pages(number(0)?, 1)).pop();
+            // mremap(old_address, old_length, new_length, ...)
+            let new_length = number(2)?;
+            let old_address = number(0)?;
+            let addresses = pages(address, new_length);
+            let old_first_page = pages(old_address, 1);
+            let moved = memory.within(&old_first_page).pop();
             memory.replace(&addresses, moved.map(|region| Region { addresses: addresses.clone(), ..region }));
             return Ok(());
         }
-        let addresses = pages(address, number(1)?);
+        // mmap(address, length, protection, flags, descriptor, offset)
+        let length = number(1)?;
+        let descriptor = call.argument(4);
+        let addresses = pages(address, length);
         let mut region = None;
-        if let Some(file) = self.opened_path(task, call.argument(4)).and_then(|path| self.directory.id(&path))
-        {
+        if let Some(file) = self.opened_path(task, descriptor).and_then(|path| self.directory.id(&path)) {
             let is_shared = !call.has_flag("MAP_PRIVATE");
-            let is_writable = task.file(number(4)?).is_none_or(|file| file.access == Access::Write);
+            let is_writable = task.file(descriptor.number()?).is_none_or(|file| file.access == Access::Write);
             let can_flush = is_shared && is_writable;
-            region = Some(Region { addresses: addresses.clone(), file, offset: number(5)?, can_flush });
+            let offset = number(5)?;
+            region = Some(Region { addresses: addresses.clone(), file, offset, can_flush });
             if is_shared && call.has_flag("PROT_WRITE") {
                 self.mappings.add(file);
             }
@@ -41,9 +51,10 @@ impl Recorder {
         Ok(())
     }
 
-    /// A flush covers only what had ended before it began, so it is ordered before later changes to the same path.
+    /// Records a flush that has ended. It covers only what had ended before it began, so it is inserted
+    /// before any change that another thread has made to the same path since.
     pub(super) fn flush(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
-        let start = self.flushing.remove(&call.thread).unwrap_or(self.batch.operations.len());
+        let start = self.flush_starts.remove(&call.thread).unwrap_or(self.batch.operations.len());
         let flushes = match call.name {
             "msync" => self.mapped_flushes(task, call)?,
             _ => self.file_flushes(task, call),
@@ -51,9 +62,10 @@ impl Recorder {
         for flush in flushes {
             let path = flush.path();
             let operations = &mut self.batch.operations;
-            let overlap = operations[start..].iter().position(|operation| operation.changes(path));
+            let concurrent_change = operations[start..].iter().position(|operation| operation.changes(path));
             let file = self.directory.id(path);
-            if overlap.is_none() && file.is_none() && !self.directory.is_directory(path) {
+            let exists = file.is_some() || self.directory.is_directory(path);
+            if concurrent_change.is_none() && !exists {
                 return Err(format!("{path} was renamed or removed during its fsync, which is not modelled"));
             }
             if let Some(file) = file
@@ -61,32 +73,43 @@ impl Recorder {
             {
                 self.mappings.note_flush(file);
             }
-            let index = overlap.map_or(operations.len(), |overlap| start + overlap);
+            let index = concurrent_change.map_or(operations.len(), |offset| start + offset);
             operations.insert(index, flush);
-            let positions = self
-                .flushing
-                .values_mut()
-                .chain(&mut self.batch.before_request)
-                .chain(self.batch.replies.values_mut());
-            positions.filter(|position| **position > index).for_each(|position| *position += 1);
+            self.shift_positions_after(index);
         }
         Ok(())
+    }
+
+    /// Corrects the stored positions in the batch after an operation was inserted at `index`.
+    fn shift_positions_after(&mut self, index: usize) {
+        let positions = self
+            .flush_starts
+            .values_mut()
+            .chain(&mut self.batch.before_request)
+            .chain(self.batch.reply_positions.values_mut());
+        for position in positions {
+            if *position > index {
+                *position += 1;
+            }
+        }
     }
 
     /// The operations of any flush other than an msync.
     fn file_flushes(&self, task: &Task, call: &Call<'_>) -> Vec<Operation> {
         let descriptor = call.argument(0);
         let file = descriptor.number().ok().and_then(|descriptor| task.file(descriptor));
-        // Linux returns EBADF for such a descriptor, but the call may not have reached it.
+        // Linux returns EBADF for an `O_PATH` descriptor, but strace may have skipped the call and faked
+        // success.
         let is_path_only = file.is_some_and(|file| file.access == Access::PathOnly);
         let is_on_same_file_system =
-            || descriptor.last_target().is_some_and(|(target, _)| device(&target) == device(&self.root));
-        let paths =
-            if call.name == "sync" || (call.name == "syncfs" && !is_path_only && is_on_same_file_system()) {
-                self.directory.paths()
-            } else {
-                Vec::from_iter(self.opened_path(task, descriptor))
-            };
+            || descriptor.last_target().is_some_and(|target| device(&target.path) == device(&self.root));
+        let flushes_everything =
+            call.name == "sync" || (call.name == "syncfs" && !is_path_only && is_on_same_file_system());
+        let paths = if flushes_everything {
+            self.directory.paths()
+        } else {
+            Vec::from_iter(self.opened_path(task, descriptor))
+        };
         let flush = |path: String| match call.name {
             _ if is_path_only => {
                 Operation::FalseFlush { path, call: "a flush of an O_PATH descriptor (EBADF)" }
@@ -101,12 +124,15 @@ impl Recorder {
 
     /// The operations of an msync.
     fn mapped_flushes(&self, task: &Task, call: &Call<'_>) -> Result<Vec<Operation>, String> {
-        let addresses = pages(call.argument(0).number()?, call.argument(1).number()?);
+        let address = call.argument(0).number()?;
+        let length_in_memory = call.argument(1).number()?;
+        let addresses = pages(address, length_in_memory);
         let mut flushes = Vec::new();
         for region in task.memory.borrow().within(&addresses) {
             let Some(name) = self.directory.name(region.file) else { continue };
             let path = name.to_owned();
             let length = self.directory.length(name);
+            // The last page can extend beyond the end of the file.
             let range = region.offsets().start.min(length)..region.offsets().end.min(length);
             let flush = if !call.has_flag("MS_SYNC") {
                 Operation::FalseFlush { path, call: "msync without MS_SYNC" }

@@ -1,7 +1,7 @@
 //! Tracks which addresses of a process map which files, to find what an msync flushes.
 //!
-//! `munmap` and `execve` need no tracing: an msync of unmapped memory fails, and a new mapping replaces what was recorded for its
-//! addresses.
+//! `munmap` and `execve` need no tracing: an msync of unmapped memory fails, and a new mapping replaces what
+//! was recorded for its addresses.
 
 use crate::external::directory::FileId;
 use std::ops::Range;
@@ -26,6 +26,7 @@ impl Region {
         self.offset..self.offset.saturating_add(self.addresses.end - self.addresses.start)
     }
 
+    /// The part of this region at the addresses `within`, if there is one.
     fn part(&self, within: &Range<u64>) -> Option<Self> {
         let addresses = self.addresses.start.max(within.start)..self.addresses.end.min(within.end);
         let offset = self.offset.saturating_add(addresses.start - self.addresses.start);
@@ -38,20 +39,25 @@ pub const fn pages(start: u64, length: u64) -> Range<u64> {
     start..start.saturating_add(length.div_ceil(PAGE_BYTES).saturating_mul(PAGE_BYTES))
 }
 
+/// The file mappings of one process.
 #[derive(Clone, Default)]
-pub struct AddressSpace(Vec<Region>);
+pub struct AddressSpace {
+    /// In order of address, without overlaps.
+    regions: Vec<Region>,
+}
 
 impl AddressSpace {
-    /// Replaces whatever was mapped at `addresses`. `region` is `None` for other memory than a file on the node's disk.
+    /// Replaces whatever was mapped at `addresses`. `region` is `None` for other memory than a file on the
+    /// node's disk.
     pub fn replace(&mut self, addresses: &Range<u64>, region: Option<Region>) {
         let mut regions = self.within(&(0..addresses.start));
         regions.extend(region);
         regions.extend(self.within(&(addresses.end..u64::MAX)));
-        self.0 = regions;
+        self.regions = regions;
     }
 
     /// The parts of all regions at these addresses.
     pub fn within(&self, addresses: &Range<u64>) -> Vec<Region> {
-        self.0.iter().filter_map(|region| region.part(addresses)).collect()
+        self.regions.iter().filter_map(|region| region.part(addresses)).collect()
     }
 }

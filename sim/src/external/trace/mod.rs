@@ -1,4 +1,9 @@
 //! Observes a program's file operations and standard output with strace.
+//!
+//! [`calls`] lists the system calls to trace, and [`parse`] reads each line that strace prints. [`tasks`] and
+//! [`memory`] reconstruct the kernel state that the lines leave implicit. The [`Recorder`] then turns each
+//! call into file operations, with the handlers in [`writes`], [`flushes`], [`names`], [`sockets`] and
+//! [`outside`].
 
 mod calls;
 mod flushes;
@@ -25,31 +30,36 @@ use std::process::{Command, Stdio};
 const MAX_WRITE_BYTES: usize = 16 << 20;
 
 /// Calls whose data is not needed, so strace prints their arguments as plain numbers.
-const RAW: &[&str] = &["read", "readv", "preadv2", "close"];
+const RAW_CALLS: &[&str] = &["read", "readv", "preadv2", "close"];
 
 /// The flushes of a single file.
 const FILE_FLUSHES: [&str; 2] = ["fsync", "fdatasync"];
 
 /// The strace command, without the program to trace.
 ///
-/// Only the simulated disk has to be durable, so flushes succeed without reaching the kernel. If `flushes_are_free`, those of a single
-/// file do reach it, which lets the program see their errors.
+/// Only the simulated disk has to be durable, so flushes succeed without reaching the kernel. If
+/// `flushes_are_free`, those of a single file do reach it, which lets the program see their errors.
 pub(super) fn strace(output: &Path, flushes_are_free: bool, options: &[OsString]) -> Command {
     // The `?` makes strace ignore a call that it or this architecture lacks.
-    let set = |names: &[&str]| format!("?{}", names.join(",?"));
+    let call_set = |names: &[&str]| format!("?{}", names.join(",?"));
     let traced = calls::names(|class| !matches!(class, Class::Compared | Class::Harmless));
     let refused = calls::names(|class| class == Class::Refused);
     let mut skipped = calls::names(|class| matches!(class, Class::Skipped | Class::Modelled(Model::Flush)));
     // Only the kernel knows whether the range of an msync is valid.
-    skipped.retain(|name| *name != "msync" && !(flushes_are_free && FILE_FLUSHES.contains(name)));
+    skipped.retain(|name| *name != "msync");
+    if flushes_are_free {
+        skipped.retain(|name| !FILE_FLUSHES.contains(name));
+    }
     let mut command = Command::new("strace");
+    // Follow children (-f), stop only at traced calls (--seccomp-bpf), print no status messages (-qq), show
+    // the path of each descriptor (-y), and print strings in hexadecimal (-xx) up to this length (-s).
     command.args(["-f", "--seccomp-bpf", "-qq", "-y", "-xx", "-s", &MAX_WRITE_BYTES.to_string()]);
     for option in [
         "signal=none".to_owned(),
-        format!("raw={}", set(RAW)),
-        format!("trace={}", set(&traced)),
-        format!("inject={}:retval=0", set(&skipped)),
-        format!("inject={}:error=ENOSYS", set(&refused)),
+        format!("raw={}", call_set(RAW_CALLS)),
+        format!("trace={}", call_set(&traced)),
+        format!("inject={}:retval=0", call_set(&skipped)),
+        format!("inject={}:error=ENOSYS", call_set(&refused)),
     ] {
         command.args(["-e", &option]);
     }
@@ -62,8 +72,11 @@ pub(super) fn check_available() -> Result<(), String> {
     if !cfg!(target_os = "linux") {
         return Err("tracing needs Linux".to_owned());
     }
-    let probe =
-        strace(Path::new("/dev/null"), false, &[]).args(["/bin/sh", "-c", ":"]).stdin(Stdio::null()).output();
+    let flushes_are_free = false;
+    let probe = strace(Path::new("/dev/null"), flushes_are_free, &[])
+        .args(["/bin/sh", "-c", ":"])
+        .stdin(Stdio::null())
+        .output();
     let output = probe.map_err(|error| {
         format!(
             "cannot run strace: {error}. Install it with `apt-get install strace`, `dnf install strace` or `apk add strace`"

@@ -1,4 +1,7 @@
-//! Records the calls that create, move and remove names.
+//! The handlers of the [`Recorder`] for `mkdir`, `unlink`, `rename`, `link` and their variants.
+//!
+//! A call within the node's disk becomes an [`Operation`]. A call elsewhere must be on an allowed path. A
+//! call that crosses the boundary cannot be modelled, and its error ends the run.
 
 use super::Recorder;
 use super::parse::Call;
@@ -8,7 +11,7 @@ use crate::external::operation::{Operation, UNNAMED};
 use std::path::{Path, PathBuf};
 
 /// The path of a call such as `mkdir`, or of its variant `mkdirat`.
-fn only_path(task: &Task, call: &Call<'_>) -> Result<PathBuf, String> {
+fn single_path(task: &Task, call: &Call<'_>) -> Result<PathBuf, String> {
     if call.name.ends_with("at") { task.path_at(call, 0) } else { task.path(call, 0) }
 }
 
@@ -17,15 +20,18 @@ fn both_paths(task: &Task, call: &Call<'_>) -> Result<(PathBuf, PathBuf), String
     if matches!(call.name, "rename" | "link") {
         Ok((task.path(call, 0)?, task.path(call, 1)?))
     } else {
+        // Each path follows its own directory descriptor.
         Ok((task.path_at(call, 0)?, task.path_at(call, 2)?))
     }
 }
 
 /// The descriptor whose file a `linkat` links, if it does not name the file by an ordinary path.
 fn linked_descriptor(call: &Call<'_>, source: &Path) -> Option<u64> {
-    if call.has_flag("AT_EMPTY_PATH") && call.argument(1).0 == "\"\"" {
+    // linkat(descriptor, "", ..., AT_EMPTY_PATH)
+    if call.has_flag("AT_EMPTY_PATH") && call.argument(1).text == "\"\"" {
         return call.argument(0).number().ok();
     }
+    // A path such as `/proc/self/fd/4` or `/dev/fd/4`.
     let is_descriptor =
         (source.starts_with("/proc") || source.starts_with("/dev")) && source.parent()?.ends_with("fd");
     if is_descriptor { source.file_name()?.to_str()?.parse().ok() } else { None }
@@ -33,8 +39,8 @@ fn linked_descriptor(call: &Call<'_>, source: &Path) -> Option<u64> {
 
 impl Recorder {
     pub(super) fn create_directory(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
-        let path = only_path(task, call)?;
-        match self.on_disk(&path) {
+        let path = single_path(task, call)?;
+        match self.path_on_disk(&path) {
             Some(path) => self.push(Operation::CreateDirectory(path)),
             None => self.check_creation(&path),
         }
@@ -43,22 +49,24 @@ impl Recorder {
     pub(super) fn remove(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
         let is_directory = call.name == "rmdir" || call.has_flag("AT_REMOVEDIR");
         let operation = if is_directory { Operation::RemoveDirectory } else { Operation::Remove };
-        let path = only_path(task, call)?;
-        if self.on_disk(&path).is_some_and(|path| self.sockets.files.remove(&path)) {
+        let path = single_path(task, call)?;
+        // A socket file is not on the simulated disk, so it only has to be forgotten.
+        let was_socket = self.path_on_disk(&path).is_some_and(|path| self.sockets.files.remove(&path));
+        if was_socket {
             return Ok(());
         }
-        self.change(&path, operation)
+        self.record_change(&path, operation)
     }
 
     pub(super) fn rename(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
         let (source, destination) = &both_paths(task, call)?;
-        match (self.on_disk(source), self.on_disk(destination)) {
+        match (self.path_on_disk(source), self.path_on_disk(destination)) {
             (None, None) => self.check_change(source).and(self.check_creation(destination)),
-            (None, Some(_)) => self.unmodelled("a rename into its working directory", destination),
-            (Some(_), None) => self.unmodelled("a rename out of its working directory", source),
-            _ if call.has_flag("RENAME_EXCHANGE") => self.unmodelled("RENAME_EXCHANGE", source),
+            (None, Some(_)) => self.reject_unless_allowed("a rename into its working directory", destination),
+            (Some(_), None) => self.reject_unless_allowed("a rename out of its working directory", source),
+            _ if call.has_flag("RENAME_EXCHANGE") => self.reject_unless_allowed("RENAME_EXCHANGE", source),
             (Some(from), _) if self.directory.is_directory(&from) => {
-                self.unmodelled("a directory rename", source)
+                self.reject_unless_allowed("a directory rename", source)
             }
             (Some(from), Some(to)) => {
                 // A rename between two names of one file does nothing.
@@ -78,13 +86,13 @@ impl Recorder {
                 let id = task.file(descriptor).and_then(|file| file.id);
                 id.and_then(|id| self.directory.name(id)).map(str::to_owned)
             }
-            None => self.on_disk(source),
+            None => self.path_on_disk(source),
         };
-        match (from, self.on_disk(destination)) {
+        match (from, self.path_on_disk(destination)) {
             (None, None) => self.check_creation(destination),
-            (None, Some(_)) => self.unmodelled("a link into its working directory", destination),
+            (None, Some(_)) => self.reject_unless_allowed("a link into its working directory", destination),
             (Some(from), None) => Err(not_modelled("a link out of its working directory", &from)),
-            // The file's first real name replaces the one that stood for it.
+            // The first real name of an `O_TMPFILE` file replaces its placeholder path.
             (Some(from), Some(to)) if from.starts_with(UNNAMED) => self.push(Operation::Rename { from, to }),
             (Some(from), Some(to)) => self.push(Operation::Link { from, to }),
         }

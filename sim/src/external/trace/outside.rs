@@ -1,4 +1,7 @@
 //! Decides what a program may touch outside its disk. State kept there would survive every simulated crash.
+//!
+//! Each check returns an error, which ends the run as INCOMPLETE, unless the path is allowed or is shared
+//! memory that the node owns.
 
 use super::Recorder;
 use super::parse::Call;
@@ -26,19 +29,23 @@ const NOT_ITS_OWN: &str =
     "which is shared memory of another node or program; give each node its own, for example with {port}";
 
 /// Absolute paths that the program may change, in addition to the defaults.
-pub struct AllowedPaths(pub Vec<PathBuf>);
+pub struct AllowedPaths {
+    /// The paths of `--allow`, and those that Groundhog provides, such as `TMPDIR`.
+    pub listed: Vec<PathBuf>,
+}
 
 impl AllowedPaths {
+    /// Whether the path is listed, holds no state, or is in the cache of an interpreter.
     pub(super) fn contains(&self, path: &Path) -> bool {
         let is_cache = |name: &str| CACHES.iter().any(|cache| name.starts_with(cache));
-        self.lists(path)
+        self.is_listed(path)
             || STATELESS.iter().any(|allowed| path.starts_with(allowed))
             || path.iter().any(|name| is_cache(&name.to_string_lossy()))
     }
 
-    /// Whether the path is one that was given, and not one of the defaults.
-    pub(super) fn lists(&self, path: &Path) -> bool {
-        self.0.iter().any(|allowed| path.starts_with(allowed))
+    /// Whether the path is at or below a listed one. The defaults do not count.
+    pub(super) fn is_listed(&self, path: &Path) -> bool {
+        self.listed.iter().any(|allowed| path.starts_with(allowed))
     }
 }
 
@@ -50,7 +57,7 @@ impl Recorder {
             return Ok(());
         }
         let name = file_name::encode(path);
-        match SharedObject::at(path) {
+        match SharedObject::containing(path) {
             Some(object) if self.shared_memory.owns(&object) => Ok(()),
             Some(_) => Err(format!("the program writes to {name}, {NOT_ITS_OWN}")),
             None => Err(format!(
@@ -63,14 +70,14 @@ impl Recorder {
     /// Like [`check_change`](Self::check_change), for a call that may have created the path.
     pub(super) fn check_creation(&mut self, path: &Path) -> Result<(), String> {
         if !self.allowed.contains(path)
-            && let Some(object) = SharedObject::at(path)
+            && let Some(object) = SharedObject::containing(path)
         {
             self.shared_memory.claim(object);
         }
         self.check_change(path)
     }
 
-    /// Checks a call such as `shmget` that returned `id`.
+    /// Checks a call such as `shmget` that returned `id`. The object must be private or belong to this node.
     pub(super) fn check_system_v(&mut self, call: &Call<'_>, id: u64) -> Result<(), String> {
         let Some(object) = SharedObject::returned_by(call.name, id) else { return Ok(()) };
         let is_private = call.argument(0).has_flag("IPC_PRIVATE");
@@ -80,6 +87,6 @@ impl Recorder {
         if is_private || self.shared_memory.owns(&object) {
             return Ok(());
         }
-        Err(format!("the program uses {} with the key {}, {NOT_ITS_OWN}", call.name, call.argument(0).0))
+        Err(format!("the program uses {} with the key {}, {NOT_ITS_OWN}", call.name, call.argument(0).text))
     }
 }

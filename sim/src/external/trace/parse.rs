@@ -1,4 +1,15 @@
-//! Parses the output of `strace -f -y -xx`. All strings and paths in it are hexadecimal, so punctuation is always syntax.
+//! Parses the output of `strace -f -y -xx`. All strings and paths in it are hexadecimal, so punctuation is
+//! always syntax.
+//!
+//! A line holds the thread, the call and its result. If another thread interrupts a call, strace splits it:
+//!
+//! ```text
+//! 7 fsync(3<\x2f\x61>) = 0
+//! 7 fsync(3<\x2f\x61> <unfinished ...>
+//! 7 <... fsync resumed>) = 0
+//! ```
+//!
+//! Each descriptor is followed by its path in angle brackets, here `/a`.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -20,7 +31,7 @@ pub struct Call<'a> {
 impl<'a> Call<'a> {
     /// The argument at an index, or an empty value.
     pub fn argument(&self, index: usize) -> Value<'a> {
-        self.arguments.get(index).copied().unwrap_or(Value(""))
+        self.arguments.get(index).copied().unwrap_or(Value::EMPTY)
     }
 
     /// Whether any argument includes the flag.
@@ -31,26 +42,39 @@ impl<'a> Call<'a> {
 
 /// An argument or a result, as strace prints it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Value<'a>(pub &'a str);
+pub struct Value<'a> {
+    pub text: &'a str,
+}
+
+/// What a descriptor refers to, or referred to before it was deleted.
+#[derive(Default)]
+pub struct Target {
+    pub path: PathBuf,
+    pub is_deleted: bool,
+}
 
 impl Value<'_> {
+    /// Replaces an argument that a call does not have.
+    pub const EMPTY: Self = Self { text: "" };
+
     /// A non-negative number or a descriptor. A failed call has no such result.
     pub fn number(self) -> Result<u64, String> {
-        let digits = self.0.split(['<', ' ']).next().unwrap_or_default();
+        let digits = self.text.split(['<', ' ']).next().unwrap_or_default();
         let parsed =
             digits.strip_prefix("0x").map_or_else(|| digits.parse(), |hex| u64::from_str_radix(hex, 16));
-        parsed.map_err(|_| unreadable(self.0))
+        parsed.map_err(|_| unreadable(self.text))
     }
 
     pub fn has_flag(self, flag: &str) -> bool {
-        self.0.split(['|', '=', ',', '}', ' ']).any(|word| word == flag)
+        self.text.split(['|', '=', ',', '}', ' ']).any(|word| word == flag)
     }
 
     /// All strings in the value, concatenated. For an I/O vector, this is its data.
     pub fn bytes(self) -> Result<Vec<u8>, String> {
         let mut bytes = Vec::new();
-        for string in self.0.split('"').skip(1).step_by(2) {
-            bytes.extend(decode(string).ok_or_else(|| unreadable(self.0))?);
+        // Every second piece is between quotes.
+        for string in self.text.split('"').skip(1).step_by(2) {
+            bytes.extend(decode(string).ok_or_else(|| unreadable(self.text))?);
         }
         Ok(bytes)
     }
@@ -59,26 +83,30 @@ impl Value<'_> {
         Ok(OsString::from_vec(self.bytes()?).into())
     }
 
-    /// What a descriptor refers to: an absolute path, or a name such as `pipe:[7]`. `None` for a deleted file.
+    /// What a descriptor refers to: an absolute path, or a name such as `pipe:[7]`. `None` for a deleted
+    /// file.
     pub fn target(self) -> Option<PathBuf> {
-        self.last_target().filter(|(_, is_deleted)| !is_deleted).map(|(target, _)| target)
+        self.last_target().filter(|target| !target.is_deleted).map(|target| target.path)
     }
 
-    /// Like [`target`](Self::target), but a deleted file has its last path, and `true`.
-    pub fn last_target(self) -> Option<(PathBuf, bool)> {
-        let (target, after) = self.0.split_once('<')?.1.split_once('>')?;
+    /// Like [`target`](Self::target), but also returns the last path of a deleted file.
+    pub fn last_target(self) -> Option<Target> {
+        let (_descriptor, rest) = self.text.split_once('<')?;
+        let (target, suffix) = rest.split_once('>')?;
         let target = decode(target)?;
         // The position of the marker depends on the version of strace.
-        let is_deleted = after.starts_with("(deleted)") || target.ends_with(b" (deleted)");
-        Some((OsString::from_vec(target).into(), is_deleted))
+        let is_deleted = suffix.starts_with("(deleted)") || target.ends_with(b" (deleted)");
+        Some(Target { path: OsString::from_vec(target).into(), is_deleted })
     }
 
     /// The number that a pointer such as `[7]` led to when the call began. `None` for `NULL`.
     pub fn pointee(self) -> Option<u64> {
-        self.0.strip_prefix('[')?.split_once(']')?.0.parse().ok()
+        let (digits, _) = self.text.strip_prefix('[')?.split_once(']')?;
+        digits.parse().ok()
     }
 }
 
+/// Decodes a string that consists only of four-character escapes, `\xNN`.
 fn decode(escaped: &str) -> Option<Vec<u8>> {
     let digit = |character: u8| char::from(character).to_digit(16);
     let byte = |escape: &[u8]| match *escape {
@@ -95,7 +123,9 @@ fn unreadable(text: &str) -> String {
 /// Parses lines in order, and joins the halves of a call that another thread interrupted.
 #[derive(Default)]
 pub struct Parser {
+    /// The first half of the interrupted call of each thread.
     unfinished: BTreeMap<u32, String>,
+    /// Both halves of the latest resumed call, which the returned [`Call`] borrows.
     joined: String,
 }
 
@@ -106,6 +136,7 @@ impl Parser {
         let (thread, text) = line.split_once(' ').ok_or_else(error)?;
         let thread = thread.parse().map_err(|_| error())?;
         let mut text = text.trim_start();
+        // These lines report an exit and a signal.
         if text.starts_with("+++") || text.starts_with("---") {
             return Ok(None);
         }
@@ -115,13 +146,14 @@ impl Parser {
             self.joined = self.unfinished.remove(&thread).ok_or_else(error)? + rest;
             text = &self.joined;
         }
-        let start = text.strip_suffix(" <unfinished ...>").or_else(|| text.strip_suffix(" <detached ...>"));
-        let (call, result) = if let Some(start) = start {
-            self.unfinished.insert(thread, start.to_owned());
-            (start, None)
+        let first_half =
+            text.strip_suffix(" <unfinished ...>").or_else(|| text.strip_suffix(" <detached ...>"));
+        let (call, result) = if let Some(first_half) = first_half {
+            self.unfinished.insert(thread, first_half.to_owned());
+            (first_half, None)
         } else {
             let (call, result) = text.rsplit_once(" = ").ok_or_else(error)?;
-            (call.trim_end().strip_suffix(')').ok_or_else(error)?, Some(Value(result)))
+            (call.trim_end().strip_suffix(')').ok_or_else(error)?, Some(Value { text: result }))
         };
         let (name, arguments) = call.split_once('(').ok_or_else(error)?;
         Ok(Some(Call { thread, name, arguments: split_arguments(arguments), begins, result }))
@@ -138,12 +170,12 @@ fn split_arguments(text: &str) -> Vec<Value<'_>> {
             b'(' | b'[' | b'{' => depth += 1,
             b')' | b']' | b'}' => depth = depth.saturating_sub(1),
             b',' if depth == 0 => {
-                arguments.push(Value(text[start..index].trim()));
+                arguments.push(Value { text: text[start..index].trim() });
                 start = index + 1;
             }
             _ => {}
         }
     }
-    arguments.push(Value(text[start..].trim()));
+    arguments.push(Value { text: text[start..].trim() });
     arguments
 }

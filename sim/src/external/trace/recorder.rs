@@ -1,7 +1,11 @@
 //! Translates system calls into file operations and standard output.
 //!
-//! Output counts when its write begins, and every other call counts when it ends. So an answer never follows an fsync that
-//! was still in progress.
+//! Output counts when its write begins, and every other call counts when it ends. So an answer never follows
+//! an fsync that was still in progress.
+//!
+//! The [`Recorder`] takes the trace line by line, and collects the operations in a [`Batch`]. This file
+//! dispatches each call by its [`Class`], and the sibling modules hold the handlers. Every error is the
+//! reason for ending the run as INCOMPLETE.
 
 use super::AllowedPaths;
 use super::calls::{self, Class, Condition, Model, Subject};
@@ -22,15 +26,18 @@ use std::rc::Weak;
 /// Errors that come from the real file system. The simulated disk would not have returned them.
 const REAL_DISK_ERRORS: [&str; 2] = ["ENOSPC", "EDQUOT"];
 
+const STDIN: u64 = 0;
+
 /// The file operations between two answers.
 #[derive(Default)]
 pub struct Batch {
     pub operations: Vec<Operation>,
     /// The number of operations that preceded the read of the request, if that read was seen.
     pub before_request: Option<usize>,
-    /// For each accepted TCP connection, by the port at its other end: the number of operations before the last write to it.
-    pub replies: BTreeMap<u16, usize>,
-    /// An allowed socket of another program that was used.
+    /// For each accepted TCP connection, by the port at its other end: the number of operations before the
+    /// last write to it.
+    pub reply_positions: BTreeMap<u16, usize>,
+    /// The path of an allowed socket of another program, if one was used.
     pub outside_server: Option<String>,
 }
 
@@ -50,20 +57,24 @@ pub struct Recorder {
     pub(super) shared_memory: SharedMemory,
     pub(super) batch: Batch,
     /// For each thread in a flush, the length of the batch when the call began.
-    pub(super) flushing: BTreeMap<u32, usize>,
-    /// The files opened with `O_TMPFILE`, by the paths that stand for them.
+    pub(super) flush_starts: BTreeMap<u32, usize>,
+    /// The files opened with `O_TMPFILE`, by their placeholder paths. The reference expires with the last
+    /// descriptor.
     pub(super) unnamed: BTreeMap<String, Weak<OpenFile>>,
+    /// The number of such files so far, which names the next one.
     pub(super) unnamed_count: u64,
     /// What the current line wrote to standard output.
     output: Vec<u8>,
-    /// Output that counted when its write began, but that the program has to write again.
+    /// The number of bytes that were counted as output when their write began, but were not written. The
+    /// program writes them again, and they must not count twice.
     unwritten_bytes: usize,
-    /// False from the end of an answer until the program next reads something. Output in between answers no request.
+    /// False from the end of an answer until the program next reads something. Output in between answers no
+    /// request.
     may_answer: bool,
 }
 
 impl Recorder {
-    /// `port` is the value of `{port}`.
+    /// `directory` holds the initial contents of `root`, and `port` is the value of `{port}`.
     pub fn new(
         root: PathBuf,
         directory: Directory,
@@ -82,7 +93,7 @@ impl Recorder {
             sockets: Sockets::new(port),
             shared_memory: SharedMemory::default(),
             batch: Batch::default(),
-            flushing: BTreeMap::new(),
+            flush_starts: BTreeMap::new(),
             unnamed: BTreeMap::new(),
             unnamed_count: 0,
             output: Vec::new(),
@@ -93,8 +104,9 @@ impl Recorder {
 
     /// Records one line of the trace and returns what it wrote to standard output.
     pub fn record(&mut self, line: &str) -> Result<Vec<u8>, String> {
+        // The parsed call borrows the parser, so the parser is moved out of `self` meanwhile.
         let mut parser = std::mem::take(&mut self.parser);
-        let recorded = parser.parse(line)?.map_or(Ok(()), |call| self.call(&call));
+        let recorded = parser.parse(line)?.map_or(Ok(()), |call| self.record_call(&call));
         self.parser = parser;
         recorded.map(|()| std::mem::take(&mut self.output))
     }
@@ -111,7 +123,8 @@ impl Recorder {
             self.push(write)?;
         }
         self.remove_closed_unnamed_files()?;
-        self.flushing.values_mut().for_each(|start| *start = 0);
+        // A flush in progress now began before every operation of the next batch.
+        self.flush_starts.values_mut().for_each(|start| *start = 0);
         Ok(std::mem::take(&mut self.batch))
     }
 
@@ -121,9 +134,11 @@ impl Recorder {
         Ok(self.directory.first_difference(&self.root))
     }
 
-    fn call(&mut self, call: &Call<'_>) -> Result<(), String> {
-        let task = self.tasks.follow(call)?;
+    /// Handles a line that reports the start of a call, its end, or both.
+    fn record_call(&mut self, call: &Call<'_>) -> Result<(), String> {
+        let task = self.tasks.apply(call)?;
         let class = calls::class(call.name);
+        // First, the calls whose start matters.
         match class {
             Class::Modelled(Model::Write) if call.argument(0).target().as_ref() == Some(&self.stdout) => {
                 return self.write_output(call);
@@ -133,17 +148,20 @@ impl Recorder {
                 self.begin_sending(call.argument(0));
             }
             Class::Modelled(Model::Flush) if call.begins => {
-                self.flushing.insert(call.thread, self.batch.operations.len());
+                self.flush_starts.insert(call.thread, self.batch.operations.len());
             }
             _ => {}
         }
+        // Everything else counts when the call ends.
         let Some(result) = call.result else { return Ok(()) };
         if let Some(error) = REAL_DISK_ERRORS.iter().find(|error| result.has_flag(error)) {
             return Err(real_disk_failed(&format!("{} failed with {error}", call.name)));
         }
         match (class, result.number()) {
-            (Class::Modelled(model), Ok(number)) => self.model(model, &task, call, result, number),
-            (Class::Incomplete(condition), Ok(_)) => self.check(condition, &task, call),
+            (Class::Modelled(model), Ok(number)) => self.apply_modelled(model, &task, call, result, number),
+            (Class::Incomplete(condition), Ok(_)) => self.check_unmodelled(condition, &task, call),
+            // A failed call has no effect, except that a non-blocking `connect` continues, and a refused one
+            // is counted.
             (Class::Modelled(Model::Socket), Err(_)) if call.name == "connect" => {
                 self.connect(&task, call, result)
             }
@@ -152,7 +170,7 @@ impl Recorder {
     }
 
     /// Applies a call that returned `result`, whose numeric value is `number`.
-    fn model(
+    fn apply_modelled(
         &mut self,
         model: Model,
         task: &Task,
@@ -181,14 +199,17 @@ impl Recorder {
         }
     }
 
-    fn check(&self, condition: Condition, task: &Task, call: &Call<'_>) -> Result<(), String> {
+    /// Fails if a successful call that is not modelled meets `condition`.
+    fn check_unmodelled(&self, condition: Condition, task: &Task, call: &Call<'_>) -> Result<(), String> {
         match condition {
-            Condition::Changes(Subject::Path(index)) => self.unmodelled(call.name, &task.path(call, index)?),
+            Condition::Changes(Subject::Path(index)) => {
+                self.reject_unless_allowed(call.name, &task.path(call, index)?)
+            }
             Condition::Changes(Subject::PathAt(index)) => {
-                self.unmodelled(call.name, &task.path_at(call, index)?)
+                self.reject_unless_allowed(call.name, &task.path_at(call, index)?)
             }
             Condition::Changes(Subject::Descriptor(index)) => {
-                self.unmodelled(call.name, &call.argument(index).target().unwrap_or_default())
+                self.reject_unless_allowed(call.name, &call.argument(index).target().unwrap_or_default())
             }
             Condition::Always => Err(format!(
                 "the program uses {}; crashes can be simulated only for ordinary files in its working directory",
@@ -197,72 +218,88 @@ impl Recorder {
         }
     }
 
+    /// Records a read. Any read permits the next answer, and the first read of standard input marks where the
+    /// request begins in the batch.
     pub(super) fn note_read(&mut self, descriptor: Value<'_>) {
         self.may_answer = true;
-        if descriptor.number() == Ok(0) {
+        if descriptor.number() == Ok(STDIN) {
             self.batch.before_request.get_or_insert(self.batch.operations.len());
         }
     }
 
-    /// A write to standard output can fail or be short, for example with `RWF_NOWAIT`. The program then repeats the rest.
+    /// Records a write to standard output. It can fail or be short, for example with `RWF_NOWAIT`, and the
+    /// program then repeats the rest.
     fn write_output(&mut self, call: &Call<'_>) -> Result<(), String> {
         let bytes = call.argument(1).bytes()?;
-        let written = call.result.map_or(usize::MAX, |result| result.number().unwrap_or(0) as usize);
-        let written = written.min(bytes.len());
+        let written = match call.result {
+            // An unfinished write is assumed to be complete. Its second line corrects that.
+            None => bytes.len(),
+            Some(result) => bytes.len().min(result.number().unwrap_or(0) as usize),
+        };
         if call.begins {
-            return self.output(&bytes[..written]);
+            return self.append_output(&bytes[..written]);
         }
         self.unwritten_bytes += bytes.len() - written;
         Ok(())
     }
 
-    pub(super) fn output(&mut self, bytes: &[u8]) -> Result<(), String> {
+    /// Appends to the output, without the bytes that were already counted. Fails if no request awaits an
+    /// answer.
+    pub(super) fn append_output(&mut self, bytes: &[u8]) -> Result<(), String> {
         let repeated = self.unwritten_bytes.min(bytes.len());
         self.unwritten_bytes -= repeated;
         let bytes = &bytes[repeated..];
         if !self.may_answer && !bytes.is_empty() {
             return Err(extra_output(bytes));
         }
-        self.may_answer &= !bytes.contains(&b'\n');
+        if bytes.contains(&b'\n') {
+            self.may_answer = false;
+        }
         self.output.extend_from_slice(bytes);
         Ok(())
     }
 
     /// The path relative to the node's disk, or `None` if it is elsewhere.
-    pub(super) fn on_disk(&self, path: &Path) -> Option<String> {
+    pub(super) fn path_on_disk(&self, path: &Path) -> Option<String> {
         path.strip_prefix(&self.root).ok().map(file_name::encode)
     }
 
-    /// The path on the node's disk of what a descriptor refers to. If its own name was removed, another link may remain.
+    /// The path on the node's disk of what a descriptor refers to. If its own name was removed, another link
+    /// may remain.
     pub(super) fn opened_path(&self, task: &Task, descriptor: Value<'_>) -> Option<String> {
-        let (target, is_deleted) = descriptor.last_target()?;
-        let path = self.on_disk(&target)?;
-        if !is_deleted {
+        let target = descriptor.last_target()?;
+        let path = self.path_on_disk(&target.path)?;
+        if !target.is_deleted {
             return Some(path);
         }
         let file = task.file(descriptor.number().ok()?)?;
         self.directory.name(file.id?).map(str::to_owned)
     }
 
+    /// Applies an operation to the expected contents, and adds it to the batch.
     pub(super) fn push(&mut self, operation: Operation) -> Result<(), String> {
         self.directory.apply(&operation)?;
         self.batch.operations.push(operation);
         Ok(())
     }
 
-    pub(super) fn change(
+    /// Records `operation` if `path` is on the node's disk, and otherwise checks that the path may be
+    /// changed.
+    pub(super) fn record_change(
         &mut self,
         path: &Path,
         operation: impl FnOnce(String) -> Operation,
     ) -> Result<(), String> {
-        match self.on_disk(path) {
+        match self.path_on_disk(path) {
             Some(path) => self.push(operation(path)),
             None => self.check_change(path),
         }
     }
 
-    pub(super) fn unmodelled(&self, call: &str, path: &Path) -> Result<(), String> {
-        match self.on_disk(path) {
+    /// Fails for a call that cannot be simulated, unless `path` is outside the node's disk and may be
+    /// changed.
+    pub(super) fn reject_unless_allowed(&self, call: &str, path: &Path) -> Result<(), String> {
+        match self.path_on_disk(path) {
             Some(path) => Err(not_modelled(call, &path)),
             None if path == self.stdout => Err(not_modelled(call, "standard output")),
             None => self.check_change(path),

@@ -1,4 +1,9 @@
-//! Permits sockets between the processes of one node. A connection to anything else reaches state that survives every crash.
+//! Permits sockets between the processes of one node. A connection to anything else reaches state that
+//! survives every crash.
+//!
+//! These handlers of the [`Recorder`] remember the addresses that the node has bound, and check each
+//! destination against them. For the gate, they also note when a server listens on `{port}`, when a replica
+//! connects to it, and where each reply falls among the file operations.
 
 use super::Recorder;
 use super::parse::{Call, Value};
@@ -9,27 +14,34 @@ use std::fmt;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
+/// A socket address, classified by what it can reach.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Address {
     /// A port on the loopback interface or on all interfaces.
     Port(u16),
+    /// A Unix socket in the file system.
     Path(PathBuf),
+    /// A Unix socket in Linux's abstract namespace.
     Abstract(PathBuf),
-    /// It leads to no process. The C library uses such addresses to list interfaces and to sort the results of a lookup.
+    /// Netlink, `AF_UNSPEC` or port 0, none of which leads to a process. The C library uses such addresses to
+    /// list interfaces and to sort the results of a lookup. A socket also has this address while the port
+    /// that the kernel chose for it is unknown.
     Kernel,
+    /// Any other host.
     Elsewhere(String),
 }
 
 impl Address {
+    /// Parses an address such as `{sa_family=AF_INET, sin_port=htons(80), sin_addr=inet_addr("...")}`.
     fn parse(task: &Task, value: Value<'_>) -> Result<Self, String> {
-        if value.0.contains("AF_NETLINK") || value.0.contains("AF_UNSPEC") {
+        if value.text.contains("AF_NETLINK") || value.text.contains("AF_UNSPEC") {
             return Ok(Self::Kernel);
         }
         let name = value.path()?;
-        if value.0.contains("sun_path=@") {
+        if value.text.contains("sun_path=@") {
             return Ok(Self::Abstract(name));
         }
-        if value.0.contains("sun_path=") {
+        if value.text.contains("sun_path=") {
             return Ok(Self::Path(task.resolve(&name)));
         }
         let host = file_name::encode(&name);
@@ -43,7 +55,9 @@ impl Address {
 }
 
 fn port(address: Value<'_>) -> Option<u16> {
-    address.0.split_once("_port=htons(")?.1.split_once(')')?.0.parse().ok()
+    let (_, rest) = address.text.split_once("_port=htons(")?;
+    let (digits, _) = rest.split_once(')')?;
+    digits.parse().ok()
 }
 
 impl fmt::Display for Address {
@@ -66,17 +80,18 @@ pub struct Sockets {
     /// The latest address of each socket that was bound.
     bound: BTreeMap<PathBuf, Address>,
     /// Every address that a socket has had.
-    own: BTreeSet<Address>,
+    own_addresses: BTreeSet<Address>,
     /// The socket files in the working directory, which are not part of the simulated disk.
     pub(super) files: BTreeSet<String>,
     /// The port at the other end of each accepted connection.
     peer_ports: BTreeMap<PathBuf, u16>,
-    /// Ports to which a non-blocking connection began. It is harmless if the node's own server was only about to start.
+    /// Ports to which a non-blocking connection began. It is harmless if the node's own server was only about
+    /// to start.
     unconfirmed: BTreeSet<Address>,
     /// Whether a socket has listened on the reserved port.
     pub is_listening: bool,
     /// The number of attempts to connect to the reserved port.
-    pub attempts: u64,
+    pub connection_attempts: u64,
 }
 
 impl Sockets {
@@ -88,19 +103,23 @@ impl Sockets {
         matches!(address, Address::Port(port) if Some(*port) == self.reserved_port)
     }
 
-    fn name(&mut self, socket: PathBuf, address: Address) {
-        self.own.insert(address.clone());
+    fn record_address(&mut self, socket: PathBuf, address: Address) {
+        self.own_addresses.insert(address.clone());
         self.bound.insert(socket, address);
     }
 
     /// Fails if a connection began to a port that the node has not bound since.
     pub(super) fn confirm_connections(&mut self) -> Result<(), String> {
         let unconfirmed = std::mem::take(&mut self.unconfirmed);
-        unconfirmed.difference(&self.own).next().map_or(Ok(()), |address| Err(outside("connect", address)))
+        match unconfirmed.difference(&self.own_addresses).next() {
+            Some(address) => Err(outside_socket_error("connect", address)),
+            None => Ok(()),
+        }
     }
 }
 
-fn outside(call: &str, address: &Address) -> String {
+/// The reason for ending a run in which the program has contacted a process outside its node.
+fn outside_socket_error(call: &str, address: &Address) -> String {
     let remedy = match address {
         Address::Port(_) => "; to test a server, start it with --server or from the program, on {port}",
         _ => "",
@@ -116,7 +135,7 @@ impl Recorder {
         if !self.sockets.peer_ports.is_empty()
             && let Some(port) = descriptor.target().and_then(|socket| self.sockets.peer_ports.get(&socket))
         {
-            self.batch.replies.insert(*port, self.batch.operations.len());
+            self.batch.reply_positions.insert(*port, self.batch.operations.len());
         }
     }
 
@@ -133,20 +152,26 @@ impl Recorder {
             "bind" => self.bind(socket, Address::parse(task, call.argument(1))?)?,
             // Only this shows the port that the kernel chose.
             "getsockname" if self.sockets.bound.get(&socket) == Some(&Address::Kernel) => {
-                self.sockets.name(socket, Address::parse(task, call.argument(1))?);
+                self.sockets.record_address(socket, Address::parse(task, call.argument(1))?);
             }
             "listen" => {
+                // If the socket was not bound, the kernel chooses a port.
                 let address = self.sockets.bound.entry(socket).or_insert(Address::Kernel).clone();
                 self.sockets.is_listening |= self.sockets.is_reserved(&address);
             }
             "accept" | "accept4" => {
-                self.sockets.peer_ports.extend(result.target().zip(port(call.argument(1))))
+                let accepted_socket = result.target();
+                let peer_port = port(call.argument(1));
+                if let (Some(accepted_socket), Some(peer_port)) = (accepted_socket, peer_port) {
+                    self.sockets.peer_ports.insert(accepted_socket, peer_port);
+                }
             }
             "sendto" | "sendmsg" | "sendmmsg" => {
-                for address in
-                    call.arguments.iter().flat_map(|argument| argument.0.split("{sa_family=").skip(1))
-                {
-                    let address = Value(address.split('}').next().unwrap_or_default());
+                // Destinations can be nested in message headers, and `sendmmsg` can have several.
+                let address_starts =
+                    call.arguments.iter().flat_map(|argument| argument.text.split("{sa_family=").skip(1));
+                for start in address_starts {
+                    let address = Value { text: start.split('}').next().unwrap_or_default() };
                     self.check_destination(call, &Address::parse(task, address)?)?;
                 }
             }
@@ -157,13 +182,14 @@ impl Recorder {
 
     fn bind(&mut self, socket: PathBuf, address: Address) -> Result<(), String> {
         if let Address::Path(path) = &address {
-            match self.on_disk(path) {
+            match self.path_on_disk(path) {
                 Some(file) => _ = self.sockets.files.insert(file),
-                // Parallel runs would take such a socket from each other.
+                // A socket file elsewhere must be allowed, because parallel runs would take it from each
+                // other.
                 None => self.check_creation(path)?,
             }
         }
-        self.sockets.name(socket, address);
+        self.sockets.record_address(socket, address);
         Ok(())
     }
 
@@ -172,7 +198,7 @@ impl Recorder {
         let address = Address::parse(task, call.argument(1))?;
         let is_in_progress = result.has_flag("EINPROGRESS");
         if self.sockets.is_reserved(&address) {
-            self.sockets.attempts += 1;
+            self.sockets.connection_attempts += 1;
         } else if is_in_progress && matches!(address, Address::Port(_)) {
             self.sockets.unconfirmed.insert(address);
         } else if is_in_progress || result.number().is_ok() {
@@ -181,16 +207,17 @@ impl Recorder {
         Ok(())
     }
 
+    /// Fails unless the address belongs to the kernel, to this node or to an allowed socket.
     fn check_destination(&mut self, call: &Call<'_>, address: &Address) -> Result<(), String> {
         match address {
             Address::Kernel => {}
-            Address::Elsewhere(_) => return Err(outside(call.name, address)),
-            _ if self.sockets.own.contains(address) => {}
-            Address::Path(path) if self.allowed.lists(path) => {
+            Address::Elsewhere(_) => return Err(outside_socket_error(call.name, address)),
+            _ if self.sockets.own_addresses.contains(address) => {}
+            Address::Path(path) if self.allowed.is_listed(path) => {
                 self.batch.outside_server = Some(address.to_string())
             }
             Address::Path(path) if self.allowed.contains(path) => {}
-            _ => return Err(outside(call.name, address)),
+            _ => return Err(outside_socket_error(call.name, address)),
         }
         Ok(())
     }

@@ -1,4 +1,8 @@
-//! The kernel state that the trace leaves implicit: each thread's working directory, descriptors, file offsets and mappings.
+//! The kernel state that the trace leaves implicit: each thread's working directory, descriptors, file
+//! offsets and mappings.
+//!
+//! As in Linux, a *task* is one thread. The recorder needs its state to find the file and the offset that a
+//! call refers to.
 
 use super::memory::AddressSpace;
 use super::parse::Call;
@@ -23,6 +27,7 @@ pub struct OpenFile {
     pub id: Option<FileId>,
     pub access: Access,
     pub offset: Cell<u64>,
+    /// Whether `O_APPEND` is set.
     pub appends: Cell<bool>,
     /// Whether it was opened with `O_SYNC` or `O_DSYNC`.
     pub is_synchronous: bool,
@@ -37,6 +42,7 @@ impl OpenFile {
 /// One thread. Clones share their state.
 #[derive(Clone)]
 pub struct Task {
+    /// The working directory.
     directory: Rc<RefCell<PathBuf>>,
     /// Only the descriptors that were opened by path.
     descriptors: Rc<RefCell<BTreeMap<u64, Rc<OpenFile>>>>,
@@ -74,15 +80,15 @@ impl Task {
         }
     }
 
-    /// Applies a successful call.
+    /// Applies a successful call that changes descriptors, offsets or the working directory.
     fn update(&self, call: &Call<'_>, result: u64) -> Result<(), String> {
         let file = call.argument(0).number().ok().and_then(|descriptor| self.file(descriptor));
         match (call.name, file) {
             ("dup" | "dup2" | "dup3", file) => self.set_file(result, file),
-            ("fcntl", file) if call.argument(1).0.starts_with("F_DUPFD") => self.set_file(result, file),
+            ("fcntl", file) if call.argument(1).text.starts_with("F_DUPFD") => self.set_file(result, file),
             ("fcntl", Some(file)) if call.has_flag("F_SETFL") => file.appends.set(call.has_flag("O_APPEND")),
             ("read" | "readv", Some(file)) => file.advance(result),
-            // A position of -1 selects the file's offset.
+            // A position of -1, which is printed unsigned, selects the file's offset.
             ("preadv2", Some(file)) if call.argument(3).number() == Ok(u64::MAX) => file.advance(result),
             ("lseek", Some(file)) => file.offset.set(result),
             ("close_range", _) if !call.has_flag("CLOSE_RANGE_CLOEXEC") => {
@@ -96,6 +102,8 @@ impl Task {
         Ok(())
     }
 
+    /// The task that a `clone` or a `fork` creates. It shares or copies each part of the state, as the flags
+    /// specify.
     fn child(&self, call: &Call<'_>) -> Self {
         fn inherit<T: Clone>(state: &Rc<T>, is_shared: bool) -> Rc<T> {
             if is_shared { Rc::clone(state) } else { Rc::new(T::clone(state)) }
@@ -123,9 +131,11 @@ fn normalize(path: &Path) -> PathBuf {
 
 /// All threads of the program and of its descendants.
 pub struct Tasks {
+    /// The state of the program's first thread.
     first: Task,
     by_thread: BTreeMap<u32, Task>,
-    /// Children by the thread that is creating them. A child can appear in the trace before its parent's call returns.
+    /// The children of unfinished `clone` and `fork` calls, by parent thread. A child can appear in the trace
+    /// before its parent's call returns.
     starting: BTreeMap<u32, Task>,
     /// The threads that have appeared since this was last emptied.
     pub new_threads: Vec<u32>,
@@ -139,23 +149,25 @@ impl Tasks {
     }
 
     /// Applies a call and returns the task that made it.
-    pub fn follow(&mut self, call: &Call<'_>) -> Result<Task, String> {
-        let new = || {
+    pub fn apply(&mut self, call: &Call<'_>) -> Result<Task, String> {
+        // An unknown thread is the child of an unfinished call, or else the first thread.
+        let new_task = || {
             self.new_threads.push(call.thread);
             self.starting.values().next().unwrap_or(&self.first).clone()
         };
-        let task = self.by_thread.entry(call.thread).or_insert_with(new).clone();
+        let task = self.by_thread.entry(call.thread).or_insert_with(new_task).clone();
         let result = call.result.and_then(|result| result.number().ok());
         if matches!(call.name, "clone" | "clone3" | "fork" | "vfork") {
             let child = self.starting.remove(&call.thread).unwrap_or_else(|| task.child(call));
             if call.result.is_none() {
                 self.starting.insert(call.thread, child);
-            } else if let Some(thread) = result {
-                self.by_thread.insert(thread as u32, child);
-                self.new_threads.push(thread as u32);
+            } else if let Some(child_thread) = result {
+                self.by_thread.insert(child_thread as u32, child);
+                self.new_threads.push(child_thread as u32);
             }
         } else if call.name == "close" {
-            // Another thread can reuse the number before the end of this call is reported.
+            // Forget the descriptor when the call begins, because another thread can reuse its number before
+            // the end is reported.
             if call.begins {
                 task.set_file(call.argument(0).number()?, None);
             }

@@ -1,4 +1,8 @@
-//! Tests the parser and the recorder on traces written by hand and generated from a seed.
+//! Tests the parser and the recorder on fixed and on generated traces.
+//!
+//! A trace here is the output of strace, in which each line starts with a thread id. Text in backticks is
+//! converted to strace's hexadecimal escapes. The node's disk is `/d`, its standard output is `pipe:[1]`, and
+//! `/logs` is allowed.
 
 use super::{AllowedPaths, Recorder};
 use crate::external::directory::Directory;
@@ -13,14 +17,14 @@ use proptest::test_runner::RngSeed;
 mod models;
 mod sockets;
 
+/// The value of `{port}`.
+const RESERVED_PORT: u16 = 20_000;
+
 fn recorder() -> Recorder {
-    Recorder::new(
-        "/d".into(),
-        Directory::default(),
-        "pipe:[1]".into(),
-        AllowedPaths(vec!["/logs".into()]),
-        Some(20_000),
-    )
+    let root = "/d".into();
+    let stdout = "pipe:[1]".into();
+    let allowed = AllowedPaths { listed: vec!["/logs".into()] };
+    Recorder::new(root, Directory::default(), stdout, allowed, Some(RESERVED_PORT))
 }
 
 fn hex(bytes: impl AsRef<[u8]>) -> String {
@@ -33,6 +37,7 @@ fn encoded(line: &str) -> String {
     parts.map(|(index, part)| if index % 2 == 1 { hex(part) } else { part.to_owned() }).collect()
 }
 
+/// Creates the file `a` as descriptor 3.
 const OPEN: &str = r#"1 openat(AT_FDCWD<`/d`>, "`a`", O_RDWR|O_CREAT, 0666) = 3<`/d/a`>"#;
 
 /// The operations and answers in a trace that follows [`OPEN`].
@@ -51,7 +56,8 @@ fn recorded(trace: &str) -> Result<Vec<String>, String> {
     Ok(steps)
 }
 
-const DESCRIPTORS: &str = r#"1 write(3<`/d/a`>, "`abcd`", 4) = 4
+/// A parent and its child move one file offset in several ways, and then rename and remove the file.
+const DUP_AND_FORK_TRACE: &str = r#"1 write(3<`/d/a`>, "`abcd`", 4) = 4
     1 dup2(3<`/d/a`>, 1<`pipe:[1]`>) = 1<`/d/a`>
     1 lseek(1<`/d/a`>, 0, SEEK_SET) = 0
     1 read(0x3, 0x7f00, 0x1)    = 0x1
@@ -73,14 +79,18 @@ const DESCRIPTORS: &str = r#"1 write(3<`/d/a`>, "`abcd`", 4) = 4
 fn offsets_and_directories_follow_dup_and_fork() {
     let expected = [
         "write a (4 B at 0)",
+        // The duplicate shares its offset with descriptor 3, which has read one byte after the seek.
         "write a (1 B at 1)",
+        // The child's write has moved the parent's offset too.
         "write a (1 B at 2, O_DSYNC)",
+        // `O_APPEND` overrides the position 0.
         "write a (1 B at 4)",
         "mkdir sub",
         "rename a to sub/b",
+        // Only the child has changed its directory. The write to the deleted file is ignored.
         "unlink sub/b",
     ];
-    assert_eq!(recorded(DESCRIPTORS).unwrap(), expected);
+    assert_eq!(recorded(DUP_AND_FORK_TRACE).unwrap(), expected);
 }
 
 #[test]
@@ -138,16 +148,19 @@ proptest! {
         ..ProptestConfig::default()
     })]
 
+    /// Three threads call `pwritev`. An interrupted call resumes just before its thread's next one, or never.
     #[test]
     fn writes_are_recovered_from_any_interleaving_and_chunking(
         name in "f[ -.0-~é\n]{0,12}",
         writes in vec((0..3_usize, vec(vec(any::<u8>(), 1..20), 1..4), 0..5_000_u64, any::<bool>()), 1..20),
         chunk_bytes in 1..400_usize,
     ) {
+        // Build the trace and the expected operations together. A write counts when it ends.
         let file = format!("3<{}>", hex(format!("/d/{name}")));
         let mut trace = format!("9     creat(\"{}\", 0666) = {file}\n", hex(&name));
         let name = crate::external::file_name::encode(name.as_ref());
         let mut expected = vec![Operation::Create(name.clone())];
+        // The length and the operation of the interrupted call of each thread.
         let mut unfinished: [Option<(usize, Operation)>; 3] = Default::default();
         for (thread, parts, offset, is_interrupted) in writes {
             if let Some((length, write)) = unfinished[thread].take() {
@@ -168,6 +181,7 @@ proptest! {
             }
         }
         let mut recorder = recorder();
+        // Feed the trace in chunks that ignore line boundaries, as a pipe does.
         let mut lines = Lines::default();
         for chunk in trace.as_bytes().chunks(chunk_bytes) {
             lines.extend(chunk);
@@ -178,13 +192,15 @@ proptest! {
         prop_assert_eq!(recorder.take_operations().unwrap().operations, expected);
     }
 
+    /// A damaged trace never causes a panic, and any error has a readable length.
     #[test]
     fn fuzz_exec_trace(edits in vec(any::<(Index, Index)>(), 1..6)) {
-        if let Err(error) = recorded(&mutated(DESCRIPTORS, &edits)) {
+        if let Err(error) = recorded(&mutated(DUP_AND_FORK_TRACE, &edits)) {
             prop_assert!((10..400).contains(&error.len()), "{}", error);
         }
     }
 
+    /// A damaged answer is either still a valid challenge or is reported as malformed.
     #[test]
     fn fuzz_exec_protocol(edits in vec(any::<(Index, Index)>(), 1..6)) {
         let line = mutated(r#"{"verdict":"challenge","token":9007199254740991,"reason":["é\u0000",-1e9]}"#, &edits);

@@ -1,6 +1,9 @@
-//! Records the calls that open files and change their contents.
+//! The handlers of the [`Recorder`] for calls that open files and change their contents.
+//!
+//! A change to a file on the node's disk becomes an [`Operation`]. A file elsewhere is checked once, when it
+//! is opened for writing, and later writes to it are ignored.
 
-use super::parse::{Call, Value};
+use super::parse::{Call, Target, Value};
 use super::recorder::not_modelled;
 use super::tasks::{Access, OpenFile, Task};
 use super::{MAX_WRITE_BYTES, Recorder};
@@ -11,7 +14,7 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::rc::Rc;
 
-/// One end of a transfer.
+/// The source or the destination of a write or a copy.
 #[derive(Clone, Copy)]
 struct Endpoint<'a> {
     descriptor: Value<'a>,
@@ -20,6 +23,7 @@ struct Endpoint<'a> {
 }
 
 impl Recorder {
+    /// Records a successful `open` or one of its variants. `result` is the new descriptor.
     pub(super) fn open(&mut self, task: &Task, call: &Call<'_>, result: Value<'_>) -> Result<(), String> {
         let access = if call.has_flag("O_PATH") {
             Access::PathOnly
@@ -28,19 +32,27 @@ impl Recorder {
         } else {
             Access::Write
         };
-        let has_flag = |flag| access != Access::PathOnly && (call.name == "creat" || call.has_flag(flag));
-        let creates = has_flag("O_CREAT");
-        let truncates = has_flag("O_TRUNC");
-        let (target, is_deleted) = result.last_target().unwrap_or_default();
+        // `creat` implies both of these flags, and `O_PATH` disables them.
+        let takes_effect = |flag| access != Access::PathOnly && (call.name == "creat" || call.has_flag(flag));
+        let creates = takes_effect("O_CREAT");
+        let truncates = takes_effect("O_TRUNC");
+        let Target { path: target, is_deleted } = result.last_target().unwrap_or_default();
         let is_unnamed = call.has_flag("O_TMPFILE") || call.has_flag("__O_TMPFILE");
-        let path = match self.on_disk(&target) {
+        // The path on the node's disk, or `None` for a file that is not tracked.
+        let path = match self.path_on_disk(&target) {
             Some(_) if is_unnamed => {
                 self.unnamed_count += 1;
                 Some(format!("{UNNAMED}{}", self.unnamed_count))
             }
             _ if is_deleted => None,
-            None if creates => self.check_creation(&target).map(|()| None)?,
-            None if access == Access::Write || truncates => self.check_change(&target).map(|()| None)?,
+            None if creates => {
+                self.check_creation(&target)?;
+                None
+            }
+            None if access == Access::Write || truncates => {
+                self.check_change(&target)?;
+                None
+            }
             path => path,
         };
         if let Some(path) = path.clone() {
@@ -64,6 +76,7 @@ impl Recorder {
         Ok(())
     }
 
+    /// Removes each `O_TMPFILE` file whose last descriptor was closed before it got a name.
     pub(super) fn remove_closed_unnamed_files(&mut self) -> Result<(), String> {
         for (path, file) in std::mem::take(&mut self.unnamed) {
             if file.strong_count() > 0 {
@@ -75,24 +88,29 @@ impl Recorder {
         Ok(())
     }
 
+    /// Records a `write` or one of its variants, which wrote `written` bytes.
     pub(super) fn write(&mut self, task: &Task, call: &Call<'_>, written: u64) -> Result<(), String> {
+        // The longest variant is pwritev2(descriptor, data, count, position, flags). A position that is
+        // missing or -1 is not a number here.
         let destination = Endpoint { descriptor: call.argument(0), position: call.argument(3).number().ok() };
         let Some(path) = self.opened_path(task, destination.descriptor) else { return Ok(()) };
         let bytes = call.argument(1).bytes()?;
         if (bytes.len() as u64) < written {
-            let limit = MAX_WRITE_BYTES >> 20;
+            // strace has truncated the data.
+            let limit_mib = MAX_WRITE_BYTES >> 20;
             return Err(format!(
-                "a write of {written} bytes to {path} cannot be traced; the limit is {limit} MiB"
+                "a write of {written} bytes to {path} cannot be traced; the limit is {limit_mib} MiB"
             ));
         }
         if bytes.len() as u64 > written {
             return Err(real_disk_failed(&format!("a write to {path} stopped after {written} bytes")));
         }
-        self.store(task, destination, path, bytes, call.argument(4))
+        let flags = call.argument(4);
+        self.record_write(task, destination, path, bytes, flags)
     }
 
     /// Writes `bytes` to the file at `path`. `flags` are those of `pwritev2`.
-    fn store(
+    fn record_write(
         &mut self,
         task: &Task,
         Endpoint { descriptor, position }: Endpoint<'_>,
@@ -117,8 +135,11 @@ impl Recorder {
         self.push(Operation::Write { path, offset, bytes: bytes.into(), is_synchronous, is_mapped: false })
     }
 
-    /// Records `copy_file_range`, `sendfile` or `splice`. The trace does not show their data, so it is taken from the source.
+    /// Records `copy_file_range`, `sendfile` or `splice`. The trace does not show their data, so it is taken
+    /// from the source.
     pub(super) fn copy(&mut self, task: &Task, call: &Call<'_>, length: u64) -> Result<(), String> {
+        // Each descriptor is followed by a pointer to its position, except the destination of `sendfile`,
+        // which comes first.
         let endpoint = |index| Endpoint {
             descriptor: call.argument(index),
             position: call.argument(index + 1).pointee(),
@@ -138,7 +159,8 @@ impl Recorder {
             file.advance(length);
         }
         let path = self.opened_path(task, destination.descriptor);
-        if path.is_none() && destination.descriptor.target().as_ref() != Some(&self.stdout) {
+        let is_stdout = || destination.descriptor.target().as_ref() == Some(&self.stdout);
+        if path.is_none() && !is_stdout() {
             return Ok(());
         }
         let subject = path.as_deref().unwrap_or("standard output");
@@ -149,17 +171,19 @@ impl Recorder {
             || not_modelled(&format!("{} from a pipe, a socket or a temporary file", call.name), subject);
         let bytes = bytes.ok_or_else(from_elsewhere)?;
         match path {
-            Some(path) => self.store(task, destination, path, bytes, Value("")),
-            None => self.output(&bytes),
+            Some(path) => self.record_write(task, destination, path, bytes, Value::EMPTY),
+            None => self.append_output(&bytes),
         }
     }
 
     /// The bytes that a descriptor's file held at this point of the trace, if they are known.
     fn read_source(&self, task: &Task, descriptor: Value<'_>, offset: u64, length: usize) -> Option<Vec<u8>> {
         if let Some(path) = self.opened_path(task, descriptor) {
-            return Some(self.directory.file(&path)?.get(offset as usize..)?.get(..length)?.to_vec());
+            let from_offset = self.directory.file(&path)?.get(offset as usize..)?;
+            return Some(from_offset.get(..length)?.to_vec());
         }
-        // The program runs ahead of the trace, so it may already have changed a file that it is allowed to write.
+        // The program runs ahead of the trace, so it may already have changed a file that it is allowed to
+        // write.
         let target =
             descriptor.target().filter(|target| target.is_file() && !self.allowed.contains(target))?;
         let mut bytes = vec![0; length];
@@ -167,18 +191,22 @@ impl Recorder {
         Some(bytes)
     }
 
+    /// Records `truncate(path, length)`, `ftruncate(descriptor, length)` or
+    /// `fallocate(descriptor, mode, offset, length)`.
     pub(super) fn resize(&mut self, task: &Task, call: &Call<'_>) -> Result<(), String> {
         let number = |index| call.argument(index).number();
         if call.name == "truncate" {
             let length = number(1)?;
-            return self.change(&task.path(call, 0)?, |path| Operation::SetLength { path, length });
+            return self.record_change(&task.path(call, 0)?, |path| Operation::SetLength { path, length });
         }
         let Some(path) = self.opened_path(task, call.argument(0)) else { return Ok(()) };
         if call.name == "ftruncate" {
             return self.push(Operation::SetLength { path, length: number(1)? });
         }
-        let length = number(2)?.saturating_add(number(3)?);
-        match call.argument(1).0 {
+        let offset = number(2)?;
+        let length = offset.saturating_add(number(3)?);
+        // Mode 0 extends the file if necessary, and `FALLOC_FL_KEEP_SIZE` only reserves space.
+        match call.argument(1).text {
             "0" if length > self.directory.length(&path) => self.push(Operation::SetLength { path, length }),
             "0" | "FALLOC_FL_KEEP_SIZE" => Ok(()),
             mode => Err(not_modelled(&format!("fallocate with {mode}"), &path)),

@@ -42,16 +42,20 @@ const ADMINISTRATIVE: &str = "\
 #[test]
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore = "needs Linux on x86-64")]
 fn every_call_of_the_kernel_is_classified_once() {
+    // No call appears in two lists.
     let mut known = names(|_| true);
     known.extend(STATELESS.split(' ').chain(ADMINISTRATIVE.split(' ')));
     let distinct: BTreeSet<&str> = known.iter().copied().collect();
     assert_eq!(distinct.len(), known.len());
 
+    // The C preprocessor prints a macro `SYS_NAME` for each call of the kernel. None may be missing from the
+    // lists.
     let arguments = ["-E", "-dM", "-include", "sys/syscall.h", "-x", "c", "/dev/null"];
     let macros = String::from_utf8(Command::new("cc").args(arguments).output().unwrap().stdout).unwrap();
     let kernel: BTreeSet<&str> = macros.split(' ').filter_map(|word| word.strip_prefix("SYS_")).collect();
     assert!(kernel.contains("fsync"), "{macros}");
-    assert_eq!(Vec::from_iter(kernel.difference(&distinct)), Vec::<&&str>::new());
+    let unclassified = Vec::from_iter(kernel.difference(&distinct));
+    assert_eq!(unclassified, Vec::<&&str>::new());
 }
 
 #[test]
@@ -60,6 +64,7 @@ fn the_manual_gives_each_call_its_class() {
     let manual = std::fs::read_to_string(manual).unwrap();
     let mut documented = BTreeSet::new();
     for row in manual.lines() {
+        // A row of the table is "| calls | class | notes |", with each call in backticks.
         let cells: Vec<&str> = row.split('|').map(str::trim).collect();
         let ["", calls, stated @ ("Modelled" | "Harmless" | "INCOMPLETE"), _, ""] = cells[..] else {
             continue;
@@ -74,5 +79,6 @@ fn the_manual_gives_each_call_its_class() {
             documented.insert(name);
         }
     }
+    // The manual lists exactly the calls of the table.
     assert_eq!(documented, CALLS.iter().flat_map(|(_, names)| *names).copied().collect());
 }

@@ -1,4 +1,8 @@
-//! Tests the models of links, copies, mappings and flushes on traces written by hand.
+//! Tests how the recorder models links, copies, mappings and flushes.
+//!
+//! The traces have the format that the [parent module](super) describes: a thread id and a line of strace,
+//! with plain text in backticks. `recorded` returns the operations of a trace that starts with the file
+//! `/d/a` open as descriptor 3.
 
 use super::{OPEN, encoded, recorded, recorder};
 use crate::external::operation::Operation;
@@ -18,9 +22,13 @@ fn an_msync_flushes_the_pages_that_it_names_wherever_they_have_moved() {
         1 msync(0x50000, 4096, MS_SYNC) = 0";
     let expected = [
         "resize a to 20000 B",
+        // The second page of a mapping that starts at offset 4096.
         "msync a (4096 B at 8192)",
+        // The fourth page of the moved mapping, cut off at the end of the file.
         "msync a (3616 B at 16384)",
+        // Anonymous memory has replaced the first page, so only the second is flushed.
         "msync a (4096 B at 8192)",
+        // The child flushes the whole file. The parent's first page is still anonymous, and flushes nothing.
         "fdatasync a",
     ];
     assert_eq!(recorded(trace).unwrap(), expected);
@@ -40,6 +48,8 @@ fn calls_that_only_look_like_flushes_make_nothing_durable() {
         1 mmap(NULL, 1, PROT_READ, MAP_SHARED, 5<`/d/a`>, 0) = 0x3000
         1 msync(0x3000, 1, MS_SYNC) = 0"#;
     let steps = recorded(trace).unwrap();
+    // `sync_file_range`, two flushes of an `O_PATH` descriptor, and an msync that is asynchronous, one of a
+    // private mapping and one of a read-only file.
     assert_eq!(steps.len(), 6);
     assert!(steps.iter().all(|step| step.ends_with("is not flushed")), "{steps:?}");
 }
@@ -57,6 +67,7 @@ fn a_descriptor_follows_its_file_to_another_link() {
         1 unlink("`a`") = 0
         1 write(3<`/d/a`>(deleted), "`x`", 1) = 1
         1 fsync(3<`/d/a`>(deleted)) = 0"#;
+    // The rename does nothing, because both names refer to the same file.
     assert_eq!(recorded(trace).unwrap(), ["link a to b", "unlink a", "write b (1 B at 0)", "fsync b"]);
 }
 
@@ -97,6 +108,8 @@ fn copies_take_their_bytes_from_the_source_and_move_only_implicit_offsets() {
         Operation::Write { path, offset, bytes, .. } if path == "b" => Some((*offset, &bytes[..])),
         _ => None,
     });
+    // Each pair is an offset in `b` and the bytes written there. The read moves the offset of `a` to 1, and
+    // the first copy takes "bc" from there. The second names position 0, so the third continues at 3.
     assert_eq!(Vec::from_iter(writes), [(7, &b"bc"[..]), (0, b"a"), (1, b"def")]);
 }
 
@@ -108,6 +121,7 @@ fn output_that_is_written_again_after_a_failure_counts_once() {
         1 write(1<`pipe:[1]`>, "`bcd`", 3) = 3"#;
     let mut recorder = recorder();
     let output: Vec<u8> = trace.lines().flat_map(|line| recorder.record(&encoded(line)).unwrap()).collect();
+    // The first write fails, the second writes only "a", and the third repeats "bc".
     assert_eq!(output, b"abcd");
 }
 
@@ -126,6 +140,7 @@ fn state_elsewhere_and_failures_of_the_real_disk_end_the_run() {
         let error = recorded(line).unwrap_err();
         assert!(error.contains(cause), "{error}");
     }
+    // A private object, a connected socket and netlink are all permitted.
     for line in [
         "1 shmget(IPC_PRIVATE, 4096, IPC_CREAT|0600) = 5",
         r#"1 sendto(4, "`x`", 1, 0, NULL, 0) = 1"#,

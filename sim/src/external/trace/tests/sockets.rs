@@ -1,7 +1,17 @@
-//! Sockets within a node are permitted, and all others end the run.
+//! Tests that sockets within a node are permitted, and that all others end the run.
+//!
+//! The helpers build lines of strace in the format that the [parent module](super) describes. `recorded`
+//! returns the file operations of a trace, or the reason for ending the run.
 
-use super::{encoded, recorded, recorder};
+use super::{RESERVED_PORT, encoded, recorded, recorder};
 
+const PORT: u16 = 7;
+const OTHER_PORT: u16 = 8;
+/// Lets the kernel choose.
+const ANY_PORT: u16 = 0;
+const CLIENT_PORT: u16 = 40_000;
+
+/// A loopback address as strace prints it.
 fn tcp(port: u16) -> String {
     format!(r#"{{sa_family=AF_INET, sin_port=htons({port}), sin_addr=inet_addr("`127.0.0.1`")}}"#)
 }
@@ -18,22 +28,28 @@ const IN_PROGRESS: &str = "-1 EINPROGRESS (Operation now in progress)";
 
 #[test]
 fn a_port_is_permitted_only_if_the_node_has_bound_it() {
-    let chosen = format!("{}2 getsockname(4<`socket:[4]`>, {}, [16]) = 0\n", bind(&tcp(0)), tcp(7));
+    let chosen = format!("{}2 getsockname(4<`socket:[4]`>, {}, [16]) = 0\n", bind(&tcp(ANY_PORT)), tcp(PORT));
     for trace in [
-        bind(&tcp(7)) + &connect(&tcp(7), "0"),
-        chosen + &connect(&tcp(7), "0"),
-        connect(&tcp(7), IN_PROGRESS) + &bind(&tcp(7)),
-        connect(&tcp(7), "-1 ECONNREFUSED (Connection refused)"),
-        connect(&tcp(20_000), "0"),
+        bind(&tcp(PORT)) + &connect(&tcp(PORT), "0"),
+        // The kernel chose the port, and `getsockname` revealed it.
+        chosen + &connect(&tcp(PORT), "0"),
+        // The node's own server was about to start.
+        connect(&tcp(PORT), IN_PROGRESS) + &bind(&tcp(PORT)),
+        // A refused connection reaches nothing.
+        connect(&tcp(PORT), "-1 ECONNREFUSED (Connection refused)"),
+        // `{port}` is always permitted.
+        connect(&tcp(RESERVED_PORT), "0"),
     ] {
         assert_eq!(recorded(&trace), Ok(Vec::new()), "{trace}");
     }
+    // The node has bound only another port.
     for result in ["0", IN_PROGRESS] {
-        let error = recorded(&(bind(&tcp(8)) + &connect(&tcp(7), result))).unwrap_err();
+        let error = recorded(&(bind(&tcp(OTHER_PORT)) + &connect(&tcp(PORT), result))).unwrap_err();
         assert!(error.contains("connect localhost:7"), "{error}");
     }
-    let remote = tcp(7).replace("127.0.0.1", "192.0.2.1");
-    assert!(recorded(&(bind(&tcp(7)) + &connect(&remote, "0"))).unwrap_err().contains("192.0.2.1"));
+    // The port is right, but the host is not.
+    let remote = tcp(PORT).replace("127.0.0.1", "192.0.2.1");
+    assert!(recorded(&(bind(&tcp(PORT)) + &connect(&remote, "0"))).unwrap_err().contains("192.0.2.1"));
 }
 
 #[test]
@@ -43,25 +59,28 @@ fn a_socket_file_is_not_part_of_the_disk_and_must_be_private() {
     assert_eq!(recorded(&trace), Ok(Vec::new()));
     assert!(recorded(&bind(&unix("/run/s"))).unwrap_err().contains("outside its working directory"));
 
+    // A socket on an allowed path is permitted, but is reported as an outside server.
     let mut recorder = recorder();
     recorder.record(&encoded(&connect(&unix("/logs/s"), "0"))).unwrap();
     assert_eq!(recorder.take_operations().unwrap().outside_server.as_deref(), Some("/logs/s"));
 }
 
 #[test]
-fn a_reply_has_its_place_among_the_file_operations() {
+fn a_reply_is_ordered_among_the_file_operations() {
     let trace = format!(
         r#"1 creat("`log`", 0666) = 3<`/d/log`>
         1 accept4(4<`socket:[4]`>, {}, [128 => 16], SOCK_CLOEXEC) = 6<`socket:[6]`>
         1 write(3<`/d/log`>, "`x`", 1) = 1
         1 sendto(6<`socket:[6]`>, "`OK`", 2, 0, NULL, 0) = 2
         1 fsync(3<`/d/log`>) = 0"#,
-        tcp(40_000)
+        tcp(CLIENT_PORT)
     );
     let mut recorder = recorder();
     for line in trace.lines() {
         recorder.record(&encoded(line)).unwrap();
     }
     let batch = recorder.take_operations().unwrap();
-    assert_eq!((batch.replies[&40_000], batch.operations.len()), (2, 3));
+    // The reply follows the creation and the write, and precedes the fsync.
+    assert_eq!(batch.reply_positions[&CLIENT_PORT], 2);
+    assert_eq!(batch.operations.len(), 3);
 }
