@@ -91,6 +91,7 @@ pub mod protections;
 pub mod random;
 mod recovery;
 pub mod run;
+mod sorted;
 #[doc(hidden)]
 pub mod tested;
 pub mod units;

@@ -4,11 +4,11 @@
 //! fingerprint. The generator and the version of `rand` are therefore part of the contract. CI compares all
 //! golden fingerprints.
 
+use crate::sorted::SortedMap;
 use async_task::Runnable;
 use futures_util::FutureExt;
 use rand_08::{Rng, SeedableRng};
 use rand_xoshiro::Xoshiro256PlusPlus;
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::Waker;
@@ -37,7 +37,7 @@ struct Boot {
     is_killed: bool,
     next_task_number: u64,
     /// Unfinished tasks in spawn order, which is the order in which a kill queues them to be dropped.
-    wakers: BTreeMap<u64, Waker>,
+    wakers: SortedMap<u64, Waker>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -19,6 +19,7 @@ use crate::outcome::Violation;
 use crate::program::prelude::*;
 use crate::recovery::READY;
 use crate::run::{RunOptions, run};
+use crate::sorted::SortedMap;
 use crate::words::time;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -84,7 +85,7 @@ struct History {
     /// The file operations of the latest request that was answered.
     latest_request: Arc<RequestWork>,
     /// The latest occurrence of each action.
-    occurrences: BTreeMap<AtMostOnceAction, Occurrence>,
+    occurrences: SortedMap<AtMostOnceAction, Occurrence>,
     /// If the node's latest event repeats an action, its previous occurrence.
     repeated: Option<Occurrence>,
     /// The number of crashes when the node last became ready.
@@ -169,7 +170,7 @@ impl History {
 /// Collects the evidence for the first violation of one invariant from the lines of a run.
 pub struct Investigation {
     invariant: String,
-    histories: BTreeMap<NodeId, History>,
+    histories: SortedMap<NodeId, History>,
     repetitions: Repetitions,
     server_use: ServerUse,
     /// The diagnosis of the first violation, once that has happened.
@@ -184,7 +185,7 @@ impl Investigation {
         let invariant = invariant.to_owned();
         Self {
             invariant,
-            histories: BTreeMap::new(),
+            histories: SortedMap::new(),
             repetitions: Repetitions::default(),
             server_use: ServerUse::default(),
             first_diagnosis: None,

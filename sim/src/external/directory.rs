@@ -6,8 +6,8 @@
 
 use super::file_name;
 use super::operation::{Operation, UNNAMED};
+use crate::sorted::SortedMap;
 use crate::world::disk::FILE_BYTES_MAX;
-use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, FileTypeExt, OpenOptionsExt};
@@ -29,8 +29,8 @@ struct Content {
 #[derive(Clone, Debug, Default)]
 pub struct Directory {
     /// The file at each path, or `None` for a subdirectory.
-    entries: BTreeMap<String, Option<FileId>>,
-    files: BTreeMap<FileId, Content>,
+    entries: SortedMap<String, Option<FileId>>,
+    files: SortedMap<FileId, Content>,
     highest_id: FileId,
 }
 

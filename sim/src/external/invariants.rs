@@ -4,6 +4,7 @@ use super::event::{ProgramEvent, Step};
 use super::settings::is_traced;
 use crate::program::prelude::*;
 use crate::recovery::{has_read_corruption, stored_state};
+use crate::sorted::SortedMap;
 
 /// What a run without strace leaves untested.
 pub const NOT_TESTED_WITHOUT_TRACE: &str = "Not tested without tracing: power failures, missing fsyncs, torn writes, crashes during a \
@@ -20,7 +21,7 @@ struct PacketNumber {
 /// Checks that a sender never reuses a packet number.
 #[derive(Default)]
 pub struct NumberOnce {
-    last_used_at: BTreeMap<PacketNumber, SimTime>,
+    last_used_at: SortedMap<PacketNumber, SimTime>,
 }
 
 impl Judge for NumberOnce {

@@ -6,11 +6,11 @@
 
 use super::operation::{Operation, parent};
 use crate::ledger::effects::{Effect, EffectCause};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::NodeId;
 use crate::world::disk::{LostKind, LostOperation};
 use crate::world::{DATA_DIRECTORY, World};
 use groundhog_engine::host::disk::DiskPath;
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// The path within the program's directory. Empty for a path outside it.
@@ -29,7 +29,7 @@ pub struct RequestWork {
     /// The numbers of the simulated disk's operations.
     pub operations: Range<u64>,
     /// The paths whose content or existence it changed.
-    pub changed: BTreeSet<String>,
+    pub changed: SortedSet<String>,
 }
 
 impl RequestWork {
@@ -37,7 +37,8 @@ impl RequestWork {
     pub fn followed_by(&self, later: &Self) -> Self {
         // If the earlier work changed nothing, the range starts with the later work.
         let start = if self.changed.is_empty() { later.operations.start } else { self.operations.start };
-        let changed_by_either = &self.changed | &later.changed;
+        let changed_by_either: SortedSet<String> =
+            self.changed.iter().chain(&later.changed).cloned().collect();
         Self { operations: start..later.operations.end, changed: changed_by_either }
     }
 }
@@ -69,9 +70,9 @@ pub struct LossTracker {
     /// The number of disk operations at the last answer that took effect.
     pub answered_operations: u64,
     /// The files that were changed through a mapping.
-    mapped_files: BTreeSet<String>,
+    mapped_files: SortedSet<String>,
     /// The latest false flush of each path.
-    false_flushes: BTreeMap<String, FalseFlush>,
+    false_flushes: SortedMap<String, FalseFlush>,
     /// The number of the latest effect that has been described.
     last_described_effect: u64,
 }

@@ -5,8 +5,8 @@
 
 use super::directory::{Directory, FileId, real_path};
 use super::operation::{Operation, UNNAMED};
+use crate::sorted::SortedMap;
 use bytes::Bytes;
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
 
@@ -23,7 +23,7 @@ struct MappedFile {
 /// The files of which one boot has made a writable shared mapping.
 #[derive(Default)]
 pub struct Mappings {
-    files: BTreeMap<FileId, MappedFile>,
+    files: SortedMap<FileId, MappedFile>,
 }
 
 impl Mappings {
@@ -41,7 +41,7 @@ impl Mappings {
     /// file was both changed through its mapping and flushed, because their order is unknown.
     pub fn changes(&mut self, root: &Path, expected: &Directory) -> Result<Vec<Operation>, String> {
         let mut writes = Vec::new();
-        for (file, MappedFile { is_changed, is_flushed }) in &mut self.files {
+        for (file, MappedFile { is_changed, is_flushed }) in self.files.iter_mut() {
             let Some(path) = expected.name(*file).filter(|path| !path.starts_with(UNNAMED)) else { continue };
             // The program may have removed the file after its answer. The trace will show that next.
             let actual = std::fs::read(real_path(root, path)).unwrap_or_default();

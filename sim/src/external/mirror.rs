@@ -13,11 +13,11 @@ use super::trace::Batch;
 use super::{outside_server, sessions};
 use crate::program::Peer;
 use crate::program::tried::TopicReport;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::tested::Topic;
 use crate::world::DATA_DIRECTORY;
 use crate::world::disk::Disk;
 use groundhog_engine::host::disk::{DiskError, DiskPath, FileHandle, OpenOptions};
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -52,12 +52,12 @@ enum WriteMode {
 pub struct Mirror {
     peer: Peer,
     /// The files that are open on the simulated disk.
-    handles: BTreeMap<HandleKey, FileHandle>,
+    handles: SortedMap<HandleKey, FileHandle>,
 }
 
 impl Mirror {
     pub const fn new(peer: Peer) -> Self {
-        Self { peer, handles: BTreeMap::new() }
+        Self { peer, handles: SortedMap::new() }
     }
 
     /// Returns the files that the boot starts on, and reports what faults have done to them.
@@ -88,7 +88,7 @@ impl Mirror {
         // The disk numbers its operations. `first_number..=last_number` are those of the current request.
         let mut last_number = self.peer.inspect_disk(Disk::operations);
         let mut first_number = last_number + 1;
-        let mut changed = BTreeSet::new();
+        let mut changed = SortedSet::new();
         for (index, operation) in batch.operations.iter().enumerate() {
             self.report(Step::File(operation.clone()));
             let applied = self.apply_one(operation).await;

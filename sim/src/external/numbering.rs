@@ -1,17 +1,17 @@
 //! The packet numbers and message ids of one sender. They are kept in its session, so they survive its
 //! crashes.
 
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::MessageId;
-use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
 pub struct Numbering {
     /// The last number that the simulator assigned for a program that does not number its own packets.
     last_number: u64,
     /// The ids that [`stable_id`](Self::stable_id) has assigned.
-    stable_ids: BTreeMap<MessageId, u64>,
+    stable_ids: SortedMap<MessageId, u64>,
     /// The numbers that the program gave to each message, if it declares retries.
-    used: BTreeSet<(MessageId, u64)>,
+    used: SortedSet<(MessageId, u64)>,
 }
 
 impl Numbering {

@@ -4,6 +4,7 @@
 //! out of a window.
 
 use crate::program::prelude::*;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::REPLAYED;
 use crate::words::{count, counted};
 
@@ -20,13 +21,13 @@ struct Acceptance {
 /// Follows the acceptances of all nodes.
 #[derive(Default)]
 pub struct Repetitions {
-    senders: BTreeMap<MessageId, NodeId>,
+    senders: SortedMap<MessageId, NodeId>,
     /// The messages of which a copy other than the original was sent.
-    retried: BTreeSet<MessageId>,
+    retried: SortedSet<MessageId>,
     /// The number of accepted packets by receiver and sender.
-    accepted_counts: BTreeMap<NodeId, BTreeMap<NodeId, u64>>,
+    accepted_counts: SortedMap<NodeId, SortedMap<NodeId, u64>>,
     /// The latest acceptance, by receiver and message.
-    latest: BTreeMap<(NodeId, MessageId), Acceptance>,
+    latest: SortedMap<(NodeId, MessageId), Acceptance>,
 }
 
 impl Repetitions {

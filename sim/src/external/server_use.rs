@@ -8,6 +8,7 @@ use super::event::{ProgramEvent, Step};
 use super::losses::RequestWork;
 use crate::ledger::observer::Line;
 use crate::program::prelude::*;
+use crate::sorted::SortedMap;
 use std::sync::Arc;
 
 /// How the current request of one replica has used the server.
@@ -54,9 +55,9 @@ pub struct ServerUse {
     /// The replica whose call the server ran last.
     caller: Option<NodeId>,
     /// The current request of each replica.
-    requests: BTreeMap<NodeId, Request>,
+    requests: SortedMap<NodeId, Request>,
     /// The latest request that accepted each message.
-    accepted: BTreeMap<MessageId, AcceptingRequest>,
+    accepted: SortedMap<MessageId, AcceptingRequest>,
 }
 
 impl ServerUse {

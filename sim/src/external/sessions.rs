@@ -11,13 +11,13 @@ use super::numbering::Numbering;
 use super::process::Process;
 use super::stderr::join_abort_reason;
 use super::workspace::NodeDirectory;
+use crate::sorted::SortedMap;
 use crate::units::NodeId;
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::io;
 
 thread_local! {
-    static SESSIONS: RefCell<BTreeMap<NodeId, Session>> = const { RefCell::new(BTreeMap::new()) };
+    static SESSIONS: RefCell<SortedMap<NodeId, Session>> = const { RefCell::new(SortedMap::new()) };
 }
 
 /// One node's real process and directory, and its bookkeeping, for the length of a run.

@@ -2,7 +2,7 @@
 //! every crash.
 
 use super::workspace;
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -49,10 +49,10 @@ impl SharedObject {
     }
 
     /// All objects on this machine.
-    pub fn existing() -> BTreeSet<Self> {
+    pub fn existing() -> SortedSet<Self> {
         // An unreadable directory or entry is skipped.
         let entries = fs::read_dir(DIRECTORY).into_iter().flatten().flatten();
-        let mut objects: BTreeSet<Self> =
+        let mut objects: SortedSet<Self> =
             entries.filter_map(|entry| Self::containing(&entry.path())).collect();
         for SystemVKind { creating_call, table, .. } in SYSTEM_V {
             let rows = fs::read_to_string(format!("/proc/sysvipc/{table}")).unwrap_or_default();
@@ -75,7 +75,7 @@ impl SharedObject {
 /// The objects that one boot has created. Dropping it removes them.
 #[derive(Default)]
 pub struct SharedMemory {
-    owned: BTreeSet<SharedObject>,
+    owned: SortedSet<SharedObject>,
 }
 
 impl SharedMemory {

@@ -1,8 +1,8 @@
 //! Finds out from `/proc` whether all threads of a program are blocked, so that it does nothing more until it
 //! gets input.
 
+use crate::sorted::SortedSet;
 use rustix::process::{Pid, Signal, kill_process};
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
@@ -49,14 +49,14 @@ pub struct Threads {
     leader: u32,
     is_traced: bool,
     /// The threads of the program and of its descendants.
-    known: BTreeSet<u32>,
+    known: SortedSet<u32>,
     /// The processes that were alive at the latest scan.
-    processes: BTreeSet<u32>,
+    processes: SortedSet<u32>,
 }
 
 impl Threads {
     pub const fn new(leader: u32, is_traced: bool) -> Self {
-        Self { leader, is_traced, known: BTreeSet::new(), processes: BTreeSet::new() }
+        Self { leader, is_traced, known: SortedSet::new(), processes: SortedSet::new() }
     }
 
     /// Adds threads that appeared in the trace.
@@ -97,7 +97,7 @@ impl Threads {
     }
 
     /// The processes of the program that are alive.
-    pub fn processes(&self) -> BTreeSet<u32> {
+    pub fn processes(&self) -> SortedSet<u32> {
         self.thread_ids().into_iter().filter_map(Status::read).map(|status| status.process).collect()
     }
 

@@ -5,8 +5,8 @@
 //! the script cleans up when that pipe closes.
 
 use super::shared_memory::SharedObject;
+use crate::sorted::SortedSet;
 use rustix::process::Pid;
-use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
@@ -34,7 +34,7 @@ impl Watchdog {
     }
 
     /// Replaces the lists of what the watchdog kills and removes.
-    pub fn set_cleanup_lists(&mut self, groups: &[Pid], shared: &BTreeSet<SharedObject>) {
+    pub fn set_cleanup_lists(&mut self, groups: &[Pid], shared: &SortedSet<SharedObject>) {
         // `kill` takes a negative id to mean a process group.
         let groups: Vec<String> = groups.iter().map(|group| format!("-{}", group.as_raw_nonzero())).collect();
         let mut files = Vec::new();
@@ -56,7 +56,7 @@ impl Watchdog {
 impl Drop for Watchdog {
     fn drop(&mut self) {
         // This is an orderly shutdown, so the watchdog has nothing to do.
-        self.set_cleanup_lists(&[], &BTreeSet::new());
+        self.set_cleanup_lists(&[], &SortedSet::new());
         // `wait` closes the input first, which ends the script.
         let _ = self.shell.wait();
     }

@@ -6,9 +6,9 @@
 
 use super::shared_memory::SharedObject;
 use super::watchdog::Watchdog;
+use crate::sorted::SortedSet;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, WaitOptions, kill_process_group, waitpgid};
-use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -24,9 +24,9 @@ struct Workspace {
     /// The process groups of the running programs.
     groups: Vec<Pid>,
     /// The shared memory that existed before the command, which it must not remove.
-    preexisting: BTreeSet<SharedObject>,
+    preexisting: SortedSet<SharedObject>,
     /// The shared memory that belongs to running nodes.
-    claimed: BTreeSet<SharedObject>,
+    claimed: SortedSet<SharedObject>,
     watchdog: Watchdog,
 }
 
@@ -62,7 +62,7 @@ pub(super) fn open() -> io::Result<PathBuf> {
         directory_count: 0,
         groups: Vec::new(),
         preexisting: SharedObject::existing(),
-        claimed: BTreeSet::new(),
+        claimed: SortedSet::new(),
         watchdog: Watchdog::start()?,
     });
     Ok(path)

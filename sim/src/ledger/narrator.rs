@@ -5,8 +5,8 @@
 
 use super::event::Event;
 use super::names::{Names, line_head};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FrameNumber, MessageId, SimTime};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// A fact about the next event of one kind.
 #[derive(Debug)]
@@ -23,9 +23,9 @@ pub(super) struct Narrator {
     /// The annotation whose event has not been recorded yet.
     pending: Option<Annotation>,
     /// The name of the message in each replayed frame, for the line of the frame's delivery or loss.
-    replayed: BTreeMap<FrameNumber, String>,
+    replayed: SortedMap<FrameNumber, String>,
     /// The messages dispatched so far. A later loss of a copy is marked `already dispatched`.
-    dispatched: BTreeSet<MessageId>,
+    dispatched: SortedSet<MessageId>,
 }
 
 impl Narrator {

@@ -3,15 +3,15 @@
 use super::event::Event;
 use crate::outcome::FaultSpan;
 use crate::plan::{DiskFault, FaultKind, Plan};
+use crate::sorted::SortedMap;
 use crate::units::{FaultId, NodeId, SimTime};
-use std::collections::BTreeMap;
 
 /// Builds a [`FaultSpan`] for each fault from the events of a run.
 #[derive(Default)]
 pub struct FaultSpans {
     spans: Vec<FaultSpan>,
     /// The faults whose spans have not ended yet.
-    open: BTreeMap<FaultId, OpenSpan>,
+    open: SortedMap<FaultId, OpenSpan>,
 }
 
 struct OpenSpan {
@@ -66,7 +66,7 @@ impl FaultSpans {
 
     /// Ends the open spans that `should_end` selects.
     fn end_spans(&mut self, at: SimTime, should_end: impl Fn(FaultId, &OpenSpan) -> bool) {
-        for (_, ended) in self.open.extract_if(.., |id, span| should_end(*id, span)) {
+        for (_, ended) in self.open.remove_matching(|id, span| should_end(*id, span)) {
             self.spans[ended.index].until = at;
         }
     }

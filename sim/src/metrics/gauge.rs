@@ -7,8 +7,8 @@
 use super::slices::Slices;
 use super::{GAUGE_SAMPLES, MAX_SLICES};
 use crate::figures::{ByName, Figure, LimitUse, Shape};
+use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
-use std::collections::BTreeMap;
 
 /// Names a quantity that each node has a limit for. Reports show the highest reading of any node.
 #[derive(Clone, Copy, Debug)]
@@ -31,7 +31,7 @@ pub(super) struct Readings {
     limit: u64,
     slices: Slices,
     /// The current level of each node.
-    current: BTreeMap<NodeId, u64>,
+    current: SortedMap<NodeId, u64>,
     /// The highest reading in each slice.
     peaks: Vec<u64>,
     /// Whether the value is known only at the instants at which it was read.
@@ -40,7 +40,7 @@ pub(super) struct Readings {
 
 impl Readings {
     pub fn new(gauge: Gauge, limit: u64, slices: Slices) -> Self {
-        Self { gauge, limit, slices, current: BTreeMap::new(), peaks: Vec::new(), is_sampled: false }
+        Self { gauge, limit, slices, current: SortedMap::new(), peaks: Vec::new(), is_sampled: false }
     }
 
     /// Replaces a node's level with the result of `change`, which receives the previous level.

@@ -5,8 +5,8 @@ use super::{
 };
 use crate::plan::traffic;
 use crate::protection::Protected;
+use crate::sorted::SortedSet;
 use crate::units::{MAX_DRIFT_PPM, NodeId};
-use std::collections::BTreeSet;
 use std::fmt::{Arguments, Display};
 
 /// The most actions that a plan may hold.
@@ -178,7 +178,7 @@ impl Plan {
     /// Rejects duplicate bugs, and values so extreme that a violation under them would not indicate a bug in
     /// the engine.
     fn check_ranges(&self) -> Result<(), PlanError> {
-        let unique: BTreeSet<&String> = self.bugs.iter().collect();
+        let unique: SortedSet<&String> = self.bugs.iter().collect();
         ensure(unique.len() == self.bugs.len(), "bugs", "one is listed twice")?;
         within("end_us", self.end_us, 1, MAX_RUN_US)?;
         let latency = &self.profile.disk_latency;
@@ -204,7 +204,7 @@ impl Plan {
     }
 
     fn check_links(&self) -> Result<(), PlanError> {
-        let mut links = BTreeSet::new();
+        let mut links = SortedSet::new();
         for (index, link) in self.links.iter().enumerate() {
             let LinkPlan { a, b, number, channels, .. } = *link;
             let location = format_args!("link {index}");
@@ -222,7 +222,7 @@ impl Plan {
     fn check_actions(&self) -> Result<(), PlanError> {
         let in_order = self.actions.is_sorted_by_key(|action| action.id);
         ensure(in_order, "plan", "its actions are not in order of id")?;
-        let mut ids = BTreeSet::new();
+        let mut ids = SortedSet::new();
         for action in &self.actions {
             let location = format_args!("action {}", action.id.0);
             ensure(ids.insert(action.id), location, "another action has the same id")?;
@@ -233,7 +233,7 @@ impl Plan {
     }
 
     fn check_faults(&self) -> Result<(), PlanError> {
-        let mut ids = BTreeSet::new();
+        let mut ids = SortedSet::new();
         for fault in &self.faults {
             let location = format_args!("fault {}", fault.id.0);
             ensure(ids.insert(fault.id), location, "another fault has the same id")?;

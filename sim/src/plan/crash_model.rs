@@ -5,10 +5,10 @@
 
 use super::check::{ensure, within};
 use super::{Fault, FaultKind, Phase, Plan, PlanError, Table, When, is_default};
+use crate::sorted::SortedSet;
 use crate::units::FaultId;
 use groundhog_engine::host::observe::Step;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The limit of [`CrashModel::recent_replays`].
@@ -102,7 +102,7 @@ impl CrashModel {
     pub(super) fn check(&self) -> Result<(), PlanError> {
         let location = format_args!("groundhog_crashes, recent_replays");
         within(location, self.recent_replays.into(), 0, MAX_RECENT_REPLAYS.into())?;
-        let mut triggered_faults = BTreeSet::new();
+        let mut triggered_faults = SortedSet::new();
         for trigger in &self.triggers {
             let location = format_args!("the trigger of fault {}", trigger.fault.0);
             ensure(trigger.count > 0, location, "`count` must be at least 1")?;

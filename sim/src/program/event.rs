@@ -7,9 +7,9 @@
 use crate::ledger::event::{Copy as CopyLabel, Event, Observation};
 use crate::ledger::names::Names;
 use crate::ledger::observer::{Subject, Subjects};
+use crate::sorted::SortedMap;
 use crate::units::{Lane, Life, MessageId, NodeId, SimTime};
 use groundhog_engine::host::observe::{Reported, Whose};
-use std::collections::BTreeMap;
 use std::fmt;
 
 /// The note that a packet was handed to the program. It is recorded only if the guarantee has a horizon.
@@ -80,7 +80,7 @@ impl Reported for NodeEvent {
 /// Maps events to the sender and receiver (the [`Subject`]) of their message, for `replay --stream`.
 #[derive(Debug, Default)]
 pub(super) struct MessageRoutes {
-    routes: BTreeMap<MessageId, Subject>,
+    routes: SortedMap<MessageId, Subject>,
     /// The result for the latest event, which is stored so that it can be returned as a slice.
     latest: Option<Subject>,
 }

@@ -10,6 +10,7 @@ use crate::cases::CaseCounts;
 use crate::invariants::{Effect, Explanation, InvariantKind, View};
 use crate::ledger::mask::EventMask;
 use crate::outcome::Violation;
+use crate::sorted::SortedMap;
 use std::any::Any;
 
 /// An invariant of a program. Wrap it with [`judged`] and return it from [`Program::invariants`].
@@ -104,8 +105,8 @@ pub(super) struct MessageName {
 #[derive(Default)]
 struct Declarations {
     is_external: bool,
-    abilities: BTreeMap<NodeId, Abilities>,
-    names: BTreeMap<MessageId, String>,
+    abilities: SortedMap<NodeId, Abilities>,
+    names: SortedMap<MessageId, String>,
 }
 
 impl Found<'_> {

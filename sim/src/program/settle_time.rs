@@ -5,7 +5,7 @@
 
 use super::workload::{Burst, ParsedAction};
 use crate::plan::{Action, LinkPlan, Plan};
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 
 /// Signatures that are verified for one message.
 const VERIFICATIONS_PER_MESSAGE: u64 = 2;
@@ -40,8 +40,8 @@ pub(crate) fn packet_bytes(plan: &Plan) -> u64 {
 /// messages.
 pub(super) fn at_rest_us(plan: &Plan, work_ms: impl FnOnce(u64) -> u64) -> u64 {
     let mut last_due_us = plan.quiesce_us;
-    let mut packets_per_node = BTreeMap::<_, u64>::new();
-    let mut packets_per_link = BTreeMap::<_, u64>::new();
+    let mut packets_per_node = SortedMap::<_, u64>::new();
+    let mut packets_per_link = SortedMap::<_, u64>::new();
     for (action, Burst { to, count, every_us, .. }) in bursts(plan) {
         let duration_us = every_us.saturating_mul(u64::from(count) - 1);
         last_due_us = last_due_us.max(action.at_us.saturating_add(duration_us));

@@ -21,6 +21,7 @@ use super::workload::{Burst, DiskRollback, ParsedAction, ReplayMode};
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::plan::{Action, Plan};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{ActionId, FrameNumber, Lane, MessageId, NodeId, SimTime};
 use crate::world::World;
 use crate::world::disk::Disk;
@@ -28,7 +29,7 @@ use crate::world::network::{Connection, Frame, FrameMetadata, Outgoing, REPLAYED
 use crate::world::recently_accepted::RecentlyAccepted;
 use bytes::Bytes;
 use groundhog_engine::identity::Did;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::task::Waker;
 
@@ -54,20 +55,20 @@ pub(super) struct Transport {
     actions: Vec<ParsedAction>,
     inboxes: Vec<Inbox>,
     /// The packets that the plan replays, by sender, receiver and number. Each is `None` until it is sent.
-    recorded: BTreeMap<(NodeId, NodeId, u64), Option<CapturedPacket>>,
+    recorded: SortedMap<(NodeId, NodeId, u64), Option<CapturedPacket>>,
     /// The packets to replay after a crash, each with the neighbour that delivered it. A server has those of
     /// all nodes.
     recently_accepted: RecentlyAccepted<(NodeId, CapturedPacket)>,
     /// Disk snapshots that have not been restored yet.
-    snapshots: BTreeMap<ActionId, Box<Disk>>,
+    snapshots: SortedMap<ActionId, Box<Disk>>,
     /// The packet counters, by sender and receiver.
-    routes: BTreeMap<(NodeId, NodeId), RouteCounters>,
+    routes: SortedMap<(NodeId, NodeId), RouteCounters>,
     /// The number of control messages sent, by sender and receiver.
-    control_counts: BTreeMap<(NodeId, NodeId), u64>,
+    control_counts: SortedMap<(NodeId, NodeId), u64>,
     /// A cache, because deriving a key is slow.
-    pub accounts: BTreeMap<NodeId, Did>,
+    pub accounts: SortedMap<NodeId, Did>,
     /// The messages that a node has accepted in an attacker's packet or a network duplicate.
-    accepted_as_copy: BTreeSet<(NodeId, MessageId)>,
+    accepted_as_copy: SortedSet<(NodeId, MessageId)>,
     /// The node that runs the server which the replicas of an external program share.
     server: Option<NodeId>,
     /// Whether the guarantee has a time horizon, for which invariants must know when a packet was taken.
@@ -102,9 +103,9 @@ pub(super) struct Inbox {
     pub work: Queue<Work>,
     pub control_messages: Queue<ControlMessage>,
     /// Messages that the program has taken and not sent.
-    pub unsent_messages: BTreeSet<MessageId>,
+    pub unsent_messages: SortedSet<MessageId>,
     /// Packets that the program has taken and not decided, each with its message unless it is a replay.
-    undecided_packets: BTreeMap<FrameNumber, Option<MessageId>>,
+    undecided_packets: SortedMap<FrameNumber, Option<MessageId>>,
 }
 
 /// A queue with a single waiting task.
@@ -144,7 +145,7 @@ impl Transport {
         alter: Alter,
         counts_topics: bool,
     ) -> Self {
-        let mut recorded = BTreeMap::new();
+        let mut recorded = SortedMap::new();
         let mut history = History::default();
         for action in &actions {
             match action {
@@ -160,11 +161,11 @@ impl Transport {
             inboxes: plan.nodes.iter().map(|_| Inbox::default()).collect(),
             recorded,
             recently_accepted: RecentlyAccepted::new(plan),
-            accepted_as_copy: BTreeSet::new(),
-            snapshots: BTreeMap::new(),
-            routes: BTreeMap::new(),
-            control_counts: BTreeMap::new(),
-            accounts: BTreeMap::new(),
+            accepted_as_copy: SortedSet::new(),
+            snapshots: SortedMap::new(),
+            routes: SortedMap::new(),
+            control_counts: SortedMap::new(),
+            accounts: SortedMap::new(),
             server: PlanFields::of(plan).server,
             has_horizon: Guarantee::of(plan).horizon_ms > 0,
             counts_topics,

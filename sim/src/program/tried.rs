@@ -12,6 +12,7 @@ use super::work::{Packet, Tampering};
 use crate::invariants::{EffectCause, View};
 use crate::outcome::Outcome;
 use crate::plan::{Death, DiskProfile};
+use crate::sorted::SortedMap;
 use crate::tested::{LONG_RUN_MESSAGES, Tested, Topic};
 use crate::units::REPLAYED;
 
@@ -53,9 +54,9 @@ pub(super) struct TestedTopics {
     server: Option<NodeId>,
     nodes: Vec<NodeHistory>,
     /// The history of a node at the time when it first accepted each message.
-    accepted: BTreeMap<(NodeId, MessageId), NodeHistory>,
+    accepted: SortedMap<(NodeId, MessageId), NodeHistory>,
     /// For each receiver, the sender of the first genuine packet that it decided.
-    first_senders: BTreeMap<NodeId, NodeId>,
+    first_senders: SortedMap<NodeId, NodeId>,
     tested: Tested,
 }
 
@@ -73,8 +74,8 @@ impl TestedTopics {
             server,
             is_disk_strict: plan.profile.disk == DiskProfile::Strict,
             nodes: vec![NodeHistory::default(); plan.nodes.len()],
-            accepted: BTreeMap::new(),
-            first_senders: BTreeMap::new(),
+            accepted: SortedMap::new(),
+            first_senders: SortedMap::new(),
             tested,
         }
     }

@@ -16,10 +16,10 @@ use crate::plan::traffic::Sender;
 use crate::plan::{
     Action, Death, Dice, DiskFault, DiskOperation, Draft, Entry, FaultKind, Plan, PlanError, When, is_default,
 };
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{ActionId, NodeId};
 use crate::words::{apart, counted, nth, time};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
 
 crate::section! {
     /// Messages and replays.
@@ -215,7 +215,7 @@ impl ParsedAction {
 
 /// Parses and validates the actions of a plan.
 pub(super) fn parse_actions(plan: &Plan) -> Result<Vec<ParsedAction>, PlanError> {
-    let links: BTreeSet<_> = plan.links.iter().map(|link| (link.a, link.b)).collect();
+    let links: SortedSet<_> = plan.links.iter().map(|link| (link.a, link.b)).collect();
     let mut messages = MessageTotal::default();
     let are_linked = |a: NodeId, b: NodeId| links.contains(&(a.min(b), a.max(b)));
     let parse = |action: &Action| {
@@ -279,7 +279,7 @@ pub(super) struct ExpectedPacket {
 pub(super) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> Vec<RouteBursts> {
     draft.check_dependencies(DEPENDENCIES);
     let settle_us = draft.end_us - draft.chaos_us;
-    let mut by_route: BTreeMap<(NodeId, NodeId), Vec<TimedBurst>> = BTreeMap::new();
+    let mut by_route: SortedMap<(NodeId, NodeId), Vec<TimedBurst>> = SortedMap::new();
     for sender in senders {
         let Sender { node, to, at_us, count, every_us, bytes, .. } = *sender;
         let burst = Burst { to, count, every_us, bytes };

@@ -11,9 +11,9 @@ use super::survival::Survival;
 use super::timeline::Due;
 use crate::plan::crash_model::{Point, Trigger};
 use crate::plan::{DiskOperation, Phase, Table};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FaultId, NodeId, SimTime};
 use groundhog_engine::host::observe::Step;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// A crash that waits for its trigger.
 #[derive(Debug)]
@@ -41,16 +41,16 @@ impl ArmedCrash {
 /// The progress of the plan's crashes.
 #[derive(Debug, Default)]
 pub(super) struct WaitingCrashes {
-    armed: BTreeMap<NodeId, Vec<ArmedCrash>>,
+    armed: SortedMap<NodeId, Vec<ArmedCrash>>,
     /// The plan indices of the crashes that have been armed. If one of them begins again, it is due to
     /// strike.
-    ever_armed: BTreeSet<usize>,
+    ever_armed: SortedSet<usize>,
     /// The crashes that have happened.
-    struck: BTreeSet<FaultId>,
+    struck: SortedSet<FaultId>,
     /// The plan indices of the crashes that strike when their node is next ready.
-    deferred: BTreeMap<NodeId, Vec<usize>>,
+    deferred: SortedMap<NodeId, Vec<usize>>,
     /// Nodes that have crashed and not been ready since.
-    recovering: BTreeSet<NodeId>,
+    recovering: SortedSet<NodeId>,
 }
 
 impl WaitingCrashes {

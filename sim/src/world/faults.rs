@@ -15,9 +15,9 @@ use super::timeline::Due;
 use crate::ledger::event::Event;
 use crate::plan::{Death, DiskFault, Fault, FaultKind, Phase, Plan, Table, When};
 use crate::random::Purpose;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FaultId, Life, NodeId, SimTime};
 use groundhog_engine::host::observe::{Roles, Step};
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The downtime of a node that is restarted at quiescence.
@@ -69,13 +69,13 @@ pub struct DiskEffect {
 #[derive(Debug, Default)]
 pub struct ActiveFaults {
     /// Indexed by trigger point, so that reaching a point costs nothing for faults that wait elsewhere.
-    waiting: BTreeMap<(NodeId, Life, TriggerPoint), Vec<WaitingFault>>,
+    waiting: SortedMap<(NodeId, Life, TriggerPoint), Vec<WaitingFault>>,
     /// The active disk faults of each node.
     disks: Vec<Vec<ActiveDiskFault>>,
     /// Whether each fault is active, by index in the plan.
     pub(super) on: Vec<bool>,
     /// Faults that have begun but have had no effect yet, such as a disk fault that no operation has matched.
-    pub(super) idle: BTreeSet<FaultId>,
+    pub(super) idle: SortedSet<FaultId>,
     pub(super) crashes: WaitingCrashes,
 }
 
@@ -376,7 +376,7 @@ impl World {
         };
         let calls = self.disk_answers.open_slots().map(|(_, call)| call);
         let failing_calls = calls.filter(|call| call.effect.stuck.is_some_and(fails));
-        let nodes: BTreeSet<NodeId> = failing_calls.map(|call| call.node).collect();
+        let nodes: SortedSet<NodeId> = failing_calls.map(|call| call.node).collect();
         nodes.into_iter().filter(|node| self.nodes[node.index()].status == Status::Opening).collect()
     }
 

@@ -83,12 +83,12 @@ use crate::outcome::{Cut, Outcome, Violation};
 use crate::plan::{Plan, PlanError, When};
 use crate::protection::{Protected, Setup};
 use crate::recovery::{READY, RESOURCES, Recovery};
+use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskPath};
 use groundhog_engine::store::frame;
 use groundhog_engine::store::name::FileName;
 use std::any::Any;
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 /// The directory that exists on a node's disk before its first boot. Programs create their files below it.
@@ -147,7 +147,7 @@ pub struct World {
     disks: Vec<Disk>,
     network: Network,
     /// Frames held for stalled receivers, by direction and channel.
-    held_frames: BTreeMap<(Direction, u8), Vec<HeldFrame>>,
+    held_frames: SortedMap<(Direction, u8), Vec<HeldFrame>>,
     faults: ActiveFaults,
     ledger: Ledger,
     /// Measures throughput and latency, if the protection supports that.
@@ -160,7 +160,7 @@ pub struct World {
     clock_changes: u64,
     /// The disk operations in flight, and the results that their tasks have not collected yet.
     disk_answers: Slots<DiskCallMeta, Result<DiskAnswer, DiskError>>,
-    disk_queues: BTreeMap<NodeId, DiskQueues>,
+    disk_queues: SortedMap<NodeId, DiskQueues>,
     timers: Slots<Timer, ()>,
     /// Connections that one end has closed without the other end noticing yet.
     unnoticed_closes: Slots<UnnoticedClose, ()>,
@@ -226,7 +226,7 @@ impl World {
                 nodes,
                 disks: plan.nodes.iter().map(|_| new_disk(&plan, &store_root)).collect(),
                 network: Network::new(plan.seed, plan.nodes.len(), &plan.links),
-                held_frames: BTreeMap::new(),
+                held_frames: SortedMap::new(),
                 faults: ActiveFaults::new(&plan),
                 ledger,
                 meter,
@@ -234,7 +234,7 @@ impl World {
                 pacer,
                 clock_changes: 0,
                 disk_answers: Slots::default(),
-                disk_queues: BTreeMap::new(),
+                disk_queues: SortedMap::new(),
                 timers: Slots::default(),
                 unnoticed_closes: Slots::default(),
                 quiesced: false,

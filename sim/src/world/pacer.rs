@@ -8,9 +8,9 @@ use crate::metrics::Settled;
 use crate::plan::Plan;
 use crate::plan::traffic::schedule::{Arrivals, SendTimes};
 use crate::plan::traffic::schedule_of;
+use crate::sorted::SortedMap;
 use crate::units::{ActionId, SimTime};
 use crate::world::timeline::{Due, Timeline};
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// How long a closed-loop sender waits after a failure. Without a pause it would spin while its node is down.
@@ -45,9 +45,9 @@ impl Flow {
 #[derive(Default)]
 pub(crate) struct Pacer {
     /// By index in the plan's actions.
-    flows: BTreeMap<u32, Flow>,
+    flows: SortedMap<u32, Flow>,
     /// The key in `flows` of each closed loop.
-    closed_loops: BTreeMap<ActionId, u32>,
+    closed_loops: SortedMap<ActionId, u32>,
     /// The measurement window, if the plan has traffic.
     pub window: Option<Range<SimTime>>,
 }

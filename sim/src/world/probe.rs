@@ -18,12 +18,13 @@ use super::survival::Survival;
 use crate::ledger::event::Event;
 use crate::ledger::mask::EventMask;
 use crate::plan::{Death, FaultKind, Phase, Survivors, When};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FaultId, Life, NodeId, SimTime};
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::store::name::FileName;
 use sha2::{Digest, Sha256};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// Selects extra crash points to inspect during a run. Crashes whose survivors the plan lists are always
@@ -118,9 +119,9 @@ pub(super) struct Prober {
     /// A hash chain over the incarnation's externally visible events so far.
     visible_events_digest: u128,
     /// How often the engine has reached each step.
-    step_counts: BTreeMap<Step, u32>,
+    step_counts: SortedMap<Step, u32>,
     /// The states already reported for each kind of crash, if each is to be reported only once.
-    reported_states: BTreeSet<(Death, State)>,
+    reported_states: SortedSet<(Death, State)>,
     /// The states of the previous point. They are valid until the disk or the interrupted operations change.
     cached_states: Option<(InterruptedOperations, CrashStates)>,
 }

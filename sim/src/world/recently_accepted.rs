@@ -2,18 +2,19 @@
 //! an attacker replays them afterwards.
 
 use crate::plan::{FaultKind, Plan};
+use crate::sorted::SortedMap;
 use crate::units::NodeId;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 /// The last `capacity` accepted packets of each node. The protection chooses the packet type `T`.
 pub(crate) struct RecentlyAccepted<T> {
     capacity: usize,
-    packets: BTreeMap<NodeId, VecDeque<T>>,
+    packets: SortedMap<NodeId, VecDeque<T>>,
 }
 
 impl<T> Default for RecentlyAccepted<T> {
     fn default() -> Self {
-        Self { capacity: 0, packets: BTreeMap::new() }
+        Self { capacity: 0, packets: SortedMap::new() }
     }
 }
 
@@ -21,7 +22,7 @@ impl<T: Clone> RecentlyAccepted<T> {
     /// Keeps packets only for the nodes that the plan crashes.
     pub fn new(plan: &Plan) -> Self {
         let capacity = plan.crash_model().recent_replays as usize;
-        let mut packets = BTreeMap::new();
+        let mut packets = SortedMap::new();
         for fault in &plan.faults {
             if let FaultKind::Crash { node, .. } = fault.kind
                 && capacity > 0

@@ -8,9 +8,9 @@ use crate::cases::{self, CaseCounts};
 use crate::invariants::MOST_VIOLATIONS_PER_INVARIANT;
 use crate::outcome::{Outcome, Violation};
 use crate::recovery::RESOURCES;
+use crate::sorted::SortedSet;
 use crate::units::NodeId;
 use crate::words::counted;
-use std::collections::BTreeSet;
 
 /// The results of the checks so far.
 #[derive(Default)]
@@ -22,14 +22,14 @@ pub(super) struct ResourceAudit {
 impl World {
     /// The ready nodes that wait for neither their disk nor their processor. Only a timer or the network can
     /// wake them.
-    pub(crate) fn idle_nodes(&self) -> BTreeSet<NodeId> {
+    pub(crate) fn idle_nodes(&self) -> SortedSet<NodeId> {
         // While tasks are runnable or have been stopped by a poll limit, any node may be in the middle of its
         // work.
         if self.ready_tasks.exceeded_limit().is_some() || self.ready_tasks.any_ready() {
-            return BTreeSet::new();
+            return SortedSet::new();
         }
         let nodes = self.plan.nodes.iter().map(|node| node.id);
-        let mut idle: BTreeSet<NodeId> = nodes.filter(|node| self.is_ready(*node)).collect();
+        let mut idle: SortedSet<NodeId> = nodes.filter(|node| self.is_ready(*node)).collect();
         for (_, call) in self.disk_answers.open_slots() {
             idle.remove(&call.node);
         }

@@ -9,8 +9,8 @@ use super::disk::{Choice, Disk, PowerLossReport, Request};
 use super::disk_calls::DiskCallMeta;
 use crate::plan::{Fault, FaultKind, Plan, Survivors};
 use crate::random::{Purpose, RandomSource, RandomValue};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{FaultId, Life, NodeId};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The share of sectors, lengths and names that a power failure keeps, per 1,000. Each failure picks one
 /// entry.
@@ -131,7 +131,7 @@ fn pick_share(shares: &[u16], random: RandomValue) -> u16 {
 /// length.
 ///
 /// Deciding each write independently would practically never lose a sector that was rewritten often.
-fn surviving_versions(seed: u64, node: NodeId, life: Life, pending: Vec<Choice>) -> BTreeSet<Choice> {
+fn surviving_versions(seed: u64, node: NodeId, life: Life, pending: Vec<Choice>) -> SortedSet<Choice> {
     // The last word of a random value's key, which separates the decisions about one unit.
     const ANY_VERSION_SURVIVES: u64 = 0;
     const NEWEST_VERSION_SURVIVES: u64 = 1;
@@ -140,7 +140,7 @@ fn surviving_versions(seed: u64, node: NodeId, life: Life, pending: Vec<Choice>)
 
     // Group the changes by the unit that they overwrite: a name, a file's length or a sector. A unit's key is
     // `[kind, operation or inode, sector]`, and its changes are its versions, oldest first.
-    let mut units: BTreeMap<[u64; 3], Vec<Choice>> = BTreeMap::new();
+    let mut units: SortedMap<[u64; 3], Vec<Choice>> = SortedMap::new();
     for choice in pending {
         let unit = match choice {
             Choice::Name { operation } | Choice::Effect { operation } => [0, operation, 0],
@@ -152,7 +152,7 @@ fn surviving_versions(seed: u64, node: NodeId, life: Life, pending: Vec<Choice>)
     let crash_key = u64::from(node.0) << 32 | u64::from(life.0);
     let random = RandomSource::new(seed);
     let kept_per_mille = pick_share(&KEPT_PER_MILLE, random.draw(Purpose::DiskSurvival, [crash_key]));
-    let mut kept = BTreeSet::new();
+    let mut kept = SortedSet::new();
     for ([kind, subject, sector], versions) in units {
         let random_for =
             |decision: u64| random.draw(Purpose::DiskSurvival, [crash_key, kind, subject, sector, decision]);

@@ -8,11 +8,11 @@
 use super::OutOfTime;
 use super::search::Search;
 use crate::plan::{Action, Fault, FaultKind, LinkPlan, NodePlan, Plan};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::NodeId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of permutations of the remaining nodes to try. It covers all permutations of four
 /// nodes.
@@ -29,18 +29,18 @@ const OTHER_SEEDS: u64 = 16;
 const MAX_RESEEDED_PLANS: usize = MAX_PERMUTATIONS * 4;
 
 /// The nodes that an action refers to.
-pub(super) fn nodes_of_action(plan: &Plan, action: &Action) -> BTreeSet<NodeId> {
+pub(super) fn nodes_of_action(plan: &Plan, action: &Action) -> SortedSet<NodeId> {
     collect_nodes(|rename| rename_in_action(&mut action.clone(), node_fields_of(plan), rename))
 }
 
 /// The nodes that a fault refers to.
-pub(super) fn nodes_of_fault(plan: &Plan, fault: &Fault) -> BTreeSet<NodeId> {
+pub(super) fn nodes_of_fault(plan: &Plan, fault: &Fault) -> SortedSet<NodeId> {
     collect_nodes(|rename| rename_in_fault(&mut fault.clone(), node_fields_of(plan), rename))
 }
 
 /// Collects the nodes that `rename_all` visits, by passing it a renaming that changes nothing.
-fn collect_nodes(rename_all: impl FnOnce(&mut Rename<'_>)) -> BTreeSet<NodeId> {
-    let mut nodes = BTreeSet::new();
+fn collect_nodes(rename_all: impl FnOnce(&mut Rename<'_>)) -> SortedSet<NodeId> {
+    let mut nodes = SortedSet::new();
     rename_all(&mut |node: NodeId| {
         nodes.insert(node);
         Some(node)
@@ -75,7 +75,7 @@ fn rename_in_json(field: &str, value: &mut Value, node_fields: &[&str], rename: 
             fields.iter_mut().for_each(|(field, value)| rename_in_json(field, value, node_fields, rename));
         }
         Value::Array(nodes) if node_fields.contains(&field) => {
-            let renamed: BTreeSet<NodeId> = nodes.iter().filter_map(as_node).filter_map(rename).collect();
+            let renamed: SortedSet<NodeId> = nodes.iter().filter_map(as_node).filter_map(rename).collect();
             *nodes = renamed.into_iter().map(|node| node.0.into()).collect();
         }
         _ if node_fields.contains(&field) => {
@@ -108,16 +108,16 @@ fn rename_in_actions_and_faults(plan: &mut Plan, rename: &mut Rename<'_>) {
 }
 
 /// One set for each action and each fault, with the nodes that it refers to, and one set for the server.
-fn used_node_sets(plan: &Plan) -> Vec<BTreeSet<NodeId>> {
+fn used_node_sets(plan: &Plan) -> Vec<SortedSet<NodeId>> {
     let actions = plan.actions.iter().map(|action| nodes_of_action(plan, action));
     let faults = plan.faults.iter().map(|fault| nodes_of_fault(plan, fault));
-    let server = plan.protection.server(plan).map(|server| BTreeSet::from([server]));
+    let server = plan.protection.server(plan).map(|server| SortedSet::from([server]));
     actions.chain(faults).chain(server).collect()
 }
 
 /// The plan with only these nodes, `order[id]` being the one that becomes node `id`.
 fn renumbered(plan: &Plan, order: &[NodeId]) -> Plan {
-    let new_ids: BTreeMap<NodeId, NodeId> = order.iter().copied().zip((0..).map(NodeId)).collect();
+    let new_ids: SortedMap<NodeId, NodeId> = order.iter().copied().zip((0..).map(NodeId)).collect();
     let mut renumbered = plan.clone();
     let with_new_id =
         |(old, id): (&NodeId, u16)| NodePlan { id: NodeId(id), ..plan.nodes[old.index()].clone() };
@@ -150,7 +150,7 @@ pub(super) fn without_node(plan: &Plan, removed: NodeId) -> Plan {
 pub(super) fn remove_unused(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let node_sets = used_node_sets(&search.best);
     // An action or fault that needs a link refers to both of its ends.
-    let mut needed_links = BTreeSet::new();
+    let mut needed_links = SortedSet::new();
     for nodes in &node_sets {
         for &a in nodes {
             needed_links.extend(nodes.iter().map(|&b| (a, b)));
@@ -158,7 +158,7 @@ pub(super) fn remove_unused(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     }
     let mut fewer_links = search.best.clone();
     fewer_links.links.retain(|link| needed_links.contains(&(link.a, link.b)));
-    let used: BTreeSet<NodeId> = node_sets.into_iter().flatten().collect();
+    let used: SortedSet<NodeId> = node_sets.into_iter().flatten().collect();
     let kept: Vec<NodeId> = if used.is_empty() { vec![NodeId(0)] } else { used.into_iter().collect() };
     let orders = permutations(&kept);
 
@@ -184,7 +184,7 @@ pub(super) fn remove_unused(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 fn move_last_to_unused_id(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     loop {
         let plan = &search.best;
-        let used: BTreeSet<NodeId> = used_node_sets(plan).into_iter().flatten().collect();
+        let used: SortedSet<NodeId> = used_node_sets(plan).into_iter().flatten().collect();
         let Some(last) = used.last().copied() else { return Ok(()) };
         let ids_up_to_last = || (0..=last.0).map(NodeId);
         let mut candidates = vec![renumbered(plan, &ids_up_to_last().collect::<Vec<_>>())];
@@ -217,7 +217,7 @@ fn with_nodes_merged(plan: &Plan, removed: NodeId, kept: NodeId) -> Option<Plan>
     let replace = |id: NodeId| if id == removed { kept } else { id };
     let mut merged = plan.clone();
     rename_in_actions_and_faults(&mut merged, &mut |node| Some(replace(node)));
-    let mut links = BTreeMap::new();
+    let mut links = SortedMap::new();
     for link in &plan.links {
         let (a, b) = lower_first(replace(link.a), replace(link.b));
         let joins_merged_nodes = a == b && link.a != link.b;
@@ -265,7 +265,7 @@ mod tests {
         let nodes = [NodeId(4), NodeId(7), NodeId(9)];
         let orders = permutations(&nodes);
         assert_eq!(orders[0], nodes);
-        assert_eq!(orders.iter().collect::<BTreeSet<_>>().len(), 3 * 2);
+        assert_eq!(orders.iter().collect::<SortedSet<_>>().len(), 3 * 2);
 
         let count_for = |node_count| permutations(&(0..node_count).map(NodeId).collect::<Vec<_>>()).len();
         assert_eq!(count_for(4), 4 * 3 * 2);

@@ -9,8 +9,8 @@
 use super::search::Search;
 use super::{CandidateResult, OutOfTime, nodes, times, values};
 use crate::plan::{Crypto, Entry, Fault, FaultKind, Plan, When};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{ActionId, FaultId, Life, NodeId, SimTime};
-use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
 /// The maximum number of candidates in one batch, which bounds memory use.
@@ -42,16 +42,16 @@ fn items_by_time(plan: &Plan, run: &CandidateResult) -> Vec<Item> {
         let began = run.began.get(&fault.id).copied();
         (began.unwrap_or(SimTime(u64::MAX)), Item::Fault(fault.id))
     });
-    let in_order: BTreeSet<(SimTime, Item)> = actions.chain(faults).collect();
+    let in_order: SortedSet<(SimTime, Item)> = actions.chain(faults).collect();
     in_order.into_iter().map(|(_, item)| item).collect()
 }
 
-fn all_faults(plan: &Plan) -> BTreeSet<Item> {
+fn all_faults(plan: &Plan) -> SortedSet<Item> {
     plan.faults.iter().map(|fault| Item::Fault(fault.id)).collect()
 }
 
 /// The items whose set of nodes satisfies `is_wanted`.
-fn items_by_nodes(plan: &Plan, is_wanted: impl Fn(&BTreeSet<NodeId>) -> bool) -> BTreeSet<Item> {
+fn items_by_nodes(plan: &Plan, is_wanted: impl Fn(&SortedSet<NodeId>) -> bool) -> SortedSet<Item> {
     let actions = plan.actions.iter().filter(|action| is_wanted(&nodes::nodes_of_action(plan, action)));
     let faults = plan.faults.iter().filter(|fault| is_wanted(&nodes::nodes_of_fault(plan, fault)));
     actions.map(|action| Item::Action(action.id)).chain(faults.map(|fault| Item::Fault(fault.id))).collect()
@@ -59,7 +59,7 @@ fn items_by_nodes(plan: &Plan, is_wanted: impl Fn(&BTreeSet<NodeId>) -> bool) ->
 
 /// Candidates without the `removed` items: first with adjusted incarnation numbers, then unadjusted if that
 /// differs.
-fn candidates_without(plan: &Plan, run: &CandidateResult, removed: &BTreeSet<Item>) -> Vec<Plan> {
+fn candidates_without(plan: &Plan, run: &CandidateResult, removed: &SortedSet<Item>) -> Vec<Plan> {
     let mut reduced = plan.clone();
     reduced.actions.retain(|action| !removed.contains(&Item::Action(action.id)));
     reduced.faults.retain(|fault| !removed.contains(&Item::Fault(fault.id)));
@@ -149,7 +149,7 @@ fn remove_in_few_runs(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 }
 
 /// Tries to keep only the later or the earlier half of what remains of `group`. Returns whether it could.
-fn keep_half(search: &mut Search<'_>, group: &BTreeSet<Item>) -> Result<bool, OutOfTime> {
+fn keep_half(search: &mut Search<'_>, group: &SortedSet<Item>) -> Result<bool, OutOfTime> {
     let mut remaining = items_by_time(&search.best, &search.best_run);
     remaining.retain(|item| group.contains(item));
     if remaining.len() < 2 {
@@ -191,19 +191,19 @@ pub(super) fn single_parts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 }
 
 /// The plan's actions grouped by kind, smallest group first.
-fn actions_by_kind(plan: &Plan) -> Vec<BTreeSet<Item>> {
-    let mut kinds: BTreeMap<Option<String>, BTreeSet<Item>> = BTreeMap::new();
+fn actions_by_kind(plan: &Plan) -> Vec<SortedSet<Item>> {
+    let mut kinds: SortedMap<Option<String>, SortedSet<Item>> = SortedMap::new();
     for action in &plan.actions {
         let kind = action.act.fields().get("do").map(ToString::to_string);
         kinds.entry(kind).or_default().insert(Item::Action(action.id));
     }
-    let mut kinds: Vec<BTreeSet<Item>> = kinds.into_values().collect();
-    kinds.sort_by_key(BTreeSet::len);
+    let mut kinds: Vec<SortedSet<Item>> = kinds.into_values().collect();
+    kinds.sort_by_key(SortedSet::len);
     kinds
 }
 
 /// Tries to remove all of `items` at once, and returns whether the failure remained.
-fn try_without(search: &mut Search<'_>, items: &BTreeSet<Item>) -> Result<bool, OutOfTime> {
+fn try_without(search: &mut Search<'_>, items: &SortedSet<Item>) -> Result<bool, OutOfTime> {
     let candidates = candidates_without(&search.best, &search.best_run, items);
     Ok(search.try_any(candidates)?.is_some())
 }
@@ -285,7 +285,7 @@ fn remove_and_retarget(search: &mut Search<'_>) -> Result<(), OutOfTime> {
         return Ok(());
     }
     for item in items.into_iter().rev() {
-        let reduced = candidates_without(&search.best, &search.best_run, &BTreeSet::from([item]));
+        let reduced = candidates_without(&search.best, &search.best_run, &SortedSet::from([item]));
         let mut retargeted: Vec<Plan> =
             reduced.iter().flat_map(|plan| times::with_shifted_triggers(plan, &search.best_run)).collect();
         if let Some(action) = search.best.actions.iter().find(|action| item == Item::Action(action.id)) {

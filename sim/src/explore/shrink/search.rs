@@ -9,10 +9,10 @@
 use super::values::{Size, Weight};
 use super::{CONFIRMATION_RUNS, CandidateResult, OutOfTime, Runner, SCHEDULE_SEEDS, schedule_seeds};
 use crate::plan::Plan;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::SimTime;
 use crate::world::clock;
 use sha2::{Digest, Sha256};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// A plan with more messages costs as much as a hundred typical minimal cases.
 const COSTLY_MESSAGES: u64 = 5_000;
@@ -80,11 +80,11 @@ pub(super) struct Search<'r> {
     /// Whether each candidate is also run without the injected bugs, and not only the result of each pass.
     checks_bugs_each_step: bool,
     /// The digests and schedule seeds of the candidates that did not violate the invariant.
-    passed: BTreeSet<(PlanDigest, u64)>,
+    passed: SortedSet<(PlanDigest, u64)>,
     /// The candidates that violate the invariant even without the injected bugs.
-    unrelated_failures: BTreeSet<PlanDigest>,
+    unrelated_failures: SortedSet<PlanDigest>,
     /// How often simpler triggers were sought, by the number of actions and faults at the time.
-    pub(super) trigger_rounds: BTreeMap<usize, u32>,
+    pub(super) trigger_rounds: SortedMap<usize, u32>,
     /// The number of runs so far.
     pub(super) runs: u64,
     /// How many candidates were accepted.
@@ -110,9 +110,9 @@ impl<'r> Search<'r> {
             removes_earliest_first: false,
             schedule_count: 1,
             checks_bugs_each_step: false,
-            passed: BTreeSet::new(),
-            unrelated_failures: BTreeSet::new(),
-            trigger_rounds: BTreeMap::new(),
+            passed: SortedSet::new(),
+            unrelated_failures: SortedSet::new(),
+            trigger_rounds: SortedMap::new(),
             runs: CONFIRMATION_RUNS,
             accepted_steps: 0,
             best_run: run,
@@ -209,7 +209,7 @@ impl<'r> Search<'r> {
     /// Accepts the first candidate that violates the invariant, and returns its index. All candidates are
     /// tried with the plan's own schedule before any is tried with another.
     pub(super) fn try_any(&mut self, candidates: Vec<Plan>) -> Result<Option<usize>, OutOfTime> {
-        let mut digests = BTreeSet::new();
+        let mut digests = SortedSet::new();
         let mut distinct = Vec::new();
         for (index, plan) in candidates.iter().enumerate().filter(|(_, plan)| self.is_eligible(plan)) {
             let digest = digest(plan);

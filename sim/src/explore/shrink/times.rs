@@ -13,9 +13,9 @@
 use super::search::Search;
 use super::{CandidateResult, OutOfTime, remove};
 use crate::plan::{Entry, Fault, FaultKind, Phase, Plan, When};
+use crate::sorted::SortedSet;
 use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::host::observe::Step;
-use std::collections::BTreeSet;
 
 /// The maximum number of gaps to shorten. A plan with more needs removals first.
 const MAX_GAPS: usize = 64;
@@ -58,8 +58,8 @@ pub(super) fn end_after_failure(search: &mut Search<'_>) -> Result<(), OutOfTime
 }
 
 /// Every instant in the plan, in order.
-fn instants(plan: &Plan) -> BTreeSet<u64> {
-    let mut instants = BTreeSet::new();
+fn instants(plan: &Plan) -> SortedSet<u64> {
+    let mut instants = SortedSet::new();
     for_each_instant(&mut plan.clone(), |us| _ = instants.insert(*us));
     instants
 }

@@ -10,10 +10,10 @@ use super::OutOfTime;
 use super::search::Search;
 use crate::plan::{Fault, FaultKind, Phase, Plan, When};
 use crate::protection::Vocabulary;
+use crate::sorted::SortedSet;
 use crate::units::ActionId;
 use serde::Serialize;
 use serde_json::{Map, Number, Value};
-use std::collections::BTreeSet;
 
 /// Values are simplified only in plans with at most this many actions and faults.
 const MAX_ITEMS_TO_SIMPLIFY: usize = 40;
@@ -175,7 +175,7 @@ pub(super) fn with_lower_packet_numbers(plan: &Plan, removed: u64) -> Option<Pla
 
 /// Simplifies, one at a time, the values whose field name satisfies `is_wanted`.
 fn simplify_fields(search: &mut Search<'_>, is_wanted: fn(&str) -> bool) -> Result<(), OutOfTime> {
-    let mut required = BTreeSet::new();
+    let mut required = SortedSet::new();
     let mut values = values_of(&search.best);
     let mut index = 0;
     while let Some((field, value)) = values.get(index) {
@@ -194,7 +194,7 @@ fn simplify_value(
     index: usize,
     field: &str,
     value: &Value,
-    required: &mut BTreeSet<String>,
+    required: &mut SortedSet<String>,
 ) -> Result<bool, OutOfTime> {
     let plan = search.best.clone();
     let default = Defaults::of(&plan).default_of(field, value);

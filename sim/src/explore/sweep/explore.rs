@@ -13,11 +13,11 @@ use super::{Job, JobResult, Probe, ProbedIncarnation, Runner, Settings, SweepErr
 use crate::outcome::Cut;
 use crate::plan::{Death, Fault, FaultKind, Phase, Plan, Survivors, When};
 use crate::run::RunError;
+use crate::sorted::SortedSet;
 use crate::units::{FaultId, Life, NodeId};
 use crate::world::disk::State;
 use crate::world::probe::{CrashImages, ObservedCrash, Point};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
 
@@ -117,7 +117,7 @@ struct Explorer<'a> {
     settings: &'a Settings,
     runner: &'a mut dyn Runner,
     /// The branches taken so far.
-    visited: BTreeSet<BranchKey>,
+    visited: SortedSet<BranchKey>,
     tally: Tally,
 }
 
@@ -132,7 +132,7 @@ pub fn explore(
     runner: &mut dyn Runner,
 ) -> (Tally, Option<SweepError>) {
     let mut explorer =
-        Explorer { plan, survey, settings, runner, visited: BTreeSet::new(), tally: Tally::default() };
+        Explorer { plan, survey, settings, runner, visited: SortedSet::new(), tally: Tally::default() };
     let stopped = explorer.run_all_depths(node, points).err();
     (explorer.tally, stopped)
 }
@@ -214,7 +214,7 @@ impl Explorer<'_> {
             }
         };
         // Count the run once per invariant, except for those that the plan violates without added crashes.
-        let mut violated = BTreeSet::new();
+        let mut violated = SortedSet::new();
         for violation in &violations {
             if self.survey.breaks(violation.invariant) || !violated.insert(violation.invariant) {
                 continue;

@@ -5,10 +5,10 @@
 use super::{Job, JobResult, Probe, ProbedIncarnation, Runner, Settings, SweepError};
 use crate::outcome::Violation;
 use crate::plan::{Plan, When};
+use crate::sorted::SortedSet;
 use crate::units::{Life, NodeId};
 use crate::world::probe::Point;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// The crash points in a node's first incarnation.
@@ -88,7 +88,7 @@ fn points_in_interval(node: NodeId, points: &[Point], settings: &Settings) -> Op
         _ => None,
     };
     let at_operations = points.iter().filter_map(operation_number).count() as u64;
-    let operations: BTreeSet<u64> = points.iter().filter_map(operation_number).collect();
+    let operations: SortedSet<u64> = points.iter().filter_map(operation_number).collect();
     (!points.is_empty()).then(|| SweptNode {
         node,
         points: indices.start as u64..indices.end as u64,

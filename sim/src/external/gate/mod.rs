@@ -21,12 +21,12 @@ use super::boot::with_world;
 use crate::plan::{Dice, Plan};
 use crate::program::Peer;
 use crate::program::plan_fields::PlanFields;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{MessageId, NodeId, SimTime};
 use crate::world::World;
 use faults::GateFault;
 use mailbox::Mailbox;
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The shortest latency is the longest divided by this.
 const LATENCY_SPREAD: u64 = 5;
@@ -99,11 +99,11 @@ pub(super) struct Gate {
     /// Indexed by node.
     routes: Vec<Route>,
     /// The connections that no fault has broken.
-    intact: BTreeSet<ConnectionId>,
+    intact: SortedSet<ConnectionId>,
     /// The number of connections so far, which numbers the next one.
     connection_count: u64,
     /// The active faults, by their index in the plan.
-    faults: BTreeMap<usize, GateFault>,
+    faults: SortedMap<usize, GateFault>,
 }
 
 /// Calls `action` with the gate, which is created on first use. The run must have a server.
@@ -144,9 +144,9 @@ impl Gate {
             is_server_ready: false,
             calls: Mailbox::default(),
             routes: (0..plan.nodes.len()).map(route).collect(),
-            intact: BTreeSet::new(),
+            intact: SortedSet::new(),
             connection_count: 0,
-            faults: BTreeMap::new(),
+            faults: SortedMap::new(),
         }
     }
 
@@ -212,8 +212,9 @@ impl Gate {
     /// arrive.
     fn break_connections(&mut self, is_affected: impl Fn(ConnectionId) -> bool) {
         let affected: Vec<ConnectionId> =
-            self.intact.extract_if(.., |connection| is_affected(*connection)).collect();
+            self.intact.iter().copied().filter(|connection| is_affected(*connection)).collect();
         for connection in affected {
+            self.intact.remove(&connection);
             self.calls.post(self.now, ToServer::Broken(connection));
             self.send_to_replica(connection.replica, ToReplica::Broken(connection));
         }

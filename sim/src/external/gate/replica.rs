@@ -17,9 +17,9 @@ use crate::external::protocol::{Request, extra_output};
 use crate::program::plan_fields::PlanFields;
 use crate::program::tried::TopicReport;
 use crate::program::{Peer, ServerAccess, Work};
+use crate::sorted::SortedMap;
 use crate::units::{Life, MessageId};
 use futures_util::future::{Either, select};
-use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::net::TcpListener;
 use std::pin::pin;
@@ -61,7 +61,7 @@ pub struct Replica {
     port: Port,
     /// `None` during an outage, so that the kernel refuses connections.
     listener: Option<TcpListener>,
-    clients: BTreeMap<ConnectionId, Client>,
+    clients: SortedMap<ConnectionId, Client>,
     /// The message of the packet that the replica is deciding.
     message: Option<MessageId>,
 }
@@ -75,7 +75,7 @@ impl Replica {
             peer.host().sleep(interval).await;
             interval = LONGEST_POLL.min(interval * 2);
         }
-        Self { peer, port, listener: None, clients: BTreeMap::new(), message: None }
+        Self { peer, port, listener: None, clients: SortedMap::new(), message: None }
     }
 
     /// Listens on `{port}` if the server is reachable, and stops listening if not. Call this before each

@@ -14,9 +14,8 @@ use crate::external::process::{Process, Turn, TurnEnd};
 use crate::external::trace::Batch;
 use crate::program::tried::TopicReport;
 use crate::program::{Peer, ServerAccess};
+use crate::sorted::SortedMap;
 use crate::tested::Topic;
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::convert::Infallible;
 use std::io;
 use std::net::{Ipv4Addr, TcpStream};
@@ -39,12 +38,12 @@ struct PendingReply {
 
 struct Server {
     boot: Boot,
-    upstreams: BTreeMap<ConnectionId, Upstream>,
+    upstreams: SortedMap<ConnectionId, Upstream>,
 }
 
 /// Runs one boot, until the server stops or a simulated crash drops this future.
 pub async fn run(peer: Peer) {
-    let mut server = Server { boot: Boot::new(peer, Role::Server), upstreams: BTreeMap::new() };
+    let mut server = Server { boot: Boot::new(peer, Role::Server), upstreams: SortedMap::new() };
     let Err(stop) = server.serve().await;
     server.boot.end(stop);
 }
@@ -105,9 +104,9 @@ impl Server {
                 }
             }
         }
-        if let Entry::Vacant(entry) = self.upstreams.entry(connection) {
+        if !self.upstreams.contains_key(&connection) {
             let refused = |error| format!("127.0.0.1:{{port}} does not accept connections: {error}");
-            entry.insert(connect(port).map_err(refused)?);
+            self.upstreams.insert(connection, connect(port).map_err(refused)?);
             // Otherwise real time would decide whether the bytes arrive before the server has accepted the
             // connection.
             self.take_turn().await?;
@@ -150,7 +149,7 @@ impl Server {
     async fn finish_turn(&mut self, turn: Turn) -> Result<(), Stop> {
         let Turn { mut batch, end } = turn;
         let mut replies = Vec::new();
-        for (connection, Upstream { socket, port }) in &mut self.upstreams {
+        for (connection, Upstream { socket, port }) in self.upstreams.iter_mut() {
             if let Some(Received { bytes, is_last }) = socket.receive() {
                 // If the trace does not show the reply, it is assumed to follow everything.
                 let position = batch.reply_positions.get(port).copied().unwrap_or(batch.operations.len());
@@ -169,7 +168,7 @@ impl Server {
         // No reply follows the remaining operations.
         let is_answered = false;
         self.boot.mirror.apply(&batch, is_answered).await?;
-        for (connection, _) in self.upstreams.extract_if(.., |_, upstream| upstream.socket.is_finished()) {
+        for (connection, _) in self.upstreams.remove_matching(|_, upstream| upstream.socket.is_finished()) {
             with_peer_gate(&self.boot.peer, |gate| gate.intact.remove(&connection));
         }
         if let TurnEnd::Exited(status) = end { Err(Stop::Exited(status)) } else { Ok(()) }

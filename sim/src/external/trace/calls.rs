@@ -2,7 +2,7 @@
 //! and how the recorder handles each call. Tests compare it with the kernel's list of calls and with the
 //! manual.
 
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 use std::sync::LazyLock;
 
 /// Selects the recorder's handler for a modelled call.
@@ -124,7 +124,7 @@ pub fn kernel_name(printed: &str) -> &str {
 
 /// The class of a call, by the name that strace prints. A call that is not in the table is harmless.
 pub fn class(name: &str) -> Class {
-    static BY_NAME: LazyLock<BTreeMap<&str, Class>> = LazyLock::new(|| {
+    static BY_NAME: LazyLock<SortedMap<&str, Class>> = LazyLock::new(|| {
         CALLS.iter().flat_map(|(class, names)| names.iter().map(|name| (*name, *class))).collect()
     });
     BY_NAME.get(kernel_name(name)).copied().unwrap_or(Class::Harmless)

@@ -11,7 +11,7 @@
 //!
 //! Each descriptor is followed by its path in angle brackets, here `/a`.
 
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
@@ -124,7 +124,7 @@ fn unreadable(text: &str) -> String {
 #[derive(Default)]
 pub struct Parser {
     /// The first half of the interrupted call of each thread.
-    unfinished: BTreeMap<u32, String>,
+    unfinished: SortedMap<u32, String>,
     /// Both halves of the latest resumed call, which the returned [`Call`] borrows.
     joined: String,
 }

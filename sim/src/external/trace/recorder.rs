@@ -19,7 +19,7 @@ use crate::external::operation::Operation;
 use crate::external::protocol::extra_output;
 use crate::external::shared_memory::SharedMemory;
 use crate::external::workspace::real_disk_failed;
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 use std::path::{Path, PathBuf};
 use std::rc::Weak;
 
@@ -36,7 +36,7 @@ pub struct Batch {
     pub before_request: Option<usize>,
     /// For each accepted TCP connection, by the port at its other end: the number of operations before the
     /// last write to it.
-    pub reply_positions: BTreeMap<u16, usize>,
+    pub reply_positions: SortedMap<u16, usize>,
     /// The path of an allowed socket of another program, if one was used.
     pub outside_server: Option<String>,
 }
@@ -57,10 +57,10 @@ pub struct Recorder {
     pub(super) shared_memory: SharedMemory,
     pub(super) batch: Batch,
     /// For each thread in a flush, the length of the batch when the call began.
-    pub(super) flush_starts: BTreeMap<u32, usize>,
+    pub(super) flush_starts: SortedMap<u32, usize>,
     /// The files opened with `O_TMPFILE`, by their placeholder paths. The reference expires with the last
     /// descriptor.
-    pub(super) unnamed: BTreeMap<String, Weak<OpenFile>>,
+    pub(super) unnamed: SortedMap<String, Weak<OpenFile>>,
     /// The number of such files so far, which names the next one.
     pub(super) unnamed_count: u64,
     /// What the current line wrote to standard output.
@@ -93,8 +93,8 @@ impl Recorder {
             sockets: Sockets::new(port),
             shared_memory: SharedMemory::default(),
             batch: Batch::default(),
-            flush_starts: BTreeMap::new(),
-            unnamed: BTreeMap::new(),
+            flush_starts: SortedMap::new(),
+            unnamed: SortedMap::new(),
             unnamed_count: 0,
             output: Vec::new(),
             unwritten_bytes: 0,

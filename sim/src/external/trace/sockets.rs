@@ -9,7 +9,7 @@ use super::Recorder;
 use super::parse::{Call, Value};
 use super::tasks::Task;
 use crate::external::file_name;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::sorted::{SortedMap, SortedSet};
 use std::fmt;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -78,16 +78,16 @@ pub struct Sockets {
     /// The value of `{port}`.
     reserved_port: Option<u16>,
     /// The latest address of each socket that was bound.
-    bound: BTreeMap<PathBuf, Address>,
+    bound: SortedMap<PathBuf, Address>,
     /// Every address that a socket has had.
-    own_addresses: BTreeSet<Address>,
+    own_addresses: SortedSet<Address>,
     /// The socket files in the working directory, which are not part of the simulated disk.
-    pub(super) files: BTreeSet<String>,
+    pub(super) files: SortedSet<String>,
     /// The port at the other end of each accepted connection.
-    peer_ports: BTreeMap<PathBuf, u16>,
+    peer_ports: SortedMap<PathBuf, u16>,
     /// Ports to which a non-blocking connection began. It is harmless if the node's own server was only about
     /// to start.
-    unconfirmed: BTreeSet<Address>,
+    unconfirmed: SortedSet<Address>,
     /// Whether a socket has listened on the reserved port.
     pub is_listening: bool,
     /// The number of attempts to connect to the reserved port.

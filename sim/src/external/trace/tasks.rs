@@ -7,8 +7,8 @@
 use super::memory::AddressSpace;
 use super::parse::Call;
 use crate::external::directory::FileId;
+use crate::sorted::SortedMap;
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 use std::rc::Rc;
 
@@ -45,7 +45,7 @@ pub struct Task {
     /// The working directory.
     directory: Rc<RefCell<PathBuf>>,
     /// Only the descriptors that were opened by path.
-    descriptors: Rc<RefCell<BTreeMap<u64, Rc<OpenFile>>>>,
+    descriptors: Rc<RefCell<SortedMap<u64, Rc<OpenFile>>>>,
     pub memory: Rc<RefCell<AddressSpace>>,
 }
 
@@ -133,10 +133,10 @@ fn normalize(path: &Path) -> PathBuf {
 pub struct Tasks {
     /// The state of the program's first thread.
     first: Task,
-    by_thread: BTreeMap<u32, Task>,
+    by_thread: SortedMap<u32, Task>,
     /// The children of unfinished `clone` and `fork` calls, by parent thread. A child can appear in the trace
     /// before its parent's call returns.
-    starting: BTreeMap<u32, Task>,
+    starting: SortedMap<u32, Task>,
     /// The threads that have appeared since this was last emptied.
     pub new_threads: Vec<u32>,
 }
@@ -145,7 +145,7 @@ impl Tasks {
     pub fn new(directory: PathBuf) -> Self {
         let first =
             Task { directory: Rc::new(directory.into()), descriptors: Rc::default(), memory: Rc::default() };
-        Self { first, by_thread: BTreeMap::new(), starting: BTreeMap::new(), new_threads: Vec::new() }
+        Self { first, by_thread: SortedMap::new(), starting: SortedMap::new(), new_threads: Vec::new() }
     }
 
     /// Applies a call and returns the task that made it.

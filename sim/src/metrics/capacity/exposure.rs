@@ -13,9 +13,10 @@ use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::plan::traffic::schedule_of;
 use crate::plan::{FaultKind, LinkFault, Plan};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{ActionId, FaultId, NodeId, REPLAYED, SimTime};
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 // Names of counts in the metric. Other faults are counted under the kind in their description.
@@ -76,14 +77,14 @@ pub(super) struct Exposure {
     /// The node that receives all steady traffic.
     receiver: NodeId,
     /// The actions that send the steady traffic. Other messages belong to bursts.
-    steady_actions: BTreeSet<ActionId>,
+    steady_actions: SortedSet<ActionId>,
     /// The nodes that have a flood action.
-    flooders: BTreeSet<NodeId>,
+    flooders: SortedSet<NodeId>,
     /// The kinds of clock error that each node has from the start.
-    clock_errors: BTreeSet<(NodeId, &'static str)>,
-    faults: BTreeMap<FaultId, PlannedFault>,
+    clock_errors: SortedSet<(NodeId, &'static str)>,
+    faults: SortedMap<FaultId, PlannedFault>,
     /// The faults in effect that have not met traffic yet.
-    pending_faults: BTreeMap<Site, Vec<FaultId>>,
+    pending_faults: SortedMap<Site, Vec<FaultId>>,
     /// Counts of everything but the plan's faults, by kind.
     counts: BTreeMap<&'static str, u64>,
 }
@@ -93,11 +94,11 @@ impl Exposure {
         let mut exposure = Self {
             window,
             receiver: NodeId(0),
-            steady_actions: BTreeSet::new(),
-            flooders: BTreeSet::new(),
-            clock_errors: BTreeSet::new(),
-            faults: BTreeMap::new(),
-            pending_faults: BTreeMap::new(),
+            steady_actions: SortedSet::new(),
+            flooders: SortedSet::new(),
+            clock_errors: SortedSet::new(),
+            faults: SortedMap::new(),
+            pending_faults: SortedMap::new(),
             counts: BTreeMap::new(),
         };
         exposure.register_actions(plan);
@@ -254,7 +255,7 @@ impl Exposure {
 
     /// Builds the metric. A disk fault in `idle_faults` hit no operation, so it does not count even if its
     /// node had traffic.
-    pub fn figure(mut self, idle_faults: &BTreeSet<FaultId>) -> Figure {
+    pub fn figure(mut self, idle_faults: &SortedSet<FaultId>) -> Figure {
         for (id, fault) in &self.faults {
             let has_met_traffic = fault.has_met_traffic && !idle_faults.contains(id);
             *self.counts.entry(fault.count_name).or_default() += u64::from(has_met_traffic);

@@ -13,10 +13,10 @@ mod utilisation;
 use crate::figures::{ByName, Figure};
 use crate::ledger::event::Event;
 use crate::plan::Plan;
+use crate::sorted::SortedSet;
 use crate::units::{FaultId, NodeId, SimTime};
 use exposure::Exposure;
 use restarts::Restarts;
-use std::collections::BTreeSet;
 use std::ops::Range;
 use troughs::Troughs;
 use utilisation::Utilisation;
@@ -105,7 +105,7 @@ impl CapacityMeter {
         &mut self,
         plan: &Plan,
         end: SimTime,
-        idle_faults: &BTreeSet<FaultId>,
+        idle_faults: &SortedSet<FaultId>,
         figures: &mut ByName<Figure>,
     ) {
         let mut new_figures = Vec::new();

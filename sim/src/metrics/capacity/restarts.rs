@@ -3,8 +3,8 @@
 
 use crate::figures::{Cell, Figure, Shape};
 use crate::ledger::event::Event;
+use crate::sorted::SortedMap;
 use crate::units::{Life, NodeId, SimTime};
-use std::collections::BTreeMap;
 
 const NOTE: &str = "From a restart until the node is ready. The downtime before the restart is not included.";
 
@@ -12,7 +12,7 @@ const NOTE: &str = "From a restart until the node is ready. The downtime before 
 pub(super) struct Restarts {
     /// When each node that is not ready yet first restarted. A failed or interrupted start does not reset the
     /// time.
-    starting_since: BTreeMap<NodeId, SimTime>,
+    starting_since: SortedMap<NodeId, SimTime>,
     count: u64,
     longest_ns: u64,
 }

@@ -5,8 +5,8 @@
 use super::UTILISATION;
 use crate::figures::{Figure, LimitUse, Shape};
 use crate::plan::Plan;
+use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 const PERCENT: u64 = 100;
@@ -41,12 +41,12 @@ pub(super) struct Utilisation {
     window: Range<SimTime>,
     nodes: Vec<NodeUse>,
     /// The links whose bandwidth is limited, by sender and receiver.
-    links: BTreeMap<(NodeId, NodeId), LinkUse>,
+    links: SortedMap<(NodeId, NodeId), LinkUse>,
 }
 
 impl Utilisation {
     pub fn new(plan: &Plan, window: Range<SimTime>) -> Self {
-        let mut links = BTreeMap::new();
+        let mut links = SortedMap::new();
         for link in plan.links.iter().filter(|link| link.bandwidth_bytes_per_s > 0) {
             let unused = LinkUse { bandwidth_bytes_per_s: link.bandwidth_bytes_per_s, sent_bytes: 0 };
             links.insert((link.a, link.b), unused);

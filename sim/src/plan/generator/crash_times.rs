@@ -7,9 +7,9 @@
 use super::Draft;
 use crate::plan::crash_model::{Point, Trigger};
 use crate::plan::{Dice, FaultKind, Table, When};
+use crate::sorted::SortedMap;
 use crate::units::NodeId;
 use serde::Deserialize;
-use std::collections::BTreeMap;
 
 /// The fields of a send action that the honest traffic of all protections shares. Floods are ignored, because
 /// the amount of one kind of fault must not move the faults of another.
@@ -70,8 +70,8 @@ pub(super) fn sample(draft: &mut Draft) {
 }
 
 /// Collects the bursts of the fault period, and cuts them off at its end.
-fn bursts_by_node(draft: &Draft) -> BTreeMap<NodeId, NodeBursts> {
-    let mut bursts: BTreeMap<NodeId, NodeBursts> = BTreeMap::new();
+fn bursts_by_node(draft: &Draft) -> SortedMap<NodeId, NodeBursts> {
+    let mut bursts: SortedMap<NodeId, NodeBursts> = SortedMap::new();
     for action in draft.actions.iter().filter(|action| action.at_us < draft.chaos_us) {
         if let Ok(HonestAction::Send { to, count, every_us }) = serde_json::from_str(&action.act.text) {
             let length_us = count.saturating_sub(1).saturating_mul(every_us);

@@ -8,8 +8,8 @@ use super::adjust::MORE_NODES;
 use super::{Draft, Hub, Span};
 use crate::plan::scenario::{COUNT, PER_MILLE, SIZE, TIME_MS, TIME_US, WAIT_US};
 use crate::plan::{Dice, FaultKind, Key, LinkFault, LinkPlan};
+use crate::sorted::SortedSet;
 use crate::units::NodeId;
-use std::collections::BTreeSet;
 
 crate::section! {
     /// Network topology and link properties. Neighbours on a ring are always linked.
@@ -86,7 +86,7 @@ impl Draft {
         self.hubs = self.sample_hubs();
         let node_count = self.scenario.nodes as u16;
         let ring = (0..node_count).map(|id| sorted_ends(NodeId(id), NodeId((id + 1) % node_count)));
-        let mut pairs: BTreeSet<_> = ring.collect();
+        let mut pairs: SortedSet<_> = ring.collect();
         for hub in &self.hubs {
             pairs.extend(hub.spokes.iter().map(|spoke| sorted_ends(hub.node, *spoke)));
         }
@@ -190,7 +190,7 @@ impl Draft {
 
     /// The nodes that are linked to `node`, sorted.
     pub fn neighbours(&self, node: NodeId) -> Vec<NodeId> {
-        let mut others = BTreeSet::new();
+        let mut others = SortedSet::new();
         for link in &self.links {
             if link.a == node {
                 others.insert(link.b);

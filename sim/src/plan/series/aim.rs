@@ -13,8 +13,8 @@ use super::kinds::Subject;
 use super::timing::Timing;
 use super::{Series, section_target};
 use crate::plan::{Dice, Draft, Key};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::NodeId;
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 /// The steady traffic of a draft.
@@ -24,7 +24,7 @@ pub(crate) struct Steady {
     /// In ascending order.
     pub senders: Vec<NodeId>,
     /// The relay of each sender that has one.
-    pub relays: BTreeMap<NodeId, NodeId>,
+    pub relays: SortedMap<NodeId, NodeId>,
     /// The lane that the traffic uses, which selects its channel.
     pub lane: u8,
     /// When the traffic starts, with its warm-up.
@@ -93,7 +93,7 @@ impl Steady {
             (Subject::Node, _) => senders.iter().copied().map(Place::at_node).collect(),
             (Subject::Link, Target::Auto | Target::Receiver) => {
                 // Senders that share a relay share its link, so remove duplicates.
-                let links: BTreeSet<_> = self.senders.iter().map(|sender| self.last_link(*sender)).collect();
+                let links: SortedSet<_> = self.senders.iter().map(|sender| self.last_link(*sender)).collect();
                 links.into_iter().map(Place::on_link).collect()
             }
             (Subject::Link, _) => {

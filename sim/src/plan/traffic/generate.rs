@@ -11,9 +11,9 @@ use crate::plan::generator::TIME;
 use crate::plan::generator::adjust::Dependency;
 use crate::plan::series::{self, Steady};
 use crate::plan::{Draft, Entry, Key, Notation, Scenario};
+use crate::sorted::SortedMap;
 use crate::units::NodeId;
 use crate::words::count;
-use std::collections::BTreeMap;
 
 const US_PER_S: u64 = 1_000_000;
 const NS_PER_S: u128 = 1_000_000_000;
@@ -156,7 +156,7 @@ impl Traffic {
         Steady {
             receiver,
             senders: senders.iter().map(|sender| sender.node).collect(),
-            relays: BTreeMap::new(),
+            relays: SortedMap::new(),
             lane: 0,
             start_us: self.start_us,
             window_us: self.start_us + self.schedule.warmup_us..self.start_us + self.schedule.length_us(),

@@ -10,9 +10,9 @@ use crate::plan::scenario::COUNT;
 use crate::plan::{Dice, Draft, Key};
 use crate::program::workload::{LOAD, ParsedAction, RouteBursts, add_action, sample_packet};
 use crate::program::{Abilities, Act, Burst};
+use crate::sorted::SortedSet;
 use crate::tested::MAX_LONG_RUN_MESSAGES;
 use crate::units::NodeId;
-use std::collections::BTreeSet;
 
 crate::section! {
     /// Attacks that wait for an event, or that need the program's cooperation.
@@ -168,7 +168,7 @@ pub(crate) fn final_replays(draft: &Draft) -> u32 {
 /// Replays accepted packets to every receiver, once the faults have ended.
 pub(crate) fn replay_after_faults(draft: &mut Draft, selection: Selection) {
     let at_us = draft.chaos_us + (draft.end_us - draft.chaos_us) / SETTLE_DIVISOR;
-    let mut receivers = BTreeSet::new();
+    let mut receivers = SortedSet::new();
     for action in draft.actions.iter().filter(|action| action.at_us < at_us) {
         if let Ok(ParsedAction::Send(Burst { to, .. }) | ParsedAction::NumberGaps { to, .. }) =
             ParsedAction::parse(&action.act)

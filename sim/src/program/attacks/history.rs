@@ -5,10 +5,11 @@
 
 use crate::program::transport::{self, Transport};
 use crate::program::work::{CapturedPacket, Packet};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::{ActionId, NodeId};
 use crate::world::World;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// The number of each sender's first packets that are always kept.
 const OLDEST_KEPT: usize = 4;
@@ -35,8 +36,8 @@ pub(crate) struct Selection {
 
 impl Selection {
     /// Indices into a history of `length` packets, oldest first.
-    fn indices(self, length: usize) -> BTreeSet<usize> {
-        let mut indices: BTreeSet<usize> = (length.saturating_sub(self.latest as usize)..length).collect();
+    fn indices(self, length: usize) -> SortedSet<usize> {
+        let mut indices: SortedSet<usize> = (length.saturating_sub(self.latest as usize)..length).collect();
         if self.older {
             indices.extend(0..length.min(OLDEST_KEPT));
             // The latest packet has age 0.
@@ -61,7 +62,7 @@ pub(in crate::program) struct History {
     /// Packets are kept only if the plan replays them.
     pub is_enabled: bool,
     /// The accepted packets, by receiver and by the neighbour that can deliver them again.
-    accepted: BTreeMap<NodeId, BTreeMap<NodeId, VecDeque<CapturedPacket>>>,
+    accepted: SortedMap<NodeId, SortedMap<NodeId, VecDeque<CapturedPacket>>>,
     armed: Vec<ArmedReplay>,
 }
 
@@ -137,8 +138,8 @@ mod tests {
         // The latest packet, the edges of windows of 64 and 512, and the first four packets, but few in
         // total.
         let older = Selection { older: true, ..latest };
-        let ages: BTreeSet<usize> = older.indices(1_000).iter().map(|index| 999 - index).collect();
-        assert!(ages.is_superset(&[0, 63, 64, 65, 511, 512, 513, 996, 999].into()), "{ages:?}");
+        let ages: SortedSet<usize> = older.indices(1_000).iter().map(|index| 999 - index).collect();
+        assert!(SortedSet::from([0, 63, 64, 65, 511, 512, 513, 996, 999]).is_subset(&ages), "{ages:?}");
         assert!(ages.len() < 40, "{ages:?}");
         assert_eq!(older.indices(0), [].into());
     }

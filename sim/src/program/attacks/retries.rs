@@ -8,10 +8,10 @@
 use crate::plan::Dice;
 use crate::program::transport::{self, MAX_RETRIES, Transport, Verdict};
 use crate::program::work::{Message, Packet, Work};
+use crate::sorted::SortedMap;
 use crate::units::{FrameNumber, Life, MessageId, NodeId};
 use crate::world::World;
 use bytes::Bytes;
-use std::collections::BTreeMap;
 
 /// The chance that a reply to the first copy of a message causes a retry. It halves with each further copy.
 const AFTER_REPLY_PER_MILLE: u64 = 800;
@@ -45,9 +45,9 @@ struct ScheduledRetry {
 pub(in crate::program) struct Retries {
     pub armed: Vec<Armed>,
     /// The reply that the sender can read when it retries each message.
-    replies: BTreeMap<MessageId, Reply>,
+    replies: SortedMap<MessageId, Reply>,
     /// By timer number.
-    scheduled: BTreeMap<u32, ScheduledRetry>,
+    scheduled: SortedMap<u32, ScheduledRetry>,
     next_timer: u32,
 }
 

@@ -9,6 +9,7 @@ use crate::program::CHALLENGE;
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::guarantee::{Guarantee, NewPackets, Scope};
 use crate::program::prelude::*;
+use crate::sorted::{SortedMap, SortedSet};
 use std::any::Any;
 
 /// Checks that new packets are accepted if they arrive in order. A scenario relaxes this with
@@ -72,8 +73,8 @@ fn report_refusal(found: &mut Found<'_>, refusal: Refusal, forgeries: &ForgeryLo
 pub(in crate::program) struct AcceptedAsGuaranteed {
     guarantee: Guarantee,
     /// Messages that have not been acted on.
-    pending: BTreeMap<MessageId, Route>,
-    boots: BTreeMap<NodeId, BootHistory>,
+    pending: SortedMap<MessageId, Route>,
+    boots: SortedMap<NodeId, BootHistory>,
     forgeries: ForgeryLog,
     server_requests: ServerRequests,
     /// Refusals that are right only if another replica, which is still deciding a copy, accepts it.
@@ -90,8 +91,8 @@ struct Route {
 #[derive(Default)]
 struct BootHistory {
     /// The senders from which it has accepted a packet. It has no need to challenge them again.
-    accepted_senders: BTreeSet<NodeId>,
-    challenged: BTreeSet<MessageId>,
+    accepted_senders: SortedSet<NodeId>,
+    challenged: SortedSet<MessageId>,
 }
 
 impl AcceptedAsGuaranteed {

@@ -7,6 +7,7 @@
 use crate::program::event::TAKEN;
 use crate::program::guarantee::{Guarantee, HorizonStart, Scope};
 use crate::program::prelude::*;
+use crate::sorted::SortedMap;
 use crate::words::time;
 
 const NS_PER_MS: u64 = 1_000_000;
@@ -20,11 +21,11 @@ const CLOCK_RESOLUTION_MS: u64 = 1;
 pub struct ActedOnce {
     guarantee: Guarantee,
     /// The latest act on each message: per node, or under `None` for the whole group.
-    acts: BTreeMap<(Option<NodeId>, MessageId), LatestAct>,
+    acts: SortedMap<(Option<NodeId>, MessageId), LatestAct>,
     /// The packets that each node has taken and not decided. Empty unless the guarantee has a horizon.
-    undecided: BTreeMap<(NodeId, MessageId), Undecided>,
+    undecided: SortedMap<(NodeId, MessageId), Undecided>,
     /// The first arrival of each message that a node has not decided yet.
-    arrivals: BTreeMap<(NodeId, MessageId), Arrival>,
+    arrivals: SortedMap<(NodeId, MessageId), Arrival>,
 }
 
 /// When a packet reached a node. The node can have recorded the message only with later disk operations.

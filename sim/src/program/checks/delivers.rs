@@ -13,6 +13,7 @@ use crate::program::event::RETRY_REQUESTED;
 use crate::program::peer::NUMBERS_USED_UP;
 use crate::program::prelude::*;
 use crate::recovery::{self, Recovery};
+use crate::sorted::SortedMap;
 use crate::words::counted;
 use crate::world::network::REPLAYED;
 use groundhog_engine::host::observe::RecordName;
@@ -76,7 +77,7 @@ pub(in crate::program) struct Delivers {
     recovery: Recovery,
     /// For this long after quiescence, a message may still fail because of an earlier disk error.
     settling_ns: u64,
-    messages: BTreeMap<MessageId, NewMessage>,
+    messages: SortedMap<MessageId, NewMessage>,
     forgeries: ForgeryLog,
     server_requests: ServerRequests,
 }
@@ -88,7 +89,7 @@ impl Delivers {
             lease: lease_key.map(record_name),
             recovery: Recovery::default(),
             settling_ns: 0,
-            messages: BTreeMap::new(),
+            messages: SortedMap::new(),
             forgeries: ForgeryLog::default(),
             server_requests: ServerRequests::default(),
         }
@@ -224,7 +225,7 @@ impl Judge for Delivers {
 
     fn end(&mut self, found: &mut Found<'_>) {
         let Some(quiesced_at) = self.recovery.quiesced_at else { return };
-        let mut by_route: BTreeMap<Route, Vec<&NewMessage>> = BTreeMap::new();
+        let mut by_route: SortedMap<Route, Vec<&NewMessage>> = SortedMap::new();
         for message in self.messages.values() {
             by_route.entry(message.route).or_default().push(message);
         }

@@ -3,6 +3,7 @@
 
 use crate::program::attacks::forgeries::{Forgery, ForgeryStage, describe_number};
 use crate::program::prelude::*;
+use crate::sorted::{SortedMap, SortedSet};
 
 /// Replaces the advice to declare a refusal as expected, which would hide a forgery that blocks genuine
 /// packets.
@@ -21,9 +22,9 @@ struct SentForgery {
 #[derive(Default)]
 pub(super) struct ForgeryLog {
     /// By receiver.
-    sent: BTreeMap<NodeId, Vec<SentForgery>>,
+    sent: SortedMap<NodeId, Vec<SentForgery>>,
     /// The nodes that have decided a forgery.
-    reached: BTreeSet<NodeId>,
+    reached: SortedSet<NodeId>,
 }
 
 impl ForgeryLog {

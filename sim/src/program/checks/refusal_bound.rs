@@ -10,6 +10,7 @@ use crate::plan::Notation;
 use crate::program::event::RETRY_REQUESTED;
 use crate::program::guarantee::{Guarantee, HUNDRED_PERCENT};
 use crate::program::prelude::*;
+use crate::sorted::SortedMap;
 use crate::words::{count, counted};
 use crate::world::network::REPLAYED;
 
@@ -35,7 +36,7 @@ enum Decision {
 pub(in crate::program) struct RefusalBound {
     /// The bound, in millionths of a percent.
     max_micropercent: i64,
-    decisions: BTreeMap<MessageId, Decision>,
+    decisions: SortedMap<MessageId, Decision>,
 }
 
 impl RefusalBound {

@@ -5,6 +5,7 @@
 //! the server and was then interrupted, so the server may have recorded a message that nobody acted on.
 
 use crate::program::prelude::*;
+use crate::sorted::{SortedMap, SortedSet};
 use std::any::Any;
 
 /// An observation about a replica's current request.
@@ -28,9 +29,9 @@ struct Request {
 #[derive(Default)]
 pub(super) struct ServerRequests {
     /// The request that each replica is handling.
-    current: BTreeMap<NodeId, Request>,
+    current: SortedMap<NodeId, Request>,
     /// Messages that the server may have recorded for a request that a fault then kept from accepting them.
-    in_doubt: BTreeSet<MessageId>,
+    in_doubt: SortedSet<MessageId>,
 }
 
 impl ServerRequests {

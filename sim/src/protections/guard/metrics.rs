@@ -6,6 +6,7 @@ use crate::figures::ByName;
 use crate::metrics::leases::{LEASE, Leases};
 use crate::metrics::{Gauge, Instrument, Metrics};
 use crate::program::prelude::*;
+use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::guard::events::GuardEvent;
 use groundhog_engine::guard::record::peer_key;
 use groundhog_engine::host::observe::{BatchNumber, CommitEvent, RecordName};
@@ -28,11 +29,11 @@ pub(super) struct GuardInstrument {
     /// A node has only one counter, so the key that distinguishes its counters is `()`.
     leases: Leases<()>,
     /// The records of the peers that each node remembers.
-    peers: BTreeMap<NodeId, BTreeSet<RecordName>>,
+    peers: SortedMap<NodeId, SortedSet<RecordName>>,
     /// Each node's new peers whose first record is not durable yet. A failed batch undoes them.
-    staged: BTreeMap<NodeId, Vec<StagedPeer>>,
+    staged: SortedMap<NodeId, Vec<StagedPeer>>,
     /// Caches the hash of each peer's key.
-    record_names: BTreeMap<Did, RecordName>,
+    record_names: SortedMap<Did, RecordName>,
 }
 
 impl GuardInstrument {
@@ -40,9 +41,9 @@ impl GuardInstrument {
         Self {
             limits,
             leases: Leases::new(),
-            peers: BTreeMap::new(),
-            staged: BTreeMap::new(),
-            record_names: BTreeMap::new(),
+            peers: SortedMap::new(),
+            staged: SortedMap::new(),
+            record_names: SortedMap::new(),
         }
     }
 

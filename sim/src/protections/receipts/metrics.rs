@@ -10,6 +10,7 @@ use crate::figures::ByName;
 use crate::metrics::token_bucket::TokenBucket;
 use crate::metrics::{Gauge, Instrument, Metrics};
 use crate::program::prelude::*;
+use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::receipts::events::ReceiptEvent;
 use groundhog_engine::receipts::{Attempt, Handled};
 
@@ -23,7 +24,7 @@ const INTRODUCTIONS: Gauge = Gauge::new("introduction-burst", "introduction burs
 #[derive(Default)]
 struct DeviceUsage {
     /// The attempts in its deferred queue.
-    deferred: BTreeSet<Attempt>,
+    deferred: SortedSet<Attempt>,
     /// Mirrors its rate limit on introductions.
     introductions: TokenBucket,
 }
@@ -31,7 +32,7 @@ struct DeviceUsage {
 /// Collects the metrics of one run.
 pub(super) struct ReceiptsInstrument {
     config: Config,
-    devices: BTreeMap<NodeId, DeviceUsage>,
+    devices: SortedMap<NodeId, DeviceUsage>,
     sends_by_result: BTreeMap<&'static str, u64>,
 }
 
@@ -39,7 +40,7 @@ impl ReceiptsInstrument {
     pub fn new(config: Config) -> Self {
         let sends_by_result =
             ["acknowledged", "timed-out", "retried", "unproven"].map(|result| (result, 0)).into();
-        Self { config, devices: BTreeMap::new(), sends_by_result }
+        Self { config, devices: SortedMap::new(), sends_by_result }
     }
 
     fn count_send(&mut self, report: &ReceiptEvent) {

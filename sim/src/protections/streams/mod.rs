@@ -44,10 +44,11 @@ use crate::plan::series::keys::with_series_keys;
 use crate::plan::{Entry, Fault, FaultKind, PlanError, generator};
 use crate::protection::Vocabulary;
 use crate::recovery::{READY, RESOURCES};
+use crate::sorted::SortedMap;
 use crate::units::{ActionId, FaultId, NodeId};
 use groundhog_engine::streams::Tuning;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
 
@@ -124,9 +125,9 @@ pub struct Plan {
     /// Workload and adversary actions, in order of id.
     pub actions: Vec<Action>,
     /// The parsed content of each streams-specific fault.
-    own_faults: BTreeMap<FaultId, OwnFault>,
+    own_faults: SortedMap<FaultId, OwnFault>,
     /// The kind of invalid input of each flood that a hostile peer sends.
-    hostilities: BTreeMap<ActionId, workload::hostile::Hostility>,
+    hostilities: SortedMap<ActionId, workload::hostile::Hostility>,
     /// The lease length, custody size and lane window of the engines.
     tuning: Tuning,
     /// The nodes that run without a store.

@@ -11,10 +11,10 @@ use super::content::{FileContent, NO_FORCED_WRITES};
 use super::names::NameChange;
 use super::{Disk, InodeId};
 use crate::plan::DiskProfile;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::sorted::{SortedMap, SortedSet};
 
 /// For each file, the operation up to which its writes must survive because of a surviving rename.
-pub(super) type ForcedWrites = BTreeMap<InodeId, u64>;
+pub(super) type ForcedWrites = SortedMap<InodeId, u64>;
 
 impl Disk {
     /// Closes all handles and releases all locks. Unflushed changes remain pending.
@@ -96,7 +96,7 @@ impl Disk {
         report: &mut PowerLossReport,
     ) {
         for id in self.pending_files() {
-            let mut lost_choices = BTreeSet::new();
+            let mut lost_choices = SortedSet::new();
             let mut choose_and_record = |choice| {
                 let survives = choose(choice);
                 if !survives {

@@ -20,8 +20,9 @@ use super::state_digest::{
 };
 use super::{Choice, Disk, EntryId, InodeId, PowerLossReport, Request};
 use crate::plan::{DiskProfile, Survivors};
+use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::host::disk::DiskRequest;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The maximum number of pending sizes and sectors of one file that are enumerated.
 const MAX_CONTENT_CHOICES: usize = 16;
@@ -73,7 +74,7 @@ struct InterruptionWalk<'a> {
 /// Inserts a branch, keeping the one with fewer survivors if `key` is already present. Returns `false` if the
 /// key is new and the map already has `max_branches` entries.
 fn insert_smallest<K: Ord, B>(
-    branches: &mut BTreeMap<K, B>,
+    branches: &mut SortedMap<K, B>,
     key: K,
     branch: B,
     max_branches: usize,
@@ -98,9 +99,9 @@ const fn mask_contains(mask: u32, index: usize) -> bool {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct NameOutcome {
     /// The inode of each changed entry that is still relevant.
-    targets: BTreeMap<EntryId, Option<InodeId>>,
+    targets: SortedMap<EntryId, Option<InodeId>>,
     /// Directories that might hold only unread names, and in which such a name is known to survive.
-    dirs_with_unread_names: BTreeSet<InodeId>,
+    dirs_with_unread_names: SortedSet<InodeId>,
     /// The writes that surviving renames force to survive (`ordered` profile).
     forced_writes: ForcedWrites,
 }
@@ -139,31 +140,35 @@ impl Disk {
             branches = walk.interrupt_next(branches, request, has_concurrent_rename);
         }
         let InterruptionWalk { decided_count, complete, .. } = walk;
-        let mut process = Images { images: BTreeMap::new(), complete };
-        let mut power = process.clone();
+        let mut process_images = SortedMap::new();
+        let mut power_images = SortedMap::new();
+        let mut is_power_complete = complete;
         let survivor_count = |survivors: &Survivors| survivors.kept.len();
         for Branch { mut disk, kept } in branches {
             disk.process_crash();
             let images = disk.images(is_unread, max_images);
-            power.complete &= images.complete;
+            is_power_complete &= images.complete;
             for (state, of_power_failure) in images.images {
                 // The choices of the power failure are numbered after those of the interrupted operations.
                 let renumbered = of_power_failure.kept.into_iter().map(|index| decided_count + index);
                 let kept = kept.iter().copied().chain(renumbered).collect();
                 let survivors = Survivors { of: decided_count + of_power_failure.of, kept };
-                power.complete &=
-                    insert_smallest(&mut power.images, state, survivors, max_images, survivor_count);
+                is_power_complete &=
+                    insert_smallest(&mut power_images, state, survivors, max_images, survivor_count);
             }
             let survivors = Survivors { of: decided_count, kept };
             insert_smallest(
-                &mut process.images,
+                &mut process_images,
                 disk.state(is_unread),
                 survivors,
                 usize::MAX,
                 survivor_count,
             );
         }
-        CrashStates { process, power }
+        CrashStates {
+            process: Images { images: process_images.into_iter().collect(), complete },
+            power: Images { images: power_images.into_iter().collect(), complete: is_power_complete },
+        }
     }
 
     /// The distinct states that a power failure now could leave: at most `max_images` of them.
@@ -182,9 +187,9 @@ impl Disk {
             max_images,
             explored_branches: 0,
             complete: true,
-            content_cache: BTreeMap::new(),
+            content_cache: SortedMap::new(),
         };
-        let mut images = BTreeMap::new();
+        let mut images = SortedMap::new();
         for (names, kept) in walk.name_outcomes() {
             walk.add_images(&names, kept, &mut images);
         }
@@ -196,7 +201,7 @@ impl Disk {
 }
 
 /// The digests of the contents that one file could have, with the survivors that produce each.
-type ContentOutcomes = BTreeMap<u128, SurvivorIndices>;
+type ContentOutcomes = SortedMap<u128, SurvivorIndices>;
 
 /// Enumerates the outcomes of a power failure.
 struct PowerFailureWalk<'a> {
@@ -204,21 +209,21 @@ struct PowerFailureWalk<'a> {
     /// The entries that can affect the next boot.
     scope: Scope,
     /// The index of each choice in [`Disk::pending_choices`].
-    choice_indices: BTreeMap<Choice, u32>,
+    choice_indices: SortedMap<Choice, u32>,
     max_images: usize,
     explored_branches: usize,
     /// Whether no outcome was omitted because of a limit.
     complete: bool,
     /// The results of `content_outcomes`, by its arguments: the file, and its last forced operation.
-    content_cache: BTreeMap<(InodeId, u64), ContentOutcomes>,
+    content_cache: SortedMap<(InodeId, u64), ContentOutcomes>,
 }
 
 impl PowerFailureWalk<'_> {
     /// The distinct outcomes of the pending name changes.
-    fn name_outcomes(&mut self) -> BTreeMap<NameOutcome, SurvivorIndices> {
+    fn name_outcomes(&mut self) -> SortedMap<NameOutcome, SurvivorIndices> {
         let disk = self.disk;
         // The last operation that changes each relevant entry.
-        let mut last_change: BTreeMap<EntryId, u64> = BTreeMap::new();
+        let mut last_change: SortedMap<EntryId, u64> = SortedMap::new();
         for (operation, change) in &disk.name_changes {
             for (entry, _) in change.entry_updates().filter(|(entry, _)| self.scope.relevant.contains(entry))
             {
@@ -238,8 +243,8 @@ impl PowerFailureWalk<'_> {
     }
 
     /// The directories that might hold only unread names, and that have a durable one with no pending change.
-    fn directories_with_stable_unread_name(&self, changed: &BTreeMap<EntryId, u64>) -> BTreeSet<InodeId> {
-        let mut directories = BTreeSet::new();
+    fn directories_with_stable_unread_name(&self, changed: &SortedMap<EntryId, u64>) -> SortedSet<InodeId> {
+        let mut directories = SortedSet::new();
         for id in &self.scope.relevant {
             let entry = &self.disk.entries[*id];
             let is_among_unread_only =
@@ -255,14 +260,14 @@ impl PowerFailureWalk<'_> {
     fn enumerate_subsets(
         &mut self,
         initial: NameOutcome,
-        last_change: &BTreeMap<EntryId, u64>,
-    ) -> BTreeMap<NameOutcome, SurvivorIndices> {
-        let mut branches = BTreeMap::from([(initial, SurvivorIndices::new())]);
+        last_change: &SortedMap<EntryId, u64>,
+    ) -> SortedMap<NameOutcome, SurvivorIndices> {
+        let mut branches = SortedMap::from([(initial, SurvivorIndices::new())]);
         for (operation, change) in &self.disk.name_changes {
             if !self.scope.touches(change) {
                 continue;
             }
-            let mut next = BTreeMap::new();
+            let mut next = SortedMap::new();
             for (names, kept) in branches {
                 for survives in [false, true] {
                     let mut names = names.clone();
@@ -295,10 +300,10 @@ impl PowerFailureWalk<'_> {
     }
 
     /// Enumerates the `ordered` profile, in which a prefix of the changes survives.
-    fn enumerate_prefixes(&mut self, initial: NameOutcome) -> BTreeMap<NameOutcome, SurvivorIndices> {
+    fn enumerate_prefixes(&mut self, initial: NameOutcome) -> SortedMap<NameOutcome, SurvivorIndices> {
         let mut names = initial;
         let mut kept = SurvivorIndices::new();
-        let mut branches = BTreeMap::new();
+        let mut branches = SortedMap::new();
         let mut changes = self.disk.name_changes.iter();
         loop {
             let mut prefix = names.clone();
@@ -315,7 +320,7 @@ impl PowerFailureWalk<'_> {
 
     /// Adds a branch, or merges it with one that has the same key. Once the budget is spent, new keys are
     /// dropped and the result is incomplete.
-    fn merge<K: Ord>(&mut self, branches: &mut BTreeMap<K, SurvivorIndices>, key: K, kept: SurvivorIndices) {
+    fn merge<K: Ord>(&mut self, branches: &mut SortedMap<K, SurvivorIndices>, key: K, kept: SurvivorIndices) {
         self.explored_branches += 1;
         let is_over_budget = self.explored_branches > self.max_images.saturating_mul(BRANCHES_PER_IMAGE);
         let max_branches = if is_over_budget { 0 } else { self.max_images };
@@ -327,14 +332,14 @@ impl PowerFailureWalk<'_> {
         &mut self,
         names: &NameOutcome,
         kept: SurvivorIndices,
-        images: &mut BTreeMap<State, SurvivorIndices>,
+        images: &mut SortedMap<State, SurvivorIndices>,
     ) {
         let (shared_state, pending_files) = self.digest_without_pending_files(names);
-        let mut branches: BTreeMap<State, SurvivorIndices> = BTreeMap::from([(shared_state, kept)]);
+        let mut branches: SortedMap<State, SurvivorIndices> = SortedMap::from([(shared_state, kept)]);
         for (inode, entries) in pending_files {
             let forced_up_to = names.forced_writes.get(&inode).copied().unwrap_or(NO_FORCED_WRITES);
             let contents = self.content_outcomes(inode, forced_up_to);
-            let mut next = BTreeMap::new();
+            let mut next = SortedMap::new();
             for (state, kept) in branches {
                 for (content, content_kept) in &contents {
                     let mut state = state;
@@ -356,13 +361,13 @@ impl PowerFailureWalk<'_> {
     fn digest_without_pending_files(
         &mut self,
         names: &NameOutcome,
-    ) -> (State, BTreeMap<InodeId, Vec<EntryId>>) {
+    ) -> (State, SortedMap<InodeId, Vec<EntryId>>) {
         let disk = self.disk;
         let lookup = |id: EntryId| names.targets.get(&id).copied().unwrap_or(disk.entries[id].durable);
         let reachable = disk.reachable_directories(&lookup);
         let mut state = State::default();
-        let mut pending_files = BTreeMap::new();
-        let mut dirs_with_read_names = BTreeSet::new();
+        let mut pending_files = SortedMap::new();
+        let mut dirs_with_read_names = SortedSet::new();
         for id in self.scope.read.clone() {
             let entry = &disk.entries[id];
             let Some(inode) = lookup(id) else { continue };
@@ -422,7 +427,9 @@ impl NameOutcome {
     fn apply(&mut self, change: &NameChange) {
         if change.is_applicable(|entry| self.targets.get(&entry).copied()) {
             for (entry, target) in change.entry_updates() {
-                self.targets.entry(entry).and_modify(|known| *known = target);
+                if let Some(known) = self.targets.get_mut(&entry) {
+                    *known = target;
+                }
             }
         }
     }
@@ -450,7 +457,7 @@ impl InterruptionWalk<'_> {
         let enumerated_count = choices.len().min(MAX_INTERRUPTED_SECTORS);
         self.complete &= enumerated_count == choices.len();
         let mut next = Vec::new();
-        let mut known_states = BTreeSet::new();
+        let mut known_states = SortedSet::new();
         for branch in &branches {
             for mask in 0_u32..1 << enumerated_count {
                 if next.len() >= MAX_INTERRUPTION_BRANCHES {

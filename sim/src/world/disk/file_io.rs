@@ -167,7 +167,7 @@ impl Disk {
         if self.eviction == Eviction::Immediately {
             self.evict_failed_pages(inode);
         }
-        for (file, open) in &mut self.handles {
+        for (file, open) in self.handles.iter_mut() {
             open.has_unreported_error |= open.inode == inode && *file != failed_handle;
         }
     }

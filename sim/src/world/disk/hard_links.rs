@@ -17,7 +17,9 @@ impl Disk {
         self.ensure_not_read_only()?;
         let entry = self.get_or_create_entry(to, directory);
         self.change_names(inode, None, Some(entry));
-        self.name_changes.entry(self.latest_operation).and_modify(|change| change.is_link = true);
+        if let Some(change) = self.name_changes.get_mut(&self.latest_operation) {
+            change.is_link = true;
+        }
         Ok(DiskAnswer::Done)
     }
 

@@ -12,9 +12,9 @@ use super::content::FileContent;
 use super::names::{NameChange, parent_path};
 use super::{Disk, EntryId, InodeId};
 use crate::ledger::effects::{Effect, EffectCause, EffectKind, FileChange, FileVersion};
+use crate::sorted::SortedMap;
 use crate::units::{FaultId, Life, SimTime};
 use groundhog_engine::host::disk::DiskPath;
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// Effects omit the content of larger files, because each copy would stay in memory for the rest of the run.
@@ -57,11 +57,11 @@ pub(super) struct History {
     /// Effects that the world has not collected yet.
     pub uncollected_effects: Vec<Effect>,
     /// The lasting damage of each file, by inode number.
-    damage: BTreeMap<u64, Vec<FileDamage>>,
+    damage: SortedMap<u64, Vec<FileDamage>>,
     /// Paths whose file a fault has removed, and that the program has not durably used again.
-    pub missing_paths: BTreeMap<DiskPath, Effect>,
+    pub missing_paths: SortedMap<DiskPath, Effect>,
     /// By the number of the operation that made the change.
-    pub false_promises: BTreeMap<u64, FalsePromise>,
+    pub false_promises: SortedMap<u64, FalsePromise>,
 }
 
 impl History {

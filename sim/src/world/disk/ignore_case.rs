@@ -5,11 +5,11 @@
 //! separately and need no flush.
 
 use super::{Disk, Request};
+use crate::sorted::SortedMap;
 use groundhog_engine::host::disk::{DiskPath, DiskRequest, FileRequest};
-use std::collections::BTreeMap;
 
 /// The spelling that a rename gave to each name, by lower-case path.
-pub(super) type Spellings = BTreeMap<DiskPath, String>;
+pub(super) type Spellings = SortedMap<DiskPath, String>;
 
 impl Disk {
     /// Makes names ignore ASCII case. Call this before creating files.

@@ -8,8 +8,8 @@
 use super::history::{FalsePromise, Stamp};
 use super::{Disk, EntryId};
 use crate::ledger::effects::{Effect, EffectCause, EffectKind, FileChange, FileVersion};
+use crate::sorted::SortedMap;
 use groundhog_engine::host::disk::DiskPath;
-use std::collections::BTreeMap;
 
 /// A change that was not durable.
 #[derive(Clone, Copy)]
@@ -38,7 +38,7 @@ static ABSENT_PATH: PathState = PathState {
     name_changes: Vec::new(),
 };
 
-type PathStates = BTreeMap<DiskPath, PathState>;
+type PathStates = SortedMap<DiskPath, PathState>;
 
 /// A file with pending writes, before a power failure.
 struct UnflushedFile {
@@ -48,7 +48,7 @@ struct UnflushedFile {
 }
 
 /// By inode number.
-type UnflushedFiles = BTreeMap<u64, UnflushedFile>;
+type UnflushedFiles = SortedMap<u64, UnflushedFile>;
 
 impl Disk {
     /// Runs `fail_power`, which must be a power failure, and records what it undid.

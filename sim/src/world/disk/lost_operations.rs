@@ -6,8 +6,8 @@
 use super::change::{ContentChange, Part};
 use super::names::NameChange;
 use super::{Choice, Disk, EntryId, InodeId, SECTOR_BYTES};
+use crate::sorted::SortedSet;
 use groundhog_engine::host::disk::DiskPath;
-use std::collections::BTreeSet;
 use std::fmt;
 
 /// An operation that was not durable when the power failed, and did not survive intact.
@@ -95,9 +95,9 @@ impl Disk {
     /// Records the unflushed changes of files that lose their only name. Call this once `changes` are
     /// decided, while the names from before the power failure are still visible.
     pub(super) fn record_lost_files<'c>(&mut self, changes: impl Iterator<Item = &'c NameChange>) {
-        let changed_entries: BTreeSet<EntryId> =
+        let changed_entries: SortedSet<EntryId> =
             changes.flat_map(NameChange::entry_updates).map(|(entry, _)| entry).collect();
-        let surviving_inodes: BTreeSet<InodeId> =
+        let surviving_inodes: SortedSet<InodeId> =
             changed_entries.iter().filter_map(|entry| self.entries[*entry].durable).collect();
         for entry in changed_entries {
             if let Some(inode) = self.entries[entry].visible
@@ -109,7 +109,7 @@ impl Disk {
                 let path = self.entries[entry].path.clone();
                 // Treating the file as empty marks all its pending writes as lost.
                 let surviving_size = 0;
-                self.record_lost_content(inode, &path, &BTreeSet::new(), surviving_size);
+                self.record_lost_content(inode, &path, &SortedSet::new(), surviving_size);
             }
         }
     }
@@ -119,7 +119,7 @@ impl Disk {
         &mut self,
         inode: InodeId,
         path: &DiskPath,
-        dropped: &BTreeSet<Choice>,
+        dropped: &SortedSet<Choice>,
         size: usize,
     ) {
         let content = self.inodes[inode].file.as_ref().expect("only files have content");

@@ -61,6 +61,7 @@ use crate::plan::DiskProfile;
 use crate::plan::crash_model::CrashModel;
 use crate::plan::disk_model::{DiskModel, Eviction};
 use crate::random::RandomSource;
+use crate::sorted::SortedMap;
 use bytes::Bytes;
 use content::FileContent;
 use groundhog_engine::host::disk::{DiskPath, EntryKind, FileHandle};
@@ -69,7 +70,6 @@ use indexmap::IndexMap;
 use names::{Entry, NameChange};
 use operations::{Access, OpenFile};
 use rustc_hash::FxBuildHasher;
-use std::collections::BTreeMap;
 use stored_file::StoredFile;
 
 /// The maximum file size in bytes. A write beyond it fails with `NoSpace`.
@@ -140,11 +140,11 @@ pub struct Disk {
     name_index: IndexMap<DiskPath, EntryId, FxBuildHasher>,
     entries: Slab<Entry>,
     /// Pending name changes, by the operations that made them.
-    name_changes: BTreeMap<u64, NameChange>,
+    name_changes: SortedMap<u64, NameChange>,
     /// How many of them create or remove a directory.
     pending_directory_changes: usize,
     /// The open files and locks of the current incarnation.
-    handles: BTreeMap<FileHandle, OpenFile>,
+    handles: SortedMap<FileHandle, OpenFile>,
     last_handle: u64,
     /// The spellings of names. `None` if the volume is case-sensitive.
     spellings: Option<ignore_case::Spellings>,
@@ -182,9 +182,9 @@ impl Disk {
             inodes: Slab::new(),
             name_index: IndexMap::default(),
             entries: Slab::new(),
-            name_changes: BTreeMap::new(),
+            name_changes: SortedMap::new(),
             pending_directory_changes: 0,
-            handles: BTreeMap::new(),
+            handles: SortedMap::new(),
             last_handle: 0,
             spellings: None,
             count_filter: None,

@@ -12,9 +12,9 @@
 
 use super::{Disk, EntryId, InodeId, PENDING_NAMES_MAX};
 use crate::plan::DiskProfile;
+use crate::sorted::SortedSet;
 use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
 use smallvec::SmallVec;
-use std::collections::BTreeSet;
 
 /// One name in a directory.
 #[derive(Clone, Debug)]
@@ -234,7 +234,9 @@ impl Disk {
     /// Marks the directory's pending changes so that later flushes skip them, as a failed flush does.
     pub(super) fn fail_directory_flush(&mut self, directory: InodeId) {
         for operation in self.names_covered_by_flush(directory) {
-            self.name_changes.entry(operation).and_modify(|change| change.flush_failed = true);
+            if let Some(change) = self.name_changes.get_mut(&operation) {
+                change.flush_failed = true;
+            }
         }
     }
 
@@ -250,7 +252,7 @@ impl Disk {
     /// Makes a change durable together with every earlier change that it could depend on, as a write-back
     /// does.
     pub(super) fn settle_with_dependencies(&mut self, operation: u64) {
-        let mut dependencies = BTreeSet::new();
+        let mut dependencies = SortedSet::new();
         let mut work = vec![operation];
         while let Some(operation) = work.pop() {
             if dependencies.insert(operation) {

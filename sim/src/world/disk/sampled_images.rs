@@ -5,7 +5,8 @@
 
 use super::{Choice, CrashStates, Disk, Images, IsDeletedUnread, Request};
 use crate::plan::{Dice, Survivors};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::sorted::SortedSet;
+use std::collections::BTreeMap;
 
 /// Decides which changes survive in one of 2^`index_bits` samples.
 ///
@@ -23,7 +24,7 @@ struct Sample {
 impl Sample {
     /// Decides `choices`, and returns a function that reports whether one of them survives.
     fn decide(&mut self, choices: Vec<Choice>) -> impl FnMut(Choice) -> bool + use<> {
-        let mut kept = BTreeSet::new();
+        let mut kept = SortedSet::new();
         for choice in choices {
             let position = self.survivors.of;
             self.survivors.of += 1;

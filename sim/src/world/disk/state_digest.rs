@@ -13,12 +13,12 @@ use super::names::{Entry, NameChange};
 use super::operations::changes_the_disk;
 use super::stored_file::{SECTOR_BYTES, StoredFile};
 use super::{Disk, EntryId, InodeId, Request};
+use crate::sorted::SortedSet;
 use groundhog_engine::host::disk::{DiskPath, DiskRequest};
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use std::collections::BTreeSet;
 use std::fmt;
 
 /// Returns whether a boot deletes a path without reading it.
@@ -27,20 +27,20 @@ pub type IsDeletedUnread<'a> = &'a dyn Fn(&DiskPath) -> bool;
 /// The entries that can affect the next boot.
 pub(super) struct Scope {
     /// The entries that a boot reads.
-    pub(super) read: BTreeSet<EntryId>,
+    pub(super) read: SortedSet<EntryId>,
     /// `read`, plus the unread entries that still matter.
-    pub(super) relevant: BTreeSet<EntryId>,
+    pub(super) relevant: SortedSet<EntryId>,
     /// Directories in which a name that is read is certain to survive. In the others, it matters whether any
     /// name survives.
-    pub(super) dirs_with_read_names: BTreeSet<InodeId>,
+    pub(super) dirs_with_read_names: SortedSet<InodeId>,
 }
 
 impl Scope {
     pub(super) fn new(disk: &Disk, is_unread: IsDeletedUnread<'_>) -> Self {
         let is_read = |path: &DiskPath| path.as_str().is_empty() || !is_unread(path);
-        let mut read = BTreeSet::new();
+        let mut read = SortedSet::new();
         let mut unread_entries = Vec::new();
-        let mut dirs_with_read_names = BTreeSet::new();
+        let mut dirs_with_read_names = SortedSet::new();
         for (id, entry) in disk.entries.iter() {
             if !is_read(&entry.path) {
                 unread_entries.push(id);
@@ -173,8 +173,8 @@ impl Disk {
     pub fn state(&self, is_unread: IsDeletedUnread<'_>) -> State {
         let scope = Scope::new(self, is_unread);
         let mut state = State::default();
-        let mut dirs_with_read_names = BTreeSet::new();
-        let mut dirs_with_unread_names = BTreeSet::new();
+        let mut dirs_with_read_names = SortedSet::new();
+        let mut dirs_with_unread_names = SortedSet::new();
         for (path, id) in &self.name_index {
             let entry = &self.entries[*id];
             let Some(inode) = entry.visible else { continue };
@@ -225,8 +225,8 @@ impl Disk {
     pub(super) fn reachable_directories(
         &self,
         lookup: &dyn Fn(EntryId) -> Option<InodeId>,
-    ) -> BTreeSet<InodeId> {
-        let mut reachable = BTreeSet::from([self.root]);
+    ) -> SortedSet<InodeId> {
+        let mut reachable = SortedSet::from([self.root]);
         let mut work = vec![self.root];
         while let Some(parent) = work.pop() {
             for (id, entry) in self.entries.iter() {

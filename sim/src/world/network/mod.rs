@@ -29,10 +29,10 @@ pub use signal::{IDLE_TIMEOUT_NS, RETRY_NS, Signal, SignalArrival, SignalKind, U
 use crate::ledger::loss::LossCause;
 use crate::plan::LinkPlan;
 use crate::random::{Purpose, RandomSource};
+use crate::sorted::SortedMap;
 use crate::units::{FaultId, FrameNumber, NodeId, SimTime};
 use frame::{Frames, Transit};
 use link::{Direction, Link};
-use std::collections::BTreeMap;
 
 /// The maximum number of frames in flight or held in one direction of a link. Further frames are lost as
 /// [`LossCause::LANE_FULL`].
@@ -109,7 +109,7 @@ pub struct Network {
     frames: Frames,
     next_frame_number: u64,
     /// The links that each fault touches.
-    faults: BTreeMap<FaultId, Vec<u32>>,
+    faults: SortedMap<FaultId, Vec<u32>>,
     /// For each node, the number of active faults on its links. It saves looking at links that cannot be cut.
     fault_counts: Vec<u32>,
 }
@@ -124,7 +124,7 @@ impl Network {
             ready: vec![false; nodes],
             frames: Frames::new(),
             next_frame_number: 0,
-            faults: BTreeMap::new(),
+            faults: SortedMap::new(),
             fault_counts: vec![0; nodes],
         };
         plan.iter().for_each(|link| network.add(Link::new(link.clone())));

@@ -3,8 +3,8 @@
 //! Invariants read these times through `View::delayed_until`, so that they do not blame a protection for a
 //! delay that a fault caused.
 
+use crate::sorted::SortedMap;
 use crate::units::{NodeId, SimTime};
-use std::collections::BTreeMap;
 
 /// The delays of one node, from crashes and from faults of its disk or processor.
 #[derive(Debug, Default)]
@@ -46,7 +46,7 @@ impl NodeDelays {
 /// When the last delayed frame between two nodes arrives or is given up. The key has the lower node first.
 #[derive(Debug, Default)]
 pub(crate) struct LinkDelays {
-    until_by_pair: BTreeMap<(NodeId, NodeId), SimTime>,
+    until_by_pair: SortedMap<(NodeId, NodeId), SimTime>,
 }
 
 impl LinkDelays {

@@ -21,12 +21,12 @@ use super::disk::{Disk, Stamp};
 use super::lifecycle::Status;
 use crate::ledger::effects::Effect;
 use crate::plan::Death;
+use crate::sorted::SortedMap;
 use crate::units::{FaultId, Life, NodeId, SimTime};
 use clocks::ClockHistory;
 use delays::NodeDelays;
 use groundhog_engine::host::disk::DiskPath;
 use reads::Reads;
-use std::collections::BTreeMap;
 
 #[derive(Debug)]
 struct LoggedEffect {
@@ -40,7 +40,7 @@ struct LoggedEffect {
 #[derive(Debug)]
 pub(super) struct NodeRecord {
     /// By file, oldest first. Unlike the disk's own state, this survives the restore of a backup.
-    effects: BTreeMap<DiskPath, Vec<LoggedEffect>>,
+    effects: SortedMap<DiskPath, Vec<LoggedEffect>>,
     pub reads: Reads,
     pub clocks: ClockHistory,
     pub delays: NodeDelays,
@@ -53,7 +53,7 @@ impl NodeRecord {
         let mut clocks = ClockHistory::default();
         clocks.push(SimTime(0), clock);
         Self {
-            effects: BTreeMap::new(),
+            effects: SortedMap::new(),
             reads: Reads::default(),
             clocks,
             delays: NodeDelays::default(),

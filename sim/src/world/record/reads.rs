@@ -7,6 +7,7 @@
 
 use crate::ledger::effects::{Effect, FileVersion, LoadedRecord};
 use crate::plan::DiskOperation;
+use crate::sorted::SortedMap;
 use crate::units::{Life, NodeId};
 use crate::world::World;
 use crate::world::disk::{Disk, Request, kept};
@@ -14,7 +15,6 @@ use crate::world::lifecycle::Status;
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath};
 use groundhog_engine::host::observe::RecordName;
 use groundhog_engine::store::name::{FileName, with_record_path};
-use std::collections::BTreeMap;
 
 /// One record in the latest listing of the store.
 #[derive(Debug, Default)]
@@ -28,10 +28,10 @@ struct ListedRecord {
 #[derive(Debug, Default)]
 pub(in crate::world) struct Reads {
     /// The store as the current boot found it. `None` until the boot lists it.
-    store: Option<BTreeMap<RecordName, ListedRecord>>,
+    store: Option<SortedMap<RecordName, ListedRecord>>,
     /// The damage that reads have encountered, by effect number, with the latest boot that encountered it.
     /// Only unavoidable damage is kept, to which even a correct program loses data.
-    damage: BTreeMap<u64, (Life, Effect)>,
+    damage: SortedMap<u64, (Life, Effect)>,
 }
 
 impl Reads {
@@ -71,7 +71,7 @@ impl Reads {
     /// Remembers the records and markers in a listing of the store's directory.
     fn list_store(&mut self, answer: &DiskAnswer) {
         let DiskAnswer::Entries(entries) = answer else { return };
-        let store = self.store.insert(BTreeMap::new());
+        let store = self.store.insert(SortedMap::new());
         for entry in entries {
             match FileName::parse(&entry.name) {
                 FileName::Record(name) => _ = store.entry(name).or_default(),

@@ -9,6 +9,7 @@ use crate::program::prelude::*;
 use crate::program::settle_time::packet_bytes;
 use crate::protections::guard::Config;
 use crate::protections::guard::calls::Call;
+use crate::sorted::SortedMap;
 use groundhog_engine::guard::events::GuardEvent;
 use groundhog_engine::host::observe::CommitEvent;
 
@@ -30,7 +31,7 @@ pub(super) struct CommitCost {
     /// An upper bound on the processor time for one signature.
     signature_ns: u64,
     /// The allowance of each incarnation that has become ready.
-    allowances: BTreeMap<(NodeId, Life), Allowance>,
+    allowances: SortedMap<(NodeId, Life), Allowance>,
 }
 
 impl CommitCost {

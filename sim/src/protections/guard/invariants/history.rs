@@ -15,6 +15,7 @@ use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::program::settle_time::packet_bytes;
 use crate::protections::guard::{Config, Observed};
+use crate::sorted::SortedMap;
 use crate::world::network::REPLAYED;
 use groundhog_engine::host::observe::RecordName;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -123,16 +124,16 @@ struct Receiver {
     clock_set_at: Option<SimTime>,
     disk_failed: bool,
     /// The sequences received from each counter of each sender.
-    counters: BTreeMap<CounterId, Sequences>,
+    counters: SortedMap<CounterId, Sequences>,
     /// The quarantine of each sender that has declared a durable counter to this boot.
-    migrations: BTreeMap<NodeId, MigrationQuarantine>,
+    migrations: SortedMap<NodeId, MigrationQuarantine>,
     /// When each sender was first accepted after its upgrade quarantine.
-    quarantine_ended_at: BTreeMap<NodeId, SimTime>,
+    quarantine_ended_at: SortedMap<NodeId, SimTime>,
     /// See [`Decision::damaged_at`].
-    damaged_at: BTreeMap<NodeId, SimTime>,
+    damaged_at: SortedMap<NodeId, SimTime>,
     messages: FxHashMap<MessageId, Copies>,
     /// For each sender, its arrivals that were not refused because the table was full.
-    arrivals_by_sender: BTreeMap<NodeId, u64>,
+    arrivals_by_sender: SortedMap<NodeId, u64>,
 }
 
 /// The quarantine of a sender that has moved to a durable counter.

@@ -8,6 +8,7 @@ use crate::invariants::InvariantKind;
 use crate::ledger::mask::{EventMask, event_kinds};
 use crate::program::prelude::*;
 use crate::protections::guard::calls::Step;
+use crate::sorted::SortedMap;
 use groundhog_engine::guard::conduct::Standing;
 use groundhog_engine::guard::events::GuardEvent;
 use groundhog_engine::identity::Did;
@@ -62,7 +63,7 @@ impl Reputation {
 #[derive(Default)]
 pub(super) struct Standings {
     /// The penalised peers of each node. A guard keeps them only in memory, so a crash clears them.
-    reputations: BTreeMap<NodeId, BTreeMap<Did, Reputation>>,
+    reputations: SortedMap<NodeId, SortedMap<Did, Reputation>>,
 }
 
 impl Judge for Standings {

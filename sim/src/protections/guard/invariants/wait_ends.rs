@@ -8,6 +8,7 @@ use super::history::{Decision, History};
 use super::shared_history::SharedHistory;
 use crate::ledger::mask::EventMask;
 use crate::program::prelude::*;
+use crate::sorted::SortedMap;
 
 /// A receiver and a sender, in that order.
 type Pair = (NodeId, NodeId);
@@ -32,10 +33,10 @@ enum OutageEnd {
 pub(super) struct WaitEnds {
     history: SharedHistory,
     /// The current boot number of each node.
-    boots: BTreeMap<NodeId, u64>,
-    outages: BTreeMap<Pair, Outage>,
+    boots: SortedMap<NodeId, u64>,
+    outages: SortedMap<Pair, Outage>,
     /// The receiver's last boot in which it accepted a message of the sender.
-    last_accepting_boot: BTreeMap<Pair, u64>,
+    last_accepting_boot: SortedMap<Pair, u64>,
     /// The report's table, by boot number.
     rows: BTreeMap<u64, Vec<Cell>>,
 }

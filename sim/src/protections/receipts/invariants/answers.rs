@@ -5,6 +5,7 @@
 
 use super::{ReceiverStep, SECOND_NS, Step, Timing, receiver_step};
 use crate::program::prelude::*;
+use crate::sorted::SortedMap;
 use crate::words::counted;
 use crate::world::network::REPLAYED;
 use groundhog_engine::receipts::Counters;
@@ -15,7 +16,7 @@ use std::any::Any;
 #[derive(Debug, Default)]
 pub struct AnsweredFirst {
     timing: Timing,
-    messages: BTreeMap<(NodeId, MessageId), CopyCounts>,
+    messages: SortedMap<(NodeId, MessageId), CopyCounts>,
 }
 
 /// Counts for the copies of one message in one boot of a node.
@@ -47,7 +48,7 @@ impl Judge for AnsweredFirst {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Event::Died { node, .. } = event {
             // A crash loses the messages that were acknowledged but not finished.
-            for (_, copies) in self.messages.extract_if(.., |(owner, _), _| owner == node) {
+            for (_, copies) in self.messages.remove_matching(|(owner, _), _| owner == node) {
                 let answered_but_unfinished = copies.answered.saturating_sub(copies.finished);
                 for _ in 0..answered_but_unfinished {
                     found.tolerated("answered-and-lost");
@@ -147,7 +148,7 @@ pub(super) const HELD_AND_HANDLED: &str = "receipts/held-and-handled";
 #[derive(Debug, Default)]
 pub struct AbandonedCounted {
     /// The number of messages that each node has abandoned in its current boot.
-    abandoned: BTreeMap<NodeId, u64>,
+    abandoned: SortedMap<NodeId, u64>,
 }
 
 impl Judge for AbandonedCounted {

@@ -7,6 +7,7 @@ use super::{
     MAX_JITTER, RETRY_DELAYS, ReceiverStep, Step, Timing, is_early, is_overdue, note, receiver_step,
 };
 use crate::program::prelude::*;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::words::counted;
 use rustc_hash::FxHashMap;
 
@@ -21,7 +22,7 @@ type AttemptKey = (MessageId, u32);
 pub struct EachAttemptOnce {
     /// The size of the seen table.
     capacity: usize,
-    nodes: BTreeMap<NodeId, ArrivalOrder>,
+    nodes: SortedMap<NodeId, ArrivalOrder>,
     messages: FxHashMap<(NodeId, MessageId), HandlerRuns>,
 }
 
@@ -29,9 +30,9 @@ pub struct EachAttemptOnce {
 #[derive(Debug, Default)]
 struct ArrivalOrder {
     /// The arrival number of each attempt's latest copy, or [`EARLIER_BOOT`].
-    latest_arrival: BTreeMap<AttemptKey, u64>,
+    latest_arrival: SortedMap<AttemptKey, u64>,
     /// The arrival numbers in `latest_arrival` that belong to this boot.
-    arrivals_this_boot: BTreeSet<u64>,
+    arrivals_this_boot: SortedSet<u64>,
     /// The number of accepted copies so far. Arrivals are numbered from 1.
     arrival_count: u64,
 }
@@ -150,9 +151,9 @@ pub struct Retries {
     timing: Timing,
     sent_at: FxHashMap<AttemptKey, SimTime>,
     /// The number of second attempts by their exact delay after the first.
-    first_retry_gaps_ns: BTreeMap<u64, u32>,
+    first_retry_gaps_ns: SortedMap<u64, u32>,
     /// By attempt number, counted from 1.
-    stats_by_attempt: BTreeMap<u64, AttemptStats>,
+    stats_by_attempt: SortedMap<u64, AttemptStats>,
 }
 
 /// Statistics of all attempts with the same attempt number.

@@ -9,6 +9,7 @@
 use super::{ReceiverStep, SECOND_NS, Step, Timing, note, receiver_step};
 use crate::invariants::ClockSpan;
 use crate::program::prelude::*;
+use crate::sorted::SortedMap;
 use crate::units::FrameNumber;
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -35,9 +36,9 @@ pub struct LoadFalls {
     seen_capacity: u64,
     /// Each message that has arrived, with its receiver.
     accepted_messages: FxHashSet<(NodeId, MessageId)>,
-    nodes: BTreeMap<NodeId, NodeLoad>,
+    nodes: SortedMap<NodeId, NodeLoad>,
     /// The rows of the report's table, by simulated minute.
-    minutes: BTreeMap<u64, MinuteStats>,
+    minutes: SortedMap<u64, MinuteStats>,
 }
 
 /// The work of all nodes in one simulated minute.

@@ -7,6 +7,7 @@
 use super::{Timing, is_overdue, note};
 use crate::ledger::loss::LossCause;
 use crate::program::prelude::*;
+use crate::sorted::{SortedMap, SortedSet};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 /// The coverage point for a node that recovers from a full wait table.
@@ -26,9 +27,9 @@ pub struct SendsEnd {
     /// The size of the wait table.
     max_waits: usize,
     /// The start time of each send in progress.
-    started_at: BTreeMap<(NodeId, MessageId), SimTime>,
+    started_at: SortedMap<(NodeId, MessageId), SimTime>,
     /// The nodes that have refused a send and have not had a prompt acknowledgement since.
-    refusing_nodes: BTreeSet<NodeId>,
+    refusing_nodes: SortedSet<NodeId>,
 }
 
 #[cfg(test)]

@@ -17,13 +17,13 @@ use crate::plan::Dice;
 use crate::program::Peer;
 use crate::protections::probe_host::probe_host;
 use crate::protections::probes::{self, flip_bit, near_width, numbered_id, one_of};
+use crate::sorted::SortedSet;
 use bytes::Bytes;
 use device::{ProbeDevice, SCRIPTS, Script, WrittenAttempt};
 use futures_util::future::pending;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::frame::Frame;
 use groundhog_engine::receipts::{Attempt, Jitter, Kind, Message, MessageId, Sender};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -66,7 +66,7 @@ pub(super) async fn run(peer: Peer, config: Config) {
         dice: probes::dice(&peer, "receipts probes"),
         receipts: Arc::new(receipts),
         earlier_attempts: Vec::new(),
-        sends_without_receipt: BTreeSet::new(),
+        sends_without_receipt: SortedSet::new(),
         id_count: 0,
         copy_count: 0,
         peer,
@@ -104,7 +104,7 @@ struct Prober {
     /// The attempts of earlier probes, in both directions.
     earlier_attempts: Vec<Attempt>,
     /// Sends that expected no receipt. The model could not tell two of them with the same key apart.
-    sends_without_receipt: BTreeSet<(Did, MessageId)>,
+    sends_without_receipt: SortedSet<(Did, MessageId)>,
     /// The number of fresh message ids so far.
     id_count: u32,
     /// The number of messages delivered so far, which is the [`CopyTag`] of the next.

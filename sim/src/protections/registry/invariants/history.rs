@@ -6,6 +6,7 @@
 use crate::program::prelude::*;
 use crate::protections::registry::Config;
 use crate::protections::registry::Observed::{self, Answered, Checked};
+use crate::sorted::{SortedMap, SortedSet};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -119,7 +120,7 @@ struct History {
     /// The decision in the last event.
     latest_decision: Option<Decision>,
     config: Config,
-    registries: BTreeMap<RegistryKey, RegistryHistory>,
+    registries: SortedMap<RegistryKey, RegistryHistory>,
     /// The `Checked` event that precedes the next decision.
     checked: Option<Observed>,
 }
@@ -139,11 +140,11 @@ struct RegistryHistory {
     /// The latest handling of each message.
     handled: FxHashMap<MessageId, Handled>,
     /// The reserved ids, each after its expiry in seconds, so that they are ordered by expiry.
-    held_ids: BTreeSet<(u32, MessageId)>,
+    held_ids: SortedSet<(u32, MessageId)>,
     /// Messages that were refused because the registry was full.
     refused_as_full: FxHashSet<MessageId>,
     /// The newest certificate number of each author.
-    newest_certificates: BTreeMap<NodeId, u64>,
+    newest_certificates: SortedMap<NodeId, u64>,
 }
 
 impl History {

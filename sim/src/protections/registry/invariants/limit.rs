@@ -3,10 +3,11 @@
 
 use super::history::{Decision, SharedHistory};
 use crate::program::prelude::*;
+use crate::sorted::SortedMap;
 use crate::words::counted;
 
 /// For each message, whether it was handled (`true`) or only refused as `full` (`false`).
-type Outcomes = BTreeMap<MessageId, bool>;
+type Outcomes = SortedMap<MessageId, bool>;
 
 /// Numbers of messages.
 #[derive(Default)]
@@ -22,7 +23,7 @@ pub(super) struct Limit {
     /// The configured limit, which labels the row of the report.
     limit: u64,
     /// By server, and then by author.
-    outcomes: BTreeMap<NodeId, BTreeMap<NodeId, Outcomes>>,
+    outcomes: SortedMap<NodeId, SortedMap<NodeId, Outcomes>>,
     was_ever_full: bool,
 }
 

@@ -3,16 +3,17 @@
 
 use crate::program::prelude::*;
 use crate::protections::registry::{Config, Observed};
+use crate::sorted::SortedMap;
 
 /// Checks that each submission gets exactly one answer.
 #[derive(Debug, Default)]
 pub(super) struct OneAnswer {
     /// By server and message, the decision time of each submission that has no answer yet.
-    unanswered: BTreeMap<(NodeId, MessageId), Vec<SimTime>>,
+    unanswered: SortedMap<(NodeId, MessageId), Vec<SimTime>>,
     /// The longest time that a handler sleeps.
     handler_ns: u64,
     /// The handler results, by server and message.
-    results: BTreeMap<(NodeId, MessageId), ResultsByPolicy>,
+    results: SortedMap<(NodeId, MessageId), ResultsByPolicy>,
 }
 
 /// The results for one message in the registry that keeps rejected ids, and in the one that releases them.

@@ -10,6 +10,7 @@ use crate::invariants::InvariantKind;
 use crate::program::prelude::*;
 use crate::protections::registry::Config;
 use crate::protections::registry::calls::{Admission, Authentication, Call, RegistryId, Step, Verdict};
+use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::registry::events::RegistryEvent;
 use groundhog_engine::registry::{self as engine, Certificate, Message, NotReserved, Rejection};
 use rustc_hash::FxHashSet;
@@ -31,7 +32,7 @@ pub const HANDLER_CANCELLED: &str = "registry/handler-cancelled";
 #[derive(Default)]
 pub struct MatchesModel {
     config: Config,
-    registries: BTreeMap<(NodeId, RegistryId), RegistryModel>,
+    registries: SortedMap<(NodeId, RegistryId), RegistryModel>,
     /// The ids that the engine has reported as expired during the current call.
     reported_expired: Vec<engine::MessageId>,
 }
@@ -98,7 +99,7 @@ struct NewestCertificate {
 #[derive(Default)]
 struct RegistryModel {
     /// The ids that count against the limit, ordered by their expiry in seconds. An id determines its expiry.
-    reserved: BTreeSet<(u32, engine::MessageId)>,
+    reserved: SortedSet<(u32, engine::MessageId)>,
     /// Reserved ids whose handlers are running.
     running: FxHashSet<engine::MessageId>,
     /// Expired ids whose handlers are still running.
@@ -106,7 +107,7 @@ struct RegistryModel {
     /// The ids that have expired during the current call.
     expired: Vec<engine::MessageId>,
     /// By the signer's key.
-    newest_certificates: BTreeMap<[u8; 32], NewestCertificate>,
+    newest_certificates: SortedMap<[u8; 32], NewestCertificate>,
     /// After the first difference, the model no longer describes the registry.
     has_diverged: bool,
 }
@@ -213,7 +214,8 @@ impl RegistryModel {
     ) -> Result<(), NotReserved> {
         // The smallest entry that is still valid. All entries before it have expired.
         let first_valid = (u32::try_from(now_s).unwrap_or(u32::MAX), engine::MessageId([0; 32]));
-        for (_, expired) in self.reserved.extract_if(..first_valid, |_| true) {
+        while let Some(&(_, expired)) = self.reserved.first().filter(|oldest| **oldest < first_valid) {
+            self.reserved.pop_first();
             self.expired.push(expired);
             if self.running.remove(&expired) {
                 self.overdue.insert(expired);

@@ -6,9 +6,9 @@
 use super::submission::{IdWord, Submission};
 use crate::program::{Message, Peer};
 use crate::protections::registry::{Config, LATE_COPY_INTERVAL_MS};
+use crate::sorted::SortedSet;
 use groundhog_engine::host::Work;
 use groundhog_engine::identity::signing::{KeyPair, Signature};
-use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -20,7 +20,7 @@ pub(crate) struct Client {
     /// The number of the next message.
     next_number: AtomicU64,
     /// The submissions that have a final answer, as the message number and `releases_rejected`.
-    settled: Mutex<BTreeSet<(u64, bool)>>,
+    settled: Mutex<SortedSet<(u64, bool)>>,
 }
 
 impl Client {

@@ -11,11 +11,11 @@ use crate::ledger::event::{MessageSuffix, Observation};
 use crate::program::{Packet, Peer};
 use crate::protections::registry::Config;
 use crate::protections::registry::calls::{self, RegistryId, Verdict, wall_s};
+use crate::sorted::SortedMap;
 use crate::units::{self, Life, NodeId};
 use groundhog_engine::host::Work;
 use groundhog_engine::host::observe::{Reported, Whose};
 use groundhog_engine::registry::{Certificate, MessageId, Registry, RegistryConfig, Rejection, WhenRejected};
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -87,9 +87,9 @@ struct ConnectionId {
 pub(crate) struct Server {
     application: Application,
     /// The registries, by whether they release the ids of rejected messages.
-    registries: BTreeMap<bool, Registry>,
+    registries: SortedMap<bool, Registry>,
     /// Each connection has a clone of its registry.
-    connections: BTreeMap<ConnectionId, Arc<Registry>>,
+    connections: SortedMap<ConnectionId, Arc<Registry>>,
 }
 
 /// The application that authenticates, handles and answers submissions.
@@ -98,20 +98,20 @@ struct Application {
     peer: Peer,
     config: Config,
     /// The number of handler runs for each message and registry.
-    handler_runs: Arc<Mutex<BTreeMap<(MessageId, bool), u64>>>,
+    handler_runs: Arc<Mutex<SortedMap<(MessageId, bool), u64>>>,
 }
 
 impl Server {
     pub fn new(peer: &Peer, config: Config) -> Self {
         let Config { max_entries, max_lifetime_s, .. } = config;
-        let mut registries = BTreeMap::new();
+        let mut registries = SortedMap::new();
         for &releases_rejected in config.release_policies() {
             let when_rejected = if releases_rejected { WhenRejected::Release } else { WhenRejected::Keep };
             let config = RegistryConfig { max_entries, max_lifetime_s, when_rejected, bugs: peer.bugs() };
             registries.insert(releases_rejected, Registry::new(peer.host(), config));
         }
         let application = Application { peer: peer.clone(), config, handler_runs: Arc::default() };
-        Self { application, registries, connections: BTreeMap::new() }
+        Self { application, registries, connections: SortedMap::new() }
     }
 
     /// Starts a task that processes an arrived packet concurrently with all others.

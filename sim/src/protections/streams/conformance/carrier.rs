@@ -6,12 +6,12 @@
 //! and the call continues with an empty result.
 
 use super::Auditor;
+use crate::sorted::SortedMap;
 use bytes::Bytes;
 use groundhog_engine::identity::Did;
 use groundhog_engine::streams::inbox::{Carrier, CarrierConfig, HoldRefused, PushedOut};
 use groundhog_engine::streams::window::Digest;
 use groundhog_engine::units::WallMs;
-use std::collections::BTreeMap;
 use std::ops::Deref;
 
 const MAX_MAILS_PER_INBOX: usize = 64;
@@ -30,7 +30,7 @@ pub struct CheckedCarrier {
     auditor: Auditor,
     config: CarrierConfig,
     /// The model's inbox for each destination, oldest mail first.
-    inboxes: BTreeMap<Did, Vec<StoredMail>>,
+    inboxes: SortedMap<Did, Vec<StoredMail>>,
     stored_bytes: u64,
 }
 
@@ -47,7 +47,7 @@ type HoldResult = Result<Vec<PushedOut>, HoldRefused>;
 
 impl CheckedCarrier {
     pub const fn new(config: CarrierConfig, auditor: Auditor) -> Self {
-        Self { carrier: Carrier::new(config), auditor, config, inboxes: BTreeMap::new(), stored_bytes: 0 }
+        Self { carrier: Carrier::new(config), auditor, config, inboxes: SortedMap::new(), stored_bytes: 0 }
     }
 
     /// Stores a mail for the configured lifetime.

@@ -5,10 +5,10 @@
 //! receives.
 
 use super::Auditor;
+use crate::sorted::{SortedMap, SortedSet};
 use bytes::{Buf, Bytes};
 use groundhog_engine::identity::Did;
 use groundhog_engine::streams::link_local::{Epoch, NotActed};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The kind of an application message, followed by the length and name of the simulated namespace.
 const PREFIX: &[u8] = b"\x0c\x05onion";
@@ -58,12 +58,12 @@ pub struct NamespaceModel {
     /// The number of payloads sent so far.
     sent: u64,
     /// For each origin, the [`WINDOW_SIZE`] highest `(incarnation, number)` pairs that were acted on.
-    acted: BTreeMap<Did, BTreeSet<(u64, u64)>>,
+    acted: SortedMap<Did, SortedSet<(u64, u64)>>,
 }
 
 impl NamespaceModel {
     pub const fn new(epoch: Epoch, incarnation: u64, auditor: Auditor) -> Self {
-        Self { auditor, epoch, incarnation, sent: 0, acted: BTreeMap::new() }
+        Self { auditor, epoch, incarnation, sent: 0, acted: SortedMap::new() }
     }
 
     /// Checks the `data` that the engine built for the next payload, which is addressed to the receiver's

@@ -11,6 +11,7 @@
 use super::Auditor;
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
 use crate::protections::streams::model::specified::MAX_LIFETIME_MS;
+use crate::sorted::{SortedMap, SortedSet};
 use bytes::Bytes;
 use groundhog_engine::identity::Did;
 use groundhog_engine::streams::chunks::{Chunk, Envelope, Reassembly, ReassemblyLimits, cut};
@@ -18,7 +19,7 @@ use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::payload::Payload;
 use groundhog_engine::streams::transaction::TransactionId;
 use groundhog_engine::units::{Sequence, WallMs};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
 /// The chunk sizes, in bytes, into which a message may be split.
@@ -33,14 +34,14 @@ struct PartialMessage {
     header: (Sequence, u32, WallMs),
     expires: WallMs,
     /// The positions of the chunks that have arrived.
-    positions: BTreeSet<u32>,
+    positions: SortedSet<u32>,
     bytes: usize,
 }
 
 /// The reassembly state of one peer.
 #[derive(Default)]
 struct PeerModel {
-    partial: BTreeMap<MessageKey, PartialMessage>,
+    partial: SortedMap<MessageKey, PartialMessage>,
     /// The tombstones: completed messages and their expiry, newest first.
     completed: VecDeque<(MessageKey, WallMs)>,
 }
@@ -73,14 +74,14 @@ impl PeerModel {
 pub struct ReassemblyModel {
     auditor: Auditor,
     limits: ReassemblyLimits,
-    peers: BTreeMap<Did, PeerModel>,
+    peers: SortedMap<Did, PeerModel>,
     /// The total cost of all peers.
     cost_bytes: usize,
 }
 
 impl ReassemblyModel {
     pub const fn new(limits: ReassemblyLimits, auditor: Auditor) -> Self {
-        Self { auditor, limits, peers: BTreeMap::new(), cost_bytes: 0 }
+        Self { auditor, limits, peers: SortedMap::new(), cost_bytes: 0 }
     }
 
     /// Checks the engine's `outcome` for a verified chunk, and its state afterwards.
@@ -184,7 +185,7 @@ const fn empty_message(envelope: &Envelope) -> PartialMessage {
     PartialMessage {
         header: (envelope.sequence, envelope.chunk.total, envelope.issued),
         expires: envelope.issued.plus_ms(envelope.lifetime_ms),
-        positions: BTreeSet::new(),
+        positions: SortedSet::new(),
         bytes: 0,
     }
 }

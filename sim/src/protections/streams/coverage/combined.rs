@@ -10,6 +10,7 @@ use crate::plan::FaultKind;
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::protections::streams::model::stalls::Stall;
+use crate::sorted::SortedSet;
 use crate::units::REPLAYED;
 
 /// A bit set of conditions at one node.
@@ -75,7 +76,7 @@ struct NodeConditions {
     last_flood_arrival: Option<SimTime>,
     is_custody_stalled: bool,
     /// The stalls that have held up a message for this node. Some may have ended.
-    blocking_stalls: BTreeSet<FaultId>,
+    blocking_stalls: SortedSet<FaultId>,
 }
 
 /// Counts the points in `POINTS`.

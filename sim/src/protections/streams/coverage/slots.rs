@@ -4,12 +4,13 @@
 //! to each introducer. A quota keeps one record per stream, and a limited number of records per class.
 
 use crate::protections::streams::invariants::prelude::*;
+use crate::sorted::SortedSet;
 
 /// The slot and quota usage of one node.
 #[derive(Default)]
 pub struct NodeUsage {
     /// The slots that were above their floors after the latest new stream.
-    slots_above_floor: BTreeSet<Introducer>,
+    slots_above_floor: SortedSet<Introducer>,
     /// The streams that were charged to quotas in this incarnation, by class.
     quota_streams: [FxHashSet<StreamKey>; 4],
 }
@@ -42,7 +43,7 @@ impl Monitor for Slots {
                 let is_above_floor = |(introducer, charged): &(&Introducer, &u64)| {
                     matches!(introducer, Introducer::Slot(_)) && **charged > floor
                 };
-                let slots_above_floor: BTreeSet<_> =
+                let slots_above_floor: SortedSet<_> =
                     charged.filter(is_above_floor).map(|(introducer, _)| *introducer).collect();
                 let previously_above_floor = &mut self.at(node).slots_above_floor;
                 found.reached_if(!slots_above_floor.is_subset(previously_above_floor), Point::FloorCrossed);

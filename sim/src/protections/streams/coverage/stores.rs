@@ -4,6 +4,7 @@
 //! may have no effect, so it counts only when its node reports the expected effect.
 
 use crate::protections::streams::invariants::prelude::*;
+use crate::sorted::SortedSet;
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::events::CustodyStall;
 
@@ -13,12 +14,12 @@ struct NodeStore {
     /// Acts that have begun, but whose effect has not been observed yet.
     pending_acts: Vec<StoreAct>,
     /// Records that this incarnation has reported as missing after an act removed one.
-    missing: BTreeSet<RecordName>,
+    missing: SortedSet<RecordName>,
     custody_is_full: bool,
     /// Whether the store was removed while custody was full, and no mail has been admitted since.
     was_removed_while_custody_full: bool,
     /// Batches that retire streams and are not durable yet.
-    retiring_batches: BTreeSet<BatchNumber>,
+    retiring_batches: SortedSet<BatchNumber>,
 }
 
 /// Counts the coverage points of store acts and retirement.

@@ -10,6 +10,7 @@ use crate::ledger::names::{AccountOf, Names};
 use crate::ledger::observer::{Subject, Subjects as SubjectFinder};
 use crate::protections::streams::model::prelude::*;
 use crate::protections::streams::{FrameName, Replay};
+use crate::sorted::SortedMap;
 use groundhog_engine::host::observe::TransitionNumber;
 
 /// How many of a node's batches to remember: those that can still be written, and a few that have ended.
@@ -18,9 +19,9 @@ const BATCHES_KEPT: u64 = 8;
 /// The streams of the records, transitions and batches that one node's engine has reported.
 #[derive(Debug, Default)]
 struct EngineStreams {
-    records: BTreeMap<RecordName, Subject>,
-    transitions: BTreeMap<TransitionNumber, Subject>,
-    batches: BTreeMap<BatchNumber, Vec<Subject>>,
+    records: SortedMap<RecordName, Subject>,
+    transitions: SortedMap<TransitionNumber, Subject>,
+    batches: SortedMap<BatchNumber, Vec<Subject>>,
 }
 
 /// When, by which node and to which node a planned replay is sent.
@@ -34,11 +35,11 @@ struct ReplayKey {
 /// Maps the events of one run to the streams that they concern.
 #[derive(Debug, Default)]
 pub struct Subjects {
-    messages: BTreeMap<MessageId, Subject>,
+    messages: SortedMap<MessageId, Subject>,
     /// The streams of the planned replays that were not sent yet. Each list is in reverse order of the
     /// actions, so that `pop` returns the next one.
-    planned_replays: BTreeMap<ReplayKey, Vec<Subject>>,
-    replayed_frames: BTreeMap<FrameNumber, Subject>,
+    planned_replays: SortedMap<ReplayKey, Vec<Subject>>,
+    replayed_frames: SortedMap<FrameNumber, Subject>,
     engines: PerNode<EngineStreams>,
     /// The result for the current event. The buffer is reused.
     event_streams: Vec<Subject>,
@@ -47,7 +48,7 @@ pub struct Subjects {
 impl Subjects {
     /// Creates the state for a new run of `plan`.
     pub fn new(plan: &Plan) -> Self {
-        let mut planned_replays: BTreeMap<ReplayKey, Vec<Subject>> = BTreeMap::new();
+        let mut planned_replays: SortedMap<ReplayKey, Vec<Subject>> = SortedMap::new();
         for action in plan.actions.iter().rev() {
             if let Act::Replay(Replay { frame, to, .. }) = &action.act {
                 let FrameName { origin, destination, class, .. } = *frame;
@@ -153,7 +154,9 @@ impl EngineStreams {
                 streams.dedup();
                 event_streams.extend(&*streams);
                 let oldest = BatchNumber(batch.0.saturating_sub(BATCHES_KEPT));
-                self.batches = self.batches.split_off(&oldest);
+                while self.batches.first_key_value().is_some_and(|(first, _)| *first < oldest) {
+                    self.batches.pop_first();
+                }
             }
             Report::Commit(CommitEvent::Step { batch, .. })
             | Report::Commit(CommitEvent::BatchDurable { batch })

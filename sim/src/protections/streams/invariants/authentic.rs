@@ -8,6 +8,7 @@
 
 use super::prelude::*;
 use crate::protections::streams::{Flood, Forgery};
+use crate::sorted::SortedMap;
 use groundhog_engine::identity::Did;
 
 /// Checks each arrival against the accounts that send only forgeries.
@@ -26,7 +27,7 @@ impl Monitor for Authentic {
 
     fn begin(&mut self, plan: &Plan) -> bool {
         // Collect the accounts that send forgeries.
-        let mut forged = BTreeMap::new();
+        let mut forged = SortedMap::new();
         for action in &plan.actions {
             if let Act::Flood(flood @ Flood { forgery: Some(forgery), .. }) = &action.act {
                 forged.extend(accounts(flood).map(|account| (account, (flood, *forgery))));

@@ -14,6 +14,7 @@ use super::prelude::*;
 use crate::invariants::EffectKind;
 use crate::protections::streams::model::fair_claim::fair_share;
 use crate::protections::streams::model::stores::changed_record;
+use crate::sorted::SortedSet;
 
 pub use crate::protections::streams::model::refusals::{CAPACITY, SPENT, UNAVAILABLE};
 
@@ -86,7 +87,7 @@ fn records_without_file(node: NodeId, now: &Now<'_>) -> u64 {
     let removed =
         effects.iter().filter(|effect| effect.kind == EffectKind::Removed).filter_map(changed_record);
     let bad = now.store(node).into_iter().flat_map(|store| store.bad.keys().copied());
-    let records: BTreeSet<RecordName> = removed.chain(bad).collect();
+    let records: SortedSet<RecordName> = removed.chain(bad).collect();
     records.into_iter().filter(|record| now.view.visible_image(node, *record) == RecordImage::Absent).count()
         as u64
 }

@@ -16,6 +16,7 @@ use super::prelude::*;
 use crate::protections::streams::model::deliveries::{DeliveryStatus, STILL_HELD};
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
 use crate::protections::streams::world::SET_UP_BEFORE_MS;
+use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::host::disk::DiskErrorKind;
 
 /// The tolerated deviation for a valid message or delegation that a wrong clock made look expired or not yet
@@ -45,19 +46,19 @@ pub struct Delivered {
     settled_at: Option<SimTime>,
     due: Vec<DueMessage>,
     /// Messages that failed while their node's store was at its byte budget.
-    over_budget: BTreeSet<MessageId>,
+    over_budget: SortedSet<MessageId>,
     /// Nodes with a disk error that has not failed a batch yet. The batch's other operations can take any
     /// time.
-    failing_nodes: BTreeSet<NodeId>,
+    failing_nodes: SortedSet<NodeId>,
     /// The latest disk error of each node, or the failure that it caused.
-    rolled_back_at: BTreeMap<NodeId, SimTime>,
+    rolled_back_at: SortedMap<NodeId, SimTime>,
     /// For each message that failed with a batch, `rolled_back_at` of its node at that time.
-    failed_messages: BTreeMap<MessageId, SimTime>,
+    failed_messages: SortedMap<MessageId, SimTime>,
     /// Messages that a window refused because a fault had made their sender reuse the sequence, with that
     /// deviation.
-    reused_sequences: BTreeMap<MessageId, &'static str>,
+    reused_sequences: SortedMap<MessageId, &'static str>,
     /// When and why each message last failed verification or reassembly.
-    rejections: BTreeMap<MessageId, (SimTime, &'static str)>,
+    rejections: SortedMap<MessageId, (SimTime, &'static str)>,
 }
 
 impl Delivered {

@@ -15,6 +15,7 @@
 use super::excuses;
 use super::prelude::*;
 use crate::protections::streams::model::stored_records::WINDOW_SLOTS;
+use crate::sorted::{SortedMap, SortedSet};
 
 /// Checks the verdict on each honest first arrival.
 #[derive(Default)]
@@ -24,7 +25,7 @@ pub struct Honest {
     /// The highest sequence of a stream whose first arrival at its destination was not the honest one.
     highest_out_of_lane: DenseMap<RecordNumber, Option<u64>>,
     /// The streams that the plan sends over more than one route.
-    multi_route_streams: BTreeSet<StreamEndpoints>,
+    multi_route_streams: SortedSet<StreamEndpoints>,
 }
 
 impl Monitor for Honest {
@@ -32,7 +33,7 @@ impl Monitor for Honest {
 
     fn begin(&mut self, plan: &Plan) -> bool {
         let accounts = plan.accounts();
-        let mut routes = BTreeMap::new();
+        let mut routes = SortedMap::new();
         for action in &plan.actions {
             let Act::Send(burst) = &action.act else { continue };
             let stream = (accounts.of(action.node), accounts.of(burst.to), burst.class);

@@ -10,11 +10,12 @@
 
 use super::prelude::*;
 use crate::protections::streams::{Accounts, Route};
+use crate::sorted::SortedSet;
 
 /// Checks each dispatch, and each relay's store at restarts and at the end of the run.
 #[derive(Default)]
 pub struct RelayUnchanged {
-    relays: BTreeSet<NodeId>,
+    relays: SortedSet<NodeId>,
     /// Maps a second running copy of a node to the node whose account it uses.
     accounts: Accounts,
     /// The node at which each search request must end.

@@ -4,6 +4,7 @@
 //! its crashes, and at the end of the run.
 
 use super::*;
+use std::collections::BTreeMap;
 
 /// A node writes at most one batch while one more gathers.
 const MAX_BATCHES: u64 = 2;

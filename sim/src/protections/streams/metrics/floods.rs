@@ -5,6 +5,8 @@
 
 use super::*;
 use crate::figures::{Cell, add_row};
+use crate::sorted::{SortedMap, SortedSet};
+use std::collections::BTreeMap;
 
 const COLUMNS: &[&str] = &[
     "streams opened",
@@ -20,7 +22,7 @@ const COLUMNS: &[&str] = &[
 #[derive(Default)]
 struct Victim {
     /// The nodes that flood it. Each has its own connection and slot.
-    attackers: BTreeSet<NodeId>,
+    attackers: SortedSet<NodeId>,
     flood_streams_opened: u64,
     flood_streams_refused: u64,
     /// Refusals of honest new streams whose introducer was certainly below its floor.
@@ -32,7 +34,7 @@ struct Victim {
     /// The longest time from a refusal of an introducer's new stream until one was admitted again.
     longest_refusal_ns: u64,
     /// The introducers whose new streams are being refused, and since when.
-    refused_since: BTreeMap<Introducer, SimTime>,
+    refused_since: SortedMap<Introducer, SimTime>,
     /// The introducer of each unanswered arrival. An entry left by a crash is overwritten if the transaction
     /// arrives again.
     unanswered: FxHashMap<TransactionNumber, Introducer>,
@@ -41,7 +43,7 @@ struct Victim {
 /// Collects the counts of each flooded node.
 #[derive(Default)]
 pub struct Floods {
-    victims: BTreeMap<NodeId, Victim>,
+    victims: SortedMap<NodeId, Victim>,
 }
 
 impl Monitor for Floods {

@@ -17,13 +17,13 @@ use crate::protections::streams::event::link::LinkEvent;
 use crate::protections::streams::event::transaction::{Answer, MailStep};
 use crate::protections::streams::workload::link_features::PEERS;
 use crate::protections::streams::workload::mail::MAIL;
+use crate::sorted::SortedMap;
 use crate::units::NodeId;
 use groundhog_engine::streams::events::{Decision, EngineEvent};
 use groundhog_engine::streams::key::{Class, StreamKey};
 use groundhog_engine::streams::quota::LaneQuota;
 use groundhog_engine::streams::{RELAY_INBOX_MAX_MS, Tuning};
 use std::any::Any;
-use std::collections::BTreeMap;
 
 const SENDER_TABLE: Gauge = Gauge::new("sender-table", "sender table", "streams");
 const CONNECTION_SLOTS: Gauge = Gauge::new("connection-slots", "connection slots", "slots");
@@ -50,9 +50,9 @@ pub(crate) struct StreamsInstrument {
     leases: Leases<StreamKey>,
     /// The number of streams in each node's sender table. It is kept here because the table survives a crash,
     /// and a gauge's reading does not.
-    sender_streams: BTreeMap<NodeId, u64>,
+    sender_streams: SortedMap<NodeId, u64>,
     /// The quota use of each stream at each node.
-    quotas: BTreeMap<NodeId, BTreeMap<StreamKey, QuotaBuckets>>,
+    quotas: SortedMap<NodeId, SortedMap<StreamKey, QuotaBuckets>>,
     mail_latency: Latency,
 }
 
@@ -62,8 +62,8 @@ impl StreamsInstrument {
             config,
             tuning,
             leases: Leases::new(),
-            sender_streams: BTreeMap::new(),
-            quotas: BTreeMap::new(),
+            sender_streams: SortedMap::new(),
+            quotas: SortedMap::new(),
             mail_latency: Latency::default(),
         }
     }

@@ -6,6 +6,8 @@
 use super::*;
 use crate::figures::Span;
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
+use crate::sorted::SortedMap;
+use std::collections::BTreeMap;
 
 /// A custody stall that has not ended yet.
 struct OngoingStall {
@@ -19,7 +21,7 @@ struct OngoingStall {
 pub struct Mail {
     counts: BTreeMap<&'static str, u64>,
     /// Each node's current stall.
-    stalled: BTreeMap<NodeId, OngoingStall>,
+    stalled: SortedMap<NodeId, OngoingStall>,
     /// The stalls that have ended.
     stalls: Vec<Span>,
 }

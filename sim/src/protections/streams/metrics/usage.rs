@@ -4,6 +4,7 @@
 //! limit over all nodes.
 
 use super::*;
+use crate::sorted::SortedMap;
 use groundhog_engine::streams::TableUse;
 
 /// The numbers of a [`TableUse`], in the order of [`LIMITS`].
@@ -24,7 +25,7 @@ const LIMITS: [(&str, &str, &str); 6] = [
 pub struct Usage {
     slices: Slices,
     /// Each node's last report.
-    latest: BTreeMap<NodeId, UsePerLimit>,
+    latest: SortedMap<NodeId, UsePerLimit>,
     /// The peak use in each time slice.
     over_time: Vec<UsePerLimit>,
 }

@@ -12,7 +12,9 @@ use super::prelude::*;
 use crate::ledger::deliveries::{PerMessage, tally};
 use crate::protections::streams::event::link::{CHUNK_AFTER_COMPLETION, CHUNK_COMPLETES};
 use crate::protections::streams::event::transaction::MailGone;
+use crate::sorted::SortedMap;
 use groundhog_engine::streams::window::Digest;
+use std::collections::BTreeMap;
 
 /// The furthest stage that any copy of a message has reached.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,7 +59,7 @@ pub struct Deliveries {
     /// Each node's current incarnation, or `None` while it is down.
     incarnations: PerNode<Option<Life>>,
     /// The message of each transaction, if the plan has chunks.
-    message_by_digest: Option<BTreeMap<Digest, MessageId>>,
+    message_by_digest: Option<SortedMap<Digest, MessageId>>,
 }
 
 impl Deliveries {
@@ -75,7 +77,7 @@ impl Deliveries {
         Self {
             messages,
             incarnations: PerNode::default(),
-            message_by_digest: plan.config.links.chunks.map(|_| BTreeMap::new()),
+            message_by_digest: plan.config.links.chunks.map(|_| SortedMap::new()),
         }
     }
 

@@ -32,6 +32,7 @@ pub use crate::compat::renamed::streams::model::*;
 
 use super::{Burst, Route};
 use crate::plan::Fault;
+use crate::sorted::SortedSet;
 use batches::{Batches, NodeBatches};
 use deliveries::Deliveries;
 use interning::Interner;
@@ -42,6 +43,7 @@ use reference_quota::{DueCharge, ReferenceQuota};
 use reference_slots::ReferenceSlots;
 use signers::Signers;
 use stalls::Stall;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use store_acts::StoreActs;
 use store_budget::StoreBudget;
@@ -193,8 +195,8 @@ impl SharedModel {
         for restored in touched_records.iter().filter_map(|name| store.open.restored.get(name)) {
             self.numbers.intern_record(node, restored.stored.table(), restored.stored.key());
         }
-        let mut touched_streams = BTreeSet::new();
-        let mut mail_in_custody = BTreeSet::new();
+        let mut touched_streams = SortedSet::new();
+        let mut mail_in_custody = SortedSet::new();
         for name in touched_records {
             let Some(record) = self.numbers.of_name(node, name) else { continue };
             let (Table::Receiver, stream) = self.numbers.identity(record) else { continue };

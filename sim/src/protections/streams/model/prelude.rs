@@ -25,4 +25,4 @@ pub(crate) use groundhog_engine::streams::window::VerdictKind;
 pub(crate) use groundhog_engine::units::WallMs;
 pub(crate) use indexmap::IndexMap;
 pub(crate) use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
-pub(crate) use std::collections::{BTreeMap, BTreeSet};
+pub(crate) use std::collections::BTreeMap;

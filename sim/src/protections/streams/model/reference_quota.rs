@@ -9,6 +9,7 @@
 
 use super::prelude::*;
 use crate::protections::streams::Quota;
+use crate::sorted::SortedMap;
 use groundhog_engine::host::observe::{TransitionNumber, number as append_leb128};
 use groundhog_engine::streams::quota::{MessageLimit, QuotaCharge};
 
@@ -44,7 +45,7 @@ type UndoLog = Vec<(StreamKey, Option<Buckets>)>;
 /// The token buckets of one node, with the undo logs of its unfinished batches.
 #[derive(Clone, Debug, Default)]
 pub struct ReferenceQuota {
-    records: BTreeMap<StreamKey, Buckets>,
+    records: SortedMap<StreamKey, Buckets>,
     /// A charge whose transition has not been reported yet, so that its batch is not known.
     unattached: Option<(TransitionNumber, UndoLog)>,
     /// The undo logs of the charges that wait for the batch in flight, if there is one.

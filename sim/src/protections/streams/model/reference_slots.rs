@@ -16,8 +16,10 @@ pub use crate::compat::renamed::streams::reference_slots::*;
 use super::fair_claim::OverClaim;
 use super::interning::Interner;
 use super::prelude::*;
+use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::streams::slots::SlotIndex;
 use smallvec::SmallVec;
+use std::collections::BTreeMap;
 
 /// How long a spent stream may remain in the table. Each admission retires only a few, and clocks can be set
 /// back.
@@ -57,7 +59,7 @@ impl PendingArrival {
 /// Stream indices, ordered by spent time. A stream's key may be earlier than its real spent time, but never
 /// later. It is corrected only when it has passed, so that extending a stream does not have to update the
 /// set.
-type SpentSet = BTreeSet<(WallMs, usize)>;
+type SpentSet = SortedSet<(WallMs, usize)>;
 
 /// A connection has taken or freed a slot.
 enum ConnectionChange {
@@ -80,7 +82,7 @@ struct StreamCharge {
     spent_answered_early: Option<WallMs>,
     /// Other introducers that it may be charged to, because it may have restarted without an answer that
     /// shows it.
-    possible_introducers: BTreeSet<Introducer>,
+    possible_introducers: SortedSet<Introducer>,
 }
 
 /// A refusal of a new stream for lack of room, with upper bounds on its introducer's charges at that time.
@@ -137,7 +139,7 @@ pub struct ReferenceSlots {
     /// The number of streams that have restarted under a different introducer.
     introducer_moves: u64,
     /// The slots that have a connection.
-    occupied_slots: BTreeSet<SlotIndex>,
+    occupied_slots: SortedSet<SlotIndex>,
     /// The changes since the last arrival. They are applied at the next arrival, because its clock reading
     /// determines which streams still count.
     connection_changes: Vec<ConnectionChange>,
@@ -545,7 +547,7 @@ impl ReferenceSlots {
             Introducer::Slot(slot) => Some((slot, most.min(floor))),
             Introducer::Inbox | Introducer::Own | Introducer::Slotless => None,
         };
-        let mut free: BTreeMap<SlotIndex, u64> = self.at_most().filter_map(capped_slot_bound).collect();
+        let mut free: SortedMap<SlotIndex, u64> = self.at_most().filter_map(capped_slot_bound).collect();
         free.retain(|other, _| !self.occupied_slots.contains(other));
         // A slot that is in neither set has never been used, and so is empty.
         if free.len() + self.occupied_slots.len() < usize::from(limits.slots) {

@@ -8,6 +8,7 @@ pub use crate::compat::renamed::streams::store_acts::*;
 
 use super::prelude::*;
 use crate::protections::streams::RecordOf;
+use std::collections::BTreeMap;
 
 /// One act on a node's store.
 #[derive(Clone, Debug)]

@@ -8,6 +8,7 @@
 
 use super::prelude::*;
 use crate::invariants::{Effect, EffectKind, FileId, LoadedRecord};
+use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::store::name::FileName;
 
 /// A record that cannot be restored.
@@ -29,9 +30,9 @@ pub(crate) struct RestoredRecord {
 /// The result of an open. It is kept until the node is ready.
 #[derive(Default)]
 pub(crate) struct Open {
-    pub restored: BTreeMap<RecordName, RestoredRecord>,
+    pub restored: SortedMap<RecordName, RestoredRecord>,
     /// The incarnation of the previous open, and the bad records that it found.
-    pub previous: Option<(Life, BTreeMap<RecordName, BadRecord>)>,
+    pub previous: Option<(Life, SortedMap<RecordName, BadRecord>)>,
 }
 
 /// The model of one node's store.
@@ -41,7 +42,7 @@ pub(crate) struct Store {
     pub life: Life,
     pub open: Open,
     /// The records that the latest open could not restore.
-    pub bad: BTreeMap<RecordName, BadRecord>,
+    pub bad: SortedMap<RecordName, BadRecord>,
     /// The incarnation of the latest open.
     opened_in: Option<Life>,
     /// When the current incarnation became ready, if it has.
@@ -61,13 +62,13 @@ impl Store {
 
     /// Loads what the current boot has read, unless that is already done. Returns the records that a fault
     /// has touched, which may therefore contradict the node's earlier answers.
-    pub(super) fn load(&mut self, node: NodeId, view: &dyn View) -> BTreeSet<RecordName> {
+    pub(super) fn load(&mut self, node: NodeId, view: &dyn View) -> SortedSet<RecordName> {
         let previous_life = self.opened_in.replace(self.life);
         if previous_life == Some(self.life) {
-            return BTreeSet::new();
+            return SortedSet::new();
         }
         let previously_bad = std::mem::take(&mut self.bad);
-        let mut restored = BTreeMap::new();
+        let mut restored = SortedMap::new();
         for loaded in view.loaded_records(node) {
             match restore(&loaded) {
                 Ok(record) => _ = restored.insert(loaded.name, record),
@@ -77,7 +78,7 @@ impl Store {
                 }
             }
         }
-        let mut touched: BTreeSet<RecordName> =
+        let mut touched: SortedSet<RecordName> =
             previously_bad.keys().chain(self.bad.keys()).copied().collect();
         match previous_life {
             Some(life) => touched.extend(view.effects(node, life).iter().filter_map(changed_record)),

@@ -10,7 +10,7 @@
 use super::draft::prelude::*;
 use crate::plan::MAX_NODES;
 use crate::plan::generator::crashes::CRASHES;
-use std::collections::BTreeMap;
+use crate::sorted::SortedMap;
 use std::ops::RangeInclusive;
 
 section! {
@@ -125,7 +125,7 @@ fn recorded_bursts(draft: &Draft<'_>) -> Vec<RecordedBurst> {
     let mut bursts: Vec<PlannedBurst> =
         draft.bursts().filter(|planned| planned.at_us < draft.chaos_us).collect();
     bursts.sort_by_key(|planned| (planned.at_us, planned.from));
-    let mut next_sequences: BTreeMap<PlannedStream, u64> = BTreeMap::new();
+    let mut next_sequences: SortedMap<PlannedStream, u64> = SortedMap::new();
     let assign_sequences = |planned: PlannedBurst| {
         let next_sequence = next_sequences.entry(planned.stream()).or_default();
         let first_sequence = *next_sequence;

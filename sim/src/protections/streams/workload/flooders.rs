@@ -12,7 +12,7 @@ use super::draft::prelude::*;
 use super::flood_episodes;
 use crate::plan::traffic::TRAFFIC;
 use crate::protections::streams::{Flood, Forgery};
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 /// The first party number for the accounts that send out-of-band signals.
 const FIRST_SIGNALLING_PARTY: u32 = 1_000;
@@ -60,7 +60,7 @@ fn pick_parties(draft: &mut Draft<'_>) -> Vec<Party> {
     let on_ring = draft.ring.is_some();
     let mut dice = draft.dice("parties", 0);
     let count = draft.roll(&ADVERSARIES.parties, &mut dice);
-    let honest_nodes: BTreeSet<&NodeId> =
+    let honest_nodes: SortedSet<&NodeId> =
         draft.hubs.iter().flat_map(|hub| hub.spokes.iter().chain([&hub.node])).collect();
     let mut free_nodes: Vec<NodeId> =
         (0..draft.scenario.nodes as u16).map(NodeId).filter(|node| !honest_nodes.contains(node)).collect();

@@ -7,10 +7,10 @@ use super::draft::prelude::*;
 use crate::plan::check::ensure;
 use crate::plan::{Entry, PlanError};
 use crate::protections::streams::{Config, Flood};
+use crate::sorted::SortedMap;
 use crate::units::ActionId;
 use crate::words::{apart, counted};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 section! {
     /// Peers that violate the link protocol.
@@ -126,8 +126,8 @@ pub(crate) fn read_hostilities(
     plan: &plan::Plan,
     actions: &[Action],
     config: &Config,
-) -> Result<BTreeMap<ActionId, Hostility>, PlanError> {
-    let mut hostilities = BTreeMap::new();
+) -> Result<SortedMap<ActionId, Hostility>, PlanError> {
+    let mut hostilities = SortedMap::new();
     for (action, serialized) in actions.iter().zip(&plan.actions) {
         let Act::Flood(flood) = &action.act else { continue };
         if !is_hostile(&serialized.act) {

@@ -7,7 +7,7 @@
 
 use super::draft::prelude::*;
 use super::ring::RING;
-use std::collections::BTreeSet;
+use crate::sorted::SortedSet;
 
 section! {
     /// Bursts of messages.
@@ -207,7 +207,7 @@ fn sample_burst(draft: &Draft<'_>, dice: &mut Dice, template: Burst) -> Burst {
 
 /// Rotates each signer's delegated key during the fault period, every `load.rotate_every_ms` plus or minus a
 /// quarter.
-fn add_key_rotations(draft: &mut Draft<'_>, signers: &BTreeSet<NodeId>) {
+fn add_key_rotations(draft: &mut Draft<'_>, signers: &SortedSet<NodeId>) {
     for node in signers {
         let mut dice = draft.dice("rotation", u64::from(node.0));
         let every_us = draft.roll::<u64>(&LOAD.rotate_every_ms, &mut dice) * 1_000;
@@ -231,7 +231,7 @@ fn add_key_rotations(draft: &mut Draft<'_>, signers: &BTreeSet<NodeId>) {
 fn add_final_bursts(draft: &mut Draft<'_>) {
     // Keys rotate a quarter of the way into the fault-free period, and bursts start after a third of it.
     let settle_us = draft.end_us - draft.chaos_us;
-    let mut signers = BTreeSet::new();
+    let mut signers = SortedSet::new();
     let count = draft.count(&LOAD.after_quiesce_bursts, "after-quiesce");
     for (mut dice, burst_index) in draft.each(count, "after-quiesce").into_iter().zip(0..) {
         let BurstPath { sender, template, .. } = pick_path(draft, &mut dice, burst_index);

@@ -7,10 +7,10 @@
 use super::draft::PlannedStream;
 use crate::plan::LinkPlan;
 use crate::protections::streams::{Act, Action, Burst, Flood, Plan, RingPlan, Route};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::NodeId;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::lanes::FRAME_MAX_BYTES;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of one node's records that are assumed to be written in sequence: a batch in flight and
 /// the one that gathers behind it.
@@ -32,8 +32,8 @@ pub(crate) fn at_rest_us(plan: &Plan) -> u64 {
         plan,
         links: plan.links.iter().map(|link| ((link.a, link.b), link)).collect(),
         max_transit_ns: max_transit_ns(plan),
-        queues: BTreeMap::new(),
-        streams: BTreeMap::new(),
+        queues: SortedMap::new(),
+        streams: SortedMap::new(),
     };
     let mut last_sent_us = plan.quiesce_us;
     for action in &plan.actions {
@@ -112,12 +112,12 @@ enum Queue {
 struct Backlog<'a> {
     plan: &'a Plan,
     /// The listed links by their ends, lower id first.
-    links: BTreeMap<(NodeId, NodeId), &'a LinkPlan>,
+    links: SortedMap<(NodeId, NodeId), &'a LinkPlan>,
     max_transit_ns: u64,
     /// The time at which each queue finishes the work added so far, in microseconds.
-    queues: BTreeMap<Queue, u64>,
+    queues: SortedMap<Queue, u64>,
     /// The streams that each node sends, relays or receives.
-    streams: BTreeMap<NodeId, BTreeSet<PlannedStream>>,
+    streams: SortedMap<NodeId, SortedSet<PlannedStream>>,
 }
 
 impl Backlog<'_> {

@@ -11,12 +11,12 @@ use super::prelude::*;
 use super::sending::{Attack, QueuedFrame};
 use crate::accounts::derive_key;
 use crate::protections::streams::{Act, Flood, Forgery, Replay};
+use crate::sorted::SortedMap;
 use crate::world::clock::EPOCH_MS;
 use groundhog_engine::identity::signing::KeyPair;
 use groundhog_engine::streams::message::MessageKind;
 use groundhog_engine::streams::transaction::{Draft, Transaction, TransactionId};
 use groundhog_engine::units::{Sequence, WallMs};
-use std::collections::BTreeMap;
 
 /// Flood frames are numbered above any sequence number of the workload.
 const FIRST_FLOOD_SEQUENCE: u64 = 1 << 48;
@@ -34,7 +34,7 @@ pub const MAX_RECORDED_BYTES: usize = 64 << 20;
 #[derive(Clone, Debug)]
 pub struct Recorder {
     /// Has a key for each frame that an action replays. The value is `None` until the frame is recorded.
-    frames: BTreeMap<FrameName, Option<Bytes>>,
+    frames: SortedMap<FrameName, Option<Bytes>>,
     recorded_bytes: usize,
 }
 

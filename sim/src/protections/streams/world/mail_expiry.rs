@@ -5,14 +5,14 @@
 //! carrier is checked again.
 
 use super::prelude::*;
+use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::streams::inbox::PushedOut;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The time of the next check of each carrier that holds mail, indexed both ways.
 #[derive(Default)]
 pub(super) struct ExpiryIndex {
-    by_time: BTreeSet<(SimTime, NodeId)>,
-    by_carrier: BTreeMap<NodeId, SimTime>,
+    by_time: SortedSet<(SimTime, NodeId)>,
+    by_carrier: SortedMap<NodeId, SimTime>,
     /// The world's number of clock changes when the index was last used.
     clock_changes: u64,
 }
@@ -31,10 +31,10 @@ impl ExpiryIndex {
     }
 
     /// Removes and returns the carriers that need a check.
-    fn take_due(&mut self, now: SimTime, clock_changes: u64) -> BTreeSet<NodeId> {
+    fn take_due(&mut self, now: SimTime, clock_changes: u64) -> SortedSet<NodeId> {
         let clocks_changed = self.clock_changes != clock_changes;
         self.clock_changes = clock_changes;
-        let mut due = BTreeSet::new();
+        let mut due = SortedSet::new();
         while let Some(&(at, carrier)) = self.by_time.first()
             && (clocks_changed || at <= now)
         {

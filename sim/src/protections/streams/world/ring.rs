@@ -14,8 +14,8 @@
 use super::prelude::*;
 use crate::plan::Dice;
 use crate::protections::streams::ring::{View, next_hop};
+use crate::sorted::SortedSet;
 use groundhog_engine::units::MonotonicNs;
-use std::collections::BTreeSet;
 
 /// How long a member keeps running after it announces its departure.
 const LEAVES_AFTER_US: u64 = 1_000_000;
@@ -36,7 +36,7 @@ pub(super) struct Member {
     /// The number of reachability changes that its view reflects.
     changes_seen: u64,
     /// The peers that it has a ring connection to.
-    connected: BTreeSet<NodeId>,
+    connected: SortedSet<NodeId>,
 }
 
 impl StreamsWorld<'_> {

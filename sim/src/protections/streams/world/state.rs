@@ -15,6 +15,7 @@ use super::workload::{SendJob, SignedMessage};
 use crate::protections::streams::conformance::Audit;
 use crate::protections::streams::conformance::carrier::CheckedCarrier;
 use crate::protections::streams::ring::Order;
+use crate::sorted::{SortedMap, SortedSet};
 use crate::world::disk::Disk;
 use crate::world::recently_accepted::RecentlyAccepted;
 use crate::world::slab::Slab;
@@ -24,7 +25,6 @@ use groundhog_engine::streams::link_local::Epoch;
 use groundhog_engine::streams::window::Digest;
 use indexmap::{IndexMap, IndexSet};
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The state of streams in one run.
 pub(super) struct RunState {
@@ -46,18 +46,18 @@ pub(super) struct RunState {
     /// The frames that each node dispatched last, which are replayed after it crashes.
     pub recently_accepted: RecentlyAccepted<AcceptedFrame>,
     /// Message pairs that injected nondeterminism has already ordered.
-    pub ordered_pairs: BTreeSet<MessageId>,
+    pub ordered_pairs: SortedSet<MessageId>,
     /// All mail that carriers have held, by destination and digest.
     pub known_mail: IndexMap<(NodeId, Digest), KnownMail, FxBuildHasher>,
     /// The number of mails that were handed to a holder. It numbers their frames.
     pub mails_handed_over: u64,
     pub mail_expiry: ExpiryIndex,
     /// Disk backups, by the action that will restore them.
-    pub backups: BTreeMap<ActionId, Box<Disk>>,
+    pub backups: SortedMap<ActionId, Box<Disk>>,
     pub scheduled_events: Slab<ScheduledEvent>,
     /// The key that signs for all of one attacker's accounts, by the attacker's number.
-    pub flood_delegatees: BTreeMap<u32, KeyPair>,
-    pub hostile_peers: BTreeMap<ActionId, HostilePeer>,
+    pub flood_delegatees: SortedMap<u32, KeyPair>,
+    pub hostile_peers: SortedMap<ActionId, HostilePeer>,
     /// Collects the comparisons between engine components and their reference models.
     pub audit: Arc<Audit>,
     /// Each transaction that reached an admission, to check fork evidence.
@@ -172,14 +172,14 @@ impl RunState {
             signed_messages: FxHashMap::default(),
             recorder: Recorder::new(&plan.actions),
             recently_accepted,
-            ordered_pairs: BTreeSet::new(),
+            ordered_pairs: SortedSet::new(),
             known_mail: IndexMap::default(),
             mails_handed_over: 0,
             mail_expiry: ExpiryIndex::default(),
-            backups: BTreeMap::new(),
+            backups: SortedMap::new(),
             scheduled_events: Slab::new(),
-            flood_delegatees: BTreeMap::new(),
-            hostile_peers: BTreeMap::new(),
+            flood_delegatees: SortedMap::new(),
+            hostile_peers: SortedMap::new(),
             audit,
             submitted: FxHashSet::default(),
             plan,

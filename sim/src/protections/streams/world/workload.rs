@@ -11,9 +11,10 @@ use super::prelude::*;
 use crate::ledger::alias::{Alias, AliasKind};
 use crate::protections::streams::event::transaction::Transaction;
 use crate::protections::streams::{Act, Flood, MailAct, Replay};
+use crate::sorted::SortedSet;
 use crate::world::nondeterminism::InjectedNondeterminism;
 use smallvec::SmallVec;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 /// The number of repetitions of an action that starts something at ordinal 0 and ends it at ordinal 1.
 const START_AND_END: u32 = 2;
@@ -175,7 +176,7 @@ impl StreamsWorld<'_> {
 fn pop_in_hash_order(
     nondeterminism: &InjectedNondeterminism,
     jobs: &mut VecDeque<SendJob>,
-    ordered_pairs: &mut BTreeSet<MessageId>,
+    ordered_pairs: &mut SortedSet<MessageId>,
     plan: &Plan,
 ) -> Option<SendJob> {
     let first = jobs.front()?.message;

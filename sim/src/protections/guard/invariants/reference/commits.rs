@@ -7,7 +7,7 @@
 
 use super::Mismatch;
 use super::tables::{Summary, Tables};
-use crate::program::prelude::*;
+use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::guard::events::Decision;
 use groundhog_engine::host::observe::{BatchNumber, RecordName};
 
@@ -47,14 +47,14 @@ struct Rollback {
 #[derive(Default)]
 pub(super) struct Commits {
     /// The replies that are not released yet, by transition number.
-    unreleased: BTreeMap<u64, PendingReply>,
+    unreleased: SortedMap<u64, PendingReply>,
     /// The last transition that waits for the batch in flight, or `None` if no batch is in flight.
     in_flight_through: Option<u64>,
     /// The last transition whose batch is durable.
     durable_through: Option<u64>,
     in_flight_records: Vec<RecordName>,
     /// Records of failed batches, which may be written again without a change.
-    uncertain_records: BTreeSet<RecordName>,
+    uncertain_records: SortedSet<RecordName>,
     last_rollback: Option<Rollback>,
     /// Replies that were rolled back, and that their callers have not received yet.
     undelivered_failures: usize,
@@ -129,8 +129,8 @@ impl Commits {
         tables.roll_back();
         self.in_flight_through = None;
         self.uncertain_records.extend(&self.in_flight_records);
-        let is_lost = |transition: &u64, _: &mut PendingReply| Some(*transition) > self.durable_through;
-        self.undelivered_failures += self.unreleased.extract_if(.., is_lost).count();
+        let is_lost = |transition: &u64, _: &PendingReply| Some(*transition) > self.durable_through;
+        self.undelivered_failures += self.unreleased.remove_matching(is_lost).len();
         let current =
             Rollback { digest, committed_changes: tables.committed_changes, summary: tables.summary() };
         if let Some(previous) = &self.last_rollback {

@@ -8,9 +8,9 @@ use super::peer::{PeerModel, PeerStatus};
 use super::tables::{Lease, Tables};
 use super::{Mismatch, RecordNames, expect_equal};
 use crate::invariants::{LoadedRecord, RecordImage};
-use crate::program::prelude::*;
 use crate::protections::guard::format;
 use crate::protections::guard::limits::GuardLimits;
+use crate::sorted::SortedMap;
 use groundhog_engine::guard::events::Hold;
 use groundhog_engine::guard::regime::Regime;
 use groundhog_engine::host::observe::RecordName;
@@ -45,9 +45,9 @@ fn describe_restored(peer: Option<RestoredPeer>) -> String {
 #[derive(Default)]
 pub(super) struct Startup {
     /// The integers in each record, or `None` if it is damaged or missing.
-    records: BTreeMap<RecordName, Option<Vec<u64>>>,
+    records: SortedMap<RecordName, Option<Vec<u64>>>,
     /// The peers that the engine has reported as restored, by record.
-    pub reported: BTreeMap<RecordName, RestoredPeer>,
+    pub reported: SortedMap<RecordName, RestoredPeer>,
 }
 
 /// Merges the records of one peer, each given as its integers or as `None` if it is damaged. `version` is the
@@ -119,7 +119,7 @@ impl Startup {
                 _ => None,
             },
         };
-        let mut peers = BTreeMap::new();
+        let mut peers = SortedMap::new();
         for (name, mut records) in self.records_by_peer(names) {
             let expected = merge(records.iter().map(|record| self.records[record].as_deref()), version);
             let did = format_args!("restored record {}", name.short());
@@ -149,8 +149,8 @@ impl Startup {
     }
 
     /// Groups the records by the canonical record of their peer.
-    fn records_by_peer(&self, names: &RecordNames) -> BTreeMap<RecordName, Vec<RecordName>> {
-        let mut by_peer: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    fn records_by_peer(&self, names: &RecordNames) -> SortedMap<RecordName, Vec<RecordName>> {
+        let mut by_peer: SortedMap<_, Vec<_>> = SortedMap::new();
         for (name, content) in &self.records {
             // Damage can make the key illegible, and then the record counts as a peer of its own.
             let is_anonymous = content.is_none() && self.reported.contains_key(name);

@@ -16,6 +16,7 @@ use crate::invariants::RecordImage;
 use crate::program::prelude::*;
 use crate::protections::guard::calls::{Call, Provenance, Step, Verdict};
 use crate::protections::guard::format;
+use crate::sorted::SortedMap;
 use groundhog_engine::guard::conduct::Violation;
 use groundhog_engine::guard::events::{Decision, GuardEvent};
 use groundhog_engine::guard::regime::Shown;
@@ -42,7 +43,7 @@ pub(super) struct RunningGuard {
     /// What the latest batch must leave on the disk, unless it has failed.
     latest_batch: Option<StoredRecords>,
     /// The expected results of the calls to issue sequences that have not returned, by call id.
-    reservations: BTreeMap<u64, Reservation>,
+    reservations: SortedMap<u64, Reservation>,
     /// The call to issue sequences that was polled last.
     current_issue_call: Option<IssueCall>,
     /// Whether the boot failed to read the lease, so that calls read it again.
@@ -115,7 +116,7 @@ impl RunningGuard {
             tables,
             commits: Commits::default(),
             latest_batch: None,
-            reservations: BTreeMap::new(),
+            reservations: SortedMap::new(),
             immediate_release: None,
             expired_peers: Vec::new(),
             released_verdict: None,

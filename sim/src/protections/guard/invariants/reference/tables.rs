@@ -6,9 +6,10 @@
 
 use super::peer::{PeerModel, PeerStatus, Ruling};
 use crate::protections::guard::limits::GuardLimits;
+use crate::sorted::SortedMap;
 use groundhog_engine::guard::regime::{Regime, Shown};
 use groundhog_engine::host::observe::RecordName;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
 const CLEANUP_INTERVAL_NS: u64 = 60_000_000_000;
@@ -37,7 +38,7 @@ pub(super) type Summary = (Option<u64>, Vec<(RecordName, u64)>);
 pub(super) struct Tables {
     limits: GuardLimits,
     /// The active and dormant peers, by their canonical record.
-    pub peers: BTreeMap<RecordName, PeerModel>,
+    pub peers: SortedMap<RecordName, PeerModel>,
     /// `None` if the node's lease is unreadable.
     pub lease: Option<Lease>,
     /// The records that the next batch must write or remove, possibly repeated.
@@ -55,7 +56,7 @@ impl Tables {
     /// Creates the tables of a guard that has just restored `peers`.
     pub fn new(
         limits: GuardLimits,
-        mut peers: BTreeMap<RecordName, PeerModel>,
+        mut peers: SortedMap<RecordName, PeerModel>,
         lease: Option<Lease>,
         now_ns: u64,
     ) -> Self {

@@ -7,7 +7,8 @@
 
 use super::{TIMER_SLACK, timing_error};
 use crate::protections::receipts::calls::{AnswerKey, CopyTag, WriteResult};
-use std::collections::{BTreeMap, VecDeque};
+use crate::sorted::SortedMap;
+use std::collections::VecDeque;
 use std::time::Duration;
 
 /// A time at which a copy arrived or a write began, and the window of its message.
@@ -40,7 +41,7 @@ pub struct AnsweredCopies {
 pub struct AnswerModel {
     /// False if receipts are configured to follow their handlers.
     answers_at_once: bool,
-    answers: BTreeMap<AnswerKey, PendingCopies>,
+    answers: SortedMap<AnswerKey, PendingCopies>,
 }
 
 impl AnswerModel {

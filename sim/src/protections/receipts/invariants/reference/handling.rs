@@ -11,10 +11,10 @@ use super::{
     timing_error,
 };
 use crate::protections::receipts::calls::CopyTag;
+use crate::sorted::SortedMap;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::deferred::GaveUp;
 use groundhog_engine::receipts::{Attempt, Handled, Message};
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The specified interval between the handler calls for a deferred message.
@@ -33,8 +33,8 @@ struct Job {
 
 #[derive(Default)]
 pub struct HandlerModel {
-    queued: BTreeMap<CopyTag, Job>,
-    running: BTreeMap<CopyTag, Job>,
+    queued: SortedMap<CopyTag, Job>,
+    running: SortedMap<CopyTag, Job>,
     /// The number of jobs in the deferred queue, including those whose handlers are running again.
     deferred_count: usize,
     /// The last time at which the number of running handlers fell from its limit.

@@ -16,6 +16,7 @@ use crate::program::prelude::*;
 use crate::protections::receipts::Config;
 use crate::protections::receipts::calls::{AnswerKey, Call, CopyTag, Instance, ObservedCall, WriteResult};
 use crate::protections::receipts::probes::CheckedCase;
+use crate::sorted::SortedMap;
 use admission::{IntroductionAllowance, RecentAttempts};
 use answering::{AnswerModel, AnsweredCopies};
 use groundhog_engine::identity::Did;
@@ -58,7 +59,7 @@ type CheckResult = Result<Option<&'static str>, String>;
 #[derive(Default)]
 pub struct MatchesModel {
     config: Option<Config>,
-    devices: BTreeMap<(NodeId, Instance), DeviceModel>,
+    devices: SortedMap<(NodeId, Instance), DeviceModel>,
 }
 
 impl Judge for MatchesModel {

@@ -10,10 +10,10 @@ use super::{
     WRITE_FAILED, timing_error,
 };
 use crate::protections::receipts::calls::{SendResult, WriteResult};
+use crate::sorted::SortedMap;
 use groundhog_engine::identity::Did;
 use groundhog_engine::receipts::waits::NoPlace;
 use groundhog_engine::receipts::{Attempt, Dropped, Jitter, Kind, Message, MessageId, Received};
-use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -85,7 +85,7 @@ impl ActiveSend {
 pub struct SenderModel {
     /// False for a device that cannot read receipts, and so never waits for one.
     reads_receipts: bool,
-    sends: BTreeMap<SendKey, ActiveSend>,
+    sends: SortedMap<SendKey, ActiveSend>,
     /// The number of sends in the wait table.
     waiting: usize,
     /// A send that must be refused at once. It may have the same key as one in `sends`.

@@ -11,15 +11,15 @@ mod sender;
 pub use receiver::ResolverModel;
 pub use sender::CheckedSentReferences;
 
+use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::streams::references::DelegationDigest;
 use groundhog_engine::units::MonotonicNs;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Delegations by the time of their last use. Digests break ties.
 #[derive(Debug, Default)]
 struct RecentUses {
-    by_digest: BTreeMap<DelegationDigest, MonotonicNs>,
-    by_time: BTreeSet<(MonotonicNs, DelegationDigest)>,
+    by_digest: SortedMap<DelegationDigest, MonotonicNs>,
+    by_time: SortedSet<(MonotonicNs, DelegationDigest)>,
 }
 
 impl RecentUses {

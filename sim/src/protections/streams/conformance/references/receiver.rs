@@ -8,12 +8,12 @@
 use super::RecentUses;
 use super::link_frame::{MARKER, Mention, mentions};
 use crate::protections::streams::conformance::Auditor;
+use crate::sorted::SortedMap;
 use crate::units::NodeId;
 use crate::words::counted;
 use groundhog_engine::streams::references::{Answer, Resolution, Resolver};
 use groundhog_engine::units::MonotonicNs;
 use smallvec::SmallVec;
-use std::collections::BTreeMap;
 
 /// How long a delegation must be kept after its last use: the sender's lease and two delivery timeouts, of 25
 /// s each.
@@ -59,12 +59,12 @@ pub struct ResolverModel {
     auditor: Auditor,
     capacity: usize,
     /// Each peer's newest connection.
-    connections: BTreeMap<NodeId, Connection>,
+    connections: SortedMap<NodeId, Connection>,
 }
 
 impl ResolverModel {
     pub const fn new(capacity: usize, auditor: Auditor) -> Self {
-        Self { auditor, capacity, connections: BTreeMap::new() }
+        Self { auditor, capacity, connections: SortedMap::new() }
     }
 
     /// Checks the engine's resolution of an arriving frame.

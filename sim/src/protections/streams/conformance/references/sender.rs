@@ -8,11 +8,11 @@
 use super::RecentUses;
 use super::link_frame::{Mention, mentions};
 use crate::protections::streams::conformance::Auditor;
+use crate::sorted::SortedMap;
 use bytes::Bytes;
 use groundhog_engine::streams::payload::Payload;
 use groundhog_engine::streams::references::{Answer, DelegationDigest, SentReferences};
 use groundhog_engine::units::MonotonicNs;
-use std::collections::BTreeMap;
 use std::ops::Deref;
 
 const LEASE_NS: u64 = 25_000_000_000;
@@ -25,7 +25,7 @@ pub struct CheckedSentReferences {
     capacity: usize,
     /// The delegations in the model's table.
     uses: RecentUses,
-    lease_ends_ns: BTreeMap<DelegationDigest, u64>,
+    lease_ends_ns: SortedMap<DelegationDigest, u64>,
 }
 
 impl Deref for CheckedSentReferences {
@@ -39,7 +39,7 @@ impl Deref for CheckedSentReferences {
 impl CheckedSentReferences {
     pub fn new(capacity: usize, auditor: Auditor) -> Self {
         let table = SentReferences::new(capacity);
-        Self { table, auditor, capacity, uses: RecentUses::default(), lease_ends_ns: BTreeMap::new() }
+        Self { table, auditor, capacity, uses: RecentUses::default(), lease_ends_ns: SortedMap::new() }
     }
 
     /// Lets the engine encode `payload` as a link frame, and checks the form of both delegations in it.

@@ -6,6 +6,7 @@
 //! A *transition* is the engine's handling of one call: a reservation, an admission or a take of mail.
 
 use crate::protections::streams::invariants::prelude::*;
+use crate::sorted::{SortedMap, SortedSet};
 use groundhog_engine::streams::record::CustodyEntry;
 use std::collections::VecDeque;
 
@@ -41,13 +42,13 @@ pub struct Contents {
     /// The last sequence that each stream has used or skipped.
     pub senders: FxHashMap<RecordName, u64>,
     pub receivers: FxHashMap<RecordName, Receiver>,
-    pub custody: BTreeSet<HeldMail>,
+    pub custody: SortedSet<HeldMail>,
     /// The number of receiver streams per introducer.
-    pub charged: BTreeMap<Introducer, u32>,
+    pub charged: SortedMap<Introducer, u32>,
     /// Counts the changes to `custody` and `charged`.
     pub usage_version: u64,
     /// The keys of `receivers`, ordered by spent time.
-    by_expiry: BTreeSet<(WallMs, RecordName)>,
+    by_expiry: SortedSet<(WallMs, RecordName)>,
     /// The inverse of each write that may still fail, with the number of its transition.
     journal: VecDeque<(u64, Write)>,
 }

@@ -16,6 +16,7 @@ mod shares;
 mod tests;
 
 use super::prelude::*;
+use crate::sorted::SortedSet;
 use crate::words::counted;
 use contents::Contents;
 use model::{Call, Model};
@@ -23,7 +24,7 @@ use model::{Call, Model};
 #[derive(Default)]
 struct NodeState {
     /// The records that the current open has reported as bad.
-    bad_records: BTreeSet<RecordName>,
+    bad_records: SortedSet<RecordName>,
     /// `None` after a violation, so that one mistake is reported once.
     model: Option<Box<Model>>,
 }
@@ -39,7 +40,7 @@ pub struct Tables {
 fn build_model(
     node: NodeId,
     reported_restored: u32,
-    reported_bad: &BTreeSet<RecordName>,
+    reported_bad: &SortedSet<RecordName>,
     now: &Now<'_>,
 ) -> Result<Model, String> {
     let store = now.store(node).expect("the model loads the store before the monitors read the event");

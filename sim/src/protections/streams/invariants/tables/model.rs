@@ -17,6 +17,7 @@ use crate::protections::streams::invariants::counters::{EXHAUSTED, NOT_IN_CUSTOD
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::invariants::stall_ends::CUSTODY_FULL;
 use crate::protections::streams::model::record_format::MAX_CUSTODY_ENTRIES;
+use crate::sorted::SortedSet;
 use groundhog_engine::streams::TableUse;
 use groundhog_engine::streams::events::{CustodyChange, Decision};
 use groundhog_engine::streams::slots::CapacityLimit;
@@ -114,7 +115,7 @@ pub struct Model {
     /// The call that the next transition of the receiver table answers.
     pub call: Option<Call>,
     contents: Contents,
-    bad_records: BTreeSet<RecordName>,
+    bad_records: SortedSet<RecordName>,
     dependencies: Dependencies,
     /// The number of the current transition, or of the next if none is running.
     transition: u64,
@@ -129,7 +130,7 @@ pub struct Model {
 }
 
 impl Model {
-    pub fn new(contents: Contents, bad_records: BTreeSet<RecordName>, limits: &SlotLimits) -> Self {
+    pub fn new(contents: Contents, bad_records: SortedSet<RecordName>, limits: &SlotLimits) -> Self {
         Self { expected_usage: shares::usage(&contents, limits), contents, bad_records, ..Self::default() }
     }
 

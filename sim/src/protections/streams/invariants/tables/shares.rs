@@ -7,12 +7,13 @@
 use super::contents::Contents;
 use crate::protections::streams::invariants::prelude::*;
 use crate::protections::streams::model::fair_claim::{fair_share, floor_of};
+use crate::sorted::SortedMap;
 use groundhog_engine::streams::TableUse;
 use groundhog_engine::streams::slots::CapacityLimit;
 use std::borrow::Cow;
 
 /// The number of streams of each introducer.
-type Charged = BTreeMap<Introducer, u32>;
+type Charged = SortedMap<Introducer, u32>;
 
 /// The introducers that are above their floors, each with the number of streams that it has in the pool.
 fn pool_users(charged: &Charged, limits: &SlotLimits) -> impl Iterator<Item = (Introducer, u32)> {

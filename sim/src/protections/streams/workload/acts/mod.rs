@@ -11,6 +11,7 @@ pub use burst::{Burst, Route};
 pub use flood::{Flood, Forgery};
 
 use crate::plan::check::ensure;
+use crate::sorted::{SortedMap, SortedSet};
 // Lets serde omit a field that has its default value.
 pub(crate) use crate::plan::is_default as is_zero;
 use crate::plan::{Entry, PlanError};
@@ -19,7 +20,6 @@ use crate::units::NodeId;
 use crate::words::{apart, counted, time};
 use groundhog_engine::streams::key::Class;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 /// A limit on the data in one message.
@@ -223,7 +223,7 @@ impl From<Act> for Entry {
 
 /// Maps each node of a plan to the node whose account it uses. Only second runtimes have an entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Accounts(BTreeMap<NodeId, NodeId>);
+pub struct Accounts(SortedMap<NodeId, NodeId>);
 
 impl Accounts {
     /// The node whose account a node has: itself, unless it is a second runtime of another.
@@ -252,7 +252,7 @@ pub(crate) struct ActionContext<'a> {
     pub plan: &'a Plan,
     pub action: &'a Action,
     /// The ends of each link in the plan, lower id first.
-    pub links: &'a BTreeSet<(NodeId, NodeId)>,
+    pub links: &'a SortedSet<(NodeId, NodeId)>,
 }
 
 impl ActionContext<'_> {

@@ -8,18 +8,18 @@ use super::Process;
 use crate::protections::streams::event::Freed;
 use crate::protections::streams::world::prelude::*;
 use crate::protections::streams::world::sending::{ChangeKind, ConnectionChange};
+use crate::sorted::SortedMap;
 use groundhog_engine::streams::node::{Connection, Source};
 use groundhog_engine::streams::slots::SlotIndex;
-use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
 
 /// The connections that one boot has registered. A [`LinkGeneration`] distinguishes successive ones to a
 /// peer.
 #[derive(Debug, Default)]
 pub struct Connections {
-    open: BTreeMap<NodeId, OpenConnection>,
+    open: SortedMap<NodeId, OpenConnection>,
     /// Includes closed connections, whose frames may still be queued.
-    registrations: BTreeMap<(NodeId, LinkGeneration), Registration>,
+    registrations: SortedMap<(NodeId, LinkGeneration), Registration>,
 }
 
 #[derive(Debug)]

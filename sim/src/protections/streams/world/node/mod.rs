@@ -29,13 +29,13 @@ use crate::protections::streams::conformance::verification::claims::Domain;
 use crate::protections::streams::model::specified;
 use crate::protections::streams::workload::hostile::Hostility;
 use crate::protections::streams::world::prelude::*;
+use crate::sorted::SortedSet;
 use crate::world::nondeterminism::InjectedNondeterminism;
 use crate::world::{self, DATA_DIRECTORY, StateProvider};
 use groundhog_engine::host::disk::DiskPath;
 use groundhog_engine::streams::node::Node;
 use groundhog_engine::streams::window::Digest;
 use groundhog_engine::streams::{OpenError, Streams, StreamsConfig};
-use std::collections::BTreeSet;
 use std::future::poll_fn;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -66,7 +66,7 @@ struct Process {
     /// and mail.
     oracle: Mutex<Oracle>,
     /// The digests of dispatched mail for which `take_mail` has not returned yet.
-    untaken_mail: Mutex<BTreeSet<Digest>>,
+    untaken_mail: Mutex<SortedSet<Digest>>,
     framing_auditor: Auditor,
     verification_auditor: Auditor,
     evidence_auditor: Auditor,
@@ -136,7 +136,7 @@ impl Process {
         self.oracle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn untaken_mail(&self) -> MutexGuard<'_, BTreeSet<Digest>> {
+    fn untaken_mail(&self) -> MutexGuard<'_, SortedSet<Digest>> {
         self.untaken_mail.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -7,13 +7,13 @@
 use super::DATA_DIRECTORY;
 use crate::protections::streams::conformance::namespace::NamespaceModel;
 use crate::protections::streams::world::prelude::*;
+use crate::sorted::SortedMap;
 use crate::world::Node;
 use groundhog_engine::host::disk::{DiskError, DiskPath};
 use groundhog_engine::identity::signing::sha256;
 use groundhog_engine::streams::link_local::{
     Delegates, Epoch, Namespace, Namespaces, ReferenceNamespace, ReferenceSender, next_incarnation,
 };
-use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 /// The namespace's name, which is also the name of its directory.
@@ -51,7 +51,7 @@ pub struct NamespaceApplication {
     sender: Mutex<ReferenceSender>,
     model: Mutex<NamespaceModel>,
     /// Each action's latest payload, for sending it again in another transaction.
-    latest_payloads: Mutex<BTreeMap<ActionId, Vec<u8>>>,
+    latest_payloads: Mutex<SortedMap<ActionId, Vec<u8>>>,
 }
 
 impl NamespaceApplication {
