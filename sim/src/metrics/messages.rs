@@ -59,7 +59,7 @@ pub(super) struct Messages {
     completed: u64,
     /// The latency of the messages offered in the window. Recorded only if there is a window.
     latency: Latency,
-    backlog: u64,
+    pub backlog: u64,
     /// The backlog at the start of the window.
     backlog_at_start: u64,
     /// The backlog at the end of the window, or at the end of the run if there is no window.

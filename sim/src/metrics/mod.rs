@@ -212,6 +212,11 @@ impl Meter {
         std::iter::from_fn(|| metrics.messages.settled.pop())
     }
 
+    /// The number of offered messages that are not yet delivered, refused or lost.
+    pub const fn backlog(&self) -> u64 {
+        self.metrics.messages.backlog
+    }
+
     /// Records a gauge's value at this instant only.
     pub fn sample(&mut self, now: SimTime, gauge: Gauge, value: u64) {
         self.metrics.now = now;

@@ -343,9 +343,9 @@ impl World {
         if let Some(meter) = &mut self.meter {
             // A message is settled once it has been delivered or lost.
             for settled in meter.event(self.timeline.now(), event) {
-                self.capacity.settle(self.timeline.now());
                 self.pacer.replace_settled(settled, &mut self.timeline);
             }
+            self.capacity.set_backlog(self.timeline.now(), meter.backlog());
         }
     }
 

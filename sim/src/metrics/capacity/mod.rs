@@ -72,17 +72,16 @@ impl CapacityMeter {
         self.restarts.event(now, event);
         let Some(steady) = &mut self.steady else { return };
         steady.exposure.event(now, event, &clocks_differ);
-        match *event {
-            Event::Intended { .. } => steady.troughs.offer(now),
-            Event::FrameSent { from, to, bytes, .. } => steady.utilisation.use_link(now, from, to, bytes),
-            _ => {}
+        if let Event::FrameSent { from, to, bytes, .. } = *event {
+            steady.utilisation.use_link(now, from, to, bytes);
         }
     }
 
-    /// Records that a message has left the backlog, by its first delivery, refusal or loss.
-    pub fn settle(&mut self, now: SimTime) {
+    /// Records the number of messages in flight after an event.
+    #[inline]
+    pub fn set_backlog(&mut self, now: SimTime, backlog: u64) {
         if let Some(steady) = &mut self.steady {
-            steady.troughs.settle(now);
+            steady.troughs.set_backlog(now, backlog);
         }
     }
 

@@ -23,16 +23,12 @@ impl Troughs {
         Self { window, backlog: 0, changed_at: SimTime(0), lowest: [u64::MAX; QUARTERS.len()] }
     }
 
-    /// Adds a message to the backlog.
-    pub fn offer(&mut self, now: SimTime) {
-        self.record_backlog_until(now);
-        self.backlog += 1;
-    }
-
-    /// Removes a message from the backlog.
-    pub fn settle(&mut self, now: SimTime) {
-        self.record_backlog_until(now);
-        self.backlog = self.backlog.saturating_sub(1);
+    /// Records that the backlog is `backlog` from `now` on.
+    pub fn set_backlog(&mut self, now: SimTime, backlog: u64) {
+        if backlog != self.backlog {
+            self.record_backlog_until(now);
+            self.backlog = backlog;
+        }
     }
 
     /// Applies the backlog, which was constant from its last change until `now`, to each quarter in that
