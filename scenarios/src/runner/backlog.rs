@@ -21,13 +21,15 @@ impl Backlog {
         });
     }
 
-    /// Records the items of `phase` that are left out of `total`, in the order in which they would have run.
+    /// Records the `skipped` items of `phase`, in the order in which they would have run. `total` is the
+    /// number of all items of the phase.
     pub fn set(&mut self, phase: &str, mut skipped: Vec<String>, total: usize) {
         if skipped.is_empty() {
             self.0.remove(phase);
             return;
         }
-        // An item that takes longer than the whole phase must not block the others forever.
+        // If nothing finished, the first item takes longer than the whole phase. Move it to the end, so that
+        // it does not block the others forever.
         if skipped.len() == total {
             skipped.rotate_left(1);
         }
@@ -37,10 +39,10 @@ impl Backlog {
     /// Appends the items of another shard or run.
     pub fn merge(&mut self, other: Self) {
         for (phase, skipped) in other.0 {
-            let known = self.0.entry(phase).or_default();
+            let merged = self.0.entry(phase).or_default();
             for name in skipped {
-                if !known.contains(&name) {
-                    known.push(name);
+                if !merged.contains(&name) {
+                    merged.push(name);
                 }
             }
         }
@@ -52,25 +54,26 @@ mod tests {
     use super::*;
 
     /// The items that each of four runs finishes in two units of time. The item `x` takes three units.
-    fn finished(items: &str) -> Vec<String> {
+    fn finished_in_four_runs(items: &str) -> Vec<String> {
         let mut backlog = Backlog::default();
         let run = |_| {
             let mut order: Vec<char> = items.chars().collect();
             backlog.prioritise("phase", &mut order, char::to_string);
-            let done: String = order.iter().take(2).take_while(|item| **item != 'x').collect();
-            backlog.set("phase", order[done.len()..].iter().map(char::to_string).collect(), order.len());
-            done
+            let finished: String = order.iter().take(2).take_while(|item| **item != 'x').collect();
+            backlog.set("phase", order[finished.len()..].iter().map(char::to_string).collect(), order.len());
+            finished
         };
         (0..4).map(run).collect()
     }
 
     #[test]
     fn short_runs_take_turns_through_all_items() {
-        assert_eq!(finished("abcde"), ["ab", "cd", "ea", "bc"]);
+        assert_eq!(finished_in_four_runs("abcde"), ["ab", "cd", "ea", "bc"]);
     }
 
     #[test]
     fn an_item_that_never_fits_does_not_starve_the_others() {
-        assert_eq!(finished("xabc"), ["", "ab", "c", ""]);
+        // A run that starts with `x` finishes nothing, and moves `x` to the end of the backlog.
+        assert_eq!(finished_in_four_runs("xabc"), ["", "ab", "c", ""]);
     }
 }

@@ -1,4 +1,6 @@
 //! Finds the baseline of a scenario: in the folder that the user named, or else among the built-in ones.
+//!
+//! A baseline holds the approved metrics of a scenario's first seeds, and is stored as a [`Measured`].
 
 use crate::support::Result;
 use crate::support::registration::REGISTERED;
@@ -17,19 +19,22 @@ pub struct Baselines {
 }
 
 impl Baselines {
+    /// Reads the baselines in `folder`, and the built-in ones.
+    ///
     /// # Errors
     /// If `folder` is unreadable or holds something other than baselines.
     pub fn load(folder: Option<&Path>) -> Result<Self> {
         let named = folder.map(measured).transpose()?;
         for baseline in named.iter().flatten() {
-            let recorded = baseline.fingerprints.len() as u64;
-            if recorded == 0 || baseline.number("seeds") != Some(recorded) {
+            let recorded_seeds = baseline.fingerprints.len() as u64;
+            if recorded_seeds == 0 || baseline.number("seeds") != Some(recorded_seeds) {
                 let scenario = &baseline.scenario;
                 let why = "does not list all of its seeds, so they cannot be repeated; use 1 to 100 seeds";
                 return Err(format!("the baseline of {scenario} {why}").into());
             }
         }
         let mut built_in = Vec::new();
+        // A third-party command registers its own scenarios, to which the built-in baselines do not apply.
         if REGISTERED.get().is_none() {
             for (file, text) in BUILT_IN {
                 built_in.push(serde_json::from_str(text).map_err(|error| format!("{file}: {error}"))?);
@@ -43,7 +48,8 @@ impl Baselines {
         self.named.is_some()
     }
 
-    /// A file that only shares the name of a catalogue scenario does not get that scenario's built-in baseline.
+    /// The baseline of `target`, preferring the named folder. Built-in baselines apply only to unmodified
+    /// (`pristine`) catalogue scenarios, not to a file that shares the name of one.
     pub fn of(&self, target: &Target) -> Option<&Measured> {
         let built_in = if target.pristine { &self.built_in[..] } else { &[] };
         self.named

@@ -1,7 +1,10 @@
 //! Regression cases: minimal plans that once showed a bug.
 //!
-//! With its injected bugs, a case must violate its invariant. Without them it must satisfy every invariant, which includes
-//! that no node panics.
+//! With its injected bugs, a case must violate its invariant. Without them it must satisfy every invariant,
+//! which includes that no node panics.
+//!
+//! A case is a plan file whose field `shows` names that invariant. Whether a bug appears can depend on the
+//! order in which tasks run, so each case is tried under several *schedule seeds*, which select that order.
 
 use crate::compat::side_files::parse_plan;
 use crate::runner::campaign::pool;
@@ -73,7 +76,7 @@ pub fn name_of(plan: &Plan, invariant: &str) -> String {
 /// The regression cases that are compiled into the command.
 fn built_in() -> Result<Vec<RegressionCase>> {
     let cases = REGISTERED.get().map_or(BUILT_IN, |own| own.corpus);
-    cases.iter().map(|(file, text)| case(Path::new(file), text, None)).collect()
+    cases.iter().map(|(file, text)| parse_case(Path::new(file), text, None)).collect()
 }
 
 /// The built-in cases and those in `folders`, without duplicates.
@@ -86,14 +89,16 @@ pub fn all(folders: &[PathBuf]) -> Result<Corpus> {
     for folder in folders {
         let files =
             std::fs::read_dir(folder).map_err(error_with_path(folder))?.flatten().map(|file| file.path());
-        let plans = files.filter(|path| has_extension(path, "json"));
-        let plans: Vec<PathBuf> = plans.collect();
+        let plans: Vec<PathBuf> = files.filter(|path| has_extension(path, "json")).collect();
         if plans.is_empty() {
             empty.push(folder.clone());
         }
         for path in plans {
-            let case = case(&path, &read_text(&path).map_err(error_with_path(&path))?, Some(folder.clone()))?;
-            if cases.iter().all(|existing| existing.name != case.name || existing.plan != case.plan) {
+            let text = read_text(&path).map_err(error_with_path(&path))?;
+            let case = parse_case(&path, &text, Some(folder.clone()))?;
+            let is_duplicate =
+                cases.iter().any(|existing| existing.name == case.name && existing.plan == case.plan);
+            if !is_duplicate {
                 cases.push(case);
             }
         }
@@ -102,21 +107,22 @@ pub fn all(folders: &[PathBuf]) -> Result<Corpus> {
     Ok(Corpus { cases, empty })
 }
 
-fn case(path: &Path, text: &str, folder: Option<PathBuf>) -> Result<RegressionCase> {
+/// Parses the `text` of the file `path`, and checks that the plan is a regression case.
+fn parse_case(path: &Path, text: &str, folder: Option<PathBuf>) -> Result<RegressionCase> {
     let plan = parse_plan(path, text)?;
-    let lacks = |what: &str| {
-        Err(format!("{}: {what}; `groundhog corpus add` writes regression cases", path.display()).into())
+    let invalid = |problem: &str| {
+        Err(format!("{}: {problem}; `groundhog corpus add` writes regression cases", path.display()).into())
     };
-    let Some(shows) = plan.shows.clone() else { return lacks("the field `shows` is missing") };
+    let Some(shows) = plan.shows.clone() else { return invalid("the field `shows` is missing") };
     if protection::invariants().iter().all(|invariant| invariant.id != shows) {
-        return lacks(&format!("`shows` has the unknown invariant {shows:?}"));
+        return invalid(&format!("`shows` has the unknown invariant {shows:?}"));
     }
     if plan.actions.is_empty() {
-        return lacks("the plan has no action, so it checks nothing");
+        return invalid("the plan has no action, so it checks nothing");
     }
-    let Some(why) = &plan.regression else { return lacks("the field `regression` is missing") };
+    let Some(regression) = &plan.regression else { return invalid("the field `regression` is missing") };
     let name = without_gz(path).file_stem().unwrap_or_default().to_string_lossy().into_owned();
-    Ok(RegressionCase { regression: why.clone(), name, plan, shows, folder })
+    Ok(RegressionCase { regression: regression.clone(), name, plan, shows, folder })
 }
 
 /// Adds a regression case to a folder, and returns its path. Adding the same plan with the same reason again
@@ -129,13 +135,19 @@ pub fn add(folder: &Path, name: &str, plan: &Plan, replace: bool) -> Result<Path
     if path.exists() && !replace {
         let existing = read_text(&path).ok().and_then(|text| parse_plan(&path, &text).ok());
         let reason = |plan: &Plan| plan.regression.as_ref().map(|regression| regression.reason.clone());
-        let why = existing.as_ref().and_then(reason);
-        let is_same =
+        let existing_reason = existing.as_ref().and_then(reason);
+        // The date on which the case was added may differ.
+        let is_same_plan =
             |existing: &Plan| *existing == Plan { regression: existing.regression.clone(), ..plan.clone() };
-        if why != reason(plan) || !existing.as_ref().is_some_and(is_same) {
-            let why = why.as_deref().unwrap_or("none; the file is not a regression case");
-            let next = "choose a different --name, or overwrite it with --replace";
-            return Err(format!("{} already exists, with the reason: {why}\n{next}", path.display()).into());
+        if existing_reason != reason(plan) || !existing.as_ref().is_some_and(is_same_plan) {
+            let existing_reason =
+                existing_reason.as_deref().unwrap_or("none; the file is not a regression case");
+            let advice = "choose a different --name, or overwrite it with --replace";
+            return Err(format!(
+                "{} already exists, with the reason: {existing_reason}\n{advice}",
+                path.display()
+            )
+            .into());
         }
     }
     write_files(folder, &[(format!("{name}.json"), plan.to_json())])?;
@@ -145,7 +157,8 @@ pub fn add(folder: &Path, name: &str, plan: &Plan, replace: bool) -> Result<Path
 /// The results of the regression cases.
 #[derive(Debug, Default)]
 pub struct CorpusResults {
-    of: u64,
+    /// The number of cases.
+    total: u64,
     failed: u64,
     /// The names of the cases that were skipped because the command had to stop.
     pub left: Vec<String>,
@@ -160,7 +173,7 @@ pub fn check_all(
     run_settings: &RunSettings,
     progress: impl Fn() + Sync,
 ) -> CorpusResults {
-    let mut results = CorpusResults { of: corpus.cases.len() as u64, ..CorpusResults::default() };
+    let mut results = CorpusResults { total: corpus.cases.len() as u64, ..CorpusResults::default() };
     let work = |_, case: &&RegressionCase| check_case(case, run_settings);
     pool::run(jobs, corpus.cases.iter(), work, |case, checked| {
         match checked {
@@ -174,82 +187,105 @@ pub fn check_all(
         progress();
     });
     results.failures.extend(corpus.empty.iter().map(|folder| {
-        let saw = format!("{} contains no plan (.json)", folder.display());
-        Failure::new(Exit::NothingChecked, PART, saw)
+        let description = format!("{} contains no plan (.json)", folder.display());
+        Failure::new(Exit::NothingChecked, PART, description)
     }));
     if corpus.is_empty() {
-        let saw = format!("none found; add one with `{}`", command(["corpus", "add"]));
-        results.failures.push(Failure::new(Exit::NothingChecked, PART, saw));
+        let description = format!("none found; add one with `{}`", command(["corpus", "add"]));
+        results.failures.push(Failure::new(Exit::NothingChecked, PART, description));
     }
     results
 }
 
-/// Returns the number of runs and any failure, or `None` if stopped.
+/// What the runs of a case must show.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Expectation {
+    /// Some schedule violates the case's invariant.
+    Violation,
+    /// No schedule violates any invariant.
+    NoViolation,
+}
+
+/// Checks one case with and without its injected bugs. Returns the number of runs and any failure, or `None`
+/// if stopped.
 fn check_case(case: &RegressionCase, run_settings: &RunSettings) -> Option<(u64, Option<Failure>)> {
-    let RegressionCase { name, plan, shows, folder, .. } = case;
-    let folder = folder.iter().flat_map(|folder| ["--corpus".to_owned(), folder.display().to_string()]);
-    let repeat = with_program(command(["corpus", "run", name].map(str::to_owned).into_iter().chain(folder)));
-    let failed = |exit, what: &str, saw: String| Some(Failure::new(exit, what, saw).repeat(&repeat));
+    let RegressionCase { name, plan, shows: invariant, folder, .. } = case;
+    let corpus_option =
+        folder.iter().flat_map(|folder| ["--corpus".to_owned(), folder.display().to_string()]);
+    let arguments = ["corpus", "run", name].map(str::to_owned).into_iter().chain(corpus_option);
+    let repeat_command = with_program(command(arguments));
+    let new_failure = |exit, subject: &str, description: String| {
+        Failure::new(exit, subject, description).repeat(&repeat_command)
+    };
     let mut runs = 0;
     let is_stopped = || run_settings.stop.load(Ordering::Relaxed);
-    // Tries one schedule seed after another, until an invariant is violated.
-    let mut judge = |plan: &Plan, must_violate: bool| {
+    // Tries one schedule seed after another, until an invariant is violated. Returns `None` if the
+    // expectation is met or the command is stopped.
+    let mut check_schedules = |plan: &Plan, expectation: Expectation| {
+        let must_violate = expectation == Expectation::Violation;
         for schedule_seed in schedule_seeds(plan.schedule_seed).take(SCHEDULE_SEEDS) {
             if is_stopped() {
                 return None;
             }
             runs += 1;
-            let run = format!("{name} under schedule seed {schedule_seed}");
+            let run_name = format!("{name} under schedule seed {schedule_seed}");
             let scheduled = Plan { schedule_seed, ..plan.clone() };
             let outcome = match simulate::simulate(&scheduled, run_settings) {
                 Ok(outcome) => outcome,
                 Err(error) => {
-                    let saw = format!("regression case {name}: {error}");
-                    return failed(Exit::Incomplete, diagnosis::abort_subject(), saw);
+                    let description = format!("regression case {name}: {error}");
+                    return Some(new_failure(Exit::Incomplete, diagnosis::abort_subject(), description));
                 }
             };
-            let mut broken = outcome.violations.iter().find(|violation| violation.invariant == shows);
+            let mut violation = outcome.violations.iter().find(|violation| violation.invariant == invariant);
             if !must_violate {
-                broken = broken.or(outcome.violations.first());
+                violation = violation.or(outcome.violations.first());
             }
-            match (broken, outcome.cut) {
-                (Some(broken), _) if !must_violate => {
-                    let failure = explained(
-                        failed(Exit::Broken, broken.invariant, broken.saw.clone())?,
-                        &scheduled,
-                        run_settings,
-                        None,
-                    );
-                    return Some(Failure {
-                        saw: format!("regression case {run}: {}", failure.saw),
-                        ..failure
-                    });
+            // `cut` is the reason why the run ended early, if it did.
+            match (violation, outcome.cut) {
+                (Some(violation), _) if !must_violate => {
+                    let failure = new_failure(Exit::Broken, violation.invariant, violation.saw.clone());
+                    let failure = explained(failure, &scheduled, run_settings, None);
+                    let description = format!("regression case {run_name}: {}", failure.saw);
+                    return Some(Failure { saw: description, ..failure });
                 }
                 // An interrupted run proves nothing about its plan.
                 (_, Some(_)) if is_stopped() => return None,
                 (_, Some(cut)) => {
-                    return failed(Exit::Incomplete, "regression case", format!("{run}: {cut:?}"));
+                    let description = format!("{run_name}: {cut:?}");
+                    return Some(new_failure(Exit::Incomplete, "regression case", description));
                 }
+                // The expected violation occurred.
                 (Some(_), None) => return None,
                 (None, None) => {}
             }
         }
-        let (bugs, under) = (plan.bugs.join(", "), format!("under any of {SCHEDULE_SEEDS} schedule seeds"));
-        let saw = format!("no longer detects {bugs} in regression case {name}, {under}");
-        if must_violate && !is_stopped() { failed(Exit::Broken, shows, saw) } else { None }
+        if !must_violate || is_stopped() {
+            return None;
+        }
+        let bugs = plan.bugs.join(", ");
+        let schedules = format!("under any of {SCHEDULE_SEEDS} schedule seeds");
+        let description = format!("no longer detects {bugs} in regression case {name}, {schedules}");
+        Some(new_failure(Exit::Broken, invariant, description))
     };
-    // With its injected bugs, one of these runs must violate the invariant; without them, none may violate any.
-    let mut failure = if plan.bugs.is_empty() { None } else { judge(plan, true) };
-    failure = failure.or_else(|| judge(&Plan { bugs: Vec::new(), ..plan.clone() }, false));
-    (failure.is_some() || !is_stopped()).then_some((runs, failure))
+    let mut failure = if plan.bugs.is_empty() { None } else { check_schedules(plan, Expectation::Violation) };
+    if failure.is_none() {
+        let without_bugs = Plan { bugs: Vec::new(), ..plan.clone() };
+        failure = check_schedules(&without_bugs, Expectation::NoViolation);
+    }
+    if failure.is_none() && is_stopped() {
+        return None;
+    }
+    Some((runs, failure))
 }
 
 impl CorpusResults {
+    /// The row of this phase in a report.
     pub fn part(&self) -> Part {
-        let left = if self.left.is_empty() { Exit::Passed } else { Exit::Incomplete };
-        let (passed, verdict) =
-            (self.of - self.failed - self.left.len() as u64, exit(&self.failures).max(left));
-        Part { what: PART, passed, of: self.of, verdict }
+        let verdict_of_skipped = if self.left.is_empty() { Exit::Passed } else { Exit::Incomplete };
+        let verdict = exit(&self.failures).max(verdict_of_skipped);
+        let passed = self.total - self.failed - self.left.len() as u64;
+        Part { what: PART, passed, of: self.total, verdict }
     }
 }
 
@@ -261,6 +297,9 @@ pub fn left(cases: u64, why: &str) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const REPLACE: bool = true;
+    const KEEP_EXISTING: bool = false;
 
     fn add(
         folder: &Path,
@@ -288,10 +327,11 @@ mod tests {
         let missing = all(std::slice::from_ref(&folder)).expect_err("it is not there").to_string();
         assert!(missing.starts_with(&format!("{}: ", folder.display())), "{missing}");
         let built_in = built_in().expect("they are regression cases");
-        let (plan, invariant) = (plan(), "streams/at-most-once");
+        let plan = plan();
+        let invariant = "streams/at-most-once";
         assert_eq!(name_of(&plan, invariant), "streams-at-most-once-crash-mid-batch-7");
         for name in ["x", built_in[0].name.as_str()] {
-            add(&folder, name, &plan, invariant, "a \"quoted\" reason", false).expect("it is added");
+            add(&folder, name, &plan, invariant, "a \"quoted\" reason", KEEP_EXISTING).expect("it is added");
         }
         let corpus = all(std::slice::from_ref(&folder)).expect("the folder is valid");
         assert_eq!((corpus.cases.len(), corpus.empty.len()), (built_in.len() + 2, 0));
@@ -308,8 +348,8 @@ mod tests {
 
     #[test]
     fn without_any_case_nothing_was_checked() {
-        let none = Corpus { cases: Vec::new(), empty: Vec::new() };
-        let results = check_all(&none, 1, &RunSettings::default(), || {});
+        let empty_corpus = Corpus { cases: Vec::new(), empty: Vec::new() };
+        let results = check_all(&empty_corpus, 1, &RunSettings::default(), || {});
         assert_eq!(
             (results.part().verdict, exit(&results.failures)),
             (Exit::NothingChecked, Exit::NothingChecked)
@@ -319,39 +359,42 @@ mod tests {
     #[test]
     fn a_different_plan_or_reason_overwrites_a_case_only_with_replace() {
         let folder = tempfile::tempdir().expect("a folder");
-        let (folder, plan) = (folder.path(), plan());
+        let folder = folder.path();
+        let plan = plan();
         let other = Plan { seed: plan.seed + 1, ..plan.clone() };
-        add(folder, "x", &plan, "commit/release", "once", false).expect("it is added");
-        add(folder, "x", &plan, "commit/release", "once", false).expect("the same may be added again");
+        add(folder, "x", &plan, "commit/release", "once", KEEP_EXISTING).expect("it is added");
+        add(folder, "x", &plan, "commit/release", "once", KEEP_EXISTING)
+            .expect("the same may be added again");
         for (plan, invariant, reason) in [
             (&other, "commit/release", "once"),
             (&plan, "streams/honest", "once"),
             (&plan, "commit/release", "again"),
         ] {
-            let refused = add(folder, "x", plan, invariant, reason, false).expect_err("the name is taken");
+            let refused =
+                add(folder, "x", plan, invariant, reason, KEEP_EXISTING).expect_err("the name is taken");
             assert!(refused.to_string().contains("reason: once"), "{refused}");
         }
-        add(folder, "x", &other, "commit/release", "again", true).expect("replace allows overwriting");
+        add(folder, "x", &other, "commit/release", "again", REPLACE).expect("replace allows overwriting");
     }
 
     #[test]
     fn an_invalid_case_is_reported_with_its_file_and_missing_field() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("x.json");
-        let whole = Plan {
+        let valid = Plan {
             shows: Some("streams/honest".to_owned()),
             regression: Some(Regression { added: "2026-12-17".to_owned(), reason: "once".to_owned() }),
             ..plan()
         };
-        for (plan, lacks) in [
-            (Plan { shows: None, ..whole.clone() }, "`shows`"),
-            (Plan { shows: Some("streams/honset".to_owned()), ..whole.clone() }, "streams/honset"),
-            (Plan { regression: None, ..whole.clone() }, "`regression`"),
-            (Plan { actions: Vec::new(), ..whole.clone() }, "no action"),
+        for (plan, expected_error) in [
+            (Plan { shows: None, ..valid.clone() }, "`shows`"),
+            (Plan { shows: Some("streams/honset".to_owned()), ..valid.clone() }, "streams/honset"),
+            (Plan { regression: None, ..valid.clone() }, "`regression`"),
+            (Plan { actions: Vec::new(), ..valid.clone() }, "no action"),
         ] {
             std::fs::write(&path, plan.to_json()).expect("a file");
-            let error = all(&[folder.path().to_owned()]).expect_err(lacks).to_string();
-            assert!(error.contains("x.json") && error.contains(lacks), "{error}");
+            let error = all(&[folder.path().to_owned()]).expect_err(expected_error).to_string();
+            assert!(error.contains("x.json") && error.contains(expected_error), "{error}");
         }
     }
 }

@@ -1,4 +1,8 @@
 //! Explains runs that were aborted, and failures of an external program.
+//!
+//! An external program is one that runs under `groundhog exec`. Its [`Diagnosis`] lists the crashes before a
+//! violation, the unflushed writes that they lost, and the program's standard error. This module turns that
+//! into the labelled lines of a [`Failure`].
 
 use crate::support::external;
 use groundhog_reports::{Exit, Failure};
@@ -29,29 +33,40 @@ pub fn aborted(error: &RunError) -> Failure {
     if stderr.is_empty() { failure } else { failure.detail(Failure::STDERR, stderr.join("\n")) }
 }
 
-/// The cause of a violation. The crashes in a diagnosis replace the `general` cause, which would repeat them in less detail.
-pub fn cause(diagnosis: Option<&Diagnosis>, record: &FaultRecord, general: Vec<String>) -> Vec<String> {
+/// The sentences that state the cause of a violation. `general_cause` is the one derived without a diagnosis.
+/// The crashes in a diagnosis replace it, because it would repeat them in less detail. `record` supplies the
+/// clock faults.
+pub fn cause(diagnosis: Option<&Diagnosis>, record: &FaultRecord, general_cause: Vec<String>) -> Vec<String> {
     let mut cause = match diagnosis {
-        Some(diagnosis) if diagnosis.needs_no_crash => [vec![NO_CRASH.to_owned()], general].concat(),
+        Some(diagnosis) if diagnosis.needs_no_crash => [vec![NO_CRASH.to_owned()], general_cause].concat(),
         Some(diagnosis) if !diagnosis.crashes.is_empty() => {
             diagnosis.crashes.iter().chain(&record.clocks).cloned().collect()
         }
-        _ => general,
+        _ => general_cause,
     };
-    cause.extend(diagnosis.and_then(|diagnosis| diagnosis.repetition.clone()));
+    if let Some(diagnosis) = diagnosis {
+        cause.extend(diagnosis.repetition.clone());
+    }
     cause
 }
 
-/// Lists what an external program lost before it violated `invariant`, and keeps the files that the crash left below `folder`.
+/// Lists what an external program lost before it violated `invariant`, and keeps the files that the crash
+/// left below `folder`.
 ///
-/// `known` is the diagnosis of an explanation. Without one, the plan is run again, and the details include the cause.
-pub fn details(plan: &Plan, invariant: &str, known: Option<Diagnosis>, folder: Option<&Path>) -> Details {
+/// Pass `known_diagnosis` if the failure has already been explained. Without it, the plan is run again, and
+/// the details include the cause.
+pub fn details(
+    plan: &Plan,
+    invariant: &str,
+    known_diagnosis: Option<Diagnosis>,
+    folder: Option<&Path>,
+) -> Details {
     let mut details = Details::new();
     if !plan.protection.is_external() {
         return details;
     }
-    let needs_cause = known.is_none();
-    let Some(diagnosis) = known.or_else(|| diagnose(plan, invariant)) else {
+    let needs_cause = known_diagnosis.is_none();
+    let Some(diagnosis) = known_diagnosis.or_else(|| diagnose(plan, invariant)) else {
         return vec![("note", UNREPEATABLE.to_owned())];
     };
     let cause =
@@ -66,12 +81,14 @@ pub fn details(plan: &Plan, invariant: &str, known: Option<Diagnosis>, folder: O
         }
     }
     if let Some(folder) = folder {
+        // Use the first free name of `NAME-files`, `NAME-files-2` and so on.
         let name = format!("{}-files", invariant.rsplit('/').next().unwrap_or_default());
         let numbered = (2..).map(|number| folder.join(format!("{name}-{number}")));
-        let mut candidates = std::iter::once(folder.join(&name)).chain(numbered);
-        let path = candidates.find(|path| !path.exists()).expect("some number is free");
+        let mut candidate_paths = std::iter::once(folder.join(&name)).chain(numbered);
+        let path = candidate_paths.find(|path| !path.exists()).expect("some number is free");
         match diagnosis.write_files(&path) {
             Ok(true) => details.push(("after crash", path.display().to_string())),
+            // There were no files to keep.
             Ok(false) => {}
             Err(error) => details.push(("after crash", format!("cannot write {}: {error}", path.display()))),
         }

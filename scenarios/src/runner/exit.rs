@@ -1,4 +1,7 @@
 //! Ends a command: prints failures, handles interrupts and reports write errors.
+//!
+//! The *failure block* is the list of failures at the end of a command's output. The exit status is that of
+//! the most severe failure.
 
 use crate::runner::campaign::monitor::{Limits, Monitor, Reason, run_with_watcher};
 use crate::support::Result;
@@ -14,7 +17,8 @@ use std::time::Duration;
 /// The maximum number of write errors to list.
 const MAX_LISTED: usize = 3;
 
-/// Prints the failure block, to standard error if the output is JSON, and returns the exit status.
+/// Prints the failure block and returns the exit status. The block goes to standard error if the output is
+/// JSON, or if a write to standard output has failed.
 pub fn print_failures(failures: &[Failure], json: bool) -> Exit {
     let block = block(failures, text::width(), text::colour());
     if json || text::is_lost() {
@@ -25,24 +29,29 @@ pub fn print_failures(failures: &[Failure], json: bool) -> Exit {
     exit(failures)
 }
 
-/// Prints violations, then the `statistics`, then the other failures, which qualify the statistics. With `json`, the
-/// failures go to standard error.
-pub fn print_with_statistics(failures: &[Failure], json: bool, statistics: impl FnOnce()) -> Exit {
+/// Prints violations, then the statistics, then the other failures, which qualify the statistics. With
+/// `json`, the failures go to standard error.
+pub fn print_with_statistics(failures: &[Failure], json: bool, print_statistics: impl FnOnce()) -> Exit {
     let (violations, others): (Vec<_>, Vec<_>) =
         failures.iter().cloned().partition(|failure| failure.exit == Exit::Broken);
     if !json {
-        // The worst violation is the last. Only it has a diagram, so that the others stay in view.
+        // The worst violation is last in the list, and is printed first. Only it gets a diagram, so that the
+        // others stay in view.
         for (index, violation) in violations.iter().rev().enumerate() {
             text::out(&(block(std::slice::from_ref(violation), text::width(), text::colour()) + "\n"));
-            if let Some(story) =
-                violation.story.as_ref().filter(|story| index == 0 && fits(story, text::width()))
+            let is_worst = index == 0;
+            if is_worst
+                && let Some(diagram) = &violation.story
+                && fits(diagram, text::width())
             {
-                text::out(&(picture(story, text::width()) + "\n"));
+                text::out(&(picture(diagram, text::width()) + "\n"));
             }
         }
     }
-    statistics();
-    print_failures(if json || text::is_lost() { failures } else { &others }, json);
+    print_statistics();
+    // The violations are still due unless they have just reached standard output.
+    let unprinted = if json || text::is_lost() { failures } else { &others };
+    print_failures(unprinted, json);
     exit(failures)
 }
 
@@ -63,11 +72,12 @@ pub fn print_answer(answer: &str) -> Result<Exit> {
     Ok(Exit::Passed)
 }
 
-pub fn interrupted(saw: impl Into<String>) -> Failure {
-    Failure::new(Exit::Incomplete, "interrupted", saw).repeat(this_call())
+/// The failure of an interrupted command, with the command line that repeats it.
+pub fn interrupted(description: impl Into<String>) -> Failure {
+    Failure::new(Exit::Incomplete, "interrupted", description).repeat(this_call())
 }
 
-/// Runs `work` that has no partial results. An interrupt prints `repeat` and exits immediately.
+/// Runs `work` that has no partial results. An interrupt prints the command `repeat` and exits immediately.
 pub fn exit_on_interrupt<T>(repeat: &str, work: impl FnOnce() -> T) -> Result<T> {
     exit_on_interrupt_within(Limits::NONE.memory_bytes, repeat, work)
 }
@@ -78,14 +88,15 @@ pub fn exit_on_interrupt_within<T>(memory_bytes: u64, repeat: &str, work: impl F
     let on_forced_exit = || {
         let failure = match monitor.reason() {
             Some(reason @ Reason::Memory { .. }) => {
-                let (what, saw) = reason.describe("part of the run", |_| "");
-                Failure::new(Exit::Incomplete, what, saw)
+                let (subject, description) = reason.describe("part of the run", |_| "");
+                Failure::new(Exit::Incomplete, subject, description)
             }
             _ => interrupted("before completion"),
         };
         // Keep other threads from printing after the failure block.
         std::mem::forget(std::io::stdout().lock());
-        print_failures(&[failure.repeat(repeat)], !given(&["json"]).is_empty())
+        let has_json_option = !given(&["json"]).is_empty();
+        print_failures(&[failure.repeat(repeat)], has_json_option)
     };
     Ok(run_with_watcher(Duration::ZERO, || monitor.poll_stop(), &on_forced_exit, work))
 }
@@ -96,9 +107,9 @@ pub fn is_within(folder: &Path, out: &Path) -> bool {
     canonical(folder).zip(canonical(out)).is_some_and(|(folder, out)| folder.starts_with(out))
 }
 
-/// Locks an output folder and archives its contents, unless it contains the file `kept`.
-pub fn claim_folder(folder: &Path, kept: Option<&str>) -> Result<RunFolder> {
-    RunFolder::begin(folder, &now(), kept).map_err(|error| format!("--out: {error}").into())
+/// Locks an output folder and archives its contents, unless it contains `resume_file`.
+pub fn claim_folder(folder: &Path, resume_file: Option<&str>) -> Result<RunFolder> {
+    RunFolder::begin(folder, &now(), resume_file).map_err(|error| format!("--out: {error}").into())
 }
 
 /// The current time, in a form that is valid as a folder name.
@@ -118,8 +129,8 @@ impl WriteErrors {
 
     /// Prints the errors, then calls [`Self::amend`].
     pub fn append_to(&self, failures: &mut Vec<Failure>) {
-        for why in self.0.iter().take(MAX_LISTED) {
-            text::err(format_args!("error: not written: {why}\n"));
+        for error in self.0.iter().take(MAX_LISTED) {
+            text::err(format_args!("error: not written: {error}\n"));
         }
         if self.0.len() > MAX_LISTED {
             text::err(format_args!(
@@ -145,16 +156,17 @@ mod tests {
 
     #[test]
     fn write_errors_fail_only_a_command_that_would_pass() {
-        let (mut write_errors, mut none) = (WriteErrors::default(), Vec::new());
-        write_errors.append_to(&mut none);
-        assert_eq!(exit(&none), Exit::Passed);
+        let mut write_errors = WriteErrors::default();
+        let mut failures = Vec::new();
+        write_errors.append_to(&mut failures);
+        assert_eq!(exit(&failures), Exit::Passed);
         assert_eq!(write_errors.record(Err::<(), _>("no space")), None);
-        write_errors.append_to(&mut none);
-        assert_eq!(exit(&none), Exit::Wrong);
-        for found in [Exit::Broken, Exit::Incomplete, Exit::Uncovered] {
-            let mut failures = vec![Failure::new(found, "it", "broke")];
+        write_errors.append_to(&mut failures);
+        assert_eq!(exit(&failures), Exit::Wrong);
+        for verdict in [Exit::Broken, Exit::Incomplete, Exit::Uncovered] {
+            let mut failures = vec![Failure::new(verdict, "it", "broke")];
             write_errors.append_to(&mut failures);
-            assert_eq!(exit(&failures), found);
+            assert_eq!(exit(&failures), verdict);
         }
     }
 }

@@ -1,4 +1,8 @@
 //! Explains a violation: the plan in words, what faults did to its subject, and the sequence diagram.
+//!
+//! The plan is run once more to collect these. The *subject* of a violation is the state that it concerns,
+//! such as a record on disk, and its [`FaultRecord`] lists the effects of faults on that state. A plan is a
+//! minimal case if its field `shows` names an invariant.
 
 use crate::runner::{diagnosis, timeline};
 use crate::support::simulate::{RunSettings, gather_explained};
@@ -30,18 +34,38 @@ const MAX_FAULTS: usize = 4;
 /// When each [`unplanned_fault`] first occurred.
 type UnplannedFaults = BTreeMap<String, SimTime>;
 
-/// What an explanation collects from the lines of a run.
-type Gathered = (Diagram, UnplannedFaults, Option<Investigation>);
+/// What an explanation collects from the events of a run.
+struct Gathered {
+    diagram: Diagram,
+    unplanned: UnplannedFaults,
+    /// Present only for an external program.
+    investigation: Option<Investigation>,
+}
+
+impl Gathered {
+    fn add(&mut self, line: &Line<'_>) {
+        if let Some(investigation) = &mut self.investigation {
+            investigation.follow(line);
+        }
+        let is_shown = true;
+        self.diagram.take(line, is_shown);
+        if let Some(label) = unplanned_fault(line.event) {
+            self.unplanned.entry(label).or_insert(line.at);
+        }
+    }
+}
 
 /// The explanation of the first violation of one invariant in a plan.
 #[derive(Clone, Debug)]
 pub struct Explanation {
-    /// The violation, with the names that the diagram uses.
+    /// The description of the violation, with the message names that the diagram uses.
     pub saw: String,
     /// The plan, one action or fault per sentence. Empty for a long plan that was not shrunk.
     pub plan: Vec<String>,
-    /// The settings of a minimal case that differ from the defaults. Shrinking keeps only those that the failure needs.
+    /// The settings of a minimal case that differ from the defaults. Shrinking keeps only those that the
+    /// failure needs.
     pub settings: Vec<String>,
+    /// The faults that led to the violation, in sentences.
     pub cause: Vec<String>,
     /// The invariant and the description of the run's first violation, if it is of another invariant.
     first_violation: Option<(&'static str, String)>,
@@ -55,37 +79,35 @@ impl Explanation {
     pub fn of(plan: &Plan, invariant: &str, run_settings: &RunSettings) -> Result<Option<Self>, RunError> {
         let diagram = timeline::diagram(plan, Until::Invariant(invariant.to_owned()), BTreeSet::new());
         let investigation = plan.protection.is_external().then(|| Investigation::new(invariant));
-        let take = |(diagram, unplanned, investigation): &mut Gathered, line: &Line<'_>| {
-            if let Some(investigation) = investigation {
-                investigation.follow(line);
-            }
-            diagram.take(line, true);
-            if let Some(label) = unplanned_fault(line.event) {
-                unplanned.entry(label).or_insert(line.at);
-            }
-        };
-        let ((outcome, records), (diagram, unplanned, investigation)) =
-            gather_explained(plan, run_settings, (diagram, BTreeMap::new(), investigation), take)?;
+        let gathered = Gathered { diagram, unplanned: BTreeMap::new(), investigation };
+        let ((outcome, records), gathered) = gather_explained(plan, run_settings, gathered, Gathered::add)?;
+        let Gathered { diagram, unplanned, investigation } = gathered;
         let mut violations = outcome.violations.iter().zip(&records);
         let Some((violation, record)) = violations.find(|(violation, _)| violation.invariant == invariant)
         else {
             return Ok(None);
         };
+
+        // All text refers to messages by the names that the diagram gives them.
         let names = diagram.names();
         let describe = |violation: &Violation| saw(&names.violation(violation));
         let first = outcome.violations.first().filter(|first| first.invariant != invariant);
         let first_violation = first.map(|first| (first.invariant, describe(first)));
-        let cause = cause(record, faults_until(violation.at, plan, &outcome, unplanned));
+
+        let general_cause = cause(record, faults_until(violation.at, plan, &outcome, unplanned));
         let diagnosis = investigation.map(|investigation| investigation.conclude(violation));
-        let cause = diagnosis::cause(diagnosis.as_ref(), record, cause);
+        let cause = diagnosis::cause(diagnosis.as_ref(), record, general_cause);
         let cause = cause.iter().map(|sentence| names.sentence(violation.node, sentence)).collect();
         let saw = describe(violation);
+
         let timeline = diagram.timeline(&outcome, TEXT_COLUMNS);
+        let is_minimal_case = plan.shows.is_some();
+        // The diagram has no sentences for a long plan, but a minimal case is always described.
         let mut sentences = timeline.story().planned.clone();
-        if sentences.is_empty() && plan.shows.is_some() {
+        if sentences.is_empty() && is_minimal_case {
             sentences = plan.sentences();
         }
-        let settings = if plan.shows.is_some() { changed_settings(plan) } else { Vec::new() };
+        let settings = if is_minimal_case { changed_settings(plan) } else { Vec::new() };
         Ok(Some(Self { saw, plan: sentences, settings, cause, first_violation, timeline, diagnosis }))
     }
 
@@ -108,12 +130,12 @@ impl Explanation {
     pub fn add_to(&self, failure: Failure) -> Failure {
         let mut details = Vec::new();
         if !self.plan.is_empty() {
-            details.push((Failure::PLAN, lines(&self.plan)));
+            details.push((Failure::PLAN, truncated_lines(&self.plan)));
         }
         if !self.settings.is_empty() {
             details.push(("settings", self.settings.join(", ")));
         }
-        details.push((Failure::CAUSE, lines(&self.cause)));
+        details.push((Failure::CAUSE, truncated_lines(&self.cause)));
         if let Some((invariant, saw)) = &self.first_violation {
             details.push(("first violated", format!("{invariant}: {saw}")));
         }
@@ -122,8 +144,8 @@ impl Explanation {
     }
 }
 
-/// Adds the explanation of `failure`, which is a violation in `plan`. The files that a crash left to an external program are kept
-/// below `folder`.
+/// Adds the explanation of `failure`, which is a violation in `plan`. The files that a crash left to an
+/// external program are kept below `folder`.
 pub fn explained(
     mut failure: Failure,
     plan: &Plan,
@@ -146,33 +168,41 @@ pub fn severity(invariant: &str) -> Option<usize> {
 
 /// The violation's message, with its node and time unless it already mentions them.
 pub fn saw(violation: &Violation) -> String {
-    let saw = &violation.saw;
-    let node =
-        violation.node.map(|node| node.to_string()).filter(|node| !saw.starts_with(&format!("{node} ")));
-    let time = Some(format!("t={}", violation.at)).filter(|time| !saw.contains(time));
-    let more: Vec<String> = node.into_iter().chain(time).collect();
-    if more.is_empty() { saw.clone() } else { format!("{saw} ({})", more.join(", ")) }
+    let message = &violation.saw;
+    let mut context = Vec::new();
+    if let Some(node) = violation.node
+        && !message.starts_with(&format!("{node} "))
+    {
+        context.push(node.to_string());
+    }
+    let time = format!("t={}", violation.at);
+    if !message.contains(&time) {
+        context.push(time);
+    }
+    if context.is_empty() { message.clone() } else { format!("{message} ({})", context.join(", ")) }
 }
 
 fn changed_settings(plan: &Plan) -> Vec<String> {
     differences("", &plan.config.fields(), &plan.protection.vocabulary().config.fields())
 }
 
-/// Lists each field whose value differs from its default as `NAME VALUE`, with dots between the names of nested fields.
+/// Lists each field whose value differs from its default as `NAME VALUE`, with dots between the names of
+/// nested fields.
 fn differences(prefix: &str, fields: &Map<String, Value>, defaults: &Map<String, Value>) -> Vec<String> {
-    let mut found = Vec::new();
+    let mut changed = Vec::new();
     for (name, value) in fields.iter().filter(|(name, value)| defaults.get(*name) != Some(value)) {
         if let Value::Object(nested) = value {
             let defaults = defaults.get(name).and_then(Value::as_object).cloned().unwrap_or_default();
-            found.extend(differences(&format!("{prefix}{name}."), nested, &defaults));
+            changed.extend(differences(&format!("{prefix}{name}."), nested, &defaults));
         } else if !value.is_null() {
-            found.push(format!("{prefix}{name} {value}"));
+            changed.push(format!("{prefix}{name} {value}"));
         }
     }
-    found
+    changed
 }
 
-fn lines(sentences: &[String]) -> String {
+/// One sentence per line, up to [`MAX_SENTENCES`].
+fn truncated_lines(sentences: &[String]) -> String {
     let mut lines: Vec<String> = sentences.iter().take(MAX_SENTENCES).cloned().collect();
     if sentences.len() > MAX_SENTENCES {
         lines.push(format!("and {} more", sentences.len() - MAX_SENTENCES));
@@ -198,7 +228,8 @@ fn cause(record: &FaultRecord, mut faults: Vec<String>) -> Vec<String> {
     }]
 }
 
-/// The label of a fault that has no entry among the plan's faults: it is a property of a link, or part of an action.
+/// The label of a fault that has no entry among the plan's faults: it is a property of a link, or part of an
+/// action.
 fn unplanned_fault(event: &Event<'_>) -> Option<String> {
     match *event {
         Event::FrameDelivered { duplicate: true, .. } => Some("a link duplicated a frame".to_owned()),
@@ -213,8 +244,8 @@ fn faults_until(at: SimTime, plan: &Plan, outcome: &Outcome, unplanned: Unplanne
     let clocks = plan.initial_clock_faults().into_iter().map(|fault| fault.label());
     let spans = outcome.fault_spans.iter().filter(|span| span.from <= at).map(|span| span.label.clone());
     let unplanned = unplanned.into_iter().filter(|(_, first)| *first <= at).map(|(label, _)| label);
-    let mut seen = BTreeSet::new();
-    clocks.chain(spans).chain(unplanned).filter(|label| seen.insert(label.clone())).collect()
+    let mut listed = BTreeSet::new();
+    clocks.chain(spans).chain(unplanned).filter(|label| listed.insert(label.clone())).collect()
 }
 
 #[cfg(test)]

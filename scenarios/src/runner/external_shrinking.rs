@@ -1,7 +1,12 @@
 //! Shrinks a failure of an external program.
 //!
-//! Each run starts real processes, so the run that found the failure is not repeated first. A store with a background timer may
-//! never run the same way twice, so the result is measured instead of being required to repeat.
+//! Each run starts real processes, so the run that found the failure is not repeated first. A store with a
+//! background timer may never run the same way twice, so the result is measured instead of being required to
+//! repeat.
+//!
+//! If the shrunk plan fails in fewer than half of its runs, a second attempt starts from the original plan
+//! and accepts only candidates that fail several times in a row. The attempt whose result fails more often
+//! wins.
 
 use crate::runner::campaign::signals;
 use crate::support::simulate::{RunSettings, gather};
@@ -13,7 +18,8 @@ use groundhog_sim::plan::Plan;
 use groundhog_sim::run::RunError;
 use std::fmt;
 
-/// The number of runs of a result that does not repeat. One that does needs only two.
+/// How often a shrunk plan is run to measure its failure rate. A plan whose first two runs fail identically
+/// is not run further.
 pub const SAMPLE_RUNS: u32 = 5;
 
 /// In the second attempt, a candidate must fail this often in a row.
@@ -24,15 +30,18 @@ const REQUIRED_FAILURES: usize = 3;
 pub struct Reproduction {
     runs: u32,
     pub failures: u32,
-    /// The files at which two runs first differed. `None` if all were identical, and empty if only answers differed.
+    /// The files at which two runs first differed. `None` if all were identical, and empty if only answers
+    /// differed.
     difference: Option<Vec<String>>,
 }
 
 impl Reproduction {
+    /// Whether every run failed, with identical events.
     pub const fn is_exact(&self) -> bool {
         self.difference.is_none() && self.failures == self.runs
     }
 
+    /// Whether fewer than half of the runs failed.
     const fn is_rare(&self) -> bool {
         self.failures * 2 < self.runs
     }
@@ -57,25 +66,34 @@ pub fn shrink(
     runner: &mut dyn Runner,
     run_settings: &RunSettings,
 ) -> Result<(Shrunk, Reproduction), ShrinkError> {
-    let observed = observed.map_or_else(|| observe_failure(plan, invariant, runner), Ok)?;
+    let observed = match observed {
+        Some(observed) => observed,
+        None => observe_failure(plan, invariant, runner)?,
+    };
     if let Some(cut) = observed.cut {
         return Err(ShrinkError::Cut(cut));
     }
-    let not_broken = || ShrinkError::NotBroken { invariant: invariant.to_owned() };
-    let mut first = shrink_observed(plan, invariant, runner, observed.clone()).ok_or_else(not_broken)?;
-    let reproduction = measure(&mut first, run_settings)?;
-    // A candidate can fail by luck, which leads the search to plans that rarely do. Without time left, a second search is futile.
-    if !reproduction.is_rare() || !first.one_minimal {
+    let not_violated = || ShrinkError::NotBroken { invariant: invariant.to_owned() };
+    let mut first = shrink_observed(plan, invariant, runner, observed.clone()).ok_or_else(not_violated)?;
+    let reproduction = measure_reproduction(&mut first, run_settings)?;
+    // A candidate can fail by luck, which leads the search to plans that rarely fail. A second search avoids
+    // that, but is futile without time left.
+    let ran_out_of_time = !first.one_minimal;
+    if !reproduction.is_rare() || ran_out_of_time {
         return Ok((first, reproduction));
     }
     let mut second =
-        shrink_observed(plan, invariant, &mut RetryingRunner(runner), observed).ok_or_else(not_broken)?;
+        shrink_observed(plan, invariant, &mut RetryingRunner(runner), observed).ok_or_else(not_violated)?;
     second.runs += first.runs;
-    let improved = measure(&mut second, run_settings)?;
-    Ok(if improved.failures > reproduction.failures { (second, improved) } else { (first, reproduction) })
+    let second_reproduction = measure_reproduction(&mut second, run_settings)?;
+    Ok(if second_reproduction.failures > reproduction.failures {
+        (second, second_reproduction)
+    } else {
+        (first, reproduction)
+    })
 }
 
-/// Runs a plan until it violates the invariant, or for [`SAMPLE_RUNS`].
+/// Runs a plan until it violates the invariant or is stopped early, at most [`SAMPLE_RUNS`] times.
 fn observe_failure(
     plan: &Plan,
     invariant: &str,
@@ -90,14 +108,15 @@ fn observe_failure(
     Ok(result)
 }
 
-/// Runs a result again, and gives it the fingerprint and the violation of a run that failed.
-fn measure(shrunk: &mut Shrunk, run_settings: &RunSettings) -> Result<Reproduction, RunError> {
+/// Runs a shrunk plan several times. Stores the fingerprint and the violation of the last failing run in
+/// `shrunk`.
+fn measure_reproduction(shrunk: &mut Shrunk, run_settings: &RunSettings) -> Result<Reproduction, RunError> {
     let mut reproduction = Reproduction::default();
     // The time ran out before the first step, so there is no result.
     if shrunk.from == shrunk.to && !shrunk.one_minimal {
         return Ok(reproduction);
     }
-    let mut first: Option<([u8; 32], OperationLog)> = None;
+    let mut first_run: Option<([u8; 32], OperationLog)> = None;
     while reproduction.runs < SAMPLE_RUNS {
         let (outcome, log) =
             gather(&shrunk.plan, run_settings, OperationLog::default(), OperationLog::follow)?;
@@ -108,8 +127,8 @@ fn measure(shrunk: &mut Shrunk, run_settings: &RunSettings) -> Result<Reproducti
             shrunk.violation = violation;
             shrunk.fingerprint = outcome.fingerprint;
         }
-        match &first {
-            None => first = Some((outcome.fingerprint, log)),
+        match &first_run {
+            None => first_run = Some((outcome.fingerprint, log)),
             Some((fingerprint, first_log)) if *fingerprint != outcome.fingerprint => {
                 reproduction.difference.get_or_insert_with(|| first_log.first_differing_files(&log));
             }
@@ -172,17 +191,19 @@ mod tests {
     use groundhog_sim::streams::benchmark_plans;
     use groundhog_sim::units::SimTime;
 
-    /// The plan with schedule seed N fails in its first N runs.
-    struct Fading([u64; 5]);
+    /// The plan with schedule seed N fails in its first N runs, and then passes.
+    struct FlakyRunner {
+        runs_by_seed: [u64; 5],
+    }
 
-    impl Runner for Fading {
+    impl Runner for FlakyRunner {
         fn first_broken(
             &mut self,
             _: &str,
             plans: &mut Plans<'_>,
         ) -> Result<Option<(usize, CandidateResult)>, OutOfTime> {
             for (index, plan) in plans.enumerate() {
-                let runs = &mut self.0[plan.schedule_seed as usize];
+                let runs = &mut self.runs_by_seed[plan.schedule_seed as usize];
                 *runs += 1;
                 if *runs <= plan.schedule_seed {
                     let began = Default::default();
@@ -206,11 +227,14 @@ mod tests {
 
     #[test]
     fn the_second_attempt_skips_candidates_that_fail_by_luck() {
+        // Any plan will do, because the runner reads only its schedule seed.
         let plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         let mut plans = (0..5).map(move |schedule_seed| Plan { schedule_seed, ..plan.clone() });
-        let mut runner = Fading([0; 5]);
+        let mut runner = FlakyRunner { runs_by_seed: [0; 5] };
         let found = RetryingRunner(&mut runner).first_broken("any", &mut plans).unwrap();
+        // Plans 0 to 2 are each run until they pass. Plan 3 is the first to fail three times, so plan 4 never
+        // runs.
         assert_eq!(found.map(|(index, _)| index), Some(3));
-        assert_eq!(runner.0, [1, 2, 3, 3, 0]);
+        assert_eq!(runner.runs_by_seed, [1, 2, 3, 3, 0]);
     }
 }

@@ -1,4 +1,7 @@
-//! Published incidents. The simulation must reproduce their measurements with and without the injected bug.
+//! Published real-world incidents, each of which an injected bug reproduces.
+//!
+//! `incidents.toml` lists them with their published measurements. The simulation must match those both with
+//! and without the bug.
 
 use crate::support::Result;
 use crate::support::invocation::command;
@@ -20,27 +23,35 @@ pub struct Incident {
     pub source: String,
     /// What happened.
     pub about: String,
+    /// The scenario or plan that reproduces it.
     target: String,
     #[serde(default)]
     seed: u64,
     /// The allowed difference between a simulated metric and the published one.
     pub tolerance_percent: u64,
-    figures: Vec<Figure>,
+    figures: Vec<PublishedMetric>,
 }
 
+/// One published measurement, and where an outcome holds the simulated one.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Figure {
+struct PublishedMetric {
     about: String,
+    /// The metric, or table of metrics, in the outcome.
     figure: String,
+    /// The row of a table. Without it, all rows are summed.
     row: Option<u64>,
+    /// The counter or column within `figure`.
     name: String,
+    /// The published value with the bug.
     with: Option<u64>,
+    /// The published value without the bug.
     without: Option<u64>,
+    /// Present if the values are times.
     unit: Option<Unit>,
 }
 
-/// The unit of a time.
+/// The unit of a time. The discriminant is its length in nanoseconds.
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Unit {
@@ -68,6 +79,7 @@ impl Compared {
     }
 }
 
+/// Every incident in `incidents.toml`.
 pub fn all() -> &'static [Incident] {
     static INCIDENTS: LazyLock<BTreeMap<String, Vec<Incident>>> =
         LazyLock::new(|| toml::from_str(include_str!("incidents.toml")).expect("a test reads it"));
@@ -95,16 +107,17 @@ impl Incident {
         let target = self.target()?;
         let bug = target::bug(&self.bug)?;
         let run = |bugs: &[_]| run(&target.plan(self.seed, bugs), RunOptions::default());
-        let (with, without) = (run(&[bug])?, run(&[])?);
-        let compared = |figure: &Figure, outcome: &Outcome, published: Option<u64>| Compared {
+        let with_bug = run(&[bug])?;
+        let without_bug = run(&[])?;
+        let compared = |figure: &PublishedMetric, outcome: &Outcome, published: Option<u64>| Compared {
             published: published.map(|number| number * figure.unit.map_or(1, |unit| unit as u64)),
             simulated: outcome.counted_in(&figure.figure, figure.row, &figure.name),
             is_time: figure.unit.is_some(),
         };
-        let both = |figure: &Figure| {
-            [compared(figure, &with, figure.with), compared(figure, &without, figure.without)]
+        let with_and_without = |figure: &PublishedMetric| {
+            [compared(figure, &with_bug, figure.with), compared(figure, &without_bug, figure.without)]
         };
-        Ok(self.figures.iter().map(|figure| (figure.about.as_str(), both(figure))).collect())
+        Ok(self.figures.iter().map(|figure| (figure.about.as_str(), with_and_without(figure))).collect())
     }
 }
 
@@ -115,9 +128,12 @@ mod tests {
     #[test]
     fn each_incident_matches_its_published_metrics_with_and_without_the_bug() {
         for incident in all() {
-            for (about, both) in incident.compare().expect("it can be run") {
-                assert!(both.iter().any(|one| one.published.is_some()), "{about}: nothing was published");
-                for Compared { published, simulated, .. } in both {
+            for (about, with_and_without) in incident.compare().expect("it can be run") {
+                assert!(
+                    with_and_without.iter().any(|value| value.published.is_some()),
+                    "{about}: nothing was published"
+                );
+                for Compared { published, simulated, .. } in with_and_without {
                     let Some(published) = published else { continue };
                     let percent = incident.tolerance_percent;
                     let is_near = published.abs_diff(simulated) * 100 <= published * percent;

@@ -1,4 +1,7 @@
-//! Options that several commands take.
+//! Command-line options that several commands share, and the checks of their values.
+//!
+//! The doc comments of the `clap` fields are help text. A *target* is a scenario or a fixed plan, with the
+//! settings applied.
 
 use crate::runner::shrinking::{self, Budget};
 use crate::support::Result;
@@ -36,7 +39,8 @@ impl Jobs {
 
 const SHRINK_FOR: &str = "shrink-for";
 
-/// The `--shrink-for` option. The limit applies to the whole process, so [`apply_shrink_time`] reads it for every command.
+/// The `--shrink-for` option. The limit applies to the whole process, so [`apply_shrink_time`] reads it for
+/// every command.
 pub fn shrink_for() -> Arg {
     let help = "Real-time limit for shrinking one failure [default: GROUNDHOG_SHRINK_TIME, or 60s]";
     Arg::new(SHRINK_FOR).long(SHRINK_FOR).value_name("TIME").value_parser(time).help(help)
@@ -89,7 +93,8 @@ impl PlanOptions {
         self.profile.as_deref().map(profile::setting).into_iter().chain(self.set.iter().cloned()).collect()
     }
 
-    /// Resolves `name` and applies the settings. Keeps only scenarios whose protection has the requested bugs.
+    /// Resolves `name` and applies the settings. Keeps only scenarios whose protection has the requested
+    /// bugs.
     pub fn targets(&self, name: &str) -> Result<Vec<Target>> {
         let mut targets = target::swarmed(target::find(name, &self.settings())?, self.swarm)?;
         let unsupported_bug = |target: &Target| {
@@ -120,55 +125,66 @@ impl PlanOptions {
         self.check(&target, seed).map(|()| target)
     }
 
-    /// Rejects an invalid plan, naming the responsible setting if there is one. For an unmodified catalogue scenario,
-    /// the run reports an internal error instead.
+    /// Rejects an invalid plan, naming the responsible setting if there is one. For an unmodified catalogue
+    /// scenario, the run reports an internal error instead.
     pub fn check(&self, target: &Target, seed: u64) -> Result<()> {
         if target.pristine && !target.swarm {
             return Ok(());
         }
         let Err(why) = target.plan(seed, &self.bug).check() else { return Ok(()) };
+        let blamed = self.blamed_options(target, seed);
+        Err(format!("{blamed} produces a plan that cannot be run: {why}; use a different value").into())
+    }
+
+    /// The options that make the plan of `seed` invalid, as the user wrote them. This is a single setting if
+    /// removing it is enough, and otherwise all of them. Without settings, it is the target's name.
+    fn blamed_options(&self, target: &Target, seed: u64) -> String {
         let settings = self.settings();
         let is_valid_without = |index: &usize| {
             let others = [&settings[..*index], &settings[index + 1..]].concat();
-            let found = target::find(&target.argument, &others).ok().and_then(|mut found| found.pop());
-            let found = found.map(|found| Target { swarm: target.swarm, ..found });
-            found.is_some_and(|found| found.plan(seed, &self.bug).check().is_ok())
+            let Ok(mut targets) = target::find(&target.argument, &others) else { return false };
+            let Some(reduced) = targets.pop() else { return false };
+            let reduced = Target { swarm: target.swarm, ..reduced };
+            reduced.plan(seed, &self.bug).check().is_ok()
         };
-        // Blame a --set before the profile that it conflicts with.
+        // The profile comes first in `settings`. Try it last, to blame a --set before the profile that it
+        // conflicts with.
         let first_set = settings.len() - self.set.len();
-        let single_cause = (first_set..settings.len())
-            .chain(0..first_set)
-            .find(is_valid_without)
-            .map(|index| &settings[index..=index]);
+        let mut suspects = (first_set..settings.len()).chain(0..first_set);
+        let blamed = match suspects.find(is_valid_without) {
+            Some(index) => &settings[index..=index],
+            None => &settings[..],
+        };
+        if blamed.is_empty() {
+            return target.argument.clone();
+        }
         let as_option = |setting: &Setting| match setting.key.as_str() {
             profile::KEY => format!("--profile {}", setting.value),
             key => format!("--set {key}={}", setting.value),
         };
-        // If removing one setting is not enough, name all of them. Without settings, name the target.
-        let blamed = match single_cause.unwrap_or(&settings) {
-            [] => target.argument.clone(),
-            settings => settings.iter().map(as_option).collect::<Vec<_>>().join(" "),
-        };
-        Err(format!("{blamed} produces a plan that cannot be run: {why}; use a different value").into())
+        blamed.iter().map(as_option).collect::<Vec<_>>().join(" ")
     }
 }
 
 /// Rejects `count` consecutive seeds starting at `from` if they would exceed the largest seed.
 pub fn enough_seeds(from: u64, count: u64) -> Result<()> {
-    let (left, last) = (u64::MAX - from, u64::MAX);
-    if count.saturating_sub(1) <= left {
+    let last = u64::MAX;
+    let seeds_after_first = last - from;
+    if count.saturating_sub(1) <= seeds_after_first {
         return Ok(());
     }
-    let what =
-        format!("{count} seeds were requested, but only {} remain up to the largest seed, {last}", left + 1);
-    Err(format!("--from {from}: {what}").into())
+    let remaining = seeds_after_first + 1;
+    let problem =
+        format!("{count} seeds were requested, but only {remaining} remain up to the largest seed, {last}");
+    Err(format!("--from {from}: {problem}").into())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn refused(scenario: &str, settings: &[&str]) -> Option<String> {
+    /// The error for seed 0 of `scenario` with these `--set` values, or `None` if its plan is valid.
+    fn rejection(scenario: &str, settings: &[&str]) -> Option<String> {
         let set = settings.iter().map(|setting| target::setting(setting).expect("it is a setting")).collect();
         let plan_options = PlanOptions { set, profile: None, bug: Vec::new(), swarm: false };
         plan_options.target(scenario, 0).err().map(|error| error.to_string())
@@ -183,10 +199,10 @@ mod tests {
             ("retirement", &["peers.long_bursts=1"], "peers.long_bursts"),
         ] {
             let error =
-                refused(scenario, settings).unwrap_or_else(|| panic!("{scenario} {settings:?} can be run"));
+                rejection(scenario, settings).unwrap_or_else(|| panic!("{scenario} {settings:?} can be run"));
             assert!(error.starts_with(&format!("--set {culprit}=")), "{error}");
         }
-        assert_eq!(refused("crash-mid-batch", &["nodes=8"]), None);
-        assert_eq!(refused("ring-churn", &["scenes.floods=1"]), None);
+        assert_eq!(rejection("crash-mid-batch", &["nodes=8"]), None);
+        assert_eq!(rejection("ring-churn", &["scenes.floods=1"]), None);
     }
 }

@@ -8,11 +8,11 @@ use tempfile::TempDir;
 /// The number of threads that remove files. On some file systems, each removal of a flushed file blocks.
 const REMOVERS: usize = 16;
 
-/// Creates a directory inside `given`, or else inside the system's temporary directory.
-pub fn fresh(given: Option<&Path>) -> std::io::Result<TempDir> {
-    let path = given.map_or_else(std::env::temp_dir, Path::to_path_buf);
-    let fresh = tempfile::Builder::new().prefix("groundhog-bench-").tempdir_in(&path);
-    fresh.map_err(|why| std::io::Error::other(format!("--dir: cannot write to {}: {why}", path.display())))
+/// Creates a directory inside `parent`, or else inside the system's temporary directory.
+pub fn fresh(parent: Option<&Path>) -> std::io::Result<TempDir> {
+    let path = parent.map_or_else(std::env::temp_dir, Path::to_path_buf);
+    let created = tempfile::Builder::new().prefix("groundhog-bench-").tempdir_in(&path);
+    created.map_err(|why| std::io::Error::other(format!("--dir: cannot write to {}: {why}", path.display())))
 }
 
 /// Removes the directory, and prints a warning if that fails.
@@ -25,6 +25,7 @@ pub fn remove(directory: TempDir) {
     }
 }
 
+/// All files in `directory` and its subdirectories. Unreadable entries are skipped.
 fn files_below(directory: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
     entries.flat_map(|path| if path.is_dir() { files_below(&path) } else { vec![path] }).collect()
@@ -32,25 +33,27 @@ fn files_below(directory: &Path) -> Vec<PathBuf> {
 
 /// The parent directory and its file system type, if known, such as `/tmp (ext4)`.
 pub fn described(directory: &TempDir) -> String {
-    let inside = directory.path().parent().unwrap_or(directory.path());
+    let parent = directory.path().parent().unwrap_or(directory.path());
     let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap_or_default();
-    let kind = inside.canonicalize().ok().and_then(|path| kind_at(&mounts, &path));
-    let kind = kind.map(|kind| match kind.as_str() {
-        "tmpfs" | "ramfs" => format!(" ({kind}, which is in memory; use --dir to measure a disk)"),
-        _ => format!(" ({kind})"),
+    let fs_type = parent.canonicalize().ok().and_then(|path| file_system_type(&mounts, &path));
+    let fs_type = fs_type.map(|fs_type| match fs_type.as_str() {
+        "tmpfs" | "ramfs" => format!(" ({fs_type}, which is in memory; use --dir to measure a disk)"),
+        _ => format!(" ({fs_type})"),
     });
-    format!("{}{}", inside.display(), kind.as_deref().unwrap_or(" (file system unknown)"))
+    format!("{}{}", parent.display(), fs_type.as_deref().unwrap_or(" (file system unknown)"))
 }
 
 /// The file system type of the deepest mount that contains `path`. Each line of `mounts` is `device
 /// mount-point type ...`. Of two mounts at one point, the later wins.
-fn kind_at(mounts: &str, path: &Path) -> Option<String> {
+fn file_system_type(mounts: &str, path: &Path) -> Option<String> {
     let mounts = mounts.lines().filter_map(|line| {
         let mut words = line.split(' ').skip(1);
         Some((Path::new(words.next()?), words.next()?))
     });
-    let above = mounts.filter(|(point, _)| path.starts_with(point));
-    above.max_by_key(|(point, _)| point.components().count()).map(|(_, kind)| kind.to_owned())
+    let containing = mounts.filter(|(mount_point, _)| path.starts_with(mount_point));
+    containing
+        .max_by_key(|(mount_point, _)| mount_point.components().count())
+        .map(|(_, fs_type)| fs_type.to_owned())
 }
 
 #[cfg(test)]
@@ -60,12 +63,12 @@ mod tests {
     #[test]
     fn the_deepest_and_latest_mount_determines_the_file_system() {
         let mounts = "a / ext4 rw 0 0\nb /tmp tmpfs rw 0 0\nc /tmp/disk xfs rw 0 0\nd /tmp btrfs rw 0 0\n";
-        for (path, kind) in
+        for (path, fs_type) in
             [("/home/x", "ext4"), ("/tmp/y", "btrfs"), ("/tmp/disk/z", "xfs"), ("/tmpfile", "ext4")]
         {
-            assert_eq!(kind_at(mounts, Path::new(path)).as_deref(), Some(kind), "{path}");
+            assert_eq!(file_system_type(mounts, Path::new(path)).as_deref(), Some(fs_type), "{path}");
         }
-        assert_eq!(kind_at("", Path::new("/")), None);
+        assert_eq!(file_system_type("", Path::new("/")), None);
     }
 
     #[test]

@@ -1,4 +1,8 @@
-//! The seed list of a nightly run and its division into shards. The list starts with one seed of every scenario.
+//! Decides which seeds of which scenarios a nightly run executes, and divides them into shards.
+//!
+//! The list starts with one seed of every scenario. After that, each scenario runs its *share*: a number of
+//! seeds out of every 1,000. Shares are lowered for expensive scenarios and raised for those that failed
+//! recently. A shard takes every N-th run of the list, so machines need no coordination.
 
 use crate::runner::backlog::Backlog;
 use crate::runner::campaign::series;
@@ -30,12 +34,14 @@ pub struct NightlySpec {
     /// What the last run in the history had no time for.
     #[serde(default, skip_serializing_if = "Backlog::is_empty")]
     pub backlog: Backlog,
-    /// One seed in this many keeps Ed25519, in the built-in scenarios that use it. Every seed does if this is absent.
+    /// One seed in this many keeps Ed25519, in the built-in scenarios that use it. Every seed does if this is
+    /// absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ed25519_one_in: Option<NonZeroU64>,
 }
 
-/// Signing takes up to 60 % of a run, and the keyed hash gives the same verdicts.
+/// The default of [`NightlySpec::ed25519_one_in`]. Signing takes up to 60 % of a run, and the keyed hash
+/// gives the same verdicts.
 pub const ED25519_ONE_IN: NonZeroU64 = NonZeroU64::new(8).expect("it is not zero");
 
 /// The number of seeds reserved for each day, which is more than any nightly run uses.
@@ -62,32 +68,35 @@ pub fn weighted_by_history(
     nights: &[history::NightlyRun],
 ) -> Vec<(String, u64)> {
     let recent = &nights[nights.len().saturating_sub(RECENT_RUNS)..];
-    // Weighted seeds per million events.
+    // Seeds per million events, multiplied for a scenario that failed. `None` if it has no recent results.
     let weight = |name: &str| {
-        let all = || recent.iter().filter_map(|night| night.scenarios.get(name));
-        let seeds = all().map(|one| one.seeds).fold(0, u64::saturating_add);
-        let events = all().map(|one| one.events).fold(0, u64::saturating_add);
-        let weight = if all().any(|one| one.failed > 0) { FAILURE_WEIGHT } else { 1 };
-        (events > 0).then(|| (seeds.saturating_mul(weight * 1_000_000) / events).max(1))
+        let recent_results = || recent.iter().filter_map(|night| night.scenarios.get(name));
+        let seeds = recent_results().map(|results| results.seeds).fold(0, u64::saturating_add);
+        let events = recent_results().map(|results| results.events).fold(0, u64::saturating_add);
+        let factor = if recent_results().any(|results| results.failed > 0) { FAILURE_WEIGHT } else { 1 };
+        (events > 0).then(|| (seeds.saturating_mul(factor * 1_000_000) / events).max(1))
     };
-    let mut known: Vec<u64> = shares.iter().filter_map(|(name, _)| weight(name)).collect();
-    known.sort_unstable();
-    let median = known.get(known.len() / 2).copied().unwrap_or(1);
+    let mut weights: Vec<u64> = shares.iter().filter_map(|(name, _)| weight(name)).collect();
+    weights.sort_unstable();
+    let median = weights.get(weights.len() / 2).copied().unwrap_or(1);
+    // A scenario with at least the median weight runs every seed, and the others proportionally fewer.
     for (name, share) in &mut shares {
-        *share = weight(name)
-            .map_or(*share, |weight| (weight.saturating_mul(1_000) / median).clamp(MIN_SHARE, 1_000));
+        if let Some(weight) = weight(name) {
+            *share = (weight.saturating_mul(1_000) / median).clamp(MIN_SHARE, 1_000);
+        }
     }
     shares
 }
 
-/// Lowers the share of each scenario whose seeds have more events than the median, so that all get similar amounts of time.
+/// Lowers the share of each scenario whose seeds have more events than the median, so that all get similar
+/// amounts of time.
 pub fn by_cost(mut shares: Vec<(String, u64)>, events_per_seed: &[Option<u64>]) -> Vec<(String, u64)> {
-    let mut known: Vec<u64> = events_per_seed.iter().flatten().copied().collect();
-    known.sort_unstable();
-    let Some(median) = known.get(known.len() / 2) else { return shares };
+    let mut known_costs: Vec<u64> = events_per_seed.iter().flatten().copied().collect();
+    known_costs.sort_unstable();
+    let Some(median) = known_costs.get(known_costs.len() / 2) else { return shares };
     for ((_, share), events) in shares.iter_mut().zip(events_per_seed) {
-        if let Some(fair) = events.and_then(|events| median.saturating_mul(1_000).checked_div(events)) {
-            *share = fair.max(MIN_SHARE).min(*share);
+        if let Some(fair_share) = events.and_then(|events| median.saturating_mul(1_000).checked_div(events)) {
+            *share = fair_share.max(MIN_SHARE).min(*share);
         }
     }
     shares
@@ -99,17 +108,17 @@ pub fn select(names: &[String]) -> Result<Vec<Target>, String> {
         return target::find("all", &[]);
     }
     let mut targets: Vec<Target> = Vec::new();
-    for name in names.iter().map(|name| expand(name)).collect::<Result<Vec<_>, _>>()?.concat() {
+    for name in names.iter().map(|name| expand_folder(name)).collect::<Result<Vec<_>, _>>()?.concat() {
         for target in target::find(&name, &[])? {
             if target.as_scenario().is_none() {
                 let run = command(["run", &name]);
                 return Err(format!("{name} is a fixed plan, but this command needs scenarios; use `{run}`"));
             }
-            match targets.iter().find(|known| known.scenario_name() == target.scenario_name()) {
+            match targets.iter().find(|existing| existing.scenario_name() == target.scenario_name()) {
                 None => targets.push(target),
-                Some(known) if known.argument == target.argument => {}
-                Some(known) => {
-                    let both = format!("{} and {}", known.argument, target.argument);
+                Some(existing) if existing.argument == target.argument => {}
+                Some(existing) => {
+                    let both = format!("{} and {}", existing.argument, target.argument);
                     return Err(format!("{both} have the same name, {}; rename one", target.scenario_name()));
                 }
             }
@@ -124,7 +133,7 @@ pub fn select(names: &[String]) -> Result<Vec<Target>, String> {
 }
 
 /// The scenario files in a folder, or else the name itself.
-fn expand(name: &str) -> Result<Vec<String>, String> {
+fn expand_folder(name: &str) -> Result<Vec<String>, String> {
     let folder = Path::new(name);
     if name == "all" || CATALOGUE.iter().any(|entry| entry.name == name) || !folder.is_dir() {
         return Ok(vec![name.to_owned()]);
@@ -165,9 +174,13 @@ impl NightlySpec {
         let shares: Vec<u64> = self.shares.iter().map(|(_, share)| *share).collect();
         let first = self.first_seed;
         let last = self.seeds.map_or(u64::MAX, |seeds| first.saturating_add(seeds.saturating_sub(1)));
-        let every = (0..shares.len()).map(move |scenario| (first, scenario));
-        let rest = (first..=last).skip(1).flat_map(move |seed| series::runs_of_seed(&shares, seed));
-        every.chain(rest).enumerate().filter(move |(index, _)| shard.has(*index)).map(|(_, run)| run)
+        let first_runs = (0..shares.len()).map(move |scenario| (first, scenario));
+        let later_runs = (first..=last).skip(1).flat_map(move |seed| series::runs_of_seed(&shares, seed));
+        first_runs
+            .chain(later_runs)
+            .enumerate()
+            .filter(move |(index, _)| shard.has(*index))
+            .map(|(_, run)| run)
     }
 }
 
@@ -176,49 +189,39 @@ impl NightlySpec {
 pub struct Shard {
     /// The shard number, from 1.
     pub number: u32,
+    /// The number of shards.
     pub of: u32,
 }
 
 impl Shard {
+    /// Whether the item at this index, from 0, belongs to this shard.
     pub const fn has(self, index: usize) -> bool {
         index % self.of as usize == self.number as usize - 1
     }
 
     /// The items of a list that belong to this shard.
     pub fn part<T: Clone>(self, all: &[T]) -> Vec<T> {
-        all.iter().enumerate().filter(|(index, _)| self.has(*index)).map(|(_, one)| one.clone()).collect()
+        all.iter().enumerate().filter(|(index, _)| self.has(*index)).map(|(_, item)| item.clone()).collect()
     }
 }
 
 /// Parses `K/N`, `auto` or `auto/N`. For `auto`, the shard comes from the scheduler's variables in
 /// `environment`.
 pub fn shard(text: &str, environment: impl Fn(&str) -> Option<String>) -> Result<Shard, String> {
-    let (number, of) = text.split_once('/').map_or((text, None), |(number, of)| (number, Some(of)));
-    let variable = |name: &str| environment(name)?.parse::<u32>().ok();
-    let (number, of) = if number == "auto" {
-        // A Kubernetes Indexed Job does not provide the number of shards.
-        let kubernetes = || Some((variable("JOB_COMPLETION_INDEX")?.checked_add(1)?, None));
-        let slurm = || {
-            let number = variable("SLURM_ARRAY_TASK_ID")?
-                .checked_sub(variable("SLURM_ARRAY_TASK_MIN")?)?
-                .checked_add(1)?;
-            Some((number, variable("SLURM_ARRAY_TASK_COUNT")))
-        };
-        if kubernetes().is_none() && is_partial_array(variable, of.and_then(|of| of.parse().ok())) {
-            let cause = "this Slurm array holds only some of the shards, so `auto` cannot number them";
-            return Err(format!("{cause}: pass K/N, such as $SLURM_ARRAY_TASK_ID/4"));
-        }
-        let gitlab =
-            || Some((variable("CI_NODE_INDEX").filter(|number| *number > 0)?, variable("CI_NODE_TOTAL")));
-        let names = "JOB_COMPLETION_INDEX, SLURM_ARRAY_TASK_ID, CI_NODE_INDEX";
-        let none = || format!("none of {names} is set; pass K/N, such as 2/4");
-        let (number, count) = kubernetes().or_else(slurm).or_else(gitlab).ok_or_else(none)?;
-        (Some(number), of.map_or(count, |of| of.parse().ok()))
-    } else {
-        (number.parse().ok(), of.and_then(|of| of.parse().ok()))
+    let (number_text, count_text) = match text.split_once('/') {
+        Some((number, count)) => (number, Some(count)),
+        None => (text, None),
     };
-    match (number, of) {
-        (Some(number), Some(of)) if (1..=of).contains(&number) => Ok(Shard { number, of }),
+    let given_count: Option<u32> = count_text.and_then(|count| count.parse().ok());
+    let (number, count) = if number_text == "auto" {
+        let variable = |name: &str| environment(name)?.parse::<u32>().ok();
+        let (number, scheduler_count) = shard_from_scheduler(variable, given_count)?;
+        (Some(number), if count_text.is_some() { given_count } else { scheduler_count })
+    } else {
+        (number_text.parse().ok(), given_count)
+    };
+    match (number, count) {
+        (Some(number), Some(count)) if (1..=count).contains(&number) => Ok(Shard { number, of: count }),
         (Some(number), None) if text == "auto" => Err(format!(
             "this is shard {number}, but the shard count is unknown; pass auto/N, such as auto/4"
         )),
@@ -226,12 +229,40 @@ pub fn shard(text: &str, environment: impl Fn(&str) -> Option<String>) -> Result
     }
 }
 
-/// Whether Slurm reruns selected tasks, as with `sbatch --array=3`. Its variables then describe the selection, not the original array.
+/// Reads the shard number, from 1, and the number of shards from the variables of Kubernetes, Slurm or
+/// GitLab. `given_count` is the N of `auto/N`.
+fn shard_from_scheduler(
+    variable: impl Fn(&str) -> Option<u32>,
+    given_count: Option<u32>,
+) -> Result<(u32, Option<u32>), String> {
+    // A Kubernetes Indexed Job counts from 0, and does not provide the number of shards.
+    if let Some(number) = variable("JOB_COMPLETION_INDEX").and_then(|index| index.checked_add(1)) {
+        return Ok((number, None));
+    }
+    if is_partial_array(&variable, given_count) {
+        let cause = "this Slurm array holds only some of the shards, so `auto` cannot number them";
+        return Err(format!("{cause}: pass K/N, such as $SLURM_ARRAY_TASK_ID/4"));
+    }
+    let slurm = || {
+        let index = variable("SLURM_ARRAY_TASK_ID")?.checked_sub(variable("SLURM_ARRAY_TASK_MIN")?)?;
+        Some((index.checked_add(1)?, variable("SLURM_ARRAY_TASK_COUNT")))
+    };
+    let gitlab = || {
+        let number = variable("CI_NODE_INDEX").filter(|number| *number > 0)?;
+        Some((number, variable("CI_NODE_TOTAL")))
+    };
+    let names = "JOB_COMPLETION_INDEX, SLURM_ARRAY_TASK_ID, CI_NODE_INDEX";
+    slurm().or_else(gitlab).ok_or_else(|| format!("none of {names} is set; pass K/N, such as 2/4"))
+}
+
+/// Whether Slurm reruns selected tasks, as with `sbatch --array=3`. Its variables then describe the
+/// selection, not the original array.
 fn is_partial_array(variable: impl Fn(&str) -> Option<u32>, shards: Option<u32>) -> bool {
     let Some(min) = variable("SLURM_ARRAY_TASK_MIN") else { return false };
     let Some(count) = variable("SLURM_ARRAY_TASK_COUNT") else { return false };
     let has_gaps = variable("SLURM_ARRAY_TASK_MAX").is_some_and(|max| max.saturating_sub(min) >= count);
     let has_too_few = shards.map_or(count == 1, |shards| count < shards);
+    // A complete array usually starts at 0 or 1, so a short one that starts later is taken for a selection.
     has_gaps || (has_too_few && min > 1)
 }
 
@@ -239,9 +270,9 @@ fn is_partial_array(variable: impl Fn(&str) -> Option<u32>, shards: Option<u32>)
 mod tests {
     use super::*;
 
-    const WHOLE: Shard = Shard { number: 1, of: 1 };
+    const ONLY_SHARD: Shard = Shard { number: 1, of: 1 };
 
-    fn night(seeds: Option<u64>) -> NightlySpec {
+    fn spec(seeds: Option<u64>) -> NightlySpec {
         let shares = [("a", 1_000), ("b", 100), ("c", 999)];
         let shares = shares.map(|(name, share)| (name.to_owned(), share)).into();
         NightlySpec {
@@ -257,8 +288,8 @@ mod tests {
 
     #[test]
     fn most_seeds_of_a_built_in_scenario_have_the_plan_of_the_keyed_hash_setting() {
-        let night = NightlySpec { shares: vec![("crash-mid-batch".to_owned(), 1_000)], ..night(None) };
-        let nightly = night.targets().unwrap().remove(0);
+        let spec = NightlySpec { shares: vec![("crash-mid-batch".to_owned(), 1_000)], ..spec(None) };
+        let nightly = spec.targets().unwrap().remove(0);
         let with = |setting| {
             let found = target::find("crash-mid-batch", &[target::setting(setting).unwrap()]).unwrap();
             target::swarmed(found, true).unwrap().remove(0)
@@ -270,6 +301,7 @@ mod tests {
             assert_eq!(nightly.plan(seed, &[]).to_json(), expected.plan(seed, &[]).to_json(), "seed {seed}");
         }
         let signed_seeds = (0..800).filter(|seed| !nightly.replaces_ed25519(*seed)).count();
+        // One in eight of 800 seeds is about 100.
         assert!((70..130).contains(&signed_seeds), "{signed_seeds}");
     }
 
@@ -277,8 +309,8 @@ mod tests {
     fn a_scenario_file_and_a_list_without_a_share_keep_ed25519() {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/catalogue/crash-mid-batch.toml");
         for (name, ed25519_one_in) in [(file, Some(ED25519_ONE_IN)), ("crash-mid-batch", None)] {
-            let night = NightlySpec { shares: vec![(name.to_owned(), 1_000)], ed25519_one_in, ..night(None) };
-            let target = night.targets().unwrap().remove(0);
+            let spec = NightlySpec { shares: vec![(name.to_owned(), 1_000)], ed25519_one_in, ..spec(None) };
+            let target = spec.targets().unwrap().remove(0);
             assert!((0..16).all(|seed| !target.replaces_ed25519(seed)), "{name}");
         }
     }
@@ -293,21 +325,23 @@ mod tests {
 
     #[test]
     fn failing_scenarios_get_more_seeds_and_expensive_ones_fewer() {
-        let of =
+        let results =
             |seeds, events, failed| history::ScenarioResults { seeds, events, failed, ..Default::default() };
         let scenarios = [
-            ("cheap", of(10, 100, 0)),
-            ("usual", of(10, 1_000, 0)),
-            ("also", of(5, 500, 0)),
-            ("dear", of(1, 1_000, 0)),
-            ("found", of(1, 1_000, 1)),
-            ("endless", of(1, 1_000_000, 0)),
+            ("cheap", results(10, 100, 0)),
+            ("usual", results(10, 1_000, 0)),
+            ("also", results(5, 500, 0)),
+            ("expensive", results(1, 1_000, 0)),
+            ("failing", results(1, 1_000, 1)),
+            ("endless", results(1, 1_000_000, 0)),
         ];
-        let scenarios = scenarios.map(|(name, one)| (name.to_owned(), one)).into();
+        let scenarios = scenarios.map(|(name, totals)| (name.to_owned(), totals)).into();
         let nights = [history::NightlyRun { scenarios, ..Default::default() }];
-        let names = ["cheap", "usual", "also", "dear", "found", "endless", "new"];
+        let names = ["cheap", "usual", "also", "expensive", "failing", "endless", "new"];
         let shares = |nights| weighted_by_history(names.map(|name| (name.to_owned(), 70)).into(), nights);
         let weighted: Vec<u64> = shares(&nights).into_iter().map(|(_, share)| share).collect();
+        // The median scenario has 100 events per seed. One with ten times as many gets a tenth of the seeds,
+        // or four times that if it failed. One without a history keeps its share.
         assert_eq!(weighted, [1_000, 1_000, 1_000, 100, 400, MIN_SHARE, 70]);
         assert!(shares(&[]).iter().all(|(_, share)| *share == 70));
     }
@@ -317,24 +351,25 @@ mod tests {
         let shares = [100, 1_000, 1_000, 1_000, 1_000, 70].map(|share| (String::new(), share));
         let events = [Some(1), Some(5), Some(10), Some(40), Some(1_000_000), None];
         let shares: Vec<u64> = by_cost(shares.into(), &events).into_iter().map(|(_, share)| share).collect();
+        // The median is 10 events per seed, so 40 events give a quarter of the seeds. No share is raised.
         assert_eq!(shares, [100, 1_000, 1_000, 250, MIN_SHARE, 70]);
     }
 
     #[test]
     fn a_run_starts_with_every_scenario_and_its_shards_partition_it() {
-        let whole: Vec<_> = night(Some(40)).runs(WHOLE).collect();
+        let whole: Vec<_> = spec(Some(40)).runs(ONLY_SHARD).collect();
         assert_eq!(whole[..6], [(5, 0), (5, 1), (5, 2), (6, 0), (6, 2), (7, 0)]);
         assert_eq!(whole.iter().filter(|(_, scenario)| *scenario == 0).count(), 40);
         assert_eq!(whole.iter().filter(|(_, scenario)| *scenario == 1).count(), 5);
         for of in 1..=5 {
-            let shards = (1..=of).flat_map(|number| night(Some(40)).runs(Shard { number, of }));
+            let shards = (1..=of).flat_map(|number| spec(Some(40)).runs(Shard { number, of }));
             let mut shards: Vec<_> = shards.collect();
             shards.sort_unstable();
             let mut sorted = whole.clone();
             sorted.sort_unstable();
             assert_eq!(shards, sorted, "{of} shards");
         }
-        let endless: Vec<_> = night(None).runs(WHOLE).take(whole.len()).collect();
+        let endless: Vec<_> = spec(None).runs(ONLY_SHARD).take(whole.len()).collect();
         assert_eq!(endless, whole, "a time-limited run starts with the same seeds");
     }
 
@@ -342,8 +377,8 @@ mod tests {
     fn a_shard_is_given_explicitly_or_read_from_the_scheduler() {
         let slurm =
             [("SLURM_ARRAY_TASK_ID", "7"), ("SLURM_ARRAY_TASK_MIN", "5"), ("SLURM_ARRAY_TASK_COUNT", "4")];
-        let (kubernetes, gitlab) =
-            ([("JOB_COMPLETION_INDEX", "0")], [("CI_NODE_INDEX", "4"), ("CI_NODE_TOTAL", "4")]);
+        let kubernetes = [("JOB_COMPLETION_INDEX", "0")];
+        let gitlab = [("CI_NODE_INDEX", "4"), ("CI_NODE_TOTAL", "4")];
         let rerun =
             [("SLURM_ARRAY_TASK_ID", "3"), ("SLURM_ARRAY_TASK_MIN", "3"), ("SLURM_ARRAY_TASK_COUNT", "1")];
         for (text, environment, expected) in [
@@ -362,7 +397,10 @@ mod tests {
             ("1/x", &[], None),
         ] {
             let variable = |name: &str| {
-                environment.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned())
+                environment
+                    .iter()
+                    .find(|(existing, _)| *existing == name)
+                    .map(|(_, value)| (*value).to_owned())
             };
             let expected = expected.map(|(number, of)| Shard { number, of });
             assert_eq!(shard(text, variable).ok(), expected, "{text} {environment:?}");

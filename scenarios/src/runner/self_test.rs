@@ -1,6 +1,8 @@
 //! Tests whether one injected bug is detected.
 //!
-//! Every search must violate the bug's outcome invariant, and its mechanism invariant if it has one. The same seeds
+//! A *search* runs consecutive seeds with the bug enabled. Every search must violate the bug's *outcome
+//! invariant*, which reads only observed events and the disk. If the bug has a *mechanism invariant*, which
+//! may also read the engine's own reports, every search must violate that too. As a control, the same seeds
 //! must pass without the bug.
 
 use crate::runner::campaign::monitor::OnForcedExit;
@@ -37,7 +39,7 @@ impl Trial {
     }
 }
 
-/// The smallest case of one injected bug.
+/// The minimal case of one injected bug.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Shrunk {
     /// The seed that was shrunk.
@@ -57,7 +59,9 @@ pub struct Case {
     pub bug: &'static str,
     /// The scenario that was chosen for it.
     pub scenario: &'static str,
+    /// The detections by the outcome invariant.
     pub outcome: Trial,
+    /// The detections by the mechanism invariant, if the bug has one.
     pub mechanism: Option<Trial>,
     /// Every invariant that the searches violated, including the expected ones.
     pub broken: BTreeSet<&'static str>,
@@ -72,6 +76,7 @@ pub struct Case {
 }
 
 impl Case {
+    /// The detections by each expected invariant.
     pub fn trials(&self) -> impl Iterator<Item = &Trial> {
         std::iter::once(&self.outcome).chain(&self.mechanism)
     }
@@ -129,11 +134,13 @@ impl SelfTestConfig<'_> {
     }
 }
 
-/// Whether each scenario and seed passes without an injected bug. Bugs that share a scenario share these runs.
+/// Whether each scenario and seed passes without an injected bug. Bugs that share a scenario share these
+/// runs.
 #[derive(Default)]
 pub struct Controls(Mutex<BTreeMap<(&'static str, u64), bool>>);
 
 impl Controls {
+    /// Whether the seed passes. `run` is called only if that is not known yet, and without holding the lock.
     fn passes(&self, scenario: &'static str, seed: u64, run: impl FnOnce() -> Result<bool>) -> Result<bool> {
         let verdicts = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(passes) = verdicts().get(&(scenario, seed)) {
@@ -150,10 +157,11 @@ impl Controls {
 /// # Errors
 /// If a plan cannot be run.
 pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> Result<Option<Case>> {
-    let begun = Instant::now();
+    let started = Instant::now();
     let scenario = scenario_of(bug)?;
     let target = target::swarmed(target::find(scenario, &[])?, config.swarm)?.remove(0);
     let run = |seed, bugs: &[Bug], needs_fingerprint: bool| -> Result<(Plan, Outcome), RunError> {
+        // The keyed hash is faster than signatures, and skipping the fingerprint saves more time.
         let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(seed, bugs) };
         let ledger = LedgerOptions { unhashed: !needs_fingerprint, ..LedgerOptions::default() };
         let outcome =
@@ -161,43 +169,56 @@ pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> R
         Ok((plan, outcome))
     };
     let trial = |invariant| Trial { invariant, seeds: Vec::new() };
-    let (outcome, mechanism) = detected_by(bug);
-    let (outcome, mechanism) = (trial(outcome), mechanism.map(trial));
-    let mut case = Case { bug: bug.id(), scenario, outcome, mechanism, ..Case::default() };
+    let (outcome_invariant, mechanism_invariant) = detected_by(bug);
+    let mut case = Case {
+        bug: bug.id(),
+        scenario,
+        outcome: trial(outcome_invariant),
+        mechanism: mechanism_invariant.map(trial),
+        ..Case::default()
+    };
     // The first plan that violated the outcome invariant, and its fingerprint.
-    let mut failing = None;
-    for first in (0..config.starts).map(|start| config.from.saturating_add(start * SEARCH_SPACING)) {
+    let mut first_failing = None;
+    for first_seed in (0..config.starts).map(|search| config.from.saturating_add(search * SEARCH_SPACING)) {
         case.trials_mut().for_each(|trial| trial.seeds.push(None));
-        let mut last = first;
+        let mut last_seed = first_seed;
         // Run seeds until every expected invariant is violated, then repeat them without the bug.
-        for seed in first..first.saturating_add(config.seeds) {
+        for seed in first_seed..first_seed.saturating_add(config.seeds) {
             if config.is_stopped() {
                 return Ok(None);
             }
-            last = seed;
-            let (plan, outcome) = run(seed, &[bug], config.shrinks && failing.is_none())?;
-            let broken: Vec<_> = outcome.violations.iter().map(|violation| violation.invariant).collect();
-            case.broken.extend(&broken);
-            if broken.contains(&case.outcome.invariant) {
-                failing.get_or_insert((plan, outcome.fingerprint));
+            last_seed = seed;
+            // Only the run that will be shrunk needs a fingerprint.
+            let needs_fingerprint = config.shrinks && first_failing.is_none();
+            let (plan, outcome) = run(seed, &[bug], needs_fingerprint)?;
+            let violated: Vec<_> = outcome.violations.iter().map(|violation| violation.invariant).collect();
+            case.broken.extend(&violated);
+            if violated.contains(&case.outcome.invariant) {
+                first_failing.get_or_insert((plan, outcome.fingerprint));
             }
             for trial in case.trials_mut() {
-                let seeds = trial.seeds.last_mut().expect("this search has an entry");
-                *seeds = seeds.or(broken.contains(&trial.invariant).then_some(seed - first + 1));
+                let detected_after = trial.seeds.last_mut().expect("this search has an entry");
+                if detected_after.is_none() && violated.contains(&trial.invariant) {
+                    *detected_after = Some(seed - first_seed + 1);
+                }
             }
             if case.trials().all(|trial| trial.seeds.last().is_some_and(Option::is_some)) {
                 break;
             }
         }
-        for seed in first..=last {
-            let control = || Ok(run(seed, &[], false)?.1.held());
+        for seed in first_seed..=last_seed {
+            let control = || {
+                let needs_fingerprint = false;
+                let (_, outcome) = run(seed, &[], needs_fingerprint)?;
+                Ok(outcome.held())
+            };
             if case.broken_without.is_none() && !controls.passes(scenario, seed, control)? {
                 case.broken_without = Some(seed);
             }
         }
     }
     if config.shrinks
-        && let Some((plan, fingerprint)) = &failing
+        && let Some((plan, fingerprint)) = &first_failing
     {
         let budget =
             Budget { time: shrinking::time_limit(), jobs: 1, max_polls: POLL_BUDGET, shows_progress: false };
@@ -208,20 +229,24 @@ pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> R
             &budget,
             config.on_forced_exit,
         ) {
-            Ok(small) => {
+            Ok(minimal) => {
                 if let Some(folder) = config.out {
                     let file = folder.join(format!("{}.json", groundhog_reports::file_stem(bug.id())));
-                    small.write(&file, small.explain().as_ref())?;
+                    minimal.write(&file, minimal.explain().as_ref())?;
                 }
-                let (size, one_minimal, words) = (small.shrunk.to, small.shrunk.one_minimal, small.line());
-                case.shrunk = Some(Shrunk { seed: plan.seed, size, one_minimal, words });
+                case.shrunk = Some(Shrunk {
+                    seed: plan.seed,
+                    size: minimal.shrunk.to,
+                    one_minimal: minimal.shrunk.one_minimal,
+                    words: minimal.line(),
+                });
             }
             Err(ShrinkError::Run(error)) => return Err(error.into()),
             Err(error) => case.not_shrunk = Some(error.to_string()),
         }
     }
-    case.real_time_ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
-    Ok((!config.is_stopped()).then_some(case))
+    case.real_time_ms = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
+    Ok(if config.is_stopped() { None } else { Some(case) })
 }
 
 #[cfg(test)]
@@ -238,24 +263,25 @@ mod tests {
 
     #[test]
     fn only_the_expected_invariants_count_as_detecting_a_bug() {
-        let broke = || trial("outcome", &[Some(1), Some(2)]);
+        // Each trial has two searches.
+        let always = || trial("outcome", &[Some(1), Some(2)]);
         let partly = || trial("outcome", &[Some(1), None]);
         let never = || trial("mechanism", &[None, None]);
-        for (case, is_detected, is_alone) in [
-            (case(broke(), None, &["outcome"]), true, true),
-            (case(broke(), None, &["outcome", "other"]), true, false),
+        for (case, is_detected, has_no_other_violation) in [
+            (case(always(), None, &["outcome"]), true, true),
+            (case(always(), None, &["outcome", "other"]), true, false),
             (case(partly(), None, &["outcome"]), false, true),
-            (case(broke(), Some(never()), &["outcome"]), false, true),
-            (case(broke(), Some(never()), &["outcome", "other"]), false, false),
+            (case(always(), Some(never()), &["outcome"]), false, true),
+            (case(always(), Some(never()), &["outcome", "other"]), false, false),
             (case(never(), None, &[]), false, true),
             (case(trial("outcome", &[]), None, &[]), false, true),
         ] {
             assert_eq!((case.is_detected(), case.is_passed()), (is_detected, is_detected), "{case:?}");
-            assert_eq!(case.also().is_empty(), is_alone, "{case:?}");
+            assert_eq!(case.also().is_empty(), has_no_other_violation, "{case:?}");
         }
-        let mut unsound = case(broke(), None, &["outcome"]);
+        let mut unsound = case(always(), None, &["outcome"]);
         unsound.broken_without = Some(3);
         assert!(!unsound.is_passed(), "an invariant that breaks without the injected bug proves nothing");
-        assert_eq!(case(broke(), None, &["other", "outcome"]).also(), ["other"]);
+        assert_eq!(case(always(), None, &["other", "outcome"]).also(), ["other"]);
     }
 }

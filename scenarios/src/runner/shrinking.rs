@@ -1,7 +1,11 @@
 //! Runs the shrinker in parallel and writes its results.
 //!
-//! At the deadline or on Ctrl-C, it returns the smallest plan so far. The choice among candidates does not depend on
-//! the number of cores.
+//! At the deadline or on Ctrl-C, it returns the smallest plan so far. The choice among candidates does not
+//! depend on the number of cores.
+//!
+//! The search itself is in [`groundhog_sim::explore::shrink`](mod@groundhog_sim::explore::shrink). It
+//! proposes *candidates*, which are simpler variants of the failing plan, and [`CandidateRunner`] runs them.
+//! A result is `one_minimal` if the search finished, so that no single element can be removed.
 
 use crate::runner::campaign::monitor::{OnForcedExit, run_with_watcher};
 use crate::runner::campaign::{check, pool, signals};
@@ -70,8 +74,8 @@ pub struct ShrunkPlan {
     reproduction: Option<Reproduction>,
 }
 
-/// Shrinks `plan` while it violates `invariant`. The original run must reproduce `fingerprint`, if given, unless it is that of an
-/// external program.
+/// Shrinks `plan` while it violates `invariant`. The original run must reproduce `fingerprint`, if given,
+/// unless it is that of an external program.
 pub fn shrink(
     plan: &Plan,
     invariant: &str,
@@ -93,27 +97,27 @@ pub struct FirstRun {
 pub fn shrink_from(
     plan: &Plan,
     invariant: &str,
-    first: FirstRun,
+    first_run: FirstRun,
     budget: &Budget,
     on_forced_exit: OnForcedExit<'_>,
 ) -> Result<ShrunkPlan, ShrinkError> {
-    let begun = Instant::now();
-    let from = Size::of(plan);
+    let started = Instant::now();
+    let original_size = Size::of(plan);
     let bar = budget.shows_progress.then(|| Progress::new(None, "runs"));
-    let progress = |now: Size, runs: u64| {
+    let progress = |current_size: Size, runs: u64| {
         if let Some(bar) = &bar {
-            bar.at(runs, &format!("shrinking {invariant}: {}", sizes(from, now)));
+            bar.at(runs, &format!("shrinking {invariant}: {}", sizes(original_size, current_size)));
         }
     };
-    let deadline = begun + budget.time;
+    let deadline = started + budget.time;
     let stop = Arc::new(AtomicBool::new(false));
     let poll_stop = || {
         if signals::is_interrupted() {
             text::err("stopping after the current runs; interrupt again to exit immediately\n");
         }
-        let is_over = signals::is_interrupted() || Instant::now() >= deadline;
-        stop.store(is_over, Ordering::Relaxed);
-        is_over
+        let must_stop = signals::is_interrupted() || Instant::now() >= deadline;
+        stop.store(must_stop, Ordering::Relaxed);
+        must_stop
     };
     let mut runner = CandidateRunner {
         jobs: budget.jobs,
@@ -128,16 +132,17 @@ pub fn shrink_from(
         if plan.protection.is_external() {
             let run_settings = RunSettings { max_polls: budget.max_polls, ..RunSettings::default() };
             let shrunk =
-                external_shrinking::shrink(plan, invariant, first.result, &mut runner, &run_settings);
+                external_shrinking::shrink(plan, invariant, first_run.result, &mut runner, &run_settings);
             shrunk.map(|(shrunk, reproduction)| (shrunk, Some(reproduction)))
         } else {
-            shrink::shrink(plan, invariant, &mut runner, first.fingerprint).map(|shrunk| (shrunk, None))
+            shrink::shrink(plan, invariant, &mut runner, first_run.fingerprint).map(|shrunk| (shrunk, None))
         }
     })?;
     let reproduction = reproduction.filter(|reproduction| !reproduction.is_exact());
-    Ok(ShrunkPlan { shrunk, seed: plan.seed, took: begun.elapsed(), defect: runner.defect, reproduction })
+    Ok(ShrunkPlan { shrunk, seed: plan.seed, took: started.elapsed(), defect: runner.defect, reproduction })
 }
 
+/// The failure for a plan that did not repeat its violation or its fingerprint when it was run again.
 pub fn flaky(error: &ShrinkError) -> Failure {
     check::with_usual_causes(check::nondeterminism_failure(match error {
         ShrinkError::Flaky(runs) => runs.to_string(),
@@ -148,9 +153,9 @@ pub fn flaky(error: &ShrinkError) -> Failure {
 /// Describes a shrunk plan's size, such as `1 action, 2 faults, 2 nodes (from 214 actions)`.
 pub fn sizes(from: Size, to: Size) -> String {
     let parts = [(to.actions, "action"), (to.faults, "fault"), (to.nodes, "node")];
-    let to_words = parts.map(|(number, one)| counted(number as u64, one)).join(", ");
-    let from_words = format!(" (from {})", counted(from.actions as u64, "action"));
-    if from.actions == to.actions { to_words } else { to_words + &from_words }
+    let final_size = parts.map(|(number, noun)| counted(number as u64, noun)).join(", ");
+    let original_size = format!(" (from {})", counted(from.actions as u64, "action"));
+    if from.actions == to.actions { final_size } else { final_size + &original_size }
 }
 
 impl ShrunkPlan {
@@ -174,12 +179,13 @@ impl ShrunkPlan {
     /// Runs the plan again to explain its violation.
     pub fn explain(&self) -> Option<Explanation> {
         let Shrunk { plan, violation, .. } = &self.shrunk;
+        // A program that is not deterministic may need several runs to fail again.
         let attempts = if self.reproduction.is_some() { SAMPLE_RUNS } else { 1 };
         (0..attempts).find_map(|_| Explanation::attempt(plan, violation.invariant, &RunSettings::default()))
     }
 
     /// The text file next to the plan: the violation, the plan in words, the cause and the diagram.
-    fn text(&self, explanation: Option<&Explanation>) -> String {
+    fn description(&self, explanation: Option<&Explanation>) -> String {
         let Shrunk { plan, violation, .. } = &self.shrunk;
         let indented = |sentences: &[String]| -> String {
             sentences
@@ -191,7 +197,7 @@ impl ShrunkPlan {
             [] => String::new(),
             bugs => format!(", injected bug {}", bugs.join(", ")),
         };
-        let (saw, sentences, ending) = match explanation {
+        let (violation_text, plan_text, cause_text) = match explanation {
             Some(Explanation { saw, plan, settings, cause, timeline, .. }) => {
                 let mut plan = plan.clone();
                 if !settings.is_empty() {
@@ -206,9 +212,9 @@ impl ShrunkPlan {
                 "Another run of this plan did not show the violation.\n".to_owned(),
             ),
         };
-        let saw = text::wrapped(&saw, TEXT_COLUMNS, 2);
+        let violation_text = text::wrapped(&violation_text, TEXT_COLUMNS, 2);
         format!(
-            "{}\n  {saw}\n\nShrunk from {} seed {}{bugs}:\n\n{sentences}\n{ending}",
+            "{}\n  {violation_text}\n\nShrunk from {} seed {}{bugs}:\n\n{plan_text}\n{cause_text}",
             violation.invariant, plan.scenario, self.seed
         )
     }
@@ -223,7 +229,7 @@ impl ShrunkPlan {
         let name = file.file_stem().unwrap_or_default().to_string_lossy();
         let files = [
             (format!("{name}.json"), self.shrunk.plan.to_json()),
-            (format!("{name}.txt"), self.text(explanation)),
+            (format!("{name}.txt"), self.description(explanation)),
         ];
         write_files(folder_of(file), &files).map(drop)
     }
@@ -259,20 +265,23 @@ pub struct CandidateRunner<'a> {
 
 impl CandidateRunner<'_> {
     /// Runs one candidate, checking only `invariant`. Returns `None` if time ran out.
-    fn candidate(&self, invariant: &str, plan: &Plan) -> Option<Result<CandidateResult, RunError>> {
+    fn run_candidate(&self, invariant: &str, plan: &Plan) -> Option<Result<CandidateResult, RunError>> {
         if self.stop.load(Ordering::Relaxed) || Instant::now() >= self.deadline {
             return None;
         }
-        let ledger = LedgerOptions { invariants: only(invariant), unhashed: true, ..Default::default() };
-        let (stop, poll_budget) = (Arc::clone(&self.stop), self.candidate_polls);
+        let ledger =
+            LedgerOptions { invariants: only_invariant(invariant), unhashed: true, ..Default::default() };
+        let stop = Arc::clone(&self.stop);
+        let poll_budget = self.candidate_polls;
         let outcome = run(plan, RunOptions { ledger, poll_budget, stop, ..RunOptions::default() });
-        let result = outcome.map(|outcome| CandidateResult::of(&outcome, invariant));
-        Some(result)
-            .filter(|result| !matches!(result, Ok(CandidateResult { cut: Some(Cut::Interrupted), .. })))
+        match outcome.map(|outcome| CandidateResult::of(&outcome, invariant)) {
+            Ok(CandidateResult { cut: Some(Cut::Interrupted), .. }) => None,
+            result => Some(result),
+        }
     }
 }
 
-fn only(invariant: &str) -> InvariantSelection {
+fn only_invariant(invariant: &str) -> InvariantSelection {
     InvariantSelection::Ids([invariant.to_owned()].into())
 }
 
@@ -280,28 +289,29 @@ impl Runner for CandidateRunner<'_> {
     fn first_broken(
         &mut self,
         invariant: &str,
-        runs: &mut Plans<'_>,
+        candidates: &mut Plans<'_>,
     ) -> Result<Option<(usize, CandidateResult)>, OutOfTime> {
         // The result is decided by the first candidate, in order, that violates the invariant or runs out of
         // time.
         let mut decision = Ok(None);
         let decided = AtomicBool::new(false);
-        let mut number = 0;
+        let mut candidate_index = 0;
         let mut defect = None;
         pool::run(
             self.jobs,
-            runs.take_while(|_| !decided.load(Ordering::Relaxed)),
-            |_, plan| self.candidate(invariant, plan),
+            candidates.take_while(|_| !decided.load(Ordering::Relaxed)),
+            |_, plan| self.run_candidate(invariant, plan),
             |_, result| {
                 match result {
                     _ if decided.load(Ordering::Relaxed) => {}
                     None => decision = Err(OutOfTime),
-                    Some(Ok(result)) if result.breaks() => decision = Ok(Some((number, result))),
+                    Some(Ok(result)) if result.breaks() => decision = Ok(Some((candidate_index, result))),
+                    // The candidate passes, or simplifying it made the plan invalid.
                     Some(Ok(_) | Err(RunError::Plan(_))) => {}
                     Some(Err(error)) => defect = Some(error.to_string()),
                 }
                 decided.store(!matches!(decision, Ok(None)), Ordering::Relaxed);
-                number += 1;
+                candidate_index += 1;
             },
         );
         self.defect = self.defect.take().or(defect);
@@ -309,8 +319,9 @@ impl Runner for CandidateRunner<'_> {
     }
 
     fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError> {
-        let ledger = LedgerOptions { invariants: only(invariant), ..LedgerOptions::default() };
+        let ledger = LedgerOptions { invariants: only_invariant(invariant), ..LedgerOptions::default() };
         let outcome = run(plan, RunOptions { ledger, poll_budget: self.max_polls, ..RunOptions::default() })?;
+        // Bound later candidates by the size of this run, so that one that loops does not use up the time.
         let polls = outcome.events.saturating_mul(POLLS_PER_EVENT).saturating_add(BASE_POLLS);
         self.candidate_polls = polls.min(self.max_polls);
         Ok(CandidateResult::of(&outcome, invariant))
@@ -330,7 +341,9 @@ mod tests {
 
     const INVARIANT: &str = "commit/release";
 
-    fn shrunk(fingerprint: Option<[u8; 32]>, time: Duration) -> Result<ShrunkPlan, ShrinkError> {
+    /// Shrinks a plan of six actions whose injected bug violates [`INVARIANT`].
+    fn shrink_buggy_plan(fingerprint: Option<[u8; 32]>, time: Duration) -> Result<ShrunkPlan, ShrinkError> {
+        // The smallest plan of this kind: nine nodes, and one message per stream.
         let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         plan.actions.truncate(6);
         plan.bugs.push("early-release".to_owned());
@@ -340,16 +353,16 @@ mod tests {
 
     #[test]
     fn a_plan_shrinks_to_a_minimal_case_unless_time_has_run_out() {
-        let minimal = shrunk(None, Duration::from_secs(600)).expect("it shrinks");
+        let minimal = shrink_buggy_plan(None, Duration::from_secs(600)).expect("it shrinks");
         assert!(minimal.shrunk.one_minimal && minimal.defect.is_none());
         assert_eq!((minimal.shrunk.to.actions, minimal.shrunk.to.nodes), (1, 2), "{:?}", minimal.shrunk.plan);
-        let whole = shrunk(None, Duration::ZERO).expect("the plan violates the invariant");
-        assert_eq!((whole.shrunk.to, whole.shrunk.one_minimal), (whole.shrunk.from, false));
+        let unshrunk = shrink_buggy_plan(None, Duration::ZERO).expect("the plan violates the invariant");
+        assert_eq!((unshrunk.shrunk.to, unshrunk.shrunk.one_minimal), (unshrunk.shrunk.from, false));
     }
 
     #[test]
     fn a_changed_fingerprint_is_reported_as_nondeterminism() {
-        let error = shrunk(Some([9; 32]), Duration::from_secs(600)).expect_err("no run has it");
+        let error = shrink_buggy_plan(Some([9; 32]), Duration::from_secs(600)).expect_err("no run has it");
         let ShrinkError::Flaky(flaky) = &error else { panic!("{error}") };
         assert!(flaky.broke_again && flaky.first == [9; 32], "{error}");
         assert!(error.to_string().starts_with("not deterministic"), "{error}");
@@ -362,7 +375,10 @@ mod tests {
         let mut buggy = sound.clone();
         buggy.bugs.push("early-release".to_owned());
         let plans = [sound, buggy];
-        let runs = [(0, 1), (0, 2), (1, 3), (0, 4), (1, 5), (1, 6)];
+        const SOUND: usize = 0;
+        const BUGGY: usize = 1;
+        // The plan and schedule seed of each candidate. The first buggy one has index 2.
+        let runs = [(SOUND, 1), (SOUND, 2), (BUGGY, 3), (SOUND, 4), (BUGGY, 5), (BUGGY, 6)];
         let plan = |(index, schedule_seed): (usize, u64)| Plan { schedule_seed, ..plans[index].clone() };
         let batch = || runs.into_iter().map(plan);
         for jobs in [1, 2, 5] {
@@ -377,8 +393,11 @@ mod tests {
             };
             let mut in_time = runner(Duration::from_secs(600));
             let found = in_time.first_broken("commit/release", &mut batch()).expect("there is time");
-            let (number, result) = found.expect("the injected bug shows");
-            assert_eq!((number, result.broken.map(|broken| broken.invariant)), (2, Some("commit/release")));
+            let (candidate_index, result) = found.expect("the injected bug shows");
+            assert_eq!(
+                (candidate_index, result.broken.map(|broken| broken.invariant)),
+                (2, Some("commit/release"))
+            );
             assert_eq!(in_time.first_broken("streams/one-digest", &mut batch()), Ok(None));
             assert_eq!(runner(Duration::ZERO).first_broken("commit/release", &mut batch()), Err(OutOfTime));
         }

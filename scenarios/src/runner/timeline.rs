@@ -9,7 +9,8 @@ use std::sync::OnceLock;
 /// Captions the events of the built-in protections. Without it, events appear with their own descriptions.
 pub static DESCRIBER: OnceLock<Describer> = OnceLock::new();
 
-/// An empty diagram. If `nodes` is empty, the diagram chooses its own columns.
+/// An empty diagram, to which the caller adds the events of a run of `plan`. `until` selects where it ends.
+/// `nodes` are its columns; if there are none, the diagram chooses them.
 pub fn diagram(plan: &Plan, until: Until, nodes: BTreeSet<NodeId>) -> Diagram {
     Diagram::new(plan, until, nodes, DESCRIBER.get().copied())
 }

@@ -12,20 +12,21 @@ const CALLS_PER_BATCH: u32 = 16;
 
 /// Adds the number of cores and the CPU costs to a profile.
 pub(super) fn measure(profile: &mut MachineProfile) {
+    // The key and the contents are arbitrary: only their sizes affect the times.
     let key = KeyPair::from_seed(&[1; 32]);
     let statement = Statement::new(Purpose::Transaction, NetworkId(1), &[2; 32], [3, 4]);
     let signature = key.sign(Crypto::Ed25519, &statement);
-    let kib = [0x5a; 1_024];
-    let most_cores = MACHINES.cores.range.end().cast_unsigned();
-    profile.set("cores", most_cores.min(crate::runner::campaign::cores() as u64));
+    let one_kib = [0x5a; 1_024];
+    let max_cores = MACHINES.cores.range.end().cast_unsigned();
+    profile.set("cores", max_cores.min(crate::runner::campaign::cores() as u64));
     profile.set("signature_ns", median_ns(|| key.sign(Crypto::Ed25519, black_box(&statement))));
     profile.set(
         "verification_ns",
         median_ns(|| key.public().verifies(Crypto::Ed25519, black_box(&statement), &signature)),
     );
-    profile.set("hash_kib_ns", median_ns(|| sha256(&[black_box(&kib)])));
+    profile.set("hash_kib_ns", median_ns(|| sha256(&[black_box(&one_kib)])));
     // Wire formats store payloads verbatim, so encoding one is an allocation and a copy.
-    profile.set("code_kib_ns", median_ns(|| black_box(&kib).to_vec()));
+    profile.set("code_kib_ns", median_ns(|| black_box(&one_kib).to_vec()));
 }
 
 /// The time of one call. The median over batches discards those in which the thread was preempted.

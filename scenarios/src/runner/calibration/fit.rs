@@ -1,9 +1,19 @@
 //! Derives the keys of the disk model from the probe's samples.
+//!
+//! Most keys of `[machines]` are the median time of one operation. Those that cannot be timed directly are
+//! fitted: the probe runs again on a simulated disk, and the key is adjusted until the simulated time matches
+//! the real one.
+//!
+//! A *commit* writes, flushes and renames one file, and then flushes the directory. A *batch* does that for
+//! many files with one directory flush. A *name* is a directory entry that such a flush makes durable.
 
 use super::probe::{BatchTimes, DiskProbe, DiskSamples, NAMES_PER_BATCH, NAMES_PER_COMMIT};
 use super::{MachineProfile, Result, SimulatedMachine, percentile_of};
 use groundhog_engine::store::CONCURRENT_FILES;
 use std::sync::Arc;
+
+/// The seed of every simulated probe. It is arbitrary.
+const SEED: u64 = 0;
 
 /// The values of `flush_depth` that are tried.
 const FLUSH_DEPTHS: [u64; 6] = [1, 2, 4, 8, 16, 32];
@@ -11,6 +21,7 @@ const FLUSH_DEPTHS: [u64; 6] = [1, 2, 4, 8, 16, 32];
 /// The upper end of the range of `machines.merged_flush_us`.
 const MAX_MERGED_FLUSH_US: u64 = 1_000_000;
 
+/// The disk keys of `[machines]` that reproduce `samples`.
 pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     let create_ns = median(&samples.create_ns);
     let write_ns = median(&samples.write_ns);
@@ -23,18 +34,23 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     profile.set_us("rename_us", rename_ns);
     profile.set_us("replace_us", samples.replace_ns);
 
+    // The queue depth is the factor by which concurrency speeds up creates, rounded to the nearest integer.
     let concurrent_ns = median_of_batches(samples, |batch| batch.concurrent_create_ns).max(1);
     let speedup = (create_ns + concurrent_ns / 2) / concurrent_ns;
     profile.set("queue_depth", speedup.clamp(1, CONCURRENT_FILES as u64));
 
-    // The first operations after a flush are slower than in a series. That cost occurs once per flush, so it counts as flush time.
-    let flush_ns = subtract(&samples.durable_write_ns, create_ns + write_ns);
-    let flush_directory_ns = subtract(&samples.durable_rename_ns, rename_ns);
+    // A flush takes what remains of a durable operation without its unflushed parts. This includes the
+    // slowness of the first operations after a flush, which is intended: that cost occurs once per flush.
+    let flush_ns = subtract_from_each(&samples.durable_write_ns, create_ns + write_ns);
+    let flush_directory_ns = subtract_from_each(&samples.durable_rename_ns, rename_ns);
     let mut profile = with_flush_queue(profile, median(&flush_ns), samples)?;
     profile.set_us("flush_directory_us", median(&flush_directory_ns));
+
+    // Split the directory flush into a cost per name and a fixed remainder.
     let name_us = flush_name_us(&profile, samples)?;
     profile.set("flush_name_us", name_us);
-    let flush_directory_ns = subtract(&flush_directory_ns, NAMES_PER_COMMIT * name_us * 1_000);
+    let flush_directory_ns = subtract_from_each(&flush_directory_ns, NAMES_PER_COMMIT * name_us * 1_000);
+    // Store the minimum, three percentiles and the maximum of both kinds of flush.
     for (operation, latencies_ns) in [("flush", flush_ns), ("flush_directory", flush_directory_ns)] {
         for (suffix, percent) in [("us", 0), ("p50_us", 50), ("p95_us", 95), ("p99_us", 99), ("max_us", 100)]
         {
@@ -44,25 +60,28 @@ pub(super) fn disk_profile(samples: &DiskSamples) -> Result<MachineProfile> {
     Ok(profile)
 }
 
-/// The cost per changed name with which a batch takes as long on the simulated disk as it took on the real one.
+/// The cost per changed name with which a batch takes as long on the simulated disk as it took on the real
+/// one.
 ///
-/// The directory flush of `profile` still includes the names of one commit. Throughput depends on the mean time of a batch, so
-/// slow rounds count here, unlike in the medians.
+/// The directory flush of `profile` still includes the names of one commit. Throughput depends on the mean
+/// time of a batch, so slow rounds count here, unlike in the medians.
 fn flush_name_us(profile: &MachineProfile, samples: &DiskSamples) -> Result<u64> {
     let machine = SimulatedMachine::new(&profile.settings())?;
-    let simulated = machine.run(0, &Arc::default(), |host, directory| async move {
+    let simulated = machine.run(SEED, &Arc::default(), |host, directory| async move {
         Ok(DiskProbe::new(host, directory).batch().await?)
     })?;
     let measured_ns =
         samples.batches.iter().map(|batch| batch.total_ns).sum::<u64>() / samples.batches.len() as u64;
-    let name_ns = measured_ns.saturating_sub(simulated.total_ns) / (NAMES_PER_BATCH - NAMES_PER_COMMIT);
+    let extra_names = NAMES_PER_BATCH - NAMES_PER_COMMIT;
+    let name_ns = measured_ns.saturating_sub(simulated.total_ns) / extra_names;
+    // Round to the nearest microsecond.
     Ok((name_ns + 500) / 1_000)
 }
 
 /// Adds the flush queue with which the probe takes as long on the simulated disk as it took on the real one.
 ///
-/// Queueing and merging cannot be observed directly. For each depth, the cost of a merged flush is bisected to match sustained
-/// writes; the depth with the least error over bursts and sustained writes is chosen.
+/// Queueing and merging cannot be observed directly. For each depth, the cost of a merged flush is bisected
+/// to match sustained writes; the depth with the least error over bursts and sustained writes is chosen.
 fn with_flush_queue(
     mut profile: MachineProfile,
     flush_ns: u64,
@@ -75,19 +94,20 @@ fn with_flush_queue(
     let mut candidates = Vec::new();
     for depth in FLUSH_DEPTHS {
         profile.set("flush_depth", depth);
+        // Bisect to within 1 %. The upper bound is twice the measured time of `depth` writes.
         let mut low_us = 0;
         let mut high_us = (2 * depth * sustained_ns / 1_000).min(MAX_MERGED_FLUSH_US);
         while high_us - low_us > high_us / 100 {
             let middle_us = low_us.midpoint(high_us);
             profile.set("merged_flush_us", middle_us);
-            if simulate(&profile)?.sustained_ns < sustained_ns {
+            if simulate_concurrent_writes(&profile)?.sustained_ns < sustained_ns {
                 low_us = middle_us + 1;
             } else {
                 high_us = middle_us;
             }
         }
         profile.set("merged_flush_us", high_us);
-        let simulated = simulate(&profile)?;
+        let simulated = simulate_concurrent_writes(&profile)?;
         let error = error_per_mille(simulated.burst_ns, burst_ns)
             + error_per_mille(simulated.sustained_ns, sustained_ns);
         candidates.push((error, profile.clone()));
@@ -96,13 +116,14 @@ fn with_flush_queue(
     Ok(best)
 }
 
+/// The time per durable write, in short bursts and on a disk that is kept busy.
 struct ConcurrentWrites {
     burst_ns: u64,
     sustained_ns: u64,
 }
 
-fn simulate(profile: &MachineProfile) -> Result<ConcurrentWrites> {
-    SimulatedMachine::new(&profile.settings())?.run(0, &Arc::default(), |host, directory| async move {
+fn simulate_concurrent_writes(profile: &MachineProfile) -> Result<ConcurrentWrites> {
+    SimulatedMachine::new(&profile.settings())?.run(SEED, &Arc::default(), |host, directory| async move {
         let mut probe = DiskProbe::new(host, directory);
         Ok(ConcurrentWrites { burst_ns: probe.bursts().await?, sustained_ns: probe.sustained().await? })
     })
@@ -120,7 +141,7 @@ fn median_of_batches(samples: &DiskSamples, time_ns: fn(&BatchTimes) -> u64) -> 
     median(&samples.batches.iter().map(time_ns).collect::<Vec<_>>())
 }
 
-fn subtract(samples: &[u64], ns: u64) -> Vec<u64> {
+fn subtract_from_each(samples: &[u64], ns: u64) -> Vec<u64> {
     samples.iter().map(|sample| sample.saturating_sub(ns)).collect()
 }
 
@@ -149,7 +170,7 @@ mod tests {
             actual.set(key, value);
         }
         let machine = SimulatedMachine::new(&actual.settings()).unwrap();
-        let samples = machine.run(0, &Arc::default(), |host, directory| async move {
+        let samples = machine.run(SEED, &Arc::default(), |host, directory| async move {
             let mut probe = DiskProbe::new(host, directory);
             let mut samples = DiskSamples::default();
             probe.round(&mut samples).await?;

@@ -1,6 +1,10 @@
 //! Measures this machine's disk and CPU primitives and turns them into a machine profile.
 //!
-//! No protection engine runs here, so comparing a simulation with the real engine is an independent test of the profile.
+//! No protection engine runs here, so comparing a simulation with the real engine is an independent test of
+//! the profile.
+//!
+//! `probe` times disk operations, `fit` derives the disk's keys from those times with the help of a
+//! `simulated` machine, and `cpu` times signing and hashing.
 
 mod cpu;
 mod fit;
@@ -33,7 +37,8 @@ impl MachineProfile {
         self.0.insert(key.to_owned(), value);
     }
 
-    /// Sets a key in microseconds, to at least 1 because 0 would mean unset.
+    /// Sets a key whose unit is microseconds from a time in nanoseconds. It rounds to the nearest value, but
+    /// to at least 1, because 0 would mean unset.
     fn set_us(&mut self, key: &str, ns: u64) {
         self.set(key, ((ns + 500) / 1_000).max(1));
     }
@@ -72,7 +77,8 @@ pub fn calibrate(directory: &Path, rounds: u32, stop: &Arc<AtomicBool>) -> Resul
                 return Result::Err("the calibration was interrupted".into());
             }
             probe.round(&mut samples).await?;
-            progress.step(|| 0);
+            let count_failures = || 0;
+            progress.step(count_failures);
         }
         // Last, because freeing inodes and blocks slows later operations on some file systems.
         samples.replace_ns = probe.replace().await?;
@@ -80,6 +86,7 @@ pub fn calibrate(directory: &Path, rounds: u32, stop: &Arc<AtomicBool>) -> Resul
     });
     let mut profile = fit::disk_profile(&runtime.block_on(measuring)??)?;
     cpu::measure(&mut profile);
+    // Building a machine checks that every value is within the range of its key.
     SimulatedMachine::new(&profile.settings())
         .map_err(|error| format!("this machine is too slow to simulate: {error}"))?;
     Ok(profile)

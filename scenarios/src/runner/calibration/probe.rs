@@ -1,6 +1,10 @@
 //! Times disk operations through a [`Host`], so that the same probe runs on a real and on a simulated disk.
 //!
 //! On a real disk each time includes the hand-off to the blocking thread pool, which an engine pays as well.
+//!
+//! The measurements imitate the engine's record store. A *commit* writes a temporary file, flushes it,
+//! renames it and flushes the directory. A *batch* commits many records with one directory flush, and creates
+//! an empty *marker* file for each. A *round* takes every measurement once.
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -13,17 +17,20 @@ type Result<T> = std::result::Result<T, DiskError>;
 /// A record that fits in one block.
 static RECORD: [u8; 512] = [0x5a; 512];
 
+/// The number of operations in flight in a serial measurement.
+const SERIALLY: usize = 1;
 /// Operations per round in a serial measurement.
 const SERIAL_FILES: usize = 32;
 /// Files per round that are written with [`CONCURRENT_FILES`] in flight.
 const SUSTAINED_FILES: usize = 4 * CONCURRENT_FILES;
 /// Files that start together in a burst.
 const BURST_FILES: usize = 4;
+/// Bursts per round.
 const BURSTS: u64 = 8;
 
-/// The names that a serial commit changes: it creates a file and renames it.
+/// The directory entries that a serial commit changes: it creates a file and renames it.
 pub(super) const NAMES_PER_COMMIT: u64 = 2;
-/// The names that a batch changes: for each record also a marker.
+/// The directory entries that a batch changes: for each record, those of a commit and a marker.
 pub(super) const NAMES_PER_BATCH: u64 = (NAMES_PER_COMMIT + 1) * SUSTAINED_FILES as u64;
 
 /// Times per operation. Unless noted, a list holds the mean of each round.
@@ -50,9 +57,11 @@ pub(super) struct BatchTimes {
     pub total_ns: u64,
 }
 
+/// Takes measurements in one directory. Every file that it creates has a new name.
 pub(super) struct DiskProbe {
     host: Host,
     directory: DiskPath,
+    /// The number of file names handed out so far.
     names_used: u64,
 }
 
@@ -63,25 +72,28 @@ impl DiskProbe {
 
     /// Takes every measurement once. Rounds interleave them so that a slow period affects all of them alike.
     pub async fn round(&mut self, samples: &mut DiskSamples) -> Result<()> {
-        self.commits(samples).await?;
+        self.time_commits(samples).await?;
         samples.burst_ns.push(self.bursts().await?);
-        self.unflushed_operations(samples).await?;
+        self.time_unflushed_operations(samples).await?;
         self.host.flush_directory(&self.directory).await?;
         samples.batches.push(self.batch().await?);
         Ok(())
     }
 
-    /// One cycle of a busy record store: the previous batch's markers, durable writes, serial renames and a directory flush.
+    /// One cycle of a busy record store: the previous batch's markers, durable writes, serial renames and a
+    /// directory flush.
     ///
     /// The phases are timed together because each leaves changed metadata that a later flush has to write.
     pub async fn batch(&mut self) -> Result<BatchTimes> {
-        let [markers, temporaries, records] = [(); 3].map(|()| self.paths(SUSTAINED_FILES));
+        let markers = self.new_paths(SUSTAINED_FILES);
+        let temporaries = self.new_paths(SUSTAINED_FILES);
+        let records = self.new_paths(SUSTAINED_FILES);
         let started = self.now_ns();
         let creates = markers.iter().map(|path| self.create_empty(path)).collect();
         let concurrent_create_ns = self.mean_ns(creates, CONCURRENT_FILES).await?;
         let durable_write_ns = self.write_concurrently(&temporaries).await?;
         let renames = temporaries.iter().zip(&records).map(|(from, to)| self.host.rename(from, to)).collect();
-        let rename_ns = self.mean_ns(renames, 1).await?;
+        let rename_ns = self.mean_ns(renames, SERIALLY).await?;
         self.host.flush_directory(&self.directory).await?;
         Ok(BatchTimes {
             concurrent_create_ns,
@@ -95,7 +107,7 @@ impl DiskProbe {
     pub async fn bursts(&mut self) -> Result<u64> {
         let mut total_ns = 0;
         for _ in 0..BURSTS {
-            let paths = self.paths(BURST_FILES);
+            let paths = self.new_paths(BURST_FILES);
             total_ns += self.write_concurrently(&paths).await?;
         }
         Ok(total_ns / BURSTS)
@@ -103,25 +115,28 @@ impl DiskProbe {
 
     /// The time per durable write if the disk is kept busy.
     pub async fn sustained(&mut self) -> Result<u64> {
-        let paths = self.paths(SUSTAINED_FILES);
+        let paths = self.new_paths(SUSTAINED_FILES);
         self.write_concurrently(&paths).await
     }
 
     /// The time to rename one flushed file over another.
     pub async fn replace(&mut self) -> Result<u64> {
-        let paths = self.paths(2 * SUSTAINED_FILES);
+        let paths = self.new_paths(2 * SUSTAINED_FILES);
         self.write_concurrently(&paths).await?;
         self.host.flush_directory(&self.directory).await?;
         let renames = paths.chunks(2).map(|pair| self.host.rename(&pair[0], &pair[1])).collect();
-        self.mean_ns(renames, 1).await
+        self.mean_ns(renames, SERIALLY).await
     }
 
-    async fn commits(&mut self, samples: &mut DiskSamples) -> Result<()> {
-        for pair in self.paths(2 * SERIAL_FILES).chunks(2) {
+    /// Times serial commits, each in two halves: the durable write and the durable rename.
+    async fn time_commits(&mut self, samples: &mut DiskSamples) -> Result<()> {
+        for pair in self.new_paths(2 * SERIAL_FILES).chunks(2) {
+            let temporary = &pair[0];
+            let record = &pair[1];
             let started = self.now_ns();
-            self.write_durably(&pair[0]).await?;
+            self.write_durably(temporary).await?;
             let written = self.now_ns();
-            self.host.rename(&pair[0], &pair[1]).await?;
+            self.host.rename(temporary, record).await?;
             self.host.flush_directory(&self.directory).await?;
             samples.durable_write_ns.push(written - started);
             samples.durable_rename_ns.push(self.now_ns() - written);
@@ -129,8 +144,9 @@ impl DiskProbe {
         Ok(())
     }
 
-    async fn unflushed_operations(&mut self, samples: &mut DiskSamples) -> Result<()> {
-        let paths = self.paths(SERIAL_FILES);
+    /// Times serial creates, writes and opens without any flush.
+    async fn time_unflushed_operations(&mut self, samples: &mut DiskSamples) -> Result<()> {
+        let paths = self.new_paths(SERIAL_FILES);
         let mut files = Vec::new();
         let started = self.now_ns();
         for path in &paths {
@@ -139,15 +155,16 @@ impl DiskProbe {
         samples.create_ns.push((self.now_ns() - started) / SERIAL_FILES as u64);
         let writes =
             files.iter().map(|file| self.host.write(*file, 0, Bytes::from_static(&RECORD))).collect();
-        samples.write_ns.push(self.mean_ns(writes, 1).await?);
+        samples.write_ns.push(self.mean_ns(writes, SERIALLY).await?);
         for file in files {
             self.host.close(file);
         }
         let opens = paths.iter().map(|path| self.open_and_close(path)).collect();
-        samples.open_ns.push(self.mean_ns(opens, 1).await?);
+        samples.open_ns.push(self.mean_ns(opens, SERIALLY).await?);
         Ok(())
     }
 
+    /// Writes and flushes a record at each path, and returns the time per file in nanoseconds.
     async fn write_concurrently(&self, paths: &[DiskPath]) -> Result<u64> {
         let writes = paths.iter().map(|path| self.write_durably(path)).collect();
         self.mean_ns(writes, CONCURRENT_FILES).await
@@ -182,7 +199,7 @@ impl DiskProbe {
     }
 
     /// Unused paths, with names as long as a SHA-256 digest in hexadecimal.
-    fn paths(&mut self, count: usize) -> Vec<DiskPath> {
+    fn new_paths(&mut self, count: usize) -> Vec<DiskPath> {
         let first = self.names_used;
         self.names_used += count as u64;
         (first..self.names_used).map(|number| self.directory.join(&format!("{number:064x}"))).collect()

@@ -1,4 +1,7 @@
 //! Runs one task on a simulated machine that has no faults and no other load.
+//!
+//! Calibration and benchmarks use it to run the same code on a simulated disk as on a real one. The task is
+//! wrapped in a [`Program`] and runs on node 0.
 
 use super::Result;
 use crate::support::scenario_file::{self, Setting};
@@ -30,6 +33,7 @@ impl SimulatedMachine {
     /// If a setting or the profile is invalid.
     pub fn new(settings: &[Setting]) -> Result<Self> {
         let scenario = scenario_file::read("machine", SCENARIO, settings)?;
+        // Some invalid values show only in a plan. Any seed will do.
         generate(&scenario, 0).check()?;
         Ok(Self(scenario))
     }
@@ -57,6 +61,7 @@ impl SimulatedMachine {
         });
         let protection = protected(SingleTask(Mutex::new(Some(task))));
         let mut plan = generate(&Scenario { protection, ..self.0.clone() }, seed);
+        // Remove everything that could disturb the task: load, faults and clock error.
         plan.actions.clear();
         plan.faults.clear();
         plan.nodes[0].clock = Default::default();
@@ -68,13 +73,18 @@ impl SimulatedMachine {
 
 type Task = Box<dyn FnOnce(Host) -> BoxFuture<'static, ()> + Send>;
 
+/// A program whose node 0 runs the task. The mutex lets that node take it through a shared reference.
 struct SingleTask(Mutex<Option<Task>>);
 
 impl Program for SingleTask {
     const ID: &'static str = "single-task";
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
-        let task = self.0.lock().expect("taking the task does not panic").take_if(|_| peer.id() == NodeId(0));
+        let task = if peer.id() == NodeId(0) {
+            self.0.lock().expect("taking the task does not panic").take()
+        } else {
+            None
+        };
         Box::pin(async move {
             peer.ready();
             if let Some(task) = task {

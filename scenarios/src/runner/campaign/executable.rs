@@ -31,7 +31,7 @@ pub fn path() -> io::Result<PathBuf> {
 pub fn build_id() -> io::Result<String> {
     let file = File::open(path()?)?;
     let length = file.metadata()?.len();
-    let mut reader = BufReader::with_capacity(1 << 16, file);
+    let mut reader = BufReader::with_capacity(64 * 1_024, file);
     let mut checksum = crc32fast::Hasher::new();
     while !reader.fill_buf()?.is_empty() {
         checksum.update(reader.buffer());
@@ -49,25 +49,26 @@ struct InstalledFile {
 }
 
 impl InstalledFile {
-    fn at(path: PathBuf) -> Option<Self> {
+    /// The current identity of the regular file at `path`, if there is one.
+    fn inspect(path: PathBuf) -> Option<Self> {
         let metadata = fs::metadata(&path).ok().filter(fs::Metadata::is_file)?;
         Some(Self { path, inode: metadata.ino(), modified_s: metadata.mtime() })
     }
 
     fn find() -> Option<Self> {
         if let Ok(path) = std::env::current_exe() {
-            return Self::at(path);
+            return Self::inspect(path);
         }
         // On Linux `current_exe` needs /proc too, so repeat the shell's lookup.
         let name = PathBuf::from(std::env::args_os().next()?);
         if name.components().count() > 1 {
-            return Self::at(name);
+            return Self::inspect(name);
         }
-        std::env::split_paths(&std::env::var_os("PATH")?).find_map(|folder| Self::at(folder.join(&name)))
+        std::env::split_paths(&std::env::var_os("PATH")?).find_map(|folder| Self::inspect(folder.join(&name)))
     }
 
     fn unchanged_path(&self) -> io::Result<PathBuf> {
-        if Self::at(self.path.clone()).as_ref() == Some(self) {
+        if Self::inspect(self.path.clone()).as_ref() == Some(self) {
             return Ok(self.path.clone());
         }
         Err(io::Error::other(format!("{} was replaced or deleted during the run", self.path.display())))
@@ -84,7 +85,7 @@ mod tests {
         let [old, new] = ["old", "new"].map(|name| folder.path().join(name));
         fs::write(&old, "1").unwrap();
         fs::write(&new, "2").unwrap();
-        let installed = InstalledFile::at(old.clone()).unwrap();
+        let installed = InstalledFile::inspect(old.clone()).unwrap();
         assert_eq!(installed.unchanged_path().unwrap(), old);
         fs::rename(new, old).unwrap();
         assert!(installed.unchanged_path().unwrap_err().to_string().contains("was replaced"));

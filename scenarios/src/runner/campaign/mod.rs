@@ -1,4 +1,9 @@
 //! Runs many seeds of one or more targets in parallel.
+//!
+//! A *target* is a scenario or a fixed plan, and is identified by its index in [`Campaign::targets`]. The
+//! [`pool`] runs the seeds, the [`monitor`] stops them on a signal or an exceeded limit, [`check`] repeats
+//! some of them to test determinism, and the [`tally`] adds up the results. An outcome's `cut` is the reason
+//! why its run ended early.
 
 pub mod check;
 pub mod executable;
@@ -10,6 +15,7 @@ pub mod tally;
 
 use crate::runner::diagnosis;
 use crate::support::external;
+use crate::support::registration::REGISTERED;
 use crate::support::simulate::{self, RunSettings};
 use crate::support::target::Target;
 use groundhog_engine::bugs::Bug;
@@ -56,23 +62,22 @@ fn stop_cause(monitor: &Monitor) -> Cut {
     }
 }
 
-/// Reports a panic outside the simulation, such as in a protection's plan generator, as the failure of one seed.
+/// Reports a panic outside the simulation, such as in a protection's plan generator, as the failure of one
+/// seed.
 fn panic_failure(scenario: &str, seed: u64, panic: &(dyn Any + Send)) -> Failure {
     let formatted = panic.downcast_ref::<String>().map(String::as_str);
     let message = formatted.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message");
-    let saw = format!("seed {seed} of {scenario} panicked outside the simulation: {message}");
-    Failure::new(Exit::Incomplete, "groundhog itself", saw)
+    let description = format!("seed {seed} of {scenario} panicked outside the simulation: {message}");
+    Failure::new(Exit::Incomplete, "groundhog itself", description)
 }
 
-/// Without madsim, third-party code can read real time and entropy unnoticed. In that case the first call prints a note and
-/// returns true, so that one run is checked for determinism.
-fn claim_portable_check() -> bool {
+/// Without madsim, third-party code can read real time and entropy unnoticed. In that case the first call
+/// prints a note and returns true, so that one run is checked for determinism.
+fn claim_check_without_madsim() -> bool {
     static CLAIMED: AtomicBool = AtomicBool::new(false);
-    if executor::INTERCEPTS_STD
-        || external::is_active()
-        || crate::support::registration::REGISTERED.get().is_none()
-        || CLAIMED.swap(true, Ordering::Relaxed)
-    {
+    let runs_third_party_rust = !external::is_active() && REGISTERED.get().is_some();
+    let needs_check = !executor::INTERCEPTS_STD && runs_third_party_rust;
+    if !needs_check || CLAIMED.swap(true, Ordering::Relaxed) {
         return false;
     }
     crate::support::print::text::err(
@@ -82,8 +87,8 @@ fn claim_portable_check() -> bool {
 }
 
 impl Campaign {
-    /// Runs each pair of seed and target index, calling `progress` after each. Returns whether any run was skipped or
-    /// stopped. The tally is shared so that the monitor can report it before a forced exit.
+    /// Runs each pair of seed and target index, calling `progress` after each. Returns whether any run was
+    /// skipped or stopped. The tally is shared so that the monitor can report it before a forced exit.
     pub fn run(
         &self,
         runs: impl Iterator<Item = (u64, usize)> + Send,
@@ -92,6 +97,7 @@ impl Campaign {
         progress: impl Fn() + Sync,
     ) -> bool {
         let cut_short = AtomicBool::new(false);
+        // Also records that the stop request prevented a run.
         let is_stopped = || {
             let is_stopped = self.run_settings.stop.load(Ordering::Relaxed);
             cut_short.fetch_or(is_stopped, Ordering::Relaxed);
@@ -104,26 +110,28 @@ impl Campaign {
                 return None;
             }
             let plan = self.targets[target].plan(seed, &self.bugs);
-            let mut ended = monitor.track_run(worker, target, plan.seed, || self.run_one(target, &plan));
-            if let Ok((outcome, _)) = &mut ended
+            let mut result = monitor.track_run(worker, target, plan.seed, || self.run_one(target, &plan));
+            if let Ok((outcome, _)) = &mut result
                 && outcome.cut == Some(Cut::Interrupted)
             {
                 cut_short.store(true, Ordering::Relaxed);
+                // The monitor did not stop this run, so the time of its phase is over.
                 if !monitor.is_stopped() {
                     return None;
                 }
                 outcome.cut = Some(stop_cause(monitor));
             }
-            Some((plan.seed, RunSummary::new(plan, ended, keep_run)))
+            Some((plan.seed, RunSummary::new(plan, result, keep_run)))
         };
         let work = |worker, &(seed, target): &(u64, usize)| {
             catch_unwind(AssertUnwindSafe(|| run_seed(worker, seed, target)))
         };
-        let has_verdict = |tally: &Tally| {
+        // Runs of an external program are expensive, so its campaign can end at the first failure.
+        let needs_no_more_seeds = |tally: &Tally| {
             tally.has_aborted_program()
                 || (external::stops_at_first_violation() && tally.has_failed_program())
         };
-        let is_decided = || tally.lock().is_ok_and(|tally| has_verdict(&tally));
+        let is_decided = || tally.lock().is_ok_and(|tally| needs_no_more_seeds(&tally));
         pool::run(
             self.jobs,
             runs.take_while(|_| !is_stopped() && !is_decided()),
@@ -145,26 +153,30 @@ impl Campaign {
         cut_short.into_inner()
     }
 
-    /// Each target's seeds per thousand. A single target runs every seed.
+    /// For each target, how many of every 1,000 seeds it runs. A single target runs every seed.
     pub fn shares(&self) -> Vec<u64> {
         let is_alone = self.targets.len() == 1;
         let share = |target: &Target| if is_alone { 1_000 } else { target.seeds_per_thousand() };
         self.targets.iter().map(share).collect()
     }
 
+    /// Runs one plan, and checks it for determinism if its seed is due for that.
     fn run_one(&self, target: usize, plan: &Plan) -> RunResult {
-        let failed = |exit, what: &str, saw: String| Box::new(Failure::new(exit, what, saw));
+        let failed = |exit, what: &str, description: String| Box::new(Failure::new(exit, what, description));
         let outcome = simulate::simulate(plan, &self.run_settings).map_err(|error| match error {
+            // The user's settings caused this. In an unmodified (`pristine`) scenario it would be Groundhog's
+            // bug.
             RunError::Plan(why) if !self.targets[target].pristine => {
-                let saw = format!("the plan of seed {} cannot be run: {why}; change the settings", plan.seed);
-                failed(Exit::Wrong, &plan.scenario, saw)
+                let description =
+                    format!("the plan of seed {} cannot be run: {why}; change the settings", plan.seed);
+                failed(Exit::Wrong, &plan.scenario, description)
             }
             error => Box::new(diagnosis::aborted(&error)),
         })?;
         // Offset by the target, because all targets of a nightly run start with the same seed.
-        let number = plan.seed.wrapping_add(target as u64);
-        let is_checked =
-            claim_portable_check() || self.check_every.is_some_and(|every| number.is_multiple_of(every));
+        let offset_seed = plan.seed.wrapping_add(target as u64);
+        let is_checked = claim_check_without_madsim()
+            || self.check_every.is_some_and(|every| offset_seed.is_multiple_of(every));
         // A run that was stopped in real time is not repeatable.
         let is_repeatable = matches!(outcome.cut, None | Some(Cut::Polls { .. } | Cut::Livelock { .. }));
         if !is_checked || !is_repeatable {
@@ -185,12 +197,17 @@ mod tests {
     use crate::runner::campaign::monitor::Limits;
     use crate::support::target;
 
-    /// Runs two small seeds, with a stop request either before the first or after the last.
-    fn runs_stopped(before: bool) -> (bool, u64) {
+    enum StopRequest {
+        BeforeFirstRun,
+        AfterLastRun,
+    }
+
+    /// Runs two small seeds. Returns whether the campaign was cut short, and the number of finished runs.
+    fn run_two_seeds(stop: StopRequest) -> (bool, u64) {
         let settings = ["nodes=2", "load.bursts=2", "crypto=keyed-hash"];
         let settings = settings.map(|setting| target::setting(setting).expect("it is a setting"));
         let monitor = Monitor::new(Limits::NONE);
-        monitor.stop.store(before, Ordering::Relaxed);
+        monitor.stop.store(matches!(stop, StopRequest::BeforeFirstRun), Ordering::Relaxed);
         let campaign = Campaign {
             targets: target::find("lane-interleaving", &settings).expect("it is in the catalogue"),
             bugs: Vec::new(),
@@ -198,19 +215,22 @@ mod tests {
             run_settings: RunSettings::stopped_by(&monitor.stop),
             check_every: None,
         };
-        let tally = Mutex::new(Tally::new(std::iter::once("lane-interleaving"), false));
-        let done = std::sync::atomic::AtomicU64::new(0);
-        let cut_short = campaign.run([(0, 0), (1, 0)].into_iter(), &tally, &monitor, || {
-            if done.fetch_add(1, Ordering::Relaxed) == 1 {
+        let keep_single_run = false;
+        let tally = Mutex::new(Tally::new(std::iter::once("lane-interleaving"), keep_single_run));
+        let finished_runs = std::sync::atomic::AtomicU64::new(0);
+        let runs = (0..2).map(|seed| (seed, 0));
+        let cut_short = campaign.run(runs, &tally, &monitor, || {
+            // Request a stop once the second run has finished.
+            if finished_runs.fetch_add(1, Ordering::Relaxed) == 1 {
                 campaign.run_settings.stop.store(true, Ordering::Relaxed);
             }
         });
-        (cut_short, done.into_inner())
+        (cut_short, finished_runs.into_inner())
     }
 
     #[test]
     fn a_stop_after_the_last_run_does_not_cut_the_campaign_short() {
-        assert_eq!(runs_stopped(false), (false, 2));
-        assert_eq!(runs_stopped(true), (true, 0));
+        assert_eq!(run_two_seeds(StopRequest::AfterLastRun), (false, 2));
+        assert_eq!(run_two_seeds(StopRequest::BeforeFirstRun), (true, 0));
     }
 }

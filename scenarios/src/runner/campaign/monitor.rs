@@ -1,5 +1,8 @@
-//! Watches for signals and enforces time and memory limits. If work ignores a stop request, the monitor prints the
-//! partial results and exits the process.
+//! Watches for signals and enforces time and memory limits. If work ignores a stop request, the monitor
+//! prints the partial results and exits the process.
+//!
+//! Stopping is cooperative: a watcher thread polls the limits and sets [`Monitor::stop`], which every run
+//! checks. A *target* is the index of a scenario or plan in the campaign.
 
 use super::signals;
 use crate::support::durations::time;
@@ -21,19 +24,23 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long work may continue after a stop request.
 const GRACE: Duration = Duration::from_secs(2);
 
+const MIB: u64 = 1 << 20;
+
 /// The default of `--max-memory`.
 pub const DEFAULT_MEMORY_MIB: u64 = 4_096;
 
-/// The default memory limit is at most the address-space limit (`ulimit -v`) divided by this. The margin is needed because
-/// a growing vector holds its old and its doubled buffer at once, and a failed allocation aborts the process.
+/// The default memory limit is at most the address-space limit (`ulimit -v`) divided by this. The margin is
+/// needed because a growing vector holds its old and its doubled buffer at once, and a failed allocation
+/// aborts the process.
 const ADDRESS_SPACE_FACTOR: u64 = 4;
 
-/// A callback for work that does not stop in time. It reports the partial results and returns the status with which
-/// the process then exits.
+/// A callback for work that does not stop in time. It reports the partial results and returns the status with
+/// which the process then exits.
 pub type OnForcedExit<'a> = &'a (dyn Fn() -> Exit + Sync);
 
-/// Runs `work` while a watcher thread polls `poll_stop`, which returns true once it has requested a stop. If `work` is
-/// still running `grace` after that, or at a second interrupt, the watcher calls `on_forced_exit` and exits the process.
+/// Runs `work` while a watcher thread polls `poll_stop`, which returns true once it has requested a stop. If
+/// `work` is still running `grace` after that, or at a second interrupt, the watcher calls `on_forced_exit`
+/// and exits the process.
 pub fn run_with_watcher<T>(
     grace: Duration,
     poll_stop: impl Fn() -> bool + Sync,
@@ -45,7 +52,8 @@ pub fn run_with_watcher<T>(
     result.expect("the work has returned")
 }
 
-/// The body of [`run_with_watcher`]. It is not generic, so the code that starts a thread is compiled only once.
+/// The body of [`run_with_watcher`]. It is not generic, so the code that starts a thread is compiled only
+/// once.
 fn run_boxed_with_watcher(
     grace: Duration,
     poll_stop: &(dyn Fn() -> bool + Sync),
@@ -55,6 +63,7 @@ fn run_boxed_with_watcher(
     /// Ensures that only one of several nested watchers reports.
     static REPORTER: Mutex<()> = Mutex::new(());
     std::thread::scope(|scope| {
+        // Nothing is ever sent. Dropping the sender signals the end of the work.
         let (working, work_ended) = mpsc::channel();
         scope.spawn(|| {
             if is_stuck(work_ended, grace, poll_stop, signals::requests) {
@@ -70,19 +79,19 @@ fn run_boxed_with_watcher(
     });
 }
 
-/// Polls until the work ends, which disconnects `work_ended`. Returns true if the work outlasts a stop request by `grace`,
-/// or on a second interrupt.
+/// Polls until the work ends, which disconnects `work_ended`. Returns true if the work outlasts a stop
+/// request by `grace`, or on a second interrupt.
 fn is_stuck(
     work_ended: Receiver<()>,
     grace: Duration,
     poll_stop: &dyn Fn() -> bool,
-    interrupts: impl Fn() -> u8,
+    interrupt_count: impl Fn() -> u8,
 ) -> bool {
     let mut requested_at: Option<Instant> = None;
     while work_ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
         match requested_at {
             None => requested_at = poll_stop().then(Instant::now),
-            Some(since) if since.elapsed() >= grace || interrupts() > 1 => return true,
+            Some(since) if since.elapsed() >= grace || interrupt_count() > 1 => return true,
             Some(_) => {}
         }
     }
@@ -102,7 +111,7 @@ pub struct Limits {
 
 /// Parses the value of `--max-memory` into bytes.
 pub fn mebibytes() -> impl TypedValueParser<Value = u64> {
-    clap::value_parser!(u64).range(1..=1_048_576).map(|mib| mib << 20)
+    clap::value_parser!(u64).range(1..=1_048_576).map(|mib| mib * MIB)
 }
 
 impl Limits {
@@ -110,22 +119,24 @@ impl Limits {
 
     /// Lowers a memory limit that the user did not choose, so that it is reached before `ulimit -v`.
     fn within_address_space(self) -> Self {
-        let is_chosen = ![Self::NONE.memory_bytes, DEFAULT_MEMORY_MIB << 20].contains(&self.memory_bytes);
+        let is_set_by_user =
+            ![Self::NONE.memory_bytes, DEFAULT_MEMORY_MIB * MIB].contains(&self.memory_bytes);
         match getrlimit(Resource::As).current {
-            Some(bytes) if !is_chosen => {
+            Some(bytes) if !is_set_by_user => {
                 Self { memory_bytes: self.memory_bytes.min(bytes / ADDRESS_SPACE_FACTOR), ..self }
             }
             _ => self,
         }
     }
 
-    /// If memory use cannot be measured, rejects a limit that the user chose, and warns that the default limit is off.
+    /// If memory use cannot be measured, rejects a limit that the user chose, and warns that the default
+    /// limit is off.
     fn check_enforceable(self, can_measure: bool) -> std::io::Result<()> {
         if self.memory_bytes == Self::NONE.memory_bytes || can_measure {
             return Ok(());
         }
         let cause = "this system does not report memory use (on Linux, mount /proc)";
-        if self.memory_bytes != DEFAULT_MEMORY_MIB << 20 {
+        if self.memory_bytes != DEFAULT_MEMORY_MIB * MIB {
             return Err(std::io::Error::other(format!("--max-memory cannot be enforced: {cause}")));
         }
         text::err(format_args!("warning: running without a memory limit: {cause}\n"));
@@ -169,13 +180,20 @@ impl Reason {
     }
 }
 
+/// The run that a worker is executing.
+struct ActiveRun {
+    target: usize,
+    seed: u64,
+    started: Instant,
+}
+
 /// Tracks the runs in progress, and stops them on a signal or an exceeded limit.
 pub struct Monitor {
     limits: Limits,
     /// Set to stop every run.
     pub stop: Arc<AtomicBool>,
-    /// The target, seed and start time of each worker's current run.
-    runs: Mutex<BTreeMap<usize, (usize, u64, Instant)>>,
+    /// The current run of each worker, by its index.
+    runs: Mutex<BTreeMap<usize, ActiveRun>>,
     reason: Mutex<Option<Reason>>,
 }
 
@@ -194,11 +212,11 @@ impl Monitor {
         signals::listen().map(|()| Self::new(limits.within_address_space()))
     }
 
-    /// Calls `run`, and registers it meanwhile as the worker's current run. An enclosing [`Self::enforce_limits`] applies
-    /// the real-time limit to it.
+    /// Calls `run`, and registers it meanwhile as the worker's current run. An enclosing
+    /// [`Self::enforce_limits`] applies the real-time limit to it.
     pub fn track_run<T>(&self, worker: usize, target: usize, seed: u64, run: impl FnOnce() -> T) -> T {
         let runs = || self.runs.lock().expect("watching does not panic");
-        runs().insert(worker, (target, seed, Instant::now()));
+        runs().insert(worker, ActiveRun { target, seed, started: Instant::now() });
         // A run that panics must not stay registered and trigger the watchdog later.
         let result = catch_unwind(AssertUnwindSafe(run));
         runs().remove(&worker);
@@ -215,12 +233,14 @@ impl Monitor {
         self.stop.load(Ordering::Relaxed)
     }
 
-    /// Runs `work`, and requests a stop on a signal or an exceeded limit. Exits the process if `work` ignores the request.
+    /// Runs `work`, and requests a stop on a signal or an exceeded limit. Exits the process if `work` ignores
+    /// the request.
     pub fn enforce_limits<T>(&self, on_forced_exit: OnForcedExit<'_>, work: impl FnOnce() -> T) -> T {
         run_with_watcher(GRACE, || self.poll_stop(), on_forced_exit, work)
     }
 
-    /// Runs `work` and sets `stop` at `end`, or when all runs must stop. An enclosing [`Self::enforce_limits`] handles hangs.
+    /// Runs `work` and sets `stop` at `end`, or when all runs must stop. An enclosing
+    /// [`Self::enforce_limits`] handles hangs.
     pub fn run_until<T>(
         &self,
         end: Instant,
@@ -230,7 +250,8 @@ impl Monitor {
     ) -> T {
         let poll_stop = || {
             let must_stop = Instant::now() >= end || self.is_stopped();
-            stop.fetch_or(must_stop, Ordering::Relaxed) || must_stop
+            let was_stopped = stop.fetch_or(must_stop, Ordering::Relaxed);
+            was_stopped || must_stop
         };
         // Work whose time is already over must not get a head start on the first poll.
         poll_stop();
@@ -251,8 +272,8 @@ impl Monitor {
         }
         let Limits { run_time: limit, memory_bytes: limit_bytes } = self.limits;
         let runs = self.runs.lock().expect("watching does not panic");
-        if let Some((target, seed, _)) = runs.values().find(|(_, _, since)| since.elapsed() >= limit) {
-            return Some(Reason::RunTime { target: *target, seed: *seed, limit });
+        if let Some(run) = runs.values().find(|run| run.started.elapsed() >= limit) {
+            return Some(Reason::RunTime { target: run.target, seed: run.seed, limit });
         }
         let bytes = resident_bytes()?;
         (bytes > limit_bytes).then_some(Reason::Memory { bytes, limit_bytes })
@@ -271,44 +292,56 @@ mod tests {
     #[test]
     fn a_run_over_its_time_limit_is_identified_and_stopped() {
         let monitor = Monitor::new(Limits { run_time: Duration::ZERO, ..Limits::NONE });
-        monitor.track_run(0, 1, 42, || assert!(monitor.poll_stop() && monitor.is_stopped()));
-        assert_eq!(monitor.reason(), Some(Reason::RunTime { target: 1, seed: 42, limit: Duration::ZERO }));
+        let worker = 0;
+        let target = 1;
+        let seed = 42;
+        monitor.track_run(worker, target, seed, || assert!(monitor.poll_stop() && monitor.is_stopped()));
+        assert_eq!(monitor.reason(), Some(Reason::RunTime { target, seed, limit: Duration::ZERO }));
     }
 
     #[test]
     fn no_stop_is_requested_within_the_limits() {
         let monitor = Monitor::new(Limits::NONE);
-        monitor.track_run(0, 0, 1, || ());
+        let worker = 0;
+        let target = 0;
+        let seed = 1;
+        monitor.track_run(worker, target, seed, || ());
         monitor.enforce_limits(&|| unreachable!("no stop was requested"), || ());
         assert!(!monitor.poll_stop() && !monitor.is_stopped());
     }
 
     #[test]
     fn a_chosen_memory_limit_is_rejected_if_memory_cannot_be_measured() {
-        let limit = |mib: u64| Limits { memory_bytes: mib << 20, ..Limits::NONE };
-        assert!(limit(100).check_enforceable(true).is_ok());
-        assert!(limit(100).check_enforceable(false).is_err());
-        assert!(limit(DEFAULT_MEMORY_MIB).check_enforceable(false).is_ok());
-        assert!(Limits::NONE.check_enforceable(false).is_ok());
+        const MEASURABLE: bool = true;
+        const UNMEASURABLE: bool = false;
+        let limit = |mib: u64| Limits { memory_bytes: mib * MIB, ..Limits::NONE };
+        assert!(limit(100).check_enforceable(MEASURABLE).is_ok());
+        assert!(limit(100).check_enforceable(UNMEASURABLE).is_err());
+        assert!(limit(DEFAULT_MEMORY_MIB).check_enforceable(UNMEASURABLE).is_ok());
+        assert!(Limits::NONE.check_enforceable(UNMEASURABLE).is_ok());
     }
 
     #[test]
     fn excess_memory_and_interrupts_are_reasons_to_stop() {
         let monitor = Monitor::new(Limits { memory_bytes: 1, ..Limits::NONE });
-        assert!(matches!(monitor.stop_reason(false), Some(Reason::Memory { limit_bytes: 1, .. })));
-        assert_eq!(monitor.stop_reason(true), Some(Reason::Interrupted));
+        const INTERRUPTED: bool = true;
+        assert!(matches!(monitor.stop_reason(!INTERRUPTED), Some(Reason::Memory { limit_bytes: 1, .. })));
+        assert_eq!(monitor.stop_reason(INTERRUPTED), Some(Reason::Interrupted));
     }
 
     #[test]
     fn work_that_ignores_a_stop_is_stuck_after_the_grace_period_or_a_second_interrupt() {
         const LONG: Duration = Duration::from_secs(3_600);
-        for (grace, interrupts) in [(LONG, 2), (Duration::ZERO, 0)] {
+        let stop_is_requested = || true;
+        // The work never ends. Either a second interrupt or the end of the grace period makes it stuck.
+        for (grace, interrupt_count) in [(LONG, 2), (Duration::ZERO, 0)] {
             let (_working, work_ended) = mpsc::channel();
-            assert!(is_stuck(work_ended, grace, &|| true, || interrupts));
+            assert!(is_stuck(work_ended, grace, &stop_is_requested, || interrupt_count));
         }
+        // After a single interrupt, work that ends within the grace period is not stuck.
         let (working, work_ended) = mpsc::channel::<()>();
         std::thread::scope(|scope| {
-            let watcher = scope.spawn(|| is_stuck(work_ended, LONG, &|| true, || 1));
+            let watcher = scope.spawn(|| is_stuck(work_ended, LONG, &stop_is_requested, || 1));
             std::thread::sleep(3 * POLL_INTERVAL);
             drop(working);
             assert!(!watcher.join().expect("polling does not panic"), "the work stopped in time");

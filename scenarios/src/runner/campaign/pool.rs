@@ -6,14 +6,17 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Condvar, Mutex, PoisonError};
 
 /// Buffered results per worker. One long scenario can take as long as hundreds of short ones.
-const AHEAD: usize = 256;
+const BUFFERED_PER_WORKER: usize = 256;
 
-struct Queue<I, J, T, S> {
-    jobs: I,
+/// The state that the workers share.
+struct Queue<Jobs, Job, Output, Sink> {
+    /// The jobs that have not started, each with its index.
+    jobs: Jobs,
+    /// The number of results passed to the sink, which is also the index of the next one that is due.
     delivered: usize,
-    /// Results that wait for those of earlier jobs.
-    waiting: BTreeMap<usize, (J, T)>,
-    sink: S,
+    /// Results that wait for those of earlier jobs, by job index.
+    waiting: BTreeMap<usize, (Job, Output)>,
+    sink: Sink,
     /// The first panic of a worker. Its result will never arrive, so the other workers must not wait for it.
     panic: Option<Box<dyn Any + Send>>,
 }
@@ -23,7 +26,8 @@ struct Queue<I, J, T, S> {
 /// `work`.
 ///
 /// # Panics
-/// If `jobs`, `work` or `sink` panics, no further job starts, and the panic continues in the caller once running jobs have ended.
+/// If `jobs`, `work` or `sink` panics, no further job starts, and the panic continues in the caller once
+/// running jobs have ended.
 pub fn run<J: Send, T: Send>(
     workers: usize,
     jobs: impl Iterator<Item = J> + Send,
@@ -34,19 +38,20 @@ pub fn run<J: Send, T: Send>(
     let jobs = jobs.fuse().enumerate();
     let queue = Mutex::new(Queue { jobs, delivered: 0, waiting: BTreeMap::new(), sink, panic: None });
     let changed = Condvar::new();
-    let must_wait =
-        |queue: &mut Queue<_, _, _, _>| queue.panic.is_none() && queue.waiting.len() >= AHEAD * workers;
+    let must_wait = |queue: &mut Queue<_, _, _, _>| {
+        queue.panic.is_none() && queue.waiting.len() >= BUFFERED_PER_WORKER * workers
+    };
     // A poisoned lock means that `jobs` or `sink` panicked in another worker.
     let next_job = || {
         let mut queue = changed.wait_while(queue.lock().ok()?, must_wait).ok()?;
         if queue.panic.is_some() { None } else { queue.jobs.next() }
     };
     let run_jobs = |worker| {
-        while let Some((number, job)) = next_job() {
+        while let Some((job_index, job)) = next_job() {
             let result = work(worker, &job);
             let Ok(mut queue) = queue.lock() else { return };
             let Queue { delivered, waiting, sink, .. } = &mut *queue;
-            waiting.insert(number, (job, result));
+            waiting.insert(job_index, (job, result));
             while let Some((job, result)) = waiting.remove(delivered) {
                 sink(job, result);
                 *delivered += 1;
@@ -84,7 +89,7 @@ mod tests {
     #[test]
     fn results_come_in_order_for_any_number_of_workers() {
         for workers in [1, 2, 7] {
-            let mut seen = Vec::new();
+            let mut delivered_jobs = Vec::new();
             run(
                 workers,
                 0..200_u64,
@@ -92,14 +97,15 @@ mod tests {
                     // Uneven work, so that later jobs are done before earlier ones.
                     (0..(job * 7919) % 5000).fold(*job, |sum, step| sum.wrapping_mul(31).wrapping_add(step))
                 },
-                |job, _| seen.push(job),
+                |job, _| delivered_jobs.push(job),
             );
-            assert_eq!(seen, (0..200).collect::<Vec<_>>());
+            assert_eq!(delivered_jobs, (0..200).collect::<Vec<_>>());
         }
     }
 
     #[test]
     fn a_long_job_keeps_no_other_worker_waiting() {
+        // Job 0 ends only once job 300 has started, so the other worker must run all jobs in between.
         let first_and_last = Barrier::new(2);
         let work = |_, job: &u64| {
             if matches!(job, 0 | 300) {
@@ -113,22 +119,24 @@ mod tests {
 
     #[test]
     fn a_panic_reaches_the_caller_even_if_the_backlog_is_full() {
-        for (culprit, at) in [("work", 0), ("sink", 0), ("jobs", 3 * AHEAD)] {
-            let step = |name: &'static str, job: usize| {
-                if (name, job) == (culprit, at) {
+        for (panicking_step, panicking_job) in [("work", 0), ("sink", 0), ("jobs", 3 * BUFFERED_PER_WORKER)] {
+            let panic_if_chosen = |name: &'static str, job: usize| {
+                if (name, job) == (panicking_step, panicking_job) {
                     resume_unwind(Box::new(name));
                 }
             };
+            // Job 0 is held back until the other worker has filled the buffer of both workers.
             let backlog_is_full = Barrier::new(2);
             let work = |_, job: &usize| {
-                if [0, 2 * AHEAD].contains(job) {
+                if [0, 2 * BUFFERED_PER_WORKER].contains(job) {
                     backlog_is_full.wait();
                 }
-                step("work", *job);
+                panic_if_chosen("work", *job);
             };
-            let jobs = (0..).inspect(|job| step("jobs", *job));
-            let panic = catch_unwind(AssertUnwindSafe(|| run(2, jobs, work, |job, ()| step("sink", job))));
-            assert_eq!(panic.expect_err("the pool panics").downcast_ref(), Some(&culprit));
+            let jobs = (0..).inspect(|job| panic_if_chosen("jobs", *job));
+            let panic =
+                catch_unwind(AssertUnwindSafe(|| run(2, jobs, work, |job, ()| panic_if_chosen("sink", job))));
+            assert_eq!(panic.expect_err("the pool panics").downcast_ref(), Some(&panicking_step));
         }
     }
 

@@ -1,7 +1,9 @@
-//! Assigns seeds to targets according to their shares.
+//! Decides which targets (scenarios or plans) run which seeds of a *series*, a range of consecutive seeds.
 //!
-//! The assignment depends only on the seed, so a series can be split. A target that would get no seed also runs the
-//! first one, as does every target in a time-limited series.
+//! A target's *share* is the number of seeds that it runs out of every 1,000. They are spread evenly: a share
+//! of 100 selects seeds 9, 19, 29 and so on. The selection depends only on the seed, so a series can be
+//! split. A target that would get no seed also runs the first one, as does every target in a time-limited
+//! series.
 
 /// The denominator of a share.
 const PER_THOUSAND: u128 = 1_000;
@@ -19,12 +21,13 @@ impl Seeds {
     pub fn runs(self, shares: Vec<u64>) -> impl Iterator<Item = (u64, usize)> {
         let first = self.first;
         let last = self.count.map_or(u64::MAX, |count| first.saturating_add(count.saturating_sub(1)));
-        let has_none = |target: &usize| selected_count(shares[*target], first, self.count.unwrap_or(1)) == 0;
-        let left_out: Vec<usize> = (0..shares.len()).filter(has_none).collect();
-        let first_runs = runs_of_seed(&shares, first)
-            .into_iter()
-            .chain(left_out.into_iter().map(move |target| (first, target)));
-        first_runs.chain((first..=last).skip(1).flat_map(move |seed| runs_of_seed(&shares, seed)))
+        let gets_no_seed =
+            |target: &usize| selected_count(shares[*target], first, self.count.unwrap_or(1)) == 0;
+        let unselected_targets: Vec<usize> = (0..shares.len()).filter(gets_no_seed).collect();
+        let extra_runs = unselected_targets.into_iter().map(move |target| (first, target));
+        let first_seed_runs = runs_of_seed(&shares, first).into_iter().chain(extra_runs);
+        let later_runs = (first..=last).skip(1).flat_map(move |seed| runs_of_seed(&shares, seed));
+        first_seed_runs.chain(later_runs)
     }
 
     /// The number of runs, unless only time limits them.
@@ -36,17 +39,18 @@ impl Seeds {
 
 /// The runs of one seed: one for each target whose share selects it.
 pub fn runs_of_seed(shares: &[u64], seed: u64) -> Vec<(u64, usize)> {
-    let takes = |target: &usize| selected_count(shares[*target], seed, 1) > 0;
-    (0..shares.len()).filter(takes).map(|target| (seed, target)).collect()
+    let is_selected = |target: &usize| selected_count(shares[*target], seed, 1) > 0;
+    (0..shares.len()).filter(is_selected).map(|target| (seed, target)).collect()
 }
 
-/// How many of `count` seeds a share selects. It selects the last seed of each interval.
+/// How many of the `count` seeds from `first` on a share selects.
 fn selected_count(share: u64, first: u64, count: u64) -> u64 {
-    let below = |seed: u128| {
+    // The number of selected seeds below `seed` is `seed * share / 1000`, rounded down.
+    let selected_below = |seed: u128| {
         seed / PER_THOUSAND * u128::from(share) + seed % PER_THOUSAND * u128::from(share) / PER_THOUSAND
     };
     let first = u128::from(first);
-    u64::try_from(below(first + u128::from(count)) - below(first)).unwrap_or(u64::MAX)
+    u64::try_from(selected_below(first + u128::from(count)) - selected_below(first)).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
@@ -57,6 +61,7 @@ mod tests {
         Seeds { first, count: Some(count) }
     }
 
+    /// The seed and target of each run of `count` seeds from `first` on. Also checks `run_count`.
     fn runs(shares: &[u64], first: u64, count: u64) -> Vec<(u64, usize)> {
         let runs: Vec<_> = seeds(first, count).runs(shares.to_vec()).collect();
         assert_eq!(seeds(first, count).run_count(shares), Some(runs.len() as u64));
@@ -72,26 +77,28 @@ mod tests {
     #[test]
     fn a_smaller_share_is_spread_evenly() {
         let runs = runs(&[1_000, 100], 0, 2_000);
-        let second: Vec<u64> =
+        let second_target_seeds: Vec<u64> =
             runs.iter().filter(|(_, target)| *target == 1).map(|(seed, _)| *seed).collect();
-        assert_eq!(second, (0..200).map(|nth| nth * 10 + 9).collect::<Vec<_>>());
+        assert_eq!(second_target_seeds, (0..200).map(|nth| nth * 10 + 9).collect::<Vec<_>>());
         assert_eq!(runs.iter().filter(|(_, target)| *target == 0).count(), 2_000);
         assert!(runs.is_sorted());
     }
 
     #[test]
     fn a_short_series_leaves_no_target_out() {
+        // The share of target 1 selects none of these seeds, so it runs the first one.
         assert_eq!(runs(&[1_000, 100], 0, 1), [(0, 0), (0, 1)]);
         assert_eq!(runs(&[1_000, 100], 3, 2), [(3, 0), (3, 1), (4, 0)]);
-        let ten = [(0..10).map(|seed| (seed, 0)).collect(), vec![(9, 1)]].concat();
-        assert_eq!(runs(&[1_000, 100], 0, 10), ten);
+        // Its share selects seed 9, so it needs no extra run.
+        let expected = [(0..10).map(|seed| (seed, 0)).collect(), vec![(9, 1)]].concat();
+        assert_eq!(runs(&[1_000, 100], 0, 10), expected);
     }
 
     #[test]
     fn consecutive_series_have_the_same_runs_as_one_long_series() {
         let shares = [1_000, 130, 999];
-        let both = [runs(&shares, 0, 17), runs(&shares, 17, 2_345)].concat();
-        assert_eq!(both, runs(&shares, 0, 17 + 2_345));
+        let in_two_parts = [runs(&shares, 0, 17), runs(&shares, 17, 2_345)].concat();
+        assert_eq!(in_two_parts, runs(&shares, 0, 17 + 2_345));
     }
 
     #[test]

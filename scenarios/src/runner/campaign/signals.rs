@@ -28,32 +28,35 @@ pub fn is_interrupted() -> bool {
 /// # Errors
 /// If the system refuses a thread, a file descriptor or a signal handler.
 pub fn listen() -> io::Result<()> {
-    // The runtime needs six file descriptors, and tokio panics if some of them are unavailable.
+    // The runtime needs six file descriptors, and tokio panics if some of them are unavailable. Opening six
+    // first turns that into an error.
     drop([UnixStream::pair()?, UnixStream::pair()?, UnixStream::pair()?]);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let hang_up = handles_sighup(&status).unwrap_or_else(child_handles_sighup).then(SignalKind::hangup);
-    let kinds = [SignalKind::interrupt(), SignalKind::terminate()].into_iter().chain(hang_up);
+    let should_handle_sighup = handles_sighup(&status).unwrap_or_else(child_handles_sighup);
+    let sighup = should_handle_sighup.then(SignalKind::hangup);
+    let kinds = [SignalKind::interrupt(), SignalKind::terminate()].into_iter().chain(sighup);
     let mut signals = runtime.block_on(async { kinds.map(signal).collect::<io::Result<Vec<_>>>() })?;
-    let count = move || {
-        let mut last = None;
+    let count_requests = move || {
+        let mut last_signal = None;
         loop {
             runtime.block_on(select_all(signals.iter_mut().map(|signal| Box::pin(signal.recv()))));
             let now = Instant::now();
-            if is_new_request(last.replace(now), now) {
+            if is_new_request(last_signal.replace(now), now) {
                 REQUESTS.fetch_add(1, Ordering::Relaxed);
             }
         }
     };
-    std::thread::Builder::new().name("groundhog-signals".to_owned()).spawn(count).map(drop)
+    std::thread::Builder::new().name("groundhog-signals".to_owned()).spawn(count_requests).map(drop)
 }
 
 /// Whether a signal at `now` is a new request rather than a duplicate of the last.
-fn is_new_request(last: Option<Instant>, now: Instant) -> bool {
-    last.is_none_or(|last| now.saturating_duration_since(last) > DEBOUNCE)
+fn is_new_request(last_signal: Option<Instant>, now: Instant) -> bool {
+    last_signal.is_none_or(|last_signal| now.saturating_duration_since(last_signal) > DEBOUNCE)
 }
 
-/// Whether SIGHUP is not ignored, according to `/proc/self/status`. Installing a handler under `nohup` would defeat it.
+/// Whether to handle SIGHUP, according to the text of `/proc/self/status`, or `None` if the text does not
+/// show it. `nohup` makes a process ignore SIGHUP, and installing a handler would undo that.
 fn handles_sighup(status: &str) -> Option<bool> {
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let ignored = ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
@@ -61,7 +64,8 @@ fn handles_sighup(status: &str) -> Option<bool> {
     ignored.map(|mask| mask & 1 == 0)
 }
 
-/// The same check without `/proc`: a child inherits ignored signals, so it survives its own SIGHUP only under `nohup`.
+/// The same check without `/proc`: a child inherits ignored signals, so it survives its own SIGHUP only under
+/// `nohup`.
 fn child_handles_sighup() -> bool {
     let status = std::process::Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).status();
     status.is_ok_and(|status| status.code().is_none())

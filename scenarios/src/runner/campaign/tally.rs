@@ -1,4 +1,8 @@
 //! Accumulates the results of a campaign in bounded memory.
+//!
+//! A *target* is one scenario or plan of the campaign. For each, the tally keeps totals and the first failure
+//! of each kind, but not the runs themselves. Nightly runs save these results in order to resume or merge
+//! them.
 
 use super::RunResult;
 use crate::support::external;
@@ -21,33 +25,39 @@ pub struct TargetResults {
     /// Seeds that were in progress when the campaign stopped. Later seeds may have finished before them.
     #[serde(default)]
     postponed: BTreeSet<u64>,
-    /// Not saved: merged shards cannot restore the seed order.
+    /// A running hash over all seeds and their fingerprints. It is not saved, because merged shards cannot
+    /// restore the seed order.
     #[serde(skip)]
     fingerprints: Sha256,
     /// The first seed that failed the determinism check.
     pub differs: Option<(u64, Failure)>,
     /// The first seed whose run ended in an error instead of an outcome.
     pub failed: Option<(u64, Failure)>,
-    /// The seed and the run in which an external program first violated each invariant. Shrinking starts from there.
+    /// The seed and the run in which an external program first violated each invariant. Shrinking starts from
+    /// there.
     #[serde(skip)]
     first_violations: BTreeMap<&'static str, (u64, CandidateResult)>,
 }
 
-/// The part of a run that a tally needs. Workers prepare it in parallel, because the tally is updated under a lock.
+/// The part of a run that a tally needs. Workers prepare it in parallel, because the tally is updated under a
+/// lock.
 pub(super) struct RunSummary {
     totals: Totals,
     fingerprint: [u8; 32],
+    /// The failure of the determinism check, if any.
     difference: Option<Failure>,
     /// Whether the run was interrupted before it found anything.
     is_inconclusive: bool,
-    /// Empty unless the run is of an external program.
+    /// The run as the shrinker needs it, for each violated invariant. Empty unless the run is of an external
+    /// program.
     violations: BTreeMap<&'static str, CandidateResult>,
+    /// Kept only if the command has a single run.
     run: Option<(Plan, Outcome)>,
 }
 
 impl RunSummary {
-    pub(super) fn new(plan: Plan, ended: RunResult, keep_run: bool) -> Result<Self, Box<Failure>> {
-        let (outcome, difference) = ended?;
+    pub(super) fn new(plan: Plan, run_result: RunResult, keep_run: bool) -> Result<Self, Box<Failure>> {
+        let (outcome, difference) = run_result?;
         let mut violations = BTreeMap::new();
         if plan.protection.is_external() {
             for invariant in outcome.violations.iter().map(|violation| violation.invariant) {
@@ -70,6 +80,7 @@ pub struct Tally {
     pub by_target: Vec<TargetResults>,
     /// The plan and outcome, if the command has a single run.
     pub single_run: Option<(Plan, Outcome)>,
+    /// Whether to fill `single_run`.
     pub(super) keep_single_run: bool,
     /// Whether an interrupted run that found nothing is left for a resumed campaign instead of being counted.
     pub is_resumable: bool,
@@ -96,9 +107,9 @@ impl Tally {
     }
 
     /// Adds one run. The runs of one target must come in order of seed.
-    pub fn add(&mut self, target: usize, plan: Plan, ended: RunResult) {
+    pub fn add(&mut self, target: usize, plan: Plan, run_result: RunResult) {
         let seed = plan.seed;
-        self.add_summary(target, seed, RunSummary::new(plan, ended, self.keep_single_run));
+        self.add_summary(target, seed, RunSummary::new(plan, run_result, self.keep_single_run));
     }
 
     pub(super) fn add_summary(
@@ -133,7 +144,8 @@ impl Tally {
         self.by_target.iter().map(|results| results.totals.seeds).sum()
     }
 
-    /// Whether a run of an external program was aborted. No more seeds start then, because a hang costs one timeout per seed.
+    /// Whether a run of an external program was aborted. No more seeds start then, because a hang costs one
+    /// timeout per seed.
     pub fn has_aborted_program(&self) -> bool {
         external::is_active() && self.by_target.iter().any(|results| results.failed.is_some())
     }
@@ -145,15 +157,17 @@ impl Tally {
 
     /// The number of failed runs, excluding those that were only stopped.
     pub fn failed(&self) -> u64 {
-        let of = |results: &TargetResults| {
-            let broken: u64 = results.totals.causes.values().map(|cause| cause.seeds).sum();
-            broken + results.totals.differ + u64::from(results.failed.is_some())
+        let failed_runs = |results: &TargetResults| {
+            let violating: u64 = results.totals.causes.values().map(|cause| cause.seeds).sum();
+            let nondeterministic = results.totals.differ;
+            violating + nondeterministic + u64::from(results.failed.is_some())
         };
-        self.by_target.iter().map(of).sum()
+        self.by_target.iter().map(failed_runs).sum()
     }
 }
 
 impl TargetResults {
+    /// Records that `seed` need not run again.
     fn mark_done(&mut self, seed: u64) {
         self.next_seed = self.next_seed.max(seed.saturating_add(1));
         self.postponed.remove(&seed);
@@ -181,16 +195,16 @@ impl TargetResults {
         seed >= self.next_seed || self.postponed.contains(&seed)
     }
 
-    /// Adds other seeds of the same target.
-    pub fn add(&mut self, more: Self) {
-        fn first(one: &mut Option<(u64, Failure)>, other: Option<(u64, Failure)>) {
-            *one = one.take().into_iter().chain(other).min_by_key(|(seed, _)| *seed);
+    /// Merges the results of other seeds of the same target, from another shard or an earlier attempt.
+    pub fn add(&mut self, other: Self) {
+        fn keep_lowest_seed(kept: &mut Option<(u64, Failure)>, other: Option<(u64, Failure)>) {
+            *kept = kept.take().into_iter().chain(other).min_by_key(|(seed, _)| *seed);
         }
-        self.totals.add(more.totals);
-        self.next_seed = self.next_seed.max(more.next_seed);
-        self.postponed.extend(more.postponed);
-        first(&mut self.differs, more.differs);
-        first(&mut self.failed, more.failed);
+        self.totals.add(other.totals);
+        self.next_seed = self.next_seed.max(other.next_seed);
+        self.postponed.extend(other.postponed);
+        keep_lowest_seed(&mut self.differs, other.differs);
+        keep_lowest_seed(&mut self.failed, other.failed);
     }
 
     /// SHA-256 over seeds and fingerprints, in order of seed.

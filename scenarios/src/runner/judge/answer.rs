@@ -1,11 +1,11 @@
-//! The engine's answer to a record.
+//! The engine's answer to one record of a node's log. `groundhog judge` prints it as a line of JSON.
 
 use super::{Answering, keywords};
 use futures_util::future::ready;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-/// The verdicts that agree with an observed `accept`, besides those with `dispatch`.
+/// The verdicts that agree with an observed `accept`. So does any answer with the detail `"dispatch": true`.
 const ACCEPTING: [&str; 8] =
     ["accept", "acknowledged", Answer::DONE, "issued", "recorded", "reserved", "sent", "taken"];
 
@@ -15,8 +15,9 @@ pub struct Answer {
     /// The position of the record. Absent from the answers in `also`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<u64>,
-    /// In kebab case.
+    /// The engine's decision in kebab case, such as `accept` or `already-received`.
     pub verdict: &'static str,
+    /// Further JSON fields, such as `reason`.
     #[serde(flatten)]
     pub details: Map<String, Value>,
     /// Retries and timeouts that became due since the previous record.
@@ -59,7 +60,8 @@ impl Answer {
         self.details.get("reason")?.as_str()
     }
 
-    /// Whether `observed` is this verdict, its reason, or its outcome as `accept` or `reject`.
+    /// Whether the real node's verdict, `observed`, is this verdict, its reason, or its outcome as `accept`
+    /// or `reject`.
     pub fn agrees_with(&self, observed: &str) -> bool {
         let dispatches = self.details.get("dispatch").and_then(Value::as_bool) == Some(true);
         let accepts = dispatches || ACCEPTING.contains(&self.verdict);

@@ -1,4 +1,8 @@
-//! The notes, warnings and errors about a log. Each kind is reported once, after the answers.
+//! Collects the notes, warnings and errors of `groundhog judge` about a log, and derives the exit status from
+//! them.
+//!
+//! Each kind is reported once, after the answers. A *position* is a line number, or a record number if the
+//! log is a JSON array or has indented objects. An *observed* verdict is one that the real node logged.
 
 use super::Answer;
 use super::field_value::{PLAUSIBLE_SECONDS, SECONDS};
@@ -23,14 +27,17 @@ impl<T> Occurrences<T> {
     }
 }
 
+/// Everything noticed so far about one log.
 #[derive(Default)]
 pub struct Diagnostics {
     /// What positions count: `line` or `record`.
     pub position_noun: &'static str,
     pub records: u64,
+    /// The number of lines of other text that were skipped before the first record.
     pub titles: u64,
+    /// Records that cannot be judged, with the error.
     pub malformed: Occurrences<String>,
-    /// In milliseconds.
+    /// Records whose time is before that of the previous one, with the difference in milliseconds.
     pub backward_steps: Occurrences<u64>,
     /// Where and why reading stopped early.
     pub fatal: Option<(u64, String)>,
@@ -42,25 +49,34 @@ pub struct Diagnostics {
     pub has_colours: bool,
     /// Whether a record followed spans that have fields.
     pub has_spans: bool,
-    /// Whether the log's clock counts from its own start instead of from 1970. The first `at_ms` above 0 decides.
+    /// Whether the log's clock counts from its own start instead of from 1970. The first `at_ms` above 0
+    /// decides.
     has_relative_clock: Option<bool>,
+    /// The names of ignored fields. One more than is listed is kept, to show that there are others.
     extra_fields: BTreeSet<String>,
+    /// Timestamp fields that had a fractional value.
     rounded_fields: BTreeSet<&'static str>,
     /// For each field, the first position at which it seems to have another unit, and that unit.
     suspected_units: BTreeMap<&'static str, (u64, &'static str)>,
+    /// The number of observed verdicts that were compared with the engine's.
     compared: u64,
+    /// The number of observed verdicts for which the engine gave no answer.
     not_compared: u64,
     disagreements: u64,
+    /// The position and description of the first disagreements.
     listed_disagreements: Vec<(u64, String)>,
 }
 
 impl Diagnostics {
+    /// Notes timestamps of a record that are rounded, or that seem to have the wrong unit.
     pub fn check_timestamps(&mut self, line: u64, fields: &Fields<'_>) {
         let at_ms = fields.get("at_ms").and_then(|field| field.integer().ok()).unwrap_or(0);
         if at_ms > 0 {
             self.has_relative_clock.get_or_insert(at_ms < PLAUSIBLE_SECONDS.start);
         }
-        // After 12 days, the milliseconds of a relative clock look like Unix seconds. Timestamps may be days ahead of it.
+        // After 12 days, the milliseconds of a relative clock look like Unix seconds, which must not cause a
+        // warning. Other timestamps may be days ahead of `at_ms`, so the exemption starts at half of that
+        // time.
         let has_large_relative_times =
             self.has_relative_clock == Some(true) && at_ms >= PLAUSIBLE_SECONDS.start / 2;
         for field in fields.used() {
@@ -102,6 +118,7 @@ impl Diagnostics {
         Some(false)
     }
 
+    /// The exit status. A disagreement takes priority over malformed input.
     pub fn exit(&self) -> Exit {
         if self.disagreements > 0 {
             Exit::Broken

@@ -1,4 +1,8 @@
 //! Converts the value of a field to the required type, accepting the forms that logging libraries write.
+//!
+//! For example, an integer may be written as `1000`, `1000.0`, `"1000"` or `"1s"`, and a timestamp also as an
+//! RFC 3339 time. [`FieldValue`] is a serde deserializer, so the record types of `groundhog judge` get these
+//! conversions by deriving `Deserialize`.
 
 use super::keywords;
 use crate::support::quantity::{Number, QuantityError, Unit};
@@ -11,7 +15,10 @@ const TIMESTAMPS: [(&str, i64); 3] = [("at_ms", 1), ("stamp_ms", 1), ("expires_a
 /// The Unix times from 2001 to 2096.
 pub const PLAUSIBLE_SECONDS: std::ops::Range<i128> = 1_000_000_000..4_000_000_000;
 
+/// The name by which [`FieldValue::suspected_unit`] reports seconds.
 pub const SECONDS: &str = "seconds";
+
+const NANOSECONDS_PER_MS: i128 = 1_000_000;
 
 /// Parsing a larger JSON float may change its integer part.
 const MAX_EXACT_FLOAT: f64 = 1e15;
@@ -28,7 +35,8 @@ pub struct FieldValue<'a> {
 }
 
 impl FieldValue<'_> {
-    /// If this is a numeric timestamp that would be a date from 2001 to 2096 in another unit, names that unit.
+    /// If this is a numeric timestamp that would be a date from 2001 to 2096 in another unit, names that
+    /// unit.
     pub fn suspected_unit(self) -> Option<&'static str> {
         const UNITS: [(&str, i128); 4] = [
             (SECONDS, 1),
@@ -49,10 +57,12 @@ impl FieldValue<'_> {
             && self.float().is_some_and(|float| (float - float.round()).abs() > FLOAT_TOLERANCE)
     }
 
+    /// The length of this field's unit in milliseconds, or `None` if the field is not a timestamp.
     fn timestamp_unit_ms(self) -> Option<i64> {
         TIMESTAMPS.iter().find(|(name, _)| *name == self.name).map(|(_, unit_ms)| *unit_ms)
     }
 
+    /// The value of a JSON number, or of a string that holds a number without a unit.
     fn float(self) -> Option<f64> {
         match self.value.as_str().map(Number::split) {
             Some(Ok((number, ""))) => Some(number.to_f64()),
@@ -60,16 +70,22 @@ impl FieldValue<'_> {
         }
     }
 
+    /// The value as a whole number in the field's unit. Only timestamps are rounded down; any other fraction
+    /// is an error.
     pub fn integer(self) -> Result<i128, Error> {
         let Value::String(text) = self.value else {
             let exact = self.value.as_number().and_then(serde_json::Number::as_i128);
             return exact.map_or_else(|| self.integer_from_float(), Ok);
         };
         let unit_ms = self.timestamp_unit_ms();
-        let unit = unit_ms.map_or_else(|| Unit::of(self.name), |ms| Unit::Time(i128::from(ms) * 1_000_000));
+        let unit = match unit_ms {
+            Some(unit_ms) => Unit::Time(i128::from(unit_ms) * NANOSECONDS_PER_MS),
+            None => Unit::of(self.name),
+        };
         match (unit.parse(text), unit_ms) {
             (Ok(number), _) => Ok(number),
             (Err(error), None) => Err(self.error(error)),
+            // Only a timestamp has further forms: a fraction, or a date and time.
             (Err(QuantityError::TooPrecise), Some(_)) => self.integer_from_float(),
             (Err(_), Some(unit_ms)) => match text.trim().parse::<jiff::Timestamp>() {
                 Ok(time) => Ok(time.as_millisecond().div_euclid(unit_ms).into()),
@@ -98,6 +114,7 @@ impl FieldValue<'_> {
     }
 }
 
+/// Implements each of the given integer methods of `Deserializer` with `deserialize_i64`.
 macro_rules! forward_to_i64 {
     ($($method:ident)*) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {

@@ -1,6 +1,9 @@
-//! Deserializes the fields of a record, and tracks which of them were used.
+//! Deserializes the fields of one log record, and tracks which of them were used.
 //!
-//! The target types supply the known field names through serde, so there is no second list to maintain.
+//! [`Fields`] has two roles in serde. It is deserialized from a JSON object, with all fields *unused*. It is
+//! then itself the deserializer for a record type, which *claims* the fields that it knows by name. Whatever
+//! remains unused is an *extra* field. The record types supply the known names through serde, so there is no
+//! second list to maintain.
 
 use super::field_value::FieldValue;
 use super::keywords;
@@ -12,13 +15,15 @@ use std::borrow::Cow;
 use std::cell::Cell;
 use std::fmt;
 
-/// Unrelated names resemble fields this short by chance: `pid` and `id`, `lat_ms` and `at_ms`.
+/// Unrelated names resemble fields of at most this length by chance: `pid` and `id`, `lat_ms` and `at_ms`.
 const SHORT_NAME: usize = 5;
 
+/// The initial capacity of a list of fields.
 const TYPICAL_FIELDS: usize = 16;
 
 /// The fields of a record. They are so few that a list is faster than a map.
 pub struct Fields<'a> {
+    /// The fields that have not been claimed, as the log names them.
     unused: Pairs<'a>,
     /// Every name that was looked up, with its value unless that is absent or `null`.
     known: Vec<(&'static str, Option<Value>)>,
@@ -32,11 +37,11 @@ impl<'a> Fields<'a> {
     }
 
     /// Applies `--field`, and returns the mappings that matched.
-    pub fn map<'m>(&mut self, mappings: &'m [Mapping]) -> Vec<&'m Mapping> {
+    pub fn apply_mappings<'m>(&mut self, mappings: &'m [Mapping]) -> Vec<&'m Mapping> {
         mapping::apply(mappings, &mut self.unused)
     }
 
-    /// Returns whether the field was absent.
+    /// Adds a field unless the record has it. Returns whether it was added.
     pub fn insert_if_absent(&mut self, name: &'static str, value: String) -> bool {
         let is_absent = !self.extra().any(|other| keywords::is_same(other, name));
         if is_absent {
@@ -54,19 +59,22 @@ impl<'a> Fields<'a> {
         paths
     }
 
-    /// Removes a field that every record has.
+    /// Like [`Self::take`], but fails if the field is missing. `meaning` describes it in the error.
     pub fn require<T: DeserializeOwned>(&mut self, name: &'static str, meaning: &str) -> Result<T, Error> {
         let value = self.take(name)?;
         self.lacks_required.set(value.is_none());
         value.ok_or_else(|| Error::custom(format_args!("missing field `{name}`, {meaning}")))
     }
 
-    /// Removes a field. Returns `None` if it is absent or `null`.
+    /// Claims and deserializes a field. Returns `None` if it is absent or `null`.
     pub fn take<T: DeserializeOwned>(&mut self, name: &'static str) -> Result<Option<T>, Error> {
         self.claim(name)?;
-        self.get(name).map(|field| T::deserialize(field).map_err(|error| in_field(name, &error))).transpose()
+        self.get(name)
+            .map(|field| T::deserialize(field).map_err(|error| with_field_name(name, &error)))
+            .transpose()
     }
 
+    /// Moves the field `name`, in any spelling, from `unused` to `known`. Fails if the record has it twice.
     fn claim(&mut self, name: &'static str) -> Result<(), Error> {
         let mut matching = self.unused.extract_if(.., |(other, _)| keywords::is_same(other, name));
         let value = matching.next().map(|(_, value)| value);
@@ -82,6 +90,7 @@ impl<'a> Fields<'a> {
         self.used().find(|field| field.name == name)
     }
 
+    /// The claimed fields that have a value, in the order in which they were claimed.
     pub fn used(&self) -> impl Iterator<Item = FieldValue<'_>> {
         self.known.iter().filter_map(|(name, value)| Some(FieldValue { name, value: value.as_ref()? }))
     }
@@ -98,6 +107,7 @@ impl<'a> Fields<'a> {
 
     /// Fails if an extra field is probably a misspelling of a known one.
     pub fn reject_near_misses(&self) -> Result<(), Error> {
+        // A short name counts only if its own field is absent, because the resemblance may be chance.
         let candidates = self.known.iter().filter(|(name, value)| value.is_none() || name.len() > SHORT_NAME);
         for (known, _) in candidates {
             if let Some(extra) = self.extra().find(|extra| keywords::is_near_miss(extra, known)) {
@@ -118,12 +128,13 @@ impl<'a> Fields<'a> {
     }
 }
 
-fn in_field(name: &str, error: &Error) -> Error {
+fn with_field_name(name: &str, error: &Error) -> Error {
     Error::custom(format_args!("`{name}`: {error}"))
 }
 
 impl<'de> Deserialize<'de> for Fields<'de> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        /// Borrows the name from the input if it has no escapes, which a plain `Cow` would not.
         #[derive(Deserialize)]
         struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
 
@@ -160,12 +171,14 @@ impl<'de> Deserializer<'de> for &'de mut Fields<'_> {
         names: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
+        // Offer the struct only its own fields, not those claimed earlier, such as `do`.
         let already_used = self.used().count();
         names.iter().try_for_each(|name| self.claim(name))?;
         self.reject_near_misses()?;
         let mut access = StructAccess { fields: self.used().skip(already_used), current: None };
         let result = visitor.visit_map(&mut access);
-        // serde looks for missing fields after it has read the last one.
+        // serde looks for missing fields after it has read the last one, so an error without a current field
+        // means that one is missing.
         self.lacks_required.set(result.is_err() && access.current.is_none());
         result
     }
@@ -179,6 +192,7 @@ impl<'de> Deserializer<'de> for &'de mut Fields<'_> {
 /// Feeds fields to a struct, and adds the field's name to each error.
 struct StructAccess<'de, I> {
     fields: I,
+    /// The field whose key was returned last, or `None` after the last field.
     current: Option<FieldValue<'de>>,
 }
 
@@ -192,6 +206,6 @@ impl<'de, I: Iterator<Item = FieldValue<'de>>> MapAccess<'de> for StructAccess<'
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Error> {
         let field = self.current.expect("serde reads the key first");
-        seed.deserialize(field).map_err(|error| in_field(field.name, &error))
+        seed.deserialize(field).map_err(|error| with_field_name(field.name, &error))
     }
 }

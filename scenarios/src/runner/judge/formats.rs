@@ -1,5 +1,9 @@
-//! Recognises the format of a log line: JSON, possibly behind a prefix, logfmt, either inside Docker's wrapper, or a
-//! row of a table.
+//! Recognises the format of a log line: JSON, possibly behind a prefix, logfmt, either inside Docker's
+//! wrapper, or a row of a table.
+//!
+//! [`LineFormats`] classifies the lines of one log in order. Until the first record, a line in none of these
+//! formats is a table's header if it names the column `do` or `at_ms`, and otherwise a *title*, which is
+//! skipped. After the first record, such a line is a malformed record.
 
 use super::diagnostics::missing_field_hint;
 use super::keywords;
@@ -12,6 +16,7 @@ use serde::de::IgnoredAny;
 /// A file with more text than this before its first record is probably not a log.
 const MAX_TITLE_LINES: u64 = 10;
 
+/// Fields that show a line to be a record about a message, and not a title.
 const MESSAGE_FIELDS: [&str; 3] = ["observed", "sequence", "expires_at"];
 
 /// Starts a terminal's colour code.
@@ -21,18 +26,31 @@ pub const NOT_UTF_8: &str = "not valid UTF-8; save the log as UTF-8 or UTF-16";
 
 /// One item of a log.
 pub enum Item {
-    /// A record, and the time that its prefix or wrapper shows.
-    Record(Record, Option<String>),
+    Record {
+        record: Record,
+        /// The time that its prefix or wrapper shows.
+        logged_at: Option<String>,
+    },
     /// A line of other text before the first record.
     Title,
     /// A blank line, a comment or a table's header.
     Blank,
 }
 
+impl Item {
+    /// A record without a time from a prefix or wrapper.
+    pub const fn untimed(record: Record) -> Self {
+        Self::Record { record, logged_at: None }
+    }
+}
+
+/// A record whose fields have not been interpreted yet.
 pub enum Record {
-    /// Text that should be a JSON object.
+    /// Text that should be a JSON object. If it is not, parsing it later reports the error.
     Json(Vec<u8>),
+    /// The fields of a logfmt line or a table row.
     Pairs(Pairs<'static>),
+    /// The reason why the line cannot be read.
     Malformed(String),
 }
 
@@ -48,16 +66,20 @@ struct DockerLine {
     _attributes: Option<IgnoredAny>,
 }
 
+/// Classifies lines, and remembers what earlier lines have shown about the log.
 pub struct LineFormats<'a> {
     mappings: &'a [Mapping],
+    /// Present once a table's header has been read.
     table: Option<Table>,
+    /// The number of title lines so far.
     titles: u64,
-    /// The most field names that a title line would have as a header or as logfmt.
+    /// The longest list of field names that any title has if it is read as a header or as logfmt. Errors
+    /// quote it, because such a title may be a record with unexpected names.
     names_in_titles: Vec<String>,
     has_records: bool,
     /// Whether colour codes were removed from a line.
     pub has_colours: bool,
-    /// Whether a record followed spans that have fields.
+    /// Whether a record followed `tracing` spans that have fields.
     pub has_spans: bool,
 }
 
@@ -75,7 +97,7 @@ impl<'a> LineFormats<'a> {
     }
 
     /// Whether the log is known to have one record per line.
-    pub const fn has_begun(&self) -> bool {
+    pub const fn is_line_based(&self) -> bool {
         self.has_records || self.table.is_some()
     }
 
@@ -89,42 +111,47 @@ impl<'a> LineFormats<'a> {
         match &self.table {
             Some(_) if self.has_records => None,
             Some(_) => Some("the table has a header but no rows".to_owned()),
-            None => self.unknown_names(),
+            None => self.missing_fields_error(),
         }
     }
 
-    /// If the log has only titles and one of them has field names, explains that the required ones are missing.
-    fn unknown_names(&self) -> Option<String> {
-        let is_unknown = !self.has_begun() && self.names_in_titles.len() > 1;
-        is_unknown
-            .then(|| format!("missing fields `do` and `at_ms`{}", missing_field_hint(&self.names_in_titles)))
+    /// If the log has only titles and one of them has field names, explains that the required ones are
+    /// missing.
+    fn missing_fields_error(&self) -> Option<String> {
+        if self.is_line_based() || self.names_in_titles.len() <= 1 {
+            return None;
+        }
+        Some(format!("missing fields `do` and `at_ms`{}", missing_field_hint(&self.names_in_titles)))
     }
 
     /// Classifies a line. Fails if the log has a format but not the required fields.
     pub fn classify(&mut self, line: Vec<u8>) -> Result<Item, String> {
         let line = self.without_colours(line);
         let item = if let Some(table) = &mut self.table {
-            row(table, &line)
+            parse_row(table, &line)
         } else if let Some(DockerLine { log, time, .. }) = docker_line(&line) {
             let log = self.without_colours(log.into_bytes());
             match self.classify_text(log)? {
-                Item::Record(record, own_time) => Item::Record(record, own_time.or(time)),
+                Item::Record { record, logged_at } => Item::Record { record, logged_at: logged_at.or(time) },
                 other => other,
             }
         } else {
             self.classify_text(line)?
         };
-        if !self.has_begun() && matches!(item, Item::Record(..)) && self.has_skipped_record() {
+        if !self.is_line_based() && matches!(item, Item::Record { .. }) && self.has_skipped_record() {
             let hint = missing_field_hint(&self.names_in_titles);
             return Err(format!("an earlier line is a record without `do` and `at_ms`{hint}"));
         }
-        self.has_records |= matches!(item, Item::Record(..));
+        self.has_records |= matches!(item, Item::Record { .. });
         Ok(item)
     }
 
     fn without_colours(&mut self, line: Vec<u8>) -> Vec<u8> {
+        if !line.contains(&ESCAPE) {
+            return line;
+        }
         // Text that is not UTF-8 is left as it is, to be reported.
-        let Some(Ok(text)) = line.contains(&ESCAPE).then(|| str::from_utf8(&line)) else { return line };
+        let Ok(text) = str::from_utf8(&line) else { return line };
         self.has_colours = true;
         anstream::adapter::strip_str(text).to_string().into_bytes()
     }
@@ -136,12 +163,13 @@ impl<'a> LineFormats<'a> {
             .any(|name| MESSAGE_FIELDS.iter().any(|field| keywords::is_same(name, field)))
     }
 
+    /// Classifies a line that is not a table row and has no wrapper.
     fn classify_text(&mut self, line: Vec<u8>) -> Result<Item, String> {
         if is_blank_or_comment(&line) {
             return Ok(Item::Blank);
         }
         if line.trim_ascii_start().starts_with(b"{") {
-            return Ok(Item::Record(Record::Json(line), None));
+            return Ok(Item::untimed(Record::Json(line)));
         }
         let text = str::from_utf8(&line).unwrap_or_default().trim_end();
         if let Some(item) = self.prefixed_json(text).or_else(|| self.logfmt(text)) {
@@ -150,27 +178,35 @@ impl<'a> LineFormats<'a> {
         }
         // A line with a brace may be a damaged record, which must not be skipped.
         if self.has_records || line.contains(&b'{') || line.contains(&b'}') {
-            return Ok(Item::Record(Record::Json(line), None));
+            return Ok(Item::untimed(Record::Json(line)));
         }
+        self.classify_preamble(text).unwrap_or_else(|| Ok(Item::untimed(Record::Json(line))))
+    }
+
+    /// Classifies a line before the first record as a table's header or a title. Returns `None` if there are
+    /// too many titles and they offer no explanation, so that the line is reported as malformed JSON.
+    fn classify_preamble(&mut self, text: &str) -> Option<Result<Item, String>> {
         let table = Table::with_header(text);
-        let mut names = table.as_ref().map_or_else(Vec::new, |table| table.columns.clone());
-        names.retain(|name| !name.is_empty());
-        if names.iter().any(|name| mapping::is_required(self.mappings, name)) {
+        let mut column_names = table.as_ref().map_or_else(Vec::new, |table| table.columns.clone());
+        column_names.retain(|name| !name.is_empty());
+        if column_names.iter().any(|name| mapping::is_required(self.mappings, name)) {
             self.table = table;
-            return Ok(Item::Blank);
+            return Some(Ok(Item::Blank));
         }
-        for names in [names, text.logfmt().map(|(name, _)| name.to_owned()).collect()] {
+        let logfmt_names: Vec<String> = text.logfmt().map(|(name, _)| name.to_owned()).collect();
+        for names in [column_names, logfmt_names] {
             if names.len() > self.names_in_titles.len() {
                 self.names_in_titles = names;
             }
         }
         if self.titles == MAX_TITLE_LINES {
-            return self.unknown_names().map_or(Ok(Item::Record(Record::Json(line), None)), Err);
+            return self.missing_fields_error().map(Err);
         }
         self.titles += 1;
-        Ok(Item::Title)
+        Some(Ok(Item::Title))
     }
 
+    /// Reads a JSON object that follows other text, such as a timestamp and a level.
     fn prefixed_json(&self, text: &str) -> Option<Item> {
         let (prefix, json) = text.split_at(text.find('{')?);
         // A closing brace is the end of a damaged record, and in logfmt the object is just a value.
@@ -178,14 +214,15 @@ impl<'a> LineFormats<'a> {
             return None;
         }
         serde_json::from_str::<IgnoredAny>(json).ok()?;
-        Some(Item::Record(Record::Json(json.into()), time_in(prefix)))
+        Some(Item::Record { record: Record::Json(json.into()), logged_at: time_in(prefix) })
     }
 
+    /// Whether `text`, read as logfmt, has `do` or `at_ms`.
     fn has_required_key(&self, text: &str) -> bool {
         text.logfmt().any(|(name, _)| mapping::is_required(self.mappings, name))
     }
 
-    /// Words without `=`, such as a timestamp or a level, are not fields.
+    /// Reads a logfmt record. Words without `=`, such as a timestamp or a level, are not fields.
     fn logfmt(&self, text: &str) -> Option<Item> {
         let (prefix, _) = text.split_once('=')?;
         let text = after_spans(text);
@@ -193,8 +230,8 @@ impl<'a> LineFormats<'a> {
             return None;
         }
         // The parser would drop the unfinished field silently.
-        if text.replace("\\\\", "").replace("\\\"", "").matches('"').count() % 2 == 1 {
-            return Some(Item::Record(Record::Malformed("a quoted value has no end".to_owned()), None));
+        if has_unclosed_quote(text) {
+            return Some(Item::untimed(Record::Malformed("a quoted value has no end".to_owned())));
         }
         // Single quotes are ordinary characters in logfmt, so such a value would end at its first space.
         if let Some((name, _)) =
@@ -203,7 +240,7 @@ impl<'a> LineFormats<'a> {
         {
             let cause =
                 format!("the value of `{}` is in single quotes; use double quotes", name.escape_debug());
-            return Some(Item::Record(Record::Malformed(cause), None));
+            return Some(Item::untimed(Record::Malformed(cause)));
         }
         let mut pairs = Pairs::new();
         for (name, value) in text.logfmt().filter(|(_, value)| !value.is_empty()) {
@@ -211,12 +248,12 @@ impl<'a> LineFormats<'a> {
             let unescaped = serde_json::from_str::<String>(&format!("\"{value}\""));
             pairs.push((name.to_owned().into(), unescaped.unwrap_or_else(|_| value.to_owned()).into()));
         }
-        Some(Item::Record(Record::Pairs(pairs), time_in(prefix)))
+        Some(Item::Record { record: Record::Pairs(pairs), logged_at: time_in(prefix) })
     }
 }
 
-/// Skips the spans that `tracing` writes before an event, as in `INFO outer{id=3}:inner{n=1}: do=restart`. Their fields
-/// describe the context, not the record.
+/// Skips the spans that `tracing` writes before an event, as in `INFO outer{id=3}:inner{n=1}: do=restart`.
+/// Their fields describe the context, not the record.
 fn after_spans(mut text: &str) -> &str {
     while let Some((before, _)) = text.split_once('=')
         && before.rsplit(' ').next().is_some_and(|word| word.contains('{'))
@@ -227,38 +264,50 @@ fn after_spans(mut text: &str) -> &str {
     text
 }
 
+/// Whether the number of double quotes is odd, not counting escaped ones.
+fn has_unclosed_quote(text: &str) -> bool {
+    let without_escapes = text.replace("\\\\", "").replace("\\\"", "");
+    without_escapes.matches('"').count() % 2 == 1
+}
+
 fn is_blank_or_comment(line: &[u8]) -> bool {
     matches!(line.trim_ascii(), [] | [b'#', ..] | [b'/', b'/', ..])
 }
 
 fn docker_line(line: &[u8]) -> Option<DockerLine> {
     // serde would also read an array as the struct.
-    line.trim_ascii_start().starts_with(b"{").then(|| serde_json::from_slice(line).ok())?
+    if !line.trim_ascii_start().starts_with(b"{") {
+        return None;
+    }
+    serde_json::from_slice(line).ok()
 }
 
-fn row(table: &mut Table, line: &[u8]) -> Item {
+fn parse_row(table: &mut Table, line: &[u8]) -> Item {
     let cells = table.cells(line);
     // Concatenated files repeat their header.
     if cells.as_ref().is_some_and(|cells| *cells == table.columns || cells.iter().all(String::is_empty)) {
         return Item::Blank;
     }
-    let record =
-        match cells.ok_or_else(|| "a quoted cell has no end".to_owned()).and_then(|cells| table.pairs(cells))
-        {
-            Ok(_) if str::from_utf8(line).is_err() => Record::Malformed(NOT_UTF_8.to_owned()),
-            // A complete row is data even if its first cell starts like a comment.
-            Ok(pairs) => Record::Pairs(pairs),
-            Err(_) if is_blank_or_comment(line) => return Item::Blank,
-            Err(cause) => Record::Malformed(cause),
-        };
-    Item::Record(record, None)
+    let pairs = match cells {
+        Some(cells) => table.pairs(cells),
+        None => Err("a quoted cell has no end".to_owned()),
+    };
+    let record = match pairs {
+        Ok(_) if str::from_utf8(line).is_err() => Record::Malformed(NOT_UTF_8.to_owned()),
+        // A complete row is data even if its first cell starts like a comment.
+        Ok(pairs) => Record::Pairs(pairs),
+        Err(_) if is_blank_or_comment(line) => return Item::Blank,
+        Err(cause) => Record::Malformed(cause),
+    };
+    Item::untimed(record)
 }
 
 /// The first RFC 3339 time in a prefix. A space may separate its date from its time.
 fn time_in(prefix: &str) -> Option<String> {
     let words: Vec<&str> =
         prefix.split([' ', '\t', '[', ']', '|']).map(|word| word.trim_end_matches(':')).collect();
-    let mut candidates =
-        words.iter().map(|word| (*word).to_owned()).chain(words.windows(2).map(|two| two.join(" ")));
+    let single_words = words.iter().map(|word| (*word).to_owned());
+    let word_pairs = words.windows(2).map(|pair| pair.join(" "));
+    let mut candidates = single_words.chain(word_pairs);
     candidates.find(|candidate| candidate.parse::<jiff::Timestamp>().is_ok())
 }

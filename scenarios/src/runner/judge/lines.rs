@@ -1,4 +1,8 @@
 //! Parses a record: the fields and actions that all protections share, then those of one protection.
+//!
+//! The field `do` names the action. A protection declares its actions as an enum, [`Judge::Line`], that
+//! derives `Deserialize`. [`ActionDeserializer`] presents `do` to that enum as the variant, and the record's
+//! other fields as the variant's fields.
 
 use super::fields::Fields;
 use super::{Judge, keywords};
@@ -26,7 +30,7 @@ pub struct Line<J: Judge> {
 /// The event that a record describes.
 pub enum Action<J: Judge> {
     /// Sets the node's limits and name.
-    Config(J::Config, String),
+    Config { config: J::Config, name: String },
     /// Crashes the node with this function, and restarts it.
     Restart(fn(&MemoryMachine)),
     /// An action of the protection.
@@ -53,10 +57,11 @@ pub fn parse<J: Judge>(fields: &mut Fields<'_>) -> Result<Line<J>, Error> {
         Some("power-loss") => restart(MemoryMachine::lose_power)?,
         Some("config") => {
             let name = fields.take("name")?.unwrap_or_else(|| DEFAULT_NAME.to_owned());
-            Action::Config(J::Config::deserialize(&mut *fields)?, name)
+            Action::Config { config: J::Config::deserialize(&mut *fields)?, name }
         }
         _ => Action::Protection(J::Line::deserialize(ActionDeserializer { action: &action, fields })?),
     };
+    // A sender that is neither a string nor a number is named by its JSON text.
     let origin = fields.get(J::ORIGIN);
     let origin = origin.map(|field| String::deserialize(field).unwrap_or_else(|_| field.value.to_string()));
     Ok(Line { at_ms, origin, observed, action })
@@ -71,7 +76,7 @@ pub fn is_config(fields: &Fields<'_>) -> bool {
 /// The fields of all actions, found by parsing a record of each that has no other fields.
 pub fn field_names<J: Judge>() -> Vec<&'static str> {
     let mut actions: &[&str] = &[];
-    // Both calls are made only for the names that they ask for.
+    // This call and `parse` below may fail. They are made only to learn the names that serde asks for.
     _ = J::Line::deserialize(VariantNames(&mut actions));
     let mut names = Vec::new();
     for action in actions.iter().chain(&SHARED_ACTIONS) {
@@ -112,7 +117,8 @@ impl<'de> Deserializer<'de> for VariantNames<'_> {
     }
 }
 
-/// Deserializes the enum variant that `do` names. `#[serde(tag)]` would hide the variant's field names and types.
+/// Deserializes the enum variant that `do` names. `#[serde(tag)]` would hide the variant's field names and
+/// types.
 struct ActionDeserializer<'de, 'text> {
     action: &'de str,
     fields: &'de mut Fields<'text>,

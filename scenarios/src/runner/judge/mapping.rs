@@ -1,19 +1,22 @@
-//! `--field NAME=PATH`: takes a field from another name or from inside an object.
+//! Implements `groundhog judge --field NAME=PATH`, which reads a field of a log record from another name or
+//! from inside an object or array.
 
 use super::keywords;
 use serde_json::Value;
 use std::borrow::Cow;
 
-/// Listing more items of an array would crowd out the other fields.
+/// The number of an array's items that an error lists. More would crowd out the other fields.
 const MAX_LISTED_ITEMS: usize = 8;
 
 /// The fields of a record, as the log names them.
 pub type Pairs<'a> = Vec<(Cow<'a, str>, Value)>;
 
+/// One `--field` option.
 #[derive(Clone, Debug)]
 pub struct Mapping {
+    /// The field as the protection names it.
     pub name: String,
-    /// Names or array indices, separated by dots.
+    /// Where the log has the value: names or array indices, separated by dots.
     pub path: String,
 }
 
@@ -63,32 +66,36 @@ pub fn is_required(mappings: &[Mapping], name: &str) -> bool {
     })
 }
 
-/// Replaces each mapped field whose path the record has, and returns those mappings. The object that a path starts
-/// with counts as used.
+/// Replaces each mapped field whose path the record has, and returns those mappings. The top-level field that
+/// a path starts with is removed, so that it is not reported as an extra field.
 pub fn apply<'m>(mappings: &'m [Mapping], pairs: &mut Pairs<'_>) -> Vec<&'m Mapping> {
     // All paths are resolved first, so that two fields can swap their names or share a source.
-    let mut found = Vec::new();
+    let mut resolved = Vec::new();
     for mapping in mappings {
         let entries = pairs.iter().map(|(name, value)| (&**name, value));
-        if let Some((root, value)) = resolve(entries.collect(), &mapping.path) {
-            found.push((mapping, root.to_owned(), value.clone()));
+        if let Some((top_level_name, value)) = resolve(entries.collect(), &mapping.path) {
+            resolved.push((mapping, top_level_name.to_owned(), value.clone()));
         }
     }
-    for (mapping, root, _) in &found {
-        pairs.retain(|(name, _)| name != root && !keywords::is_same(name, &mapping.name));
+    for (mapping, top_level_name, _) in &resolved {
+        pairs.retain(|(name, _)| name != top_level_name && !keywords::is_same(name, &mapping.name));
     }
     let mut applied = Vec::new();
-    for (mapping, _, value) in found {
+    for (mapping, _, value) in resolved {
         pairs.push((mapping.name.clone().into(), value));
         applied.push(mapping);
     }
     applied
 }
 
-/// Returns the entry that `path` starts with, and the value at its end. A name may itself contain dots.
+/// Returns the name of the entry that `path` starts with, and the value at the path's end.
+///
+/// A name may itself contain dots, so `a.b.c` is tried as the name `a.b.c`, then as `c` inside `a.b`, and
+/// then as `b.c` inside `a`.
 fn resolve<'v>(entries: Vec<(&'v str, &'v Value)>, path: &str) -> Option<(&'v str, &'v Value)> {
     let splits = path.rmatch_indices('.').map(|(dot, _)| (&path[..dot], Some(&path[dot + 1..])));
     [(path, None)].into_iter().chain(splits).find_map(|(head, rest)| {
+        // Prefer the exact spelling to one that differs in letter case or separators.
         let exact = entries.iter().find(|(name, _)| *name == head);
         let &(name, value) =
             exact.or_else(|| entries.iter().find(|(name, _)| keywords::is_same(name, head)))?;
@@ -96,11 +103,14 @@ fn resolve<'v>(entries: Vec<(&'v str, &'v Value)>, path: &str) -> Option<(&'v st
     })
 }
 
+/// The value at `path` inside `value`, or `value` itself if no path remains.
 fn descend<'v>(value: &'v Value, path: Option<&str>) -> Option<&'v Value> {
     let Some(path) = path else { return Some(value) };
     match value {
         Value::Object(fields) => {
-            Some(resolve(fields.iter().map(|(name, value)| (&**name, value)).collect(), path)?.1)
+            let entries = fields.iter().map(|(name, value)| (&**name, value)).collect();
+            let (_, nested) = resolve(entries, path)?;
+            Some(nested)
         }
         Value::Array(items) => {
             let (index, rest) =

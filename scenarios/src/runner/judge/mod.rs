@@ -1,6 +1,13 @@
 //! Runs a node's log through a protection's engine.
 //!
 //! The engine is the one that a real node runs. Each record gets one answer, in the order of the log.
+//!
+//! A record passes through these modules, which [`recording`] connects:
+//!
+//! 1. `records` splits the input, and `formats` and `table` recognise JSON, logfmt and CSV.
+//! 2. `mapping` applies `--field`, and `lines`, `fields` and `field_value` parse the record into an action.
+//! 3. `node` applies the action to the engine through the protection's [`Judge`].
+//! 4. `output` writes the [`Answer`] or counts it in the `summary`, and `diagnostics` collects warnings.
 
 mod answer;
 mod diagnostics;
@@ -48,7 +55,8 @@ impl Options {
 
 /// Adapts a protection's engine to log records.
 ///
-/// The caller handles `config`, `restart` and `power-loss`. After a crash it reopens the engine on the same disk.
+/// The caller handles `config`, `restart` and `power-loss`. After a crash it reopens the engine on the same
+/// disk.
 pub trait Judge: Sized + Send + 'static {
     /// An enum with one variant for each value of `do`.
     type Line: DeserializeOwned;
@@ -64,8 +72,10 @@ pub trait Judge: Sized + Send + 'static {
     fn judge(&mut self, line: Self::Line) -> Answering;
 }
 
+/// Resolves to the started engine, or to the reason why it cannot start.
 pub type Opening<J> = BoxFuture<'static, Result<J, String>>;
 
+/// Resolves to the answer to one record.
 pub type Answering = BoxFuture<'static, Answer>;
 
 /// Derives a fixed-size id from a name in the log.

@@ -1,4 +1,7 @@
 //! Runs a protection's engine on an in-memory machine whose clock follows the log.
+//!
+//! `groundhog judge` applies each record to this node. Simulated time passes only up to the time of the next
+//! record, so an answer that needs time, such as that of a slow handler, arrives later through a channel.
 
 use super::lines::{Action, DEFAULT_NAME};
 use super::{Answer, Judge};
@@ -12,11 +15,14 @@ use tokio::sync::oneshot::{self, Receiver, error::TryRecvError};
 /// How long the clock runs after the last record, for answers that are still pending.
 const FINAL_WAIT: Duration = Duration::from_hours(24);
 
+/// The simulated counterpart of the node that wrote the log.
 pub struct JudgedNode<J: Judge> {
     machine: Arc<MemoryMachine>,
+    /// `None` before the first record, and between a crash and the restart.
     engine: Option<J>,
     config: J::Config,
     name: String,
+    /// The wall-clock time of the latest action.
     at_ms: Option<u64>,
 }
 
@@ -40,15 +46,15 @@ impl<J: Judge> JudgedNode<J> {
 
     /// Applies an action. Its answer may become available only as later actions advance the clock.
     pub fn apply(&mut self, at_ms: u64, action: Action<J>) -> Result<Receiver<Answer>, String> {
-        if matches!(action, Action::Config(..)) && self.at_ms.is_some() {
+        if matches!(action, Action::Config { .. }) && self.at_ms.is_some() {
             return Err("`config` must be the first record".to_owned());
         }
         // An earlier time is a step of the wall clock, during which no time passes.
         let previous_ms = self.at_ms.replace(at_ms).unwrap_or(at_ms);
         self.machine.pass(Duration::from_millis(at_ms.saturating_sub(previous_ms)));
         self.machine.set_wall(WallMs(at_ms));
-        let line = match action {
-            Action::Config(config, name) => {
+        let engine_action = match action {
+            Action::Config { config, name } => {
                 self.config = config;
                 self.name = name;
                 None
@@ -58,14 +64,20 @@ impl<J: Judge> JudgedNode<J> {
                 crash(&self.machine);
                 None
             }
-            Action::Protection(line) => Some(line),
+            Action::Protection(engine_action) => Some(engine_action),
         };
         // Open now, not on the next action, because waits that begin at startup depend on the time.
         if self.engine.is_none() {
             self.engine = Some(self.open()?);
         }
-        let judged = line.zip(self.engine.as_mut()).map(|(line, engine)| engine.judge(line));
-        let answer = judged.map_or_else(|| ready(Answer::done()), |answer| self.spawn(answer));
+        let answer = match (engine_action, &mut self.engine) {
+            (Some(action), Some(engine)) => {
+                let answering = engine.judge(action);
+                self.spawn(answering)
+            }
+            _ => ready(Answer::done()),
+        };
+        // Run all tasks until they block, without advancing time.
         self.machine.settle();
         Ok(answer)
     }
@@ -74,11 +86,17 @@ impl<J: Judge> JudgedNode<J> {
     pub fn shut_down(mut self, mut is_done: impl FnMut() -> bool) {
         let clock = self.machine.host();
         let start = clock.monotonic_now();
-        while !is_done() && clock.monotonic_now().since(start) < FINAL_WAIT && self.machine.pass_to_next() {}
+        while !is_done() && clock.monotonic_now().since(start) < FINAL_WAIT {
+            let has_fired_timer = self.machine.pass_to_next();
+            if !has_fired_timer {
+                break;
+            }
+        }
         self.engine = None;
         self.machine.crash();
     }
 
+    /// Starts the engine, advancing the clock from timer to timer until it is ready.
     fn open(&self) -> Result<J, String> {
         let mut opened = self.spawn(J::open(&self.machine, &self.name, &self.config));
         loop {
@@ -91,6 +109,7 @@ impl<J: Judge> JudgedNode<J> {
         }
     }
 
+    /// Runs `work` as a task of the machine. The channel closes without a value if the machine crashes first.
     fn spawn<T: Send + 'static>(&self, work: BoxFuture<'static, T>) -> Receiver<T> {
         let (sender, receiver) = oneshot::channel();
         let work = async move {

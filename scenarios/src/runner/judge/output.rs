@@ -1,4 +1,7 @@
-//! Writes answers in the order of their records, or counts them for the summary.
+//! Writes the answers of `groundhog judge` in the order of their log records, or counts them for the summary.
+//!
+//! The engine may answer a later record first, so records wait in a queue until all earlier ones have their
+//! answers.
 
 use super::Answer;
 use super::diagnostics::Diagnostics;
@@ -10,8 +13,11 @@ const BUFFER_BYTES: usize = 1 << 16;
 
 /// A record whose answer has not been written yet.
 pub struct Pending {
+    /// The position of the record in the log.
     pub line: u64,
+    /// The sender, if the action has one.
     pub origin: Option<String>,
+    /// The verdict that the real node logged, if any.
     pub observed: Option<String>,
     /// How far the record's time is before that of the previous record.
     pub stepped_back_ms: u64,
@@ -20,6 +26,7 @@ pub struct Pending {
 
 pub struct AnswerWriter<'a> {
     pub pending: VecDeque<Pending>,
+    /// Present with `--summary`, which prints no individual answers.
     summary: Option<Summary>,
     buffer: String,
     write: &'a mut dyn FnMut(&str),
@@ -63,6 +70,7 @@ impl<'a> AnswerWriter<'a> {
         let answer = match self.pending.front_mut()?.answer.try_recv() {
             Ok(answer) => answer,
             Err(TryRecvError::Empty) => return None,
+            // A crash or the end of the log dropped the task that would have answered.
             Err(TryRecvError::Closed) => Answer::new(Answer::UNANSWERED),
         };
         Some((self.pending.pop_front()?, answer))

@@ -1,4 +1,8 @@
-//! Judges a log from its first record to its last.
+//! The main loop of `groundhog judge`: reads each record of a log, applies it to a simulated node, and queues
+//! the engine's answer for output.
+//!
+//! A malformed record gets the answer `malformed`, and judging usually continues. `line` is a record's
+//! position in the log.
 
 use super::diagnostics::{Diagnostics, missing_field_hint};
 use super::fields::Fields;
@@ -18,25 +22,26 @@ const MAX_PENDING_ANSWERS: usize = 1_000_000;
 /// Judges `input`, which is UTF-8, and passes the answers or the summary to `write`.
 pub fn judge<J: Judge>(input: &mut dyn Read, options: Options, write: &mut dyn FnMut(&str)) -> Diagnostics {
     let mut reader = RecordReader::new(input, &options.mappings);
-    let mut recording = Recording::<J> {
+    let mut session = Session::<J> {
         node: JudgedNode::new(),
         writer: AnswerWriter::new(options.summary, write),
         diagnostics: Diagnostics::default(),
         mappings: &options.mappings,
         is_strict: options.strict,
     };
-    recording.diagnostics.unmatched_paths =
+    session.diagnostics.unmatched_paths =
         options.mappings.iter().map(|mapping| mapping.path.clone()).collect();
-    if let Err(cause) = recording.judge_all(&mut reader).and_then(|()| recording.check_observed_path()) {
-        recording.diagnostics.fatal = Some((reader.position(), cause));
+    if let Err(cause) = session.judge_all(&mut reader).and_then(|()| session.check_observed_path()) {
+        session.diagnostics.fatal = Some((reader.position(), cause));
     }
-    recording.diagnostics.position_noun = reader.position_noun();
-    recording.diagnostics.has_colours = reader.has_colours();
-    recording.diagnostics.has_spans = reader.has_spans();
-    recording.finish()
+    session.diagnostics.position_noun = reader.position_noun();
+    session.diagnostics.has_colours = reader.has_colours();
+    session.diagnostics.has_spans = reader.has_spans();
+    session.finish()
 }
 
-struct Recording<'a, J: Judge> {
+/// The state of judging one log.
+struct Session<'a, J: Judge> {
     node: JudgedNode<J>,
     writer: AnswerWriter<'a>,
     diagnostics: Diagnostics,
@@ -44,11 +49,11 @@ struct Recording<'a, J: Judge> {
     is_strict: bool,
 }
 
-impl<J: Judge> Recording<'_, J> {
+impl<J: Judge> Session<'_, J> {
     fn judge_all(&mut self, reader: &mut RecordReader<'_, &mut dyn Read>) -> Result<(), String> {
         while let Some(item) = reader.next_item().map_err(|error| error.to_string())? {
             match item {
-                Item::Record(record, logged_at) => {
+                Item::Record { record, logged_at } => {
                     self.judge_record(reader.position(), &record, logged_at)?
                 }
                 Item::Title => self.diagnostics.titles += 1,
@@ -69,7 +74,8 @@ impl<J: Judge> Recording<'_, J> {
         Ok(())
     }
 
-    /// A mistyped path for `observed` would let a log pass without any comparison.
+    /// Fails if `--field observed=PATH` matched no record. A mistyped path would otherwise let a log pass
+    /// without any comparison.
     fn check_observed_path(&self) -> Result<(), String> {
         let Diagnostics { records, unmatched_paths, .. } = &self.diagnostics;
         let is_unmatched = |mapping: &Mapping| {
@@ -82,7 +88,8 @@ impl<J: Judge> Recording<'_, J> {
         Ok(())
     }
 
-    /// Queues the answer to a record. Fails if judging must stop.
+    /// Queues the answer to a record. `logged_at` is the time in the line's prefix or wrapper. Fails if
+    /// judging must stop.
     fn judge_record(&mut self, line: u64, record: &Record, logged_at: Option<String>) -> Result<(), String> {
         self.diagnostics.records += 1;
         let has_started = self.node.at_ms().is_some();
@@ -91,6 +98,7 @@ impl<J: Judge> Recording<'_, J> {
             Record::Pairs(pairs) => Ok(Fields::new(pairs.clone())),
             Record::Malformed(cause) => Err(cause.clone()),
         };
+        // Only the first action can be `config`. If the first record is unreadable, it may have been that.
         let (cause, may_be_config) = match fields {
             Ok(mut fields) => match self.apply(line, &mut fields, logged_at) {
                 Ok(()) => return Ok(()),
@@ -116,8 +124,9 @@ impl<J: Judge> Recording<'_, J> {
         Ok(())
     }
 
+    /// Parses a record, applies it to the node and queues the answer. Fails if the record is malformed.
     fn apply(&mut self, line: u64, fields: &mut Fields<'_>, logged_at: Option<String>) -> Result<(), String> {
-        for mapping in fields.map(self.mappings) {
+        for mapping in fields.apply_mappings(self.mappings) {
             self.diagnostics.unmatched_paths.remove(&mapping.path);
         }
         if let Some(time) = logged_at {
@@ -141,6 +150,7 @@ impl<J: Judge> Recording<'_, J> {
         Ok(())
     }
 
+    /// Lets simulated time pass for the pending answers, and writes the remaining output.
     fn finish(mut self) -> Diagnostics {
         self.node.shut_down(|| {
             self.writer.drain(&mut self.diagnostics);
@@ -154,10 +164,12 @@ impl<J: Judge> Recording<'_, J> {
     }
 }
 
+/// Describes why `text` is not a JSON object.
 fn syntax_error(text: &[u8], error: &serde_json::Error) -> String {
     if str::from_utf8(text).is_err() {
         return NOT_UTF_8.to_owned();
     }
-    // serde_json counts lines from the start of the record, which would contradict the line number in the log.
+    // serde_json counts lines from the start of the record, which would contradict the line number in the
+    // log.
     format!("not a JSON object: {error}").replace(" at line 1 column ", " at column ")
 }

@@ -1,4 +1,8 @@
 //! Splits a log into records, holding only one in memory.
+//!
+//! The first bytes decide the [`Layout`]. A JSON array or a sequence of indented objects is split here. Any
+//! other log is read line by line, and [`LineFormats`] classifies each line as an [`Item`]: a record, a title
+//! or a blank. The log may be a pipe, so the reader avoids waiting for bytes beyond the current item.
 
 use super::formats::{Item, LineFormats, Record};
 use super::mapping::Mapping;
@@ -14,11 +18,14 @@ const BUFFER_BYTES: usize = 1 << 16;
 /// Concatenating files leaves these between records.
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
+/// How the records of a log are separated.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Layout {
     /// No record has been read yet.
     Unknown,
+    /// One record per line.
     Lines,
+    /// One JSON array of objects.
     Array,
     /// Indented objects without separators, as `jq .` prints them.
     Objects,
@@ -27,11 +34,13 @@ enum Layout {
 pub struct RecordReader<'a, R> {
     input: BufReader<R>,
     layout: Layout,
+    /// The line or record number of the latest item, from 1.
     position: u64,
-    /// The further lines that the latest item spans.
+    /// The number of lines after its first that the latest item spans. A quoted cell of a table can contain
+    /// line breaks.
     continuation_lines: u64,
     /// The latest line ended with a CR that was the last available byte, so its LF may still follow.
-    may_owe_line_feed: bool,
+    line_feed_may_follow: bool,
     formats: LineFormats<'a>,
 }
 
@@ -43,7 +52,7 @@ impl<'a, R: Read> RecordReader<'a, R> {
             layout: Layout::Unknown,
             position: 0,
             continuation_lines: 0,
-            may_owe_line_feed: false,
+            line_feed_may_follow: false,
             formats: LineFormats::new(mappings),
         }
     }
@@ -53,7 +62,8 @@ impl<'a, R: Read> RecordReader<'a, R> {
         self.position
     }
 
-    /// What [`Self::position`] counts. A whole array can be on one line, so line numbers would not identify its records.
+    /// What [`Self::position`] counts. A whole array can be on one line, so line numbers would not identify
+    /// its records.
     pub fn position_noun(&self) -> &'static str {
         match self.layout {
             Layout::Unknown | Layout::Lines => "line",
@@ -72,48 +82,51 @@ impl<'a, R: Read> RecordReader<'a, R> {
         self.formats.has_colours
     }
 
-    /// Whether a record followed spans that have fields.
+    /// Whether a record followed `tracing` spans that have fields.
     pub const fn has_spans(&self) -> bool {
         self.formats.has_spans
     }
 
+    /// Reads the next item, or returns `None` at the end of the log.
     pub fn next_item(&mut self) -> io::Result<Option<Item>> {
         self.position += 1 + std::mem::take(&mut self.continuation_lines);
-        self.skip_owed_line_feed()?;
+        self.skip_line_feed_of_split_crlf()?;
         match self.layout {
             Layout::Unknown => self.detect_layout(),
-            Layout::Lines => self.finish_line(Vec::new()),
+            Layout::Lines => self.read_line_item(Vec::new()),
             Layout::Objects => match self.peek_after_whitespace()? {
-                Some(_) => self.finish_object(Vec::new()).map(Some),
+                Some(_) => self.read_object_item(Vec::new()).map(Some),
                 None => Ok(None),
             },
-            Layout::Array => self.next_element(),
+            Layout::Array => self.next_array_element(),
         }
     }
 
+    /// Reads an item while the layout is unknown. A `[` may also start a line's prefix, and a `{` a one-line
+    /// record, so the byte after the bracket decides.
     fn detect_layout(&mut self) -> io::Result<Option<Item>> {
         const BLANKS: &[u8] = b" \t\r";
-        let Some(bracket @ (b'[' | b'{')) = self.peek_after(BLANKS)? else {
-            return self.finish_line(Vec::new());
+        let Some(bracket @ (b'[' | b'{')) = self.peek_skipping(BLANKS)? else {
+            return self.read_line_item(Vec::new());
         };
         self.input.consume(1);
-        match (bracket, self.peek_after(BLANKS)?) {
+        match (bracket, self.peek_skipping(BLANKS)?) {
             (b'[', Some(b'{' | b']' | b'\n')) => {
                 self.layout = Layout::Array;
                 self.position = 1;
-                self.next_element()
+                self.next_array_element()
             }
             (b'{', Some(b'\n')) => {
                 self.layout = Layout::Objects;
                 self.position = 1;
-                self.finish_object(vec![bracket]).map(Some)
+                self.read_object_item(vec![bracket]).map(Some)
             }
-            _ => self.finish_line(vec![bracket]),
+            _ => self.read_line_item(vec![bracket]),
         }
     }
 
     /// Reads the rest of a line that starts with `line`.
-    fn finish_line(&mut self, mut line: Vec<u8>) -> io::Result<Option<Item>> {
+    fn read_line_item(&mut self, mut line: Vec<u8>) -> io::Result<Option<Item>> {
         let mut ending = self.read_line(&mut line)?;
         // Inside a JSON object, a CR is only whitespace.
         while ending == Some(b'\r') && is_open_object(&line) && !self.input.fill_buf()?.starts_with(b"\n") {
@@ -121,24 +134,29 @@ impl<'a, R: Read> RecordReader<'a, R> {
             ending = self.read_line(&mut line)?;
         }
         if line.is_empty() && ending.is_none() {
-            return self.formats.why_empty().map_or(Ok(None), |cause| Err(io::Error::other(cause)));
+            // This is the end of the log.
+            return match self.formats.why_empty() {
+                Some(cause) => Err(io::Error::other(cause)),
+                None => Ok(None),
+            };
         }
         if line.starts_with(BYTE_ORDER_MARK) {
             line.drain(..BYTE_ORDER_MARK.len());
         }
         if self.formats.is_open_row(&line) {
-            self.finish_row(&mut line)?;
+            self.read_rest_of_row(&mut line)?;
         }
         let item = self.formats.classify(line).map_err(io::Error::other)?;
-        if self.formats.has_begun() {
+        if self.formats.is_line_based() {
             self.layout = Layout::Lines;
         }
         Ok(Some(item))
     }
 
-    /// Appends the text up to the next LF, CRLF or CR. Returns the last byte of that ending, or `None` at the end of the log.
+    /// Appends the text up to the next LF, CRLF or CR. Returns the last byte of that ending, or `None` at the
+    /// end of the log.
     fn read_line(&mut self, line: &mut Vec<u8>) -> io::Result<Option<u8>> {
-        self.skip_owed_line_feed()?;
+        self.skip_line_feed_of_split_crlf()?;
         loop {
             let available = self.input.fill_buf()?;
             if available.is_empty() {
@@ -155,34 +173,35 @@ impl<'a, R: Read> RecordReader<'a, R> {
             self.input.consume(length + ending_length);
             self.check_length(line)?;
             if ending.is_some() {
-                self.may_owe_line_feed = ending == Some(b'\r') && self.input.buffer().is_empty();
+                self.line_feed_may_follow = ending == Some(b'\r') && self.input.buffer().is_empty();
                 return Ok(ending);
             }
         }
     }
 
-    fn skip_owed_line_feed(&mut self) -> io::Result<()> {
-        if std::mem::take(&mut self.may_owe_line_feed) && self.input.fill_buf()?.starts_with(b"\n") {
+    fn skip_line_feed_of_split_crlf(&mut self) -> io::Result<()> {
+        if std::mem::take(&mut self.line_feed_may_follow) && self.input.fill_buf()?.starts_with(b"\n") {
             self.input.consume(1);
         }
         Ok(())
     }
 
     /// Appends lines to a row of a table until its quotes are closed.
-    fn finish_row(&mut self, row: &mut Vec<u8>) -> io::Result<()> {
+    fn read_rest_of_row(&mut self, row: &mut Vec<u8>) -> io::Result<()> {
         loop {
             row.push(b'\n');
             let start = row.len();
             let ending = self.read_line(row)?;
             self.continuation_lines += 1;
-            // The appended line starts inside quotes.
+            // The appended line starts inside quotes, so it is parsed with an opening quote in front.
             if ending.is_none() || !self.formats.is_open_row(&[b"\"", &row[start..]].concat()) {
                 return Ok(());
             }
         }
     }
 
-    fn next_element(&mut self) -> io::Result<Option<Item>> {
+    /// Reads the separator and the next object of a JSON array. Returns `None` after the closing bracket.
+    fn next_array_element(&mut self) -> io::Result<Option<Item>> {
         if self.position > 1 {
             match self.peek_after_whitespace()? {
                 Some(b',') => self.input.consume(1),
@@ -192,7 +211,7 @@ impl<'a, R: Read> RecordReader<'a, R> {
         }
         match self.peek_after_whitespace()? {
             Some(b']') => self.input.consume(1),
-            Some(_) => return self.finish_object(Vec::new()).map(Some),
+            Some(_) => return self.read_object_item(Vec::new()).map(Some),
             None => return Err(io::Error::other("the JSON array has no closing `]`")),
         }
         match self.peek_after_whitespace()? {
@@ -202,17 +221,18 @@ impl<'a, R: Read> RecordReader<'a, R> {
     }
 
     /// Reads the rest of an object that starts with `start`. serde_json does not read past the closing brace.
-    fn finish_object(&mut self, start: Vec<u8>) -> io::Result<Item> {
+    fn read_object_item(&mut self, start: Vec<u8>) -> io::Result<Item> {
         let input = start.chain(&mut self.input).take(MAX_RECORD_BYTES as u64 + 1);
         let mut text = Vec::new();
-        let parsed =
-            IgnoredAny::deserialize(&mut serde_json::Deserializer::from_reader(Tee(input, &mut text)));
+        // Parse only to find the end of the object, and copy its bytes meanwhile.
+        let tee = Tee { input, copy: &mut text };
+        let parsed = IgnoredAny::deserialize(&mut serde_json::Deserializer::from_reader(tee));
         self.check_length(&text)?;
         if !text.starts_with(b"{") {
             return Err(io::Error::other("expected a JSON object"));
         }
         parsed.map_err(|error| io::Error::other(format!("{error} of this record")))?;
-        Ok(Item::Record(Record::Json(text), None))
+        Ok(Item::untimed(Record::Json(text)))
     }
 
     fn check_length(&self, text: &[u8]) -> io::Result<()> {
@@ -227,11 +247,12 @@ impl<'a, R: Read> RecordReader<'a, R> {
     }
 
     fn peek_after_whitespace(&mut self) -> io::Result<Option<u8>> {
-        self.peek_after(b" \t\r\n")
+        self.peek_skipping(b" \t\r\n")
     }
 
-    /// Consumes bytes that are in `skipped`, up to the length limit, and returns the next byte without consuming it.
-    fn peek_after(&mut self, skipped: &[u8]) -> io::Result<Option<u8>> {
+    /// Consumes bytes that are in `skipped`, up to the length limit, and returns the next byte without
+    /// consuming it.
+    fn peek_skipping(&mut self, skipped: &[u8]) -> io::Result<Option<u8>> {
         for _ in 0..MAX_RECORD_BYTES {
             match self.input.fill_buf()?.first() {
                 Some(byte) if skipped.contains(byte) => self.input.consume(1),
@@ -242,17 +263,21 @@ impl<'a, R: Read> RecordReader<'a, R> {
     }
 }
 
+/// Whether `line` starts a JSON object but does not end it.
 fn is_open_object(line: &[u8]) -> bool {
     line.trim_ascii_start().starts_with(b"{") && !line.trim_ascii_end().ends_with(b"}")
 }
 
 /// Keeps a copy of everything that is read.
-struct Tee<'a, R>(R, &'a mut Vec<u8>);
+struct Tee<'a, R> {
+    input: R,
+    copy: &'a mut Vec<u8>,
+}
 
 impl<R: Read> Read for Tee<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let length = self.0.read(buffer)?;
-        self.1.extend_from_slice(&buffer[..length]);
+        let length = self.input.read(buffer)?;
+        self.copy.extend_from_slice(&buffer[..length]);
         Ok(length)
     }
 }

@@ -1,4 +1,4 @@
-//! Verdict counts per sender.
+//! The table of `groundhog judge --summary`: how often each verdict was given for each sender (*origin*).
 
 use super::Answer;
 use crate::support::print::text::width;
@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::iter::{once, repeat};
 
 /// The number of origins that get their own rows.
-const SHOWN: usize = 20;
+const MAX_ORIGINS: usize = 20;
 
-/// Columns that a verdict and its count need beside the origin.
-const VERDICT_AND_COUNT: usize = 32;
+/// The terminal columns that a verdict and its count need beside the origin.
+const VERDICT_AND_COUNT_WIDTH: usize = 32;
 
 /// How often each verdict was given.
 type Counts = BTreeMap<&'static str, u64>;
@@ -21,7 +21,8 @@ type Counts = BTreeMap<&'static str, u64>;
 pub struct Summary(BTreeMap<String, Counts>);
 
 impl Summary {
-    /// Counts an answer, unless it is `done`. The answers in `also` have no origin.
+    /// Counts an answer, unless it is `done`. The retries and timeouts in its `also` are counted without an
+    /// origin.
     pub fn count(&mut self, origin: Option<String>, answer: &Answer) {
         if answer.verdict != Answer::DONE {
             let origin = origin.unwrap_or_else(|| "-".to_owned());
@@ -31,27 +32,33 @@ impl Summary {
     }
 
     /// Formats one row per origin and verdict, with the busiest origin first.
-    pub fn table(self, origin: &str) -> String {
+    pub fn table(self, origin_heading: &str) -> String {
         if self.0.is_empty() {
             return "No record needs a verdict.\n".to_owned();
         }
         let mut rows: Vec<(String, Counts)> = self.0.into_iter().collect();
         rows.sort_by_key(|(_, counts)| Reverse(counts.values().sum::<u64>()));
         let all = sum(&rows);
-        let rest = rows.split_off(rows.len().min(SHOWN));
+        let rest = rows.split_off(rows.len().min(MAX_ORIGINS));
         if !rest.is_empty() {
             rows.push((format!("{} others", rest.len()), sum(&rest)));
         }
         rows.push(("all".to_owned(), all));
         let width = width();
-        let lines = rows.iter().flat_map(|(name, counts)| {
-            let names = once(shortened(name, width - VERDICT_AND_COUNT)).chain(repeat(String::new()));
-            names.zip(counts).map(|(name, (verdict, times))| vec![name, (*verdict).to_owned(), count(*times)])
-        });
-        table(&[origin, "verdict", "answers"], &lines.collect::<Vec<_>>(), width)
+        let mut lines = Vec::new();
+        for (origin, counts) in &rows {
+            // Only the first line of an origin shows its name.
+            let labels =
+                once(shortened(origin, width - VERDICT_AND_COUNT_WIDTH)).chain(repeat(String::new()));
+            for (label, (verdict, times)) in labels.zip(counts) {
+                lines.push(vec![label, (*verdict).to_owned(), count(*times)]);
+            }
+        }
+        table(&[origin_heading, "verdict", "answers"], &lines, width)
     }
 }
 
+/// The counts of all `rows` added up by verdict.
 fn sum(rows: &[(String, Counts)]) -> Counts {
     let mut sum = Counts::new();
     for (verdict, times) in rows.iter().flat_map(|(_, counts)| counts) {

@@ -5,7 +5,7 @@ use csv_core::{ReadFieldResult, ReaderBuilder, Terminator};
 
 const DELIMITERS: [u8; 3] = [b',', b';', b'\t'];
 
-/// The header of a table.
+/// The column names of a table, and a parser for its delimiter.
 pub struct Table {
     parser: csv_core::Reader,
     pub columns: Vec<String>,
@@ -14,15 +14,16 @@ pub struct Table {
 impl Table {
     /// Reads `line` as a header, with the delimiter that gives the most named columns.
     pub fn with_header(line: &str) -> Option<Self> {
-        let tables =
-            DELIMITERS.into_iter().filter(|byte| line.as_bytes().contains(byte)).filter_map(|delimiter| {
-                let parser =
-                    ReaderBuilder::new().delimiter(delimiter).terminator(Terminator::Any(b'\n')).build();
-                let mut table = Self { parser, columns: Vec::new() };
-                table.columns = table.cells(line.as_bytes())?;
-                Some(table)
-            });
+        let delimiters = DELIMITERS.into_iter().filter(|byte| line.as_bytes().contains(byte));
+        let tables = delimiters.filter_map(|delimiter| Self::with_delimiter(line, delimiter));
         tables.max_by_key(|table| table.columns.iter().filter(|name| !name.is_empty()).count())
+    }
+
+    fn with_delimiter(header: &str, delimiter: u8) -> Option<Self> {
+        let parser = ReaderBuilder::new().delimiter(delimiter).terminator(Terminator::Any(b'\n')).build();
+        let mut table = Self { parser, columns: Vec::new() };
+        table.columns = table.cells(header.as_bytes())?;
+        Some(table)
     }
 
     /// Splits a row into trimmed cells. Returns `None` if it ends inside quotes.
@@ -46,7 +47,8 @@ impl Table {
         }
     }
 
-    /// Names the cells of a row. An empty cell is an absent field.
+    /// Pairs the cells of a row with their column names. An empty cell is an absent field. Fails if cells are
+    /// missing, or if surplus cells are not empty.
     pub fn pairs(&self, cells: Vec<String>) -> Result<Pairs<'static>, String> {
         let width = self.columns.len();
         if cells.len() < width || cells[width..].iter().any(|cell| !cell.is_empty()) {

@@ -1,6 +1,10 @@
-//! Runs scenarios with random legal settings, to check that verdicts are correct outside the shipped configurations.
+//! Runs scenarios with random legal settings, to check that verdicts are correct outside the shipped
+//! configurations.
 //!
 //! A seed determines the scenario, the settings and the plan.
+//!
+//! `sample` chooses the settings, [`RandomRuns`] runs the plan and classifies the result as a [`Verdict`],
+//! and [`RandomTally`] counts the verdicts.
 
 mod sample;
 mod tally;
@@ -49,7 +53,8 @@ pub struct RandomRuns<'a> {
 }
 
 impl RandomRuns<'_> {
-    /// Runs `seeds` until the deadline. `report` receives each seed in order, with its repeat command and verdict.
+    /// Runs `seeds` until the deadline. `report` receives each seed in order, with its repeat command and
+    /// verdict.
     pub fn run(
         &self,
         seeds: impl Iterator<Item = u64> + Send,
@@ -58,8 +63,13 @@ impl RandomRuns<'_> {
         let seeds = seeds.take_while(|_| !self.is_stopped());
         // Nothing is reported after an interrupted run, so that a resumed phase can continue from a count.
         let mut is_interrupted = false;
-        let work = |_, seed: &u64| (self.run_seed(*seed), self.is_stopped());
-        pool::run(self.jobs, seeds, work, |seed, ((repeat, verdict), was_stopped)| {
+        let work = |_worker, seed: &u64| {
+            let result = self.run_seed(*seed);
+            (result, self.is_stopped())
+        };
+        pool::run(self.jobs, seeds, work, |seed, (result, was_stopped)| {
+            let (repeat, verdict) = result;
+            // A run that was interrupted has the same verdict as one that reached its work limit.
             is_interrupted |= was_stopped && matches!(verdict, Verdict::TooLong);
             if !is_interrupted {
                 report(seed, &repeat, verdict);
@@ -71,7 +81,9 @@ impl RandomRuns<'_> {
         self.monitor.is_stopped() || Instant::now() >= self.deadline
     }
 
+    /// Chooses a scenario and settings for `seed` and runs them. Returns the repeat command and the verdict.
     fn run_seed(&self, seed: u64) -> (String, Verdict) {
+        // Choose the scenario with a probability proportional to its share of seeds.
         let shares = self.targets.iter().map(|target| (target, target.seeds_per_thousand() as u32));
         let base = Dice::new(seed, "random scenario", 0).weighted(&shares.collect::<Vec<_>>());
         let mut settings = Vec::new();
@@ -83,26 +95,27 @@ impl RandomRuns<'_> {
             target::find(&base.argument, &settings).map(|targets| targets[0].plan(seed, self.bugs))
         }));
         let mut verdict = match plan {
-            Ok(Ok(plan)) => self.judge(plan),
+            Ok(Ok(plan)) => self.run_plan(plan),
             Ok(Err(error)) => Verdict::Contradictory(error),
             Err(_) => incomplete("groundhog itself", "generating the plan panicked"),
         };
-        let repeat = self.repeat(base, seed, &settings);
+        let repeat = self.repeat_command(base, seed, &settings);
         if let Verdict::Failed(failure) = &mut verdict {
             failure.repeat = Some(repeat.clone());
         }
         (repeat, verdict)
     }
 
-    fn judge(&self, mut plan: Plan) -> Verdict {
-        // Ceilings change no event. Without them, every violation is one that no tolerated deviation explains.
+    /// Runs `plan` within the work limits, and classifies the outcome.
+    fn run_plan(&self, mut plan: Plan) -> Verdict {
+        // A ceiling limits how often a tolerated deviation may occur, and exceeding it is normally a
+        // violation. Ceilings change no event, so they are removed here and checked below. Every remaining
+        // violation is then one that no tolerated deviation explains.
         let ceilings = std::mem::take(&mut plan.deviations);
         let run_settings = RunSettings { max_polls: MAX_POLLS, ..RunSettings::default() };
         let deadline = self.deadline.min(Instant::now() + MAX_REAL_TIME);
-        let outcome = match self
-            .monitor
-            .run_until(deadline, &run_settings.stop, self.on_forced_exit, || simulate(&plan, &run_settings))
-        {
+        let run = || simulate(&plan, &run_settings);
+        let outcome = match self.monitor.run_until(deadline, &run_settings.stop, self.on_forced_exit, run) {
             Ok(outcome) => outcome,
             Err(RunError::Plan(error)) => return Verdict::Contradictory(error.to_string()),
             Err(error) => return incomplete("groundhog itself", &error.to_string()),
@@ -114,6 +127,7 @@ impl RandomRuns<'_> {
                 RunSettings { max_polls: MAX_POLLS, ..RunSettings::stopped_by(&self.monitor.stop) };
             return Verdict::Failed(Box::new(explained(failure, &plan, &run_settings, None)));
         }
+        // `cut` is the reason why the run ended early, if it did.
         match outcome.cut {
             Some(Cut::Livelock { .. }) => {
                 return incomplete("livelock", "tasks ran without advancing simulated time");
@@ -126,24 +140,27 @@ impl RandomRuns<'_> {
                 return Verdict::ExceedsGuarantee(deviation);
             }
         }
-        match Totals::of_run(&plan, &outcome, false).exit() {
+        let is_nondeterministic = false;
+        match Totals::of_run(&plan, &outcome, is_nondeterministic).exit() {
             Exit::Passed => Verdict::Passed,
             _ => Verdict::NothingChecked,
         }
     }
 
-    fn repeat(&self, base: &Target, seed: u64, settings: &[Setting]) -> String {
-        let mut words = vec!["run".to_owned(), base.argument.clone(), "--seed".to_owned(), seed.to_string()];
+    /// The `groundhog run` command that repeats this seed with these settings.
+    fn repeat_command(&self, base: &Target, seed: u64, settings: &[Setting]) -> String {
+        let mut arguments =
+            vec!["run".to_owned(), base.argument.clone(), "--seed".to_owned(), seed.to_string()];
         for Setting { key, value } in settings {
-            words.extend(["--set".to_owned(), format!("{key}={value}")]);
+            arguments.extend(["--set".to_owned(), format!("{key}={value}")]);
         }
         for bug in self.bugs.iter().filter(|bug| base.protection().vocabulary().bugs.contains(bug)) {
-            words.extend(["--bug".to_owned(), bug.id().to_owned()]);
+            arguments.extend(["--bug".to_owned(), bug.id().to_owned()]);
         }
-        (self.command)(words)
+        (self.command)(arguments)
     }
 }
 
-fn incomplete(what: &str, saw: &str) -> Verdict {
-    Verdict::Failed(Box::new(Failure::new(Exit::Incomplete, what, saw)))
+fn incomplete(subject: &str, description: &str) -> Verdict {
+    Verdict::Failed(Box::new(Failure::new(Exit::Incomplete, subject, description)))
 }

@@ -1,13 +1,16 @@
-//! Samples random legal settings for a scenario from its protection's vocabulary.
+//! Samples random legal settings for a scenario from its protection's *vocabulary*, the list of its scenario
+//! keys.
 //!
-//! Every key is sampled over its whole range. A value is only moved back towards the scenario's own if the resulting plan
-//! would be too much work.
+//! Each chosen key gets a target value from its whole range. The key then moves from the scenario's own value
+//! towards the target in steps, and keeps the last step at which the settings are consistent and the plan is
+//! not too much work. [`Dice`] is a seeded random stream.
 
 use crate::support::scenario_file::{Setting, conflict};
 use groundhog_sim::plan::{Dice, Draw, Key, Plan, Scenario, generate};
 use groundhog_sim::program::GUARANTEE_SECTION;
 use groundhog_sim::protection::Vocabulary;
 
+/// The key that lets a run grow longer to make room for its faults.
 const FIT_FAULTS: &str = "time.fit_faults";
 
 /// The most sections that one run changes, and the most keys in each.
@@ -20,17 +23,21 @@ const MAX_NODES: u64 = 10;
 /// The estimated work that settings may add to a plan, in small messages.
 const MAX_ADDED_WORK: u64 = 1_500;
 
-/// Generating a fault takes time even if the plan has no room for it, so the plan does not show that work.
+/// The most faults of one kind that a setting may request. Generating a fault takes time even if the plan has
+/// no room for it, so the plan does not show that work.
 const MAX_REQUESTED_FAULTS: i64 = 400;
 
 /// Payload bytes that cost about as much as one more message.
 const BYTES_PER_MESSAGE: u64 = 8_192;
 
+/// A boot, or a fault that causes one, costs about as much as this many messages.
+const MESSAGES_PER_BOOT: usize = 4;
+
 /// A value approaches its target by this factor at a time, so that no huge plan is ever generated.
 const STEP_FACTOR: i64 = 16;
 
-/// Appends the settings for `seed`. They are appended before they are tried, so that the caller can report the ones that made
-/// a plan generator panic.
+/// Appends the settings for `seed`. They are appended before they are tried, so that the caller can report
+/// the ones that made a plan generator panic.
 pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
     let mut dice = Dice::new(seed, "random settings", 0);
     let mut scenario = base.clone();
@@ -41,10 +48,11 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
     if base.protection.vocabulary().keys().any(|key| key.path == FIT_FAULTS) {
         settings.push(setting(FIT_FAULTS, 0));
     }
-    let budget = work(&generate(&scenario, seed)).saturating_add(MAX_ADDED_WORK);
-    for key in keys(base.protection.vocabulary(), &mut dice) {
+    let budget = estimate_work(&generate(&scenario, seed)).saturating_add(MAX_ADDED_WORK);
+    for key in choose_keys(base.protection.vocabulary(), &mut dice) {
+        // The scenario may give a distribution for the key, so sample its own value.
         let original: i64 = scenario.roll(key, &mut dice);
-        let target = value(key, original, &mut dice);
+        let target = target_value(key, original, &mut dice);
         let mut accepted = None;
         for step in steps(key, original, target) {
             if counts_faults(key) && step > MAX_REQUESTED_FAULTS {
@@ -53,7 +61,7 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
             let mut changed = scenario.clone();
             changed.draws.insert(key.path, Draw::Fixed(step));
             settings.push(setting(key.path, key.format(step)));
-            let fits = conflict(&changed).is_none() && work(&generate(&changed, seed)) <= budget;
+            let fits = conflict(&changed).is_none() && estimate_work(&generate(&changed, seed)) <= budget;
             settings.pop();
             if !fits {
                 break;
@@ -65,6 +73,7 @@ pub fn sample(base: &Scenario, seed: u64, settings: &mut Vec<Setting>) {
     }
 }
 
+/// Whether `key` is a number of faults. Such keys belong to a fault kind and all have this range.
 fn counts_faults(key: &Key) -> bool {
     key.kind.is_some() && key.range == (0..=1_000_000)
 }
@@ -73,8 +82,9 @@ fn setting(key: &str, value: impl ToString) -> Setting {
     Setting { key: key.to_owned(), value: value.to_string() }
 }
 
-/// A few keys from each of a few sections. Keys of one section tend to interact, such as a fault and its duration.
-fn keys(vocabulary: &Vocabulary, dice: &mut Dice) -> Vec<&'static Key> {
+/// A few keys from each of a few sections. Keys of one section tend to interact, such as a fault and its
+/// duration.
+fn choose_keys(vocabulary: &Vocabulary, dice: &mut Dice) -> Vec<&'static Key> {
     let mut chosen: Vec<&'static Key> = Vec::new();
     for _ in 0..dice.between(1, MAX_SECTIONS) {
         let Some(section) = dice.pick(&vocabulary.sections) else { break };
@@ -87,9 +97,10 @@ fn keys(vocabulary: &Vocabulary, dice: &mut Dice) -> Vec<&'static Key> {
         let candidates: Vec<_> = vocabulary.keys().filter(in_section).collect();
         for _ in 0..dice.between(1, MAX_KEYS_PER_SECTION) {
             let Some(&key) = dice.pick(&candidates) else { break };
-            let enabling = key.kind.as_ref().and_then(|kind| dice.pick(kind.with));
-            let enabling = vocabulary.keys().find(|other| Some(&other.path) == enabling);
-            for key in enabling.into_iter().chain([key]) {
+            // Some faults have an effect only with another key, so one of those is changed too.
+            let enabling_path = key.kind.as_ref().and_then(|kind| dice.pick(kind.with));
+            let enabling_key = vocabulary.keys().find(|other| Some(&other.path) == enabling_path);
+            for key in enabling_key.into_iter().chain([key]) {
                 if chosen.iter().all(|other| other.path != key.path) {
                     chosen.push(key);
                 }
@@ -99,29 +110,35 @@ fn keys(vocabulary: &Vocabulary, dice: &mut Dice) -> Vec<&'static Key> {
     chosen
 }
 
-/// An end of the key's range, a value near the original, or a value of any magnitude.
-fn value(key: &Key, original: i64, dice: &mut Dice) -> i64 {
-    let (&min, &max) = (key.range.start(), key.range.end());
+/// An end of the key's range (20 %), a value near the original (30 %), or a value of any magnitude (50 %).
+fn target_value(key: &Key, original: i64, dice: &mut Dice) -> i64 {
+    let min = *key.range.start();
+    let max = *key.range.end();
     let magnitude = match dice.below(10) {
         0 => return min,
         1 => return max,
+        // Within a factor of four of the original.
         2..=4 => dice.between(original.unsigned_abs() / 4, original.unsigned_abs().max(1).saturating_mul(4)),
         _ => {
+            // Log-uniform: choose a power of two, and then a value between it and the next.
             let largest = min.unsigned_abs().max(max.unsigned_abs()).max(1);
             let power = 1 << dice.between(min.max(1).ilog2().into(), largest.ilog2().into());
             power + dice.below(power)
         }
     };
     let magnitude = i64::try_from(magnitude).unwrap_or(i64::MAX);
+    // If the range extends below -1, half of the values are negative.
     let is_negative = min < -1 && dice.per_mille(500);
-    if is_negative { -magnitude } else { magnitude }.clamp(min, max)
+    let value = if is_negative { -magnitude } else { magnitude };
+    value.clamp(min, max)
 }
 
 /// The values to try on the way from `original` to `target`, which is the last.
 fn steps(key: &Key, original: i64, target: i64) -> Vec<i64> {
     // A period of 0 often means "never", which is nearest to the longest period.
     let is_never = original == 0 && key.path.contains("every");
-    let mut current = if is_never { *key.range.end() } else { original }.max(1);
+    let start = if is_never { *key.range.end() } else { original };
+    let mut current = start.max(1);
     let mut steps = Vec::new();
     while target > 0 && current < target / STEP_FACTOR {
         current *= STEP_FACTOR;
@@ -146,15 +163,15 @@ struct ActionSize {
 }
 
 /// Estimates the work of a plan, in small messages.
-fn work(plan: &Plan) -> u64 {
+fn estimate_work(plan: &Plan) -> u64 {
     let actions = plan.actions.iter().map(|action| {
         let ActionSize { count, copies, keys, bytes } = action.act.read().unwrap_or_default();
         let factors = [count, copies, keys, bytes / BYTES_PER_MESSAGE];
         factors.into_iter().fold(1_u64, |work, factor| work.saturating_mul(factor.max(1)))
     });
-    // A boot, or a fault that causes one, costs several messages.
-    let machines = 4 * (plan.nodes.len() + plan.faults.len()) + plan.links.len();
-    actions.fold(machines as u64, u64::saturating_add)
+    let boots = plan.nodes.len() + plan.faults.len();
+    let fixed_work = MESSAGES_PER_BOOT * boots + plan.links.len();
+    actions.fold(fixed_work as u64, u64::saturating_add)
 }
 
 #[cfg(test)]
@@ -168,7 +185,7 @@ mod tests {
         for protection in protection::all() {
             let vocabulary = protection.vocabulary();
             let chosen: Vec<_> =
-                (0..2_000).flat_map(|_| keys(vocabulary, &mut dice)).map(|key| key.path).collect();
+                (0..2_000).flat_map(|_| choose_keys(vocabulary, &mut dice)).map(|key| key.path).collect();
             for key in vocabulary.keys() {
                 assert!(chosen.contains(&key.path), "{}", key.path);
             }
@@ -179,7 +196,7 @@ mod tests {
     fn every_key_reaches_both_ends_of_its_range_and_never_leaves_it() {
         let mut dice = Dice::new(0, "test", 0);
         for key in protection::all().iter().flat_map(|protection| protection.vocabulary().keys()) {
-            let targets = (0..200).map(|_| value(key, key.default, &mut dice));
+            let targets = (0..200).map(|_| target_value(key, key.default, &mut dice));
             let tried: Vec<i64> = targets.flat_map(|target| steps(key, key.default, target)).collect();
             assert_eq!(tried.iter().min(), Some(key.range.start()), "{}", key.path);
             assert_eq!(tried.iter().max(), Some(key.range.end()), "{}", key.path);

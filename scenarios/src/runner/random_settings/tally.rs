@@ -1,4 +1,8 @@
 //! Counts runs with random settings by result. Tallies of shards add up to the tally of the whole.
+//!
+//! `groundhog random-settings` runs scenarios with random legal values for their keys. Some such settings
+//! contradict each other or leave nothing to check, so a run has more possible results than passing and
+//! failing.
 
 use groundhog_reports::{Exit, Failure, Part, count, exit, table};
 use serde::{Deserialize, Serialize};
@@ -7,6 +11,8 @@ use std::collections::BTreeMap;
 /// The result of one run.
 pub enum Verdict {
     Passed,
+    /// No invariant was violated, but there was nothing to check, for example because no message was
+    /// delivered.
     NothingChecked,
     /// Each setting is legal, but the combination was rejected with this error.
     Contradictory(String),
@@ -92,30 +98,29 @@ impl RandomTally {
 
     /// The first failure of each cause, and one for runs that were not done.
     pub fn failures(&self) -> Vec<Failure> {
-        let first = |failures: &BTreeMap<u64, Failure>| {
+        let first_failure = |by_seed: &BTreeMap<u64, Failure>| {
             let runs =
-                format!("{} of {} with random settings", count(failures.len() as u64), count(self.runs));
-            Some(failures.values().next()?.clone().detail("in seeds", runs))
+                format!("{} of {} with random settings", count(by_seed.len() as u64), count(self.runs));
+            let first = by_seed.values().next()?;
+            Some(first.clone().detail("in seeds", runs))
         };
-        let mut failures: Vec<Failure> = self.failed.values().filter_map(first).collect();
+        let mut failures: Vec<Failure> = self.failed.values().filter_map(first_failure).collect();
         if self.not_run > 0 {
-            let saw =
+            let description =
                 format!("stopped after {} of {} runs", count(self.runs), count(self.runs + self.not_run));
-            failures.push(Failure::new(Exit::Incomplete, super::PHASE, saw));
+            failures.push(Failure::new(Exit::Incomplete, super::PHASE, description));
         }
         failures
     }
 
-    /// The phase's row in a nightly report, unless it did not run. Runs that neither passed nor failed, such as those with
-    /// contradictory settings, are not counted.
+    /// The phase's row in a nightly report, unless it did not run. Runs that neither passed nor failed, such
+    /// as those with contradictory settings, are not counted.
     pub fn part(&self) -> Option<Part> {
-        let of = self.passed + self.failed_runs() + self.not_run;
-        (of > 0).then(|| Part {
-            what: super::PHASE,
-            passed: self.passed,
-            of,
-            verdict: exit(&self.failures()),
-        })
+        let total = self.passed + self.failed_runs() + self.not_run;
+        if total == 0 {
+            return None;
+        }
+        Some(Part { what: super::PHASE, passed: self.passed, of: total, verdict: exit(&self.failures()) })
     }
 
     /// The tally as a table for a terminal. Empty if there was no run.

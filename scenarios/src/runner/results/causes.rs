@@ -1,7 +1,11 @@
 //! Groups failing runs, so that each bug is reported once.
 //!
-//! One bug usually violates several invariants, in an order that depends on the seed. Runs therefore belong to one
-//! cause if they violate a common invariant.
+//! One bug usually violates several invariants, in an order that depends on the seed. Runs therefore belong
+//! to one cause if they violate a common invariant.
+//!
+//! The totals of each *target* (a scenario or plan) already group its runs by the invariant that they
+//! violated first. This module merges those groups, also across targets, and picks one run to report for each
+//! cause.
 
 use super::overlap;
 use crate::runner::campaign::tally::TargetResults;
@@ -33,42 +37,53 @@ impl Cause {
 }
 
 /// The runs of one target in which the same invariant was violated first.
-struct Part<'l> {
+struct RunGroup<'l> {
     target: usize,
     first: &'static str,
+    /// The number of these runs (`seeds`), and the first violation of each invariant among them (`broken`).
     runs: &'l groundhog_reports::Cause,
 }
 
-/// All causes, most severe last. The invariant `shows` takes priority over all others.
-pub fn of(by_target: &[TargetResults], shows: Option<&str>) -> Vec<Cause> {
-    let rank = |id: &str| (Some(id) != shows, severity(id));
-    let mut parts = Vec::new();
+/// All causes, most severe last. `preferred` ranks above all other invariants; it is the one that a replayed
+/// minimal case was shrunk for.
+pub fn of(by_target: &[TargetResults], preferred: Option<&str>) -> Vec<Cause> {
+    let mut groups = Vec::new();
     for (target, target_results) in by_target.iter().enumerate() {
-        parts.extend(target_results.totals.causes.iter().map(|(first, runs)| Part { target, first, runs }));
-    }
-    let cause = |parts: Vec<Part<'_>>| {
-        let broken = || parts.iter().flat_map(|part| part.runs.broken.keys().copied());
-        let invariant = broken().min_by_key(|id| rank(id)).expect("a failing run has a violation");
-        let candidates = parts.iter().filter_map(|part| Some((part, part.runs.broken.get(invariant)?)));
-        let reported = candidates.min_by_key(|(part, broken)| (part.target, broken.first_seed));
-        let (part, worst) = reported.expect("some run violates the invariant");
-        let mut also: Vec<&str> = broken().filter(|id| *id != invariant).collect();
-        also.sort_by_key(|id| (rank(id), *id));
-        also.dedup();
-        Cause {
-            first: part.first,
-            invariant,
-            target: part.target,
-            seed: worst.first_seed,
-            violation: worst.first.clone(),
-            seeds: parts.iter().map(|part| part.runs.seeds).sum(),
-            also,
+        for (first, runs) in &target_results.totals.causes {
+            groups.push(RunGroup { target, first, runs });
         }
-    };
-    let groups = overlap::groups(parts, |part| part.runs.broken.keys().copied().collect());
-    let mut causes: Vec<Cause> = groups.into_iter().map(cause).collect();
-    causes.sort_by_key(|cause| std::cmp::Reverse(rank(cause.invariant)));
+    }
+    let overlapping = overlap::groups(groups, |group| group.runs.broken.keys().copied().collect());
+    let mut causes: Vec<Cause> = overlapping.iter().map(|groups| merge(groups, preferred)).collect();
+    causes.sort_by_key(|cause| std::cmp::Reverse(rank(cause.invariant, preferred)));
     causes
+}
+
+/// A sort key that puts the `preferred` invariant first, and then the others from most to least severe.
+fn rank(invariant: &str, preferred: Option<&str>) -> (bool, Option<usize>) {
+    (Some(invariant) != preferred, severity(invariant))
+}
+
+/// Merges overlapping groups into one cause. It reports the earliest run, by target and seed, that violated
+/// the most severe invariant.
+fn merge(groups: &[RunGroup<'_>], preferred: Option<&str>) -> Cause {
+    let violated = || groups.iter().flat_map(|group| group.runs.broken.keys().copied());
+    let invariant = violated().min_by_key(|id| rank(id, preferred)).expect("a failing run has a violation");
+    let candidates = groups.iter().filter_map(|group| Some((group, group.runs.broken.get(invariant)?)));
+    let reported = candidates.min_by_key(|(group, violations)| (group.target, violations.first_seed));
+    let (group, violations) = reported.expect("some run violates the invariant");
+    let mut also: Vec<&str> = violated().filter(|id| *id != invariant).collect();
+    also.sort_by_key(|id| (rank(id, preferred), *id));
+    also.dedup();
+    Cause {
+        first: group.first,
+        invariant,
+        target: group.target,
+        seed: violations.first_seed,
+        violation: violations.first.clone(),
+        seeds: groups.iter().map(|group| group.runs.seeds).sum(),
+        also,
+    }
 }
 
 #[cfg(test)]
@@ -81,12 +96,13 @@ mod tests {
     use groundhog_sim::units::SimTime;
 
     /// The causes of these runs, each given as a target and the invariants that it violated, in order.
-    fn causes(runs: &[(usize, &[&'static str])], shows: Option<&str>) -> Vec<Cause> {
+    fn causes(runs: &[(usize, &[&'static str])], preferred: Option<&str>) -> Vec<Cause> {
+        // Any small passing run will do as a template: only its violations are replaced.
         let mut plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
         plan.actions.truncate(1);
         let outcome = run(&plan, RunOptions::default()).expect("the plan runs");
         let mut tally = Tally::new(["a", "b"].into_iter(), false);
-        for (seed, (target, broken)) in (0..).zip(runs) {
+        for (seed, (target, violated)) in (0..).zip(runs) {
             let mut outcome = outcome.clone();
             let violation = |invariant: &&'static str| Violation {
                 invariant,
@@ -94,28 +110,31 @@ mod tests {
                 node: None,
                 saw: format!("{invariant} in seed {seed}"),
             };
-            outcome.violations = broken.iter().map(violation).collect();
+            outcome.violations = violated.iter().map(violation).collect();
             tally.add(*target, Plan { seed, ..plan.clone() }, Ok((outcome, None)));
         }
-        of(&tally.by_target, shows)
+        of(&tally.by_target, preferred)
     }
 
     #[test]
     fn runs_that_violate_a_common_invariant_are_one_cause_headed_by_the_worst() {
-        let (release, lease, once) = ("commit/release", "streams/lease", "streams/at-most-once");
+        let release = "commit/release";
+        let lease = "streams/lease";
+        let at_most_once = "streams/at-most-once";
+        // The index is the seed. Seeds 0, 1 and 3 share `lease`, seed 2 passes, and seed 4 is unrelated.
         let runs: [(usize, &[&str]); 5] = [
             (0, &[release, lease]),
-            (1, &[release, lease, once]),
+            (1, &[release, lease, at_most_once]),
             (0, &[]),
             (0, &[lease]),
             (0, &["store/markers"]),
         ];
-        let found = causes(&runs, None);
+        let merged = causes(&runs, None);
         let reported: Vec<_> =
-            found.iter().map(|cause| (cause.invariant, cause.target, cause.seed, cause.seeds)).collect();
-        assert_eq!(reported, [("store/markers", 0, 4, 1), (once, 1, 1, 3)]);
-        assert_eq!((found[1].first, &found[1].also), (release, &vec![release, lease]));
-        assert_eq!(found[1].violation.saw, "streams/at-most-once in seed 1");
+            merged.iter().map(|cause| (cause.invariant, cause.target, cause.seed, cause.seeds)).collect();
+        assert_eq!(reported, [("store/markers", 0, 4, 1), (at_most_once, 1, 1, 3)]);
+        assert_eq!((merged[1].first, &merged[1].also), (release, &vec![release, lease]));
+        assert_eq!(merged[1].violation.saw, "streams/at-most-once in seed 1");
         assert_eq!(causes(&runs[1..2], Some(lease))[0].invariant, lease);
     }
 }

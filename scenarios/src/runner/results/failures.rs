@@ -1,4 +1,8 @@
 //! Converts violations, stopped runs and missed coverage to failures.
+//!
+//! A [`Failure`] is one entry of the list that ends a command's output, with the command that repeats it
+//! (`repeat`). A [`Cut`] is the reason why a run ended early. [`ShrinkResult`] adds a minimal case to the
+//! failure of a violation.
 
 use crate::runner::campaign::tally::TargetResults;
 use crate::runner::corpus::repository_folder;
@@ -7,7 +11,7 @@ use crate::runner::shrinking::{self, ShrunkPlan};
 use crate::support::external::with_program;
 use crate::support::invocation::command;
 use crate::support::print::text;
-use groundhog_reports::{CutTotal, Exit, Failure, ScenarioFacts, Totals, count, counted};
+use groundhog_reports::{Exit, Failure, ScenarioFacts, Totals, count, counted};
 use groundhog_sim::explore::shrink::ShrinkError;
 use groundhog_sim::outcome::{Cut, LastPoll, Violation};
 use serde::{Deserialize, Serialize};
@@ -25,21 +29,28 @@ pub fn also_broke(failure: Failure, also: &[&str], explanation: Option<&Explanat
     if also.is_empty() { failure } else { failure.detail("also violated", text::first_of(&also, 2)) }
 }
 
-/// The failures of one target other than violations: plans that cannot be run, nondeterminism, and runs that
-/// were cut short. If the monitor `stopped` all runs, the caller reports that once, so those runs are
+/// The failures of one scenario or plan other than violations: plans that cannot be run, nondeterminism, and
+/// runs that ended early. `repeat` returns the command for a seed.
+///
+/// If the monitor stopped all runs (`all_stopped`), the caller reports that once, so the stopped runs are
 /// omitted.
-pub fn of_target(results: &TargetResults, stopped: bool, repeat: &dyn Fn(u64) -> String) -> Vec<Failure> {
-    let first = results.failed.iter().chain(&results.differs);
-    let first = first.map(|(seed, failure)| failure.clone().repeat(repeat(*seed)));
-    let is_reported =
-        |cut: &&CutTotal| !stopped || matches!(cut.first, Cut::Polls { .. } | Cut::Livelock { .. });
-    let cuts = results.totals.cuts.values().filter(is_reported);
-    first.chain(cuts.map(|cut| of_cut(&cut.first, &results.totals).repeat(repeat(cut.first_seed)))).collect()
+pub fn of_target(results: &TargetResults, all_stopped: bool, repeat: &dyn Fn(u64) -> String) -> Vec<Failure> {
+    let mut failures = Vec::new();
+    for (seed, failure) in results.failed.iter().chain(&results.differs) {
+        failures.push(failure.clone().repeat(repeat(*seed)));
+    }
+    for cut in results.totals.cuts.values() {
+        let hit_own_limit = matches!(cut.first, Cut::Polls { .. } | Cut::Livelock { .. });
+        if hit_own_limit || !all_stopped {
+            failures.push(of_cut(&cut.first, &results.totals).repeat(repeat(cut.first_seed)));
+        }
+    }
+    failures
 }
 
 /// The failure for a run that did not finish.
 pub fn of_cut(cut: &Cut, Totals { scenario, .. }: &Totals) -> Failure {
-    let (what, saw, last) = match cut {
+    let (subject, description, last_poll) = match cut {
         Cut::Polls { limit, last } => ("polls", format!("more than {} polls", count(*limit)), last),
         Cut::Livelock { limit, last } => {
             ("livelock", format!("{} polls without advancing simulated time", count(*limit)), last)
@@ -47,31 +58,32 @@ pub fn of_cut(cut: &Cut, Totals { scenario, .. }: &Totals) -> Failure {
         // The reason for the stop is reported once for all runs.
         _ => ("interrupted", "a run was stopped".to_owned(), &None),
     };
-    let failure = Failure::new(Exit::Incomplete, what, format!("{scenario}: {saw}"));
-    let Some(LastPoll { node, life, task }) = last else { return failure };
-    failure.detail("node", format!("{}, boot {}", node.0, life.0)).detail("task", task)
+    let failure = Failure::new(Exit::Incomplete, subject, format!("{scenario}: {description}"));
+    let Some(LastPoll { node, life: boot, task }) = last_poll else { return failure };
+    failure.detail("node", format!("{}, boot {}", node.0, boot.0)).detail("task", task)
 }
 
 /// The failure for runs that violated no invariant but delivered no message.
 pub fn unchecked(totals: &Totals) -> Option<Failure> {
-    let saw = if totals.arrived == 0 {
+    let description = if totals.arrived == 0 {
         "no message arrived at any node"
     } else {
         "messages arrived, but none was delivered; -v shows why"
     };
-    let failure = || Failure::new(Exit::NothingChecked, &totals.scenario, saw);
+    let failure = || Failure::new(Exit::NothingChecked, &totals.scenario, description);
     (totals.seeds > 0 && totals.exit() == Exit::NothingChecked).then(failure)
 }
 
-/// Coverage points that the seeds of a scenario did not reach often enough.
-pub fn uncovered(scenario: &ScenarioFacts, whole: &str) -> Vec<Failure> {
+/// One failure for each coverage point that the seeds of a scenario did not reach often enough.
+pub fn uncovered(scenario: &ScenarioFacts, repeat_command: &str) -> Vec<Failure> {
     let failure = |point: &groundhog_reports::PointRate<'_>| {
-        let (reached, seeds, due) = (count(point.reached), counted(point.seeds, "seed"), count(point.due));
-        let saw = format!(
-            "reached {reached} times in {seeds} of {}; the target is {due}",
-            scenario.totals.scenario
-        );
-        Failure::new(Exit::Uncovered, format!("coverage point {}", point.id), saw).repeat(whole)
+        let reached = count(point.reached);
+        let seeds = counted(point.seeds, "seed");
+        let required = count(point.due);
+        let name = &scenario.totals.scenario;
+        let description = format!("reached {reached} times in {seeds} of {name}; the target is {required}");
+        Failure::new(Exit::Uncovered, format!("coverage point {}", point.id), description)
+            .repeat(repeat_command)
     };
     scenario.missed().iter().map(failure).collect()
 }
@@ -81,6 +93,7 @@ pub fn uncovered(scenario: &ScenarioFacts, whole: &str) -> Vec<Failure> {
 #[serde(bound(deserialize = "'de: 'static"))]
 pub enum ShrinkResult {
     Case {
+        /// A one-line summary of the minimal case's size and of the time that shrinking took.
         words: String,
         violation: Violation,
         /// The plan file, or `None` if it could not be written. `words` then includes the error.
@@ -95,9 +108,10 @@ pub enum ShrinkResult {
 }
 
 impl ShrinkResult {
-    /// Writes a shrunk plan to `folder`.
+    /// Converts the shrinker's result, and writes the minimal case to `folder` if there is one.
     pub fn of(shrunk: Result<ShrunkPlan, ShrinkError>, folder: &Path) -> Self {
         match shrunk {
+            // The size is unchanged, and the search did not finish.
             Ok(minimal) if minimal.shrunk.from == minimal.shrunk.to && !minimal.shrunk.one_minimal => {
                 Self::No("time ran out before the plan could be shrunk".to_owned())
             }
@@ -135,6 +149,8 @@ impl ShrinkResult {
                 if let Some(path) = path {
                     let path = path.display().to_string();
                     if is_new {
+                        // `keep` is the command that saves the case. Outside Groundhog's repository it needs
+                        // a folder.
                         let add = command(["corpus", "add", &path, "--reason", "WHAT IT SHOWS"]);
                         let corpus = if repository_folder().is_none() { " --corpus corpus" } else { "" };
                         failure.keep = Some(with_program(add + corpus));

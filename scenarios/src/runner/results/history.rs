@@ -1,4 +1,7 @@
 //! Appends a nightly run to the history and writes the trend report.
+//!
+//! The history is the file of `--history`, with one entry (a [`NightlyRun`]) per run. The trend report is an
+//! HTML report of all its entries.
 
 use super::history_file::{Entry, HistoryWriter};
 use super::{Results, State, report::ReportContents};
@@ -22,13 +25,16 @@ pub struct HistoryTarget {
 
 /// Rejects a history inside `out`, whose files are archived when the next run starts.
 pub fn check_location(file: Option<&Path>, out: &Path) -> Result<()> {
-    let Some(file) = file.filter(|file| is_within(folder_of(file), out)) else { return Ok(()) };
-    let what = format!(
+    let Some(file) = file else { return Ok(()) };
+    if !is_within(folder_of(file), out) {
+        return Ok(());
+    }
+    let problem = format!(
         "--history {} is inside {}, whose files are archived at each run",
         file.display(),
         out.display()
     );
-    Err(format!("{what}; use a different location").into())
+    Err(format!("{problem}; use a different location").into())
 }
 
 /// Checks at the start of a run that its entry can be added at the end. `out` must exist.
@@ -39,8 +45,8 @@ pub fn check(file: Option<&Path>, out: &Path) -> Result<()> {
 }
 
 impl Results<'_> {
-    /// Writes the HTML report of all nightly runs, then appends this run to the history. The entry comes last because it cannot be
-    /// corrected afterwards, and any other failed write changes its verdict.
+    /// Writes the HTML report of all nightly runs, then appends this run to the history. The entry comes last
+    /// because it cannot be corrected afterwards, and any other failed write changes its verdict.
     pub(super) fn append_to_history(
         &self,
         target: &HistoryTarget,
@@ -48,12 +54,13 @@ impl Results<'_> {
         write_errors: &mut WriteErrors,
     ) {
         let Some(writer) = write_errors.record(HistoryWriter::open(&target.file)) else { return };
+        // The entry is built twice, because a failure to write the trend report changes its verdict.
         let new_entry = |write_errors: &WriteErrors| {
             let mut contents = self.contents(state);
             write_errors.amend(&mut contents.failures);
             let entry = self.history_entry(&contents);
             let is_skipped = target.skips_duplicate && writer.history.contains(&entry.night);
-            (!is_skipped).then_some(entry)
+            if is_skipped { None } else { Some(entry) }
         };
         if let Some(folder) = &self.out {
             let mut history = writer.history.clone();
@@ -72,6 +79,7 @@ impl Results<'_> {
     }
 
     fn history_entry(&self, ReportContents { scenarios, failures, .. }: &ReportContents) -> Entry {
+        // A later run on the same day starts after the highest seed that this one used.
         let mut next_seed =
             self.tally().by_target.iter().map(|target_results| target_results.next_seed).max().unwrap_or(0);
         let extra = self.extra();
@@ -81,18 +89,19 @@ impl Results<'_> {
         {
             next_seed = next_seed.max(shard_set.spec.first_seed.saturating_add(extra.random.runs));
         }
-        let real = self.ran(&extra);
-        let night = NightlyRun {
+        let real_time = self.run_time(&extra);
+        let nightly_run = NightlyRun {
             at: jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
             commit: self.shard_set.as_ref().and_then(|shard_set| shard_set.spec.commit.clone()),
             next_seed,
-            real_ms: u64::try_from(real.as_millis()).unwrap_or(u64::MAX),
+            real_ms: u64::try_from(real_time.as_millis()).unwrap_or(u64::MAX),
             detected_after: extra.detected_after.clone(),
             ..NightlyRun::default()
         };
         let backlog = extra.backlog.clone();
         drop(extra);
-        let mut night = night.of(scenarios, failures, exit(failures));
+        // `of` fills in the results of the scenarios, the failures and the verdict.
+        let mut night = nightly_run.of(scenarios, failures, exit(failures));
         for bug in self.bugs {
             night.failures.iter_mut().for_each(|failure| failure.add_bug(bug.id()));
         }

@@ -1,6 +1,7 @@
 //! The history file: one line of JSON per nightly run.
 //!
-//! Writers hold a lock and only append. An entry that a crash truncated stays in the file, and readers skip it.
+//! Writers hold a lock and only append. An entry that a crash truncated stays in the file, and readers skip
+//! it.
 
 use crate::runner::backlog::Backlog;
 use crate::support::print::text;
@@ -31,7 +32,8 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Whether this entry continues an incomplete attempt, whose seeds would otherwise be counted twice.
+    /// Whether this entry continues the incomplete attempt `earlier`, and so replaces it. Its seeds would
+    /// otherwise be counted twice.
     fn supersedes(&self, earlier: &Self) -> bool {
         self.run_id.is_some()
             && self.run_id == earlier.run_id
@@ -74,6 +76,8 @@ impl History {
             }
             // After a power failure, the unwritten end of a file can read as zeros.
             let line = line.trim_end_matches('\0');
+            // A fragment shorter than `ENTRY_START` counts only if earlier entries show that this is a
+            // history.
             let starts_like_entry = line.starts_with(ENTRY_START)
                 || (!history.entries.is_empty() && ENTRY_START.starts_with(line));
             match serde_json::from_str(line) {
@@ -133,8 +137,11 @@ fn reject_special_file(path: &Path) -> io::Result<()> {
 pub struct HistoryWriter {
     path: PathBuf,
     file: File,
+    /// The encoding of the existing content, which new entries follow.
     format: TextFormat,
+    /// False on a file system without locks.
     is_locked: bool,
+    /// Whether the file ends in the middle of a line.
     needs_newline: bool,
     /// The content at the time of locking.
     pub history: History,
@@ -170,14 +177,16 @@ impl HistoryWriter {
     /// Appends an entry and flushes it to disk.
     ///
     /// # Errors
-    /// Fails if the write or the flush fails. The entry is then removed, because its verdict no longer matches the exit code.
+    /// Fails if the write or the flush fails. The entry is then removed, because its verdict no longer
+    /// matches the exit code.
     pub fn append(mut self, entry: &Entry) -> Result<(), String> {
         let separator = if self.needs_newline { "\n" } else { "" };
         let line = format!("{separator}{}\n", serde_json::to_string(entry).expect("all keys are strings"));
-        let length = self.file.metadata().map_err(error_with_path(&self.path))?.len();
+        let length_before = self.file.metadata().map_err(error_with_path(&self.path))?.len();
         let written = self.file.write_all(&self.format.encode(&line)).and_then(|()| self.file.sync_all());
+        // Without the lock, truncating could remove another writer's entry.
         if written.is_err() && self.is_locked {
-            let _ = self.file.set_len(length);
+            let _ = self.file.set_len(length_before);
         }
         written.map_err(error_with_path(&self.path))
     }
@@ -187,6 +196,8 @@ impl HistoryWriter {
 mod tests {
     use super::*;
 
+    /// An attempt at the same run as all other test entries. Tests identify it by `next_seed`. Its commit has
+    /// a multi-byte character and escapes, which truncation can split.
     fn entry(verdict: &str, next_seed: u64) -> Entry {
         let night = NightlyRun {
             commit: Some("é\"\u{1}".into()),
@@ -220,8 +231,8 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         let append = |_, _: &u64| {
             let writer = HistoryWriter::open(file.path()).unwrap();
-            let seen = writer.history.entries.len() as u64;
-            writer.append(&entry("PASSED", seen)).unwrap();
+            let earlier_entries = writer.history.entries.len() as u64;
+            writer.append(&entry("PASSED", earlier_entries)).unwrap();
         };
         crate::runner::campaign::pool::run(8, 0..64, append, |_, ()| ());
         assert_eq!(next_seeds(History::read(file.path()).unwrap()), Vec::from_iter(0..64));
@@ -233,12 +244,14 @@ mod tests {
         for (verdict, next_seed) in [("INCOMPLETE", 1), ("FAILED", 2), ("INCOMPLETE", 9), ("PASSED", 3)] {
             history.push(entry(verdict, next_seed));
         }
+        // Entry 2 replaces the incomplete 1, and stays because it failed. Entry 3 did not get as far as 9.
         assert_eq!(next_seeds(history), [2, 9, 3]);
     }
 
     #[test]
     fn entries_are_appended_in_the_encoding_of_the_file() {
         let file = tempfile::NamedTempFile::new().unwrap();
+        // The byte order mark of UTF-16.
         fs::write(&file, b"\xff\xfe").unwrap();
         for seed in [1, 2] {
             HistoryWriter::open(file.path()).unwrap().append(&entry("PASSED", seed)).unwrap();

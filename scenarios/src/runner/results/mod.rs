@@ -1,7 +1,13 @@
 //! Collects the results of a command and writes them to the terminal and to files.
 //!
-//! Every output agrees with the exit code. Findings are written as they occur, so a killed command leaves its failures
-//! and an INCOMPLETE summary.
+//! Every output agrees with the exit code. Findings are written as they occur, so a killed command leaves its
+//! failures and an INCOMPLETE summary.
+//!
+//! The submodules add methods to [`Results`], and share these terms:
+//!
+//! - A *target* is a scenario or plan, identified by its index in [`Results::targets`].
+//! - A *cause* is a group of failing runs that probably show the same bug. Each is shrunk and reported once.
+//! - A [`Part`] is the result of a phase other than the seeds, such as the regression cases.
 
 pub mod causes;
 pub mod failures;
@@ -64,6 +70,9 @@ pub struct SummaryOptions {
 /// Returns the command that repeats one seed of one target.
 type Repeat<'a> = &'a (dyn Fn(usize, u64) -> String + Sync);
 
+/// Identifies a violation by its target, seed and invariant.
+type ViolationKey = (usize, u64, &'static str);
+
 /// The results of a command in progress.
 pub struct Results<'a> {
     pub targets: &'a [Target],
@@ -82,7 +91,9 @@ pub struct Results<'a> {
     pub shard_set: Option<ShardSet>,
     /// The history to which a nightly run is appended at the end.
     pub history: Option<HistoryTarget>,
+    /// When the command started.
     pub began: Instant,
+    /// The results of the seeds.
     pub tally: Mutex<Tally>,
     pub extra: Mutex<ExtraResults>,
     /// Serialises writes. True once the final report has been written.
@@ -92,28 +103,32 @@ pub struct Results<'a> {
 /// Results other than the seed tally.
 #[derive(Default)]
 pub struct ExtraResults {
+    /// The finished phases other than the seeds.
     parts: Vec<Part>,
     /// The failures of those parts.
     failures: Vec<Failure>,
+    /// The result of shrinking each cause.
     minimal: MinimalCases,
-    /// What an external program lost, by target, seed and invariant.
-    diagnoses: BTreeMap<(usize, u64, &'static str), Details>,
-    /// Explanations of the runs that have no minimal case, by target, seed and invariant.
-    explanations: BTreeMap<(usize, u64, &'static str), Explanation>,
+    /// What an external program lost in the crashes before each violation.
+    diagnoses: BTreeMap<ViolationKey, Details>,
+    /// Explanations of the violations that have no minimal case.
+    explanations: BTreeMap<ViolationKey, Explanation>,
+    /// The results of the random-settings phase.
     random: RandomTally,
+    /// The work that this run had no time for.
     backlog: Backlog,
     /// After how many seeds each injected bug was detected.
     detected_after: BTreeMap<String, u64>,
     /// The duration of all runs, excluding shrinking.
-    ran: Option<Duration>,
+    run_time: Option<Duration>,
     /// The time spent before this run was resumed.
-    ran_before: Duration,
+    run_time_before_resume: Duration,
     /// The locked output folders of failing seeds.
     locked_folders: BTreeMap<PathBuf, RunFolder>,
     /// The trace of the only run, unless it has too many events.
     trace: Option<String>,
     /// The HTML report of each failing run, by target and seed.
-    pages: BTreeMap<(usize, u64), PathBuf>,
+    report_paths: BTreeMap<(usize, u64), PathBuf>,
     last_write: LastWrite,
     write_errors: WriteErrors,
 }
@@ -128,6 +143,7 @@ struct LastWrite {
     at: Option<Instant>,
 }
 
+/// How far the command has got when its results are written.
 #[derive(Clone, Copy)]
 enum State<'r> {
     Running,
@@ -144,6 +160,7 @@ impl ExtraResults {
         self.failures.dedup();
     }
 
+    /// The result of shrinking `cause`, if that has been tried.
     fn minimal(&self, cause: &Cause) -> Option<&ShrinkResult> {
         self.minimal.get(&cause.key()).map(|(.., minimal)| minimal)
     }
@@ -210,8 +227,8 @@ impl<'a> Results<'a> {
     }
 
     /// Whether a phase other than the seeds, such as the regression cases, has finished.
-    pub fn has_part(&self, what: &str) -> bool {
-        self.extra().parts.iter().any(|part| part.what == what)
+    pub fn has_part(&self, phase: &str) -> bool {
+        self.extra().parts.iter().any(|part| part.what == phase)
     }
 
     /// Records a finished phase and its failures.
@@ -219,6 +236,7 @@ impl<'a> Results<'a> {
         let mut extra = self.extra();
         extra.parts.push(part);
         extra.add_failures(failures);
+        // Make an interim write due at once.
         extra.last_write.at = None;
         drop(extra);
         self.write_so_far();
@@ -234,21 +252,26 @@ impl<'a> Results<'a> {
         self.extra().detected_after.insert(bug.to_owned(), seeds);
     }
 
+    /// Records the phase of the regression cases, including those that were skipped.
     pub fn add_corpus(&self, corpus_results: CorpusResults) {
-        let why = if signals::is_interrupted() { "interrupted before" } else { "time ran out before" };
-        let left =
-            (!corpus_results.left.is_empty()).then(|| corpus::left(corpus_results.left.len() as u64, why));
-        self.set_skipped(corpus::PART, corpus_results.left.clone(), corpus_results.part().of as usize);
-        self.add_part(corpus_results.part(), corpus_results.failures.into_iter().chain(left).collect());
+        let part = corpus_results.part();
+        let CorpusResults { left: skipped, mut failures, .. } = corpus_results;
+        if !skipped.is_empty() {
+            let why = if signals::is_interrupted() { "interrupted before" } else { "time ran out before" };
+            failures.push(corpus::left(skipped.len() as u64, why));
+        }
+        let total_cases = part.of as usize;
+        self.set_skipped(corpus::PART, skipped, total_cases);
+        self.add_part(part, failures);
     }
 
     /// Stops the clock, so that the reported duration excludes shrinking.
     pub fn runs_are_done(&self) {
-        self.extra().ran = Some(self.began.elapsed());
+        self.extra().run_time = Some(self.began.elapsed());
     }
 
     /// The real time spent on runs so far.
-    fn ran(&self, extra: &ExtraResults) -> Duration {
-        extra.ran.unwrap_or_else(|| extra.ran_before + self.began.elapsed())
+    fn run_time(&self, extra: &ExtraResults) -> Duration {
+        extra.run_time.unwrap_or_else(|| extra.run_time_before_resume + self.began.elapsed())
     }
 }

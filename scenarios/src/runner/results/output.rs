@@ -1,4 +1,8 @@
 //! Writes interim and final results to the output folder, and prints the final ones.
+//!
+//! Interim writes keep the folder useful if the command is killed. They happen for each new *cause* (a group
+//! of failing runs that probably show the same bug), and otherwise at limited intervals. The final write
+//! makes sure that no file claims a better verdict than the exit code.
 
 use super::report::ReportContents;
 use super::{LastWrite, Results, State};
@@ -20,7 +24,8 @@ const WRITE_EVERY: Duration = Duration::from_secs(5);
 const SAVE_EVERY: Duration = Duration::from_secs(10);
 
 impl Results<'_> {
-    /// Whether failures are written to disk. Rerunning a minimal case writes them only to an explicit output folder.
+    /// Whether failures are written to disk. Rerunning a minimal case writes them only to an explicit output
+    /// folder.
     pub(super) fn writes_failures(&self) -> bool {
         self.out.is_some() || self.minimal_case_invariant().is_none()
     }
@@ -41,7 +46,8 @@ impl Results<'_> {
         Ok(path)
     }
 
-    /// Writes the plans of new causes and an interim summary. Write errors are left for the final write to report.
+    /// Writes the plans of new causes and an interim summary. Write errors are left for the final write to
+    /// report.
     pub fn write_so_far(&self) {
         if !self.writes_failures() {
             return;
@@ -50,9 +56,11 @@ impl Results<'_> {
         let failed_seeds = self.tally().failed();
         let mut extra = self.extra();
         let last_write = extra.last_write;
-        let is_due = last_write.at.is_none_or(|at| {
-            (failed_seeds > last_write.failed_seeds && at.elapsed() >= WRITE_EVERY)
-                || (self.is_nightly() && at.elapsed() >= SAVE_EVERY)
+        let has_new_failures = failed_seeds > last_write.failed_seeds;
+        let is_due = last_write.at.is_none_or(|written_at| {
+            let is_summary_due = has_new_failures && written_at.elapsed() >= WRITE_EVERY;
+            let is_checkpoint_due = self.is_nightly() && written_at.elapsed() >= SAVE_EVERY;
+            is_summary_due || is_checkpoint_due
         });
         if causes.len() == last_write.causes && !is_due {
             return;
@@ -60,7 +68,9 @@ impl Results<'_> {
         extra.last_write = LastWrite { causes: causes.len(), failed_seeds, at: Some(Instant::now()) };
         drop(extra);
         for plan in causes.iter().map(|cause| self.plan(cause)) {
-            if let Some(folder) = self.folder(&plan).ok().filter(|folder| !folder.join(PLAN).exists()) {
+            if let Ok(folder) = self.folder(&plan)
+                && !folder.join(PLAN).exists()
+            {
                 let _ = write_files(&folder, &[(PLAN.to_owned(), plan.to_json())]);
             }
         }
@@ -87,7 +97,7 @@ impl Results<'_> {
         Ok(Some(path))
     }
 
-    /// Writes and prints the final results.
+    /// Writes and prints the final results. `stopped` is the reason if the runs were stopped early.
     pub fn finish(&self, stopped: Option<&Reason>) -> Exit {
         let state = stopped.map_or(State::Done, State::Stopped);
         let mut write_errors = std::mem::take(&mut self.extra().write_errors);
@@ -97,7 +107,13 @@ impl Results<'_> {
             let failures = self.contents(state).failures;
             if self.out.is_some() || (self.writes_failures() && exit(&failures).is_failed()) {
                 let trace = self.extra().trace.take();
-                write_errors.record(self.write_run_report((plan, outcome), 0, failures, trace.as_deref()));
+                let target = 0;
+                write_errors.record(self.write_run_report(
+                    (plan, outcome),
+                    target,
+                    failures,
+                    trace.as_deref(),
+                ));
             }
         } else {
             report_path = write_errors.record(self.write(state)).flatten();
@@ -105,12 +121,16 @@ impl Results<'_> {
         if let Some(history) = &self.history {
             self.append_to_history(history, state, &mut write_errors);
         }
+
+        // A write error fails a command that would pass, and the files written so far must then say so too.
         let mut contents = self.contents(state);
         let written_exit = exit(&contents.failures);
         write_errors.append_to(&mut contents.failures);
         if exit(&contents.failures) != written_exit {
             self.correct_verdict(&contents);
         }
+
+        // The report of a single run shows that run, and the command that repeats its seed.
         let mut report = self.report(&contents);
         let repeat = single_run.as_ref().map(|(plan, _)| (self.repeat)(0, plan.seed));
         report.run = single_run.as_ref().map(|(plan, outcome)| (plan, outcome));
@@ -127,13 +147,14 @@ impl Results<'_> {
     fn correct_verdict(&self, contents: &ReportContents) {
         let Some(folder) = &self.out else { return };
         // Written like an interim report, without histograms: they hold no verdict, and the disk may be full.
-        if write(folder.path(), &self.report(contents), true).is_err() {
+        let is_interim = true;
+        if write(folder.path(), &self.report(contents), is_interim).is_err() {
             folder.mark_stale();
         }
     }
 
-    /// Writes and prints the results so far. The monitor calls this before it exits the process because a run ignores a
-    /// stop request.
+    /// Writes and prints the results so far. The monitor calls this before it exits the process because a run
+    /// ignores a stop request.
     pub fn finish_early(&self, monitor: &Monitor) -> Exit {
         self.finish(Some(&monitor.reason().unwrap_or(Reason::Stuck)))
     }

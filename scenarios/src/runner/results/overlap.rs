@@ -2,17 +2,21 @@
 
 use std::collections::BTreeSet;
 
-/// Groups items that violate a common invariant, directly or through other items. Keeps the order within a group, and
-/// orders the groups by their first item.
+/// Groups items that violate a common invariant, directly or through other items. Keeps the order within a
+/// group, and orders the groups by their first item.
 pub fn groups<T>(items: Vec<T>, invariants: impl Fn(&T) -> BTreeSet<&'static str>) -> Vec<Vec<T>> {
-    let sets: Vec<_> = items.iter().map(invariants).collect();
-    // Each item's group is identified by its first item.
+    let violated: Vec<_> = items.iter().map(invariants).collect();
+    // Each item's group is identified by its leader, the index of the group's first item. If two items
+    // overlap, the group with the later leader joins the other.
     let mut leaders: Vec<usize> = (0..items.len()).collect();
-    for later in 0..sets.len() {
-        for earlier in (0..later).filter(|earlier| !sets[*earlier].is_disjoint(&sets[later])) {
-            let kept = leaders[earlier].min(leaders[later]);
-            let merged = leaders[earlier].max(leaders[later]);
-            leaders.iter_mut().filter(|leader| **leader == merged).for_each(|leader| *leader = kept);
+    for later in 0..violated.len() {
+        for earlier in (0..later).filter(|earlier| !violated[*earlier].is_disjoint(&violated[later])) {
+            let kept_leader = leaders[earlier].min(leaders[later]);
+            let replaced_leader = leaders[earlier].max(leaders[later]);
+            leaders
+                .iter_mut()
+                .filter(|leader| **leader == replaced_leader)
+                .for_each(|leader| *leader = kept_leader);
         }
     }
     let mut groups: Vec<Vec<T>> = items.iter().map(|_| Vec::new()).collect();

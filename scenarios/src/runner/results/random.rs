@@ -1,4 +1,7 @@
 //! The tally of the random-settings phase within the results of a nightly run.
+//!
+//! The phase runs scenarios with random legal values for their keys, and its [`RandomTally`] counts those
+//! runs by result.
 
 use super::Results;
 use crate::runner::random_settings::RandomTally;
@@ -10,14 +13,15 @@ use std::path::Path;
 const FILE: &str = "random-settings.json";
 
 impl Results<'_> {
-    /// Reads or updates the tally.
+    /// Calls `access` with the tally, while holding its lock.
     pub fn with_random<T>(&self, access: impl FnOnce(&mut RandomTally) -> T) -> T {
         access(&mut self.extra().random)
     }
 
     /// Writes the tally, if the phase ran.
     pub(super) fn write_random_settings_tally(&self, folder: &Path) -> Result<(), ReportError> {
-        if let Some(json) = self.with_random(|tally| (tally.runs > 0).then(|| text::as_json(tally))) {
+        let json = self.with_random(|tally| if tally.runs > 0 { Some(text::as_json(tally)) } else { None });
+        if let Some(json) = json {
             write_files(folder, &[(FILE.to_owned(), json)])?;
         }
         Ok(())

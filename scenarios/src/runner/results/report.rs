@@ -1,13 +1,18 @@
 //! Builds the one `Report` from which all outputs are rendered.
+//!
+//! Most of the work is listing the command's failures. A *target* is the index of a scenario or plan, and a
+//! [`Cause`] is a group of failing runs that probably show the same bug. `self.whole` is the command line
+//! that repeats all runs, and `self.repeat` returns the one for a single seed.
 
 use super::causes::Cause;
 use super::failures::{self, ShrinkResult};
 use super::run_identity::ShardSet;
 use super::{ExtraResults, Results, State};
 use crate::runner::campaign::monitor::Reason;
-use crate::runner::campaign::tally::{Tally, TargetResults};
+use crate::runner::campaign::tally::Tally;
 use crate::runner::seed_list::Shard;
 use crate::support::names;
+use crate::support::target::Target;
 use groundhog_reports::{Exit, Failure, Part, Report, ScenarioFacts, Totals, count, counted, exit, first_of};
 
 /// With fewer seeds, a missed coverage target may be chance.
@@ -22,35 +27,42 @@ pub(super) struct ReportContents {
 }
 
 impl Results<'_> {
-    /// The results of each scenario. Coverage targets apply only to unmodified scenarios.
+    /// The results of each scenario that has run a seed, or should have in these shards.
     fn scenarios(&self, state: State<'_>) -> Vec<ScenarioFacts> {
-        let scenario = |(index, target_results): (usize, &TargetResults)| {
-            let target = &self.targets[index];
-            let not_judged = [
-                (!target.pristine, "targets not checked: the scenario differs from the catalogue"),
-                (!self.bugs.is_empty(), "targets not checked: an injected bug is enabled"),
-                (!matches!(state, State::Done), "targets not checked: the runs were stopped"),
-                (
-                    target_results.totals.seeds < SEEDS_FOR_COVERAGE,
-                    "targets not checked: fewer than 200 seeds",
-                ),
-            ];
-            let not_judged =
-                not_judged.into_iter().find(|(applies, _)| *applies).map(|(_, why)| why.to_owned());
-            let mut coverage = names::coverage_due(&target_results.totals.scenario);
-            if !target_results.totals.swarm.is_empty() {
-                for (point, due) in &mut coverage {
-                    *due = names::swarm_target(point).unwrap_or(*due);
-                }
+        let tally = self.tally();
+        let mut scenarios = Vec::new();
+        for (index, target_results) in tally.by_target.iter().enumerate() {
+            if target_results.totals.seeds > 0 || self.has_first_seed(index) {
+                scenarios.push(self.scenario_facts(&self.targets[index], &target_results.totals, state));
             }
-            let totals =
-                Totals { may_rise_percent: target.may_rise_percent(), ..target_results.totals.clone() };
-            ScenarioFacts { totals, coverage, not_judged }
+        }
+        scenarios
+    }
+
+    /// The totals of one scenario with its coverage targets, which apply only to enough complete runs of an
+    /// unmodified scenario.
+    fn scenario_facts(&self, target: &Target, totals: &Totals, state: State<'_>) -> ScenarioFacts {
+        let why_not_judged = if !target.pristine {
+            Some("targets not checked: the scenario differs from the catalogue")
+        } else if !self.bugs.is_empty() {
+            Some("targets not checked: an injected bug is enabled")
+        } else if !matches!(state, State::Done) {
+            Some("targets not checked: the runs were stopped")
+        } else if totals.seeds < SEEDS_FOR_COVERAGE {
+            Some("targets not checked: fewer than 200 seeds")
+        } else {
+            None
         };
-        let is_reported = |(index, target_results): &(usize, &TargetResults)| {
-            target_results.totals.seeds > 0 || self.has_first_seed(*index)
-        };
-        self.tally().by_target.iter().enumerate().filter(is_reported).map(scenario).collect()
+        // The minimum count of each coverage point per 1,000 seeds. Swarm testing turns faults off in some
+        // seeds, so a point can have a separate minimum for it.
+        let mut coverage = names::coverage_due(&totals.scenario);
+        if !totals.swarm.is_empty() {
+            for (point, minimum) in &mut coverage {
+                *minimum = names::swarm_target(point).unwrap_or(*minimum);
+            }
+        }
+        let totals = Totals { may_rise_percent: target.may_rise_percent(), ..totals.clone() };
+        ScenarioFacts { totals, coverage, not_judged: why_not_judged.map(str::to_owned) }
     }
 
     /// Whether the first seed of a target belongs to these shards. Always true outside a nightly run.
@@ -59,7 +71,9 @@ impl Results<'_> {
         shards.iter().any(|number| Shard { number: *number, of: *shard_count }.has(target))
     }
 
-    /// The ceilings that would have tolerated the deviations behind a cause. Its minimal case has fewer occurrences.
+    /// The `deviations.NAME=N` settings under which the runs of a cause would pass. A *ceiling* limits how
+    /// often a tolerated deviation may occur in a run. The counts come from the original runs, because the
+    /// minimal case has fewer occurrences.
     fn sufficient_ceilings(&self, cause: &Cause, tally: &Tally) -> Vec<String> {
         let mut ceilings = Vec::new();
         // An exceeded ceiling belongs to no node. No ceiling would excuse any other violation.
@@ -67,11 +81,11 @@ impl Results<'_> {
             return ceilings;
         }
         for deviation in &self.targets[cause.target].protection().vocabulary().deviations {
-            if let Some(used) = tally.by_target[cause.target].totals.deviations.get(deviation.id)
-                && used.ceiling.is_some_and(|ceiling| used.most > ceiling)
+            if let Some(occurrences) = tally.by_target[cause.target].totals.deviations.get(deviation.id)
+                && occurrences.ceiling.is_some_and(|ceiling| occurrences.most > ceiling)
                 && deviation.invariants.contains(&cause.invariant)
             {
-                ceilings.push(format!("deviations.{}={}", deviation.id, used.most));
+                ceilings.push(format!("deviations.{}={}", deviation.id, occurrences.most));
             }
         }
         ceilings
@@ -87,8 +101,8 @@ impl Results<'_> {
         if let Some(details) = extra.diagnoses.get(&(cause.target, cause.seed, cause.invariant)) {
             failure.details.extend_from_slice(details);
         }
-        let unshrunk = extra.explanations.get(&(cause.target, cause.seed, cause.invariant));
-        if let Some(explanation) = unshrunk {
+        let unshrunk_explanation = extra.explanations.get(&(cause.target, cause.seed, cause.invariant));
+        if let Some(explanation) = unshrunk_explanation {
             failure = explanation.add_to(failure);
         }
         if let Some(minimal) = extra.minimal(cause) {
@@ -101,16 +115,19 @@ impl Results<'_> {
             let seeds = format!("{} of {}; showing seed {}", count(cause.seeds), count(runs), cause.seed);
             failure = failure.detail("in seeds", seeds);
         }
-        let page = extra.pages.get(&(cause.target, cause.seed));
-        let see = page.map(|page| page.display().to_string());
-        let explanation = unshrunk.or_else(|| extra.minimal(cause)?.explanation());
-        Failure { see, ..failures::also_broke(failure, &cause.also, explanation) }
+        let report_path = extra.report_paths.get(&(cause.target, cause.seed));
+        let report_path = report_path.map(|path| path.display().to_string());
+        let explanation = unshrunk_explanation.or_else(|| extra.minimal(cause)?.explanation());
+        Failure { see: report_path, ..failures::also_broke(failure, &cause.also, explanation) }
     }
 
     /// All failures of the command.
     fn failures(&self, scenarios: &[ScenarioFacts], state: State<'_>) -> Vec<Failure> {
-        let (causes, tally, extra) = (self.causes(), self.tally(), self.extra());
-        let (runs, by_target) = (tally.runs(), &tally.by_target);
+        let causes = self.causes();
+        let tally = self.tally();
+        let extra = self.extra();
+        let runs = tally.runs();
+        let by_target = &tally.by_target;
         let mut failures = Vec::new();
         for cause in causes {
             if let Some(ShrinkResult::Flaky(flaky)) = extra.minimal(&cause) {
@@ -126,26 +143,21 @@ impl Results<'_> {
         failures.extend(scenarios.iter().flat_map(|scenario| failures::uncovered(scenario, &self.whole)));
         failures.extend(extra.failures.iter().cloned());
         failures.extend(extra.random.failures());
-        let is_left = |(target, target_results): &(usize, &TargetResults)| {
-            self.has_first_seed(*target)
-                && target_results.totals.seeds == 0
-                && target_results.failed.is_none()
-        };
-        let without = by_target.iter().enumerate().filter(is_left);
-        let without: Vec<&str> =
-            without.map(|(_, target_results)| target_results.totals.scenario.as_str()).collect();
-        if runs > 0 && !without.is_empty() && matches!(state, State::Done) {
-            let saw = format!("time ran out before any seed of {}; increase --for", first_of(&without, 3));
-            failures.push(Failure::new(Exit::Incomplete, "seeds", saw).repeat(&self.whole));
+        let not_started = self.scenarios_not_started(&tally);
+        if runs > 0 && !not_started.is_empty() && matches!(state, State::Done) {
+            let names = first_of(&not_started, 3);
+            let description = format!("time ran out before any seed of {names}; increase --for");
+            failures.push(Failure::new(Exit::Incomplete, "seeds", description).repeat(&self.whole));
         }
         // Print this last, because it explains the other incomplete results.
         if let State::Stopped(reason) = state {
             failures.push(self.stopped(reason, &tally));
         }
+        // A command that found no failure passes only if it has checked something.
         if failures.is_empty() && !matches!(state, State::Running) {
             if runs == 0 {
-                let saw = "no seed completed within the time limit";
-                failures.push(Failure::new(Exit::NothingChecked, "seeds", saw).repeat(&self.whole));
+                let description = "no seed completed within the time limit";
+                failures.push(Failure::new(Exit::NothingChecked, "seeds", description).repeat(&self.whole));
             }
             failures.extend(
                 by_target.iter().filter_map(|target_results| failures::unchecked(&target_results.totals)),
@@ -154,15 +166,26 @@ impl Results<'_> {
         failures
     }
 
+    /// The names of the scenarios whose first seed belongs to these shards but did not run.
+    fn scenarios_not_started<'t>(&self, tally: &'t Tally) -> Vec<&'t str> {
+        let mut names = Vec::new();
+        for (target, results) in tally.by_target.iter().enumerate() {
+            if self.has_first_seed(target) && results.totals.seeds == 0 && results.failed.is_none() {
+                names.push(results.totals.scenario.as_str());
+            }
+        }
+        names
+    }
+
     /// The failure that reports why all runs were stopped.
     pub(super) fn stopped(&self, reason: &Reason, tally: &Tally) -> Failure {
-        let (what, saw) =
+        let (subject, description) =
             reason.describe(&counted(tally.runs(), "run"), |target| self.targets[target].scenario_name());
         let repeat = match reason {
             Reason::RunTime { target, seed, .. } => (self.repeat)(*target, *seed),
             _ => self.whole.clone(),
         };
-        Failure::new(Exit::Incomplete, what, saw).repeat(repeat)
+        Failure::new(Exit::Incomplete, subject, description).repeat(repeat)
     }
 
     pub(super) fn contents(&self, state: State<'_>) -> ReportContents {
@@ -175,8 +198,16 @@ impl Results<'_> {
 
     pub(super) fn report<'r>(&'r self, contents: &'r ReportContents) -> Report<'r> {
         let ReportContents { scenarios, parts, failures } = contents;
-        let real = self.ran(&self.extra());
-        let (exit, run, trace) = (exit(failures), None, None);
-        Report { command: &self.whole, real, scenarios, parts, failures, exit, run, trace }
+        let real_time = self.run_time(&self.extra());
+        Report {
+            command: &self.whole,
+            real: real_time,
+            scenarios,
+            parts,
+            failures,
+            exit: exit(failures),
+            run: None,
+            trace: None,
+        }
     }
 }

@@ -1,4 +1,7 @@
 //! Checks the requirements of `run --require` against the seeds of each scenario.
+//!
+//! A requirement is a bound on a metric, such as `undelivered<=0.1%`. Together they form one row of the
+//! report.
 
 use super::Results;
 use crate::support::sizing::metrics::Metrics;
@@ -6,18 +9,20 @@ use crate::support::sizing::requirement::Requirement;
 use groundhog_reports::{Exit, Failure, Part, exit};
 
 impl Results<'_> {
-    /// Adds a failure for each requirement that a scenario misses, and returns a description of each one that is met.
+    /// Adds a failure for each requirement that a scenario misses, and returns a description of each one that
+    /// is met.
     pub fn check_requirements(&self, requirements: &[Requirement]) -> Vec<String> {
         if requirements.is_empty() {
             return Vec::new();
         }
         // A scenario whose runs did not finish has its own failure, and no metrics to judge.
-        let measured: Vec<(String, Metrics)> = (self.tally().by_target.iter())
-            .filter(|target_results| target_results.totals.seeds > 0 && target_results.totals.cuts.is_empty())
-            .map(|target_results| {
-                (target_results.totals.scenario.clone(), Metrics::of(&target_results.totals))
-            })
-            .collect();
+        let mut measured: Vec<(String, Metrics)> = Vec::new();
+        for target_results in &self.tally().by_target {
+            let totals = &target_results.totals;
+            if totals.seeds > 0 && totals.cuts.is_empty() {
+                measured.push((totals.scenario.clone(), Metrics::of(totals)));
+            }
+        }
         if measured.is_empty() {
             return Vec::new();
         }
@@ -25,6 +30,7 @@ impl Results<'_> {
         let mut met = Vec::new();
         let mut failures = Vec::new();
         for requirement in requirements {
+            // Find the metric (`column`) that the requirement names among those that were measured.
             let check = match requirement.resolve(&samples) {
                 Ok(check) => check,
                 Err(why) => {
@@ -46,9 +52,9 @@ impl Results<'_> {
                 }
             }
         }
-        let of = (requirements.len() * measured.len()) as u64;
+        let total = (requirements.len() * measured.len()) as u64;
         self.add_part(
-            Part { what: "requirements", passed: met.len() as u64, of, verdict: exit(&failures) },
+            Part { what: "requirements", passed: met.len() as u64, of: total, verdict: exit(&failures) },
             failures,
         );
         met

@@ -1,4 +1,7 @@
 //! Reruns failing seeds to trace, explain and diagnose them, and writes the report of each.
+//!
+//! A campaign keeps only totals, so the details of a failure come from running its seed again. One seed is
+//! rerun for each [`Cause`], a group of failing runs that probably show the same bug.
 
 use super::causes::Cause;
 use super::failures::ShrinkResult;
@@ -21,9 +24,13 @@ use std::sync::atomic::Ordering;
 /// The maximum number of per-seed reports.
 const MAX_RUN_REPORTS: usize = 20;
 
+/// Reruns are serial, so the monitor tracks them all under one worker index.
+const WORKER: usize = 0;
+
 impl Results<'_> {
     /// Reruns the first failing seed of each cause with tracing, and writes its report.
     pub fn write_failing(&self, run_settings: &RunSettings, monitor: &Monitor) {
+        // Causes are sorted with the most severe last.
         for cause in self.causes().iter().rev().take_while(|_| !monitor.is_stopped()) {
             self.explain_unshrunk(cause, run_settings, monitor);
             self.diagnose(cause);
@@ -31,11 +38,16 @@ impl Results<'_> {
         let single_run =
             self.tally().single_run.as_ref().map(|(plan, outcome)| (plan.clone(), outcome.events));
         if let Some((plan, events)) = single_run {
-            let is_written = self.out.is_some() || self.writes_failures() && self.tally().failed() > 0;
+            // The report of a single run is written when the command finishes. Only its trace is needed here.
+            let is_written = self.out.is_some() || (self.writes_failures() && self.tally().failed() > 0);
             if is_written && events <= Trace::MOST_EVENTS && !monitor.is_stopped() {
-                let again = monitor.track_run(0, 0, plan.seed, || traced(&plan, run_settings));
-                self.extra().trace =
-                    again.ok().filter(|_| !monitor.is_stopped()).and_then(|(_, trace)| trace);
+                let target = 0;
+                let rerun =
+                    monitor.track_run(WORKER, target, plan.seed, || run_with_trace(&plan, run_settings));
+                self.extra().trace = match rerun {
+                    Ok((_, trace)) if !monitor.is_stopped() => trace,
+                    _ => None,
+                };
             } else if is_written && events > Trace::MOST_EVENTS {
                 text::err(format_args!("note: trace.json is not written: {}\n", Trace::why_omitted(events)));
             }
@@ -44,7 +56,8 @@ impl Results<'_> {
         let causes = causes::of(&self.tally().by_target, None);
         for cause in causes.iter().rev().take(MAX_RUN_REPORTS) {
             let plan = self.plan(cause);
-            let outcome = monitor.track_run(0, cause.target, cause.seed, || traced(&plan, run_settings));
+            let outcome =
+                monitor.track_run(WORKER, cause.target, cause.seed, || run_with_trace(&plan, run_settings));
             // An interrupted rerun differs from the original run.
             if monitor.is_stopped() || run_settings.stop.load(Ordering::Relaxed) {
                 break;
@@ -59,14 +72,15 @@ impl Results<'_> {
 
     /// Explains the original run of a cause that has no minimal case.
     fn explain_unshrunk(&self, cause: &Cause, run_settings: &RunSettings, monitor: &Monitor) {
-        let is_long =
+        let has_too_many_events =
             self.tally().single_run.as_ref().is_some_and(|(_, outcome)| outcome.events > Trace::MOST_EVENTS);
-        if is_long || matches!(self.extra().minimal(cause), Some(ShrinkResult::Case { .. })) {
+        if has_too_many_events || matches!(self.extra().minimal(cause), Some(ShrinkResult::Case { .. })) {
             return;
         }
         let plan = self.plan(cause);
-        let explanation = monitor
-            .track_run(0, cause.target, cause.seed, || Explanation::of(&plan, cause.invariant, run_settings));
+        let explanation = monitor.track_run(WORKER, cause.target, cause.seed, || {
+            Explanation::of(&plan, cause.invariant, run_settings)
+        });
         if let Ok(Some(explanation)) = explanation {
             self.extra().explanations.insert((cause.target, cause.seed, cause.invariant), explanation);
         }
@@ -79,7 +93,7 @@ impl Results<'_> {
         }
         let plan = self.plan(cause);
         let folder = if self.writes_failures() { self.folder(&plan).ok() } else { None };
-        let minimal = match self.extra().minimal(cause) {
+        let minimal_plan = match self.extra().minimal(cause) {
             Some(ShrinkResult::Case { path: Some(path), .. }) => target::plan(&path.to_string_lossy()).ok(),
             _ => None,
         };
@@ -87,9 +101,14 @@ impl Results<'_> {
         let extra = self.extra();
         let explanation =
             extra.minimal(cause).and_then(ShrinkResult::explanation).or(extra.explanations.get(&key));
-        let known = explanation.and_then(Explanation::diagnosis);
+        let known_diagnosis = explanation.and_then(Explanation::diagnosis);
         drop(extra);
-        let details = diagnosis::details(&minimal.unwrap_or(plan), cause.invariant, known, folder.as_deref());
+        let details = diagnosis::details(
+            &minimal_plan.unwrap_or(plan),
+            cause.invariant,
+            known_diagnosis,
+            folder.as_deref(),
+        );
         self.extra().diagnoses.insert(key, details);
     }
 
@@ -102,23 +121,24 @@ impl Results<'_> {
         trace: Option<&str>,
     ) -> Result<()> {
         let (plan, outcome) = run;
-        let differs =
+        let is_nondeterministic =
             self.tally().by_target[target].differs.as_ref().is_some_and(|(seed, _)| *seed == plan.seed);
         let may_rise_percent = self.targets[target].may_rise_percent();
-        let totals = Totals { may_rise_percent, ..Totals::of_run(plan, outcome, differs) };
+        let totals = Totals { may_rise_percent, ..Totals::of_run(plan, outcome, is_nondeterministic) };
         let scenario = ScenarioFacts { totals, coverage: BTreeMap::new(), not_judged: None };
         let contents = ReportContents { scenarios: vec![scenario], parts: Vec::new(), failures };
         let repeat = (self.repeat)(target, plan.seed);
         let report = Report { command: &repeat, run: Some(run), trace, ..self.report(&contents) };
         let timelines = self.extra().timelines();
-        let page = write_with_timelines(&self.folder(plan)?, &report, &timelines, false)?;
-        self.extra().pages.insert((target, plan.seed), page);
+        let is_interim = false;
+        let report_path = write_with_timelines(&self.folder(plan)?, &report, &timelines, is_interim)?;
+        self.extra().report_paths.insert((target, plan.seed), report_path);
         Ok(())
     }
 }
 
 /// Reruns a plan to record its trace. A run with too many events has none.
-fn traced(plan: &Plan, run_settings: &RunSettings) -> Result<(Outcome, Option<String>), RunError> {
+fn run_with_trace(plan: &Plan, run_settings: &RunSettings) -> Result<(Outcome, Option<String>), RunError> {
     let (outcome, trace) = gather(plan, run_settings, Trace::default(), Trace::take)?;
     let trace = trace.finish(plan, &outcome);
     Ok((outcome, trace))

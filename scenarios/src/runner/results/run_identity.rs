@@ -1,4 +1,7 @@
 //! Identifies the nightly run that saved results belong to, and decides which results may be merged.
+//!
+//! `groundhog merge` combines shards only if they have the same work list. The default first seed depends on
+//! the UTC date, so shards that started around midnight may differ in that one field.
 
 use crate::runner::seed_list::{NightlySpec, first_seed_of_day};
 use crate::support::print::text;
@@ -9,7 +12,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-/// Processes closer in time than this can belong to one nightly run, even on different dates. It is half the daily period.
+/// Processes closer in time than this can belong to one nightly run, even on different dates. It is half the
+/// daily period.
 pub const SAME_RUN_WINDOW: Duration = Duration::from_hours(12);
 
 /// Identifies a nightly run, and the shards of it that a set of results covers.
@@ -32,7 +36,8 @@ pub struct ShardSet {
     /// Identifies the executable. Older files do not have it.
     #[serde(default)]
     pub build: Option<String>,
-    /// The end of `whole_command` that names an external program, or empty. It is only compared and printed, never executed.
+    /// The end of `whole_command` that names an external program, or empty. It is only compared and printed,
+    /// never executed.
     #[serde(default)]
     pub program: String,
 }
@@ -48,7 +53,8 @@ impl ShardSet {
         self.build.is_some() && other.build.is_some() && self.build != other.build
     }
 
-    /// The start time, if the run's first seed is the default one, which is derived from the date of the start.
+    /// The start time, if the run's first seed is the default one, which is derived from the date of the
+    /// start.
     fn start_if_default_seed(&self) -> Option<u64> {
         self.started_s.filter(|started| first_seed_of_day(*started) == self.spec.first_seed)
     }
@@ -63,13 +69,16 @@ impl ShardSet {
         let first_seed = first.spec.first_seed;
         let mut joined = Self { shards: BTreeSet::new(), ..(*first).clone() };
         for (shard_set, folder) in shard_sets {
-            let both = format!("{} and {}", first_folder.display(), folder.display());
+            let both_folders = format!("{} and {}", first_folder.display(), folder.display());
             let seed = shard_set.spec.first_seed;
+            // Compare the work lists apart from their first seeds.
             let is_same_work = shard_set.shard_count == first.shard_count
                 && NightlySpec { first_seed, ..shard_set.spec.clone() } == first.spec;
-            if !is_same_work || (seed != first_seed && !spans_midnight(shard_sets, first_seed, seed)) {
+            let is_same_run =
+                is_same_work && (seed == first_seed || spans_midnight(shard_sets, first_seed, seed));
+            if !is_same_run {
                 return Err(format!(
-                    "{both} belong to different nightly runs: {} and {}",
+                    "{both_folders} belong to different nightly runs: {} and {}",
                     first.describe(),
                     shard_set.describe()
                 ));
@@ -79,11 +88,13 @@ impl ShardSet {
             }
             if seed != first_seed {
                 text::err(format_args!(
-                    "note: {both} started on different sides of midnight UTC, from seeds {first_seed} and {seed}\n"
+                    "note: {both_folders} started on different sides of midnight UTC, from seeds {first_seed} and {seed}\n"
                 ));
             }
             if shard_set.build_differs(first) {
-                text::err(format_args!("warning: {both} were written by different builds of groundhog\n"));
+                text::err(format_args!(
+                    "warning: {both_folders} were written by different builds of groundhog\n"
+                ));
             }
             joined.shards.extend(&shard_set.shards);
         }
@@ -99,15 +110,16 @@ impl ShardSet {
     }
 }
 
-/// Whether two first seeds differ only because the date changed while the shards were starting. Such shards still divide the
-/// regression cases and injected bugs correctly, and their seeds do not overlap.
+/// Whether two first seeds differ only because the date changed while the shards were starting. Such shards
+/// still divide the regression cases and injected bugs correctly, and their seeds do not overlap.
 fn spans_midnight(shard_sets: &[(&ShardSet, &Path)], earlier_seed: u64, later_seed: u64) -> bool {
-    let starts = |seed: u64| {
+    let start_times = |seed: u64| {
         shard_sets
             .iter()
             .filter(move |(shard_set, _)| shard_set.spec.first_seed == seed)
             .filter_map(|(shard_set, _)| shard_set.start_if_default_seed())
     };
-    let closest = starts(earlier_seed).max().zip(starts(later_seed).min());
-    closest.is_some_and(|(before, after)| after.abs_diff(before) < SAME_RUN_WINDOW.as_secs())
+    let Some(last_start_before) = start_times(earlier_seed).max() else { return false };
+    let Some(first_start_after) = start_times(later_seed).min() else { return false };
+    first_start_after.abs_diff(last_start_before) < SAME_RUN_WINDOW.as_secs()
 }

@@ -1,4 +1,8 @@
 //! Saves the state of a nightly run or shard, with everything needed to resume or merge it.
+//!
+//! The state is one MessagePack file in the output folder. Its field names are fixed, because later releases
+//! read it. Resuming and merging both add such a state to the current [`Results`]. A *part* is the result of
+//! a phase other than the seeds, and a *target* is the index of a scenario.
 
 use super::failures::ShrinkResult;
 use super::run_identity::{SAME_RUN_WINDOW, ShardSet};
@@ -22,7 +26,8 @@ use std::time::Duration;
 /// The name of the state file in a nightly run's output folder.
 pub const FILE: &str = "night.msgpack";
 
-/// Minimal cases by cause, each with its original target and seed.
+/// Minimal cases by cause. The key is the invariant that was violated first and the one that was shrunk for.
+/// The value is the target and seed of the original run, and the result of shrinking it.
 pub type MinimalCases = BTreeMap<(&'static str, &'static str), (usize, u64, ShrinkResult)>;
 
 /// The content of the state file.
@@ -42,6 +47,7 @@ pub struct Saved {
     is_over: bool,
     #[serde(rename = "smallest")]
     minimal: MinimalCases,
+    /// After how many seeds the self-test detected each injected bug.
     detected_after: BTreeMap<String, u64>,
     #[serde(default)]
     random: RandomTally,
@@ -81,8 +87,10 @@ impl Results<'_> {
     /// Saves the state in `folder`, if this is a nightly run.
     pub(super) fn save(&self, folder: &Path, state: State<'_>) -> Result<()> {
         let Some(shard_set) = self.shard_set.clone() else { return Ok(()) };
-        let (tally, extra) = (self.tally(), self.extra());
-        // A signal says nothing about the code under test, so the run can resume. An exceeded limit is a finding.
+        let tally = self.tally();
+        let extra = self.extra();
+        // A signal says nothing about the code under test, so the run can resume. An exceeded limit is a
+        // finding.
         let is_over = !matches!(state, State::Running | State::Stopped(Reason::Interrupted));
         let stopped = match state {
             State::Stopped(reason) if is_over => Some(self.stopped(reason, &tally)),
@@ -90,7 +98,7 @@ impl Results<'_> {
         };
         let saved = Saved {
             shard_set,
-            ran: self.ran(&extra),
+            ran: self.run_time(&extra),
             by_target: tally.by_target.clone(),
             parts: extra.parts.clone(),
             failures: extra.failures.iter().cloned().chain(stopped).collect(),
@@ -112,10 +120,13 @@ impl Results<'_> {
             saved.parts.clear();
             saved.failures.clear();
         }
-        let ran_before = saved.ran;
+        let saved_run_time = saved.ran;
+        // Marking it as over keeps it from being reported as a killed shard.
         self.add_saved(Saved { is_over: true, ..saved }, folder);
+        // Restart the clock, counting on from the saved time.
         let mut extra = self.extra();
-        (extra.ran, extra.ran_before) = (None, ran_before);
+        extra.run_time = None;
+        extra.run_time_before_resume = saved_run_time;
     }
 
     /// Adds what another process saved in `folder`.
@@ -126,14 +137,15 @@ impl Results<'_> {
             .zip(saved.by_target)
             .for_each(|(target_results, other)| target_results.add(other));
         let mut extra = self.extra();
-        extra.ran = extra.ran.max(Some(saved.ran));
+        // Shards run in parallel, so the whole run takes as long as the slowest.
+        extra.run_time = extra.run_time.max(Some(saved.ran));
         for part in saved.parts {
-            match extra.parts.iter_mut().find(|known| known.what == part.what) {
+            match extra.parts.iter_mut().find(|existing| existing.what == part.what) {
                 None => extra.parts.push(part),
-                Some(known) => {
-                    known.passed += part.passed;
-                    known.of += part.of;
-                    known.verdict = known.verdict.max(part.verdict);
+                Some(existing) => {
+                    existing.passed += part.passed;
+                    existing.of += part.of;
+                    existing.verdict = existing.verdict.max(part.verdict);
                 }
             }
         }
@@ -150,11 +162,12 @@ impl Results<'_> {
             );
         }
         for (key, (target, seed, minimal)) in saved.minimal {
-            // Keep the case that an unsharded run would have shrunk.
-            let known = self.extra().minimal.get(&key).map(|(target, seed, _)| (*target, *seed));
-            if known.is_none_or(|known| (target, seed) < known) {
+            // Keep the case with the lowest target and seed, which an unsharded run would have shrunk.
+            let existing = self.extra().minimal.get(&key).map(|(target, seed, _)| (*target, *seed));
+            if existing.is_none_or(|existing| (target, seed) < existing) {
                 let plan = self.targets[target].plan(seed, self.bugs);
-                let minimal = self.import_case(minimal, &plan, key.1, folder);
+                let (_, invariant) = key;
+                let minimal = self.import_case(minimal, &plan, invariant, folder);
                 self.extra().minimal.insert(key, (target, seed, minimal));
             }
         }
@@ -166,37 +179,47 @@ impl Results<'_> {
     }
 
     /// Reports missing or incomplete shards, each with the command that repeats it.
-    pub fn add_unfinished(&self, shards: impl Iterator<Item = u32>, of: u32, why: &str) {
+    pub fn add_unfinished(&self, shards: impl Iterator<Item = u32>, shard_count: u32, why: &str) {
+        // `--shard` must come before the arguments that name an external program, which end the command line.
         let program = self.shard_set.as_ref().map_or("", |shard_set| &shard_set.program);
         let options = self.whole.strip_suffix(program).unwrap_or(&self.whole);
         let failure = |number| {
-            let saw = format!("shard {number} of {of} {why}");
-            let repeat = format!("{options} --shard {number}/{of}{program}");
-            Failure::new(Exit::Incomplete, "night", saw).repeat(repeat)
+            let description = format!("shard {number} of {shard_count} {why}");
+            let repeat = format!("{options} --shard {number}/{shard_count}{program}");
+            Failure::new(Exit::Incomplete, "night", description).repeat(repeat)
         };
         self.extra().add_failures(shards.map(failure).collect());
     }
 
-    /// Copies a minimal case to this output folder and rebuilds its explanation.
-    fn import_case(&self, minimal: ShrinkResult, plan: &Plan, invariant: &str, from: &Path) -> ShrinkResult {
+    /// Copies a minimal case from a shard's folder to this output folder, and rebuilds its explanation, which
+    /// is not saved. `plan` is the original plan.
+    fn import_case(
+        &self,
+        minimal: ShrinkResult,
+        plan: &Plan,
+        invariant: &str,
+        shard_folder: &Path,
+    ) -> ShrinkResult {
         let ShrinkResult::Case { words, violation, path: Some(path), .. } = minimal else { return minimal };
         let copy = || -> Result<(PathBuf, Option<Explanation>)> {
-            let from = from.join(path.parent().and_then(Path::file_name).unwrap_or_default());
+            // The shard's folder may have moved, so only the last two components of the saved path are used.
+            let case_folder = shard_folder.join(path.parent().and_then(Path::file_name).unwrap_or_default());
             let name = path.file_name().unwrap_or_default();
             let mut files = Vec::new();
             for name in [Path::new(name).to_owned(), Path::new(name).with_extension("txt")] {
-                let file = from.join(&name);
+                let file = case_folder.join(&name);
                 files.push((name.display().to_string(), read_text(&file).map_err(error_with_path(&file))?));
             }
-            let small = Plan::from_json(&files[0].1)?;
+            let (_, plan_json) = &files[0];
+            let minimal_plan = Plan::from_json(plan_json)?;
             // Read the files first: locking the folder archives its contents.
             let path = write_files(&self.folder(plan)?, &files)?.swap_remove(0);
-            Ok((path, Explanation::attempt(&small, invariant, &RunSettings::default())))
+            Ok((path, Explanation::attempt(&minimal_plan, invariant, &RunSettings::default())))
         };
-        let (path, explanation, why) = match copy() {
+        let (path, explanation, copy_note) = match copy() {
             Ok((path, explanation)) => (Some(path), explanation.map(Box::new), String::new()),
             Err(error) => (None, None, format!(", not copied: {error}")),
         };
-        ShrinkResult::Case { words: words + &why, violation, path, explanation }
+        ShrinkResult::Case { words: words + &copy_note, violation, path, explanation }
     }
 }

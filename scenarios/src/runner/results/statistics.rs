@@ -11,26 +11,30 @@ use sha2::{Digest, Sha256};
 use std::path::Path;
 
 impl Results<'_> {
+    /// Prints the metrics of `report`, followed by notes on what was checked. `report_path` is the HTML
+    /// report, if one was written.
     pub(super) fn print_statistics(&self, report: &Report<'_>, report_path: Option<&Path>) {
         if self.summary_options.json {
             text::out(&summary(report));
         } else {
-            let (width, colour) = (text::width() as u16, text::colour());
+            let width = text::width() as u16;
+            let colour = text::colour();
             let options = TerminalOptions { width, colour, verbose: self.summary_options.verbose };
-            let mut facts = report.scenarios.to_vec();
-            // What a shipped scenario adjusts is not the user's concern.
+            let mut scenario_facts = report.scenarios.to_vec();
+            // Adjustments are notes about settings that the plan generator had to change. For unmodified
+            // catalogue scenarios they are not the user's concern.
             if !options.verbose && self.targets.iter().all(|target| target.pristine) {
-                facts.iter_mut().for_each(|scenario| scenario.totals.clear_adjustments());
+                scenario_facts.iter_mut().for_each(|scenario| scenario.totals.clear_adjustments());
             }
-            let report = &Report { scenarios: &facts, ..*report };
+            let report = &Report { scenarios: &scenario_facts, ..*report };
             if self.is_nightly() && !options.verbose {
                 text::out(&terminal_nightly(report, options));
             } else {
                 text::out(&self.extra().random.table(text::width()));
                 let scenarios = self.targets.iter().filter_map(Target::as_scenario);
-                let about =
+                let descriptions =
                     scenarios.map(|scenario| (scenario.name.as_str(), scenario.about.as_str())).collect();
-                text::out(&terminal_about(report, options, &about));
+                text::out(&terminal_about(report, options, &descriptions));
             }
             // A nightly run has no stable fingerprint, because its seeds depend on timing.
             if report.run.is_none() && !self.is_nightly() {
@@ -61,9 +65,9 @@ impl Results<'_> {
             return format!("fingerprint {}\n", hex(&target_results.fingerprint()));
         }
         let mut text = String::new();
-        let mut all = Sha256::new_with_prefix(b"groundhog campaigns\0");
+        let mut combined = Sha256::new_with_prefix(b"groundhog campaigns\0");
         for target_results in &tally.by_target {
-            all.update(target_results.fingerprint());
+            combined.update(target_results.fingerprint());
             if self.summary_options.verbose {
                 text += &format!(
                     "  {:<24}{}\n",
@@ -72,6 +76,6 @@ impl Results<'_> {
                 );
             }
         }
-        text + &format!("fingerprint {}\n", hex(&all.finalize()))
+        text + &format!("fingerprint {}\n", hex(&combined.finalize()))
     }
 }

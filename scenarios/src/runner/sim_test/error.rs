@@ -15,6 +15,7 @@ pub(super) const WIDTH: usize = 100;
 pub struct SimTestError {
     report: String,
     seed: Option<u64>,
+    /// The violated invariant, and the smallest plan found that violates it.
     violated: Option<(&'static str, Box<Plan>)>,
 }
 
@@ -34,40 +35,46 @@ impl SimTestError {
         self.seed
     }
 
+    /// The test itself is wrong, for example because a setting is invalid.
     pub(super) fn invalid(cause: impl fmt::Display) -> Self {
         Self { report: format!("invalid simulation test: {cause}"), seed: None, violated: None }
     }
 
-    pub(super) fn of(failure: Failure) -> Self {
-        Self { report: block(&[failure], WIDTH, false), seed: None, violated: None }
+    pub(super) fn from_failure(failure: Failure) -> Self {
+        let colour = false;
+        Self { report: block(&[failure], WIDTH, colour), seed: None, violated: None }
     }
 
+    /// No seed delivered a message, so the test checked nothing. The report lists why messages were lost.
     pub(super) fn nothing_delivered(totals: &Totals) -> Self {
         let mut text = format!("no message was delivered in {}", counted(totals.seeds, "seed"));
         for (cause, messages) in &totals.losses {
             text += &format!("; {cause}: {messages}");
         }
-        Self::of(Failure::new(Exit::NothingChecked, &totals.scenario, text))
+        Self::from_failure(Failure::new(Exit::NothingChecked, &totals.scenario, text))
     }
 
+    /// Attaches a violation's plan, and appends `description` to the report.
     pub(super) fn with_case(self, invariant: &'static str, plan: Plan, description: &str) -> Self {
         Self { report: self.report + description, violated: Some((invariant, Box::new(plan))), ..self }
     }
 
+    /// Attaches the failing seed, and appends the command that repeats it.
     pub(super) fn at_seed(self, seed: u64) -> Self {
         // The test harness names each thread after its test.
         let thread = std::thread::current();
-        let is_test =
+        let is_test_name =
             |name: &&str| *name != "main" && name.chars().all(|c| c.is_alphanumeric() || "_:".contains(c));
-        let filter = thread.name().filter(is_test).map(|name| format!(" {name}")).unwrap_or_default();
-        let report = format!("{}\nRepeat with: {SEED_VARIABLE}={seed} cargo test{filter}", self.report);
+        let test_filter =
+            thread.name().filter(is_test_name).map(|name| format!(" {name}")).unwrap_or_default();
+        let report = format!("{}\nRepeat with: {SEED_VARIABLE}={seed} cargo test{test_filter}", self.report);
         Self { report, seed: Some(seed), ..self }
     }
 }
 
 impl From<RunError> for SimTestError {
     fn from(error: RunError) -> Self {
-        Self::of(Failure::new(Exit::Incomplete, "run", error.to_string()))
+        Self::from_failure(Failure::new(Exit::Incomplete, "run", error.to_string()))
     }
 }
 

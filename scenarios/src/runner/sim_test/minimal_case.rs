@@ -1,4 +1,4 @@
-//! Shrinks a violation and describes it for a panic message.
+//! Shrinks a violation that a [`SimTest`] found, and describes it for the test's panic message.
 
 use super::error::WIDTH;
 use super::{SimTest, SimTestError};
@@ -18,7 +18,8 @@ use std::time::{Duration, Instant};
 /// Keeps `Duration::MAX` from overflowing the deadline.
 const MAX_SHRINK_TIME: Duration = Duration::from_hours(365 * 24);
 
-/// Builds the report of a violation. Fails if the violation cannot be reproduced.
+/// Shrinks a violation and builds its report. Both variants fail the test: `Ok` reports the violation, and
+/// `Err` reports that it could not be reproduced.
 pub fn report(test: &SimTest, plan: &Plan, violation: &Violation) -> Result<SimTestError, SimTestError> {
     let seed = plan.seed;
     let (plan, violation, size) = match shrink_within(test.shrink_time, plan, violation.invariant)? {
@@ -42,11 +43,13 @@ pub fn report(test: &SimTest, plan: &Plan, violation: &Violation) -> Result<SimT
         description = format!("\n{}", picture(explanation.timeline.story(), WIDTH));
     }
     if let Some(directory) = &test.out {
-        description += &save(directory, &plan, seed, &simulate(&plan, &RunSettings::default())?.fingerprint);
+        let outcome = simulate(&plan, &RunSettings::default())?;
+        description += &save(directory, &plan, seed, &outcome.fingerprint);
     }
-    Ok(SimTestError::of(failure).with_case(violation.invariant, plan, &description))
+    Ok(SimTestError::from_failure(failure).with_case(violation.invariant, plan, &description))
 }
 
+/// Shrinks `plan` on this thread. Returns `None` if `time` is zero, or if the plan does not run to its end.
 fn shrink_within(time: Duration, plan: &Plan, invariant: &str) -> Result<Option<Shrunk>, SimTestError> {
     if time.is_zero() {
         return Ok(None);
@@ -65,12 +68,13 @@ fn shrink_within(time: Duration, plan: &Plan, invariant: &str) -> Result<Option<
         Err(ShrinkError::Cut(_)) => Ok(None),
         Err(ShrinkError::Run(error)) => Err(error.into()),
         Err(error @ (ShrinkError::Flaky(_) | ShrinkError::NotBroken { .. })) => {
-            Err(SimTestError::of(shrinking::flaky(&error)))
+            Err(SimTestError::from_failure(shrinking::flaky(&error)))
         }
     }
 }
 
-/// Returns a line for the report. The fingerprint keeps tests that share a directory from overwriting each other's plans.
+/// Saves `plan` and returns a line for the report. The fingerprint in the file name keeps tests that share a
+/// directory from overwriting each other's plans.
 fn save(directory: &Path, plan: &Plan, seed: u64, fingerprint: &[u8; 32]) -> String {
     let name = format!("{}-{seed}-{:.8}.json", file_stem(plan.protection.id()), hex(fingerprint));
     match write_files(directory, &[(name.clone(), plan.to_json())]) {

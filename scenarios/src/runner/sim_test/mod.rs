@@ -1,6 +1,7 @@
 //! Runs a [`Program`] from an ordinary `#[test]`.
 //!
-//! Nothing here registers a protection or installs a signal handler, so tests can run in parallel in one process.
+//! Nothing here registers a protection or installs a signal handler, so tests can run in parallel in one
+//! process.
 
 mod determinism;
 mod error;
@@ -30,8 +31,8 @@ const DEFAULT_SHRINK_TIME: Duration = Duration::from_secs(30);
 
 /// Runs a [`Program`] over many seeds inside `cargo test`.
 ///
-/// The default scenario has three nodes, replays, duplicates, reordering, crashes and power failures. If the environment
-/// variable `GROUNDHOG_SEED` is set, only that seed runs.
+/// The default scenario has three nodes, replays, duplicates, reordering, crashes and power failures. If the
+/// environment variable `GROUNDHOG_SEED` is set, only that seed runs.
 ///
 /// ```
 /// use groundhog_scenarios::SimTest;
@@ -125,7 +126,8 @@ impl SimTest {
         Self { swarm: true, ..self }
     }
 
-    /// Limits the real time spent shrinking a failure. The default is 30 seconds, and zero disables shrinking.
+    /// Limits the real time spent shrinking a failure. The default is 30 seconds, and zero disables
+    /// shrinking.
     pub fn shrink_time(self, shrink_time: Duration) -> Self {
         Self { shrink_time, ..self }
     }
@@ -138,7 +140,8 @@ impl SimTest {
     /// Runs the seeds in order. A pass prints the attacks and faults that reached the program in no seed.
     ///
     /// # Panics
-    /// If [`try_run`](Self::try_run) fails. For a violation, the message has the seed, the minimal case and its timeline.
+    /// If [`try_run`](Self::try_run) fails. For a violation, the message has the seed, the minimal case and
+    /// its timeline.
     #[track_caller]
     pub fn run(&self) {
         let totals = match self.try_run() {
@@ -161,12 +164,13 @@ impl SimTest {
     /// Like [`run`](Self::run), but returns the totals of all seeds or the first failure.
     ///
     /// # Errors
-    /// If a setting is invalid, an invariant is violated, a run does not finish, or no seed delivers a message. The first seed
-    /// and any failing seed are run twice, and it is an error if the two runs differ.
+    /// If a setting is invalid, an invariant is violated, a run does not finish, or no seed delivers a
+    /// message. The first seed and any failing seed are run twice, and it is an error if the two runs differ.
     pub fn try_run(&self) -> Result<Totals, SimTestError> {
         let scenario =
             scenario_file::read_among(&[self.protection], "scenario", &self.scenario, &self.settings)
                 .map_err(SimTestError::invalid)?;
+        // Reject unknown bug ids before any seed runs.
         self.protection.vocabulary().bugs(&self.bugs).map_err(SimTestError::invalid)?;
         let mut totals = Totals::new(&scenario.name);
         let result = self.seed_range()?.try_for_each(|seed| {
@@ -180,6 +184,7 @@ impl SimTest {
         Ok(totals)
     }
 
+    /// The seeds to run: the one in `GROUNDHOG_SEED` if that is set, and otherwise the configured range.
     fn seed_range(&self) -> Result<RangeInclusive<u64>, SimTestError> {
         let variable = std::env::var_os(SEED_VARIABLE).unwrap_or_default();
         if !variable.is_empty() {
@@ -189,9 +194,9 @@ impl SimTest {
                 || format!("{SEED_VARIABLE}: expected an integer from 0 to {}, found {text:?}", u64::MAX);
             return seed.map(|seed| seed..=seed).ok_or_else(|| SimTestError::invalid(invalid()));
         }
-        let others =
+        let seeds_after_first =
             self.seeds.checked_sub(1).ok_or_else(|| SimTestError::invalid("seeds must be at least 1"))?;
-        match self.first_seed.checked_add(others) {
+        match self.first_seed.checked_add(seeds_after_first) {
             Some(last) => Ok(self.first_seed..=last),
             None => Err(SimTestError::invalid(format_args!("the last seed would exceed {}", u64::MAX))),
         }
@@ -202,16 +207,21 @@ impl SimTest {
         Plan { bugs: self.bugs.clone(), ..plan }
     }
 
+    /// Runs one plan and adds it to `totals`. A violation is checked for determinism, shrunk and returned as
+    /// the error.
     fn run_seed(&self, plan: &Plan, totals: &mut Totals) -> Result<(), SimTestError> {
         let outcome = run(plan, RunOptions::default())?;
-        totals.add(Totals::of_run(plan, &outcome, false));
+        let is_nondeterministic = false;
+        totals.add(Totals::of_run(plan, &outcome, is_nondeterministic));
+        // `cut` is the reason why the run ended early, if it did.
         let Outcome { violations, cut, .. } = &outcome;
         if let Some(cut) = cut
             && violations.is_empty()
         {
-            return Err(SimTestError::of(failures::of_cut(cut, totals)));
+            return Err(SimTestError::from_failure(failures::of_cut(cut, totals)));
         }
-        if totals.seeds == 1 || !violations.is_empty() {
+        let is_first_seed = totals.seeds == 1;
+        if is_first_seed || !violations.is_empty() {
             determinism::check(plan, &outcome)?;
         }
         let by_severity = &self.protection.vocabulary().invariants;
@@ -223,6 +233,8 @@ impl SimTest {
     }
 }
 
+/// Warns about settings that the plan generator had to change, because the test then differs from what its
+/// author wrote.
 fn warn_about_adjustments(totals: &Totals) {
     let mut adjustments = totals.adjustments();
     // A crash that finds its node already down is routine, and is not a changed setting.
@@ -230,7 +242,8 @@ fn warn_about_adjustments(totals: &Totals) {
     let thread = std::thread::current();
     let test = thread.name().unwrap_or(&totals.scenario);
     for line in adjustment_lines(&adjustments) {
-        // The test harness would hide `eprintln!` in a test that passes. A closed stream is no reason to fail one.
+        // The test harness would hide `eprintln!` in a test that passes. A closed stream is no reason to fail
+        // one.
         let _ = writeln!(std::io::stderr(), "warning: {test}: {line}");
     }
 }
