@@ -1,4 +1,4 @@
-//! Puts every regression case and baseline into the command, so that it has them wherever it is started.
+//! Embeds every regression case and baseline in the executable, so that it works from any directory.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -8,22 +8,25 @@ fn main() -> std::io::Result<()> {
     embed("baselines")
 }
 
-/// Writes `NAME.rs`, a list of the name and text of each JSON file in the folder `name`.
+/// Writes `$OUT_DIR/NAME.rs` for the crate to `include!`: a slice with the file name and the text of each
+/// JSON file in the folder `name`.
 fn embed(name: &str) -> std::io::Result<()> {
-    let folder = Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo says it")).join(name);
+    let folder =
+        Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable")).join(name);
     println!("cargo::rerun-if-changed={}", folder.display());
     let mut paths: Vec<_> =
         std::fs::read_dir(&folder)?.map(|entry| entry.map(|entry| entry.path())).collect::<Result<_, _>>()?;
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "json"));
     paths.sort();
-    let mut list = String::from("&[\n");
+    let mut source = String::from("&[\n");
     for path in paths {
-        let file = path.file_name().expect("it ends with .json").display().to_string();
-        let _ = writeln!(list, "    ({file:?}, include_str!({:?})),", path.display().to_string());
+        let file_name =
+            path.file_name().expect("a path with an extension has a file name").display().to_string();
+        let _ = writeln!(source, "    ({file_name:?}, include_str!({:?})),", path.display().to_string());
     }
-    list.push_str("]\n");
+    source.push_str("]\n");
     std::fs::write(
-        Path::new(&std::env::var("OUT_DIR").expect("cargo says it")).join(format!("{name}.rs")),
-        list,
+        Path::new(&std::env::var("OUT_DIR").expect("cargo sets this variable")).join(format!("{name}.rs")),
+        source,
     )
 }

@@ -78,8 +78,11 @@ pub fn main_with(own: Own) -> ExitCode {
     start(Some(own))
 }
 
+/// Registers the protections to test, runs the command line, and stops any external processes. An external
+/// program (`-- COMMAND`) takes precedence over `own`.
 fn start(own: Option<Own>) -> ExitCode {
     if let Some(own) = cli::exec::registration().or(own) {
+        // Replace the built-in protections.
         protection::bring(own.protections.clone());
         REGISTERED.set(own).expect("main_with is called only once");
     }

@@ -1,4 +1,8 @@
-//! `groundhog baseline`: checks scenarios against their baselines, and saves new ones. Only changed baselines are rewritten.
+//! `groundhog baseline`: checks scenarios against their baselines, and saves new ones.
+//!
+//! A baseline is a JSON file with the approved metrics and fingerprints of some seeds of one scenario. It is
+//! loaded as a [`Measured`], the same type that holds the results of a new run, so the two can be compared.
+//! `check` reruns the seeds and reports slowdowns. `update` rewrites only the baselines that changed.
 
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::monitor::{Limits, Monitor};
@@ -23,8 +27,12 @@ use std::path::{Path, PathBuf};
 /// The baseline folder, relative to the root of the repository.
 const FOLDER: &str = "scenarios/baselines";
 
-/// A scenario's first baseline has its share of these seeds, as in `run all --seeds 10`.
+/// The seeds of a scenario that has no baseline yet. As in `run all --seeds 10`, an expensive scenario runs
+/// only a fraction of them.
 const FIRST_SEEDS: Seeds = Seeds { first: 0, count: Some(10) };
+
+/// The maximum number of written files that `update` names.
+const MAX_LISTED_FILES: usize = 10;
 
 #[derive(Subcommand)]
 pub enum Action {
@@ -69,8 +77,8 @@ pub struct Update {
     jobs: Jobs,
 }
 
-pub fn main(what: &Action) -> Result<Exit> {
-    match what {
+pub fn main(action: &Action) -> Result<Exit> {
+    match action {
         Action::Check(arguments) => check(arguments),
         Action::Update(arguments) => update(arguments),
     }
@@ -79,13 +87,15 @@ pub fn main(what: &Action) -> Result<Exit> {
 fn check(arguments: &Check) -> Result<Exit> {
     let targets = seed_list::select(&arguments.scenarios)?;
     let baselines = Baselines::load(arguments.baselines.as_deref())?;
-    let (work, missing) = slowdowns::work(&targets, &Vec::from_iter(0..targets.len()), &baselines);
-    let Measurements { finished, mut failures } = measure(&targets, &work, arguments.jobs)?;
+    let all_indices = Vec::from_iter(0..targets.len());
+    let (seeds_by_target, missing_baselines) = slowdowns::work(&targets, &all_indices, &baselines);
+    let Measurements { finished, mut failures } = measure(&targets, &seeds_by_target, arguments.jobs)?;
     let before = slowdowns::baselines_of(&finished, &targets, &baselines);
     print_changes(&before, &finished, arguments.verbose);
-    failures.extend(slowdowns::judge(&before, &finished, &targets).1);
-    failures.extend(missing);
-    if work.is_empty() && failures.is_empty() {
+    let (_passed_count, threshold_failures) = slowdowns::judge(&before, &finished, &targets);
+    failures.extend(threshold_failures);
+    failures.extend(missing_baselines);
+    if seeds_by_target.is_empty() && failures.is_empty() {
         failures.push(Failure::new(
             Exit::NothingChecked,
             slowdowns::PART,
@@ -96,21 +106,21 @@ fn check(arguments: &Check) -> Result<Exit> {
         let scenarios = counted(finished.len() as u64, "scenario");
         text::out(&format!("{}   no slowdown in {scenarios}\n", Exit::Passed.coloured(text::colour())));
     }
-    Ok(print_failures(&failures, false))
+    Ok(print_failures(&failures, /* json */ false))
 }
 
-/// Runs all of `work`. An interrupt is reported as a failure.
-fn measure(targets: &[Target], work: &[FixedSeeds], jobs: Jobs) -> Result<Measurements> {
+/// Runs the listed seeds of each target. An interrupt is reported as a failure.
+fn measure(targets: &[Target], seeds_by_target: &[FixedSeeds], jobs: Jobs) -> Result<Measurements> {
     let monitor = Monitor::listen(Limits::NONE)?;
     let run_settings = RunSettings::stopped_by(&monitor.stop);
-    let on_forced_exit = || print_failures(&[interrupted("before completion")], false);
-    let mut found = monitor.enforce_limits(&on_forced_exit, || {
-        slowdowns::measure(targets, work, jobs.threads(), &run_settings, &monitor)
+    let on_forced_exit = || print_failures(&[interrupted("before completion")], /* json */ false);
+    let mut measurements = monitor.enforce_limits(&on_forced_exit, || {
+        slowdowns::measure(targets, seeds_by_target, jobs.threads(), &run_settings, &monitor)
     });
     if monitor.is_stopped() {
-        found.failures.push(interrupted("before completion"));
+        measurements.failures.push(interrupted("before completion"));
     }
-    Ok(found)
+    Ok(measurements)
 }
 
 fn print_changes(before: &[Measured], after: &[Measured], verbose: bool) {
@@ -123,65 +133,79 @@ fn print_changes(before: &[Measured], after: &[Measured], verbose: bool) {
 fn update(arguments: &Update) -> Result<Exit> {
     let folder = arguments.baselines.clone().or_else(|| own_folder(FOLDER));
     let folder = folder.ok_or("specify the baseline folder with --baselines")?;
-    if let Some(run) = &arguments.run {
-        return save(&folder, &measured(run)?, arguments);
+    if let Some(run_folder) = &arguments.run {
+        return save(&folder, &measured(run_folder)?, arguments);
     }
     let targets = seed_list::select(&arguments.scenario)?;
+    // The folder may be new or empty. Then only the built-in baselines are loaded.
     let has_files = folder.read_dir().is_ok_and(|mut files| files.next().is_some());
     let baselines = Baselines::load(has_files.then_some(&*folder))?;
-    let seeds = |target: &Target| match baselines.of(target) {
+    let seeds_of = |target: &Target| match baselines.of(target) {
+        // Fingerprints are keyed by seed.
         Some(baseline) => baseline.fingerprints.keys().copied().collect(),
         None => FIRST_SEEDS.runs(vec![target.seeds_per_thousand()]).map(|(seed, _)| seed).collect(),
     };
-    let work: Vec<FixedSeeds> = targets.iter().map(seeds).enumerate().collect();
-    let found = measure(&targets, &work, arguments.jobs)?;
-    if !found.failures.is_empty() {
+    let seeds_by_target: Vec<FixedSeeds> = targets.iter().map(seeds_of).enumerate().collect();
+    let measurements = measure(&targets, &seeds_by_target, arguments.jobs)?;
+    if !measurements.failures.is_empty() {
         text::out("No baseline was written, because not every seed passed.\n");
-        return Ok(print_failures(&found.failures, false));
+        return Ok(print_failures(&measurements.failures, /* json */ false));
     }
-    save(&folder, &found.finished, arguments)
+    save(&folder, &measurements.finished, arguments)
 }
 
+/// Prints how the new results (`after`) differ from the baselines in `folder`, and writes those that changed.
 fn save(folder: &Path, after: &[Measured], Update { reason, verbose, .. }: &Update) -> Result<Exit> {
-    if let Some(one) = after.iter().find(|one| one.has_bugs()) {
-        return Err(format!("{} ran with an injected bug, so it cannot be a baseline", one.scenario).into());
-    }
-    let mut file_names = BTreeMap::new();
-    for one in after {
-        file_names.insert(one.scenario.as_str(), file_name(folder, &one.scenario, after)?);
-    }
-    let path = |scenario: &str| file_names[scenario].clone();
-    let known = after.iter().map(|one| folder.join(path(&one.scenario))).filter(|path| path.exists());
-    let before: Vec<_> = known.map(|path| measured(&path)).collect::<Result<Vec<_>, _>>()?.concat();
-    let has_others = |one: &&Measured| {
-        let of_it = before.iter().find(|before| before.scenario == one.scenario);
-        of_it.is_some_and(|before| !before.fingerprints.keys().eq(one.fingerprints.keys()))
-    };
-    if let Some(one) = after.iter().find(has_others) {
-        let again = command(["run", &one.scenario, "--seeds", "10", "--out", "out/today"]);
-        let scenario = &one.scenario;
+    if let Some(result) = after.iter().find(|result| result.has_bugs()) {
         return Err(
-            format!("{scenario} ran different seeds than its baseline; rerun it with `{again}`").into()
+            format!("{} ran with an injected bug, so it cannot be a baseline", result.scenario).into()
         );
     }
+    let mut file_names = BTreeMap::new();
+    for result in after {
+        file_names.insert(result.scenario.as_str(), baseline_file_name(folder, &result.scenario, after)?);
+    }
+    let file_name_of = |result: &Measured| file_names[result.scenario.as_str()].clone();
+
+    let existing_files =
+        after.iter().map(|result| folder.join(file_name_of(result))).filter(|path| path.exists());
+    let before: Vec<_> = existing_files.map(|path| measured(&path)).collect::<Result<Vec<_>, _>>()?.concat();
+    check_same_seeds(&before, after)?;
     print_changes(&before, after, *verbose);
+
     let (comparison, _) = compare(&before, after);
-    let is_same =
+    let is_unchanged =
         |scenario: &str| comparison.scenarios.iter().any(|pair| pair.scenario == scenario && pair.is_same());
-    let moved = after.iter().filter(|one| !is_same(&one.scenario));
-    let files: Vec<_> = moved.map(|one| (path(&one.scenario), one.baseline(reason))).collect();
+    let changed = after.iter().filter(|result| !is_unchanged(&result.scenario));
+    let files: Vec<_> = changed.map(|result| (file_name_of(result), result.baseline(reason))).collect();
     write_files(folder, &files)?;
+
     let names: Vec<&str> = files.iter().map(|(name, _)| name.as_str()).collect();
     let wrote = format!("wrote {} to {}", counted(files.len() as u64, "baseline"), folder.display());
     let colon = if names.is_empty() { "" } else { ": " };
-    print_answer(&format!(
-        "{}\n",
-        wrapped(&format!("{wrote}{colon}{}", text::first_of(&names, 10)), text::width(), 2)
-    ))
+    let summary = format!("{wrote}{colon}{}", text::first_of(&names, MAX_LISTED_FILES));
+    print_answer(&format!("{}\n", wrapped(&summary, text::width(), 2)))
 }
 
-/// The file that already holds the scenario's baseline, or else one that no other scenario uses.
-fn file_name(folder: &Path, scenario: &str, run: &[Measured]) -> Result<String> {
+/// Rejects results that ran other seeds than their baseline, because their metrics are not comparable.
+fn check_same_seeds(baselines: &[Measured], results: &[Measured]) -> Result<()> {
+    for result in results {
+        let scenario = &result.scenario;
+        if let Some(baseline) = baselines.iter().find(|baseline| baseline.scenario == *scenario)
+            && !baseline.fingerprints.keys().eq(result.fingerprints.keys())
+        {
+            let rerun = command(["run", scenario.as_str(), "--seeds", "10", "--out", "out/today"]);
+            return Err(
+                format!("{scenario} ran different seeds than its baseline; rerun it with `{rerun}`").into()
+            );
+        }
+    }
+    Ok(())
+}
+
+/// The file that already holds the scenario's baseline, or else one that no other scenario uses. Different
+/// scenario names can have the same file stem, and then a hash of the name tells them apart.
+fn baseline_file_name(folder: &Path, scenario: &str, results: &[Measured]) -> Result<String> {
     let hashed = format!("{}.json", hashed_stem(scenario));
     for name in [&format!("{}.json", file_stem(scenario)), &hashed] {
         let path = folder.join(name);
@@ -189,9 +213,10 @@ fn file_name(folder: &Path, scenario: &str, run: &[Measured]) -> Result<String> 
             return Ok(name.clone());
         }
     }
-    let preferred = format!("{}.json", stem_among(scenario, run.iter().map(|one| one.scenario.as_str())));
-    let free = [&preferred, &hashed].into_iter().find(|name| !folder.join(name).exists());
-    free.cloned().ok_or_else(|| {
+    let preferred =
+        format!("{}.json", stem_among(scenario, results.iter().map(|result| result.scenario.as_str())));
+    let unused_name = [&preferred, &hashed].into_iter().find(|name| !folder.join(name).exists());
+    unused_name.cloned().ok_or_else(|| {
         format!("{} holds the baseline of another scenario", folder.join(&hashed).display()).into()
     })
 }

@@ -27,7 +27,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let scratch = scratch_directory::fresh(arguments.dir.as_deref())?;
     let comment = format!("Calibrated on {} at {}.", scratch_directory::described(&scratch), now());
     let monitor = Monitor::listen(Limits::NONE)?;
-    let on_forced_exit = || print_failures(&[interrupted("the calibration was stopped")], false);
+    let on_forced_exit =
+        || print_failures(&[interrupted("the calibration was stopped")], /* json */ false);
     warn_of_debug_build();
     let profile = monitor
         .enforce_limits(&on_forced_exit, || calibrate(scratch.path(), arguments.rounds, &monitor.stop));

@@ -1,4 +1,7 @@
 //! `groundhog compare`: reports the differences between two versions.
+//!
+//! It compares the saved metrics of each scenario and reports those that rose beyond their thresholds. With
+//! `--with`, it also reruns the first differing seed in both versions to find the first differing event.
 
 use crate::runner::campaign::check;
 use crate::runner::exit::{exit_on_interrupt, print_failures};
@@ -11,6 +14,9 @@ use groundhog_reports::{Comparison, Exit, Failure, Measured, compare, counted, e
 use groundhog_sim::plan::Plan;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+/// The width of the label column, including its indent.
+const LABEL_WIDTH: usize = 18;
 
 #[derive(Args)]
 pub struct Arguments {
@@ -30,82 +36,94 @@ pub struct Arguments {
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    let (before, after) = (measured(&arguments.before)?, measured(&arguments.after)?);
+    let before = measured(&arguments.before)?;
+    let after = measured(&arguments.after)?;
     let (comparison, failures) = compare(&before, &after);
     if comparison.scenarios.is_empty() {
         let (before, after) = (arguments.before.display(), arguments.after.display());
         return Err(format!("{before} and {after} have no scenario in common").into());
     }
-    let divergence = arguments
-        .program
-        .as_ref()
-        .map(|program| find_divergence(&comparison, &after, program))
-        .transpose()?;
-    let mut failures = if arguments.verbose || arguments.json { failures } else { shortened(&failures) };
+    let divergence = match &arguments.program {
+        Some(program) => Some(find_divergence(&comparison, &after, program)?),
+        None => None,
+    };
+    let mut failures =
+        if arguments.verbose || arguments.json { failures } else { first_of_each_severity(&failures) };
     if let Some(last) = failures.last_mut() {
         last.repeat = Some(this_call());
     }
     if arguments.json {
         let mut json = comparison.json(exit(&failures));
-        if let Some((saw, details)) = divergence {
+        if let Some(Divergence { summary, details }) = divergence {
             let details: serde_json::Map<_, _> =
-                details.into_iter().map(|(label, words)| (label.to_owned(), words.into())).collect();
-            json["first_event"] = serde_json::json!({ "saw": saw, "details": details });
+                details.into_iter().map(|(label, value)| (label.to_owned(), value.into())).collect();
+            json["first_event"] = serde_json::json!({ "saw": summary, "details": details });
         }
         text::json(&json);
     } else {
         let width = text::width();
         text::out(&if arguments.verbose { comparison.text(width) } else { comparison.brief(width) });
-        if let Some((saw, details)) = divergence {
-            let details = details.iter().map(|(label, words)| labelled(label, words, 18, width));
-            text::out(&format!("\n{}\n{}", text::wrapped(&saw, width, 0), details.collect::<String>()));
+        if let Some(Divergence { summary, details }) = divergence {
+            let details = details.iter().map(|(label, value)| labelled(label, value, LABEL_WIDTH, width));
+            text::out(&format!("\n{}\n{}", text::wrapped(&summary, width, 0), details.collect::<String>()));
         }
     }
     Ok(print_failures(&failures, arguments.json))
 }
 
 /// Keeps the first failure of each severity, which for slowdowns is the worst, and counts the others.
-fn shortened(failures: &[Failure]) -> Vec<Failure> {
-    let first = |alike: &[Failure]| match alike.len() as u64 - 1 {
-        0 => alike[0].clone(),
-        more => {
-            alike[0].clone().detail("also", format!("{}; -v lists them", counted(more, "other threshold")))
+fn first_of_each_severity(failures: &[Failure]) -> Vec<Failure> {
+    let summarise = |group: &[Failure]| match group.len() as u64 - 1 {
+        0 => group[0].clone(),
+        omitted => {
+            group[0].clone().detail("also", format!("{}; -v lists them", counted(omitted, "other threshold")))
         }
     };
-    failures.chunk_by(|one, other| one.exit == other.exit).map(first).collect()
+    failures.chunk_by(|left, right| left.exit == right.exit).map(summarise).collect()
 }
 
-/// A sentence on where two versions diverge, and labelled details.
-type Divergence = (String, Vec<(&'static str, String)>);
+/// Where the runs of two versions diverge.
+struct Divergence {
+    /// One sentence.
+    summary: String,
+    /// Further lines, each as a label and a text.
+    details: Vec<(&'static str, String)>,
+}
 
 /// Runs the first differing seed with both versions, and describes where they diverge.
 fn find_divergence(comparison: &Comparison<'_>, after: &[Measured], program: &Path) -> Result<Divergence> {
-    let first = comparison.scenarios.iter().find_map(|pair| Some((pair.scenario, pair.first_seed?)));
-    let Some((scenario, seed)) = first else {
-        return Ok(("No seed differs, so there is no event to look for.".to_owned(), Vec::new()));
+    let first_differing =
+        comparison.scenarios.iter().find_map(|pair| Some((pair.scenario, pair.first_seed?)));
+    let Some((scenario, seed)) = first_differing else {
+        let summary = "No seed differs, so there is no event to look for.".to_owned();
+        return Ok(Divergence { summary, details: Vec::new() });
     };
-    let failed = |error: std::io::Error| format!("--with {}: {error}", program.display());
-    let version = Command::new(program).arg("--version").output().map_err(failed)?;
+    let program_error = |error: std::io::Error| format!("--with {}: {error}", program.display());
+    let version = Command::new(program).arg("--version").output().map_err(program_error)?;
     if !version.stdout.starts_with(b"groundhog ") {
         return Err(format!("--with {}: not a groundhog executable", program.display()).into());
     }
-    let written = after.iter().find(|one| one.scenario == scenario).and_then(|one| one.plan.as_ref());
-    let plan = match written {
+    // Prefer the plan that was saved with the results. Without one, generate it again.
+    let saved_plan =
+        after.iter().find(|result| result.scenario == scenario).and_then(|result| result.plan.as_ref());
+    let plan = match saved_plan {
         Some(plan) => Plan::from_json(plan)?,
         None => target::find(scenario, &[])?.remove(0).plan(seed, &[]),
     };
     let compared =
         exit_on_interrupt(&this_call(), || check::event_by_event(program, &plan, &RunSettings::default()))?;
     let run_name = format!("{scenario} seed {seed}");
-    match compared.map_err(failed)? {
+    match compared.map_err(program_error)? {
         None => {
-            let saw =
+            let reason =
                 "both versions produce the same events from the same plan, so their generated plans differ";
-            Ok((format!("{run_name}: {saw}. `groundhog plan` prints them."), Vec::new()))
+            let summary = format!("{run_name}: {reason}. `groundhog plan` prints them.");
+            Ok(Divergence { summary, details: Vec::new() })
         }
         Some(difference) => {
             let sides = format!("here: this version; there: {}", program.display());
-            Ok((format!("The versions diverge in {} ({sides}).", difference.saw), difference.details))
+            let summary = format!("The versions diverge in {} ({sides}).", difference.saw);
+            Ok(Divergence { summary, details: difference.details })
         }
     }
 }

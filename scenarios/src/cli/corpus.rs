@@ -1,4 +1,7 @@
 //! `groundhog corpus`: runs, lists and adds regression cases.
+//!
+//! A regression case is a plan that once failed. Its `shows` field names the invariant that it violated, and
+//! its `regression` field records when and why it was added.
 
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::corpus::{self, Corpus, RegressionCase};
@@ -18,6 +21,9 @@ use groundhog_sim::explore::SCHEDULE_SEEDS;
 use groundhog_sim::plan::{Plan, Regression};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+
+/// The width of the label column in the output of `corpus add`.
+const LABEL_WIDTH: usize = 10;
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -60,7 +66,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     match &arguments.what {
         None => run(&arguments.run),
         Some(Action::Run(arguments)) => run(arguments),
-        Some(Action::List(folders)) => print_answer(&listed(&corpus::all(&folders.corpus)?)),
+        Some(Action::List(folders)) => print_answer(&describe_cases(&corpus::all(&folders.corpus)?)),
         Some(Action::Add(arguments)) => add(arguments),
     }
 }
@@ -73,29 +79,34 @@ fn run(arguments: &Run) -> Result<Exit> {
     }
     corpus.cases.retain(|case| arguments.names.is_empty() || arguments.names.contains(&case.name));
     let monitor = Monitor::listen(Limits::NONE)?;
-    let left = |cases| corpus::left(cases, "interrupted before").repeat(this_call());
-    let on_forced_exit = || print_failures(&[left(corpus.cases.len() as u64)], false);
+    let skipped_failure = |case_count| corpus::left(case_count, "interrupted before").repeat(this_call());
+    let on_forced_exit =
+        || print_failures(&[skipped_failure(corpus.cases.len() as u64)], /* json */ false);
     let run_settings = RunSettings::stopped_by(&monitor.stop);
     let check = || corpus::check_all(&corpus, arguments.jobs.threads(), &run_settings, || {});
     let mut results = monitor.enforce_limits(&on_forced_exit, check);
-    let part = results.part();
-    let cases = format!("{} of {}", count(part.passed), counted(part.of, "regression case"));
-    let (verdict, runs) = (part.verdict.coloured(text::colour()), counted(results.runs, "run"));
+    let totals = results.part();
+    let cases = format!("{} of {}", count(totals.passed), counted(totals.of, "regression case"));
+    let verdict = totals.verdict.coloured(text::colour());
+    let runs = counted(results.runs, "run");
     let line = format!("{verdict}   {cases}, {runs} under {SCHEDULE_SEEDS} schedule seeds\n");
-    if !results.left.is_empty() {
-        results.failures.push(left(results.left.len() as u64));
+    let skipped_count = results.left.len() as u64;
+    if skipped_count > 0 {
+        results.failures.push(skipped_failure(skipped_count));
     }
-    Ok(print_with_statistics(&results.failures, false, || text::out(&line)))
+    Ok(print_with_statistics(&results.failures, /* json */ false, || text::out(&line)))
 }
 
-fn listed(corpus: &Corpus) -> String {
-    let line = |RegressionCase { name, plan, shows, regression, .. }: &RegressionCase| {
+/// The output of `corpus list`.
+fn describe_cases(corpus: &Corpus) -> String {
+    let describe = |RegressionCase { name, plan, shows: invariant, regression, .. }: &RegressionCase| {
         let with = if plan.bugs.is_empty() { "" } else { ", with " };
-        let what = format!("{shows} since {}{with}{}", regression.added, plan.bugs.join(", "));
-        let [what, why] = [&what, &regression.reason].map(|words| text::wrapped(words, text::width(), 2));
-        format!("{name}\n  {what}\n  {why}\n")
+        let summary = format!("{invariant} since {}{with}{}", regression.added, plan.bugs.join(", "));
+        let [summary, reason] =
+            [&summary, &regression.reason].map(|words| text::wrapped(words, text::width(), 2));
+        format!("{name}\n  {summary}\n  {reason}\n")
     };
-    corpus.cases.iter().map(line).collect()
+    corpus.cases.iter().map(describe).collect()
 }
 
 #[derive(Args)]
@@ -120,55 +131,59 @@ pub struct Add {
 }
 
 fn add(arguments: &Add) -> Result<Exit> {
-    let here = corpus::repository_folder();
-    let nowhere = "specify a folder for regression cases, such as --corpus corpus";
-    let folder = arguments.corpus.clone().or_else(|| here.clone()).ok_or(nowhere)?;
+    let repository_folder = corpus::repository_folder();
+    let folder = arguments.corpus.clone().or_else(|| repository_folder.clone());
+    let folder = folder.ok_or("specify a folder for regression cases, such as --corpus corpus")?;
     let plan = target::plan(&arguments.plan)?;
     if plan.actions.is_empty() {
         return Err(format!("{} has no action, so it would check nothing", arguments.plan).into());
     }
-    let invariant = exit_on_interrupt(&this_call(), || invariant(&plan, arguments))??;
+    let invariant = exit_on_interrupt(&this_call(), || choose_invariant(&plan, arguments))??;
     let name = arguments.name.as_deref().map_or_else(|| corpus::name_of(&plan, &invariant), file_stem);
     let added = jiff::Timestamp::now().strftime("%Y-%m-%d").to_string();
     let regression = Some(Regression { added, reason: arguments.reason.clone() });
     let plan = Plan { shows: Some(invariant.clone()), regression, ..plan };
     let path = corpus::add(&folder, &name, &plan, arguments.replace)?;
-    let must = if plan.bugs.is_empty() {
+
+    let expectation = if plan.bugs.is_empty() {
         "hold"
     } else {
         "be violated with its injected bugs and hold without them"
     };
-    let runs = if here.is_some_and(|here| path.starts_with(here)) {
+    let is_third_party_command = REGISTERED.get().is_some() && !external::is_active();
+    let how_it_runs = if repository_folder.is_some_and(|folder| path.starts_with(folder)) {
         "automatically after the next build, or now with"
-    } else if REGISTERED.get().is_some() && !external::is_active() {
+    } else if is_third_party_command {
         "automatically once `Own.corpus` lists it, or now with"
     } else {
         "with"
     };
-    let run = with_program(command(["corpus", "run", &name, "--corpus", &folder.display().to_string()]));
-    let item = |label, words: String| labelled(label, &words, 10, text::width());
-    let expects = item("expects", format!("{invariant} must {must}, under {SCHEDULE_SEEDS} schedule seeds"));
-    let runs = item("runs", runs.to_owned());
+    let run_command =
+        with_program(command(["corpus", "run", &name, "--corpus", &folder.display().to_string()]));
+    let line = |label, value: String| labelled(label, &value, LABEL_WIDTH, text::width());
+    let expects =
+        line("expects", format!("{invariant} must {expectation}, under {SCHEDULE_SEEDS} schedule seeds"));
+    let runs = line("runs", how_it_runs.to_owned());
     // Commands are not wrapped, so that they can be pasted.
-    print_answer(&format!("added     {}\n{expects}{runs}          {run}\n", path.display()))
+    print_answer(&format!("added     {}\n{expects}{runs}          {run_command}\n", path.display()))
 }
 
 /// The invariant of a new case: the one given with `--invariant`, else the one that the plan was shrunk for,
 /// else the only one that it violates.
-fn invariant(plan: &Plan, arguments: &Add) -> Result<String> {
+fn choose_invariant(plan: &Plan, arguments: &Add) -> Result<String> {
     let outcome = simulate::simulate(plan, &RunSettings::default())?;
-    let broken: BTreeSet<&str> = outcome.violations.iter().map(|violation| violation.invariant).collect();
-    let broken: Vec<&str> = broken.into_iter().collect();
-    let named = arguments.invariant.clone().or_else(|| plan.shows.clone());
-    let nothing =
+    let violated: BTreeSet<&str> = outcome.violations.iter().map(|violation| violation.invariant).collect();
+    let violated: Vec<&str> = violated.into_iter().collect();
+    let requested = arguments.invariant.clone().or_else(|| plan.shows.clone());
+    let no_violation =
         "violates no invariant; if the bug is already fixed, specify the invariant with --invariant";
-    let what = match (named, &broken[..]) {
+    let problem = match (requested, &violated[..]) {
         // A plan for a fixed bug no longer fails, but is still a useful regression case.
-        (Some(shows), _) if plan.bugs.is_empty() || broken.contains(&shows.as_str()) => return Ok(shows),
-        (Some(shows), _) => format!("does not violate {shows}"),
+        (Some(id), _) if plan.bugs.is_empty() || violated.contains(&id.as_str()) => return Ok(id),
+        (Some(id), _) => format!("does not violate {id}"),
         (None, [only]) => return Ok((*only).to_owned()),
-        (None, []) => nothing.to_owned(),
-        (None, _) => format!("violates {}; choose one with --invariant", broken.join(", ")),
+        (None, []) => no_violation.to_owned(),
+        (None, _) => format!("violates {}; choose one with --invariant", violated.join(", ")),
     };
-    Err(format!("{} {what}", arguments.plan).into())
+    Err(format!("{} {problem}", arguments.plan).into())
 }

@@ -1,4 +1,9 @@
 //! `groundhog exec`, and the `-- COMMAND` with which other commands test an external program.
+//!
+//! `exec` is `run` with other defaults, and with the external program as its only protection. Setting that up
+//! takes three steps at start-up: [`registration`] selects the protection and its scenarios before the
+//! arguments are parsed, [`add_program_options`] extends the parser, and [`install`] configures the program
+//! from the parsed options.
 
 use super::run;
 use crate::support::durations::time;
@@ -15,7 +20,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The commands other than `exec` that accept `-- COMMAND`.
-const ACCEPTING: &[&str] = &[
+const ACCEPTING_COMMANDS: &[&str] = &[
     "run",
     "replay",
     "shrink",
@@ -31,20 +36,34 @@ const ACCEPTING: &[&str] = &[
     "say-checkpoints",
 ];
 
-/// The built-in scenarios with and without tracing, and with a server. The first of each is the default.
-const TRACED: &[(&str, &str)] = &[
+/// Built-in scenarios, each as its name and its TOML text. The first is the default.
+type Scenarios = &'static [(&'static str, &'static str)];
+
+/// The scenarios for a program whose system calls are traced.
+const TRACED_SCENARIOS: Scenarios = &[
     ("exec", include_str!("../../exec/exec.toml")),
     ("exec-sweep", include_str!("../../exec/exec-sweep.toml")),
     ("steady-exec", include_str!("../../exec/steady-exec.toml")),
 ];
-const UNTRACED: &[(&str, &str)] =
+
+/// The scenarios for `--no-trace`.
+const UNTRACED_SCENARIOS: Scenarios =
     &[("exec-process-crashes", include_str!("../../exec/exec-process-crashes.toml"))];
-const WITH_SERVER: &[(&str, &str)] =
-    &[("exec-server", include_str!("../../exec/exec-server.toml")), TRACED[1], TRACED[2]];
+
+/// The scenarios for `--server`. Only the default differs from [`TRACED_SCENARIOS`].
+const SERVER_SCENARIOS: Scenarios =
+    &[("exec-server", include_str!("../../exec/exec-server.toml")), TRACED_SCENARIOS[1], TRACED_SCENARIOS[2]];
+
+/// The name of the default scenario of a list.
+const fn default_name(scenarios: Scenarios) -> &'static str {
+    let (name, _toml) = scenarios[0];
+    name
+}
 
 /// The runs of an external program are short, so one seed proves little.
 const DEFAULT_SEEDS: &str = "20";
 
+/// The note that `size` prints for an external program.
 const CPU_ASSUMPTION: &str = "Only the program's file operations are timed. Its own CPU time counts as exec.cpu_us for each \
     request, which is 0 by default.";
 
@@ -57,9 +76,9 @@ const CPU_ASSUMPTION: &str = "Only the program's file operations are timed. Its 
         .value_name("FILE")
         .help("Scenario file (.toml) or built-in scenario")
         .required(false)
-        .default_value(TRACED[0].0)
-        .default_value_if("no_trace", "true", UNTRACED[0].0)
-        .default_value_if("server", ArgPredicate::IsPresent, WITH_SERVER[0].0)),
+        .default_value(default_name(TRACED_SCENARIOS))
+        .default_value_if("no_trace", "true", default_name(UNTRACED_SCENARIOS))
+        .default_value_if("server", ArgPredicate::IsPresent, default_name(SERVER_SCENARIOS))),
     mut_arg("seed", |seed| seed.help("Run only this seed")),
     mut_arg("seeds", |seeds| seeds
         .help("Number of seeds to run")
@@ -73,6 +92,7 @@ const CPU_ASSUMPTION: &str = "Only the program's file operations are timed. Its 
 pub struct Arguments {
     #[command(flatten)]
     run: run::Arguments,
+    // Declared only for the parser. `install` reads these options, as it does for the other commands.
     #[command(flatten)]
     _program: ProgramOptions,
 }
@@ -107,6 +127,7 @@ struct ProgramOptions {
 }
 
 impl ProgramOptions {
+    /// Turns the options back into command-line arguments, for repeat commands and child processes.
     fn to_arguments(&self) -> Vec<OsString> {
         let mut words: Vec<OsString> =
             self.allow.iter().flat_map(|path| ["--allow".into(), path.into()]).collect();
@@ -128,18 +149,21 @@ impl ProgramOptions {
     }
 }
 
-/// Whether the command line names an external program. The parser needs to know, because it validates invariant ids.
+/// Whether the command line names an external program. The parser needs to know, because it validates
+/// invariant ids.
 ///
-/// `--` can also precede ordinary positional arguments, so outside `exec` it counts only before an executable.
-fn is_requested() -> bool {
+/// `--` can also precede ordinary positional arguments, so outside `exec` it counts only before an
+/// executable.
+fn names_external_program() -> bool {
     let mut words = std::env::args_os().skip(1);
     let subcommand = words.next().unwrap_or_default();
     let is_program = |word: OsString| {
         let extension = Path::new(&word).extension().unwrap_or_default().to_ascii_lowercase();
         extension != "json" && extension != "toml" && ExternalProgram::new(&word, &[]).is_ok()
     };
-    let accepts = ACCEPTING.iter().any(|name| subcommand == *name);
-    subcommand == "exec" || (accepts && words.skip_while(|word| word != "--").nth(1).is_some_and(is_program))
+    let accepts_program = ACCEPTING_COMMANDS.iter().any(|name| subcommand == *name);
+    let mut after_separator = words.skip_while(|word| word != "--").skip(1);
+    subcommand == "exec" || (accepts_program && after_separator.next().is_some_and(is_program))
 }
 
 /// The protection and scenarios that replace the usual ones if the command line names an external program.
@@ -149,27 +173,28 @@ pub fn registration() -> Option<Own> {
         words.any(|word| word.to_string_lossy().split('=').next() == Some(option))
     };
     let scenarios = if has_option("--no-trace") {
-        UNTRACED
+        UNTRACED_SCENARIOS
     } else if has_option("--server") {
-        WITH_SERVER
+        SERVER_SCENARIOS
     } else {
-        TRACED
+        TRACED_SCENARIOS
     };
-    is_requested().then(|| Own { protections: vec![protection()], scenarios, corpus: &[] })
+    names_external_program().then(|| Own { protections: vec![protection()], scenarios, corpus: &[] })
 }
 
 /// Adds `-- COMMAND` and its options to the other commands, if the command line uses it.
-pub fn extend(cli: Command) -> Command {
-    fn add(command: Command) -> Command {
-        ProgramOptions::augment_args(command).subcommand_negates_reqs(true).mut_subcommands(add)
+pub fn add_program_options(cli: Command) -> Command {
+    fn add_recursively(command: Command) -> Command {
+        ProgramOptions::augment_args(command).subcommand_negates_reqs(true).mut_subcommands(add_recursively)
     }
-    if !is_requested() {
+    if !names_external_program() {
         return cli;
     }
-    cli.mut_subcommands(
-        |command| if ACCEPTING.contains(&command.get_name()) { add(command) } else { command },
-    )
-    // Real processes are too slow for every disk image of a database page, or for random numbers of nodes and packets.
+    cli.mut_subcommands(|command| {
+        if ACCEPTING_COMMANDS.contains(&command.get_name()) { add_recursively(command) } else { command }
+    })
+    // Real processes are too slow for every disk image of a database page, or for random numbers of nodes and
+    // packets.
     .mut_subcommand("sweep", |sweep| {
         sweep
             .mut_arg("depth", |depth| depth.default_value("0"))
@@ -180,7 +205,7 @@ pub fn extend(cli: Command) -> Command {
 
 /// Prepares the external program, if the command line names one.
 pub fn install(mut matches: &ArgMatches) -> Result<()> {
-    if !is_requested() {
+    if !names_external_program() {
         return Ok(());
     }
     if matches.subcommand_name() == Some("size") {
@@ -189,6 +214,7 @@ pub fn install(mut matches: &ArgMatches) -> Result<()> {
     let has_default_seeds = matches
         .subcommand_matches("exec")
         .is_some_and(|exec| exec.value_source("seeds") == Some(ValueSource::DefaultValue));
+    // The options belong to the innermost subcommand, such as `run` in `corpus run`.
     while let Some((_, inner)) = matches.subcommand() {
         matches = inner;
     }
@@ -201,7 +227,8 @@ pub fn install(mut matches: &ArgMatches) -> Result<()> {
     program.uses_real_clock = options.real_clock;
     if let Some(command) = &options.server {
         if has_default_seeds {
-            // Each seed starts a server and its replicas, so the other seeds would delay the result more than shrinking does.
+            // Each seed starts a server and its replicas, so the other seeds would delay the result more than
+            // shrinking does.
             external::stop_at_first_violation();
         }
         let words =

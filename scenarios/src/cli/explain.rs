@@ -1,4 +1,7 @@
 //! `groundhog explain`: prints every definition of a term.
+//!
+//! A term can have a definition in several categories. For an injected bug that reproduces a published
+//! incident, the published and the simulated metrics are printed too.
 
 use crate::runner::exit::print_answer;
 use crate::runner::incidents::{self, Compared, Incident};
@@ -11,6 +14,9 @@ use crate::support::target::unknown;
 use clap::Args;
 use groundhog_reports::{Exit, table};
 
+/// The column at which the text after a label starts.
+const LABEL_WIDTH: usize = 18;
+
 #[derive(Args)]
 pub struct Arguments {
     /// A name from `groundhog list`, or a label, verdict, loss cause, refusal or fault from any output.
@@ -19,27 +25,28 @@ pub struct Arguments {
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    let asked = arguments.word.join(" ");
-    let known = names::everything();
-    let find = |asked: &str| -> Vec<&Term> {
-        let matches = |name: &str| normalised(name) == normalised(asked);
-        known
-            .iter()
-            .filter(|named| matches(named.name) || behaviours::released_id(named.name).is_some_and(matches))
-            .collect()
+    let query = arguments.word.join(" ");
+    let terms = names::everything();
+    let look_up = |query: &str| -> Vec<&Term> {
+        let matches = |name: &str| normalised(name) == normalised(query);
+        // Some terms were released under another id, which is still accepted.
+        let is_match =
+            |term: &&Term| matches(term.name) || behaviours::released_id(term.name).is_some_and(matches);
+        terms.iter().filter(is_match).collect()
     };
-    let name = asked.strip_prefix("deviations.").unwrap_or(&asked);
-    let mut found = find(crate::compat::invariant(name));
-    if found.is_empty() {
+    // The key `deviations.NAME` bounds the tolerated deviation NAME, and shares its definition.
+    let name = query.strip_prefix("deviations.").unwrap_or(&query);
+    let mut definitions = look_up(crate::compat::invariant(name));
+    if definitions.is_empty() {
         // The name of a nightly metric has several words, such as "latency control p99". Explain each.
-        let words: Vec<_> = asked.split(' ').map(find).collect();
-        if words.iter().any(Vec::is_empty) {
-            return Err(unknown_term_error(&asked, &known).into());
+        let by_word: Vec<_> = query.split(' ').map(look_up).collect();
+        if by_word.iter().any(Vec::is_empty) {
+            return Err(unknown_term_error(&query, &terms).into());
         }
-        found = words.concat();
+        definitions = by_word.concat();
     }
-    let mut sections: Vec<String> = found.into_iter().map(explained).collect();
-    for incident in incidents::all().iter().filter(|incident| incident.bug == asked) {
+    let mut sections: Vec<String> = definitions.into_iter().map(describe_term).collect();
+    for incident in incidents::all().iter().filter(|incident| incident.bug == query) {
         sections.push(describe_incident(incident)?);
     }
     print_answer(&sections.join("\n"))
@@ -50,38 +57,44 @@ fn normalised(name: &str) -> String {
     name.to_lowercase().replace('-', " ")
 }
 
-fn unknown_term_error(asked: &str, known: &[Term]) -> String {
-    let unknown = unknown("term", asked, known.iter().map(|named| named.name));
-    let reasons = "for the refusal reasons of a third-party protection, see its source";
-    if REGISTERED.get().is_some() { format!("{unknown}; {reasons}") } else { unknown }
+fn unknown_term_error(query: &str, terms: &[Term]) -> String {
+    let error = unknown("term", query, terms.iter().map(|term| term.name));
+    let hint = "for the refusal reasons of a third-party protection, see its source";
+    let has_third_party_protection = REGISTERED.get().is_some();
+    if has_third_party_protection { format!("{error}; {hint}") } else { error }
 }
 
-fn explained(Term { category, name, about, more }: &Term) -> String {
+/// Formats a term's name and category, its definition, and its labelled details.
+fn describe_term(Term { category, name, about: definition, more: details }: &Term) -> String {
     let width = text::width();
-    let more = more.iter().map(|(what, which)| {
+    let detail_lines = details.iter().map(|(label, value)| {
         // Commands are not wrapped, so that they can be pasted.
-        let which = if *what == "shown by" { which.clone() } else { wrapped(which, width, 18) };
-        format!("{what:<17} {which}\n")
+        let is_command = *label == "shown by";
+        let value = if is_command { value.clone() } else { wrapped(value, width, LABEL_WIDTH) };
+        format!("{label:<17} {value}\n")
     });
-    let more = more.collect::<String>();
-    let gap = if more.is_empty() { "" } else { "\n" };
-    format!("{name}   {category}\n\n{}\n{gap}{more}", wrapped(about, width, 0))
+    let details = detail_lines.collect::<String>();
+    let gap = if details.is_empty() { "" } else { "\n" };
+    format!("{name}   {category}\n\n{}\n{gap}{details}", wrapped(definition, width, 0))
 }
 
 /// Compares a published incident with its simulation.
 fn describe_incident(incident: &Incident) -> Result<String> {
-    let (Incident { source, about, tolerance_percent, .. }, shown) = (incident, incident.command()?);
+    let Incident { source, about, tolerance_percent, .. } = incident;
+    let command = incident.command()?;
     let width = text::width();
-    let row = |(what, both): (&str, [Compared; 2])| {
-        std::iter::once(what.to_owned()).chain(both.iter().flat_map(Compared::words)).collect()
+    let row = |(metric, with_and_without_bug): (&str, [Compared; 2])| {
+        std::iter::once(metric.to_owned())
+            .chain(with_and_without_bug.iter().flat_map(Compared::words))
+            .collect()
     };
     let rows: Vec<Vec<String>> = incident.compare()?.into_iter().map(row).collect();
     let head =
         ["", "published with bug", "simulated with bug", "published without bug", "simulated without bug"];
     Ok(format!(
-        "{}\n\n{}\npublished in      {}\ntolerance         {tolerance_percent} %\nsimulated by      {shown}\n",
+        "{}\n\n{}\npublished in      {}\ntolerance         {tolerance_percent} %\nsimulated by      {command}\n",
         wrapped(&format!("Published incident: {about}"), width, 0),
         table(&head, &rows, width),
-        wrapped(source, width, 18),
+        wrapped(source, width, LABEL_WIDTH),
     ))
 }

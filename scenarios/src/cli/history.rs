@@ -1,4 +1,11 @@
 //! `groundhog history`: queries the nightly history.
+//!
+//! The history file has one entry per nightly run, oldest first. Depending on its arguments, the command
+//! prints an overview, the commits between which a failure appeared, a scenario's latest metrics, or one
+//! metric over time.
+//!
+//! In the history's types, a *figure* is a metric. A failure's `what` is its full name, which includes any
+//! injected bug, and its `saw` is its description.
 
 use crate::runner::exit::print_answer;
 use crate::runner::results::history_file::History;
@@ -28,23 +35,24 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let history = History::read(&arguments.file)?;
     let is_truncated = history.ends_truncated;
     let notes = truncation_notes(&history);
-    let nights = history.into_nights();
-    let Some(last) = nights.last() else {
-        let (file, whole) = (arguments.file.display(), if is_truncated { "complete " } else { "" });
+    let runs = history.into_nights();
+    let Some(last_run) = runs.last() else {
+        let file = arguments.file.display();
+        let complete = if is_truncated { "complete " } else { "" };
         return Err(
-            format!("{file} has no {whole}entry; `groundhog nightly --history {file}` adds one").into()
+            format!("{file} has no {complete}entry; `groundhog nightly --history {file}` adds one").into()
         );
     };
-    let is_scenario = |name: &str| nights.iter().any(|night| night.scenarios.contains_key(name));
+    let is_scenario = |name: &str| runs.iter().any(|run| run.scenarios.contains_key(name));
     let answer = match (&arguments.name, &arguments.figure) {
-        (None, _) => overview(&nights, last),
-        (Some(name), Some(figure)) if is_scenario(name) => trend(&nights, name, figure)?,
-        (Some(name), None) if is_scenario(name) => describe_scenario(&nights, name),
-        (Some(name), Some(figure)) => {
-            let none = "only scenarios have metrics, and the history has no scenario";
-            return Err(format!("`{figure}`: {none} `{name}`").into());
+        (None, _) => overview(&runs, last_run),
+        (Some(name), Some(metric)) if is_scenario(name) => trend(&runs, name, metric)?,
+        (Some(name), None) if is_scenario(name) => describe_scenario(&runs, name),
+        (Some(name), Some(metric)) => {
+            let problem = "only scenarios have metrics, and the history has no scenario";
+            return Err(format!("`{metric}`: {problem} `{name}`").into());
         }
-        (Some(name), None) => describe_failures(&nights, name)?,
+        (Some(name), None) => describe_failures(&runs, name)?,
     };
     print_answer(&(answer + &notes))
 }
@@ -61,55 +69,63 @@ fn truncation_notes(history: &History) -> String {
 }
 
 /// The names of all failures in the history.
-fn failure_names(nights: &[NightlyRun]) -> BTreeSet<&str> {
-    nights.iter().flat_map(NightlyRun::findings).map(|failure| failure.what.as_str()).collect()
+fn failure_names(runs: &[NightlyRun]) -> BTreeSet<&str> {
+    runs.iter().flat_map(NightlyRun::findings).map(|failure| failure.what.as_str()).collect()
 }
 
 /// Describes the failures with this name, including those of runs with an injected bug.
-fn describe_failures(nights: &[NightlyRun], name: &str) -> Result<String> {
-    let is_named = |failure: &&RecordedFailure| failure.name() == name || failure.what == name;
-    let failures = nights.iter().flat_map(NightlyRun::findings).filter(is_named);
+fn describe_failures(runs: &[NightlyRun], name: &str) -> Result<String> {
+    let has_name = |failure: &&RecordedFailure| failure.name() == name || failure.what == name;
+    let failures = runs.iter().flat_map(NightlyRun::findings).filter(has_name);
     let full_names: BTreeSet<&str> = failures.map(|failure| failure.what.as_str()).collect();
-    let one = |what| Some(describe_failure(what, &FailurePeriod::find(nights, what)?, nights.len()));
-    let all: Vec<String> = full_names.into_iter().filter_map(one).collect();
-    if !all.is_empty() {
-        return Ok(all.join("\n"));
+    let mut descriptions = Vec::new();
+    for full_name in full_names {
+        if let Some(period) = FailurePeriod::find(runs, full_name) {
+            descriptions.push(describe_failure(full_name, &period, runs.len()));
+        }
+    }
+    if !descriptions.is_empty() {
+        return Ok(descriptions.join("\n"));
     }
     if crate::support::target::invariant(name).is_err() {
         return Err(format!("the history has no scenario or failure named `{name}`").into());
     }
-    let nights = counted(nights.len() as u64, "nightly run");
-    Ok(format!("No violation of {name} in {nights}. Some runs may not have checked it.\n"))
+    let run_count = counted(runs.len() as u64, "nightly run");
+    Ok(format!("No violation of {name} in {run_count}. Some runs may not have checked it.\n"))
 }
 
-fn item(label: &str, words: &str) -> String {
-    labelled(label, words, LABEL_WIDTH, text::width())
+fn labelled_line(label: &str, value: &str) -> String {
+    labelled(label, value, LABEL_WIDTH, text::width())
 }
 
 /// The date and commit of a nightly run.
-fn when(night: &NightlyRun) -> String {
-    format!("{}, {}", night.day(), night.commit_words())
+fn date_and_commit(run: &NightlyRun) -> String {
+    format!("{}, {}", run.day(), run.commit_words())
 }
 
-fn overview(nights: &[NightlyRun], last: &NightlyRun) -> String {
-    let sum = |of: fn(&ScenarioResults) -> u64| {
-        nights.iter().flat_map(|night| night.scenarios.values()).map(of).fold(0, u64::saturating_add)
+/// The totals of all runs, and a table of every failure with its first bad commit.
+fn overview(runs: &[NightlyRun], last_run: &NightlyRun) -> String {
+    let sum = |field: fn(&ScenarioResults) -> u64| {
+        runs.iter().flat_map(|run| run.scenarios.values()).map(field).fold(0, u64::saturating_add)
     };
-    let mut lines = format!("{}\n", counted(nights.len() as u64, "nightly run"));
-    lines += &item("last", &format!("{} on {}", last.verdict, when(last)));
-    lines += &item("seeds run", &count(sum(|scenario| scenario.seeds)));
-    lines += &item("simulated", &simulated(sum(|scenario| scenario.simulated_ms)));
-    let is_unfinished = |night: &&NightlyRun| night.failures.iter().any(RecordedFailure::is_unfinished_work);
-    let unfinished: Vec<&NightlyRun> = nights.iter().filter(is_unfinished).collect();
+    let mut lines = format!("{}\n", counted(runs.len() as u64, "nightly run"));
+    lines += &labelled_line("last", &format!("{} on {}", last_run.verdict, date_and_commit(last_run)));
+    lines += &labelled_line("seeds run", &count(sum(|scenario| scenario.seeds)));
+    lines += &labelled_line("simulated", &simulated(sum(|scenario| scenario.simulated_ms)));
+    let is_unfinished = |run: &&NightlyRun| run.failures.iter().any(RecordedFailure::is_unfinished_work);
+    let unfinished: Vec<&NightlyRun> = runs.iter().filter(is_unfinished).collect();
     if let Some(latest) = unfinished.last() {
-        let runs = counted(unfinished.len() as u64, "run");
-        lines += &item("unfinished", &format!("{runs} timed out or stopped early, last on {}", latest.day()));
+        let run_count = counted(unfinished.len() as u64, "run");
+        lines += &labelled_line(
+            "unfinished",
+            &format!("{run_count} timed out or stopped early, last on {}", latest.day()),
+        );
     }
-    let row = |what: &str| {
-        let period = FailurePeriod::find(nights, what)?;
-        Some(vec![what.to_owned(), period.last.day().to_owned(), period.since.commit_words().to_owned()])
+    let row = |name: &str| {
+        let period = FailurePeriod::find(runs, name)?;
+        Some(vec![name.to_owned(), period.last.day().to_owned(), period.since.commit_words().to_owned()])
     };
-    let rows: Vec<_> = failure_names(nights).into_iter().filter_map(row).collect();
+    let rows: Vec<_> = failure_names(runs).into_iter().filter_map(row).collect();
     if !rows.is_empty() {
         lines += &format!("\n{}", table(&["", "last seen", "first bad commit"], &rows, text::width()));
     }
@@ -117,47 +133,54 @@ fn overview(nights: &[NightlyRun], last: &NightlyRun) -> String {
 }
 
 /// Describes when a failure was last seen, and its first bad and last good commit.
-fn describe_failure(
-    what: &str,
-    FailurePeriod { last, since, without }: &FailurePeriod<'_>,
-    nights: usize,
-) -> String {
-    let failure = last.saw(what).expect("the failure was found in this run");
-    let mut lines = format!("{what}\n") + &item("last", &when(last)) + &item("", &failure.saw);
-    lines += &item("first bad commit", &when(since));
-    let good = without.map_or_else(|| format!("none in {}", counted(nights as u64, "nightly run")), when);
-    lines += &item("last good", &good);
-    // Commands are not wrapped, so that they can be pasted.
-    let repeat = failure.repeat.iter().map(|repeat| format!("  {:<1$}{repeat}\n", "repeat", LABEL_WIDTH - 2));
-    lines + &repeat.collect::<String>()
+fn describe_failure(name: &str, period: &FailurePeriod<'_>, run_count: usize) -> String {
+    let FailurePeriod { last: last_bad, since: first_bad, without: last_good } = *period;
+    let failure = last_bad.saw(name).expect("the failure was found in this run");
+    let mut lines = format!("{name}\n");
+    lines += &labelled_line("last", &date_and_commit(last_bad));
+    lines += &labelled_line("", &failure.saw);
+    lines += &labelled_line("first bad commit", &date_and_commit(first_bad));
+    let last_good = match last_good {
+        Some(run) => date_and_commit(run),
+        None => format!("none in {}", counted(run_count as u64, "nightly run")),
+    };
+    lines += &labelled_line("last good", &last_good);
+    if let Some(repeat) = &failure.repeat {
+        // Commands are not wrapped, so that they can be pasted.
+        lines += &format!("{:<LABEL_WIDTH$}{repeat}\n", "  repeat");
+    }
+    lines
 }
 
 /// A scenario's total seeds, and its metrics in the last nightly run that included it.
-fn describe_scenario(nights: &[NightlyRun], name: &str) -> String {
-    let mut all = nights.iter().filter_map(|night| Some((night, night.scenarios.get(name)?)));
-    let sum = |of: fn(&ScenarioResults) -> u64| {
-        count(all.clone().map(|(_, one)| of(one)).fold(0, u64::saturating_add))
+fn describe_scenario(runs: &[NightlyRun], name: &str) -> String {
+    let mut entries = runs.iter().filter_map(|run| Some((run, run.scenarios.get(name)?)));
+    let total = |field: fn(&ScenarioResults) -> u64| {
+        count(entries.clone().map(|(_, results)| field(results)).fold(0, u64::saturating_add))
     };
-    let seeds = item("seeds run", &format!("{}, {} failed", sum(|one| one.seeds), sum(|one| one.failed)));
-    let (night, last) = all.next_back().expect("some nightly run included the scenario");
-    let row = |(figure, value): (&String, &u64)| vec![figure.clone(), figure_words(figure, *value)];
-    let figures =
-        table(&["metric", "last"], &last.figures.iter().map(row).collect::<Vec<_>>(), text::width());
-    format!("{name}\n{seeds}{}\n{figures}", item("last", &when(night)))
+    let seeds = total(|results| results.seeds);
+    let failed = total(|results| results.failed);
+    let seeds_line = labelled_line("seeds run", &format!("{seeds}, {failed} failed"));
+    let (last_run, last_results) = entries.next_back().expect("some nightly run included the scenario");
+    let row = |(metric, value): (&String, &u64)| vec![metric.clone(), figure_words(metric, *value)];
+    let rows: Vec<_> = last_results.figures.iter().map(row).collect();
+    let metrics = table(&["metric", "last"], &rows, text::width());
+    format!("{name}\n{seeds_line}{}\n{metrics}", labelled_line("last", &date_and_commit(last_run)))
 }
 
 /// One metric of a scenario in each nightly run.
-fn trend(nights: &[NightlyRun], scenario: &str, figure: &str) -> Result<String> {
-    let all = nights.iter().filter_map(|night| Some((night, night.scenarios.get(scenario)?)));
-    let row = |(night, one): (&NightlyRun, &ScenarioResults)| {
-        let value = figure_words(figure, *one.figures.get(figure)?);
-        Some(vec![night.day().to_owned(), night.commit_words().to_owned(), value])
+fn trend(runs: &[NightlyRun], scenario: &str, metric: &str) -> Result<String> {
+    let entries = runs.iter().filter_map(|run| Some((run, run.scenarios.get(scenario)?)));
+    let row = |(run, results): (&NightlyRun, &ScenarioResults)| {
+        let value = figure_words(metric, *results.figures.get(metric)?);
+        Some(vec![run.day().to_owned(), run.commit_words().to_owned(), value])
     };
-    let rows: Vec<_> = all.clone().filter_map(row).collect();
+    let rows: Vec<_> = entries.clone().filter_map(row).collect();
     if rows.is_empty() {
-        let known: BTreeSet<_> = all.flat_map(|(_, one)| one.figures.keys()).map(String::as_str).collect();
-        let known = known.into_iter().collect::<Vec<_>>().join(", ");
-        return Err(format!("{scenario} has no metric `{figure}`; available metrics: {known}").into());
+        let available: BTreeSet<_> =
+            entries.flat_map(|(_, results)| results.figures.keys()).map(String::as_str).collect();
+        let available = available.into_iter().collect::<Vec<_>>().join(", ");
+        return Err(format!("{scenario} has no metric `{metric}`; available metrics: {available}").into());
     }
-    Ok(format!("{scenario}: {figure}\n{}", table(&["date", "commit", "value"], &rows, text::width())))
+    Ok(format!("{scenario}: {metric}\n{}", table(&["date", "commit", "value"], &rows, text::width())))
 }

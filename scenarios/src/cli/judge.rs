@@ -1,4 +1,8 @@
 //! `groundhog judge`: runs recorded traffic through a protection's engine.
+//!
+//! It reads a log of what a real node received, prints the engine's verdict on each record, and reports where
+//! the node's own verdict differs. This file selects the protection and opens the log; `runner::judge` does
+//! the rest.
 
 use crate::builtin::{guard, receipts, registry, streams};
 use crate::runner::judge::{Judge, Options, recording};
@@ -58,7 +62,8 @@ fn judge<J: Judge>(arguments: &Arguments) -> Result<Exit> {
     Ok(diagnostics.exit())
 }
 
-/// A log is streamed, so unlike other input it can be a pipe and has no size limit.
+/// Opens the file, or standard input if there is none or it is `-`. A log is streamed, so unlike other input
+/// it can be a pipe and has no size limit.
 fn open_log(file: Option<&Path>) -> Result<Box<dyn Read>> {
     let (name, decoded) = match file {
         Some(path) if path != "-" => (path.display().to_string(), File::open(path).and_then(input::decode)),

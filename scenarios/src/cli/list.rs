@@ -1,4 +1,6 @@
 //! `groundhog list`: lists scenarios, invariants and other topics.
+//!
+//! A topic is a [`Kind`], and its entries are the [`Term`]s that `groundhog explain` also describes.
 
 use crate::runner::exit::print_answer;
 use crate::support::Result;
@@ -31,51 +33,65 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         // A third-party protection may have empty topics.
         kinds.retain(|kind| Some(*kind) == arguments.kind || !names::all(*kind).is_empty());
     }
-    print_answer(&match (arguments.json, arguments.kind) {
-        (true, _) => json(&kinds),
-        (false, None) => overview(&kinds, width),
-        (false, Some(_)) => lines(&kinds, width),
-    })
+    let output = if arguments.json {
+        topics_json(&kinds)
+    } else if arguments.kind.is_some() {
+        full_listing(&kinds, width)
+    } else {
+        overview(&kinds, width)
+    };
+    print_answer(&output)
 }
 
 /// The names of the scenarios, and the number of entries in every other topic.
 fn overview(kinds: &[Kind], width: usize) -> String {
-    let line = |kind: &Kind| {
-        let (all, list) = (names::all(*kind), command(["list", &text::id(kind)]));
-        let what = if all.len() == 1 { kind.one().to_owned() } else { plural(*kind) };
-        let line = format!("{:<26}{list}\n", format!("{} {what}", all.len()));
-        let names = || all.iter().map(|term| term.name).collect::<Vec<_>>().join(", ");
-        if *kind == Kind::Scenarios { format!("{line}  {}\n\n", wrapped(&names(), width, 2)) } else { line }
-    };
-    let (explain, run) = (command(["explain", "NAME"]), command(["run", "NAME"]));
-    let lines: String = kinds.iter().map(line).collect();
-    format!(
-        "{lines}\n{}\n",
-        wrapped(&format!("{explain} describes an entry; {run} runs a scenario."), width, 0)
-    )
+    let mut lines = String::new();
+    for kind in kinds {
+        let terms = names::all(*kind);
+        let list_command = command(["list", &text::id(kind)]);
+        let singular = kind.one();
+        let noun = if terms.len() == 1 { singular.to_owned() } else { plural(*kind) };
+        lines += &format!("{:<26}{list_command}\n", format!("{} {noun}", terms.len()));
+        if *kind == Kind::Scenarios {
+            let scenario_names: Vec<_> = terms.iter().map(|term| term.name).collect();
+            lines += &format!("  {}\n\n", wrapped(&scenario_names.join(", "), width, 2));
+        }
+    }
+    let explain = command(["explain", "NAME"]);
+    let run = command(["run", "NAME"]);
+    let hint = format!("{explain} describes an entry; {run} runs a scenario.");
+    format!("{lines}\n{}\n", wrapped(&hint, width, 0))
 }
 
 fn plural(kind: Kind) -> String {
     if kind == Kind::Faults { "kinds of fault".to_owned() } else { format!("{}s", kind.one()) }
 }
 
-fn lines(kinds: &[Kind], width: usize) -> String {
-    let of_kind = |kind: &Kind| {
-        let (note, shown) = note_and_details(*kind);
-        let note =
-            if note.is_empty() { String::new() } else { format!("  {}\n", wrapped(note, width - 2, 2)) };
-        let one = |Term { name, about, more, .. }: Term| {
-            let more = more.into_iter().filter(|(what, _)| shown.contains(what));
-            let lines = std::iter::once(about).chain(more.map(|(what, which)| format!("{what} {which}")));
-            let lines = lines.map(|line| format!("      {}\n", wrapped(&line, width - 6, 6)));
-            format!("  {name}\n{}", lines.collect::<String>())
-        };
-        format!("{}\n{note}{}", plural(*kind), names::all(*kind).into_iter().map(one).collect::<String>())
-    };
-    kinds.iter().map(of_kind).collect::<Vec<_>>().join("\n")
+/// Every entry of each topic, with its definition.
+fn full_listing(kinds: &[Kind], width: usize) -> String {
+    kinds.iter().map(|kind| topic_listing(*kind, width)).collect::<Vec<_>>().join("\n")
 }
 
-/// A topic's introductory note, and the details to show with each entry.
+fn topic_listing(kind: Kind, width: usize) -> String {
+    let (note, shown_labels) = note_and_details(kind);
+    let mut listing = format!("{}\n", plural(kind));
+    if !note.is_empty() {
+        listing += &format!("  {}\n", wrapped(note, width - 2, 2));
+    }
+    let indented = |line: &str| format!("      {}\n", wrapped(line, width - 6, 6));
+    for Term { name, about: definition, more: details, .. } in names::all(kind) {
+        listing += &format!("  {name}\n");
+        listing += &indented(&definition);
+        for (label, value) in details {
+            if shown_labels.contains(&label) {
+                listing += &indented(&format!("{label} {value}"));
+            }
+        }
+    }
+    listing
+}
+
+/// A topic's introductory note, and the labels of the details to show with each entry.
 const fn note_and_details(kind: Kind) -> (&'static str, &'static [&'static str]) {
     match kind {
         Kind::Bugs => {
@@ -96,27 +112,33 @@ const fn note_and_details(kind: Kind) -> (&'static str, &'static [&'static str])
     }
 }
 
-fn json(kinds: &[Kind]) -> String {
-    let one = |kind: Kind, term: &Term| {
-        let mut one = serde_json::json!({ "name": term.name, "about": term.about });
-        if let Some(id) = behaviours::released_id(term.name) {
-            one["name"] = id.into();
-            one["alias"] = term.name.into();
-        }
-        let mut points = protection::coverage().into_iter().filter(|_| kind == Kind::Coverage);
-        if let Some(point) = points.find(|point| point.id == term.name) {
-            one["due_in_1000_seeds"] = point.per_thousand_seeds.into();
-            one["due_in_1000_swarm_seeds"] =
-                names::swarm_target(point.id).unwrap_or(point.per_thousand_seeds).into();
-            one["scenarios"] = point.scenarios.into();
-        }
-        one
-    };
-    let of_kind =
-        |kind: &Kind| (text::id(kind), names::all(*kind).iter().map(|term| one(*kind, term)).collect());
-    let mut topics = kinds.iter().map(of_kind).collect();
+/// A JSON object with the list of entries of each topic.
+fn topics_json(kinds: &[Kind]) -> String {
+    let mut topics = serde_json::Map::new();
+    for kind in kinds {
+        let entries = names::all(*kind).iter().map(|term| entry_json(*kind, term)).collect();
+        topics.insert(text::id(kind), entries);
+    }
     crate::compat::command_line::add_old_topics(&mut topics);
     text::as_json(&topics)
+}
+
+fn entry_json(kind: Kind, term: &Term) -> serde_json::Value {
+    let mut entry = serde_json::json!({ "name": term.name, "about": term.about });
+    // Scripts depend on released ids, so a renamed entry keeps its old id as its name.
+    if let Some(id) = behaviours::released_id(term.name) {
+        entry["name"] = id.into();
+        entry["alias"] = term.name.into();
+    }
+    if kind == Kind::Coverage
+        && let Some(point) = protection::coverage().into_iter().find(|point| point.id == term.name)
+    {
+        entry["due_in_1000_seeds"] = point.per_thousand_seeds.into();
+        entry["due_in_1000_swarm_seeds"] =
+            names::swarm_target(point.id).unwrap_or(point.per_thousand_seeds).into();
+        entry["scenarios"] = point.scenarios.into();
+    }
+    entry
 }
 
 #[cfg(test)]
@@ -125,10 +147,11 @@ mod tests {
 
     #[test]
     fn lists_fit_80_columns_and_include_every_name() {
-        let (listed, overview) = (lines(&Kind::shown(), 80), overview(&Kind::shown(), 80));
+        let listed = full_listing(&Kind::shown(), 80);
+        let overview = overview(&Kind::shown(), 80);
         assert!(overview.lines().count() <= 60, "{overview}");
         assert!((listed.lines().chain(overview.lines())).all(|line| line.chars().count() <= 80), "{listed}");
-        let as_json = json(&Kind::shown());
+        let as_json = topics_json(&Kind::shown());
         for term in Kind::shown().into_iter().flat_map(names::all) {
             assert!(listed.contains(term.name) && as_json.contains(term.name), "{}", term.name);
         }

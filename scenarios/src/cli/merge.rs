@@ -1,4 +1,9 @@
-//! `groundhog merge`: combines the shards of a nightly run. A missing or killed shard makes the result incomplete.
+//! `groundhog merge`: combines the shards of a nightly run. A missing or killed shard makes the result
+//! incomplete.
+//!
+//! Each shard saves its results with a [`ShardSet`], which identifies the nightly run and the shards that the
+//! results cover. The command checks that the sets belong together, adds up the results, reruns failing seeds
+//! to write their reports, and prints one verdict.
 
 use crate::cli::nightly;
 use crate::runner::campaign::monitor::{Limits, Monitor};
@@ -44,16 +49,17 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     }
     history::check_location(arguments.history.as_deref(), &arguments.out)?;
     // Archive the previous report first, so that a merge that fails does not leave an old verdict in place.
-    let out = claim_folder(&arguments.out, None)?;
+    let out = claim_folder(&arguments.out, /* kept file */ None)?;
     history::check(arguments.history.as_deref(), &arguments.out)?;
+
     let mut shards = Vec::new();
-    let mut errors = Vec::new();
+    let mut read_errors = Vec::new();
     for folder in &arguments.folders {
         match Saved::read(folder) {
             Ok(saved) => shards.push((saved, folder.as_path())),
             Err(error) => {
                 text::err(format_args!("warning: no shard results: {error}\n"));
-                errors.push((folder, error));
+                read_errors.push((folder, error));
             }
         }
     }
@@ -62,40 +68,48 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let shard_sets: Vec<_> = shards.iter().map(|(saved, folder)| (&saved.shard_set, *folder)).collect();
     let shard_set = ShardSet::join(&shard_sets)?;
     shard_sets.iter().try_for_each(|(shard_set, folder)| check_program(shard_set, folder))?;
+
     let targets = shard_set.spec.targets()?;
     let bugs = shard_set.spec.bugs.iter().map(|id| target::bug(id)).collect::<Result<Vec<_>, _>>()?;
     let monitor = Monitor::listen(arguments.limits)?;
-    let repeat = |target: usize, seed: u64| nightly::repeat(&targets[target], seed, &bugs);
-    let of = shard_set.shard_count;
-    let missing: Vec<u32> = (1..=of).filter(|number| !shard_set.shards.contains(number)).collect();
+    let repeat_command = |target: usize, seed: u64| nightly::repeat_command(&targets[target], seed, &bugs);
+    let shard_count = shard_set.shard_count;
+    let missing_shards: Vec<u32> =
+        (1..=shard_count).filter(|number| !shard_set.shards.contains(number)).collect();
     let results = Results {
         whole: shard_set.whole_command.clone(),
         out: Some(out),
         summary_options: arguments.summary_options,
         shard_set: Some(shard_set),
         history: arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: true }),
-        ..Results::new(&targets, &bugs, &repeat, false)
+        ..Results::new(&targets, &bugs, &repeat_command, /* is_single_run */ false)
     };
-    monitor.enforce_limits(&|| results.finish_early(&monitor), || {
+    let on_forced_exit = || results.finish_early(&monitor);
+    monitor.enforce_limits(&on_forced_exit, || {
         for (saved, folder) in shards {
             results.add_saved(saved, folder);
         }
-        for (folder, error) in errors {
+        for (folder, error) in read_errors {
             // A shard that never started leaves an empty folder or none, and is reported as missing.
             let is_absent = matches!(folder.join(saved::FILE).try_exists(), Ok(false));
-            if !is_absent || (missing.is_empty() && !folder.is_dir()) {
+            // If no shard is missing, a path that is not a folder must be a wrong argument.
+            let is_wrong_path = is_absent && missing_shards.is_empty() && !folder.is_dir();
+            if !is_absent || is_wrong_path {
                 results.add_unreadable(error.to_string());
             }
         }
-        results.add_unfinished(missing.into_iter(), of, "is missing");
+        results.add_unfinished(missing_shards.into_iter(), shard_count, "is missing");
         results.write_failing(&RunSettings::stopped_by(&monitor.stop), &monitor);
     });
     Ok(results.finish(monitor.reason().as_ref()))
 }
 
-/// Failing seeds are run again for the report, which needs the external program that the shard tested.
+/// Rejects a shard that tested another external program than this call names. Failing seeds are run again for
+/// the report, which needs the same program.
 fn check_program(shard_set: &ShardSet, folder: &Path) -> Result<()> {
-    if shard_set.program == with_program(String::new()) {
+    // The `-- COMMAND` part of this call, which is empty without an external program.
+    let current_program = with_program(String::new());
+    if shard_set.program == current_program {
         return Ok(());
     }
     let folder = folder.display();

@@ -1,4 +1,7 @@
 //! The top layer: argument parsing, and one module per subcommand.
+//!
+//! [`main`] parses the command line, calls the `main` function of the subcommand, and turns its verdict,
+//! error or panic into the exit code.
 
 mod baseline;
 mod bench;
@@ -59,6 +62,9 @@ Try this first:
 
 `groundhog list` shows all scenarios, and `groundhog --help` all commands.
 ";
+
+/// Help is wrapped to this many columns even in a wider terminal.
+const MAX_HELP_WIDTH: usize = 100;
 
 static VERSION: LazyLock<String> =
     LazyLock::new(|| format!("{} ({} executor)", env!("CARGO_PKG_VERSION"), groundhog_sim::executor::NAME));
@@ -142,9 +148,10 @@ enum Command {
 /// Parses the arguments of this process. Exits if they are invalid or ask for help.
 fn parse_arguments() -> clap::ArgMatches {
     // Report a negative number as an invalid value, not as an unknown option.
-    let cli = exec::extend(Cli::command()).mut_subcommands(|command| command.allow_negative_numbers(true));
+    let cli = exec::add_program_options(Cli::command())
+        .mut_subcommands(|command| command.allow_negative_numbers(true));
     let cli = numeric_flags::with_units(cli);
-    command_line::parse(help::grouped(cli, text::width().min(100)))
+    command_line::parse(help::grouped(cli, text::width().min(MAX_HELP_WIDTH)))
 }
 
 pub fn main() -> ExitCode {
@@ -153,14 +160,15 @@ pub fn main() -> ExitCode {
     }));
     #[cfg(feature = "builtin")]
     crate::builtin::register();
-    let called = parse_arguments();
-    invocation::record(Cli::command(), called.clone());
-    let command = Cli::from_arg_matches(&called).unwrap_or_else(|error| error.exit()).command;
-    if let Err(error) = options::apply_shrink_time(&called).and_then(|()| exec::install(&called)) {
+    let matches = parse_arguments();
+    invocation::record(Cli::command(), matches.clone());
+    let command = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command;
+    // `Exit::Wrong` is exit code 2, for invalid arguments or input.
+    if let Err(error) = options::apply_shrink_time(&matches).and_then(|()| exec::install(&matches)) {
         text::err(format_args!("error: {error}\n"));
         return Exit::Wrong.code().into();
     }
-    let done = std::panic::catch_unwind(|| match command {
+    let result = std::panic::catch_unwind(|| match command {
         Some(Command::Run(arguments)) => run::main(&arguments),
         Some(Command::Exec(arguments)) => exec::main(&arguments),
         Some(Command::Replay(arguments)) => replay::main(&arguments),
@@ -169,7 +177,7 @@ pub fn main() -> ExitCode {
         Some(Command::Plan(arguments)) => plan::main(&arguments),
         Some(Command::Sweep(arguments)) => sweep::main(&arguments),
         Some(Command::Compare(arguments)) => compare::main(&arguments),
-        Some(Command::Baseline(what)) => baseline::main(&what),
+        Some(Command::Baseline(action)) => baseline::main(&action),
         Some(Command::Size(arguments)) => size::main(&arguments),
         Some(Command::Bench(benchmark)) => bench::main(&benchmark),
         Some(Command::Calibrate(arguments)) => calibrate::main(&arguments),
@@ -184,45 +192,47 @@ pub fn main() -> ExitCode {
         Some(Command::Store(action)) => store::main(&action),
         Some(Command::List(arguments)) => list::main(&arguments),
         Some(Command::Explain(arguments)) => explain::main(&arguments),
-        Some(Command::Completions { shell }) => completions(shell),
-        Some(Command::Man { folder }) => manual(&folder),
+        Some(Command::Completions { shell }) => print_completions(shell),
+        Some(Command::Man { folder }) => write_man_pages(&folder),
         #[cfg(feature = "builtin")]
         Some(Command::BenchWorker(arguments)) => admissions::kill::worker::main(&arguments),
         Some(Command::SayCheckpoints(arguments)) => check::main(&arguments),
         None => {
             let introduction = INTRODUCTION.replace("groundhog ", &format!("{} ", invocation::program()));
-            let first = CATALOGUE.first().map_or("scenario.toml", |first| first.name);
-            print_answer(&introduction.replace("SCENARIO", first))
+            let example = CATALOGUE.first().map_or("scenario.toml", |example| example.name);
+            print_answer(&introduction.replace("SCENARIO", example))
         }
     });
-    let exit = match done {
+    let exit = match result {
+        // A failure to write to standard output makes the verdict at least incomplete.
         Ok(Ok(exit)) => text::ending(exit),
         Ok(Err(ref error)) if let Some(error @ RunError::Simulator(_)) = error.downcast_ref() => {
-            print_failures(&[diagnosis::aborted(error)], !invocation::given(&["json"]).is_empty())
+            let is_json = !invocation::given(&["json"]).is_empty();
+            print_failures(&[diagnosis::aborted(error)], is_json)
         }
         Ok(Err(error)) => {
             text::err(format_args!("error: {error}\n"));
             Exit::Wrong
         }
+        // The panic hook has already printed the message.
         Err(_) => Exit::Incomplete,
     };
     exit.code().into()
 }
 
-fn completions(shell: Shell) -> Result<Exit> {
+fn print_completions(shell: Shell) -> Result<Exit> {
     let mut script = Vec::new();
-    let all = Cli::command();
+    let cli = Cli::command();
+    // Rebuild the command, so that hidden subcommands are not completed.
     let mut command = clap::Command::new("groundhog")
-        .args(all.get_arguments().cloned())
+        .args(cli.get_arguments().cloned())
         .subcommands(invocation::subcommands().cloned());
     clap_complete::generate(shell, &mut command, "groundhog", &mut script);
     print_answer(&String::from_utf8(script)?)
 }
 
-fn manual(folder: &Path) -> Result<Exit> {
-    let written = std::fs::create_dir_all(folder);
-    written
-        .and_then(|()| clap_mangen::generate_to(Cli::command(), folder))
-        .map_err(error_with_path(folder))?;
+fn write_man_pages(folder: &Path) -> Result<Exit> {
+    std::fs::create_dir_all(folder).map_err(error_with_path(folder))?;
+    clap_mangen::generate_to(Cli::command(), folder).map_err(error_with_path(folder))?;
     Ok(Exit::Passed)
 }

@@ -1,4 +1,7 @@
 //! `groundhog random-settings`, and the same runs as a phase of `groundhog nightly`.
+//!
+//! Each seed selects a scenario and random legal values for some of its keys. [`RandomRuns`] generates and
+//! executes the runs, and a [`RandomTally`] counts their results.
 
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::exit::print_with_statistics;
@@ -20,10 +23,10 @@ use groundhog_sim::protection;
 use std::sync::Mutex;
 use std::time::Instant;
 
-/// The most runs of a nightly phase for which no number was requested.
+/// The maximum number of runs in a nightly run without `--random-runs`.
 const DEFAULT_NIGHTLY_RUNS: u64 = 10_000;
 
-/// The memory that the command may use.
+/// The memory that the command may use: 4 GiB.
 const MAX_MEMORY_BYTES: u64 = 4 << 30;
 
 #[derive(Args)]
@@ -53,16 +56,17 @@ pub struct Arguments {
 /// Runs the command.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     enough_seeds(arguments.from, arguments.runs)?;
-    let targets = targets(arguments)?;
+    let targets = select_targets(arguments)?;
     let monitor = Monitor::listen(Limits { memory_bytes: MAX_MEMORY_BYTES, ..Limits::NONE })?;
     let tally = Mutex::new(RandomTally::default());
-    let tally = || tally.lock().expect("counting does not panic");
-    tally().not_run = arguments.runs;
-    let finish = || print(&tally(), &monitor, arguments.json);
+    let lock_tally = || tally.lock().expect("counting does not panic");
+    lock_tally().not_run = arguments.runs;
+    let finish = || print_results(&lock_tally(), &monitor, arguments.json);
     let runs = RandomRuns {
         targets: &targets,
         bugs: &arguments.bug,
         jobs: arguments.jobs.threads(),
+        // The command has no time limit.
         deadline: Instant::now() + YEAR,
         monitor: &monitor,
         on_forced_exit: &finish,
@@ -75,15 +79,17 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             if arguments.verbose {
                 progress.aside(|| text::out(&format!("{verdict}\n  {repeat}\n")));
             }
-            tally().record(seed, verdict);
-            progress.step(|| tally().failed_runs());
+            lock_tally().record(seed, verdict);
+            progress.step(|| lock_tally().failed_runs());
         });
     });
     progress.finish();
     Ok(finish())
 }
 
-fn targets(arguments: &Arguments) -> Result<Vec<Target>> {
+/// Resolves the named scenarios and protections. Rejects fixed plans, and injected bugs that no scenario can
+/// have.
+fn select_targets(arguments: &Arguments) -> Result<Vec<Target>> {
     let mut targets = Vec::new();
     for name in &arguments.scenarios {
         if protection::all().iter().any(|protection| protection.id() == name) {
@@ -96,7 +102,9 @@ fn targets(arguments: &Arguments) -> Result<Vec<Target>> {
     if targets.is_empty() {
         return Err(format!("there is no scenario for {}", arguments.scenarios.join(", ")).into());
     }
-    targets.iter().try_for_each(|target| target.check_scenario_option("random-settings", true))?;
+    targets
+        .iter()
+        .try_for_each(|target| target.check_scenario_option("random-settings", /* is_given */ true))?;
     for bug in &arguments.bug {
         if !targets.iter().any(|target| target.protection().vocabulary().bugs.contains(bug)) {
             return Err(format!("--bug {}: none of these scenarios has its protection", bug.id()).into());
@@ -105,12 +113,12 @@ fn targets(arguments: &Arguments) -> Result<Vec<Target>> {
     Ok(targets)
 }
 
-fn print(tally: &RandomTally, monitor: &Monitor, json: bool) -> Exit {
+fn print_results(tally: &RandomTally, monitor: &Monitor, json: bool) -> Exit {
     let runs = counted(tally.runs, "run");
     let mut failures = tally.failures();
     if let Some(reason) = monitor.reason() {
-        let (what, saw) = reason.describe(&runs, |_| PHASE);
-        failures.push(Failure::new(Exit::Incomplete, what, saw));
+        let (subject, message) = reason.describe(&runs, |_| PHASE);
+        failures.push(Failure::new(Exit::Incomplete, subject, message));
     }
     if failures.is_empty() && !tally.checked_anything() {
         failures.push(Failure::new(Exit::NothingChecked, PHASE, "no run was checked to its end"));
@@ -136,19 +144,20 @@ pub struct NightlyPhase {
 }
 
 impl NightlyPhase {
-    /// Does the runs that `results` does not have yet.
+    /// Executes this shard's runs, except those that `results` already has from an earlier round or attempt.
     pub fn run(self, results: &Results<'_>, monitor: &Monitor) {
         let Self { requested, first_seed, shard, jobs, deadline } = self;
-        let done = results.with_random(|tally| tally.runs);
+        let finished_runs = results.with_random(|tally| tally.runs);
         let indices =
             (0..requested.unwrap_or(DEFAULT_NIGHTLY_RUNS)).filter(|index| shard.has(*index as usize));
-        let seeds = indices.skip(done as usize).map(|index| first_seed.wrapping_add(index));
+        let seeds = indices.skip(finished_runs as usize).map(|index| first_seed.wrapping_add(index));
+        // Only a requested number of runs can be left incomplete.
         let remaining = requested.map(|_| seeds.clone().count() as u64);
         results.with_random(|tally| tally.not_run = remaining.unwrap_or(0));
         let on_forced_exit = &|| results.finish_early(monitor);
         let Results { targets, bugs, .. } = *results;
         let progress = Progress::new(remaining, "runs with random settings");
-        RandomRuns {
+        let runs = RandomRuns {
             targets,
             bugs,
             jobs,
@@ -156,8 +165,8 @@ impl NightlyPhase {
             monitor,
             on_forced_exit,
             command: |words| with_program(command(words)),
-        }
-        .run(seeds, |seed, _, verdict| {
+        };
+        runs.run(seeds, |seed, _repeat_command, verdict| {
             results.with_random(|tally| tally.record(seed, verdict));
             progress.step(|| results.with_random(|tally| tally.failed_runs()));
             results.write_so_far();

@@ -1,4 +1,11 @@
 //! `groundhog run`: generates and runs plans, and reports the results.
+//!
+//! A [`Target`] is a scenario or a fixed plan, and a [`Campaign`] runs seeds of several targets in parallel.
+//! [`main`] runs the regression cases (only for `all`) and then the seeds, checks the requirements, shrinks
+//! the failures and writes the reports.
+//!
+//! A [`Monitor`] stops the work on a signal or at a time or memory limit. If the work does not stop, the
+//! monitor calls `on_forced_exit` to report the results so far, and ends the process.
 
 use crate::cli::corpus::Folders;
 use crate::runner::campaign::Campaign;
@@ -86,7 +93,7 @@ const REPEATED_OPTIONS: &str = "set bug swarm invariants check no-shrink max-pol
 
 impl Arguments {
     /// The seeds to run.
-    pub fn series(&self) -> Seeds {
+    pub fn seed_range(&self) -> Seeds {
         let count = if self.for_time.is_some() { None } else { self.seeds.or(Some(1)) };
         Seeds { first: self.seed.or(self.from).unwrap_or(0), count }
     }
@@ -95,20 +102,22 @@ impl Arguments {
     fn targets(&self) -> Result<Vec<Target>> {
         let mut targets = self.plan_options.targets(&self.target)?;
         let selection = self.invariants.selection();
-        let has_any = |target: &Target| {
+        let has_selected_invariant = |target: &Target| {
             let protection = target.protection();
             let mut invariants = protection.vocabulary().invariants.iter();
             invariants.any(|invariant| selection.takes(invariant.id, invariant.kind))
         };
-        targets.retain(has_any);
+        targets.retain(has_selected_invariant);
         if targets.is_empty() {
-            let (kind, target) = (text::id(&self.invariants), &self.target);
+            let kind = text::id(&self.invariants);
+            let target = &self.target;
             return Err(format!(
                 "--invariants {kind}: the protection of {target} has no invariants of this kind"
             )
             .into());
         }
-        self.check_options(&targets).map(|()| targets)
+        self.check_options(&targets)?;
+        Ok(targets)
     }
 
     /// Rejects options that do not apply to the targets.
@@ -126,7 +135,7 @@ impl Arguments {
     }
 
     /// The command that repeats one seed of one target, with every option that affects the result.
-    pub fn repeat(&self, target: &Target, seed: u64) -> String {
+    pub fn repeat_command(&self, target: &Target, seed: u64) -> String {
         if self.plan_options.bug.is_empty() && is_minimal_case(target) {
             return with_program(command(["replay", &target.argument]));
         }
@@ -135,31 +144,34 @@ impl Arguments {
     }
 }
 
-/// Whether a target is a shrunk plan.
+/// Whether a target is a shrunk plan. Such a plan names the invariant that it violates in `shows`.
 fn is_minimal_case(target: &Target) -> bool {
     matches!(&target.source, Source::Plan(plan) if plan.shows.is_some())
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let targets = arguments.targets()?;
-    let seeds = arguments.series();
+    let seeds = arguments.seed_range();
     // Archive old results first, so that they cannot be mistaken for this run's.
-    let out = arguments.out.as_ref().map(|folder| claim_folder(folder, None)).transpose()?;
+    let out = arguments.out.as_ref().map(|folder| claim_folder(folder, /* kept file */ None)).transpose()?;
     targets.iter().try_for_each(|target| arguments.plan_options.check(target, seeds.first))?;
-    let corpus = (arguments.target == "all").then(|| corpus::all(&arguments.folders.corpus)).transpose()?;
+    let corpus = if arguments.target == "all" { Some(corpus::all(&arguments.folders.corpus)?) } else { None };
     let corpus = corpus.filter(|corpus| !corpus.is_empty());
     let monitor = Monitor::listen(arguments.limits)?;
-    let (invariants, max_polls, plant) = (arguments.invariants, arguments.polls.max_polls, arguments.plant);
+
+    let Arguments { invariants, plant, .. } = *arguments;
+    let max_polls = arguments.polls.max_polls;
     let campaign = Campaign {
         targets,
         bugs: arguments.plan_options.bug.clone(),
         jobs: arguments.jobs.threads(),
         run_settings: RunSettings { invariants, max_polls, plant, ..RunSettings::default() },
+        // `--check` checks the determinism of every seed.
         check_every: arguments.check.then_some(1),
     };
-    let repeat = |target: usize, seed| arguments.repeat(&campaign.targets[target], seed);
-    let is_series = arguments.seeds.is_some() || arguments.for_time.is_some();
-    let is_single_run = !is_series && campaign.targets.len() == 1;
+    let repeat = |target: usize, seed| arguments.repeat_command(&campaign.targets[target], seed);
+    let has_seed_range = arguments.seeds.is_some() || arguments.for_time.is_some();
+    let is_single_run = !has_seed_range && campaign.targets.len() == 1;
     let summary_options =
         SummaryOptions { invariants, is_checked: arguments.check, ..arguments.summary_options };
     let results = Results {
@@ -168,18 +180,21 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         ..Results::new(&campaign.targets, &campaign.bugs, &repeat, is_single_run)
     };
     results.write_so_far();
-    let bar = if is_single_run {
+    let progress = if is_single_run {
         let end_us = campaign.targets[0].plan(seeds.first, &campaign.bugs).end_us;
         Progress::of_run(Arc::clone(&campaign.run_settings.reached_us), end_us)
     } else {
         Progress::new(seeds.run_count(&campaign.shares()), "runs")
     };
     let on_forced_exit = || {
-        bar.finish();
+        progress.finish();
         results.finish_early(&monitor)
     };
-    let (end, stop) = (results.began + arguments.for_time.unwrap_or(YEAR), &campaign.run_settings.stop);
-    let runs = || {
+
+    let deadline = results.began + arguments.for_time.unwrap_or(YEAR);
+    let stop = &campaign.run_settings.stop;
+    // Returns the reason if the monitor cut the runs short.
+    let run_all = || {
         if let Some(corpus) = &corpus {
             // Regression cases ignore the other options.
             let run_settings = RunSettings::stopped_by(stop);
@@ -187,49 +202,54 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         }
         let runs = seeds.runs(campaign.shares());
         let cut_short = campaign.run(runs, &results.tally, &monitor, || {
-            bar.step(|| results.tally().failed());
+            progress.step(|| results.tally().failed());
             results.write_so_far();
         });
-        bar.finish();
-        monitor.reason().filter(|_| cut_short)
+        progress.finish();
+        if cut_short { monitor.reason() } else { None }
     };
-    let reason =
-        monitor.enforce_limits(&on_forced_exit, || monitor.run_until(end, stop, &on_forced_exit, runs));
+    let stop_reason = monitor
+        .enforce_limits(&on_forced_exit, || monitor.run_until(deadline, stop, &on_forced_exit, run_all));
     results.runs_are_done();
-    let met = results.check_requirements(&arguments.require);
-    // Do not shrink a minimal case again.
+
+    let met_requirements = results.check_requirements(&arguments.require);
+    // Do not shrink a run with injected nondeterminism (`--plant`), or a case that is already minimal.
     let can_shrink = arguments.plant.is_none() && !campaign.targets.iter().any(is_minimal_case);
-    if reason.is_none() && can_shrink && !arguments.no_shrink {
+    if stop_reason.is_none() && can_shrink && !arguments.no_shrink {
         // The shrinker handles interrupts itself.
         let budget = Budget { max_polls, ..arguments.jobs.budget() };
-        results.shrink_causes(None, &budget, &on_forced_exit);
+        results.shrink_causes(/* deadline */ None, &budget, &on_forced_exit);
     }
     // Failures are reported even after the time limit.
     let run_settings = RunSettings { stop: Arc::clone(&monitor.stop), ..campaign.run_settings.clone() };
     monitor.enforce_limits(&on_forced_exit, || results.write_failing(&run_settings, &monitor));
-    let exit = results.finish(reason.as_ref());
+    let exit = results.finish(stop_reason.as_ref());
     if !summary_options.json && exit == Exit::Passed {
-        for requirement in met {
+        for requirement in met_requirements {
             text::out(&format!("met {}\n", text::wrapped(&requirement, text::width() - 4, 4)));
         }
-        text::out(&hints(&campaign));
+        text::out(&detection_hints(&campaign));
     }
     Ok(exit)
 }
 
 /// The failures of one run of a fixed plan. `describe` adds details to each violation.
-pub fn failures_of_one(
+pub fn failures_of_run(
     plan: &Plan,
     outcome: &Outcome,
     repeat: &str,
     describe: impl Fn(Failure, &causes::Cause) -> Failure,
 ) -> Vec<Failure> {
-    let mut tally = Tally::new(std::iter::once(plan.scenario.as_str()), false);
-    tally.add(0, plan.clone(), Ok((outcome.clone(), None)));
+    let mut tally = Tally::new(std::iter::once(plan.scenario.as_str()), /* keep_single_run */ false);
+    // The tally has one target, with index 0. The run was not checked for determinism.
+    let determinism_failure = None;
+    tally.add(0, plan.clone(), Ok((outcome.clone(), determinism_failure)));
     let causes = causes::of(&tally.by_target, plan.shows.as_deref());
-    let broken = causes.iter().map(|cause| describe(failures::of_violation(&cause.violation, repeat), cause));
-    let cut = failures::of_target(&tally.by_target[0], false, &|_| repeat.to_owned());
-    let mut failures: Vec<Failure> = broken.chain(cut).collect();
+    let violations =
+        causes.iter().map(|cause| describe(failures::of_violation(&cause.violation, repeat), cause));
+    let other_failures =
+        failures::of_target(&tally.by_target[0], /* stopped */ false, &|_seed| repeat.to_owned());
+    let mut failures: Vec<Failure> = violations.chain(other_failures).collect();
     if failures.is_empty() {
         failures.extend(failures::unchecked(&tally.by_target[0].totals));
     }
@@ -237,19 +257,23 @@ pub fn failures_of_one(
 }
 
 /// Suggests a command that detects each injected bug, for a campaign that passed despite them.
-fn hints(campaign: &Campaign) -> String {
+fn detection_hints(campaign: &Campaign) -> String {
+    /// The column at which the text after the label starts.
+    const INDENT: usize = 13;
     let hint = |bug: &Bug| {
         let scenario = match scenario_of(*bug) {
             Ok(scenario) => scenario,
-            Err(why) => return format!("  hint       {}\n", text::wrapped(&why, text::width(), 13)),
+            Err(why) => return format!("  hint       {}\n", text::wrapped(&why, text::width(), INDENT)),
         };
         let (invariant, _) = detected_by(*bug);
-        let runs_it = campaign.targets.iter().any(|target| target.scenario_name() == scenario);
-        let place = match runs_it {
-            true => format!("some seeds of {scenario}, but not in these"),
-            false => format!("{scenario}, which was not run"),
+        let was_run = campaign.targets.iter().any(|target| target.scenario_name() == scenario);
+        let location = if was_run {
+            format!("some seeds of {scenario}, but not in these")
+        } else {
+            format!("{scenario}, which was not run")
         };
-        let why = text::wrapped(&format!("{} violates {invariant} in {place}", bug.id()), text::width(), 13);
+        let why =
+            text::wrapped(&format!("{} violates {invariant} in {location}", bug.id()), text::width(), INDENT);
         let command = command(["run", scenario, "--bug", bug.id(), "--seeds", &SEEDS.to_string()]);
         format!("  hint       {why}\n             {command}\n")
     };

@@ -1,4 +1,9 @@
 //! `groundhog self-test`: checks that each injected bug is detected.
+//!
+//! A *search* runs consecutive seeds of the bug's scenario until the expected invariants are violated. A bug
+//! passes if every search detects it, the same seeds pass without the bug, and a failing seed can be shrunk.
+//! A [`Case`] holds these results for one bug, with one *trial* for each invariant that is expected to detect
+//! it.
 
 use crate::runner::campaign::monitor::run_with_watcher;
 use crate::runner::campaign::{pool, signals};
@@ -60,18 +65,26 @@ pub struct Arguments {
 /// How long work may continue after a stop request.
 const GRACE: Duration = Duration::from_secs(20);
 
+/// The summary counts the minimal cases with at most this many actions and faults.
+const SMALL_CASE_SIZE: usize = 10;
+
+/// The column at which a wrapped line about a bug continues.
+const WRAP_INDENT: usize = 13;
+
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { seeds, from, swarm, json, .. } = *arguments;
     let all_bugs = protection::bugs();
     let bugs = if arguments.bugs.is_empty() { &all_bugs } else { &arguments.bugs };
     let starts = if arguments.quick { 1 } else { arguments.starts };
     let shrinks = !arguments.quick && !arguments.no_shrink;
-    enough_seeds(from, (starts - 1) * SEARCH_SPACING + seeds)?;
+    let last_search_offset = (starts - 1) * SEARCH_SPACING;
+    enough_seeds(from, last_search_offset + seeds)?;
     signals::listen()?;
-    let (began, width) = (Instant::now(), text::width());
+    let began = Instant::now();
+    let width = text::width();
     let on_forced_exit = || print_failures(&[interrupted("before completion")], json);
-    let (jobs, stop) = (arguments.jobs.threads(), Arc::default());
-    let folder = arguments.out.as_deref().map(|out| claim_folder(out, None)).transpose()?;
+    let jobs = arguments.jobs.threads();
+    let folder = arguments.out.as_deref().map(|out| claim_folder(out, /* kept file */ None)).transpose()?;
     let out = folder.as_ref().map(|folder| folder.path());
     let config = SelfTestConfig {
         seeds,
@@ -81,12 +94,12 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         shrinks,
         out,
         jobs,
-        stop,
+        stop: Arc::default(),
         on_forced_exit: &on_forced_exit,
     };
     let cases = check_all(bugs, &config, |case| {
-        let is_wanted = arguments.verbose || !arguments.bugs.is_empty() || !case.is_passed();
-        if is_wanted && !json {
+        let is_shown = arguments.verbose || !arguments.bugs.is_empty() || !case.is_passed();
+        if is_shown && !json {
             text::out(&describe_case(case, width));
         }
     })?;
@@ -96,8 +109,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         failures.push(interrupted(format!("{} injected bugs were not tested", bugs.len() - cases.len())));
     }
     if bugs.is_empty() {
-        let saw = "no registered protection declares an injected bug";
-        failures.push(Failure::new(Exit::NothingChecked, "injected bugs", saw));
+        let message = "no registered protection declares an injected bug";
+        failures.push(Failure::new(Exit::NothingChecked, "injected bugs", message));
     }
     let exit = exit(&failures);
     if json {
@@ -105,9 +118,9 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             "verdict": exit, "exit_code": exit.code(), "injected_bugs": cases,
         }));
     } else {
-        let examined = if cases.len() == bugs.len() { "" } else { " tested" };
+        let qualifier = if cases.len() == bugs.len() { "" } else { " tested" };
         text::out(&format!(
-            "{}   {} of {}{examined} injected bugs detected by their expected invariants, {:.0} s\n{}",
+            "{}   {} of {}{qualifier} injected bugs detected by their expected invariants, {:.0} s\n{}",
             exit.coloured(text::colour()),
             cases.iter().filter(|case| case.is_passed()).count(),
             cases.len(),
@@ -128,66 +141,79 @@ pub fn check_all(
     bugs.iter().try_for_each(|bug| scenario_of(*bug).map(drop))?;
     let progress = Progress::new(Some(bugs.len() as u64), "injected bugs");
     let mut cases = Vec::new();
-    let mut failed = Ok(());
+    let mut status = Ok(());
     let poll_stop = || {
         let is_interrupted = signals::is_interrupted();
         config.stop.fetch_or(is_interrupted, Ordering::Relaxed);
         is_interrupted
     };
     run_with_watcher(GRACE, poll_stop, config.on_forced_exit, || {
-        let left = bugs.iter().take_while(|_| !config.is_stopped());
+        let pending_bugs = bugs.iter().take_while(|_| !config.is_stopped());
+        // Remembers the runs without a bug, which bugs of the same scenario share.
         let controls = Controls::default();
-        let work = |_, bug: &&Bug| test_bug(**bug, config, &controls);
-        pool::run(config.jobs, left, work, |_, case| match case {
+        let test = |_, bug: &&Bug| test_bug(**bug, config, &controls);
+        pool::run(config.jobs, pending_bugs, test, |_, case| match case {
+            // The test was interrupted.
             Ok(None) => {}
             Ok(Some(case)) => {
                 progress.aside(|| on_result(&case));
-                progress.step(|| 0);
+                progress.step(/* failed */ || 0);
                 cases.push(case);
             }
-            Err(error) => failed = Err(error),
+            Err(error) => status = Err(error),
         });
     });
-    failed.map(|()| cases)
+    status.map(|()| cases)
 }
 
 fn describe_case(case: &Case, width: usize) -> String {
-    let word = match (case.is_detected(), case.is_passed(), case.also().is_empty()) {
-        (true, true, _) => "detected",
-        (true, false, _) => "UNSOUND  ",
-        (false, _, false) => "ANOTHER  ",
-        (false, _, true) => "SURVIVES ",
+    let other_invariants = case.also();
+    let label = if case.is_passed() {
+        "detected"
+    } else if case.is_detected() {
+        // The seed also fails without the bug, or could not be shrunk.
+        "UNSOUND  "
+    } else if other_invariants.is_empty() {
+        "SURVIVES "
+    } else {
+        // An expected invariant missed the bug, but another one was violated.
+        "ANOTHER  "
     };
-    let real = Duration::from_millis(case.real_time_ms).as_secs_f64();
+    let real_time_s = Duration::from_millis(case.real_time_ms).as_secs_f64();
     let mut lines = Vec::new();
     for trial in case.trials() {
+        // For each search, the number of seeds that it needed.
         let seeds =
-            trial.seeds.iter().map(|seeds| seeds.map_or("never".to_owned(), |seeds| seeds.to_string()));
+            trial.seeds.iter().map(|needed| needed.map_or("never".to_owned(), |count| count.to_string()));
         let unit = if trial.seeds == [Some(1)] { "seed" } else { "seeds" };
         lines.push(format!("{} after {} {unit}", trial.invariant, seeds.collect::<Vec<_>>().join(", ")));
     }
     if let Some(shrunk) = &case.shrunk {
         lines.push(format!("shrunk to {}", shrunk.words));
     }
-    if !case.also().is_empty() {
-        lines.push(format!("also violates {}", case.also().join(", ")));
+    if !other_invariants.is_empty() {
+        lines.push(format!("also violates {}", other_invariants.join(", ")));
     }
-    let lines = lines.iter().map(|line| format!("           {}\n", text::wrapped(line, width, 13)));
-    format!("{word}  {}  ({}, {real:.1} s)\n{}", case.bug, case.scenario, lines.collect::<String>())
+    let lines = lines.iter().map(|line| format!("           {}\n", text::wrapped(line, width, WRAP_INDENT)));
+    format!("{label}  {}  ({}, {real_time_s:.1} s)\n{}", case.bug, case.scenario, lines.collect::<String>())
 }
 
 /// Reports the bug that needed the most seeds, and the sizes of the minimal cases.
-fn summary(cases: &[Case], allowed: u64) -> String {
+fn summary(cases: &[Case], allowed_seeds: u64) -> String {
     let mut text = String::new();
-    let slowest =
-        cases.iter().filter_map(|case| Some((case.outcome.seeds.iter().flatten().max()?, case.bug)));
-    if let Some((seeds, bug)) = slowest.max() {
-        let _ = writeln!(text, "  slowest  {bug}, {} of {allowed} allowed", counted(*seeds, "seed"));
+    let most_seeds_needed = |case: &Case| case.outcome.seeds.iter().flatten().max().copied();
+    let slowest = cases.iter().filter_map(|case| Some((most_seeds_needed(case)?, case.bug))).max();
+    if let Some((seeds, bug)) = slowest {
+        let _ = writeln!(text, "  slowest  {bug}, {} of {allowed_seeds} allowed", counted(seeds, "seed"));
     }
     let sizes: Vec<_> = cases.iter().filter_map(|case| Some(case.shrunk.as_ref()?.size)).collect();
     if !sizes.is_empty() {
-        let (small, of) = (sizes.iter().filter(|size| size.actions + size.faults <= 10).count(), sizes.len());
-        let _ = writeln!(text, "  shrunk   {small} of {of} to at most 10 actions and faults together");
+        let small = sizes.iter().filter(|size| size.actions + size.faults <= SMALL_CASE_SIZE).count();
+        let total = sizes.len();
+        let _ = writeln!(
+            text,
+            "  shrunk   {small} of {total} to at most {SMALL_CASE_SIZE} actions and faults together"
+        );
     }
     text
 }
@@ -204,13 +230,19 @@ pub fn failures(cases: &[Case], repeat: &dyn Fn(&Case) -> String) -> Vec<Failure
 fn failure_reason(case: &Case) -> String {
     let missing = case.trials().filter(|trial| !trial.detects()).map(|trial| trial.invariant);
     let missing = missing.collect::<Vec<_>>().join(" and ");
-    let (scenario, also) = (case.scenario, case.also().join(", "));
-    match (case.is_detected(), case.broken_without, &case.not_shrunk) {
-        (false, ..) if also.is_empty() => format!("was not detected by {missing}"),
-        (false, ..) => format!("was not detected by {missing}, but violates {also}"),
-        (_, Some(seed), _) => {
+    let scenario = case.scenario;
+    let others = case.also().join(", ");
+    if !case.is_detected() {
+        return if others.is_empty() {
+            format!("was not detected by {missing}")
+        } else {
+            format!("was not detected by {missing}, but violates {others}")
+        };
+    }
+    match case.broken_without {
+        Some(seed) => {
             format!("seed {seed} of {scenario} also fails without the bug, so the detection is invalid")
         }
-        (_, None, why) => format!("could not be shrunk: {}", why.as_deref().unwrap_or("unknown reason")),
+        None => format!("could not be shrunk: {}", case.not_shrunk.as_deref().unwrap_or("unknown reason")),
     }
 }

@@ -1,4 +1,10 @@
 //! `groundhog shrink`: reduces a failing plan to a minimal case.
+//!
+//! It runs the plan once to choose the invariant, shrinks the plan for as long as that invariant stays
+//! violated, and writes the minimal case and its timeline. The violation is then reported as a failure, so
+//! success has exit code 1.
+//!
+//! A [`Cut`] is the reason why a run was stopped early, such as its poll limit.
 
 use crate::runner::campaign::signals;
 use crate::runner::diagnosis;
@@ -55,48 +61,56 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let file = output_file(arguments)?;
     // Check the output path before spending time on shrinking.
     let folder = folder_of(&file);
-    let held = std::fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder));
-    held.map_err(|why| format!("cannot write {}: {why}", file.display()))?;
+    let probe_file = std::fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder));
+    probe_file.map_err(|why| format!("cannot write {}: {why}", file.display()))?;
     signals::listen()?;
-    let stopped = |cut: &Cut| {
-        let saw = format!("the run was stopped early ({cut:?}), so its violations are unknown");
-        let failure = Failure::new(Exit::Incomplete, path, saw).repeat(with_program(command(["run", path])));
+    let report_stopped_run = |cut: &Cut| {
+        let message = format!("the run was stopped early ({cut:?}), so its violations are unknown");
+        let failure =
+            Failure::new(Exit::Incomplete, path, message).repeat(with_program(command(["run", path])));
         Ok(print_failures(&[failure], *json))
     };
     let outcome =
         simulate::simulate(&plan, &RunSettings { max_polls: *max_polls, ..RunSettings::default() })?;
     if let Some(cut) = &outcome.cut {
-        return stopped(cut);
+        return report_stopped_run(cut);
     }
-    let invariant = invariant(arguments, &plan, &outcome)?;
+    let invariant = choose_invariant(arguments, &plan, &outcome)?;
+
     let time = arguments.for_time.unwrap_or_else(shrinking::time_limit);
     let budget = Budget { time, max_polls: *max_polls, ..arguments.jobs.budget() };
     let on_forced_exit = || {
         text::err("error: a candidate run hangs and cannot be stopped; nothing was written\n");
         Exit::Incomplete
     };
-    let first = FirstRun {
+    let first_run = FirstRun {
         fingerprint: Some(outcome.fingerprint),
         result: Some(CandidateResult::of(&outcome, invariant)),
     };
-    let small = match shrinking::shrink_from(&plan, invariant, first, &budget, &on_forced_exit) {
-        Ok(small) => small,
-        Err(ShrinkError::Cut(cut)) => return stopped(&cut),
+    let minimal_case = match shrinking::shrink_from(&plan, invariant, first_run, &budget, &on_forced_exit) {
+        Ok(minimal_case) => minimal_case,
+        Err(ShrinkError::Cut(cut)) => return report_stopped_run(&cut),
         Err(ShrinkError::Run(error)) => return Err(error.into()),
-        // The first run, above, did violate the invariant.
+        // The first run, above, did violate the invariant, so a run that does not shows nondeterminism.
         Err(error @ (ShrinkError::Flaky(_) | ShrinkError::NotBroken { .. })) => {
             let failure = shrinking::flaky(&error).repeat(with_program(command(["run", path, "--check"])));
             return Ok(print_failures(&[failure], *json));
         }
     };
+
     let mut write_errors = WriteErrors::default();
-    let explanation = small.explain();
-    let written =
-        write_errors.record(small.write(&file, explanation.as_ref())).map(|()| file.display().to_string());
-    let repeat = with_program(command(["replay", written.as_deref().unwrap_or(path)]));
-    let mut failure = of_violation(&small.shrunk.violation, repeat);
-    let known = explanation.as_ref().and_then(Explanation::diagnosis);
-    failure.details.extend(diagnosis::details(&small.shrunk.plan, invariant, known, Some(folder)));
+    let explanation = minimal_case.explain();
+    let write_result = minimal_case.write(&file, explanation.as_ref());
+    let written_path = write_errors.record(write_result).map(|()| file.display().to_string());
+    let repeat = with_program(command(["replay", written_path.as_deref().unwrap_or(path)]));
+    let mut failure = of_violation(&minimal_case.shrunk.violation, repeat);
+    let known_diagnosis = explanation.as_ref().and_then(Explanation::diagnosis);
+    failure.details.extend(diagnosis::details(
+        &minimal_case.shrunk.plan,
+        invariant,
+        known_diagnosis,
+        Some(folder),
+    ));
     if let Some(explanation) = &explanation {
         failure = explanation.add_to(failure);
     }
@@ -104,9 +118,9 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     write_errors.append_to(&mut failures);
     Ok(print_with_statistics(&failures, *json, || {
         if *json {
-            print_json(&small, explanation.as_ref(), &file, written.is_some());
+            print_json(&minimal_case, explanation.as_ref(), &file, written_path.is_some());
         } else {
-            print_result(&small, written.as_deref().unwrap_or("not written"));
+            print_result(&minimal_case, written_path.as_deref().unwrap_or("not written"));
         }
     }))
 }
@@ -122,50 +136,55 @@ fn output_file(arguments: &Arguments) -> Result<PathBuf> {
         let mut files = names.map(|name| plan.with_file_name(name));
         return Ok(files.find(|file| is_free(file)).expect("some number is free"));
     };
-    let what = if !is_free(file) {
+    let problem = if !is_free(file) {
         "the file or its .txt timeline already exists; use a different name"
-    } else if file.extension().is_none_or(|kind| !kind.eq_ignore_ascii_case("json")) {
+    } else if file.extension().is_none_or(|extension| !extension.eq_ignore_ascii_case("json")) {
         "expected a file name that ends with .json"
     } else {
         return Ok(file.clone());
     };
-    Err(format!("--out {}: {what}", file.display()).into())
+    Err(format!("--out {}: {problem}", file.display()).into())
 }
 
 /// The invariant to shrink for: the one given with `--invariant`, else the one recorded in the plan, else the
 /// first one violated.
-fn invariant(arguments: &Arguments, plan: &Plan, outcome: &Outcome) -> Result<&'static str, String> {
-    let broken = || outcome.violations.iter().map(|violation| violation.invariant);
-    let named = |id: &String| broken().find(|invariant| invariant == id);
+fn choose_invariant(arguments: &Arguments, plan: &Plan, outcome: &Outcome) -> Result<&'static str, String> {
+    let violated = || outcome.violations.iter().map(|violation| violation.invariant);
+    let find_violated = |id: &String| violated().find(|invariant| invariant == id);
     let path = &arguments.plan;
-    if let Some(asked) = &arguments.invariant {
-        return named(asked).ok_or_else(|| format!("{path} does not violate {asked} in this build"));
+    if let Some(requested) = &arguments.invariant {
+        return find_violated(requested)
+            .ok_or_else(|| format!("{path} does not violate {requested} in this build"));
     }
-    let shown = plan.shows.as_ref().and_then(named).or_else(|| broken().next());
-    shown.ok_or_else(|| format!("{path} violates no invariant in this build: there is nothing to shrink"))
+    let chosen = plan.shows.as_ref().and_then(find_violated).or_else(|| violated().next());
+    chosen.ok_or_else(|| format!("{path} violates no invariant in this build: there is nothing to shrink"))
 }
 
-fn print_result(small: &ShrunkPlan, written: &str) {
-    let (width, shrunk) = (text::width(), &small.shrunk);
-    let minimal = if shrunk.one_minimal {
+fn print_result(minimal_case: &ShrunkPlan, written_path: &str) {
+    let width = text::width();
+    let shrunk = &minimal_case.shrunk;
+    let minimality = if shrunk.one_minimal {
         "The plan is minimal: removing any one action, fault, node or link makes the invariant hold."
     } else if signals::is_interrupted() {
         "INTERRUPTED: the plan may not be minimal."
     } else {
         "Time ran out: the plan may not be minimal. Increase --for to shrink it further."
     };
-    let (line, runs, minimal) = (small.line(), count(shrunk.runs), text::wrapped(minimal, width, 0));
-    text::out(&format!("{line}, {runs} runs\n{minimal}\n"));
+    let size_summary = minimal_case.line();
+    let runs = count(shrunk.runs);
+    let minimality = text::wrapped(minimality, width, 0);
+    text::out(&format!("{size_summary}, {runs} runs\n{minimality}\n"));
     if shrunk.holds_without_bugs == Some(true) {
         let bugs = shrunk.plan.bugs.join(", ");
-        let holds = format!("The same plan without {bugs} does not violate this invariant.");
-        text::out(&format!("\n{}\n", text::wrapped(&holds, width, 0)));
+        let note = format!("The same plan without {bugs} does not violate this invariant.");
+        text::out(&format!("\n{}\n", text::wrapped(&note, width, 0)));
     }
-    text::out(&format!("\nplan      {written}\n"));
+    text::out(&format!("\nplan      {written_path}\n"));
 }
 
-fn print_json(small: &ShrunkPlan, explanation: Option<&Explanation>, file: &Path, written: bool) {
-    let (shrunk, violation) = (&small.shrunk, &small.shrunk.violation);
+fn print_json(minimal_case: &ShrunkPlan, explanation: Option<&Explanation>, file: &Path, is_written: bool) {
+    let shrunk = &minimal_case.shrunk;
+    let violation = &shrunk.violation;
     text::json(&serde_json::json!({
         "invariant": violation.invariant,
         "saw": violation.saw,
@@ -173,7 +192,7 @@ fn print_json(small: &ShrunkPlan, explanation: Option<&Explanation>, file: &Path
         "node": violation.node,
         "plan": file,
         "timeline": file.with_extension("txt"),
-        "written": written,
+        "written": is_written,
         "interrupted": signals::is_interrupted(),
         "from": shrunk.from,
         "to": shrunk.to,
@@ -183,6 +202,6 @@ fn print_json(small: &ShrunkPlan, explanation: Option<&Explanation>, file: &Path
         "one_minimal": shrunk.one_minimal,
         "holds_without_bugs": shrunk.holds_without_bugs,
         "fingerprint": hex(&shrunk.fingerprint),
-        "real_time_ms": u64::try_from(small.took.as_millis()).unwrap_or(u64::MAX),
+        "real_time_ms": u64::try_from(minimal_case.took.as_millis()).unwrap_or(u64::MAX),
     }));
 }

@@ -1,11 +1,14 @@
-//! Old command and flag names. They are added only for parsing, so help, manual pages and completions omit them.
+//! Old command and flag names. They are added only for parsing, so help, manual pages and completions omit
+//! them.
 
 use clap::{ArgMatches, Command};
 use serde_json::{Map, Value};
 use std::ffi::OsString;
 
+/// The old and the new name of each renamed flag.
 const RENAMED_FLAGS: [(&str, &str); 3] = [("flaw", "bug"), ("law", "invariant"), ("laws", "invariants")];
 
+/// The old and the new name of each renamed topic of `list`.
 const RENAMED_TOPICS: [(&str, &str); 4] =
     [("laws", "invariants"), ("flaws", "bugs"), ("marks", "coverage"), ("limits", "deviations")];
 
@@ -26,7 +29,9 @@ fn with_flag_aliases(command: Command) -> Command {
 
 /// Rewrites the forms that a clap alias cannot express.
 fn rewritten(mut words: Vec<OsString>) -> Vec<OsString> {
-    match words.get(1).and_then(|word| word.to_str()) {
+    let subcommand = words.get(1).and_then(|word| word.to_str());
+    match subcommand {
+        // `keep` is now `corpus add`, and had a default folder.
         Some("keep") => {
             let mut replacement = vec!["corpus", "add"];
             if !words.iter().any(|word| word.to_string_lossy().starts_with("--corpus")) {
@@ -34,12 +39,14 @@ fn rewritten(mut words: Vec<OsString>) -> Vec<OsString> {
             }
             words.splice(1..2, replacement.into_iter().map(OsString::from));
         }
+        // `corpus --list` is now `corpus list`.
         Some("corpus") => {
             if let Some(index) = words.iter().position(|word| word == "--list") {
                 words.remove(index);
                 words.insert(2, "list".into());
             }
         }
+        // `list laws` is now `list invariants`, and so on.
         Some("list") => {
             for word in &mut words[2..] {
                 if let Some((_, new)) = RENAMED_TOPICS.iter().find(|(old, _)| *word == *old) {

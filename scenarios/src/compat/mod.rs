@@ -5,6 +5,7 @@ pub mod side_files;
 
 use crate::support::print::text;
 
+/// The old and the new name of each renamed section of a scenario.
 const RENAMED_SECTIONS: [(&str, &str); 2] = [("engines", "config"), ("limits", "deviations")];
 
 /// Invariants that were removed, each with the one that checks the same code.
@@ -16,8 +17,8 @@ const REPLACED_INVARIANTS: [(&str, &str); 5] = [
     ("streams/counters-told", "streams/counters"),
 ];
 
-/// The current spelling of a scenario key or section. A third-party protection may define a section with an old name,
-/// so nothing in `known_sections` is renamed.
+/// The current spelling of a scenario key or section. A third-party protection may define a section with an
+/// old name, so nothing in `known_sections` is renamed.
 pub fn scenario_key<'a>(key: &str, mut known_sections: impl Iterator<Item = &'a str>) -> String {
     let (section, rest) = key.split_at(key.find('.').unwrap_or(key.len()));
     match RENAMED_SECTIONS.iter().find(|(old, _)| *old == section) {
@@ -26,7 +27,8 @@ pub fn scenario_key<'a>(key: &str, mut known_sections: impl Iterator<Item = &'a 
     }
 }
 
-/// The current id of an invariant. Prints a note if it replaces a removed one.
+/// The current id of an invariant. Prints a note if it replaces a removed one. Only the built-in
+/// protections had such invariants, so nothing is replaced if another protection is registered.
 pub fn invariant(id: &str) -> &str {
     match REPLACED_INVARIANTS.iter().find(|(old, _)| *old == id) {
         Some((_, new)) if crate::support::registration::REGISTERED.get().is_none() => {
@@ -37,11 +39,16 @@ pub fn invariant(id: &str) -> &str {
     }
 }
 
-/// Adds the deprecated `goal` field to the rows of `bench world --json`, with the values that it was released with.
+/// Adds the deprecated `goal` field to the rows of `bench world --json`, with the values that it was released
+/// with.
 #[cfg(feature = "builtin")]
 pub fn with_bench_goals(mut rows: serde_json::Value) -> serde_json::Value {
+    // One goal for each row but the last, in the order of the rows.
     const FIXED_GOALS: [u64; 7] = [2_500_000, 2_200_000, 1_800_000, 2_500, 220, 18, 100_000];
-    let last_goal = rows[FIXED_GOALS.len() - 1]["reached"].as_u64().map(|admissions| admissions / 2);
+    // The last two rows are the admission rates of 10 and of 1,000 nodes. The goal of the latter is half of
+    // what the former reached.
+    let small_network_rate = rows[FIXED_GOALS.len() - 1]["reached"].as_u64();
+    let last_goal = small_network_rate.map(|admissions| admissions / 2);
     let goals = FIXED_GOALS.into_iter().chain(last_goal);
     for (row, goal) in rows.as_array_mut().into_iter().flatten().zip(goals) {
         row["goal"] = goal.into();

@@ -1,4 +1,8 @@
-//! Format 1 kept a plan's invariant in a side file: `NAME.toml` for a regression case, `NAME.txt` for a minimal case.
+//! Reads plans of format 1, which kept their invariant in a side file: `NAME.toml` for a regression case, and
+//! the first line of `NAME.txt` for a minimal case.
+//!
+//! The current format stores the invariant in the plan's `shows` field, and the date and reason of a
+//! regression case in its `regression` field.
 
 use crate::support::target::{self, error_with_path};
 use groundhog_reports::input::{locate, read_text, without_gz};
@@ -15,7 +19,9 @@ struct PlanHeader {
 #[serde(deny_unknown_fields)]
 struct CorpusSideFile {
     format: u32,
+    /// The id of the invariant.
     law: String,
+    /// The date on which the case was added.
     kept: String,
     reason: String,
 }
@@ -23,9 +29,11 @@ struct CorpusSideFile {
 /// Parses `text`, the plan stored at `path`. If it has format 1, also reads its side file.
 pub fn parse_plan(path: &Path, text: &str) -> Result<Plan, String> {
     let mut plan = Plan::from_json(text).map_err(|error| format!("{}: {error}", path.display()))?;
-    if !serde_json::from_str(text).is_ok_and(|header: PlanHeader| header.format == 1) {
+    let is_format_1 = serde_json::from_str(text).is_ok_and(|header: PlanHeader| header.format == 1);
+    if !is_format_1 {
         return Ok(plan);
     }
+    // The plan and its side files may each be compressed with gzip.
     let sibling = |extension| locate(&without_gz(path).with_extension(extension));
     if let Ok(description) = read_text(&sibling("txt")) {
         let first_line = description.lines().next().unwrap_or_default();
@@ -34,13 +42,15 @@ pub fn parse_plan(path: &Path, text: &str) -> Result<Plan, String> {
     let side_file = sibling("toml");
     if side_file.exists() {
         let text = read_text(&side_file).map_err(error_with_path(&side_file))?;
-        apply(&text, &mut plan).map_err(|error| format!("{}: {error}", side_file.display()))?;
+        apply_corpus_side_file(&text, &mut plan)
+            .map_err(|error| format!("{}: {error}", side_file.display()))?;
     }
     Ok(plan)
 }
 
-fn apply(side_file: &str, plan: &mut Plan) -> Result<(), Box<dyn std::error::Error>> {
-    // A plan may share its name with the scenario that it was generated from.
+/// Copies the invariant, date and reason from the text of a regression case's side file into `plan`.
+fn apply_corpus_side_file(side_file: &str, plan: &mut Plan) -> Result<(), Box<dyn std::error::Error>> {
+    // A plan may share its name with the scenario that it was generated from. Only a scenario has `nodes`.
     if side_file.parse::<toml::Table>()?.contains_key("nodes") {
         return Ok(());
     }

@@ -1,4 +1,7 @@
 //! `groundhog bench swarm`: how many seeds detect each injected bug, with and without swarm testing.
+//!
+//! Each bug is injected into the scenario that is meant to detect it. A seed counts if it violates the
+//! outcome invariant that the protection pairs with the bug.
 
 use crate::runner::campaign::pool;
 use crate::runner::exit::{exit_on_interrupt, print_answer};
@@ -39,30 +42,42 @@ pub struct Arguments {
 /// The result of one bug's seeds in one mode.
 #[derive(Clone, Copy, Default)]
 struct Detections {
+    /// The number of seeds that detected the bug.
     seeds: u64,
+    /// The total real time of all seeds, including the others.
     real_time: Duration,
 }
+
+/// The results of one bug: first without swarm testing, then with it.
+type BothModes = [Detections; 2];
 
 /// Runs the benchmark.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { seeds, from, .. } = *arguments;
     enough_seeds(from, seeds)?;
     let bugs = if arguments.bugs.is_empty() { protection::bugs() } else { arguments.bugs.clone() };
-    let measure = |bug: &Bug| Ok([arguments.detect(*bug, false)?, arguments.detect(*bug, true)?]);
+    let measure = |bug: &Bug| {
+        let without_swarm = arguments.count_detections(*bug, /* swarm */ false)?;
+        let with_swarm = arguments.count_detections(*bug, /* swarm */ true)?;
+        Ok([without_swarm, with_swarm])
+    };
     let results = exit_on_interrupt(&this_call(), || bugs.iter().map(measure).collect::<Result<Vec<_>>>())??;
     if !arguments.json {
-        let row = |(bug, [plain, swarm]): (&Bug, &[Detections; 2])| {
+        let row = |(bug, [plain, swarm]): (&Bug, &BothModes)| {
             vec![bug.id().to_owned(), count(seeds), count(plain.seeds), count(swarm.seeds)]
         };
         let rows: Vec<_> = bugs.iter().zip(&results).map(row).collect();
         let head = ["injected bug", "seeds", "detected without swarm", "detected with swarm"];
         return print_answer(&table(&head, &rows, text::width()));
     }
+    // The JSON keeps its released names: a `flaw` is an injected bug, a `law` is an invariant, and
+    // `convicted` means detected.
     let mut rows = Vec::new();
     for (bug, result) in bugs.iter().zip(&results) {
         let mut row = json_total(bug.id(), &[*result], seeds);
         row["scenario"] = scenario_of(*bug)?.into();
-        row["law"] = detected_by(*bug).0.into();
+        let (outcome_invariant, _) = detected_by(*bug);
+        row["law"] = outcome_invariant.into();
         rows.push(row);
     }
     text::json(
@@ -72,7 +87,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 }
 
 /// The sum of some results, with the field names of release 84f2efc.
-fn json_total(name: &str, results: &[[Detections; 2]], seeds_per_bug: u64) -> Value {
+fn json_total(name: &str, results: &[BothModes], seeds_per_bug: u64) -> Value {
     let seeds = seeds_per_bug * results.len() as u64;
     let mut row = json!({ "flaw": name, "seeds": seeds });
     for (index, mode) in ["without_swarm", "with_swarm"].into_iter().enumerate() {
@@ -86,20 +101,21 @@ fn json_total(name: &str, results: &[[Detections; 2]], seeds_per_bug: u64) -> Va
 }
 
 impl Arguments {
-    fn detect(&self, bug: Bug, swarm: bool) -> Result<Detections> {
+    fn count_detections(&self, bug: Bug, swarm: bool) -> Result<Detections> {
         let target = Target { swarm, ..target::find(scenario_of(bug)?, &[])?.remove(0) };
-        let invariant = detected_by(bug).0;
-        let work = |_, index: &u64| {
+        let (invariant, _) = detected_by(bug);
+        let run_seed = |_worker, index: &u64| {
             let began = Instant::now();
             let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(self.from + index, &[bug]) };
             run(&plan, RunOptions::default()).map(|outcome| (outcome.violations, began.elapsed()))
         };
         let mut detections = Detections::default();
         let mut status = Ok(());
-        pool::run(self.jobs.threads(), 0..self.seeds, work, |_, result| match result {
+        pool::run(self.jobs.threads(), 0..self.seeds, run_seed, |_, result| match result {
             Ok((violations, real_time)) => {
-                detections.seeds +=
-                    u64::from(violations.iter().any(|violation| violation.invariant == invariant));
+                if violations.iter().any(|violation| violation.invariant == invariant) {
+                    detections.seeds += 1;
+                }
                 detections.real_time += real_time;
             }
             Err(error) => status = Err(error),

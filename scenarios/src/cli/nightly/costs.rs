@@ -1,10 +1,14 @@
 //! Orders the scenarios of a phase by their estimated cost, and predicts whether a long one can finish.
+//!
+//! The cost of a scenario is the number of simulated events in its baseline. The *backlog* lists the work
+//! that earlier nightly runs skipped for lack of time.
 
 use crate::runner::backlog::Backlog;
 use std::time::Duration;
 
 /// A scenario's work in one phase.
 pub struct Item {
+    /// The scenario's index among the targets of the nightly run.
     pub target: usize,
     pub name: String,
     /// The number of events in its baseline's runs, if it has one.
@@ -27,7 +31,7 @@ pub fn order(items: &mut [Item], backlog: &Backlog, phase: &str) {
     backlog.prioritise(phase, items, |item| item.name.clone());
 }
 
-/// The speed of this machine, measured on the first seeds.
+/// The speed of this machine: the real time that the first seeds took, and their number of events.
 #[derive(Clone, Copy)]
 pub struct Pace {
     pub time: Duration,
@@ -35,11 +39,12 @@ pub struct Pace {
 }
 
 impl Pace {
-    /// Whether to start `item` with `left` to go. If it would be stopped halfway, other work uses the time better.
-    pub fn allows(self, item: &Item, left: Duration) -> bool {
+    /// Whether to start `item`. A long item that would be stopped halfway wastes time that other work can
+    /// use. If no event has been measured yet, every item is allowed.
+    pub fn allows(self, item: &Item, time_left: Duration) -> bool {
         let events = u128::from(item.events.unwrap_or(0));
         let expected_ns = (events * self.time.as_nanos()).checked_div(self.events.into());
-        !item.is_long() || expected_ns.is_none_or(|expected_ns| expected_ns <= left.as_nanos())
+        !item.is_long() || expected_ns.is_none_or(|expected_ns| expected_ns <= time_left.as_nanos())
     }
 }
 
@@ -56,6 +61,8 @@ mod tests {
         let week = item("week", Some(7_000_000));
         let mut items =
             [week, item("file", None), item("dear", Some(90)), item("mid", Some(50)), item("cheap", Some(1))];
+        // "week" and "dear" were skipped last time. "file" has no baseline, so it counts as the most
+        // expensive.
         let mut backlog = Backlog::default();
         backlog.set("seeds", vec!["week".to_owned(), "dear".to_owned()], items.len());
         order(&mut items, &backlog, "seeds");
@@ -64,6 +71,7 @@ mod tests {
 
     #[test]
     fn a_long_item_starts_only_if_it_can_finish() {
+        // At 100,000 events per second, "week" takes 70 seconds.
         let pace = Pace { time: Duration::from_secs(10), events: 1_000_000 };
         let week = item("week", Some(7_000_000));
         assert!(pace.allows(&week, Duration::from_secs(70)));

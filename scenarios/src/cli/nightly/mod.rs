@@ -1,7 +1,15 @@
 //! `groundhog nightly`: runs regression cases, baselines, the self-test, random settings and new seeds.
 //!
-//! The seed list is fixed in advance. Every phase stops at its deadline, and required work that is left over is
-//! reported as incomplete. The worst phase determines the exit code.
+//! The seed list is fixed in advance. Every phase stops at its deadline, and required work that is left over
+//! is reported as incomplete. The worst phase determines the exit code.
+//!
+//! The *seed list* ([`NightlySpec`]) specifies the scenarios, the first seed, and each scenario's *share*:
+//! how many of every 1,000 seeds it runs. A [`ShardSet`] is a seed list together with the shards of it that
+//! some results cover, and is saved with them for resuming and merging. The [`Backlog`] is the work that
+//! earlier runs skipped for lack of time.
+//!
+//! This file builds the seed list, decides whether to resume an interrupted run, and selects this shard's
+//! work. [`Worker`] runs the phases.
 
 mod costs;
 mod phases;
@@ -30,6 +38,7 @@ use crate::support::print::text;
 use crate::support::target::{self, Target, error_with_path};
 use clap::Args;
 use groundhog_engine::bugs::Bug;
+use groundhog_reports::history::NightlyRun;
 use groundhog_reports::input::read_text;
 use groundhog_reports::{Exit, first_of};
 use groundhog_sim::protection;
@@ -39,6 +48,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 const DEFAULT_TIME: Duration = Duration::from_hours(1);
+
+/// The share of a scenario that runs every seed.
+const FULL_SHARE: u64 = 1_000;
 
 #[derive(Args)]
 pub struct Arguments {
@@ -56,7 +68,7 @@ pub struct Arguments {
     random_runs: Option<u64>,
     /// Run shard K of N; combine the results with `groundhog merge`. `auto` reads K and N from Slurm or GitLab, and
     /// `auto/N` also reads K from Kubernetes.
-    #[arg(long, value_name = "K/N", value_parser = shard, default_value = "1/1", hide_default_value = true)]
+    #[arg(long, value_name = "K/N", value_parser = parse_shard, default_value = "1/1", hide_default_value = true)]
     shard: Shard,
     /// The first seed [default: derived from the date, after any of today's seeds in --history]
     #[arg(long, value_name = "N")]
@@ -98,33 +110,32 @@ pub struct Arguments {
 struct List {
     #[serde(flatten)]
     night: NightlySpec,
-    /// The value of `--for`, rounded up. Recipes derive their scheduler's deadline from it. Older files do not have it.
+    /// The value of `--for`, rounded up. Recipes derive their scheduler's deadline from it. Older files do
+    /// not have it.
     #[serde(default)]
     time_limit_s: Option<u64>,
 }
 
-fn shard(text: &str) -> Result<Shard, String> {
+fn parse_shard(text: &str) -> Result<Shard, String> {
     seed_list::shard(text, |name| std::env::var(name).ok())
 }
 
 /// The command that repeats one seed of a nightly run.
-pub fn repeat(target: &Target, seed: u64, bugs: &[Bug]) -> String {
-    let bugs: Vec<&str> = bugs.iter().flat_map(|bug| ["--bug", bug.id()]).collect();
-    let settings: &[&str] = if target.replaces_ed25519(seed) { &["--set", "crypto=keyed-hash"] } else { &[] };
-    with_program(
-        command(
-            ["run", &target.argument, "--seed", &seed.to_string(), "--swarm"]
-                .iter()
-                .chain(&bugs)
-                .chain(settings),
-        ) + &given(&["max-memory", "watchdog"]),
-    )
+pub fn repeat_command(target: &Target, seed: u64, bugs: &[Bug]) -> String {
+    let bug_options: Vec<&str> = bugs.iter().flat_map(|bug| ["--bug", bug.id()]).collect();
+    let crypto_options: &[&str] =
+        if target.replaces_ed25519(seed) { &["--set", "crypto=keyed-hash"] } else { &[] };
+    let seed = seed.to_string();
+    let run: [&str; 5] = ["run", &target.argument, "--seed", &seed, "--swarm"];
+    let run = command(run.iter().chain(&bug_options).chain(crypto_options));
+    with_program(run + &given(&["max-memory", "watchdog"]))
 }
 
 /// Rejects an injected bug that none of the scenarios can have.
 fn check_bugs_apply(bugs: &[Bug], targets: &[Target]) -> Result<()> {
-    let has = |bug: &Bug| targets.iter().any(|target| target.protection().vocabulary().bugs.contains(bug));
-    let Some(bug) = bugs.iter().find(|bug| !has(bug)) else { return Ok(()) };
+    let applies =
+        |bug: &Bug| targets.iter().any(|target| target.protection().vocabulary().bugs.contains(bug));
+    let Some(bug) = bugs.iter().find(|bug| !applies(bug)) else { return Ok(()) };
     let (id, scenario) = (bug.id(), scenario_of(*bug)?);
     Err(format!("--bug {id}: no selected scenario uses the protection with this bug; try {scenario}").into())
 }
@@ -132,52 +143,61 @@ fn check_bugs_apply(bugs: &[Bug], targets: &[Target]) -> Result<()> {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let now_s = u64::try_from(jiff::Timestamp::now().as_second()).unwrap_or(0);
     if let Some(file) = &arguments.write_list {
-        let list = text::as_json(&load_list(arguments, now_s)?);
+        let list = text::as_json(&load_seed_list(arguments, now_s)?);
         std::fs::write(file, list).map_err(error_with_path(file))?;
         return Ok(Exit::Passed);
     }
     history::check_location(arguments.history.as_deref(), &arguments.out)?;
-    let list = load_list(arguments, now_s);
+
+    // An error in the seed list is returned only after the output folder has been claimed.
+    let list = load_seed_list(arguments, now_s);
     let time = time_limit(arguments, list.as_ref().ok());
     let shard_set = list.map(|list| requested_shard_set(arguments, list.night, time, now_s));
     let previous_backlog = Saved::read(&arguments.out).map(|saved| saved.backlog).unwrap_or_default();
-    // An invalid call leaves unfinished work in place for the corrected call.
-    let interrupted = Saved::unfinished(&arguments.out).filter(|saved| {
-        shard_set.as_ref().ok().is_none_or(|shard_set| resumes(arguments, time, shard_set, &saved.shard_set))
+    let interrupted = Saved::unfinished(&arguments.out).filter(|saved| match &shard_set {
+        Ok(requested) => should_resume(arguments, time, requested, &saved.shard_set),
+        // An invalid call leaves unfinished work in place for the corrected call.
+        Err(_) => true,
     });
-    // Archive the previous report before returning any error, so that its verdict is not taken for this run's.
-    let out = claim_folder(&arguments.out, interrupted.as_ref().map(|_| saved::FILE))?;
+    let kept_file = interrupted.as_ref().map(|_| saved::FILE);
+    // Archive the previous report before returning any error, so that its verdict is not taken for this
+    // run's.
+    let out = claim_folder(&arguments.out, kept_file)?;
     let mut shard_set = shard_set?;
     history::check(arguments.history.as_deref(), &arguments.out)?;
     if let Some(saved) = &interrupted {
         shard_set = ShardSet { build: shard_set.build, ..saved.shard_set.clone() };
     }
-    let night = shard_set.spec.clone();
-    let targets = night.targets()?;
-    let bugs = night.bugs.iter().map(|id| target::bug(id)).collect::<Result<Vec<_>, _>>()?;
+
+    let spec = shard_set.spec.clone();
+    let targets = spec.targets()?;
+    let bugs = spec.bugs.iter().map(|id| target::bug(id)).collect::<Result<Vec<_>, _>>()?;
     check_bugs_apply(&bugs, &targets)?;
     let baselines = Baselines::load(arguments.baselines.as_deref())?;
-    let mut backlog = night.backlog.clone();
+    let mut backlog = spec.backlog.clone();
     backlog.merge(previous_backlog);
+
+    // Select the regression cases and the self-test's bugs that belong to the selected scenarios.
     let shard = arguments.shard;
     let mut corpus = corpus::all(&arguments.folders.corpus)?;
     let is_selected = |scenario: &str| targets.iter().any(|target| target.scenario_name() == scenario);
-    let is_limited = !CATALOGUE.iter().all(|entry| is_selected(entry.name));
-    let has = |scenario: &str| !is_limited || is_selected(scenario);
-    corpus.cases.retain(|case| has(&case.plan.scenario));
+    let runs_whole_catalogue = CATALOGUE.iter().all(|entry| is_selected(entry.name));
+    let is_in_scope = |scenario: &str| runs_whole_catalogue || is_selected(scenario);
+    corpus.cases.retain(|case| is_in_scope(&case.plan.scenario));
     corpus.cases = shard.part(&corpus.cases);
-    let mut injected = protection::bugs();
+    let mut self_test_bugs = protection::bugs();
     // Keep bugs without a scenario, so that the self-test reports them.
-    injected.retain(|bug| scenario_of(*bug).ok().is_none_or(has));
+    self_test_bugs.retain(|bug| scenario_of(*bug).ok().is_none_or(is_in_scope));
+
     let monitor = Monitor::listen(arguments.limits)?;
-    let repeat = |target: usize, seed: u64| repeat(&targets[target], seed, &bugs);
+    let repeat = |target: usize, seed: u64| repeat_command(&targets[target], seed, &bugs);
     let results = Results {
         whole: shard_set.whole_command.clone(),
         out: Some(out),
         summary_options: arguments.summary_options,
         shard_set: Some(shard_set),
         history: arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: false }),
-        ..Results::new(&targets, &bugs, &repeat, false)
+        ..Results::new(&targets, &bugs, &repeat, /* is_single_run */ false)
     };
     results.tally().is_resumable = true;
     if let Some(saved) = interrupted {
@@ -187,50 +207,62 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         text::err("note: continuing the previous run; the work that it skipped comes first\n");
     }
     results.write_so_far();
-    let worker = Worker { arguments, night, time, baselines, backlog, results: &results, monitor: &monitor };
-    monitor.enforce_limits(&|| results.finish_early(&monitor), || worker.run(corpus, shard.part(&injected)));
+    let worker = Worker {
+        arguments,
+        spec,
+        time_limit: time,
+        baselines,
+        backlog,
+        results: &results,
+        monitor: &monitor,
+    };
+    let on_forced_exit = || results.finish_early(&monitor);
+    monitor.enforce_limits(&on_forced_exit, || worker.run(corpus, shard.part(&self_test_bugs)));
     Ok(results.finish(monitor.reason().as_ref()))
 }
 
 /// The work that this call does if it starts from the beginning.
-fn requested_shard_set(arguments: &Arguments, night: NightlySpec, time: Duration, now_s: u64) -> ShardSet {
-    let whole_command = whole_run_command(arguments, &night, time);
-    let Shard { number, of } = arguments.shard;
+fn requested_shard_set(arguments: &Arguments, spec: NightlySpec, time: Duration, now_s: u64) -> ShardSet {
+    let whole_command = whole_run_command(arguments, &spec, time);
+    let Shard { number, of: shard_count } = arguments.shard;
     let warn = |error: &_| text::err(format_args!("warning: cannot identify this build: {error}\n"));
     let build = executable::build_id().inspect_err(warn).ok();
+    // The `-- COMMAND` part of this call, which is empty without an external program.
     let program = with_program(String::new());
     ShardSet {
-        spec: night,
+        spec,
         whole_command,
         shards: [number].into(),
-        shard_count: of,
+        shard_count,
         started_s: Some(now_s),
         build,
         program,
     }
 }
 
+/// The value of `--for`, else the limit in the seed list, else the default.
 fn time_limit(arguments: &Arguments, list: Option<&List>) -> Duration {
     let listed = list.and_then(|list| list.time_limit_s).map(Duration::from_secs);
     arguments.time.or(listed).unwrap_or(DEFAULT_TIME)
 }
 
 /// Whether this call continues the unfinished run in its output folder. Prints the reason if it does not.
-fn resumes(arguments: &Arguments, time: Duration, requested: &ShardSet, saved: &ShardSet) -> bool {
-    let mut night = requested.spec.clone();
-    // The default first seed and the weights depend on the date and the history, and both may have changed since the interruption.
+fn should_resume(arguments: &Arguments, time: Duration, requested: &ShardSet, saved: &ShardSet) -> bool {
+    let mut spec = requested.spec.clone();
+    // The default first seed and the shares depend on the date and the history, and both may have changed
+    // since the interruption.
     if arguments.list.is_none() && Saved::is_recent(&arguments.out) {
-        night.first_seed = arguments.from.unwrap_or(saved.spec.first_seed);
-        night.backlog = saved.spec.backlog.clone();
-        for ((_, weight), (_, saved_weight)) in night.shares.iter_mut().zip(&saved.spec.shares) {
-            *weight = *saved_weight;
+        spec.first_seed = arguments.from.unwrap_or(saved.spec.first_seed);
+        spec.backlog = saved.spec.backlog.clone();
+        for ((_, share), (_, saved_share)) in spec.shares.iter_mut().zip(&saved.spec.shares) {
+            *share = *saved_share;
         }
     }
     let is_same_shard = requested.shards == saved.shards && requested.shard_count == saved.shard_count;
-    let difference = if !is_same_shard
-        || night != saved.spec
-        || whole_run_command(arguments, &night, time) != saved.whole_command
-    {
+    let is_same_work = is_same_shard
+        && spec == saved.spec
+        && whole_run_command(arguments, &spec, time) == saved.whole_command;
+    let difference = if !is_same_work {
         "different options, seeds or commit"
     } else if requested.build_differs(saved) {
         "a different build"
@@ -245,7 +277,7 @@ fn resumes(arguments: &Arguments, time: Duration, requested: &ShardSet, saved: &
 }
 
 /// Reads the seed list from `--list`, or derives it from the date and the history.
-fn load_list(arguments: &Arguments, now_s: u64) -> Result<List> {
+fn load_seed_list(arguments: &Arguments, now_s: u64) -> Result<List> {
     if let Some(file) = &arguments.list {
         let list = read_text(file).map_err(error_with_path(file))?;
         let list: List =
@@ -260,25 +292,24 @@ fn load_list(arguments: &Arguments, now_s: u64) -> Result<List> {
     let mut shares = unweighted_shares(arguments)?;
     let history = arguments.history.as_deref().map(History::read).transpose()?.unwrap_or_default();
     let backlog = if arguments.seeds.is_some() { Backlog::default() } else { history.backlog() };
-    let nights = history.into_nights();
+    let past_runs = history.into_nights();
     if !runs_every_seed(arguments) {
-        shares = seed_list::weighted_by_history(shares, &nights);
+        shares = seed_list::weighted_by_history(shares, &past_runs);
     }
     let reduced: Vec<&str> =
-        shares.iter().filter(|(_, share)| *share < 1_000).map(|(name, _)| &**name).collect();
-    if let Some(seeds) = arguments.seeds.filter(|seeds| *seeds > 1 && !reduced.is_empty()) {
+        shares.iter().filter(|(_, share)| *share < FULL_SHARE).map(|(name, _)| &**name).collect();
+    if let Some(seeds) = arguments.seeds
+        && seeds > 1
+        && !reduced.is_empty()
+    {
         let names = first_of(&reduced, 3);
         text::err(format_args!(
             "note: {names} run only a fraction of the {seeds} seeds; `nightly all` runs every seed\n"
         ));
     }
-    // Every machine derives the same first seed from the date.
-    let day = seed_list::first_seed_of_day(now_s);
-    let today =
-        nights.iter().map(|night| night.next_seed).filter(|next| (day..day + SEEDS_PER_DAY).contains(next));
-    let first_seed = arguments.from.unwrap_or_else(|| today.max().unwrap_or(day));
+    let first_seed = arguments.from.unwrap_or_else(|| default_first_seed(now_s, &past_runs));
     enough_seeds(first_seed, arguments.seeds.unwrap_or(SEEDS_PER_DAY))?;
-    let night = NightlySpec {
+    let spec = NightlySpec {
         first_seed,
         seeds: arguments.seeds,
         shares,
@@ -288,7 +319,17 @@ fn load_list(arguments: &Arguments, now_s: u64) -> Result<List> {
         ed25519_one_in: Some(seed_list::ED25519_ONE_IN),
     };
     let time = time_limit(arguments, None);
-    Ok(List { night, time_limit_s: Some(time.as_secs() + u64::from(time.subsec_nanos() > 0)) })
+    let rounded_up_s = time.as_secs() + u64::from(time.subsec_nanos() > 0);
+    Ok(List { night: spec, time_limit_s: Some(rounded_up_s) })
+}
+
+/// The first of today's seeds that no run in the history has used. Every machine derives the same range of
+/// seeds from the date.
+fn default_first_seed(now_s: u64, past_runs: &[NightlyRun]) -> u64 {
+    let first_of_day = seed_list::first_seed_of_day(now_s);
+    let seeds_of_day = first_of_day..first_of_day + SEEDS_PER_DAY;
+    let next_seeds = past_runs.iter().map(|run| run.next_seed);
+    next_seeds.filter(|seed| seeds_of_day.contains(seed)).max().unwrap_or(first_of_day)
 }
 
 /// Whether `--seeds` applies to each scenario in full, because the user named them.
@@ -300,11 +341,12 @@ const fn runs_every_seed(arguments: &Arguments) -> bool {
 fn unweighted_shares(arguments: &Arguments) -> Result<Vec<(String, u64)>> {
     let targets = seed_list::select(&arguments.scenarios)?;
     let share =
-        |target: &Target| if runs_every_seed(arguments) { 1_000 } else { target.seeds_per_thousand() };
+        |target: &Target| if runs_every_seed(arguments) { FULL_SHARE } else { target.seeds_per_thousand() };
     let shares = targets.iter().map(|target| (target.argument.clone(), share(target))).collect();
     if arguments.seeds.is_some() {
         return Ok(shares);
     }
+    // Under a time limit, expensive scenarios get fewer seeds, so that the time is shared evenly.
     let baselines = Baselines::load(arguments.baselines.as_deref())?;
     let events: Vec<_> = targets.iter().map(|target| baselines.events_per_seed(target)).collect();
     Ok(seed_list::by_cost(shares, &events))
@@ -317,7 +359,7 @@ fn current_commit() -> Option<String> {
 }
 
 /// The command that repeats this whole nightly run.
-fn whole_run_command(arguments: &Arguments, night: &NightlySpec, time: Duration) -> String {
+fn whole_run_command(arguments: &Arguments, spec: &NightlySpec, time: Duration) -> String {
     let ms = time.as_millis();
     let time = if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") };
     if arguments.list.is_some() {
@@ -325,12 +367,13 @@ fn whole_run_command(arguments: &Arguments, night: &NightlySpec, time: Duration)
             command(["nightly", "--for", &time]) + &given(&["list", "corpus", "baselines", "random-runs"]),
         );
     }
-    let (option, value) = night.seeds.map_or(("--for", time), |seeds| ("--seeds", seeds.to_string()));
-    let from = night.first_seed.to_string();
+    let (option, value) = spec.seeds.map_or(("--for", time), |seeds| ("--seeds", seeds.to_string()));
+    let from = spec.first_seed.to_string();
     let scenarios = arguments.scenarios.iter().map(String::as_str);
-    let whole = command(["nightly"].into_iter().chain(scenarios).chain([option, &value, "--from", &from]));
-    // An empty history does not affect the weights.
-    let is_weighted = unweighted_shares(arguments).is_ok_and(|shares| shares != night.shares);
+    let base_command =
+        command(["nightly"].into_iter().chain(scenarios).chain([option, &value, "--from", &from]));
+    // An empty history does not affect the shares.
+    let is_weighted = unweighted_shares(arguments).is_ok_and(|shares| shares != spec.shares);
     let options: &[&str] = if is_weighted { &["bug", "corpus", "history"] } else { &["bug", "corpus"] };
-    with_program(whole + &given(options) + &given(&["baselines", "random-runs"]))
+    with_program(base_command + &given(options) + &given(&["baselines", "random-runs"]))
 }

@@ -1,4 +1,11 @@
-//! The phases of a nightly run that use new seeds: each scenario's first seed, random settings, and the rest of the seed list.
+//! The phases of a nightly run that use new seeds: each scenario's first seed, random settings, and the rest
+//! of the seed list.
+//!
+//! One seed of each scenario runs early, so that every scenario is covered even if time runs out. Those runs
+//! also measure the machine's [`Pace`]. The remaining seeds run in *batches* of a few seconds, and new
+//! failures are shrunk between two batches.
+//!
+//! A single run is written as a pair of its seed and the index of its scenario among the targets.
 
 use super::costs::{self, Item, Pace};
 use super::phases::Worker;
@@ -16,17 +23,18 @@ const PHASE: &str = "seeds";
 const CHECKED_EVERY: u64 = 20;
 
 /// The maximum time between shrinking passes.
-const MAX_STRETCH: Duration = Duration::from_secs(20);
+const MAX_BATCH_TIME: Duration = Duration::from_secs(20);
 
-/// By default, random settings take the first fifth of each round and fresh seeds the rest, so that an interrupted run has both.
+/// By default, random settings take the first fifth of each round and new seeds the rest, so that an
+/// interrupted run has both.
 const ROUND: Duration = Duration::from_secs(300);
 
 /// The minimum time between shrinking passes, unless less time is left.
-const MIN_STRETCH: Duration = Duration::from_secs(1);
+const MIN_BATCH_TIME: Duration = Duration::from_secs(1);
 
 impl Worker<'_> {
-    /// The scenarios whose first seed belongs to this shard, in the order in which they are due.
-    fn first_round(&self) -> Vec<Item> {
+    /// The scenarios whose first seed belongs to this shard, in the order in which they should run.
+    fn first_seed_items(&self) -> Vec<Item> {
         let item = |(target, scenario): (usize, &Target)| Item {
             target,
             name: scenario.scenario_name().to_owned(),
@@ -34,8 +42,9 @@ impl Worker<'_> {
         };
         let mut items: Vec<Item> = self.results.targets.iter().enumerate().map(item).collect();
         items.retain(|item| self.arguments.shard.has(item.target));
-        // Without a time limit nothing is skipped, and the order of the seed list keeps the output independent of earlier runs.
-        if self.night.seeds.is_none() {
+        // Without a time limit nothing is skipped, and the order of the seed list keeps the output
+        // independent of earlier runs.
+        if self.spec.seeds.is_none() {
             costs::order(&mut items, &self.backlog, PHASE);
             // Long scenarios wait until the others have shown how fast this machine is.
             items.sort_by_key(Item::is_long);
@@ -44,21 +53,24 @@ impl Worker<'_> {
     }
 
     /// Runs one seed of each scenario before the first long one, and returns the speed at which they ran.
-    pub fn first_seeds(&self, end: Instant) -> Pace {
-        let events = || self.results.tally().by_target.iter().map(|target| target.totals.events).sum::<u64>();
-        let events_before = events();
+    pub fn run_first_seeds(&self, deadline: Instant) -> Pace {
+        let total_events =
+            || self.results.tally().by_target.iter().map(|target| target.totals.events).sum::<u64>();
+        let events_before = total_events();
         let began = Instant::now();
-        let short = self.first_round().into_iter().take_while(|item| !item.is_long());
-        let runs: Vec<_> = short.map(|item| (self.night.first_seed, item.target)).collect();
+        let short_items = self.first_seed_items().into_iter().take_while(|item| !item.is_long());
+        let runs: Vec<_> = short_items.map(|item| (self.spec.first_seed, item.target)).collect();
         let progress = Progress::new(Some(runs.len() as u64), "first seeds");
-        self.run_seeds(runs.into_iter().filter(|run| self.is_pending(run)), end, &progress);
+        self.run_seeds(runs.into_iter().filter(|run| self.is_pending(run)), deadline, &progress);
         progress.finish();
         self.record_scenarios_without_seed();
-        Pace { time: began.elapsed(), events: events() - events_before }
+        Pace { time: began.elapsed(), events: total_events() - events_before }
     }
 
+    /// Puts the scenarios that have not finished any seed into the backlog, so that the next nightly run
+    /// starts with them.
     fn record_scenarios_without_seed(&self) {
-        let mut items = self.first_round();
+        let mut items = self.first_seed_items();
         let total = items.len();
         items.retain(|item| self.results.tally().by_target[item.target].totals.seeds == 0);
         self.results.set_skipped(PHASE, items.into_iter().map(|item| item.name).collect(), total);
@@ -69,7 +81,13 @@ impl Worker<'_> {
         self.results.tally().by_target[*target].is_pending(*seed)
     }
 
-    fn run_seeds(&self, runs: impl Iterator<Item = (u64, usize)> + Send, end: Instant, progress: &Progress) {
+    /// Executes `runs` in parallel until `deadline`, and saves the results as they arrive.
+    fn run_seeds(
+        &self,
+        runs: impl Iterator<Item = (u64, usize)> + Send,
+        deadline: Instant,
+        progress: &Progress,
+    ) {
         let results = self.results;
         let campaign = Campaign {
             targets: results.targets.to_vec(),
@@ -78,7 +96,7 @@ impl Worker<'_> {
             run_settings: RunSettings::default(),
             check_every: Some(CHECKED_EVERY),
         };
-        self.until(end, &campaign.run_settings.stop, || {
+        self.run_until(deadline, &campaign.run_settings.stop, || {
             // The monitor reports why a run was cut short.
             campaign.run(runs, &results.tally, self.monitor, || {
                 progress.step(|| results.tally().failed());
@@ -88,72 +106,81 @@ impl Worker<'_> {
     }
 
     /// Runs random settings until `deadline`, continuing after the runs that are done.
-    fn random_runs_until(&self, deadline: Instant) {
-        let requested = self.random_runs_requested();
-        let first_seed = self.night.first_seed;
+    fn run_random_settings_until(&self, deadline: Instant) {
+        let requested = self.requested_random_run_count();
+        let first_seed = self.spec.first_seed;
         let phase =
             NightlyPhase { requested, first_seed, shard: self.arguments.shard, jobs: self.jobs(), deadline };
         phase.run(self.results, self.monitor);
     }
 
-    fn random_runs_requested(&self) -> Option<u64> {
-        self.arguments.random_runs.or(self.night.seeds.map(|_| 0))
+    /// The number of runs with random settings: that of `--random-runs`, or 0 with `--seeds`. `None` means
+    /// that they alternate with the new seeds instead, in rounds of [`ROUND`].
+    fn requested_random_run_count(&self) -> Option<u64> {
+        let default = if self.spec.seeds.is_some() { Some(0) } else { None };
+        self.arguments.random_runs.or(default)
     }
 
-    /// Runs the number of random settings that the command line requests, if any. They come before the fresh seeds,
-    /// and may take four fifths of the time until `end`.
-    pub fn requested_random_runs(&self, end: Instant) {
-        if self.random_runs_requested().is_some() {
+    /// Runs the number of random settings that the command line requests, if any. They come before the new
+    /// seeds, and may take four fifths of the time until `deadline`.
+    pub fn run_requested_random_settings(&self, deadline: Instant) {
+        if self.requested_random_run_count().is_some() {
             let now = Instant::now();
-            self.random_runs_until(now + end.saturating_duration_since(now) * 4 / 5);
+            self.run_random_settings_until(now + deadline.saturating_duration_since(now) * 4 / 5);
         }
     }
 
-    /// Runs new seeds until `end`, pausing to shrink failures. First seeds that are still missing come first.
-    pub fn fresh_seeds(&self, end: Instant, pace: Pace) {
-        let progress = Progress::new(None, "runs");
+    /// Runs new seeds until `deadline`, pausing to shrink failures. First seeds that are still missing come
+    /// first.
+    pub fn run_new_seeds(&self, deadline: Instant, pace: Pace) {
+        let progress = Progress::new(/* total */ None, "runs");
         let results = self.results;
-        let budget = self.arguments.jobs.budget();
-        let first_seed = self.night.first_seed;
-        let left = end.saturating_duration_since(Instant::now());
-        let mut first_round = self.first_round();
-        // If nothing else is selected, even a scenario that will probably not finish is the best use of the time.
-        if first_round.iter().any(|item| !item.is_long()) {
-            first_round.retain(|item| pace.allows(item, left));
+        let shrink_budget = self.arguments.jobs.budget();
+        let first_seed = self.spec.first_seed;
+        let time_left = deadline.saturating_duration_since(Instant::now());
+        let mut first_seed_items = self.first_seed_items();
+        // If nothing else is selected, even a scenario that will probably not finish is the best use of the
+        // time.
+        if first_seed_items.iter().any(|item| !item.is_long()) {
+            first_seed_items.retain(|item| pace.allows(item, time_left));
         }
-        let first_runs = first_round.iter().map(|item| (first_seed, item.target));
-        let later_runs = self.night.runs(self.arguments.shard).filter(|(seed, _)| *seed != first_seed);
+        let first_runs = first_seed_items.iter().map(|item| (first_seed, item.target));
+        let later_runs = self.spec.runs(self.arguments.shard).filter(|(seed, _)| *seed != first_seed);
         let mut runs = first_runs.chain(later_runs).filter(|run| self.is_pending(run)).peekable();
-        let shrink = || {
+        let shrink_failures = || {
             if !self.monitor.is_stopped() {
-                results.shrink_causes(Some(end), &budget, &|| results.finish_early(self.monitor));
+                results.shrink_causes(Some(deadline), &shrink_budget, &|| results.finish_early(self.monitor));
             }
         };
         // The first seeds may have been the only ones, or the run was interrupted while shrinking.
         if runs.peek().is_none() {
-            shrink();
+            shrink_failures();
         }
         let mut next_round = Instant::now();
         while runs.peek().is_some()
-            && Instant::now() < end
+            && Instant::now() < deadline
             && !results.tally().has_aborted_program()
             && !self.monitor.is_stopped()
         {
-            if self.random_runs_requested().is_none() && Instant::now() >= next_round {
+            if self.requested_random_run_count().is_none() && Instant::now() >= next_round {
                 let now = Instant::now();
-                let round = end.saturating_duration_since(now).min(ROUND);
+                let round = deadline.saturating_duration_since(now).min(ROUND);
                 next_round = now + round;
-                self.random_runs_until(now + round / 5);
+                self.run_random_settings_until(now + round / 5);
             }
-            let left = end.saturating_duration_since(Instant::now());
-            // Leave time to shrink early failures. With `--seeds`, run all seeds first, so that the choice of what to
-            // shrink does not depend on speed.
-            let is_counted = self.night.seeds.is_some();
-            let time = if is_counted { left } else { (left / 4).clamp(MIN_STRETCH.min(left), MAX_STRETCH) };
-            let stretch_end = Instant::now() + time;
-            let stretch = std::iter::from_fn(|| runs.next_if(|_| Instant::now() < stretch_end));
-            self.run_seeds(stretch, end, &progress);
-            shrink();
+            let time_left = deadline.saturating_duration_since(Instant::now());
+            // Leave time to shrink early failures. With `--seeds`, run all seeds first, so that the choice of
+            // what to shrink does not depend on speed.
+            let has_seed_count = self.spec.seeds.is_some();
+            let batch_time = if has_seed_count {
+                time_left
+            } else {
+                (time_left / 4).clamp(MIN_BATCH_TIME.min(time_left), MAX_BATCH_TIME)
+            };
+            let batch_end = Instant::now() + batch_time;
+            let batch = std::iter::from_fn(|| runs.next_if(|_| Instant::now() < batch_end));
+            self.run_seeds(batch, deadline, &progress);
+            shrink_failures();
         }
         progress.finish();
         self.record_scenarios_without_seed();

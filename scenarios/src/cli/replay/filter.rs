@@ -1,7 +1,11 @@
-//! Filters events by node, stream and time.
+//! Selects the events that `replay` shows, by node, stream and time.
 //!
-//! A stream includes the boots, crashes and faults of its endpoints. A fault matches every node it affects, and a lost
-//! frame matches both ends.
+//! A stream is the traffic of one class (or *lane*) from one node to another, and is identified by a
+//! [`Subject`]. Each event arrives as a [`Line`], which lists the streams that it concerns and the violations
+//! that it caused.
+//!
+//! A stream filter includes the boots, crashes and faults of the stream's endpoints. A fault matches every
+//! node that it affects, and a lost frame matches both ends.
 
 use super::Arguments;
 use crate::support::Result;
@@ -28,23 +32,23 @@ pub struct Traffic {
 
 impl Traffic {
     /// Records the streams of the next event.
-    pub fn take(&mut self, line: &Line<'_>) {
+    pub fn record(&mut self, line: &Line<'_>) {
         self.subjects.extend(line.subjects.iter().map(|subject| (*subject, line.lane(subject))));
         self.lanes = line.lanes;
     }
 
     /// The streams that match a pattern.
-    fn of(&self, streams: &StreamPattern) -> impl Iterator<Item = Subject> {
+    fn matching(&self, pattern: &StreamPattern) -> impl Iterator<Item = Subject> {
         self.subjects
             .iter()
-            .filter(|(subject, lane)| streams.matches(subject, lane))
+            .filter(|(subject, lane)| pattern.matches(subject, lane))
             .map(|(subject, _)| *subject)
     }
 }
 
 /// The name of a stream, such as `n3->n1/control`.
-pub fn name(of: &Subject, lane: &str) -> String {
-    format!("n{}->n{}/{lane}", of.origin.0, of.destination.0)
+pub fn stream_name(stream: &Subject, lane: &str) -> String {
+    format!("n{}->n{}/{lane}", stream.origin.0, stream.destination.0)
 }
 
 /// Selects the events that `replay` shows.
@@ -56,9 +60,9 @@ pub struct Filter {
     /// The streams that match those patterns.
     subjects: BTreeSet<Subject>,
     /// The window of simulated time, in microseconds.
-    around_us: Option<RangeInclusive<u64>>,
+    window_us: Option<RangeInclusive<u64>>,
     /// The endpoints of the matching streams.
-    ends: BTreeSet<NodeId>,
+    endpoints: BTreeSet<NodeId>,
     /// The nodes that each fault affects.
     faults: BTreeMap<FaultId, Vec<NodeId>>,
 }
@@ -73,67 +77,90 @@ impl Filter {
         let nodes = node.iter().map(|node| plan_node(plan, *node)).collect::<Result<_>>()?;
         let streams: Vec<StreamPattern> =
             stream.iter().map(|pattern| pattern.expanded(traffic.lanes)).collect();
-        if let Some(unknown) = streams.iter().find(|pattern| traffic.of(pattern).next().is_none()) {
-            let known: Vec<String> = traffic.subjects.iter().map(|(of, lane)| name(of, lane)).collect();
-            let has = if known.is_empty() { "none".to_owned() } else { first_of(&known, MAX_LISTED) };
-            let (what, classes) = ("the plan has no such stream", traffic.lanes.join(", "));
-            return Err(format!("--stream {unknown}: {what}; it has {has}; the classes are {classes}").into());
+        if let Some(unknown) = streams.iter().find(|pattern| traffic.matching(pattern).next().is_none()) {
+            let names: Vec<String> =
+                traffic.subjects.iter().map(|(stream, lane)| stream_name(stream, lane)).collect();
+            let existing = if names.is_empty() { "none".to_owned() } else { first_of(&names, MAX_LISTED) };
+            let classes = traffic.lanes.join(", ");
+            let problem = "the plan has no such stream";
+            return Err(format!(
+                "--stream {unknown}: {problem}; it has {existing}; the classes are {classes}"
+            )
+            .into());
         }
-        let subjects: BTreeSet<Subject> = streams.iter().flat_map(|pattern| traffic.of(pattern)).collect();
-        let ends = subjects.iter().flat_map(|stream| [stream.origin, stream.destination]).collect();
+        let subjects: BTreeSet<Subject> =
+            streams.iter().flat_map(|pattern| traffic.matching(pattern)).collect();
+        let endpoints = subjects.iter().flat_map(|stream| [stream.origin, stream.destination]).collect();
         let faults = plan.faults.iter().map(|fault| (fault.id, fault.kind.nodes())).collect();
-        let around_us = around.map(|us| us.saturating_sub(*within)..=us.saturating_add(*within));
-        Ok(Self { nodes, streams, subjects, around_us, ends, faults })
+        let window_us = around.map(|us| us.saturating_sub(*within)..=us.saturating_add(*within));
+        Ok(Self { nodes, streams, subjects, window_us, endpoints, faults })
     }
 
     /// The nodes that may have a column in the diagram. Empty if any node may.
     pub fn columns(&self) -> &BTreeSet<NodeId> {
-        if self.nodes.is_empty() { &self.ends } else { &self.nodes }
+        if self.nodes.is_empty() { &self.endpoints } else { &self.nodes }
     }
 
     /// Whether the filter passes every event.
     pub fn passes_all(&self) -> bool {
-        self.nodes.is_empty() && self.streams.is_empty() && self.around_us.is_none()
+        self.nodes.is_empty() && self.streams.is_empty() && self.window_us.is_none()
     }
 
     /// Describes the filter, such as ` at n1 of n3/control`.
-    pub fn words(&self) -> String {
+    pub fn description(&self) -> String {
         let nodes: Vec<String> = self.nodes.iter().map(|node| format!("n{}", node.0)).collect();
         let streams: Vec<String> = self.streams.iter().map(ToString::to_string).collect();
-        let words = [(" at ", nodes), (" of ", streams)].into_iter().filter(|(_, names)| !names.is_empty());
-        words.map(|(word, names)| format!("{word}{}", names.join(" and "))).collect()
+        let mut description = String::new();
+        for (preposition, names) in [(" at ", nodes), (" of ", streams)] {
+            if !names.is_empty() {
+                description += preposition;
+                description += &names.join(" and ");
+            }
+        }
+        description
     }
 
-    /// Whether `at` is within the time window, if there is one.
-    pub fn is_near(&self, at: SimTime) -> bool {
-        self.around_us.as_ref().is_none_or(|around| around.contains(&at.as_us()))
+    /// Whether `time` is within the time window, if there is one.
+    pub fn is_in_window(&self, time: SimTime) -> bool {
+        self.window_us.as_ref().is_none_or(|window| window.contains(&time.as_us()))
     }
 
     /// Whether to show an event. Violations ignore the node and stream filters.
-    pub fn wants(&self, line: &Line<'_>) -> bool {
-        let is_at = self.nodes.is_empty() || self.at(line, &self.nodes);
-        self.is_near(line.at)
-            && (!line.broken.is_empty() || is_at && (self.streams.is_empty() || self.of_streams(line)))
+    pub fn passes(&self, line: &Line<'_>) -> bool {
+        if !self.is_in_window(line.at) {
+            return false;
+        }
+        let caused_violation = !line.broken.is_empty();
+        if caused_violation {
+            return true;
+        }
+        let passes_node_filter = self.nodes.is_empty() || self.concerns_nodes(line, &self.nodes);
+        passes_node_filter && (self.streams.is_empty() || self.concerns_streams(line))
     }
 
-    fn at(&self, line: &Line<'_>, nodes: &BTreeSet<NodeId>) -> bool {
-        let touches = |of: &Subject| nodes.contains(&of.origin) || nodes.contains(&of.destination);
+    /// Whether an event happens at one of `nodes`, or is a fault or a frame that involves one.
+    fn concerns_nodes(&self, line: &Line<'_>, nodes: &BTreeSet<NodeId>) -> bool {
+        let has_endpoint =
+            |stream: &Subject| nodes.contains(&stream.origin) || nodes.contains(&stream.destination);
         match (line.event, line.node) {
-            (Event::FaultBegan { fault } | Event::FaultEnded { fault }, _) => {
-                self.faults.get(fault).is_some_and(|touched| touched.iter().any(|node| nodes.contains(node)))
-            }
+            (Event::FaultBegan { fault } | Event::FaultEnded { fault }, _) => self
+                .faults
+                .get(fault)
+                .is_some_and(|affected| affected.iter().any(|node| nodes.contains(node))),
             (_, Some(node)) => nodes.contains(&node),
-            (_, None) => line.subjects.iter().any(touches),
+            (_, None) => line.subjects.iter().any(has_endpoint),
         }
     }
 
-    fn of_streams(&self, line: &Line<'_>) -> bool {
+    /// Whether an event belongs to a selected stream, or affects one of its endpoints as a whole.
+    fn concerns_streams(&self, line: &Line<'_>) -> bool {
+        if !line.subjects.is_empty() {
+            return line.subjects.iter().any(|subject| self.subjects.contains(subject));
+        }
         match line.event {
-            _ if !line.subjects.is_empty() => {
-                line.subjects.iter().any(|subject| self.subjects.contains(subject))
-            }
+            // Internal work of a node is shown only if it names a selected stream.
             Event::Engine { .. } | Event::Commit { .. } | Event::DiskAnswered { .. } => false,
-            _ => self.at(line, &self.ends),
+            _ => self.concerns_nodes(line, &self.endpoints),
         }
     }
 }
@@ -141,8 +168,10 @@ impl Filter {
 /// Checks that the plan has a node with this number.
 pub fn plan_node(plan: &Plan, node: u16) -> Result<NodeId> {
     let count = plan.nodes.len();
-    let unknown = || format!("--node {node}: the plan has nodes 0 to {}", count - 1).into();
-    (usize::from(node) < count).then_some(NodeId(node)).ok_or_else(unknown)
+    if usize::from(node) >= count {
+        return Err(format!("--node {node}: the plan has nodes 0 to {}", count - 1).into());
+    }
+    Ok(NodeId(node))
 }
 
 /// A pattern that matches streams by any of origin, destination and class. A class is a lane of the plan's
@@ -164,21 +193,23 @@ impl StreamPattern {
 
     /// Expands an unambiguous class prefix.
     fn expanded(&self, lanes: &[&str]) -> Self {
-        let full = |word: &String| {
-            let mut named = lanes.iter().filter(|lane| lane.starts_with(&**word));
-            let only = named.next().filter(|_| named.next().is_none());
-            only.map_or_else(|| word.clone(), |lane| (*lane).to_owned())
+        let expand = |prefix: &String| {
+            let mut candidates = lanes.iter().filter(|lane| lane.starts_with(prefix.as_str()));
+            match (candidates.next(), candidates.next()) {
+                (Some(lane), None) => (*lane).to_owned(),
+                _ => prefix.clone(),
+            }
         };
-        Self { class: self.class.as_ref().map(full), ..self.clone() }
+        Self { class: self.class.as_ref().map(expand), ..self.clone() }
     }
 }
 
 impl fmt::Display for StreamPattern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let end = |end: Option<NodeId>| end.map_or("*".to_owned(), |node| format!("n{}", node.0));
-        f.write_str(&end(self.origin))?;
+        let endpoint = |node: Option<NodeId>| node.map_or("*".to_owned(), |node| format!("n{}", node.0));
+        f.write_str(&endpoint(self.origin))?;
         if self.destination.is_some() || self.class.is_none() {
-            write!(f, "->{}", end(self.destination))?;
+            write!(f, "->{}", endpoint(self.destination))?;
         }
         self.class.as_ref().map_or(Ok(()), |class| write!(f, "/{class}"))
     }
@@ -187,27 +218,30 @@ impl fmt::Display for StreamPattern {
 /// Parses `ORIGIN/CLASS`, `ORIGIN->DESTINATION/CLASS` or a part of either. An endpoint is `3`, `n3` or `node
 /// 3`, and a class is a name or a prefix of one. A trailing `#SEQUENCE`, as in violation messages, is
 /// ignored.
-pub fn streams(text: &str) -> Result<StreamPattern, String> {
-    let expected = || {
+pub fn parse_stream_pattern(text: &str) -> Result<StreamPattern, String> {
+    let syntax_error = || {
         let form = "expected ORIGIN/CLASS or ORIGIN->DESTINATION/CLASS, such as n3->n1/control";
         format!("{form}; ORIGIN and DESTINATION are nodes")
     };
     let text = text.trim().to_ascii_lowercase();
     let text = text.split('#').next().unwrap_or_default();
-    let (ends, class) = text.split_once('/').unwrap_or((text, ""));
+    let (endpoints, class) = text.split_once('/').unwrap_or((text, ""));
     let class = Some(class.trim().to_owned()).filter(|class| !class.is_empty());
-    let (origin, destination) = ends.split_once('>').unwrap_or((ends, ""));
+    // The arrow may be `->`, `=>` or `>`.
+    let (origin, destination) = endpoints.split_once('>').unwrap_or((endpoints, ""));
     let origin = origin.trim_end_matches(['-', '=']);
-    let end = |word: &str| match word.trim() {
+    let parse_endpoint = |word: &str| match word.trim() {
         "" | "*" => Ok(None),
-        word => node(word).map(|node| Some(NodeId(node))).map_err(|_| expected()),
+        word => parse_node(word).map(|node| Some(NodeId(node))).map_err(|_| syntax_error()),
     };
-    let streams = StreamPattern { origin: end(origin)?, destination: end(destination)?, class };
-    if streams == StreamPattern::default() { Err(expected()) } else { Ok(streams) }
+    let pattern =
+        StreamPattern { origin: parse_endpoint(origin)?, destination: parse_endpoint(destination)?, class };
+    let matches_everything = pattern == StreamPattern::default();
+    if matches_everything { Err(syntax_error()) } else { Ok(pattern) }
 }
 
 /// Parses a node: `3`, `n3`, `node3` or `node 3`.
-pub fn node(text: &str) -> Result<u16, String> {
+pub fn parse_node(text: &str) -> Result<u16, String> {
     let text = text.trim().to_ascii_lowercase();
     let digits = text.trim_start_matches("node").trim_start_matches('n').trim_start_matches(['-', ' ']);
     digits.parse().map_err(|_| "expected a node's number, such as 3".to_owned())
@@ -222,8 +256,9 @@ mod tests {
 
     #[test]
     fn all_spellings_of_a_stream_are_parsed() {
-        let text = |text: &str| streams(text).map(|streams| streams.expanded(&LANES).to_string());
-        for (written, read) in [
+        let normalise =
+            |text: &str| parse_stream_pattern(text).map(|pattern| pattern.expanded(&LANES).to_string());
+        for (input, expected) in [
             ("n3->n1/control", "n3->n1/control"),
             ("3->1/control", "n3->n1/control"),
             ("node 3->node 1/control#41", "n3->n1/control"),
@@ -236,10 +271,10 @@ mod tests {
             ("/s", "*/storage"),
             ("*->node-7/e2e", "*->n7/e2e"),
         ] {
-            assert_eq!(text(written).as_deref(), Ok(read), "{written}");
+            assert_eq!(normalise(input).as_deref(), Ok(expected), "{input}");
         }
         for wrong in ["", "/", "->", "alice/control", "70000/e2e", "n/e2e", "3->1->2"] {
-            let error = text(wrong).expect_err(wrong);
+            let error = normalise(wrong).expect_err(wrong);
             assert!(error.contains("such as n3->n1/control"), "{wrong}: {error}");
         }
     }
@@ -247,17 +282,17 @@ mod tests {
     #[test]
     fn an_ambiguous_class_prefix_is_not_expanded() {
         let lanes = ["mailbox", "mail", "news"];
-        for (written, read) in
+        for (input, expected) in
             [("/mai", "*/mai"), ("/mail", "*/mail"), ("/mailb", "*/mailbox"), ("/n", "*/news")]
         {
-            assert_eq!(streams(written).expect(written).expanded(&lanes).to_string(), read);
+            assert_eq!(parse_stream_pattern(input).expect(input).expanded(&lanes).to_string(), expected);
         }
     }
 
     #[test]
     fn a_pattern_matches_only_if_all_its_parts_do() {
         let stream = Subject { origin: NodeId(3), destination: NodeId(1), lane: Lane(2) };
-        for (written, holds) in [
+        for (input, is_match) in [
             ("3/e2e", true),
             ("3->1", true),
             ("->1", true),
@@ -268,16 +303,16 @@ mod tests {
             ("3/x", false),
             ("3->1/e2es", false),
         ] {
-            let pattern = streams(written).expect(written).expanded(&LANES);
-            assert_eq!(pattern.matches(&stream, "e2e"), holds, "{written}");
+            let pattern = parse_stream_pattern(input).expect(input).expanded(&LANES);
+            assert_eq!(pattern.matches(&stream, "e2e"), is_match, "{input}");
         }
     }
 
     #[test]
     fn fuzz_stream_filters() {
         crate::support::fuzz::check_text(&["n3->n1/control", "node 3 => */app#41"], |text| {
-            let Ok(parsed) = streams(text) else { return false };
-            assert!(streams(&parsed.to_string()) == Ok(parsed));
+            let Ok(parsed) = parse_stream_pattern(text) else { return false };
+            assert!(parse_stream_pattern(&parsed.to_string()) == Ok(parsed));
             true
         });
     }

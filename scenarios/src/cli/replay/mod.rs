@@ -1,16 +1,23 @@
 //! `groundhog replay`: reruns a plan and prints a listing or a sequence diagram.
+//!
+//! The plan is run twice. The first run collects what must be known before printing: its streams, the names
+//! of its messages, and the violation at which the output ends. The second run feeds each event to a
+//! [`Printer`] or a [`Diagram`].
+//!
+//! A plan whose `shows` field names an invariant is a minimal case, and is shown as a diagram by default.
 
 mod filter;
 mod printer;
 
 pub use filter::plan_node;
 
-use crate::cli::run::failures_of_one;
+use crate::cli::run::failures_of_run;
 use crate::runner::campaign::monitor::{DEFAULT_MEMORY_MIB, mebibytes};
 use crate::runner::diagnosis;
 use crate::runner::exit::{exit_on_interrupt_within, print_failures};
 use crate::runner::explanation::Explanation;
 use crate::runner::options::Polls;
+use crate::runner::results::causes::Cause;
 use crate::runner::results::failures::also_broke;
 use crate::runner::timeline;
 use crate::support::durations::seconds;
@@ -23,25 +30,25 @@ use crate::support::{Result, target};
 use clap::Args;
 use filter::{Filter, StreamPattern, Traffic};
 use groundhog_reports::timeline::{Diagram, MessageNames, Until, picture};
-use groundhog_reports::{Exit, count, counted, hex};
+use groundhog_reports::{Exit, Failure, count, counted, hex};
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::outcome::{Outcome, Violation};
 use groundhog_sim::plan::Plan;
 use printer::Printer;
 
 /// The default of `--last`.
-const LAST: usize = 40;
+const DEFAULT_LAST: usize = 40;
 
 #[derive(Args)]
 pub struct Arguments {
     /// A plan file (.json) or the name of a built-in plan.
     pub plan: String,
     /// Show only events at this node, such as 3; repeatable
-    #[arg(long, value_name = "NODE", value_parser = filter::node)]
+    #[arg(long, value_name = "NODE", value_parser = filter::parse_node)]
     pub node: Vec<u16>,
     /// Show only this stream and the crashes and faults of its endpoints, such as n3/control or 'n3->n1/control' (quote
     /// the >); repeatable
-    #[arg(long, value_name = "STREAM", value_parser = filter::streams)]
+    #[arg(long, value_name = "STREAM", value_parser = filter::parse_stream_pattern)]
     pub stream: Vec<StreamPattern>,
     /// Show only events around this simulated time.
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
@@ -51,7 +58,7 @@ pub struct Arguments {
     pub within: u64,
     /// List this many events up to the violation [default: 40, or all with --list on a minimal case]
     #[arg(long, value_name = "N", conflicts_with_all = ["all", "around", "columns"],
-        value_parser = events)]
+        value_parser = parse_event_count)]
     pub last: Option<usize>,
     /// Show every event.
     #[arg(long, conflicts_with = "around")]
@@ -75,7 +82,7 @@ pub struct Arguments {
     pub memory_bytes: u64,
 }
 
-fn events(text: &str) -> Result<usize, String> {
+fn parse_event_count(text: &str) -> Result<usize, String> {
     let count = Unit::Count.parse(text).ok().and_then(|count| usize::try_from(count).ok());
     let count = count.filter(|count| (1..=1_000_000).contains(count));
     count.ok_or_else(|| "expected a number from 1 to 1000000".to_owned())
@@ -84,20 +91,22 @@ fn events(text: &str) -> Result<usize, String> {
 impl Arguments {
     /// Runs the plan once to find its streams, the names of its messages and the verdict's invariant.
     fn prepare(&self, plan: &Plan, run_settings: &RunSettings) -> Result<(Filter, Until, MessageNames)> {
-        let take = |(traffic, names): &mut (Traffic, MessageNames), line: &Line<'_>| {
-            traffic.take(line);
+        let on_event = |(traffic, names): &mut (Traffic, MessageNames), line: &Line<'_>| {
+            traffic.record(line);
             names.take(line);
         };
         let (outcome, (traffic, names)) =
-            simulate::gather_with_logs(plan, run_settings, Default::default(), take)?;
+            simulate::gather_with_logs(plan, run_settings, Default::default(), on_event)?;
         let until = if let Some(invariant) = &self.invariant {
             Until::Invariant(invariant.clone())
         } else if self.all || self.around.is_some() {
             Until::End
         } else {
-            let mut failures = failures_of_one(plan, &outcome, "", |failure, _| failure).into_iter();
-            let broken = failures.find(|failure| failure.exit == Exit::Broken);
-            broken.map_or(Until::Broken, |broken| Until::Invariant(broken.what))
+            // End at the violation that the verdict names. `Exit::Broken` marks a violation, and `what` is
+            // its invariant. The repeat command and the details are not needed here.
+            let mut failures = failures_of_run(plan, &outcome, "", |failure, _| failure).into_iter();
+            let violation = failures.find(|failure| failure.exit == Exit::Broken);
+            violation.map_or(Until::Broken, |violation| Until::Invariant(violation.what))
         };
         Ok((Filter::new(plan, self, &traffic)?, until, names))
     }
@@ -110,13 +119,13 @@ impl Arguments {
     }
 
     /// The number of events to list. `--list` shows a minimal case from its start.
-    fn last(&self, plan: &Plan) -> usize {
-        self.last.unwrap_or(if self.list && plan.shows.is_some() { usize::MAX } else { LAST })
+    fn max_listed_events(&self, plan: &Plan) -> usize {
+        self.last.unwrap_or(if self.list && plan.shows.is_some() { usize::MAX } else { DEFAULT_LAST })
     }
 
     /// The command that repeats this replay, with these stream patterns.
     fn repeat_command(&self, streams: &[StreamPattern]) -> String {
-        const OTHERS: [&str; 11] = [
+        const REPEATED_OPTIONS: [&str; 11] = [
             "node",
             "around",
             "within",
@@ -130,66 +139,71 @@ impl Arguments {
             "max-memory",
         ];
         let streams = streams.iter().map(|stream| format!(" --stream '{stream}'"));
-        with_program(command(["replay", &self.plan]) + &given(&OTHERS) + &streams.collect::<String>())
+        with_program(
+            command(["replay", &self.plan]) + &given(&REPEATED_OPTIONS) + &streams.collect::<String>(),
+        )
     }
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let plan = target::plan(&arguments.plan)?;
     let run_settings = RunSettings { max_polls: arguments.polls.max_polls, ..RunSettings::default() };
-    let shown = exit_on_interrupt_within(
-        arguments.memory_bytes,
-        &arguments.repeat_command(&arguments.stream),
-        || {
-            let (filter, until, names) = arguments.prepare(&plan, &run_settings)?;
-            let repeat = arguments.repeat_command(&filter.streams);
-            let outcome = if arguments.draws_diagram(&plan) {
-                print_diagram(&plan, &run_settings, filter, until)?
-            } else {
-                print_listing(
-                    arguments,
-                    &plan,
-                    &run_settings,
-                    Printer::new(filter, names, until, arguments.last(&plan), arguments.json),
-                )?
-            };
-            let failures = failures_of_one(&plan, &outcome, &repeat, |mut failure, cause| {
-                let explanation = Explanation::attempt(&plan, cause.invariant, &run_settings);
-                failure.details.extend(diagnosis::details(
-                    &plan,
-                    cause.invariant,
-                    explanation.as_ref().and_then(Explanation::diagnosis),
-                    None,
-                ));
-                if let Some(explanation) = &explanation {
-                    failure = explanation.add_to(failure);
-                }
-                failure = also_broke(failure, &cause.also, explanation.as_ref());
-                if !plan.bugs.is_empty() {
-                    failure.details.push(("injected bugs", plan.bugs.join(", ")));
-                }
-                failure
-            });
-            Result::<_>::Ok(failures)
-        },
-    );
-    Ok(print_failures(&shown??, arguments.json))
+    let repeat = arguments.repeat_command(&arguments.stream);
+    let failures = exit_on_interrupt_within(arguments.memory_bytes, &repeat, || {
+        replay(arguments, &plan, &run_settings)
+    })??;
+    Ok(print_failures(&failures, arguments.json))
+}
+
+/// Prints the diagram or the listing, and returns the failures of the run.
+fn replay(arguments: &Arguments, plan: &Plan, run_settings: &RunSettings) -> Result<Vec<Failure>> {
+    let (filter, until, names) = arguments.prepare(plan, run_settings)?;
+    let repeat = arguments.repeat_command(&filter.streams);
+    let outcome = if arguments.draws_diagram(plan) {
+        print_diagram(plan, run_settings, filter, until)?
+    } else {
+        let printer = Printer::new(filter, names, until, arguments.max_listed_events(plan), arguments.json);
+        print_listing(arguments, plan, run_settings, printer)?
+    };
+    Ok(failures_of_run(plan, &outcome, &repeat, |failure, cause| {
+        with_details(failure, cause, plan, run_settings)
+    }))
+}
+
+/// Adds to the failure of a violation its explanation, the other violated invariants and the injected bugs.
+fn with_details(mut failure: Failure, cause: &Cause, plan: &Plan, run_settings: &RunSettings) -> Failure {
+    let explanation = Explanation::attempt(plan, cause.invariant, run_settings);
+    let known_diagnosis = explanation.as_ref().and_then(Explanation::diagnosis);
+    failure.details.extend(diagnosis::details(
+        plan,
+        cause.invariant,
+        known_diagnosis,
+        /* folder */ None,
+    ));
+    if let Some(explanation) = &explanation {
+        failure = explanation.add_to(failure);
+    }
+    failure = also_broke(failure, &cause.also, explanation.as_ref());
+    if !plan.bugs.is_empty() {
+        failure.details.push(("injected bugs", plan.bugs.join(", ")));
+    }
+    failure
 }
 
 fn print_diagram(plan: &Plan, run_settings: &RunSettings, filter: Filter, until: Until) -> Result<Outcome> {
-    let mut columns = timeline::diagram(plan, until, filter.columns().clone());
+    let mut diagram = timeline::diagram(plan, until, filter.columns().clone());
     if plan.shows.is_some() {
-        columns = columns.unabridged();
+        diagram = diagram.unabridged();
     }
-    let take = |(columns, filter): &mut (Diagram, Filter), line: &Line<'_>| {
-        columns.take(line, filter.wants(line));
+    let on_event = |(diagram, filter): &mut (Diagram, Filter), line: &Line<'_>| {
+        diagram.take(line, filter.passes(line));
     };
-    let (outcome, (columns, filter)) =
-        simulate::gather_with_logs(plan, run_settings, (columns, filter), take)?;
+    let (outcome, (diagram, filter)) =
+        simulate::gather_with_logs(plan, run_settings, (diagram, filter), on_event)?;
     let width = text::width();
-    let mut visible = outcome.clone();
-    visible.violations.retain(|violation| filter.is_near(violation.at));
-    let picture = picture(&columns.story(&visible, width), width);
+    let mut outcome_in_window = outcome.clone();
+    outcome_in_window.violations.retain(|violation| filter.is_in_window(violation.at));
+    let picture = picture(&diagram.story(&outcome_in_window, width), width);
     let hint = wrapped(
         "Use --list for one line per event, or --columns --all for a diagram of the whole run.",
         width,
@@ -205,35 +219,42 @@ fn print_listing(
     run_settings: &RunSettings,
     printer: Printer,
 ) -> Result<Outcome> {
-    let (outcome, mut printer) = simulate::gather_with_logs(plan, run_settings, printer, Printer::take)?;
+    let (outcome, mut printer) = simulate::gather_with_logs(plan, run_settings, printer, Printer::on_event)?;
     printer.finish(outcome.events, &outcome.violations);
     if arguments.json {
         text::out(&final_json_line(&outcome));
     } else {
-        let summary = listing_summary(&outcome, printer.counts, &printer.filter.words(), &printer.until);
+        let summary = listing_summary(&outcome, &printer);
         text::out(&format!("\n{}\n{}", wrapped(&summary, text::width(), 0), footer(&outcome)));
     }
     Ok(outcome)
 }
 
 /// Summarises which events were shown, and how to see the others.
-fn listing_summary(outcome: &Outcome, (wanted, shown): (u64, u64), words: &str, until: &Until) -> String {
+fn listing_summary(outcome: &Outcome, printer: &Printer) -> String {
+    let printed = printer.printed_events;
+    let matching = printer.matching_events;
+    let filter = printer.filter.description();
+    let until = &printer.until;
     if *until == Until::End {
-        return format!("{} of {} events{words}.", count(shown), count(outcome.events));
+        return format!("{} of {} events{filter}.", count(printed), count(outcome.events));
     }
-    let which = if shown < wanted { format!("The last {} of", count(shown)) } else { "All".to_owned() };
-    let events = format!("{which} {} events{words}", count(wanted));
-    let ends = match (outcome.violations.iter().find(|violation| until.is(violation)), until) {
-        (Some(broken), _) => format!("{events} up to the first violation of {}.", broken.invariant),
+    let quantifier =
+        if printed < matching { format!("The last {} of", count(printed)) } else { "All".to_owned() };
+    let events = format!("{quantifier} {} events{filter}", count(matching));
+    let final_violation = outcome.violations.iter().find(|violation| until.is(violation));
+    let summary = match (final_violation, until) {
+        (Some(violation), _) => format!("{events} up to the first violation of {}.", violation.invariant),
         (None, Until::Invariant(invariant)) => format!("{invariant} was not violated. {events}."),
         (None, _) => format!("No invariant was violated. {events}."),
     };
     format!(
-        "{ends} Use --all for every event, --around SECONDS for a time window, or --columns for a \
+        "{summary} Use --all for every event, --around SECONDS for a time window, or --columns for a \
          diagram."
     )
 }
 
+/// The number of events, the tolerated deviations and the fingerprint.
 fn footer(outcome: &Outcome) -> String {
     let mut lines = vec![counted(outcome.events, "event")];
     for (deviation, times) in outcome.deviations.iter().filter(|(_, times)| **times > 0) {
@@ -242,6 +263,7 @@ fn footer(outcome: &Outcome) -> String {
     format!("{}\nfingerprint {}\n", lines.join("\n"), hex(&outcome.fingerprint))
 }
 
+/// The last line of `--json`. Its `cut` field names the limit that stopped the run early, if any.
 fn final_json_line(outcome: &Outcome) -> String {
     let violation = |violation: &Violation| {
         serde_json::json!({

@@ -1,6 +1,9 @@
-//! Prints matching events as they occur, or buffers the last few until the timeline ends.
+//! Prints the event listing of `replay`, as text or as JSON lines.
+//!
+//! If the listing covers the whole run, events that pass the filter are printed as they occur. If it ends at
+//! a violation, only the last few before it are wanted, so they are buffered until the run is over.
 
-use super::filter::{Filter, name};
+use super::filter::{Filter, stream_name};
 use crate::support::print::escape::escape;
 use crate::support::print::text;
 use groundhog_reports::timeline::{MessageNames, Until, event_line, violation_lines};
@@ -9,89 +12,96 @@ use groundhog_sim::outcome::Violation;
 use std::collections::VecDeque;
 use std::io::{BufWriter, Stdout, Write};
 
-/// Shorter runs of filtered events are not mentioned.
-const MIN_GAP: u64 = 10;
+/// With a filter, fewer consecutive hidden events than this get no "not shown" line.
+const MIN_REPORTED_GAP: u64 = 10;
 
 /// Receives every event of a run, and prints those that pass the filter.
 pub struct Printer {
     pub filter: Filter,
+    /// Where the listing ends.
     pub until: Until,
+    /// Gives each message one name throughout the listing.
     names: MessageNames,
     /// The number of events to show, unless the listing runs to the end.
-    last: usize,
+    max_events: usize,
     json: bool,
     width: usize,
     colour: bool,
     output: BufWriter<Stdout>,
     /// The index and text of the most recent matching events.
     buffered: VecDeque<(u64, String)>,
-    /// Log lines since the last wanted event. They are printed with the next one, so that they do not count as events.
-    logs: String,
+    /// Log lines since the last matching event. They are printed with the next one, so that they do not count
+    /// as events.
+    pending_logs: String,
     /// Whether the violation that ends the listing has occurred.
     is_finished: bool,
     /// The violations that events have reported so far.
-    seen: Vec<Violation>,
-    /// The numbers of matching and of printed events.
-    pub counts: (u64, u64),
+    reported_violations: Vec<Violation>,
+    /// The number of events that passed the filter.
+    pub matching_events: u64,
+    /// The number of those that were printed.
+    pub printed_events: u64,
     /// The index after the last printed event.
-    next: u64,
+    next_index: u64,
 }
 
 impl Printer {
-    pub fn new(filter: Filter, names: MessageNames, until: Until, last: usize, json: bool) -> Self {
-        let (width, colour, output) = (text::width(), text::colour(), BufWriter::new(std::io::stdout()));
-        let (buffered, is_finished, seen, counts, next) = Default::default();
+    pub fn new(filter: Filter, names: MessageNames, until: Until, max_events: usize, json: bool) -> Self {
         Self {
             filter,
             until,
             names,
-            last,
+            max_events,
             json,
-            width,
-            colour,
-            output,
-            buffered,
-            logs: String::new(),
-            is_finished,
-            seen,
-            counts,
-            next,
+            width: text::width(),
+            colour: text::colour(),
+            output: BufWriter::new(std::io::stdout()),
+            buffered: VecDeque::new(),
+            pending_logs: String::new(),
+            is_finished: false,
+            reported_violations: Vec::new(),
+            matching_events: 0,
+            printed_events: 0,
+            next_index: 0,
         }
     }
 
-    /// Takes the next event.
-    pub fn take(&mut self, line: &Line<'_>) {
-        self.seen.extend(line.broken.iter().cloned());
+    /// Prints, buffers or drops the next event. `line.broken` holds the violations that it caused.
+    pub fn on_event(&mut self, line: &Line<'_>) {
+        self.reported_violations.extend(line.broken.iter().cloned());
+        // An alias only declares the name of a message, which `names` already has.
         if self.is_finished || line.alias().is_some() {
             return;
         }
-        let is_wanted = self.filter.wants(line);
-        if is_wanted && line.is_log() {
-            self.logs += &self.event(line);
-        } else if is_wanted {
-            self.counts.0 += 1;
-            let text = std::mem::take(&mut self.logs) + &self.event(line);
+        let passes_filter = self.filter.passes(line);
+        if passes_filter && line.is_log() {
+            self.pending_logs += &self.format_event(line);
+        } else if passes_filter {
+            self.matching_events += 1;
+            let text = std::mem::take(&mut self.pending_logs) + &self.format_event(line);
             if self.until == Until::End {
                 self.print(line.index, &text);
             } else {
                 self.buffered.push_back((line.index, text));
-                self.buffered.drain(..self.buffered.len().saturating_sub(self.last));
+                let excess = self.buffered.len().saturating_sub(self.max_events);
+                self.buffered.drain(..excess);
             }
         }
         self.is_finished = line.broken.iter().any(|violation| self.until.is(violation));
     }
 
     /// Prints the buffered events and the violations of end-of-run checks.
-    pub fn finish(&mut self, events: u64, violations: &[Violation]) {
+    pub fn finish(&mut self, total_events: u64, violations: &[Violation]) {
         for (index, text) in std::mem::take(&mut self.buffered) {
             self.print(index, &text);
         }
-        let logs = std::mem::take(&mut self.logs);
+        let logs = std::mem::take(&mut self.pending_logs);
         self.write(&logs);
-        self.gap(events);
+        self.report_gap(total_events);
         if !self.json && !self.is_finished {
-            let is_new =
-                |violation: &&Violation| self.filter.is_near(violation.at) && !self.seen.contains(violation);
+            let is_new = |violation: &&Violation| {
+                self.filter.is_in_window(violation.at) && !self.reported_violations.contains(violation)
+            };
             self.write(&self.format_violations(violations.iter().filter(is_new)));
         }
         // A closed pipe must not change the verdict.
@@ -99,18 +109,18 @@ impl Printer {
     }
 
     fn print(&mut self, index: u64, text: &str) {
-        self.gap(index);
-        self.next = index + 1;
-        self.counts.1 += 1;
+        self.report_gap(index);
+        self.next_index = index + 1;
+        self.printed_events += 1;
         self.write(text);
     }
 
     /// Reports the number of events omitted between the last printed event and the one at `index`.
-    fn gap(&mut self, index: u64) {
-        let events = index.saturating_sub(self.next);
-        let least = if self.filter.passes_all() { 1 } else { MIN_GAP };
-        if !self.json && events >= least {
-            self.write(&format!("... {} not shown\n", groundhog_reports::counted(events, "event")));
+    fn report_gap(&mut self, index: u64) {
+        let hidden_events = index.saturating_sub(self.next_index);
+        let min_gap = if self.filter.passes_all() { 1 } else { MIN_REPORTED_GAP };
+        if !self.json && hidden_events >= min_gap {
+            self.write(&format!("... {} not shown\n", groundhog_reports::counted(hidden_events, "event")));
         }
     }
 
@@ -120,9 +130,10 @@ impl Printer {
     }
 
     /// Formats one event and its violations.
-    fn event(&self, line: &Line<'_>) -> String {
+    fn format_event(&self, line: &Line<'_>) -> String {
         if self.json {
-            let streams: Vec<String> = line.subjects.iter().map(|of| name(of, line.lane(of))).collect();
+            let streams: Vec<String> =
+                line.subjects.iter().map(|stream| stream_name(stream, line.lane(stream))).collect();
             let event = serde_json::json!({
                 "index": line.index,
                 "at_us": line.at.as_us(),

@@ -1,10 +1,17 @@
-//! States the arrivals, faults and bursts under which an answer holds.
+//! Writes the `assumes` line of `size`: the arrivals, faults and bursts under which an answer holds.
+//!
+//! A [`Series`] is all occurrences of one kind of fault or burst in a scenario. It is *placed* if they fall
+//! within the measured time and are aimed at the measured nodes. A [`Draw`] is the value of a key, which is
+//! either fixed or sampled from a range.
 
 use super::confirmation::has_traffic;
-use super::experiment::{exact_time, key_of, largest, word};
+use super::experiment::{exact_time, key_of, keyword_value, max_value};
 use super::trials::Trial;
 use groundhog_sim::plan::series::Series;
 use groundhog_sim::plan::{Draw, Scenario};
+
+const NS_PER_US: u128 = 1_000;
+const NS_PER_MS: u128 = 1_000_000;
 
 const STALLED_HANDLERS: &str =
     "Each connection has its own handler, and the message that enters a stalled one counts as on time.";
@@ -12,51 +19,59 @@ const STALLED_HANDLERS: &str =
 /// Sentences about the scenario of a trial. `None` if it has neither traffic nor faults.
 pub fn describe(trial: &Trial) -> Option<String> {
     let scenario = &trial.scenario;
-    let all = Series::all(scenario);
+    let all_series = Series::all(scenario);
     if !has_traffic(scenario) {
         let text = "No steady traffic: bursts and faults strike random nodes at random times, and may miss each other.";
-        return (!all.is_empty()).then(|| text.to_owned());
+        return (!all_series.is_empty()).then(|| text.to_owned());
     }
-    let measured = exact_time((trial.metrics.measured_s * 1e3).round() as u128 * 1_000_000);
-    let mut sentences = vec![arrivals(scenario).to_owned()];
-    for series in all {
-        let count = match scenario.draw(series.key()) {
-            Draw::Fixed(count) => count.to_string(),
-            draw => format!("{} to {}", draw.bounds().0, draw.bounds().1),
-        };
-        let time = match series.period_ms() {
-            Some(ms) => format!("per {}", exact_time(u128::from(ms) * 1_000_000)),
-            None if series.is_placed() => format!("in {measured}"),
-            None => "per run".to_owned(),
-        };
-        let spacing = match series {
-            _ if !series.is_placed() || count == "1" && series.period_ms().is_none() => "",
-            _ if series.is_poisson() => " independent,",
-            _ => " evenly spaced,",
-        };
-        let length = match series.length_us() {
-            0 => String::new(),
-            us => format!(", for up to {}", exact_time(u128::from(us) * 1_000)),
-        };
-        sentences.push(format!(
-            "{}: {count} {time},{spacing} {}{length}.",
-            series.key().path,
-            series.describe_target()
-        ));
+    let measured_ms = (trial.metrics.measured_s * 1e3).round() as u128;
+    let measured_time = exact_time(measured_ms * NS_PER_MS);
+    let mut sentences = vec![describe_arrivals(scenario).to_owned()];
+    for series in all_series {
+        sentences.push(describe_series(scenario, &series, &measured_time));
         if series.key().path == "handlers.stalls" {
             sentences.push(STALLED_HANDLERS.to_owned());
         }
     }
-    sentences.extend(skew(scenario));
+    sentences.extend(describe_clock_skew(scenario));
     Some(sentences.join(" "))
 }
 
-fn arrivals(scenario: &Scenario) -> &'static str {
-    if largest(scenario, "traffic.in_flight") > 0 {
+/// One sentence with the count, spacing, target and duration of a kind of fault or burst.
+fn describe_series(scenario: &Scenario, series: &Series<'_>, measured_time: &str) -> String {
+    let count = match scenario.draw(series.key()) {
+        Draw::Fixed(count) => count.to_string(),
+        range => {
+            let (low, high) = range.bounds();
+            format!("{low} to {high}")
+        }
+    };
+    let period = match series.period_ms() {
+        Some(ms) => format!("per {}", exact_time(u128::from(ms) * NS_PER_MS)),
+        None if series.is_placed() => format!("in {measured_time}"),
+        None => "per run".to_owned(),
+    };
+    let occurs_once = count == "1" && series.period_ms().is_none();
+    let spacing = if !series.is_placed() || occurs_once {
+        ""
+    } else if series.is_poisson() {
+        " independent,"
+    } else {
+        " evenly spaced,"
+    };
+    let length = match series.length_us() {
+        0 => String::new(),
+        us => format!(", for up to {}", exact_time(u128::from(us) * NS_PER_US)),
+    };
+    format!("{}: {count} {period},{spacing} {}{length}.", series.key().path, series.describe_target())
+}
+
+fn describe_arrivals(scenario: &Scenario) -> &'static str {
+    if max_value(scenario, "traffic.in_flight") > 0 {
         "A closed loop, whose senders slow down with the receiver."
-    } else if largest(scenario, "traffic.arrivals") > 0 {
+    } else if max_value(scenario, "traffic.arrivals") > 0 {
         "Poisson arrivals."
-    } else if largest(scenario, "traffic.jitter_us") > 0 {
+    } else if max_value(scenario, "traffic.jitter_us") > 0 {
         "Evenly spaced messages with jitter."
     } else {
         "Evenly spaced messages from perfectly staggered senders, which is the best case; for independent senders, set \
@@ -64,13 +79,17 @@ fn arrivals(scenario: &Scenario) -> &'static str {
     }
 }
 
-fn skew(scenario: &Scenario) -> Option<String> {
-    let per_mille = Some(largest(scenario, "clocks.skewed_per_mille")).filter(|share| *share > 0)?;
-    let clocks = match word(scenario, "clocks.target")?.as_str() {
+fn describe_clock_skew(scenario: &Scenario) -> Option<String> {
+    let per_mille = max_value(scenario, "clocks.skewed_per_mille");
+    if per_mille <= 0 {
+        return None;
+    }
+    let percent = per_mille as f64 / 10.0;
+    let clocks = match keyword_value(scenario, "clocks.target")?.as_str() {
         "receiver" => "the receiver".to_owned(),
         "all-senders" => "every sender".to_owned(),
-        "any" => format!("about {}% of all nodes", per_mille as f64 / 10.0),
-        _ => format!("{}% of the senders", per_mille as f64 / 10.0),
+        "any" => format!("about {percent}% of all nodes"),
+        _ => format!("{percent}% of the senders"),
     };
     let (low_ms, high_ms) = scenario.draw(key_of(scenario, "clocks.offset_ms")?).bounds();
     let offset = if low_ms == high_ms { low_ms.to_string() } else { format!("{low_ms} to {high_ms}") };

@@ -1,4 +1,7 @@
 //! Explains why a trial fails: the requirement that it misses, and the limit or resource that is exhausted.
+//!
+//! This is the `binding limit` line of `size`. A *gauge* is a [`LimitUse`]: the peak use (`most`) of a
+//! `limit`.
 
 use super::trials::Trial;
 use crate::support::sizing::column::Unit;
@@ -8,8 +11,8 @@ use groundhog_reports::count;
 use groundhog_sim::figures::LimitUse;
 use groundhog_sim::metrics::UTILISATION;
 
-/// The share of the offered rate below which goodput is worth a mention.
-const KEEPING_UP: f64 = 0.995;
+/// Goodput is mentioned if it is below this share of the offered rate.
+const MIN_GOODPUT_SHARE: f64 = 0.995;
 
 /// Gauges that fill up in healthy runs and refuse nothing when they do.
 const FULL_BY_DESIGN: [&str; 3] = ["seen-table", "busiest-store", "lease"];
@@ -20,7 +23,8 @@ const RESOURCES: [&str; 3] = ["the disk", "the CPU", "a link"];
 /// At this utilisation, a message waits for a resource about as long as it then uses it.
 const BUSY_PERCENT: u64 = 50;
 
-/// Whether a gauge is a table or quota whose exhaustion can explain a failure.
+/// Whether a gauge is a table or quota whose exhaustion can explain a failure. One that is full by design can
+/// do so only if a requirement names it.
 pub fn can_bind(gauge: &str, checks: &[Check]) -> bool {
     !UTILISATION.contains(&gauge)
         && (!FULL_BY_DESIGN.contains(&gauge) || checks.iter().any(|check| check.column.name == gauge))
@@ -39,14 +43,16 @@ pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) 
     if let Some(reason) = most_frequent(metrics, "refused-messages.") {
         text += &format!(" Most refusals: {reason}.");
     }
+    // Refusals are already covered above.
     if let Some(cause) = most_frequent(metrics, "losses.").filter(|cause| *cause != "refused") {
         text += &format!(" Most losses: {cause}.");
     }
-    text.extend(resources(metrics, full.is_empty()));
+    let is_unexplained = full.is_empty();
+    text.extend(describe_busiest_resource(metrics, is_unexplained));
     let rates = (metrics.get("offered"), metrics.get("goodput"));
     if let (Some(Metric::Rate(offered)), Some(Metric::Rate(goodput))) = rates
-        && full.is_empty()
-        && goodput < offered * KEEPING_UP
+        && is_unexplained
+        && goodput < offered * MIN_GOODPUT_SHARE
     {
         let [offered, goodput] = [offered, goodput].map(|rate| Unit::PerSecond.format(Some(rate)));
         text += &format!(" Goodput is {goodput} of {offered} offered.");
@@ -54,9 +60,11 @@ pub fn describe(trial: &Trial, value: &str, checks: &[Check], trials: &[Trial]) 
     text
 }
 
+/// One clause for each reason why a trial fails.
 fn symptoms(trial: &Trial, checks: &[Check]) -> Vec<String> {
     let mut symptoms = Vec::new();
     for (check, _) in checks.iter().zip(&trial.assessments).filter(|(_, verdict)| !verdict.holds) {
+        // The measured value may meet the requirement although its confidence bound does not.
         let doubt =
             if check.holds(&trial.metrics) { ", which these samples cannot tell from a miss" } else { "" };
         symptoms.push(check.observed(&trial.metrics) + doubt);
@@ -74,27 +82,28 @@ fn most_frequent<'m>(metrics: &'m Metrics, prefix: &str) -> Option<&'m str> {
         Metric::Count { count, .. } if count > 0.0 => Some((name.strip_prefix(prefix)?, count)),
         _ => None,
     });
-    counts.max_by(|one, other| one.1.total_cmp(&other.1)).map(|(name, _)| name)
+    counts.max_by(|(_, left), (_, right)| left.total_cmp(right)).map(|(name, _)| name)
 }
 
 /// Names the busiest resource. An idle one is mentioned only if no limit explains the failure either.
-fn resources(metrics: &Metrics, is_unexplained: bool) -> Option<String> {
-    let busy =
+fn describe_busiest_resource(metrics: &Metrics, is_unexplained: bool) -> Option<String> {
+    let utilisations =
         UTILISATION.into_iter().zip(RESOURCES).filter_map(|(gauge, resource)| match metrics.get(gauge)? {
             Metric::Gauge(used) => Some((used.most, resource)),
             _ => None,
         });
-    match busy.max()? {
-        (percent @ BUSY_PERCENT.., resource) => {
-            Some(format!(" Bottleneck: {resource}, busy {percent}% of the time."))
-        }
-        (percent, resource) => {
-            is_unexplained.then(|| format!(" The busiest resource is {resource}, at {percent}%."))
-        }
+    let (percent, resource) = utilisations.max()?;
+    if percent >= BUSY_PERCENT {
+        Some(format!(" Bottleneck: {resource}, busy {percent}% of the time."))
+    } else if is_unexplained {
+        Some(format!(" The busiest resource is {resource}, at {percent}%."))
+    } else {
+        None
     }
 }
 
-/// The limits that a trial reaches. If some of them have room in a passing trial, only those explain the failure.
+/// The limits that a trial reaches. If some of them have room in a passing trial, only those explain the
+/// failure.
 fn full_limits(trial: &Trial, checks: &[Check], trials: &[Trial]) -> Vec<String> {
     let is_full = |used: LimitUse| used.most >= used.limit.max(1);
     let has_room_when_passing = |name: &str| {

@@ -1,4 +1,8 @@
-//! A question checked against its scenario, and the scenario settings of each trial.
+//! Validates the question of `size` against its scenario, and builds the scenario of each trial.
+//!
+//! A [`Question`] holds `--vary`, `--by`, `--require` and the related options, from the command line or from
+//! the scenario's `[question]` section. An [`Axis`] is one key with its range or list of values. Scenarios
+//! store every value as an integer, also decimals and keywords; [`VariedKey`] converts those to text.
 
 use super::Arguments;
 use super::sampling::Sampling;
@@ -22,6 +26,7 @@ use std::path::Path;
 /// The only numeric key that is not in a protection's vocabulary.
 const NODES: &str = "nodes";
 
+/// The key that bounds the share of new messages that a protection may refuse.
 const REFUSAL_BOUND: &str = "guarantee.max_refused_percent";
 
 /// The values to try, as the scenario stores them.
@@ -36,8 +41,10 @@ pub struct Experiment<'a> {
     pub name: &'a str,
     pub varied: VariedKey,
     pub values: Values,
+    /// The `--by` keys. Each combination of their values gets its own search.
     pub by: Vec<Axis>,
     pub requirements: Vec<Requirement>,
+    /// The metrics to report besides the required ones.
     pub show: Vec<String>,
     pub sampling: Sampling,
     pub options: Options,
@@ -57,23 +64,24 @@ impl<'a> Experiment<'a> {
                 "{name} has no question of its own: add --vary KEY=LO..HI and --require, such as 'p99<100ms'"
             )
         })?;
-        if !vary.is_range
-            && (arguments.question.precision.is_some() || arguments.question.confirm_seeds.is_some())
-        {
+        let has_range_options =
+            arguments.question.precision.is_some() || arguments.question.confirm_seeds.is_some();
+        if has_range_options && !vary.is_range {
             return Err("--precision and --confirm-seeds apply only to a range, KEY=LO..HI".into());
         }
-        let mut taken: Vec<String> = plan_options.settings().into_iter().map(|setting| setting.key).collect();
+        let mut used_keys: Vec<String> =
+            plan_options.settings().into_iter().map(|setting| setting.key).collect();
         for Axis { key, .. } in question.by.iter().chain([&vary]) {
-            if taken.contains(key) {
+            if used_keys.contains(key) {
                 return Err(format!("{key} can be in only one of --vary, --by and --set").into());
             }
-            taken.push(key.clone());
+            used_keys.push(key.clone());
         }
         let sampling = Sampling {
             seeds: question.seeds.map(u64::from),
             confirm_seeds: question.confirm_seeds.map(u64::from),
         };
-        enough_seeds(arguments.from, sampling.most_seeds())?;
+        enough_seeds(arguments.from, sampling.max_seeds())?;
 
         let (varied, values) = read_values(name, arguments, &vary, &question.by)?;
         let refusal_bound = refusal_bound(name, arguments, &vary, &question.by)?;
@@ -105,8 +113,8 @@ impl<'a> Experiment<'a> {
     }
 
     /// The `--by` settings of each search.
-    pub fn cases(&self) -> Vec<Vec<Setting>> {
-        cases(&self.by)
+    pub fn by_combinations(&self) -> Vec<Vec<Setting>> {
+        by_combinations(&self.by)
     }
 
     /// The scenario with the settings of one trial.
@@ -119,7 +127,7 @@ impl<'a> Experiment<'a> {
     }
 
     /// Whether the command line or the question sets a key, as opposed to the scenario.
-    pub fn sets(&self, key: &str) -> bool {
+    pub fn sets_key(&self, key: &str) -> bool {
         key == self.varied.path()
             || self.by.iter().any(|by| by.key == key)
             || self.plan_options.set.iter().any(|setting| setting.key == key)
@@ -134,7 +142,9 @@ impl<'a> Experiment<'a> {
 /// The key that `--vary` names.
 #[derive(Clone, Copy)]
 pub enum VariedKey {
+    /// The number of nodes.
     Nodes,
+    /// A key of a section, such as `traffic.senders`.
     Section(&'static Key),
 }
 
@@ -154,7 +164,8 @@ impl VariedKey {
         }
     }
 
-    /// A stored value with its unit, such as `1.285 s`. It is exact, because rounding could make an answer unsafe.
+    /// A stored value with its unit, such as `1.285 s`. It is exact, because rounding could make an answer
+    /// unsafe.
     pub fn readable(self, value: i64) -> String {
         let is_decimal = matches!(self, Self::Section(key) if key.notation() == Notation::Decimal);
         let sign = if value < 0 { "-" } else { "" };
@@ -163,6 +174,7 @@ impl VariedKey {
         match Unit::of(self.path()) {
             Unit::CountPerSecond => format!("{number}/s"),
             Unit::BytesPerSecond => format!("{number} B/s"),
+            // A key that counts single bytes.
             Unit::Bytes(1) => format!("{number} B"),
             Unit::Time(unit_ns) if !is_decimal => {
                 format!("{sign}{}", exact_time(u128::from(value.unsigned_abs()) * unit_ns.unsigned_abs()))
@@ -205,11 +217,11 @@ fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> {
             return Err(format!("{name}: expected one question, scenario or scenario file (.toml)").into());
         }
         None => {
-            let ramps = Arguments::augment_args(clap::Command::new("size"));
+            let size_command = Arguments::augment_args(clap::Command::new("size"));
             let mut names: Vec<&str> = entries().map(|entry| entry.name).collect();
-            names.extend(ramps.get_subcommands().map(clap::Command::get_name));
+            names.extend(size_command.get_subcommands().map(clap::Command::get_name));
             let hint = match nearest(name, names.into_iter()) {
-                Some(near) => format!("the nearest is `{near}`"),
+                Some(similar) => format!("the nearest is `{similar}`"),
                 None => "see `list questions` and `list scenarios`".to_owned(),
             };
             return Err(format!("unknown question or scenario `{name}`; {hint}").into());
@@ -228,14 +240,16 @@ fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> {
     Ok(given.or(defaults))
 }
 
-/// Validates every combination of values with the scenario reader before anything runs.
+/// The varied key and its values as the scenario stores them. Every combination with the `--by` values is
+/// loaded, so that an invalid one is reported before anything runs.
 fn read_values(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) -> Result<(VariedKey, Values)> {
+    // Every combination gives the same key and values, so those of the last one are returned.
     let mut varied = VariedKey::Nodes;
     let mut values = Vec::new();
-    for case in cases(by) {
+    for by_settings in by_combinations(by) {
         values.clear();
         for setting in vary.settings() {
-            let settings: Vec<Setting> = case.iter().cloned().chain([setting]).collect();
+            let settings: Vec<Setting> = by_settings.iter().cloned().chain([setting]).collect();
             let target = target_with(name, &arguments.plan_options, &settings, arguments.from)?;
             let (key, value) = VariedKey::read(scenario_of(&target), &vary.key).ok_or_else(|| {
                 format!("--vary {}: expected a numeric key and numbers; --by takes any key", vary.key)
@@ -251,8 +265,10 @@ fn read_values(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) -> R
     }
 }
 
-/// The scenario's bound on refused new messages. A search has to cross it, so it must not count as a violation.
+/// The scenario's bound on refused new messages as a requirement, if it sets one.
+/// A search has to cross it, so it must not count as a violation.
 fn refusal_bound(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) -> Result<Option<Requirement>> {
+    // Any trial will do, so take the first value of each axis.
     let settings: Vec<Setting> = by.iter().chain([vary]).flat_map(|axis| axis.settings().take(1)).collect();
     let target = target_with(name, &arguments.plan_options, &settings, arguments.from)?;
     let scenario = scenario_of(&target);
@@ -271,13 +287,20 @@ fn refusal_bound(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) ->
 }
 
 /// Every combination of the values of `by`. The last key changes fastest.
-fn cases(by: &[Axis]) -> Vec<Vec<Setting>> {
+fn by_combinations(by: &[Axis]) -> Vec<Vec<Setting>> {
     let Some((last, others)) = by.split_last() else { return vec![Vec::new()] };
-    let extended =
-        |case: Vec<Setting>| last.settings().map(move |setting| [case.clone(), vec![setting]].concat());
-    cases(others).into_iter().flat_map(extended).collect()
+    let mut combinations = Vec::new();
+    for prefix in by_combinations(others) {
+        for setting in last.settings() {
+            let mut combination = prefix.clone();
+            combination.push(setting);
+            combinations.push(combination);
+        }
+    }
+    combinations
 }
 
+/// Loads the scenario `name` with `settings` in addition to those of the command line.
 fn target_with(name: &str, plan_options: &PlanOptions, settings: &[Setting], seed: u64) -> Result<Target> {
     let mut plan_options = plan_options.clone();
     plan_options.set.extend_from_slice(settings);
@@ -291,15 +314,18 @@ pub fn scenario_of(target: &Target) -> &Scenario {
 }
 
 /// The largest value that a key can have, or 0 if the protection has no such key.
-pub fn largest(scenario: &Scenario, path: &str) -> i64 {
-    key_of(scenario, path).map_or(0, |key| scenario.draw(key).bounds().1)
+pub fn max_value(scenario: &Scenario, path: &str) -> i64 {
+    let Some(key) = key_of(scenario, path) else { return 0 };
+    let (_, highest) = scenario.draw(key).bounds();
+    highest
 }
 
 /// The value of a key that takes one of several words.
-pub fn word(scenario: &Scenario, path: &str) -> Option<String> {
-    Some(key_of(scenario, path)?.format(largest(scenario, path)))
+pub fn keyword_value(scenario: &Scenario, path: &str) -> Option<String> {
+    Some(key_of(scenario, path)?.format(max_value(scenario, path)))
 }
 
+/// The definition of a key, if the scenario's protection has it.
 pub fn key_of(scenario: &Scenario, path: &str) -> Option<&'static Key> {
     scenario.protection.vocabulary().keys().find(|key| key.path == path)
 }
@@ -316,16 +342,17 @@ pub fn assignments(settings: &[Setting]) -> String {
 
 /// A duration without rounding. Minutes and longer units are used only for whole numbers of them.
 pub fn exact_time(ns: u128) -> String {
-    const SECOND: u128 = 1_000_000_000;
-    let long_units = [(86_400 * SECOND, "d"), (3_600 * SECOND, "h"), (60 * SECOND, "min")];
-    if let Some((size, unit)) =
-        long_units.into_iter().find(|(size, _)| ns >= *size && ns.is_multiple_of(*size))
+    const SECOND_NS: u128 = 1_000_000_000;
+    let long_units = [(86_400 * SECOND_NS, "d"), (3_600 * SECOND_NS, "h"), (60 * SECOND_NS, "min")];
+    if let Some((unit_ns, unit)) =
+        long_units.into_iter().find(|(unit_ns, _)| ns >= *unit_ns && ns.is_multiple_of(*unit_ns))
     {
-        return format!("{} {unit}", ns / size);
+        return format!("{} {unit}", ns / unit_ns);
     }
-    let units = [(SECOND, "s"), (1_000_000, "ms"), (1_000, "us"), (1, "ns")];
-    let (size, unit) = units.into_iter().find(|(size, _)| ns >= *size).unwrap_or(units[0]);
-    let number = format!("{}.{:02$}", ns / size, ns % size, size.ilog10() as usize);
+    let units = [(SECOND_NS, "s"), (1_000_000, "ms"), (1_000, "us"), (1, "ns")];
+    let (unit_ns, unit) = units.into_iter().find(|(unit_ns, _)| ns >= *unit_ns).unwrap_or(units[0]);
+    let decimals = unit_ns.ilog10() as usize;
+    let number = format!("{}.{:0decimals$}", ns / unit_ns, ns % unit_ns);
     format!("{} {unit}", number.trim_end_matches('0').trim_end_matches('.'))
 }
 
@@ -335,8 +362,8 @@ mod tests {
 
     #[test]
     fn times_are_readable_and_exact() {
-        let texts =
-            [0, 7, 500_000, 10_000_000, 1_285_000_000, 90_000_000_000, 300_000_000_000].map(exact_time);
+        let durations_ns = [0, 7, 500_000, 10_000_000, 1_285_000_000, 90_000_000_000, 300_000_000_000];
+        let texts = durations_ns.map(exact_time);
         assert_eq!(texts, ["0 s", "7 ns", "500 us", "10 ms", "1.285 s", "90 s", "5 min"]);
     }
 }

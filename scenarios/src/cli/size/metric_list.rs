@@ -1,4 +1,7 @@
 //! `size --metrics`: the metrics of a scenario, each with its value in one run and a description.
+//!
+//! The main metrics have fixed descriptions. The others are described from the glossary of
+//! `groundhog explain`. Their names have the form `ID` or `ID.PART`, such as `losses.partition`.
 
 use crate::support::names::{self, Term};
 use crate::support::print::text;
@@ -10,7 +13,7 @@ use groundhog_sim::cases::{CHECKED, SKIPPED};
 const LABEL_WIDTH: usize = 32;
 
 /// The metrics that most questions need, which are listed first.
-const MAIN: [(&str, &str); 12] = [
+const MAIN_METRICS: [(&str, &str); 12] = [
     ("p50", "Median latency from the intended send time until the handler starts."),
     ("p99", "The latency that 99 % of the messages stay within. Undelivered ones are infinitely late."),
     ("max", "The highest latency. Also: p75, p90, p95, p99.9 and p99.99."),
@@ -25,7 +28,8 @@ const MAIN: [(&str, &str); 12] = [
     ("cpu-utilisation", "Percentage of the busiest node's core time that is used."),
 ];
 
-/// Metrics that are counted by kind: the id, what is counted, and the glossary categories that explain the kinds.
+/// Metrics that are counted by kind: the id, what is counted, and the glossary categories that explain the
+/// kinds.
 const COUNTS_BY_KIND: [(&str, &str, &[&str]); 9] = [
     ("losses", "Undelivered messages", &["cause of loss"]),
     ("faults", "Faults", &["fault", "crash"]),
@@ -41,27 +45,32 @@ const COUNTS_BY_KIND: [(&str, &str, &[&str]); 9] = [
 /// The glossary categories that explain all other metrics, the most specific first.
 const CATEGORIES: [&str; 3] = ["metric", "limit", "column of a table"];
 
+/// The whole listing: the main metrics, then all others.
 pub fn render(metrics: &Metrics) -> String {
-    let words = names::everything();
-    let line = |name: &str, about: &str| {
-        let value = value(metrics, name)?;
-        Some(labelled(name, &format!("{value}. {about}"), LABEL_WIDTH, text::width()))
+    let glossary = names::everything();
+    let line = |name: &str, description: &str| {
+        let value = format_value(metrics, name)?;
+        Some(labelled(name, &format!("{value}. {description}"), LABEL_WIDTH, text::width()))
     };
-    let mut out: String = MAIN.iter().filter_map(|(name, about)| line(name, about)).collect();
+    let mut out: String =
+        MAIN_METRICS.iter().filter_map(|(name, description)| line(name, description)).collect();
     out.push('\n');
     let others = metrics.iter().map(|(name, _)| name).filter(|name| is_listed(metrics, name));
-    out.extend(others.filter_map(|name| line(name, &describe(metrics, name, &words))));
+    out.extend(others.filter_map(|name| line(name, &describe(metrics, name, &glossary))));
     out + "\nNot listed: further percentiles, table cells as NAME[ROW], and cases-checked.INVARIANT.\n"
 }
 
+/// Whether a metric belongs in the second part of the listing, which omits numerous details.
 fn is_listed(metrics: &Metrics, name: &str) -> bool {
-    let is_detail = name.ends_with(']') || metrics.is_percentile(name) && !name.ends_with(".p99");
-    !is_detail
-        && ![CHECKED, SKIPPED].iter().any(|id| name.starts_with(id))
-        && MAIN.iter().all(|(main, _)| *main != name)
+    let is_table_cell = name.ends_with(']');
+    let is_minor_percentile = metrics.is_percentile(name) && !name.ends_with(".p99");
+    let is_invariant_case_count = [CHECKED, SKIPPED].iter().any(|id| name.starts_with(id));
+    let is_main = MAIN_METRICS.iter().any(|(main, _)| *main == name);
+    !(is_table_cell || is_minor_percentile || is_invariant_case_count || is_main)
 }
 
-fn value(metrics: &Metrics, name: &str) -> Option<String> {
+/// A metric's value with its unit, and for a gauge also its limit.
+fn format_value(metrics: &Metrics, name: &str) -> Option<String> {
     let metric = metrics.get(name)?;
     let column = Selector { name: name.to_owned(), unit: None }.resolve(&[metrics]).ok()?;
     let value =
@@ -72,32 +81,37 @@ fn value(metrics: &Metrics, name: &str) -> Option<String> {
     })
 }
 
-/// Describes a metric from the glossary. A third-party metric has no entry there, and gets its figure's heading.
-fn describe(metrics: &Metrics, name: &str, words: &[Term]) -> String {
-    let explain = |word: &str, categories: &[&str]| {
+/// Describes a metric from the glossary. A third-party metric has no entry there, and gets the title that it
+/// was declared with.
+fn describe(metrics: &Metrics, name: &str, glossary: &[Term]) -> String {
+    // The definition of `word` in the first of `categories` that has it.
+    let definition = |word: &str, categories: &[&str]| {
         let is_named = |term: &&Term| term.name.replace(' ', "-") == word;
-        let find = |category: &&str| words.iter().filter(is_named).find(|term| term.category == *category);
-        categories.iter().find_map(find).map(|term| term.about.clone())
+        let find_in_category =
+            |category: &&str| glossary.iter().filter(is_named).find(|term| term.category == *category);
+        categories.iter().find_map(find_in_category).map(|term| term.about.clone())
     };
     let (id, part) = name.split_once('.').unwrap_or((name, ""));
-    if let Some((_, counted, categories)) = COUNTS_BY_KIND.iter().find(|(total, ..)| *total == id) {
-        return match explain(part, categories) {
-            Some(about) => format!("{counted} of this kind. {about}"),
-            None if part.is_empty() => format!("{counted}, in total."),
-            None => format!("{counted} of the kind `{part}`."),
+    if let Some((_, what_is_counted, categories)) =
+        COUNTS_BY_KIND.iter().find(|(metric_id, ..)| *metric_id == id)
+    {
+        return match definition(part, categories) {
+            Some(description) => format!("{what_is_counted} of this kind. {description}"),
+            None if part.is_empty() => format!("{what_is_counted}, in total."),
+            None => format!("{what_is_counted} of the kind `{part}`."),
         };
     }
     if let ("latency", Some((class, statistic))) = (id, part.rsplit_once('.')) {
         let statistic = if statistic == "max" { "highest" } else { statistic };
         return format!("The {statistic} latency of the class `{class}`.");
     }
-    if let Some(about) = explain(name, &CATEGORIES) {
-        return about;
+    if let Some(description) = definition(name, &CATEGORIES) {
+        return description;
     }
-    let is_built_in = words.iter().any(|term| term.name == id);
-    match (explain(part, &CATEGORIES), metrics.title(id).unwrap_or(id)) {
-        (Some(about), _) if is_built_in => about,
-        (_, title) if part.is_empty() => format!("{title}."),
-        (_, title) => format!("{title}: {}.", part.replace(['.', '-'], " ")),
+    let is_built_in = glossary.iter().any(|term| term.name == id);
+    if is_built_in && let Some(description) = definition(part, &CATEGORIES) {
+        return description;
     }
+    let title = metrics.title(id).unwrap_or(id);
+    if part.is_empty() { format!("{title}.") } else { format!("{title}: {}.", part.replace(['.', '-'], " ")) }
 }

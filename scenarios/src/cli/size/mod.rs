@@ -1,6 +1,14 @@
 //! `groundhog size`: finds the load that a limit sustains, or the limit that a load needs.
 //!
 //! Simulated metrics are exact, so the same command always gives the same answer.
+//!
+//! An [`Experiment`] is the validated question: a key to vary, its values, and the requirements. A *trial*
+//! runs some seeds with one value and passes or fails. A *search* bisects the values to find where passing
+//! turns into failing, and a *confirmation* repeats the passing value in longer runs. There is one search for
+//! each combination of the `--by` values.
+//!
+//! [`trials`] runs the searches, [`answer`] interprets each, and [`output`] and [`summary`] present the
+//! results.
 
 mod answer;
 mod assumptions;
@@ -25,7 +33,7 @@ use clap::Args;
 use experiment::Experiment;
 use groundhog_reports::Exit;
 use output::Results;
-use runs::{Runner, stopped};
+use runs::{Runner, stopped_failure};
 use std::path::PathBuf;
 
 #[derive(Args)]
@@ -70,49 +78,52 @@ pub struct Arguments {
 
 /// Runs the command.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
+    // The subcommands `slot-floor` and `custody` run a fixed list of values instead of a search.
     #[cfg(feature = "builtin")]
     if let Some(ramp) = &arguments.ramp {
         return ramp.run();
     }
     let name = arguments.scenario.as_ref().expect("clap requires a scenario");
-    if arguments.metrics { list_metrics(name, arguments) } else { answer(name, arguments) }
+    if arguments.metrics { list_metrics(name, arguments) } else { answer_question(name, arguments) }
 }
 
-fn answer(name: &str, arguments: &Arguments) -> Result<Exit> {
+fn answer_question(name: &str, arguments: &Arguments) -> Result<Exit> {
     let experiment = Experiment::new(name, arguments)?;
-    let folder = arguments.out.as_ref().map(|folder| claim_folder(folder, None)).transpose()?;
+    let folder =
+        arguments.out.as_ref().map(|folder| claim_folder(folder, /* kept file */ None)).transpose()?;
     let is_machine_readable = arguments.json || arguments.csv;
     let monitor = Monitor::listen(arguments.limits)?;
-    let on_forced_exit = || print_failures(&[stopped(&monitor, name)], is_machine_readable);
-    let record = monitor.enforce_limits(&on_forced_exit, || {
-        trials::conduct(&Runner::new(arguments, &monitor), &experiment)
+    let on_forced_exit = || print_failures(&[stopped_failure(&monitor, name)], is_machine_readable);
+    let measurements = monitor.enforce_limits(&on_forced_exit, || {
+        trials::run_experiment(&Runner::new(arguments, &monitor), &experiment)
     })?;
 
-    let mut results = Results::new(&experiment, record);
+    let mut results = Results::new(&experiment, measurements);
     let mut write_errors = WriteErrors::default();
     if let Some(folder) = &folder {
         write_errors.record(results.write(folder.path()));
     }
     write_errors.append_to(&mut results.failures);
     if arguments.json {
-        text::json(&summary::of_search(&results));
+        text::json(&summary::to_json(&results));
     } else if arguments.csv {
         text::out(&results.csv());
         // CSV has only the trials, so print the warnings separately.
         text::err(results.answers_text());
     } else {
-        text::out(&results.terminal());
+        text::out(&results.terminal_text());
     }
     Ok(print_failures(&results.failures, is_machine_readable))
 }
 
+/// Runs one seed and prints its metrics, for `--metrics`.
 fn list_metrics(name: &str, arguments: &Arguments) -> Result<Exit> {
     let target = arguments.plan_options.target(name, arguments.from)?;
     target.check_scenario_option("--from", arguments.from > 0)?;
     let monitor = Monitor::listen(arguments.limits)?;
-    let on_forced_exit = || print_failures(&[stopped(&monitor, name)], false);
+    let on_forced_exit = || print_failures(&[stopped_failure(&monitor, name)], /* json */ false);
     let (metrics, failures) =
-        monitor.enforce_limits(&on_forced_exit, || Runner::new(arguments, &monitor).sample(target));
+        monitor.enforce_limits(&on_forced_exit, || Runner::new(arguments, &monitor).measure_once(target));
     text::out(&metric_list::render(&metrics));
-    Ok(print_failures(&failures, false))
+    Ok(print_failures(&failures, /* json */ false))
 }

@@ -1,41 +1,53 @@
-//! The reasons to withhold an answer: its trials did not test what was asked, were too short, or met a rare bug.
+//! The reasons for which `size` withholds an answer: its trials did not test what was asked, were too short,
+//! or met a rare bug.
+//!
+//! A trial runs some seeds with one value of the varied key. The answer is the passing (`good`) side of the
+//! [`Boundary`] in the search's *decisive* verdicts, which are those of the confirmation if there was one. An
+//! [`Adjustment`] records a setting that the plan generator changed or ignored.
 
 use super::confirmation::has_traffic;
-use super::experiment::{Experiment, largest};
-use super::trials::{Series, Trial};
+use super::experiment::{Experiment, max_value};
+use super::trials::{SearchTrials, Trial};
 use crate::support::quantity::Unit;
 use crate::support::sizing::search::{Boundary, Finding};
 use groundhog_reports::{adjustment_lines, counted};
 use groundhog_sim::plan::Adjustment;
 use groundhog_sim::plan::series::is_fault_key;
 
-/// A confirmation that moves the answer by more than this, beyond the precision, shows that the trials are too short.
+/// A confirmation that moves the answer by more than this, beyond the precision, shows that the trials are
+/// too short.
 const MAX_SHIFT_PERCENT: u128 = 5;
 
 /// The larger limit that applies to random trials, whose search is noisy.
 const MAX_RANDOM_SHIFT_PERCENT: u128 = 25;
 
 /// The first reason to withhold an answer although some values passed, as a clause.
-pub fn find(experiment: &Experiment<'_>, series: &Series, finding: &Finding) -> Option<String> {
+pub fn find(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Finding) -> Option<String> {
     let verdicts = finding.decisive();
-    let values = match verdicts.boundary() {
+    let answer_values = match verdicts.boundary() {
         Some(boundary) => vec![boundary.good],
+        // Every value passed. The verdicts are a map from each tested value to whether it passed.
         None => verdicts.0.keys().copied().collect(),
     };
     let trials: Vec<&Trial> =
-        series.trials.iter().filter(|trial| trial.passed() && values.contains(&trial.value)).collect();
-    let unapplied = trials.iter().find_map(|trial| unapplied(experiment, series, trial));
-    unapplied
-        .or_else(|| rare_violation(experiment, series, finding))
+        search.trials.iter().filter(|trial| trial.passed() && answer_values.contains(&trial.value)).collect();
+    trials
+        .iter()
+        .find_map(|trial| unapplied_settings(experiment, search, trial))
+        .or_else(|| rare_violation(experiment, search, finding))
         .or_else(|| missed_traffic(experiment, &trials))
-        .or_else(|| unsteady(experiment, series, finding))
+        .or_else(|| unsteady(experiment, search, finding))
 }
 
-/// Objects if the failing value failed only by a violation that most seeds do not show. Such a violation can be just
-/// as frequent at the values that passed.
-fn rare_violation(experiment: &Experiment<'_>, series: &Series, finding: &Finding) -> Option<String> {
-    let trial = series.trial(finding.decisive().boundary()?.bad, false);
-    let invariant = trial.violated.filter(|_| 2 * trial.violating_seeds <= trial.seeds)?;
+/// Objects if the failing value failed only by a violation that most seeds do not show. Such a violation can
+/// be just as frequent at the values that passed.
+fn rare_violation(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Finding) -> Option<String> {
+    let trial = search.failing_trial(finding.decisive().boundary()?.bad);
+    let invariant = trial.violated?;
+    let most_seeds_violate = 2 * trial.violating_seeds > trial.seeds;
+    if most_seeds_violate {
+        return None;
+    }
     Some(format!(
         "at {}, only {} of {} violated {invariant}, so the values that passed may violate it too; fix that first",
         experiment.varied.readable(trial.value),
@@ -44,9 +56,10 @@ fn rare_violation(experiment: &Experiment<'_>, series: &Series, finding: &Findin
     ))
 }
 
-fn unapplied(experiment: &Experiment<'_>, series: &Series, trial: &Trial) -> Option<String> {
+/// Objects if a trial passed with easier settings than were asked for.
+fn unapplied_settings(experiment: &Experiment<'_>, search: &SearchTrials, trial: &Trial) -> Option<String> {
     let mut adjustments = trial.adjustments.clone();
-    adjustments.retain(|adjustment| weakens_question(experiment, series, trial, adjustment));
+    adjustments.retain(|adjustment| weakens_question(experiment, search, trial, adjustment));
     if adjustments.is_empty() {
         return None;
     }
@@ -60,7 +73,7 @@ fn unapplied(experiment: &Experiment<'_>, series: &Series, trial: &Trial) -> Opt
 /// Whether a trial with this adjustment may be easier than the one that was asked for.
 fn weakens_question(
     experiment: &Experiment<'_>,
-    series: &Series,
+    search: &SearchTrials,
     trial: &Trial,
     adjustment: &Adjustment,
 ) -> bool {
@@ -68,37 +81,47 @@ fn weakens_question(
     let varied = experiment.varied.path();
     let has_traffic = has_traffic(&trial.scenario);
     let Some(applied) = *applied else {
+        // The key had no effect at all.
+        if key == varied && *requested != 0 {
+            return true;
+        }
         // A fault's other keys are expected to be unused in a trial where its count is zero.
-        let mut axes = series.case.iter().map(|setting| setting.key.as_str()).chain([varied]);
+        let mut axes = search.by_settings.iter().map(|setting| setting.key.as_str()).chain([varied]);
         let is_switched_off =
-            axes.any(|axis| axis != key && is_fault_key(axis) && largest(&trial.scenario, axis) == 0);
-        let is_requested = experiment.sets(key) || has_traffic && !key.starts_with("load.");
-        return key == varied && *requested != 0 || is_fault_key(key) && is_requested && !is_switched_off;
+            axes.any(|axis| axis != key && is_fault_key(axis) && max_value(&trial.scenario, axis) == 0);
+        // Under steady traffic, the scenario's own faults are part of the question too.
+        let is_part_of_question = experiment.sets_key(key) || (has_traffic && !key.starts_with("load."));
+        return is_fault_key(key) && is_part_of_question && !is_switched_off;
     };
     match key.as_str() {
+        // Some planned faults did not take effect. That matters only if none did. Under steady traffic,
+        // `missed_traffic` checks this instead.
         "faults" => applied == 0 && !has_traffic,
         // Without steady traffic, a run that grows with its faults dilutes them.
         "time.chaos_ms" => !has_traffic && is_fault_key(varied) && matches!(Unit::of(varied), Unit::Time(_)),
         // A shorter period means more faults.
         _ if key.ends_with(".period_ms") => false,
-        // With Poisson arrivals, a few senders may have no message in a run.
+        // With Poisson arrivals, a few senders may have no message in a run, so 99 % are enough.
         "traffic.senders" => applied * 100 < requested * 99,
-        _ if applied.unsigned_abs() >= requested.unsigned_abs()
-            || varied == "nodes" && !experiment.sets(key) =>
-        {
-            false
-        }
-        _ => experiment.sets(key) || has_traffic && !key.starts_with("links.") && key != "load.streams",
+        // A larger value is not easier.
+        _ if applied.unsigned_abs() >= requested.unsigned_abs() => false,
+        _ if experiment.sets_key(key) => true,
+        // The remaining keys come from the scenario. Fewer nodes are expected to reduce some of them.
+        _ if varied == "nodes" => false,
+        // Under steady traffic they are part of the question, except for the links and the number of streams.
+        _ => has_traffic && !key.starts_with("links.") && key != "load.streams",
     }
 }
 
+/// Objects if some kind of fault affected the measured traffic in none of the passing `trials`.
 fn missed_traffic(experiment: &Experiment<'_>, trials: &[&Trial]) -> Option<String> {
-    let has_met = |kind: &str| trials.iter().any(|trial| trial.metrics.met_traffic.get(kind) == Some(&true));
-    let mut planned = trials
+    let touched_traffic =
+        |kind: &str| trials.iter().any(|trial| trial.metrics.met_traffic.get(kind) == Some(&true));
+    let mut planned_faults = trials
         .iter()
         .rev()
         .flat_map(|trial| trial.metrics.met_traffic.keys().map(|kind| (*kind, trial.value)));
-    let (kind, value) = planned.find(|(kind, _)| !has_met(kind))?;
+    let (kind, value) = planned_faults.find(|(kind, _)| !touched_traffic(kind))?;
     let remedy = match kind {
         "clock-skew" | "clock-wrong-at-boot" => {
             "the sender and the receiver always had the same time; check clocks.target"
@@ -115,25 +138,31 @@ fn missed_traffic(experiment: &Experiment<'_>, trials: &[&Trial]) -> Option<Stri
     ))
 }
 
-/// An answer that moves when the run is doubled would move again in a longer one.
-fn unsteady(experiment: &Experiment<'_>, series: &Series, finding: &Finding) -> Option<String> {
+/// Objects if the longer confirmation moved the answer far. It would move again in a still longer run.
+fn unsteady(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Finding) -> Option<String> {
     let boundary = finding.decisive().boundary()?;
     let clearly_bad = finding.clearly_bad?;
-    let longer = series.trial(boundary.good, true).longer.first()?;
-    let mut passing = finding.searched.0.iter().filter(|(_, passed)| **passed).map(|(value, _)| *value);
-    let range_end = if boundary.direction() > 0 { passing.next_back() } else { passing.next() };
-    let searched = finding.searched.boundary().map(|Boundary { good, .. }| good).or(range_end)?;
-    let shift = (i128::from(searched) - i128::from(clearly_bad)) * boundary.direction();
-    let noise_percent = if series.is_random() { MAX_RANDOM_SHIFT_PERCENT } else { MAX_SHIFT_PERCENT };
+    let length_setting = search.passing_trial(boundary.good).length_settings.first()?;
+    // The answer before the confirmation: the good side of its boundary, or else the last passing value.
+    let verdict_by_value = &finding.searched.0;
+    let mut passing = verdict_by_value.iter().filter(|(_, passed)| **passed).map(|(value, _)| *value);
+    let larger_values_fail = boundary.direction() > 0;
+    let range_end = if larger_values_fail { passing.next_back() } else { passing.next() };
+    let unconfirmed_answer = finding.searched.boundary().map(|Boundary { good, .. }| good).or(range_end)?;
+    // How far that value lies beyond the one that clearly fails in the longer runs.
+    let shift = (i128::from(unconfirmed_answer) - i128::from(clearly_bad)) * boundary.direction();
+    let noise_percent = if search.is_random() { MAX_RANDOM_SHIFT_PERCENT } else { MAX_SHIFT_PERCENT };
     let allowed_percent = noise_percent + u128::from(experiment.options.precision_percent);
-    if shift <= 1 || shift.unsigned_abs() * 100 <= u128::from(searched.unsigned_abs()) * allowed_percent {
+    let is_within_noise =
+        shift.unsigned_abs() * 100 <= u128::from(unconfirmed_answer.unsigned_abs()) * allowed_percent;
+    if shift <= 1 || is_within_noise {
         return None;
     }
-    let [before, after] = [searched, boundary.good].map(|value| experiment.varied.readable(value));
-    let keys = if longer.key.starts_with("traffic.") {
+    let [before, after] = [unconfirmed_answer, boundary.good].map(|value| experiment.varied.readable(value));
+    let keys = if length_setting.key.starts_with("traffic.") {
         "traffic.warmup_ms and traffic.duration_ms"
     } else {
-        &longer.key
+        &length_setting.key
     };
     Some(format!(
         "the trials are too short to reach steady state. Runs of twice the length moved the answer from {before} to {after}; \

@@ -1,9 +1,12 @@
 //! Presents the results of `size` on the terminal, as CSV and as an HTML report.
+//!
+//! There is one search for each combination of the `--by` values. Each has an [`Answer`] and a table of
+//! trials, with one row for each tested value and one [`Column`] for each reported metric.
 
 use super::answer::{Answer, Status};
 use super::experiment::{Experiment, assignments};
 use super::summary;
-use super::trials::{Record, Series, Trial};
+use super::trials::{Measurements, SearchTrials, Trial};
 use crate::support::invocation::this_call;
 use crate::support::print::text;
 use crate::support::sizing::column::{Column, Unit};
@@ -19,18 +22,19 @@ const LABEL_WIDTH: usize = 18;
 /// The trials of an experiment with their interpretation.
 pub struct Results<'a> {
     pub experiment: &'a Experiment<'a>,
+    /// The requirements, each resolved to a metric.
     pub checks: Vec<Check>,
     pub columns: Vec<Column>,
-    pub searches: Vec<(Series, Answer)>,
+    pub searches: Vec<(SearchTrials, Answer)>,
     pub failures: Vec<Failure>,
 }
 
 impl<'a> Results<'a> {
-    pub fn new(experiment: &'a Experiment<'a>, record: Record) -> Self {
-        let Record { checks, columns, series, mut failures } = record;
+    pub fn new(experiment: &'a Experiment<'a>, measurements: Measurements) -> Self {
+        let Measurements { checks, columns, searches: all_trials, mut failures } = measurements;
         let mut searches = Vec::new();
-        for series in series {
-            let answer = Answer::new(experiment, &checks, &series);
+        for search in all_trials {
+            let answer = Answer::new(experiment, &checks, &search);
             match answer.status {
                 Status::NonePass => failures.push(Failure::new(Exit::Slow, "requirements", &answer.sentence)),
                 Status::Inconclusive => {
@@ -38,7 +42,7 @@ impl<'a> Results<'a> {
                 }
                 _ => {}
             }
-            searches.push((series, answer));
+            searches.push((search, answer));
         }
         Self { experiment, checks, columns, searches, failures }
     }
@@ -53,6 +57,8 @@ impl<'a> Results<'a> {
         sentences.join(" ")
     }
 
+    /// Whether the question had no requirement and there is nothing to remark, so that only the table
+    /// matters.
     fn is_table_only(&self) -> bool {
         self.searches
             .iter()
@@ -78,20 +84,20 @@ impl<'a> Results<'a> {
     }
 
     /// The answers, a table of trials for each search, and the repeat command.
-    pub fn terminal(&self) -> String {
+    pub fn terminal_text(&self) -> String {
         let mut out = self.answers_text();
-        for (series, _) in self.searches.iter().filter(|(series, _)| !series.trials.is_empty()) {
-            if !series.case.is_empty() {
-                out += &text::wrapped(&assignments(&series.case), text::width(), 0);
+        for (search, _) in self.searches.iter().filter(|(search, _)| !search.trials.is_empty()) {
+            if !search.by_settings.is_empty() {
+                out += &text::wrapped(&assignments(&search.by_settings), text::width(), 0);
                 out.push('\n');
             }
-            out += &self.trials_table(series);
+            out += &self.trials_table(search);
             out.push('\n');
         }
         format!("{out}{:LABEL_WIDTH$}{}\n", "  repeat", this_call())
     }
 
-    fn trials_table(&self, series: &Series) -> String {
+    fn trials_table(&self, search: &SearchTrials) -> String {
         let has_verdicts = !self.checks.is_empty();
         let varied = self.experiment.varied;
         // The answer shows the full key, so the table omits the section name to save width.
@@ -99,12 +105,13 @@ impl<'a> Results<'a> {
         if has_verdicts {
             head.push("result");
         }
-        let has_seeds = series.trials.iter().any(|trial| trial.seeds > 2);
-        if has_seeds {
+        // Trials without randomness have one or two seeds, which is not worth a column.
+        let shows_seeds = search.trials.iter().any(|trial| trial.seeds > 2);
+        if shows_seeds {
             head.push("seeds");
         }
         head.extend(self.columns.iter().map(|column| column.label.as_str()));
-        let mut trials = Vec::from_iter(&series.trials);
+        let mut trials = Vec::from_iter(&search.trials);
         trials.sort_by_key(|trial| trial.value);
         let mut rows = Vec::new();
         let mut footnote = "";
@@ -114,7 +121,7 @@ impl<'a> Results<'a> {
                 let phase = if trial.phase == Phase::Confirm { "confirm: " } else { "" };
                 row.push(format!("{phase}{}", verdict(trial)));
             }
-            if has_seeds {
+            if shows_seeds {
                 row.push(trial.seeds.to_string());
             }
             for column in &self.columns {
@@ -141,11 +148,11 @@ impl<'a> Results<'a> {
         let metrics: Vec<String> = self.columns.iter().map(heading).collect();
         let head = self.keys().chain(["phase", "seeds", "result"]).chain(metrics.iter().map(String::as_str));
         let mut rows = Vec::new();
-        for (series, _) in &self.searches {
-            for trial in &series.trials {
+        for (search, _) in &self.searches {
+            for trial in &search.trials {
                 let phase = if trial.phase == Phase::Confirm { "confirm" } else { "search" };
                 let values = self.columns.iter().map(|column| column.value(&trial.metrics));
-                let mut row = Vec::from_iter(series.case.iter().map(|case| case.value.clone()));
+                let mut row = Vec::from_iter(search.by_settings.iter().map(|setting| setting.value.clone()));
                 row.push(self.experiment.varied.format(trial.value));
                 row.extend([phase.to_owned(), trial.seeds.to_string(), verdict(trial).to_owned()]);
                 row.extend(values.map(|value| value.map(|value| value.to_string()).unwrap_or_default()));
@@ -157,7 +164,7 @@ impl<'a> Results<'a> {
 
     /// Writes every file of `--out`.
     pub fn write(&self, folder: &Path) -> Result<(), ReportError> {
-        let summary = text::as_json(&summary::of_search(self));
+        let summary = text::as_json(&summary::to_json(self));
         write_files(folder, &[("summary.json".to_owned(), summary), ("trials.csv".to_owned(), self.csv())])?;
         self.report().write(folder).map(drop)
     }
@@ -167,43 +174,48 @@ impl<'a> Results<'a> {
         self.experiment.by.iter().map(|by| by.key.clone()).reduce(|all, key| format!("{all},{key}"))
     }
 
+    /// The `--by` keys, followed by the varied key.
     fn keys(&self) -> impl Iterator<Item = &str> {
         self.experiment.by.iter().map(|by| by.key.as_str()).chain([self.experiment.varied.path()])
     }
 
+    /// The HTML report, which plots each metric against the varied key.
     fn report(&self) -> SearchReport {
         let Experiment { name, varied, .. } = self.experiment;
-        let position = |value| varied.number(value).as_f64().unwrap_or_default();
-        let mut page =
+        let x_coordinate = |value| varied.number(value).as_f64().unwrap_or_default();
+        let mut report_page =
             SearchReport::new(&format!("Sizing {name}"), &self.answer(), varied.path(), &this_call());
-        page.by = self.by_keys();
-        page.metrics = self.columns.iter().map(|column| self.charted(column)).collect();
-        for Failure { exit, what, saw, .. } in &self.failures {
-            page.notes.push(format!("{} {what}: {saw}", exit.verdict()));
+        report_page.by = self.by_keys();
+        report_page.metrics = self.columns.iter().map(|column| self.chart_metric(column)).collect();
+        for Failure { exit, what: subject, saw: message, .. } in &self.failures {
+            report_page.notes.push(format!("{} {subject}: {message}", exit.verdict()));
         }
-        for (series, answer) in &self.searches {
-            let case = if series.case.is_empty() {
+        for (search, answer) in &self.searches {
+            let by_suffix = if search.by_settings.is_empty() {
                 String::new()
             } else {
-                format!(" ({})", assignments(&series.case))
+                format!(" ({})", assignments(&search.by_settings))
             };
-            page.notes.extend(answer.details().iter().map(|(label, text)| format!("{label}{case}: {text}")));
-            let mut search = report::Search::new(&series.by_values().unwrap_or_default());
-            search.last_good = answer.boundary.map(|boundary| position(boundary.good));
-            search.first_bad = answer.boundary.map(|boundary| position(boundary.bad));
-            for trial in &series.trials {
+            report_page
+                .notes
+                .extend(answer.details().iter().map(|(label, text)| format!("{label}{by_suffix}: {text}")));
+            let mut chart = report::Search::new(&search.by_values().unwrap_or_default());
+            chart.last_good = answer.boundary.map(|boundary| x_coordinate(boundary.good));
+            chart.first_bad = answer.boundary.map(|boundary| x_coordinate(boundary.bad));
+            for trial in &search.trials {
                 let measured = |column: &Column| Some((column.label.clone(), column.value(&trial.metrics)?));
-                let mut point = report::Trial::new(position(trial.value), trial.passed());
+                let mut point = report::Trial::new(x_coordinate(trial.value), trial.passed());
                 point.is_confirmation = trial.phase == Phase::Confirm;
                 point.measured = self.columns.iter().filter_map(measured).collect();
-                search.trials.push(point);
+                chart.trials.push(point);
             }
-            page.searches.push(search);
+            report_page.searches.push(chart);
         }
-        page
+        report_page
     }
 
-    fn charted(&self, column: &Column) -> report::Metric {
+    /// A metric of the HTML report, with a line for each requirement on it.
+    fn chart_metric(&self, column: &Column) -> report::Metric {
         let unit = match column.unit {
             Unit::Number => report::Unit::Count,
             Unit::Percent => report::Unit::Percent,

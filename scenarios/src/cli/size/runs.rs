@@ -1,4 +1,5 @@
-//! Runs the seeds of trials, with every invariant checked.
+//! Executes the seeds of the trials of `size` in parallel, with every invariant checked, and turns what went
+//! wrong in them into failures.
 
 use super::Arguments;
 use super::experiment::assignment;
@@ -28,22 +29,28 @@ pub struct Runner<'a> {
 
 impl<'a> Runner<'a> {
     pub fn new(arguments: &'a Arguments, monitor: &'a Monitor) -> Self {
-        Self { arguments, monitor, progress: Progress::new(None, "runs") }
+        Self { arguments, monitor, progress: Progress::new(/* total */ None, "runs") }
     }
 
-    /// Runs one seed of a target.
-    pub fn sample(self, target: Target) -> (Metrics, Vec<Failure>) {
+    /// Runs the first seed of a target, and returns its metrics and failures.
+    pub fn measure_once(self, target: Target) -> (Metrics, Vec<Failure>) {
         let name = target.argument.clone();
-        let target_results = self.run(vec![(target, 0)]).remove(0);
+        let seed_offset = 0;
+        let target_results = self.run(vec![(target, seed_offset)]).remove(0);
         (Metrics::of(&target_results.totals), self.failures(&target_results, &name, &[]))
     }
 
-    /// Runs each target with one seed, counted from `--from`, and returns their results separately.
+    /// Runs each target with one seed, which is given as an offset from `--from`, and
+    /// returns their results separately.
     pub fn run(&self, runs: Vec<(Target, u64)>) -> Vec<TargetResults> {
         let Arguments { plan_options, jobs, polls, from, .. } = self.arguments;
-        let (targets, seeds): (Vec<Target>, Vec<u64>) = runs.into_iter().unzip();
-        let tally = Mutex::new(Tally::new(targets.iter().map(Target::scenario_name), false));
-        let runs = seeds.into_iter().map(|seed| from + seed).zip(0..);
+        let (targets, seed_offsets): (Vec<Target>, Vec<u64>) = runs.into_iter().unzip();
+        let tally = Mutex::new(Tally::new(
+            targets.iter().map(Target::scenario_name),
+            /* keep_single_run */ false,
+        ));
+        // A campaign takes pairs of a seed and the index of a target.
+        let runs = seed_offsets.into_iter().map(|offset| from + offset).zip(0..);
         let campaign = Campaign {
             targets,
             bugs: plan_options.bug.clone(),
@@ -54,32 +61,35 @@ impl<'a> Runner<'a> {
             },
             check_every: None,
         };
-        campaign.run(runs, &tally, self.monitor, || self.progress.step(|| 0));
+        campaign.run(runs, &tally, self.monitor, || self.progress.step(/* failed */ || 0));
         tally.into_inner().expect("no worker panics while it holds the tally").by_target
     }
 
+    /// The violations and unfinished runs in the results of one trial. The scenario's `name` and the trial's
+    /// `settings` go into their repeat commands.
     pub fn failures(&self, target_results: &TargetResults, name: &str, settings: &[Setting]) -> Vec<Failure> {
         let repeat = |seed| run_command(name, settings, &format!(" --seed {seed}"));
         let is_stopped = self.monitor.is_stopped();
-        let mut found = failures::of_target(target_results, is_stopped, &repeat);
-        for cause in causes::of(std::slice::from_ref(target_results), None) {
-            found.push(failures::also_broke(
+        let mut trial_failures = failures::of_target(target_results, is_stopped, &repeat);
+        for cause in causes::of(std::slice::from_ref(target_results), /* preferred invariant */ None) {
+            trial_failures.push(failures::also_broke(
                 failures::of_violation(&cause.violation, repeat(cause.seed)),
                 &cause.also,
-                None,
+                /* explanation */ None,
             ));
         }
         if is_stopped {
-            found.push(stopped(self.monitor, name));
+            trial_failures.push(stopped_failure(self.monitor, name));
         }
-        found
+        trial_failures
     }
 }
 
 /// Why the monitor stopped the runs.
-pub fn stopped(monitor: &Monitor, name: &str) -> Failure {
-    let (what, saw) = monitor.reason().unwrap_or(Reason::Stuck).describe("part of the trials", |_| name);
-    Failure::new(Exit::Incomplete, what, saw).repeat(this_call())
+pub fn stopped_failure(monitor: &Monitor, name: &str) -> Failure {
+    let (subject, message) =
+        monitor.reason().unwrap_or(Reason::Stuck).describe("part of the trials", |_| name);
+    Failure::new(Exit::Incomplete, subject, message).repeat(this_call())
 }
 
 /// The `run` command for a trial.

@@ -1,6 +1,9 @@
-//! Chooses how many seeds a trial runs.
+//! Chooses how many seeds a trial of `size` runs. The more its seeds can differ, the more of them must agree.
+//!
+//! A [`Series`] is all occurrences of one kind of fault or burst in a scenario. A [`Draw`] is the value of a
+//! key, which is either fixed or sampled for each seed.
 
-use super::experiment::{largest, word};
+use super::experiment::{keyword_value, max_value};
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::Phase;
 use groundhog_sim::plan::series::Series;
@@ -34,20 +37,22 @@ pub struct Randomness {
 impl Randomness {
     pub fn of(scenario: &Scenario, is_swarm: bool) -> Self {
         let series = Series::all(scenario);
-        let is_chance = |(path, draw): (&&str, &Draw)| {
-            let is_exact = ["machines.", "clocks."].iter().any(|section| path.starts_with(section));
-            path.ends_with("_per_mille") && !is_exact && !matches!(draw, Draw::Fixed(0 | 1_000))
+        let is_probability = |(path, draw): (&&str, &Draw)| {
+            // In these sections, a share selects nodes instead of being a chance for each message.
+            let is_share_of_nodes = ["machines.", "clocks."].iter().any(|section| path.starts_with(section));
+            let is_never_or_always = matches!(draw, Draw::Fixed(0 | 1_000));
+            path.ends_with("_per_mille") && !is_share_of_nodes && !is_never_or_always
         };
-        let is_traffic =
+        let is_burst_or_flood =
             |path: &str| ["load.", "adversaries."].iter().any(|section| path.starts_with(section));
-        let switches = ["traffic.arrivals", "traffic.jitter_us", "network.losses"];
+        let random_timing_keys = ["traffic.arrivals", "traffic.jitter_us", "network.losses"];
         Self {
-            per_message: switches.iter().any(|key| largest(scenario, key) > 0)
-                || scenario.draws.iter().any(is_chance),
+            per_message: random_timing_keys.iter().any(|key| max_value(scenario, key) > 0)
+                || scenario.draws.iter().any(is_probability),
             has_series: !series.is_empty(),
-            has_faults: series.iter().any(|series| !is_traffic(series.key().path)),
+            has_faults: series.iter().any(|series| !is_burst_or_flood(series.key().path)),
             has_outliers: is_swarm
-                || word(scenario, "clocks.target").is_some_and(|target| target == "any")
+                || keyword_value(scenario, "clocks.target").is_some_and(|target| target == "any")
                 || series.len() > 1
                 || series.iter().any(|series| series.is_poisson() || series.is_anywhere())
                 || scenario.draws.values().any(|draw| !matches!(draw, Draw::Fixed(_))),
@@ -60,40 +65,44 @@ impl Randomness {
 
     /// The number of seeds that must agree before a trial passes.
     fn seeds_to_pass(self, checks: &[Check]) -> u64 {
-        match self {
-            _ if !self.is_random() => 2,
-            _ if self.has_outliers || checks.iter().any(Check::is_worst_case) => MAX_SEEDS,
-            _ if self.per_message => MAX_SEEDS / 2,
-            _ => MAX_SEEDS / 4,
+        if !self.is_random() {
+            // Two seeds show the spread of the jitter.
+            2
+        } else if self.has_outliers || checks.iter().any(Check::is_worst_case) {
+            MAX_SEEDS
+        } else if self.per_message {
+            MAX_SEEDS / 2
+        } else {
+            MAX_SEEDS / 4
         }
     }
 }
 
-/// The seeds that the question specifies.
+/// The values of `--seeds` and `--confirm-seeds`, if the question specifies them.
 #[derive(Clone, Copy, Debug)]
 pub struct Sampling {
     pub seeds: Option<u64>,
     pub confirm_seeds: Option<u64>,
 }
 
-/// A trial starts with `first` seeds, and doubles them up to `most` while its verdict is in doubt.
+/// A trial starts with `first` seeds, and doubles them up to `max` while its verdict is in doubt.
 #[derive(Clone, Copy, Debug)]
 pub struct SeedRange {
     pub first: u64,
     /// The minimum number of seeds for a trial to pass.
     pub to_pass: u64,
-    pub most: u64,
+    pub max: u64,
 }
 
 impl SeedRange {
     const fn exactly(seeds: u64) -> Self {
-        Self { first: seeds, to_pass: seeds, most: seeds }
+        Self { first: seeds, to_pass: seeds, max: seeds }
     }
 }
 
 impl Sampling {
     /// The maximum number of seeds of any trial.
-    pub fn most_seeds(self) -> u64 {
+    pub fn max_seeds(self) -> u64 {
         let seeds = self.seeds.unwrap_or(1);
         match (self.seeds, self.confirm_seeds) {
             (Some(_), Some(confirm_seeds)) => seeds.max(confirm_seeds),
@@ -101,7 +110,8 @@ impl Sampling {
         }
     }
 
-    /// `checks` is `None` if the trial only measures, or only guides the search.
+    /// The numbers of seeds for one trial. `checks` is `None` if the trial only measures, or only guides the
+    /// search.
     pub fn range(self, phase: Phase, randomness: Randomness, checks: Option<&[Check]>) -> SeedRange {
         let given = if phase == Phase::Confirm { self.confirm_seeds } else { self.seeds };
         let is_random = randomness.is_random();
@@ -109,11 +119,12 @@ impl Sampling {
             (Some(seeds), _) => SeedRange::exactly(seeds),
             (None, None) => SeedRange::exactly(if is_random { GUIDING_SEEDS } else { 1 }),
             (None, Some(checks)) => {
-                let least = 2 * self.seeds.unwrap_or(1);
+                // A confirmation has at least twice the seeds of the search.
+                let minimum = 2 * self.seeds.unwrap_or(1);
                 SeedRange {
-                    first: least.max(if is_random { FIRST_BATCH } else { 0 }),
-                    to_pass: least.max(randomness.seeds_to_pass(checks)),
-                    most: least.max(if is_random { MAX_SEEDS } else { MAX_JITTER_SEEDS }),
+                    first: minimum.max(if is_random { FIRST_BATCH } else { 0 }),
+                    to_pass: minimum.max(randomness.seeds_to_pass(checks)),
+                    max: minimum.max(if is_random { MAX_SEEDS } else { MAX_JITTER_SEEDS }),
                 }
             }
         }

@@ -1,18 +1,19 @@
-//! The JSON summary of every form of `size`, as docs/summary.schema.json describes it.
+//! The JSON summary of the searches of `size`, as docs/summary.schema.json describes it.
 
 use super::answer::Answer;
 use super::output::Results;
-use super::trials::{Series, Trial};
+use super::trials::{SearchTrials, Trial};
 use crate::runner::exit::with_verdict;
 use crate::support::invocation::this_call;
 use serde_json::{Map, Value, json};
 
-/// The summary of a search.
-pub fn of_search(results: &Results<'_>) -> Value {
+/// The whole summary, with the verdict.
+pub fn to_json(results: &Results<'_>) -> Value {
     let experiment = results.experiment;
     let searches: Vec<Value> =
-        results.searches.iter().map(|(series, answer)| search(results, series, answer)).collect();
-    let only = if let [only] = &searches[..] { only } else { &Value::Null };
+        results.searches.iter().map(|(search, answer)| search_json(results, search, answer)).collect();
+    // The answer is repeated at the top level if there is only one search. Indexing null gives null.
+    let single_search = if let [search] = &searches[..] { search } else { &Value::Null };
     let units = results.columns.iter().map(|column| (column.label.clone(), json!(column.unit)));
     let body = json!({
         "question": experiment.name,
@@ -21,18 +22,18 @@ pub fn of_search(results: &Results<'_>) -> Value {
         "by": results.by_keys(),
         "requirements": Vec::from_iter(experiment.requirements.iter().map(|requirement| &requirement.text)),
         "units": Map::from_iter(units),
-        "last_good": only["last_good"],
-        "first_bad": only["first_bad"],
+        "last_good": single_search["last_good"],
+        "first_bad": single_search["first_bad"],
         "searches": searches,
         "repeat": this_call(),
     });
     with_verdict("size", body, &results.failures)
 }
 
-fn search(results: &Results<'_>, series: &Series, answer: &Answer) -> Value {
+fn search_json(results: &Results<'_>, search: &SearchTrials, answer: &Answer) -> Value {
     let varied = results.experiment.varied;
     json!({
-        "by": series.by_values(),
+        "by": search.by_values(),
         "status": answer.status,
         "answer": answer.sentence,
         "last_good": answer.boundary.map(|boundary| varied.number(boundary.good)),
@@ -41,11 +42,11 @@ fn search(results: &Results<'_>, series: &Series, answer: &Answer) -> Value {
         "assumes": answer.assumptions,
         "binding_limit": answer.binding_limit,
         "warnings": answer.warnings,
-        "trials": Vec::from_iter(series.trials.iter().map(|one| trial(results, one))),
+        "trials": Vec::from_iter(search.trials.iter().map(|trial| trial_json(results, trial))),
     })
 }
 
-fn trial(results: &Results<'_>, trial: &Trial) -> Value {
+fn trial_json(results: &Results<'_>, trial: &Trial) -> Value {
     let metrics = results.columns.iter().map(|column| {
         let value = match column.value(&trial.metrics) {
             // JSON has no infinity, and null already means that nothing was measured.

@@ -1,4 +1,10 @@
-//! Runs the trials that a search asks for, each with as many seeds as its verdict needs, and records what they measured.
+//! Runs the trials that a search asks for, each with as many seeds as its verdict needs, and records what
+//! they measured.
+//!
+//! A [`Trial`] tests one value of the varied key. The bisection in `support::sizing::search` chooses the
+//! values, and has [`Simulation`] test them through the [`Oracle`] trait. A trial starts with a few seeds and
+//! doubles them while its verdict is in doubt. Trials of the search phase only guide the bisection; the
+//! longer trials of the confirmation phase decide the answer.
 
 use super::confirmation;
 use super::experiment::{Experiment, Values, scenario_of};
@@ -20,21 +26,26 @@ use groundhog_sim::plan::{Adjustment, Scenario};
 /// The metrics that are reported unless the question names others.
 const DEFAULT_COLUMNS: [&str; 4] = ["goodput", "p50", "p99", "refused%"];
 
-/// A question about only these metrics may be about an overloaded system. In any other, overload fails a trial.
+/// A question about only these metrics may be about an overloaded system. In any other, overload fails a
+/// trial.
 const OVERLOAD_METRICS: [&str; 3] = ["offered", "goodput", "backlog"];
 
-/// The maximum number of seeds that one trial runs in a batch. Their results stay in memory until the batch ends.
+/// The maximum number of seeds that one trial runs in a batch. Their results stay in memory until the batch
+/// ends.
 const BATCH_SEEDS: u64 = 256;
 
 /// The runs of one value.
 pub struct Trial {
+    /// The value of the varied key.
     pub value: i64,
     pub phase: Phase,
+    /// The number of seeds run so far.
     pub seeds: u64,
     pub scenario: Scenario,
     pub randomness: Randomness,
     /// The settings that made a confirmation longer.
-    pub longer: Vec<Setting>,
+    pub length_settings: Vec<Setting>,
+    /// The metrics of all its seeds together.
     pub metrics: Metrics,
     /// The verdict on each requirement.
     pub assessments: Vec<Assessment>,
@@ -63,33 +74,45 @@ impl Trial {
     }
 
     fn needs_more_seeds(&self, range: SeedRange) -> bool {
-        let is_lost = self.assessments.iter().any(|verdict| !verdict.holds && verdict.is_settled);
+        let has_settled_failure = self.assessments.iter().any(|verdict| !verdict.holds && verdict.is_settled);
         let is_in_doubt =
             self.seeds < range.to_pass || self.assessments.iter().any(|verdict| !verdict.is_settled);
-        self.seeds < range.first
-            || (self.seeds < range.most && is_in_doubt && !is_lost && !self.fails_clearly())
+        let is_decided = !is_in_doubt || has_settled_failure || self.fails_clearly();
+        self.seeds < range.first || (self.seeds < range.max && !is_decided)
     }
 }
 
-/// The trials for one combination of `--by` values.
-pub struct Series {
-    pub case: Vec<Setting>,
+/// The trials of one search, which is for one combination of `--by` values.
+pub struct SearchTrials {
+    pub by_settings: Vec<Setting>,
     /// In the order in which they ran.
     pub trials: Vec<Trial>,
-    /// `None` if the search was stopped.
+    /// The verdict on each tested value. `None` if the search was stopped.
     pub finding: Option<Finding>,
 }
 
-impl Series {
-    /// The most thorough trial of a value that had this verdict.
-    pub fn trial(&self, value: i64, passed: bool) -> &Trial {
+impl SearchTrials {
+    /// The most thorough passing trial of a value.
+    pub fn passing_trial(&self, value: i64) -> &Trial {
+        self.last_trial_with_verdict(value, /* passed */ true)
+    }
+
+    /// The most thorough failing trial of a value.
+    pub fn failing_trial(&self, value: i64) -> &Trial {
+        self.last_trial_with_verdict(value, /* passed */ false)
+    }
+
+    fn last_trial_with_verdict(&self, value: i64, passed: bool) -> &Trial {
         let found = self.trials.iter().rfind(|trial| trial.value == value && trial.passed() == passed);
         found.expect("every verdict comes from a trial")
     }
 
     /// Its `--by` values, separated by commas.
     pub fn by_values(&self) -> Option<String> {
-        self.case.iter().map(|setting| setting.value.clone()).reduce(|all, value| format!("{all},{value}"))
+        self.by_settings
+            .iter()
+            .map(|setting| setting.value.clone())
+            .reduce(|all, value| format!("{all},{value}"))
     }
 
     pub fn is_random(&self) -> bool {
@@ -99,17 +122,18 @@ impl Series {
 
 /// Everything that an experiment measured.
 #[derive(Default)]
-pub struct Record {
+pub struct Measurements {
+    /// The requirements, each resolved to a metric.
     pub checks: Vec<Check>,
     /// The metrics to report, the required ones first.
     pub columns: Vec<Column>,
-    pub series: Vec<Series>,
+    pub searches: Vec<SearchTrials>,
     pub failures: Vec<Failure>,
 }
 
-impl Record {
+impl Measurements {
     /// Looks up the metrics of the question. Only a run reveals which metrics a protection has.
-    fn resolve(&mut self, experiment: &Experiment<'_>, samples: &[&Metrics]) -> Result<()> {
+    fn resolve_metrics(&mut self, experiment: &Experiment<'_>, samples: &[&Metrics]) -> Result<()> {
         let mut columns = Vec::new();
         for requirement in &experiment.requirements {
             let check = requirement.resolve(samples).map_err(|why| format!("--require {why}"))?;
@@ -142,38 +166,41 @@ impl Record {
     }
 }
 
-/// Runs every search of the experiment. If one is stopped, the record keeps the trials up to there.
-pub fn conduct(runner: &Runner<'_>, experiment: &Experiment<'_>) -> Result<Record> {
-    let mut record = Record::default();
-    for case in experiment.cases() {
-        let series = Series { case, trials: Vec::new(), finding: None };
-        let mut oracle = Simulation { runner, experiment, record: &mut record, series };
+/// Runs every search of the experiment. If one is stopped, the result keeps the trials up to there.
+pub fn run_experiment(runner: &Runner<'_>, experiment: &Experiment<'_>) -> Result<Measurements> {
+    let mut measurements = Measurements::default();
+    for by_settings in experiment.by_combinations() {
+        let search = SearchTrials { by_settings, trials: Vec::new(), finding: None };
+        let mut oracle = Simulation { runner, experiment, measurements: &mut measurements, search };
         let finding = match &experiment.values {
             Values::Range { low, high } => search::search(&mut oracle, *low, *high, experiment.options),
             Values::List(values) => search::tabulate(&mut oracle, values),
         };
-        let series = Series { finding: finding.as_ref().ok().cloned(), ..oracle.series };
-        record.series.push(series);
+        let search = SearchTrials { finding: finding.as_ref().ok().cloned(), ..oracle.search };
+        measurements.searches.push(search);
         match finding {
             Ok(_) => continue,
-            Err(Stop::Invalid(error)) if record.series.iter().all(|series| series.trials.is_empty()) => {
+            // If nothing has been measured yet, there is only the error to report.
+            Err(Stop::Invalid(error))
+                if measurements.searches.iter().all(|search| search.trials.is_empty()) =>
+            {
                 return Err(error);
             }
             Err(Stop::Invalid(error)) => {
-                record.failures.push(Failure::new(Exit::Wrong, "size", error.to_string()));
+                measurements.failures.push(Failure::new(Exit::Wrong, "size", error.to_string()));
             }
             Err(Stop::Incomplete) => {}
         }
         break;
     }
-    Ok(record)
+    Ok(measurements)
 }
 
 /// Why a search ended without an answer.
 enum Stop {
     /// The question or the settings of a trial are invalid.
     Invalid(CallError),
-    /// A run did not finish. The record has the failure.
+    /// A run did not finish. The measurements have the failure.
     Incomplete,
 }
 
@@ -181,8 +208,8 @@ enum Stop {
 struct Simulation<'a> {
     runner: &'a Runner<'a>,
     experiment: &'a Experiment<'a>,
-    record: &'a mut Record,
-    series: Series,
+    measurements: &'a mut Measurements,
+    search: SearchTrials,
 }
 
 /// A trial that may need more seeds.
@@ -197,15 +224,16 @@ struct OpenTrial {
 }
 
 impl Simulation<'_> {
-    fn open(&self, value: i64, phase: Phase) -> Result<OpenTrial> {
-        let mut settings = self.series.case.clone();
+    /// Creates a trial that has not run any seed yet.
+    fn prepare_trial(&self, value: i64, phase: Phase) -> Result<OpenTrial> {
+        let mut settings = self.search.by_settings.clone();
         settings.push(self.experiment.varied.setting(value));
         let mut target = self.experiment.target(&settings)?;
         let scenario = scenario_of(&target).clone();
-        let mut longer = Vec::new();
+        let mut length_settings = Vec::new();
         if phase == Phase::Confirm {
-            longer = confirmation::longer(&scenario, &settings, &self.record.checks);
-            settings.extend_from_slice(&longer);
+            length_settings = confirmation::length_settings(&scenario, &settings, &self.measurements.checks);
+            settings.extend_from_slice(&length_settings);
             target = self.experiment.target(&settings)?;
         }
         let trial = Trial {
@@ -214,7 +242,7 @@ impl Simulation<'_> {
             seeds: 0,
             randomness: Randomness::of(&scenario, target.swarm),
             scenario,
-            longer,
+            length_settings,
             metrics: Metrics::default(),
             assessments: Vec::new(),
             adjustments: Vec::new(),
@@ -234,64 +262,76 @@ impl Simulation<'_> {
 
     /// The seeds that a trial runs next, which are none once it has its verdict.
     fn next_seeds(&self, trial: &Trial) -> std::ops::Range<u64> {
-        let has_verdict =
+        let decides_answer =
             self.experiment.is_decisive(trial.phase) && !self.experiment.requirements.is_empty();
-        let checks = has_verdict.then_some(&self.record.checks[..]);
+        let checks = decides_answer.then_some(&self.measurements.checks[..]);
         let range = self.experiment.sampling.range(trial.phase, trial.randomness, checks);
-        let goal =
-            if trial.needs_more_seeds(range) { (2 * trial.seeds).clamp(range.first, range.most) } else { 0 };
-        trial.seeds..goal.clamp(trial.seeds, trial.seeds + BATCH_SEEDS)
+        if !trial.needs_more_seeds(range) {
+            return trial.seeds..trial.seeds;
+        }
+        let doubled = (2 * trial.seeds).clamp(range.first, range.max);
+        trial.seeds..doubled.clamp(trial.seeds, trial.seeds + BATCH_SEEDS)
     }
 
     /// Runs the next seeds of all trials together. Returns false if no trial needed more seeds.
-    fn advance(&mut self, open: &mut [OpenTrial]) -> Result<bool, Stop> {
-        let mut owners = Vec::new();
+    fn run_next_seeds(&mut self, open_trials: &mut [OpenTrial]) -> Result<bool, Stop> {
+        let mut trial_of_run = Vec::new();
         let mut runs = Vec::new();
-        for (index, one) in open.iter().enumerate() {
-            for seed in self.next_seeds(&one.trial) {
-                owners.push(index);
-                runs.push((one.target.clone(), seed));
+        for (index, open_trial) in open_trials.iter().enumerate() {
+            for seed in self.next_seeds(&open_trial.trial) {
+                trial_of_run.push(index);
+                runs.push((open_trial.target.clone(), seed));
             }
         }
         if runs.is_empty() {
             return Ok(false);
         }
-        let by_target = self.runner.run(runs);
-        let is_complete = by_target
-            .iter()
-            .all(|target_results| target_results.totals.seeds == 1 && target_results.totals.cuts.is_empty());
-        let measured: Vec<Metrics> =
-            by_target.iter().map(|target_results| Metrics::of(&target_results.totals)).collect();
-        for (owner, target_results) in owners.iter().zip(by_target) {
-            match &mut open[*owner].pooled {
+
+        // Each run is its own target, so there is one result for each seed.
+        let results_by_run = self.runner.run(runs);
+        let ran_to_end =
+            |results: &TargetResults| results.totals.seeds == 1 && results.totals.cuts.is_empty();
+        let is_complete = results_by_run.iter().all(ran_to_end);
+        let metrics_by_run: Vec<Metrics> =
+            results_by_run.iter().map(|target_results| Metrics::of(&target_results.totals)).collect();
+
+        // Add each result to its trial, and report failures even if some runs did not finish.
+        for (trial_index, target_results) in trial_of_run.iter().zip(results_by_run) {
+            match &mut open_trials[*trial_index].pooled {
                 Some(pooled) => pooled.add(target_results),
-                none => *none = Some(target_results),
+                empty => *empty = Some(target_results),
             }
         }
-        for OpenTrial { pooled, settings, .. } in open.iter() {
+        for OpenTrial { pooled, settings, .. } in open_trials.iter() {
             let failures = pooled.iter().flat_map(|target_results| {
                 self.runner.failures(target_results, self.experiment.name, settings)
             });
-            self.record.add_failures(failures.collect());
+            self.measurements.add_failures(failures.collect());
         }
         if !is_complete {
             return Err(Stop::Incomplete);
         }
-        if self.record.columns.is_empty() {
-            self.record.resolve(self.experiment, &Vec::from_iter(&measured)).map_err(Stop::Invalid)?;
+
+        // The first results show which metrics exist. Then judge each trial on all its seeds so far.
+        if self.measurements.columns.is_empty() {
+            self.measurements
+                .resolve_metrics(self.experiment, &Vec::from_iter(&metrics_by_run))
+                .map_err(Stop::Invalid)?;
         }
-        for (owner, metrics) in owners.into_iter().zip(&measured) {
-            for (samples, check) in open[owner].samples.iter_mut().zip(&self.record.checks) {
+        for (trial_index, metrics) in trial_of_run.into_iter().zip(&metrics_by_run) {
+            for (samples, check) in open_trials[trial_index].samples.iter_mut().zip(&self.measurements.checks)
+            {
                 samples.extend(Sample::of(check, metrics));
             }
         }
-        open.iter_mut().try_for_each(|one| self.assess(one)).map_err(Stop::Invalid)?;
+        open_trials.iter_mut().try_for_each(|open_trial| self.assess(open_trial)).map_err(Stop::Invalid)?;
         Ok(true)
     }
 
+    /// Updates a trial's metrics and verdicts from the results of its seeds so far.
     fn assess(&self, OpenTrial { trial, settings, pooled, samples, .. }: &mut OpenTrial) -> Result<()> {
         let totals = &pooled.as_ref().expect("every trial runs at least one seed").totals;
-        let checks = &self.record.checks;
+        let checks = &self.measurements.checks;
         trial.seeds = totals.seeds;
         trial.metrics = Metrics::of(totals);
         trial.adjustments = totals.adjustments();
@@ -308,7 +348,8 @@ impl Simulation<'_> {
         for (check, samples) in checks.iter().zip(samples) {
             confirmation::check_undiluted(&trial.scenario, check)
                 .map_err(|why| format!("--require {why}"))?;
-            // A trial that only guides the search is judged by its measured values, without confidence bounds.
+            // A trial that only guides the search is judged by its measured values, without confidence
+            // bounds.
             let samples = if self.experiment.is_decisive(trial.phase) { &samples[..] } else { &[] };
             let chance =
                 Chance { per_message: trial.randomness.per_message, per_fault: trial.randomness.has_faults };
@@ -320,8 +361,8 @@ impl Simulation<'_> {
     fn show_progress(&self, values: &[i64], phase: Phase) {
         let varied = self.experiment.varied;
         let values: Vec<String> = values.iter().map(|value| varied.format(*value)).collect();
-        let verb = if phase == Phase::Confirm { "confirming" } else { "trying" };
-        self.runner.progress.describe(format!("{verb} {}={}", varied.path(), values.join(",")));
+        let activity = if phase == Phase::Confirm { "confirming" } else { "trying" };
+        self.runner.progress.describe(format!("{activity} {}={}", varied.path(), values.join(",")));
     }
 }
 
@@ -329,18 +370,19 @@ impl Oracle for Simulation<'_> {
     type Error = Stop;
 
     fn test(&mut self, values: &[i64], phase: Phase) -> Result<Vec<bool>, Stop> {
-        let open = values.iter().map(|value| self.open(*value, phase));
-        let mut open: Vec<OpenTrial> = open.collect::<Result<_>>().map_err(Stop::Invalid)?;
+        let open_trials = values.iter().map(|value| self.prepare_trial(*value, phase));
+        let mut open_trials: Vec<OpenTrial> = open_trials.collect::<Result<_>>().map_err(Stop::Invalid)?;
         self.show_progress(values, phase);
-        while self.advance(&mut open)? {}
-        let verdicts = open.iter().map(|one| one.trial.passed()).collect();
-        self.series.trials.extend(open.into_iter().map(|one| one.trial));
+        while self.run_next_seeds(&mut open_trials)? {}
+        let verdicts = open_trials.iter().map(|open_trial| open_trial.trial.passed()).collect();
+        self.search.trials.extend(open_trials.into_iter().map(|open_trial| open_trial.trial));
         Ok(verdicts)
     }
 
+    /// The peak use, in the trial of `value`, of a gauge whose limit equals the varied value in every trial.
     fn peak_use(&self, value: i64) -> Option<i64> {
-        let trials = &self.series.trials;
-        let tracks_key = |name: &str| {
+        let trials = &self.search.trials;
+        let limit_follows_key = |name: &str| {
             trials.iter().all(|trial| {
                 trial
                     .metrics
@@ -349,28 +391,30 @@ impl Oracle for Simulation<'_> {
             })
         };
         let trial = trials.iter().find(|trial| trial.value == value)?;
-        let gauges = trial.metrics.gauges().filter(|(name, _)| tracks_key(name));
+        let gauges = trial.metrics.gauges().filter(|(name, _)| limit_follows_key(name));
         gauges.map(|(_, used)| used.most.cast_signed()).max()
     }
 
     fn fails_clearly(&mut self, value: i64, phase: Phase) -> Result<bool, Stop> {
-        let is_enough =
-            |trial: &Trial| trial.phase == phase || !(trial.randomness.is_random() || trial.passed());
-        if let Some(trial) = self.series.trials.iter().rfind(|trial| trial.value == value && is_enough(trial))
+        // A trial of another phase is enough if it failed without randomness.
+        let is_conclusive =
+            |trial: &Trial| trial.phase == phase || (!trial.randomness.is_random() && !trial.passed());
+        if let Some(trial) =
+            self.search.trials.iter().rfind(|trial| trial.value == value && is_conclusive(trial))
         {
             return Ok(trial.fails_clearly());
         }
         self.test(&[value], phase)?;
-        Ok(self.series.trials.last().is_some_and(Trial::fails_clearly))
+        Ok(self.search.trials.last().is_some_and(Trial::fails_clearly))
     }
 
     fn worst_case_seeds(&self, Boundary { good, bad }: Boundary) -> Option<u64> {
-        let mut verdicts = self.record.checks.iter().zip(&self.series.trial(bad, false).assessments);
+        let mut verdicts = self.measurements.checks.iter().zip(&self.search.failing_trial(bad).assessments);
         let is_worst_case = verdicts.any(|(check, verdict)| !verdict.holds && check.is_worst_case());
-        is_worst_case.then(|| self.series.trial(good, true).seeds)
+        is_worst_case.then(|| self.search.passing_trial(good).seeds)
     }
 
     fn has_faults(&self, value: i64) -> bool {
-        self.series.trial(value, true).randomness.has_faults
+        self.search.passing_trial(value).randomness.has_faults
     }
 }

@@ -1,6 +1,12 @@
 //! `groundhog sweep`: tests every crash point of a plan.
 //!
-//! Failing points are saved as plans. A journal lets an interrupted sweep resume with the same plan, options and build.
+//! A *crash point* is a moment at which a node can crash: a phase of a disk operation, or a step of a commit.
+//! An *image* is a disk state that such a crash can leave. A [`Survey`] first runs the unmodified plan to
+//! list each node's points. The sweep then runs the plan once for each image of each point, and saves failing
+//! points as plans.
+//!
+//! The points are swept in *parts* of a few each. Every finished [`Part`] is appended to a journal, so that
+//! an interrupted sweep can resume with the same plan, options and build.
 
 mod report;
 
@@ -93,13 +99,14 @@ pub struct Arguments {
     json: bool,
 }
 
+/// One sweep, shared between its worker threads and the monitor.
 struct Sweep<'a> {
     arguments: &'a Arguments,
     target: Target,
     plan: Plan,
     settings: Settings,
     folder: RunFolder,
-    journal: PathBuf,
+    journal_path: PathBuf,
     began: Instant,
     monitor: Monitor,
     progress: Progress,
@@ -110,13 +117,17 @@ struct Sweep<'a> {
 #[derive(Clone, Debug, Default)]
 struct SweepState {
     survey: Survey,
+    /// The counts and findings so far.
     tally: Tally,
-    /// The number of finished crash points, and how many of them were read from the journal.
-    points: u64,
-    resumed: u64,
-    /// The number of runs in this process, and how many of them violated an invariant.
+    /// The number of finished crash points.
+    finished_points: u64,
+    /// How many of those were read from the journal.
+    resumed_points: u64,
+    /// The number of runs in this process.
     runs: u64,
-    broken: u64,
+    /// How many of those violated an invariant.
+    violating_runs: u64,
+    /// Why the sweep ended early, if it did.
     stopped: Option<SweepError>,
     /// The attacks and faults that the runs of the finished parts exercised.
     tested: Tested,
@@ -130,7 +141,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let sweep = Sweep::new(arguments)?;
     let on_forced_exit = || {
         sweep.progress.finish();
-        sweep.finish(Some(&sweep.monitor.reason().unwrap_or(Reason::Stuck)), None)
+        sweep.finish(Some(&sweep.monitor.reason().unwrap_or(Reason::Stuck)), /* shrink_with */ None)
     };
     let is_complete = sweep.monitor.enforce_limits(&on_forced_exit, || sweep.run_all_parts())?;
     sweep.progress.finish();
@@ -139,51 +150,57 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let exit = sweep.finish(reason.as_ref(), shrinks.then_some(&on_forced_exit));
     if is_complete {
         // All findings are saved now. A leftover journal is harmless.
-        let _ = fs::remove_file(&sweep.journal);
+        let _ = fs::remove_file(&sweep.journal_path);
     }
     Ok(exit)
 }
 
 impl<'a> Sweep<'a> {
     fn new(arguments: &'a Arguments) -> Result<Self> {
-        let (plan_options, seed) = (&arguments.plan_options, arguments.seed.unwrap_or(0));
+        let plan_options = &arguments.plan_options;
+        let seed = arguments.seed.unwrap_or(0);
         let target = plan_options.target(&arguments.target, seed)?;
         target.check_scenario_option("--seed", arguments.seed.is_some())?;
         // A keyed hash is faster and produces the same verdicts.
         let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(seed, &plan_options.bug) };
         let nodes: BTreeSet<NodeId> =
             arguments.node.iter().map(|node| plan_node(&plan, *node)).collect::<Result<_, _>>()?;
-        let at = |us: Option<u64>, none| SimTime(us.map_or(none, |us| us.saturating_mul(1_000)));
+        let sim_time =
+            |us: Option<u64>, default_ns| SimTime(us.map_or(default_ns, |us| us.saturating_mul(1_000)));
         let settings = Settings {
             nodes: nodes.into_iter().collect(),
             depth: arguments.depth,
-            within: at(arguments.from, 0)..at(arguments.until, u64::MAX),
+            within: sim_time(arguments.from, 0)..sim_time(arguments.until, u64::MAX),
             most_images: arguments.most_images as usize,
         };
         // An interrupted sweep resumes in its existing folder.
         let default_folder = || PathBuf::from("out").join(format!("sweep-{}-{}", plan.scenario, plan.seed));
-        let name = journal_name(&plan, &settings, arguments);
-        let folder = claim_folder(&arguments.out.clone().unwrap_or_else(default_folder), Some(&name))?;
-        let journal = folder.path().join(name);
-        if let (false, Some(earlier)) = (journal.exists(), moved(&journal)) {
-            std::fs::rename(earlier, &journal).map_err(error_with_path(&journal))?;
+        let file_name = journal_name(&plan, &settings, arguments);
+        let folder = claim_folder(&arguments.out.clone().unwrap_or_else(default_folder), Some(&file_name))?;
+        let journal_path = folder.path().join(file_name);
+        // Another command may have moved the journal to `earlier/` since the interruption.
+        if !journal_path.exists()
+            && let Some(archived) = moved(&journal_path)
+        {
+            std::fs::rename(archived, &journal_path).map_err(error_with_path(&journal_path))?;
         }
         let began = Instant::now();
         let monitor = Monitor::listen(LIMITS)?;
-        let progress = Progress::new(None, "runs");
+        let progress = Progress::new(/* total */ None, "runs");
         let state = Mutex::default();
-        Ok(Self { arguments, target, plan, settings, folder, journal, began, monitor, progress, state })
+        Ok(Self { arguments, target, plan, settings, folder, journal_path, began, monitor, progress, state })
     }
 
-    /// Applies `--down-us` to the crashes that the sweep added to `struck`. They have the highest fault ids.
-    fn with_downtime(&self, mut struck: Plan) -> Plan {
-        let last_planned = self.plan.faults.iter().map(|fault| fault.id).max();
-        for fault in struck.faults.iter_mut().filter(|fault| Some(fault.id) > last_planned) {
+    /// Applies `--down-us` to the crashes that the sweep added to `crashing_plan`. They have the highest
+    /// fault ids.
+    fn with_downtime(&self, mut crashing_plan: Plan) -> Plan {
+        let last_original_id = self.plan.faults.iter().map(|fault| fault.id).max();
+        for fault in crashing_plan.faults.iter_mut().filter(|fault| Some(fault.id) > last_original_id) {
             if let FaultKind::Crash { down_us, .. } = &mut fault.kind {
                 *down_us = self.arguments.down_us;
             }
         }
-        struck
+        crashing_plan
     }
 
     fn state(&self) -> MutexGuard<'_, SweepState> {
@@ -192,7 +209,9 @@ impl<'a> Sweep<'a> {
 
     /// Sweeps and journals all parts. Returns whether the sweep is complete.
     fn run_all_parts(&self) -> Result<bool> {
-        let survey = match Survey::of(&self.plan, &self.settings, &mut &*self) {
+        // `Runner` is implemented for `&Sweep`, because the state is behind a lock.
+        let mut runner = self;
+        let survey = match Survey::of(&self.plan, &self.settings, &mut runner) {
             Ok(survey) => survey,
             Err(stopped) => {
                 self.state().stopped = Some(stopped);
@@ -200,24 +219,26 @@ impl<'a> Sweep<'a> {
             }
         };
         self.state().survey.clone_from(&survey);
-        if self.arguments.first && !survey.broken.is_empty() {
+        let fails_without_crash = !survey.broken.is_empty();
+        if self.arguments.first && fails_without_crash {
             return Ok(false);
         }
         if survey.points() == 0 {
             return Err(self.nothing_to_sweep().into());
         }
-        let (journal, done) = open_journal(&self.journal).map_err(error_with_path(&self.journal))?;
-        // Parts are done in order.
-        let mut done_until = BTreeMap::new();
-        for part in done {
-            done_until.insert(part.node, part.points.end);
+        let (journal, journaled_parts) =
+            open_journal(&self.journal_path).map_err(error_with_path(&self.journal_path))?;
+        // Parts finish in order, so each node continues at the end of its last journaled part.
+        let mut next_point_by_node = BTreeMap::new();
+        for part in journaled_parts {
+            next_point_by_node.insert(part.node, part.points.end);
             self.state().add(part);
         }
-        let resumed = self.state().points;
-        self.state().resumed = resumed;
+        let resumed = self.state().finished_points;
+        self.state().resumed_points = resumed;
         let points_per_part = POINTS_PER_THREAD * self.arguments.jobs.threads() as u64;
         for node in &survey.nodes {
-            let mut from = done_until.get(&node.node).copied().unwrap_or(node.points.start);
+            let mut from = next_point_by_node.get(&node.node).copied().unwrap_or(node.points.start);
             while from < node.points.end {
                 let points = from..node.points.end.min(from + points_per_part);
                 from = points.end;
@@ -231,8 +252,9 @@ impl<'a> Sweep<'a> {
 
     /// Sweeps and journals one part. Returns whether to continue.
     fn run_part(&self, survey: &Survey, node: NodeId, points: Range<u64>, journal: &File) -> bool {
+        let mut runner = self;
         let (tally, stopped) =
-            sweep::explore(&self.plan, survey, &self.settings, node, points.clone(), &mut &*self);
+            sweep::explore(&self.plan, survey, &self.settings, node, points.clone(), &mut runner);
         if stopped.is_some() {
             // Keep the findings but not the counts, which a resumed sweep would repeat.
             self.state().tally.add(Tally { levels: Vec::new(), ..tally });
@@ -245,12 +267,13 @@ impl<'a> Sweep<'a> {
         let mut state = self.state();
         state.add(part);
         state.write_error = written.err().map(|error| error.to_string());
-        let broken = match state.broken {
+        let violations = match state.violating_runs {
             0 => String::new(),
-            broken => format!(", {broken} runs violated an invariant"),
+            runs => format!(", {runs} runs violated an invariant"),
         };
-        let points = format!("{} of {} points{broken}", count(state.points), count(survey.points()));
-        self.progress.at(state.runs, &points);
+        let message =
+            format!("{} of {} points{violations}", count(state.finished_points), count(survey.points()));
+        self.progress.at(state.runs, &message);
         state.write_error.is_none()
     }
 
@@ -259,7 +282,8 @@ impl<'a> Sweep<'a> {
         let within = &self.settings.within;
         let until =
             if within.end == SimTime(u64::MAX) { "the end".to_owned() } else { within.end.to_string() };
-        let (scenario, from) = (self.target.scenario_name(), within.start);
+        let scenario = self.target.scenario_name();
+        let from = within.start;
         let end = SimTime(self.plan.end_us.saturating_mul(1_000));
         let advice = "change --from, --until or --node";
         format!("{scenario} has no crash point from {from} until {until}: its plan ends at {end}; {advice}")
@@ -268,42 +292,43 @@ impl<'a> Sweep<'a> {
 
 impl SweepState {
     fn add(&mut self, part: Part) {
-        self.points += part.points.end - part.points.start;
+        self.finished_points += part.points.end - part.points.start;
         self.tally.add(part.tally);
         self.tested.add(&part.tested);
     }
 }
 
-/// Executes the runs of a sweep in parallel.
+/// Executes the runs of a sweep in parallel. Returns `None` to end the sweep.
 impl Runner for &Sweep<'_> {
     fn run(&mut self, jobs: Vec<Job>) -> Option<Vec<Result<JobResult, RunError>>> {
-        if self.arguments.first && self.state().broken > 0 {
+        if self.arguments.first && self.state().violating_runs > 0 {
             return None;
         }
-        let work = |worker, job: &Job| {
+        let run_job = |worker, job: &Job| {
             // Fingerprints are not needed here.
             let invariants = self.arguments.invariants.selection();
             let ledger = LedgerOptions { invariants, unhashed: true, ..LedgerOptions::default() };
             let options =
                 RunOptions { ledger, stop: Arc::clone(&self.monitor.stop), ..RunOptions::default() };
-            self.monitor.track_run(worker, 0, job.plan.seed, || job.run_counting(options))
+            self.monitor.track_run(worker, /* target */ 0, job.plan.seed, || job.run_counting(options))
         };
-        let mut all: Vec<Result<(JobResult, Tested), RunError>> = Vec::with_capacity(jobs.len());
+        let mut results: Vec<Result<(JobResult, Tested), RunError>> = Vec::with_capacity(jobs.len());
         let jobs = jobs.into_iter().take_while(|_| !self.monitor.is_stopped());
         let jobs = jobs.map(|job| Job { plan: self.with_downtime(job.plan), ..job });
-        pool::run(self.arguments.jobs.threads(), jobs, work, |_, done| all.push(done));
+        pool::run(self.arguments.jobs.threads(), jobs, run_job, |_, result| results.push(result));
         if self.monitor.is_stopped() {
             return None;
         }
         let mut state = self.state();
-        for (_, tested) in all.iter().flatten() {
+        for (_, tested) in results.iter().flatten() {
             state.tested_in_part.add(tested);
         }
-        let all: Vec<_> = all.into_iter().map(|result| result.map(|(done, _)| done)).collect();
-        state.runs += all.len() as u64;
-        let broken = all.iter().flatten().filter(|done| !done.violations.is_empty());
-        state.broken += broken.count() as u64;
-        Some(all)
+        let results: Vec<_> =
+            results.into_iter().map(|result| result.map(|(job_result, _)| job_result)).collect();
+        state.runs += results.len() as u64;
+        let violating = results.iter().flatten().filter(|result| !result.violations.is_empty());
+        state.violating_runs += violating.count() as u64;
+        Some(results)
     }
 }
 
@@ -325,11 +350,11 @@ fn journal_name(plan: &Plan, settings: &Settings, arguments: &Arguments) -> Stri
     hash.update(format!("{:?}", external::arguments()));
     hash.update(format!("{settings:?} {:?} {}", arguments.invariants, arguments.down_us));
     // Another build may behave differently. Fall back to the version if the executable cannot be found.
-    let program = crate::runner::campaign::executable::path().and_then(fs::metadata);
-    let built = program.and_then(|program| Ok((program.len(), program.modified()?)));
-    if let Ok((length, modified)) = built {
-        let age = modified.duration_since(UNIX_EPOCH).unwrap_or_default();
-        hash.update(format!("{length} {}", age.as_nanos()));
+    let executable = crate::runner::campaign::executable::path().and_then(fs::metadata);
+    let size_and_time = executable.and_then(|executable| Ok((executable.len(), executable.modified()?)));
+    if let Ok((length, modified)) = size_and_time {
+        let since_epoch = modified.duration_since(UNIX_EPOCH).unwrap_or_default();
+        hash.update(format!("{length} {}", since_epoch.as_nanos()));
     }
     hash.update(env!("CARGO_PKG_VERSION"));
     format!("sweep-{}.journal", groundhog_reports::hex(&hash.finalize()[..8]))
@@ -340,13 +365,13 @@ fn open_journal(path: &Path) -> io::Result<(File, Vec<Part>)> {
     let file = OpenOptions::new().create(true).append(true).open(path)?;
     let text = fs::read(path)?;
     let mut parts = Vec::new();
-    let mut length = 0;
+    let mut valid_length = 0;
     for line in text.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
         let Ok(part) = serde_json::from_slice(line) else { break };
         parts.push(part);
-        length += line.len();
+        valid_length += line.len();
     }
-    file.set_len(length as u64)?;
+    file.set_len(valid_length as u64)?;
     Ok((file, parts))
 }
 
@@ -358,26 +383,30 @@ fn append_part(mut journal: &File, part: &Part) -> io::Result<()> {
 mod tests {
     use super::*;
 
-    fn part(from: u64) -> Part {
-        Part { node: NodeId(3), points: from..from + 4, tally: Tally::default(), tested: Tested::default() }
+    /// A part with four crash points.
+    fn part(first_point: u64) -> Part {
+        let points = first_point..first_point + 4;
+        Part { node: NodeId(3), points, tally: Tally::default(), tested: Tested::default() }
     }
 
     #[test]
     fn a_reopened_journal_keeps_complete_lines_and_drops_a_torn_one() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("a.journal");
-        let (first, none) = open_journal(&path).expect("a journal");
-        assert!(none.is_empty());
-        for from in [0, 4, 8] {
-            append_part(&first, &part(from)).expect("written");
+        let (journal, parts) = open_journal(&path).expect("a journal");
+        assert!(parts.is_empty());
+        for first_point in [0, 4, 8] {
+            append_part(&journal, &part(first_point)).expect("written");
         }
-        drop(first);
+        drop(journal);
         let text = fs::read_to_string(&path).expect("text");
+        // Cut the last line inside its JSON, or only before its newline. Both drop the third part, and
+        // appending it again restores the file.
         for torn in [&text[..text.len() - 3], &text[..text.len() - 1]] {
             fs::write(&path, torn).expect("written");
-            let (again, parts) = open_journal(&path).expect("a journal");
+            let (reopened, parts) = open_journal(&path).expect("a journal");
             assert_eq!(parts, [part(0), part(4)]);
-            append_part(&again, &part(8)).expect("written");
+            append_part(&reopened, &part(8)).expect("written");
             assert_eq!(fs::read_to_string(&path).expect("text"), text);
         }
     }

@@ -1,10 +1,18 @@
 //! Reports the results of a sweep.
+//!
+//! The sweep's tally has the first failing crash point of each invariant. They are grouped into [`Finding`]s,
+//! and each finding is written as a plan, shrunk and explained. The statistics follow as text or JSON.
+//!
+//! The tally has one *level* for each depth of nested crashes. An *image* is a disk state that a crash can
+//! leave, and a level's `beyond` counts the crashes with more images than `--most-images` allows. In the
+//! simulator's types, `broken` holds violations, `deaths` are crashes, and `saw` is a description of what
+//! went wrong.
 
 use super::{Sweep, SweepState};
 use crate::runner::campaign::monitor::{OnForcedExit, Reason};
 use crate::runner::diagnosis;
 use crate::runner::exit::{WriteErrors, print_with_statistics};
-use crate::runner::explanation::{Explanation, saw};
+use crate::runner::explanation::{Explanation, saw as describe_violation};
 use crate::runner::results::failures::{ShrinkResult, also_broke};
 use crate::runner::results::overlap;
 use crate::runner::shrinking::shrink;
@@ -13,47 +21,50 @@ use crate::support::invocation::{command, given, this_call};
 use crate::support::print::text;
 use crate::support::simulate::{RunSettings, simulate};
 use groundhog_reports::{Exit, Failure, count, counted, exit, labelled, real, write_files};
-use groundhog_sim::explore::sweep::{Broken, SweepError, struck};
+use groundhog_sim::explore::sweep::{SweepError, SweepFinding, struck};
 use groundhog_sim::outcome::Violation;
 use groundhog_sim::plan::Plan;
 use groundhog_sim::protection;
 use groundhog_sim::tested::Caller;
-use std::path::PathBuf;
 
 /// The maximum number of findings that one sweep shrinks.
 const MAX_SHRUNK: usize = 5;
 
+/// The width of the label column, including its indent.
+const LABEL_WIDTH: usize = 18;
+
 /// One way to fail: the most severe invariant, its first failing point, and the other invariants.
-struct Finding<'k> {
+struct Finding<'a> {
     invariant: &'static str,
-    also: Vec<&'static str>,
-    location: Location<'k>,
+    other_invariants: Vec<&'static str>,
+    location: Location<'a>,
 }
 
+/// Where a violation was found.
 #[derive(Clone, Copy)]
-enum Location<'k> {
+enum Location<'a> {
     /// The swept plan fails without an added crash.
-    Plan(&'k Violation),
-    Point(&'k Broken),
+    Plan(&'a Violation),
+    /// It fails with the crashes of this point.
+    Point(&'a SweepFinding),
 }
 
 impl Sweep<'_> {
-    /// Writes and reports failing plans. They are shrunk only if `on_forced_exit` is set.
-    pub fn finish(&self, reason: Option<&Reason>, on_forced_exit: Option<OnForcedExit<'_>>) -> Exit {
+    /// Writes the failing plans, prints the result and returns the verdict. `reason` is why the monitor
+    /// stopped the sweep. The plans are shrunk only if `shrink_with` is set, which is the handler for a
+    /// shrinker that hangs.
+    pub fn finish(&self, reason: Option<&Reason>, shrink_with: Option<OnForcedExit<'_>>) -> Exit {
         let state = self.state().clone();
         let mut write_errors = WriteErrors::default();
         // The most severe finding comes last.
-        let findings = self.findings(&state);
-        let findings = findings.iter().enumerate().rev();
-        let points = findings
-            .flat_map(|(index, finding)| {
-                self.of_finding(index + 1, finding, on_forced_exit, &mut write_errors)
-            })
-            .collect();
-        let mut failures = self.failures(&state, reason, points);
+        let mut failures = Vec::new();
+        for (index, finding) in self.findings(&state).iter().enumerate().rev() {
+            failures.extend(self.report_finding(index + 1, finding, shrink_with, &mut write_errors));
+        }
+        failures.extend(self.incomplete_failures(&state, reason));
         if failures.is_empty() && self.plan.actions.is_empty() {
-            let saw = "the plan has no action, so no message is sent";
-            failures.push(Failure::new(Exit::NothingChecked, self.target.scenario_name(), saw));
+            let message = "the plan has no action, so no message is sent";
+            failures.push(Failure::new(Exit::NothingChecked, self.target.scenario_name(), message));
         }
         write_errors.append_to(&mut failures);
         let exit = exit(&failures);
@@ -61,18 +72,20 @@ impl Sweep<'_> {
         print_with_statistics(&failures, self.arguments.json, || {
             if self.arguments.json {
                 let ran_every_image = state.tally.levels.iter().all(|level| level.beyond == 0);
-                let is_complete =
-                    ran_every_image && state.stopped.is_none() && state.points == state.survey.points();
+                let is_complete = ran_every_image
+                    && state.stopped.is_none()
+                    && state.finished_points == state.survey.points();
                 let mut summary = serde_json::json!({
                     "scenario": self.target.scenario_name(),
                     "seed": self.plan.seed,
                     "bugs": self.plan.bugs,
+                    // The old name of `bugs`.
                     "flaws": self.plan.bugs,
                     "complete": is_complete,
                     "verdict": exit,
                     "exit_code": exit.code(),
                     "failures": failures,
-                    "points": { "done": state.points, "of": state.survey.points(), "resumed": state.resumed },
+                    "points": { "done": state.finished_points, "of": state.survey.points(), "resumed": state.resumed_points },
                     "nodes": state.survey.nodes,
                     "depths": state.tally.levels,
                     "runs": state.tally.runs(),
@@ -83,45 +96,49 @@ impl Sweep<'_> {
                 }
                 text::json(&summary);
             } else {
-                text::out(&self.lines(&state, &exit.coloured(text::colour())));
+                text::out(&self.statistics_text(&state, &exit.coloured(text::colour())));
                 text::not_tested(&untested);
             }
         })
     }
 
     /// The findings, most severe first. Points whose runs violate a common invariant are one finding.
-    fn findings<'k>(&self, state: &'k SweepState) -> Vec<Finding<'k>> {
+    fn findings<'a>(&self, state: &'a SweepState) -> Vec<Finding<'a>> {
         let mut locations = Vec::new();
         for invariant in protection::invariants().iter().map(|invariant| invariant.id) {
             let without_crash = state.survey.broken.iter().find(|violation| violation.invariant == invariant);
-            locations.extend(without_crash.map(|violation| (invariant, Location::Plan(violation))));
-            locations
-                .extend(state.tally.broken.get(invariant).map(|broken| (invariant, Location::Point(broken))));
+            if let Some(violation) = without_crash {
+                locations.push((invariant, Location::Plan(violation)));
+            }
+            if let Some(point) = state.tally.broken.get(invariant) {
+                locations.push((invariant, Location::Point(point)));
+            }
         }
-        let violated = |(invariant, location): &(&'static str, Location<'_>)| {
+        // The tally does not record which invariants were violated together, so each point is run again.
+        let violated_invariants = |(invariant, location): &(&'static str, Location<'_>)| {
             let violations = match location {
                 Location::Plan(_) => state.survey.broken.clone(),
                 Location::Point(_) if self.monitor.is_stopped() => Vec::new(),
-                Location::Point(broken) => {
-                    let outcome = simulate(&self.plan_of(broken), &self.run_settings());
+                Location::Point(point) => {
+                    let outcome = simulate(&self.plan_with_crashes(point), &self.run_settings());
                     outcome.map(|outcome| outcome.violations).unwrap_or_default()
                 }
             };
             violations.iter().map(|violation| violation.invariant).chain([*invariant]).collect()
         };
-        let finding = |group: Vec<(&'static str, Location<'k>)>| {
+        let finding = |group: Vec<(&'static str, Location<'a>)>| {
             let (invariant, location) = group[0];
-            let mut also: Vec<_> =
+            let mut other_invariants: Vec<_> =
                 group.iter().map(|(other, _)| *other).filter(|other| *other != invariant).collect();
-            also.dedup();
-            Finding { invariant, also, location }
+            other_invariants.dedup();
+            Finding { invariant, other_invariants, location }
         };
-        overlap::groups(locations, violated).into_iter().map(finding).collect()
+        overlap::groups(locations, violated_invariants).into_iter().map(finding).collect()
     }
 
     /// The swept plan with the crashes of a failing point.
-    fn plan_of(&self, broken: &Broken) -> Plan {
-        self.with_downtime(struck(&self.plan, &broken.deaths))
+    fn plan_with_crashes(&self, point: &SweepFinding) -> Plan {
+        self.with_downtime(struck(&self.plan, &point.deaths))
     }
 
     fn run_settings(&self) -> RunSettings {
@@ -137,123 +154,150 @@ impl Sweep<'_> {
         )
     }
 
-    /// All failures of the sweep: the failing `points`, and anything that left it incomplete.
-    fn failures(&self, state: &SweepState, reason: Option<&Reason>, points: Vec<Failure>) -> Vec<Failure> {
+    /// The failures for everything that left the sweep incomplete.
+    fn incomplete_failures(&self, state: &SweepState, reason: Option<&Reason>) -> Vec<Failure> {
         let SweepState { survey, tally, .. } = state;
-        let run = self.run_command();
-        let mut failures = points;
-        let mut incomplete = |what: &str, saw: String, repeat: &str| {
-            failures.push(Failure::new(Exit::Incomplete, what, saw).repeat(repeat));
+        let run_command = self.run_command();
+        let mut failures = Vec::new();
+        let mut add_incomplete = |subject: &str, message: String, repeat: &str| {
+            failures.push(Failure::new(Exit::Incomplete, subject, message).repeat(repeat));
         };
-        let again = this_call();
-        for (what, broken) in [(diagnosis::abort_subject(), &tally.failed), ("polls", &tally.cut)] {
-            broken.iter().for_each(|broken| incomplete(what, describe_first(broken), &again));
+        let sweep_command = this_call();
+        if let Some(aborted) = &tally.failed {
+            add_incomplete(diagnosis::abort_subject(), describe_point(aborted), &sweep_command);
         }
-        let beyond: u64 = tally.levels.iter().map(|level| level.beyond).sum();
-        if beyond > 0 && !self.arguments.allow_sampling {
-            let most = count(self.settings.most_images as u64);
+        if let Some(cut_short) = &tally.cut {
+            add_incomplete("polls", describe_point(cut_short), &sweep_command);
+        }
+        let sampled_crashes: u64 = tally.levels.iter().map(|level| level.beyond).sum();
+        if sampled_crashes > 0 && !self.arguments.allow_sampling {
+            let max_images = count(self.settings.most_images as u64);
             let advice = "raise --most-images, or accept a sample with --allow-sampling";
-            let saw =
-                format!("{} crashes have more than {most} possible disk images; {advice}", count(beyond));
-            incomplete("images", saw, &again);
+            let message = format!(
+                "{} crashes have more than {max_images} possible disk images; {advice}",
+                count(sampled_crashes)
+            );
+            add_incomplete("images", message, &sweep_command);
         }
         match (&state.stopped, reason) {
             (Some(SweepError::Cut(cut)), _) => {
-                incomplete("the plan itself", format!("the run was stopped early: {cut:?}"), &run);
+                add_incomplete(
+                    "the plan itself",
+                    format!("the run was stopped early: {cut:?}"),
+                    &run_command,
+                );
             }
             (Some(stopped @ (SweepError::Run(_) | SweepError::NoNode(_))), _) => {
-                incomplete(diagnosis::abort_subject(), stopped.to_string(), &run);
+                add_incomplete(diagnosis::abort_subject(), stopped.to_string(), &run_command);
             }
             (Some(SweepError::Interrupted) | None, Some(reason)) => {
-                let done = format!("{} of {} points", count(state.points), count(survey.points()));
-                let (what, saw) = reason.describe(&done, |_| self.target.scenario_name());
-                incomplete(what, format!("{saw}; repeat the command to resume"), &again);
+                let done = format!("{} of {} points", count(state.finished_points), count(survey.points()));
+                let (subject, message) = reason.describe(&done, |_| self.target.scenario_name());
+                add_incomplete(subject, format!("{message}; repeat the command to resume"), &sweep_command);
             }
             (Some(SweepError::Interrupted) | None, None) => {}
         }
-        failures.extend(state.write_error.as_ref().map(|why| {
-            let saw = format!("not written, so the sweep ended early: {why}");
-            Failure::new(Exit::Wrong, "journal", saw).repeat(again)
-        }));
+        if let Some(error) = &state.write_error {
+            let message = format!("not written, so the sweep ended early: {error}");
+            failures.push(Failure::new(Exit::Wrong, "journal", message).repeat(sweep_command));
+        }
         failures
     }
 
-    /// Writes and reports the plan of a finding. `number` starts at 1. It is shrunk only if `on_forced_exit` is set.
-    fn of_finding(
+    /// Writes and reports the plan of a finding. `number` starts at 1. It is shrunk only if `shrink_with` is
+    /// set.
+    fn report_finding(
         &self,
         number: usize,
         finding: &Finding<'_>,
-        on_forced_exit: Option<OnForcedExit<'_>>,
+        shrink_with: Option<OnForcedExit<'_>>,
         write_errors: &mut WriteErrors,
     ) -> Vec<Failure> {
-        let Finding { invariant, also, location } = finding;
+        let Finding { invariant, other_invariants, location } = finding;
         let folder = self.folder.path();
-        let (plan, saw, found, repeat) = match location {
+        let (plan, message, first_found, repeat) = match location {
             Location::Plan(violation) => {
-                (self.plan.clone(), saw(violation), "without an added crash".to_owned(), self.run_command())
+                let first_found = "without an added crash".to_owned();
+                (self.plan.clone(), describe_violation(violation), first_found, self.run_command())
             }
-            Location::Point(broken) => {
-                let plan = Plan { shows: Some((*invariant).to_owned()), ..self.plan_of(broken) };
-                let written = write_errors
-                    .record(write_files(folder, &[(format!("sweep-{number}.json"), plan.to_json())]));
-                let replay = |written: Vec<PathBuf>| {
-                    with_program(command(["replay", &written[0].display().to_string()]))
+            Location::Point(point) => {
+                let plan = Plan { shows: Some((*invariant).to_owned()), ..self.plan_with_crashes(point) };
+                let written = write_files(folder, &[(format!("sweep-{number}.json"), plan.to_json())]);
+                let repeat = match write_errors.record(written) {
+                    Some(paths) => with_program(command(["replay", &paths[0].display().to_string()])),
+                    None => this_call(),
                 };
-                let found = format!("{}; {}", describe_crashes(broken), counted(broken.runs, "run"));
-                (plan, broken.saw.clone(), found, written.map_or_else(this_call, replay))
+                let first_found = format!("{}; {}", describe_crashes(point), counted(point.runs, "run"));
+                (plan, point.saw.clone(), first_found, repeat)
             }
         };
-        let mut failure = Failure::new(Exit::Broken, *invariant, saw).repeat(&repeat);
+        let mut failure = Failure::new(Exit::Broken, *invariant, message).repeat(&repeat);
+
         let budget = self.arguments.jobs.budget();
-        let on_forced_exit = on_forced_exit.filter(|_| number <= MAX_SHRUNK);
-        let minimal = on_forced_exit.map(|on_forced_exit| {
-            ShrinkResult::of(shrink(&plan, invariant, None, &budget, on_forced_exit), folder)
-        });
-        let mut unshrunk = None;
-        if !self.monitor.is_stopped() {
-            if !matches!(minimal, Some(ShrinkResult::Case { .. })) {
-                unshrunk = Explanation::attempt(&plan, invariant, &self.run_settings());
+        let shrink_result = match shrink_with {
+            Some(on_forced_exit) if number <= MAX_SHRUNK => {
+                let result = shrink(&plan, invariant, /* fingerprint */ None, &budget, on_forced_exit);
+                Some(ShrinkResult::of(result, folder))
             }
-            let explanation = unshrunk.as_ref().or_else(|| minimal.as_ref()?.explanation());
+            _ => None,
+        };
+
+        // A minimal case comes with its explanation. Without one, explain the original plan.
+        let mut unshrunk_explanation = None;
+        if !self.monitor.is_stopped() {
+            if !matches!(shrink_result, Some(ShrinkResult::Case { .. })) {
+                unshrunk_explanation = Explanation::attempt(&plan, invariant, &self.run_settings());
+            }
+            let explanation = unshrunk_explanation.as_ref().or_else(|| shrink_result.as_ref()?.explanation());
             let known_diagnosis = explanation.and_then(Explanation::diagnosis);
             failure.details = diagnosis::details(&plan, invariant, known_diagnosis, Some(folder));
         }
-        if let Some(explanation) = &unshrunk {
+        if let Some(explanation) = &unshrunk_explanation {
             failure = explanation.add_to(failure);
         }
-        if let Some(minimal) = &minimal {
-            failure = minimal.add_to(failure, self.plan.bugs.is_empty());
+        if let Some(shrink_result) = &shrink_result {
+            let is_new_bug = self.plan.bugs.is_empty();
+            failure = shrink_result.add_to(failure, is_new_bug);
         }
-        let explanation = unshrunk.as_ref().or_else(|| minimal.as_ref()?.explanation());
-        let failure = also_broke(failure.detail("first found", found), also, explanation);
-        let flaky =
-            if let Some(ShrinkResult::Flaky(flaky)) = minimal { Some(flaky.repeat(repeat)) } else { None };
-        flaky.into_iter().chain([failure]).collect()
+        let explanation = unshrunk_explanation.as_ref().or_else(|| shrink_result.as_ref()?.explanation());
+        let failure = also_broke(failure.detail("first found", first_found), other_invariants, explanation);
+        match shrink_result {
+            // The plan did not fail again, which is a failure of its own.
+            Some(ShrinkResult::Flaky(nondeterminism)) => vec![nondeterminism.repeat(repeat), failure],
+            _ => vec![failure],
+        }
     }
 
-    fn lines(&self, state: &SweepState, verdict: &str) -> String {
+    fn statistics_text(&self, state: &SweepState, verdict: &str) -> String {
         let SweepState { survey, tally, .. } = state;
         let nodes: Vec<String> = self.settings.nodes.iter().map(|node| node.0.to_string()).collect();
         let of_nodes =
             if nodes.is_empty() { String::new() } else { format!(" of node {}", nodes.join(" and ")) };
-        let (done, of) = (count(state.points), count(survey.points()));
-        let seed =
-            self.target.as_scenario().map_or_else(String::new, |_| format!("   seed {}", self.plan.seed));
+        let done = count(state.finished_points);
+        let total = count(survey.points());
+        let seed = if self.target.as_scenario().is_some() {
+            format!("   seed {}", self.plan.seed)
+        } else {
+            String::new()
+        };
         let scenario = self.target.scenario_name();
         let is_sampled = tally.levels.iter().any(|level| level.beyond > 0);
         let sampled = if is_sampled { ", images sampled" } else { "" };
-        let mut lines =
-            format!("{verdict}   {scenario}{seed}   {done} of {of} crash points{of_nodes} tried{sampled}\n");
-        let mut item = |label: &str, text: String| lines += &labelled(label, &text, 18, text::width());
+        let mut lines = format!(
+            "{verdict}   {scenario}{seed}   {done} of {total} crash points{of_nodes} tried{sampled}\n"
+        );
+        let mut add_line =
+            |label: &str, text: String| lines += &labelled(label, &text, LABEL_WIDTH, text::width());
         if !self.plan.bugs.is_empty() {
-            item("injected bugs", self.plan.bugs.join(", "));
+            add_line("injected bugs", self.plan.bugs.join(", "));
         }
         for node in &survey.nodes {
             let [operations, phases, steps] = [node.operations, node.at_operations, node.at_steps].map(count);
             let text = format!("operations {operations} in {phases} phases, steps {steps}");
-            item(&format!("node {}", node.node.0), text);
+            add_line(&format!("node {}", node.node.0), text);
         }
-        item("crashes", format!("process {done}, power {done}"));
+        // Each point is tried as a process crash and as a power failure.
+        add_line("crashes", format!("process {done}, power {done}"));
         for (depth, level) in tally.levels.iter().enumerate() {
             let [points, images, runs] = [level.points, level.images, level.runs].map(count);
             let mut text = match depth {
@@ -266,25 +310,25 @@ impl Sweep<'_> {
             if level.late > 0 {
                 text += &format!("; {} recoveries continued past quiescence", count(level.late));
             }
-            item(["images", "recovery"][depth.min(1)], text);
+            add_line(if depth == 0 { "images" } else { "recovery" }, text);
         }
-        let real = real(self.began.elapsed());
-        let resumed = match state.resumed {
+        let real_time = real(self.began.elapsed());
+        let resumed = match state.resumed_points {
             0 => String::new(),
             resumed => format!(", {} points resumed from the journal", count(resumed)),
         };
-        item("runs", format!("{} in total, in {real} of real time{resumed}", count(tally.runs())));
+        add_line("runs", format!("{} in total, in {real_time} of real time{resumed}", count(tally.runs())));
         lines
     }
 }
 
 /// Describes the crashes of the first failing point.
-fn describe_crashes(broken: &Broken) -> String {
-    let deaths: Vec<String> = broken.deaths.iter().map(ToString::to_string).collect();
-    deaths.join(", then ")
+fn describe_crashes(point: &SweepFinding) -> String {
+    let crashes: Vec<String> = point.deaths.iter().map(ToString::to_string).collect();
+    crashes.join(", then ")
 }
 
 /// Describes the first failure, its crashes and the number of failing runs.
-fn describe_first(broken: &Broken) -> String {
-    format!("{} ({}; {})", broken.saw, describe_crashes(broken), counted(broken.runs, "run"))
+fn describe_point(point: &SweepFinding) -> String {
+    format!("{} ({}; {})", point.saw, describe_crashes(point), counted(point.runs, "run"))
 }
