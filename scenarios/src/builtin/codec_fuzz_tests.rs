@@ -1,4 +1,7 @@
 //! Fuzz targets for the engine's wire and storage formats.
+//!
+//! Each test passes valid samples to [`check`], which calls a closure on mutations of them. The closure
+//! asserts the property under test, and returns whether a decoder accepted the input.
 
 use crate::support::fuzz::{check, check_text};
 use bytes::Bytes;
@@ -26,14 +29,19 @@ const NETWORK: NetworkId = NetworkId(1);
 const CRYPTO: Crypto = Crypto::KeyedHash;
 const NOW: WallMs = WallMs(1_000);
 
+/// The capacity of a connection's reference tables. Any small number will do.
+const REFERENCE_CAPACITY: usize = 4;
+
+/// A signer with fixed keys and a delegation that never expires.
 fn signer() -> Signer {
     let key = KeyPair::from_seed(&[1; 32]);
+    let account_key = KeyPair::from_seed(&[2; 32]);
     let validity = (WallMs(0), WallMs(u64::MAX));
-    let delegation =
-        Delegation::sign(&KeyPair::from_seed(&[2; 32]), *key.public(), validity, NETWORK, CRYPTO);
+    let delegation = Delegation::sign(&account_key, *key.public(), validity, NETWORK, CRYPTO);
     Signer::new(key, delegation)
 }
 
+/// Signs `data` in a transaction with arbitrary fixed fields. `None` if `data` is not a valid message.
 fn payload(signer: &Signer, data: &[u8]) -> Option<Payload> {
     let draft = Draft {
         destination: signer.account(),
@@ -44,17 +52,20 @@ fn payload(signer: &Signer, data: &[u8]) -> Option<Payload> {
         issued: NOW,
         lifetime_ms: 60_000,
     };
-    Some(Payload::sign(Transaction::sign(&draft, signer, NETWORK, CRYPTO).ok()?, signer, NETWORK, CRYPTO))
+    let transaction = Transaction::sign(&draft, signer, NETWORK, CRYPTO).ok()?;
+    Some(Payload::sign(transaction, signer, NETWORK, CRYPTO))
 }
 
 /// No mutation of a signed message verifies as a different transaction.
 #[test]
 fn fuzz_signed_messages() {
     let signer = signer();
-    let original = payload(&signer, &[MessageKind::plain(Class::Application) as u8, 7]).unwrap();
+    let message = [MessageKind::plain(Class::Application) as u8, 7];
+    let original = payload(&signer, &message).unwrap();
+    // The same transaction as a bare payload, as a link frame, as mail, and inside evidence of a fork.
     let samples = [
         original.encoded().clone(),
-        SentReferences::new(4).frame(&original, MonotonicNs(0)),
+        SentReferences::new(REFERENCE_CAPACITY).frame(&original, MonotonicNs(0)),
         HeldMail::sign(original.clone(), NOW, &signer, NETWORK, CRYPTO).encoded().clone(),
         ForkEvidence::sign([4; 32], original.transaction.clone(), NOW, &signer, NETWORK, CRYPTO).encode(),
     ];
@@ -64,7 +75,8 @@ fn fuzz_signed_messages() {
             assert_eq!(evidence.encode(), bytes);
             return true;
         }
-        let (from_link, _) = ReceivedReferences::new(4, Bugs::NONE).receive(bytes.clone(), MonotonicNs(0));
+        let (from_link, _) =
+            ReceivedReferences::new(REFERENCE_CAPACITY, Bugs::NONE).receive(bytes.clone(), MonotonicNs(0));
         let Ok(payload) = from_link.or_else(|_| HeldMail::decode(bytes).map(|mail| mail.payload)) else {
             return false;
         };
@@ -75,6 +87,7 @@ fn fuzz_signed_messages() {
     });
 }
 
+/// A chunk that is accepted encodes to the same bytes.
 #[test]
 fn fuzz_chunks() {
     let signer = signer();
@@ -82,25 +95,28 @@ fn fuzz_chunks() {
     check(&[sample.encode()], |bytes| {
         let Some(payload) = payload(&signer, bytes) else { return false };
         let verified = Verifier::new(NETWORK, CRYPTO, Bugs::NONE).verify(payload, NOW).unwrap();
-        Envelope::of(&verified).inspect(|envelope| assert_eq!(envelope.chunk.encode(), bytes)).is_ok()
+        let Ok(envelope) = Envelope::of(&verified) else { return false };
+        assert_eq!(envelope.chunk.encode(), bytes);
+        true
     });
 }
 
+/// A frame that is accepted survives a round trip.
 #[test]
 fn fuzz_receipt_frames() {
     let id = receipts::MessageId(std::array::from_fn(|_| 0x80));
     let message = receipts::Message { kind: receipts::Kind::Ordinary, id, body: "hello".into() };
-    check(
-        &[Frame::Message { message, attempt: 1 }.encode(), Frame::Receipt { id, attempt: 2 }.encode()],
-        |bytes| {
-            let frame = Frame::decode(&Bytes::copy_from_slice(bytes));
-            // postcard accepts padded varints, so the value round-trips but the bytes may not.
-            frame.inspect(|frame| assert_eq!(Frame::decode(&frame.encode()).as_ref(), Ok(frame))).is_ok()
-        },
-    );
+    let samples =
+        [Frame::Message { message, attempt: 1 }.encode(), Frame::Receipt { id, attempt: 2 }.encode()];
+    check(&samples, |bytes| {
+        let Ok(frame) = Frame::decode(&Bytes::copy_from_slice(bytes)) else { return false };
+        // postcard accepts padded varints, so the value round-trips but the bytes may not.
+        assert_eq!(Frame::decode(&frame.encode()).as_ref(), Ok(&frame));
+        true
+    });
 }
 
-/// The record files of a released node.
+/// The valid record files in the guard and streams stores that an earlier release wrote.
 fn record_files() -> Vec<Bytes> {
     let node = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/90409bd/node");
     let entries =
@@ -119,11 +135,12 @@ fn fuzz_store_records() {
     let samples: Vec<Bytes> = values.chain(files.clone()).collect();
     check(&samples, |bytes| {
         let bytes = Bytes::copy_from_slice(bytes);
-        let is_file = frame::decode(&bytes).is_ok();
-        assert_eq!(is_file, files.contains(&bytes));
-        assert!(frame::prefix_key(&bytes).is_some() || !is_file);
+        let is_valid_file = frame::decode(&bytes).is_ok();
+        assert_eq!(is_valid_file, files.contains(&bytes));
+        // Every valid file begins with a readable storage key.
+        assert!(frame::prefix_key(&bytes).is_some() || !is_valid_file);
         let accepted = [
-            is_file,
+            is_valid_file,
             streams::record::decode(&bytes).is_ok(),
             guard::record::decode(&bytes, guard::record::SEMANTICS, Bugs::NONE).is_some(),
             guard::record::decode_own(&bytes, guard::record::SEMANTICS).is_some(),
@@ -132,13 +149,14 @@ fn fuzz_store_records() {
     });
 }
 
+/// Storage keys and account ids that parse survive a round trip, and no file name makes its parser panic.
 #[test]
 fn fuzz_store_names() {
     let files = record_files();
     let mut keys = files.iter().filter_map(|file| frame::prefix_key(file));
     let key = keys.find(|key| streams::record::parse_storage_key(key).is_some()).unwrap();
-    let record = "ae515e0474d95205185eff6f197d2aa6175f591a";
-    check_text(&[key, &Did([0xab; 20]).to_string(), record, &format!("{record}.p")], |text| {
+    let record_name = "ae515e0474d95205185eff6f197d2aa6175f591a";
+    check_text(&[key, &Did([0xab; 20]).to_string(), record_name, &format!("{record_name}.p")], |text| {
         let key = streams::record::parse_storage_key(text);
         if let Some((table, stream)) = &key {
             assert_eq!(
@@ -147,6 +165,7 @@ fn fuzz_store_names() {
             );
         }
         let did = Did::parse(text).inspect(|did| assert_eq!(Did::parse(&did.to_string()), Some(*did)));
-        name::FileName::parse(text) != name::FileName::parse("unrelated") || key.is_some() || did.is_some()
+        let is_store_file = name::FileName::parse(text) != name::FileName::parse("unrelated");
+        is_store_file || key.is_some() || did.is_some()
     });
 }

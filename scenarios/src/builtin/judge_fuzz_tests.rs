@@ -6,7 +6,8 @@ use crate::support::fuzz;
 use groundhog_reports::Exit;
 use serde_json::Value;
 
-/// Every record gets one JSON answer, in order, and a malformed record prevents a pass.
+/// Fuzzes a log of JSON `lines` in three forms: after a title and a comment, as an array, and as indented
+/// objects.
 fn fuzz_log<J: Judge>(lines: &str) {
     let records: Vec<Value> = lines.lines().map(|line| line.parse().expect(line)).collect();
     let indented: String = records.iter().map(|record| format!("{record:#}\n")).collect();
@@ -14,19 +15,23 @@ fn fuzz_log<J: Judge>(lines: &str) {
     fuzz_samples::<J>(&samples);
 }
 
+/// Judges mutations of `samples`. Every record must get one JSON answer, in order, and a malformed record or
+/// a disagreement with an observed verdict must prevent a pass.
 fn fuzz_samples<J: Judge>(samples: &[String]) {
     fuzz::check(samples, |mut log| {
         let mut output = String::new();
         let diagnostics = recording::judge::<J>(&mut log, Options::default(), &mut |text| output += text);
         let answers: Vec<Value> = output.lines().map(|line| line.parse().expect(line)).collect();
         assert_eq!(answers.len() as u64, diagnostics.records);
-        assert!(answers.is_sorted_by(|one, next| one["line"].as_u64() < next["line"].as_u64()));
+        assert!(answers.is_sorted_by(|answer, next| answer["line"].as_u64() < next["line"].as_u64()));
         let passed = diagnostics.exit() == Exit::Passed;
-        assert_eq!(passed, !diagnostics.report().lines().any(|line| line.starts_with("error: ")));
-        assert!(
-            !passed
-                || answers.iter().all(|answer| answer["verdict"] != "malformed" && answer["agrees"] != false)
-        );
+        let reports_error = diagnostics.report().lines().any(|line| line.starts_with("error: "));
+        assert_eq!(passed, !reports_error);
+        if passed {
+            assert!(
+                answers.iter().all(|answer| answer["verdict"] != "malformed" && answer["agrees"] != false)
+            );
+        }
         passed
     });
 }
@@ -44,6 +49,7 @@ fn fuzz_guard_log() {
     );
 }
 
+/// The samples are in CSV, in logfmt, and in Docker's `json-file` format.
 #[test]
 fn fuzz_text_log() {
     let samples = [

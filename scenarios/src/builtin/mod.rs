@@ -15,15 +15,19 @@ use groundhog_sim::ledger::observer::Line;
 
 /// Installs the hooks through which the lower layers call this one.
 pub fn register() {
-    crate::runner::timeline::DESCRIBER.get_or_init(|| describe);
+    crate::runner::timeline::DESCRIBER.get_or_init(|| caption);
 }
 
-fn describe(line: &Line<'_>, numbers: &mut SequenceNumbers) -> Option<Caption> {
+/// The caption of an event in a sequence diagram, or `None` to omit the event.
+///
+/// `reported` matches only events of the registry's engine here, and `seen` only those that its node
+/// observes. All other events go to streams, which prints unknown ones verbatim.
+fn caption(line: &Line<'_>, numbers: &mut SequenceNumbers) -> Option<Caption> {
     if let Some((_, event)) = line.event.reported() {
-        registry::timeline::of_engine(line, event)
+        registry::timeline::engine_caption(line, event)
     } else if let Some(event) = line.event.seen() {
-        Some(registry::timeline::of_node(line, &event))
+        Some(registry::timeline::node_caption(line, &event))
     } else {
-        streams::timeline::describe(line, numbers)
+        streams::timeline::caption(line, numbers)
     }
 }

@@ -1,4 +1,7 @@
-//! Judges the log of a guard.
+//! `groundhog judge guard`: runs the log of a real node through the guard engine.
+//!
+//! Each log record is parsed as a [`Line`] and applied to an engine on an in-memory disk. The engine's
+//! verdict becomes the record's [`Answer`].
 
 use crate::runner::judge::{Answer, Answering, Judge, Opening};
 use groundhog_engine::guard::limits::Limits;
@@ -52,19 +55,21 @@ pub enum Line {
     FailFlush {},
 }
 
-fn root() -> DiskPath {
+/// The store's directory on the in-memory disk.
+fn store_directory() -> DiskPath {
     DiskPath::new("guard")
 }
 
-/// Parses a DID, or derives one from any other name.
-fn did(name: &str) -> Did {
+/// Parses an account id (DID), or derives one from the last 20 bytes of the hash of any other name.
+fn account_id(name: &str) -> Did {
     Did::parse(name).unwrap_or_else(|| {
         let digest = Sha256::digest(name);
         Did(digest[12..].try_into().expect("20 of 32 bytes"))
     })
 }
 
-fn refused(reason: &'static str) -> Answer {
+/// The guard's verdict for a refusal is `reject`, unlike that of [`Answer::refused`].
+fn rejected(reason: &'static str) -> Answer {
     Answer::new("reject").with("reason", reason)
 }
 
@@ -75,9 +80,9 @@ impl Judge for Guard {
 
     fn open(machine: &Arc<MemoryMachine>, name: &str, limits: &Limits) -> Opening<Self> {
         let machine = Arc::clone(machine);
-        let config = GuardConfig { limits: *limits, ..GuardConfig::new(NetworkId(0), did(name)) };
+        let config = GuardConfig { limits: *limits, ..GuardConfig::new(NetworkId(0), account_id(name)) };
         Box::pin(async move {
-            let guard = guard::Guard::open(&machine.host(), root(), config).await;
+            let guard = guard::Guard::open(&machine.host(), store_directory(), config).await;
             Ok(Self { guard: guard.map_err(|error| error.to_string())?, machine })
         })
     }
@@ -88,9 +93,11 @@ impl Judge for Guard {
             Line::Receive { from, sequence, stamp_ms, regime } => Box::pin(async move {
                 let sequence = Sequence(sequence);
                 let stamped = WallMs(stamp_ms);
-                match guard.judge(Message { from: did(&from), sequence, stamped, shown: regime }).await {
+                let message = Message { from: account_id(&from), sequence, stamped, shown: regime };
+                match guard.judge(message).await {
                     Ok(_) => Answer::new("accept"),
-                    Err(why) => refused(why.reason.id()).with("scored", why.violation.is_some()),
+                    // `scored`: whether the refusal counts as misbehaviour of the sender.
+                    Err(error) => rejected(error.reason.id()).with("scored", error.violation.is_some()),
                 }
             }),
             Line::Send { count } => Box::pin(async move {
@@ -98,14 +105,14 @@ impl Judge for Guard {
                     Ok(Issued { first, last }) => {
                         Answer::new("issued").with("first", first.0).with("last", last.0)
                     }
-                    Err(why) => refused(why.id()),
+                    Err(error) => rejected(error.id()),
                 }
             }),
             Line::Cleanup {} => Box::pin(async move {
-                guard.clean_up().await.map_or_else(|_| refused("not-durable"), |()| Answer::done())
+                guard.clean_up().await.map_or_else(|_| rejected("not-durable"), |()| Answer::done())
             }),
             Line::Corrupt { from } => {
-                let path = record_path(&root(), record_name(&peer_key(&did(&from))));
+                let path = record_path(&store_directory(), record_name(&peer_key(&account_id(&from))));
                 if self.machine.content(&path).is_none() {
                     return Answer::refused("no-record").at_once();
                 }
@@ -113,7 +120,8 @@ impl Judge for Guard {
                 Answer::done().at_once()
             }
             Line::FailFlush {} => {
-                self.machine.fail("flush", "", DiskErrorKind::Io);
+                let any_path = "";
+                self.machine.fail("flush", any_path, DiskErrorKind::Io);
                 Answer::done().at_once()
             }
         }

@@ -1,4 +1,7 @@
-//! Judges the log of a device that uses receipts.
+//! `groundhog judge receipts`: runs the log of a real device through the receipts engine.
+//!
+//! Each log record is parsed as a [`Line`] and gets one [`Answer`]. Retries and timeouts happen between
+//! records, so [`RecordingDevice`] collects them, and they are attached to the answer of the next record.
 
 use crate::runner::judge::{Answer, Answering, Judge, Opening, hashed};
 use bytes::Bytes;
@@ -18,13 +21,13 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The receipts of a device.
+/// The receipts engine of the device that wrote the log.
 pub struct Receipts {
     receipts: receipts::Receipts,
     host: Host,
     /// The recipient of each message, because the record of a receipt does not name its sender.
-    sent: BTreeMap<MessageId, Did>,
-    due: Due,
+    recipients: BTreeMap<MessageId, Did>,
+    device: RecordingDevice,
 }
 
 /// An action in the log.
@@ -48,38 +51,42 @@ impl Judge for Receipts {
 
     fn open(machine: &Arc<MemoryMachine>, _: &str, config: &ReceiptsConfig) -> Opening<Self> {
         let host = machine.host();
-        let due = Due::default();
-        let receipts = receipts::Receipts::new(&host, Arc::new(due.clone()), *config);
-        ready(Ok(Self { receipts, host, sent: BTreeMap::new(), due })).boxed()
+        let device = RecordingDevice::default();
+        let receipts = receipts::Receipts::new(&host, Arc::new(device.clone()), *config);
+        ready(Ok(Self { receipts, host, recipients: BTreeMap::new(), device })).boxed()
     }
 
     fn judge(&mut self, line: Line) -> Answering {
-        let mut due = self.due.take().into_iter();
+        let mut timer_events = self.device.take_events().into_iter();
         let answer = match line {
             Line::Receive { from, message, attempt } => {
-                let frame = Frame::Message { message: named(Kind::Ordinary, message), attempt };
-                self.arrives(Did(hashed(&from)), &frame)
+                let frame = Frame::Message { message: message_named(Kind::Ordinary, message), attempt };
+                self.receive(Did(hashed(&from)), &frame)
             }
             Line::Send { to, message } => self.send(&to, message),
             Line::Receipt { message, attempt } => {
                 let id = MessageId(hashed(&message));
                 // If the message was never sent, the receipt is refused regardless of its sender.
-                let from = self.sent.get(&id).copied().unwrap_or(Did(hashed("")));
-                self.arrives(from, &Frame::Receipt { id, attempt })
+                let from = self.recipients.get(&id).copied().unwrap_or(Did(hashed("")));
+                self.receive(from, &Frame::Receipt { id, attempt })
             }
-            Line::Tick {} => due.next().unwrap_or_else(Answer::done),
+            Line::Tick {} => timer_events.next().unwrap_or_else(Answer::done),
         };
-        Answer { also: due.collect(), ..answer }.at_once()
+        Answer { also: timer_events.collect(), ..answer }.at_once()
     }
 }
 
 impl Receipts {
-    fn arrives(&self, from: Did, frame: &Frame) -> Answer {
-        match self.receipts.receive_within(usize::MAX, Sender::Bound(from), &frame.encode()) {
+    /// Delivers a frame from the authenticated sender `from`.
+    fn receive(&self, from: Did, frame: &Frame) -> Answer {
+        let max_backlog = usize::MAX;
+        match self.receipts.receive_within(max_backlog, Sender::Bound(from), &frame.encode()) {
             Ok(Received::Recorded) => Answer::new("recorded"),
             Ok(Received::Duplicate) => Answer::new("duplicate"),
             Ok(Received::Acknowledged) => Answer::new("acknowledged"),
-            Ok(Received::OpeningArrived) => unreachable!("no line is the signal of an opening"),
+            Ok(Received::OpeningArrived) => {
+                unreachable!("a log has no action that produces this kind of frame")
+            }
             Err(reason) => Answer::refused(reason.id()),
         }
     }
@@ -87,48 +94,54 @@ impl Receipts {
     /// Sends a reply, the kind of message that waits for a receipt.
     fn send(&mut self, to: &str, text: String) -> Answer {
         let to = Did(hashed(to));
-        let message = named(Kind::Reply, text.clone());
-        self.sent.insert(message.id, to);
+        let message = message_named(Kind::Reply, text.clone());
+        self.recipients.insert(message.id, to);
         let receipts = self.receipts.clone();
         let mut sending = async move { receipts.send(to, message, Jitter::default()).await }.boxed();
-        if let Some(ended) = (&mut sending).now_or_never() {
-            let Err(error) = ended else { return Answer::new("sent") };
+        // Poll once, because an immediate refusal belongs in the answer to this record.
+        if let Some(result) = (&mut sending).now_or_never() {
+            let Err(error) = result else { return Answer::new("sent") };
             let refused = Answer::refused(error.id());
             return match error {
                 SendError::NoPlace(NoPlace::WaitsFull { limit }) => refused.with("limit", limit),
                 _ => refused,
             };
         }
-        let due = self.due.clone();
-        let ends = async move {
+        // The send now waits for its receipt in the background.
+        let device = self.device.clone();
+        let report_timeout = async move {
             if let Err(SendError::TimedOut { attempts }) = sending.await {
-                due.add(Answer::new("timed-out").with("message", text).with("attempts", attempts));
+                device.add_event(Answer::new("timed-out").with("message", text).with("attempts", attempts));
             }
         };
-        self.host.spawn("send", ends).expect("the machine is never going down");
+        self.host.spawn("send", report_timeout).expect("the machine is never going down");
         Answer::new("sent")
     }
 }
 
 /// A device with reliable connections and no-op handlers. Collects retries and timeouts between records.
 #[derive(Clone, Default)]
-struct Due(Arc<Mutex<Vec<Answer>>>);
+struct RecordingDevice {
+    /// The retries and timeouts since the last record.
+    events: Arc<Mutex<Vec<Answer>>>,
+}
 
-impl Due {
-    fn add(&self, answer: Answer) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(answer);
+impl RecordingDevice {
+    fn add_event(&self, answer: Answer) {
+        self.events.lock().unwrap_or_else(PoisonError::into_inner).push(answer);
     }
 
-    fn take(&self) -> Vec<Answer> {
-        std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    fn take_events(&self) -> Vec<Answer> {
+        std::mem::take(&mut self.events.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
-impl Device for Due {
+impl Device for RecordingDevice {
     fn send(&self, _: Did, frame: Bytes) -> BoxFuture<'static, Result<(), Cause>> {
+        // Only retries are recorded: the first attempt is already the answer to the `send` record.
         if let Ok(Frame::Message { message, attempt: attempt @ 2.. }) = Frame::decode(&frame) {
             let message = String::from_utf8_lossy(&message.body).into_owned();
-            self.add(Answer::new("sent").with("message", message).with("attempt", attempt));
+            self.add_event(Answer::new("sent").with("message", message).with("attempt", attempt));
         }
         ready(Ok(())).boxed()
     }
@@ -145,6 +158,6 @@ impl Device for Due {
 }
 
 /// A message whose body is its name in the log.
-fn named(kind: Kind, text: String) -> Message {
+fn message_named(kind: Kind, text: String) -> Message {
     Message { kind, id: MessageId(hashed(&text)), body: text.into() }
 }

@@ -1,4 +1,7 @@
-//! Judges the log of a registry.
+//! `groundhog judge registry`: runs the log of a real server through the registry engine.
+//!
+//! Each log record is parsed as a [`Line`]. The record also specifies how authentication and the handler
+//! end, so both are replaced by stubs. The engine's verdict becomes the record's [`Answer`].
 
 use crate::runner::judge::{Answer, Answering, Judge, Opening, hashed};
 use futures_util::future::ready;
@@ -36,11 +39,12 @@ pub enum Line {
         #[serde(default)]
         handler_ms: u64,
         /// Whether its signatures are valid.
-        #[serde(default = "yes")]
+        #[serde(default = "authentic_by_default")]
         authentic: bool,
     },
 }
 
+/// How the application's handler ends.
 #[derive(Clone, Copy, Default, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Handler {
@@ -50,7 +54,7 @@ pub enum Handler {
     Panic,
 }
 
-const fn yes() -> bool {
+const fn authentic_by_default() -> bool {
     true
 }
 
@@ -70,6 +74,7 @@ impl Judge for Registry {
         let registry = self.registry.clone();
         let host = self.host.clone();
         Box::pin(async move {
+            // `None`: logs do not contain the signer's certificate.
             let authenticate = async { if authentic { Ok(None) } else { Err(()) } };
             let handle = async {
                 if handler_ms > 0 {
@@ -83,7 +88,7 @@ impl Judge for Registry {
                 }
             };
             let answer = registry.submit(message, authenticate, handle).await;
-            Answer::new(answer.map_or_else(|why| why.id(), |()| "accept"))
+            Answer::new(answer.map_or_else(|rejection| rejection.id(), |()| "accept"))
         })
     }
 }

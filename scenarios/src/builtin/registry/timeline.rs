@@ -6,21 +6,25 @@ use groundhog_reports::timeline::Caption;
 use groundhog_sim::ledger::observer::Line;
 use groundhog_sim::registry::Observed;
 
-pub fn of_engine(line: &Line<'_>, event: &RegistryEvent) -> Option<Caption> {
+/// The caption of an event that the engine reports, or `None` to omit it from the diagram.
+pub fn engine_caption(line: &Line<'_>, event: &RegistryEvent) -> Option<Caption> {
     match event {
-        // The row that checks the message shows its expiry as the time left, which is easier to read.
+        // Omit the expiry time. The preceding `Checked` row shows it as the time left, which is easier to
+        // read.
         RegistryEvent::Reserved { id, held, .. } => {
             Some(Caption::new(line, Mark::Plain, format!("reserve the id of message {id}; ids held: {held}")))
         }
-        // The node's own refusal follows.
+        // The node records the same refusal next, so this row would be a duplicate.
         RegistryEvent::Refused { .. } => None,
         _ => Some(Caption::verbatim(line, Mark::Plain)),
     }
 }
 
-pub fn of_node(line: &Line<'_>, event: &Observed) -> Caption {
+/// The caption of an event that the simulated node observes around the engine.
+pub fn node_caption(line: &Line<'_>, event: &Observed) -> Caption {
     match event {
-        // A later refusal can depend on this number, unless it is the lowest.
+        // Show the number of the signer's certificate, because it can explain a later refusal. The lowest
+        // number, 0, cannot.
         Observed::Checked { certificate: certificate @ 1.., .. } => Caption::new(
             line,
             Mark::Plain,

@@ -1,4 +1,8 @@
-//! Describes a store record as text or JSON.
+//! Formats the records of a streams store for `groundhog store`, as text or JSON.
+//!
+//! Each record is an [`Inspected`]. Its `finding` is the decoded content, or the reason why it cannot be
+//! restored. Its `spells` field holds the table and stream that the file names, which may be recoverable even
+//! from a damaged file.
 
 use crate::support::print::text::{self, width, wrapped};
 use groundhog_engine::streams::inspect::Inspected;
@@ -8,43 +12,63 @@ use groundhog_engine::units::WallMs;
 use groundhog_reports::count;
 use serde_json::{Value, json};
 
-/// `sender` or `receiver`.
-const fn table(table: Table) -> &'static str {
+/// The width of the first column of a record's summary line.
+const LABEL_WIDTH: usize = 10;
+
+const fn table_name(table: Table) -> &'static str {
     match table {
         Table::Sender => "sender",
         Table::Receiver => "receiver",
     }
 }
 
-/// A record in four lines.
-pub fn entry(inspected: &Inspected) -> String {
-    let Inspected { record, file_bytes, is_marked, finding, spells } = inspected;
-    let (head, custody) = match finding {
-        Ok(stored) => {
-            let (holds, custody) = match stored {
-                Stored::Sender { leased, .. } => (format!("sequence numbers reserved up to {leased}"), 0),
-                Stored::Receiver { window, introducer, spent, custody, .. } => {
-                    let (by, expires) = (charged_to(*introducer), instant(*spent));
-                    (format!("newest {}, {by}, expires {expires}", window.high()), custody.len())
-                }
-            };
-            (format!("{:<8}  {:<11}  {holds}", table(stored.table()), stored.key().class.id()), custody)
-        }
-        Err(why) => (format!("{:<10}{}", "BAD", wrapped(&why.to_string(), width(), 10)), 0),
+/// Describes a record in a few lines: a summary of its content, its stream, and its file.
+pub fn record_text(inspected: &Inspected) -> String {
+    let Inspected { record, file_bytes, is_marked, finding, spells: recovered_key } = inspected;
+    let summary = match finding {
+        Ok(stored) => content_summary(stored),
+        Err(error) => format!("{:<LABEL_WIDTH$}{}", "BAD", wrapped(&error.to_string(), width(), LABEL_WIDTH)),
     };
-    let stream =
-        spells.map_or("  stream  unknown: its key cannot be recovered\n".to_owned(), |(of, stream)| {
-            let ends = format!("  from    {}\n  to      {}\n", stream.origin, stream.destination);
-            if finding.is_ok() { ends } else { format!("  key     {} {}\n{ends}", table(of), stream.class) }
-        });
-    let bytes = file_bytes.map_or("no file".to_owned(), |bytes| format!("{} bytes", count(bytes)));
-    let custody = if custody == 0 { String::new() } else { format!(", {custody} in custody") };
+    let stream_lines = match recovered_key {
+        None => "  stream  unknown: its key cannot be recovered\n".to_owned(),
+        Some((table, stream)) => {
+            let endpoints = format!("  from    {}\n  to      {}\n", stream.origin, stream.destination);
+            // The summary of a healthy record already shows the table and the class.
+            if finding.is_ok() {
+                endpoints
+            } else {
+                format!("  key     {} {}\n{endpoints}", table_name(*table), stream.class)
+            }
+        }
+    };
+    let size = file_bytes.map_or("no file".to_owned(), |bytes| format!("{} bytes", count(bytes)));
+    let in_custody = match finding {
+        Ok(Stored::Receiver { custody, .. }) => custody.len(),
+        _ => 0,
+    };
+    let custody = if in_custody == 0 { String::new() } else { format!(", {in_custody} in custody") };
     let marker = if *is_marked { "" } else { ", no marker yet" };
-    format!("{head}\n{stream}  record  {record}  {bytes}{custody}{marker}\n")
+    format!("{summary}\n{stream_lines}  record  {record}  {size}{custody}{marker}\n")
 }
 
-/// Whose share of the limits a stream counts against.
-pub fn charged_to(introducer: Introducer) -> String {
+/// The table, class and state of a healthy record, in one line.
+fn content_summary(stored: &Stored) -> String {
+    let state = match stored {
+        Stored::Sender { leased, .. } => format!("sequence numbers reserved up to {leased}"),
+        Stored::Receiver { window, introducer, spent, .. } => {
+            format!(
+                "newest {}, {}, expires {}",
+                window.high(),
+                introducer_name(*introducer),
+                format_time(*spent)
+            )
+        }
+    };
+    format!("{:<8}  {:<11}  {state}", table_name(stored.table()), stored.key().class.id())
+}
+
+/// Names an introducer: the slot or share whose limit a stream counts against.
+pub fn introducer_name(introducer: Introducer) -> String {
     match introducer {
         Introducer::Slot(slot) => slot.to_string(),
         Introducer::Inbox => "inbox".to_owned(),
@@ -53,16 +77,17 @@ pub fn charged_to(introducer: Introducer) -> String {
     }
 }
 
-/// An instant of a wall clock, as far as it is one of a calendar.
-fn instant(at: WallMs) -> String {
-    let milliseconds = i64::try_from(at.0).ok();
-    let stamp = milliseconds.and_then(|at| jiff::Timestamp::from_millisecond(at).ok());
-    stamp.map_or_else(|| format!("at {} ms", at.0), |stamp| stamp.strftime("%F %T UTC").to_string())
+/// Formats a wall-clock time as a UTC date, or in milliseconds if it is beyond the calendar's range.
+fn format_time(WallMs(unix_ms): WallMs) -> String {
+    match i64::try_from(unix_ms).map(jiff::Timestamp::from_millisecond) {
+        Ok(Ok(timestamp)) => timestamp.strftime("%F %T UTC").to_string(),
+        _ => format!("at {unix_ms} ms"),
+    }
 }
 
-/// The consequences of clearing a record.
-pub fn cost(of: Option<Table>) -> &'static str {
-    match of {
+/// The consequences of clearing a record of `table`, which is `None` if it is unknown.
+pub fn consequences_of_clearing(table: Option<Table>) -> &'static str {
+    match table {
         Some(Table::Receiver) => {
             "This resets the stream's replay window: its unexpired transactions may be admitted once more. \
          No other stream changes."
@@ -81,36 +106,43 @@ pub fn cost(of: Option<Table>) -> &'static str {
     }
 }
 
-/// A record as data.
-pub fn data(inspected: &Inspected) -> Value {
-    let mut of = match &inspected.finding {
+/// Describes a record for `--json`.
+pub fn record_json(inspected: &Inspected) -> Value {
+    let mut object = match &inspected.finding {
         Ok(Stored::Sender { leased, .. }) => json!({ "leased": leased }),
         Ok(Stored::Receiver { window, custody, introducer, spent, .. }) => json!({
-            "high": window.high(), "introducer": charged_to(*introducer), "spent_ms": spent.0, "custody": custody.len(),
+            "high": window.high(),
+            "introducer": introducer_name(*introducer),
+            "spent_ms": spent.0,
+            "custody": custody.len(),
         }),
-        Err(why) => json!({ "bad": why.id(), "why": why.to_string() }),
+        Err(error) => json!({ "bad": error.id(), "why": error.to_string() }),
     };
-    if let Some((of_table, stream)) = &inspected.spells {
-        (of["table"], of["network_id"]) = (json!(table(*of_table)), json!(stream.network_id));
-        (of["origin"], of["destination"]) = (json!(stream.origin), json!(stream.destination));
-        of["class"] = json!(stream.class);
+    if let Some((table, stream)) = &inspected.spells {
+        object["table"] = json!(table_name(*table));
+        object["network_id"] = json!(stream.network_id);
+        object["origin"] = json!(stream.origin);
+        object["destination"] = json!(stream.destination);
+        object["class"] = json!(stream.class);
     }
-    of["record"] = json!(inspected.record.to_string());
-    (of["bytes"], of["marked"]) = (json!(inspected.file_bytes), json!(inspected.is_marked));
-    of
+    object["record"] = json!(inspected.record.to_string());
+    object["bytes"] = json!(inspected.file_bytes);
+    object["marked"] = json!(inspected.is_marked);
+    object
 }
 
-/// Prints the irregularities that do no harm.
+/// Prints the numbers of harmless irregularities: records without a presence marker, temporary files, and
+/// `foreign` files that do not belong to the store.
 pub fn print_leftovers(unmarked: usize, temporaries: usize, foreign: &[String]) {
     let first = foreign.first().map_or("", String::as_str);
     let other_names = format!("with unknown names, such as {first:?}; the store ignores them");
-    for (number, what) in [
+    for (number, explanation) in [
         (unmarked, "without a presence marker; opening the store creates it"),
         (temporaries, "left over from an interrupted write; opening the store removes them"),
         (foreign.len(), &other_names),
     ] {
         if number > 0 {
-            text::out(&format!("{}\n", wrapped(&format!("{number} {what}"), width(), 2)));
+            text::out(&format!("{}\n", wrapped(&format!("{number} {explanation}"), width(), 2)));
         }
     }
 }

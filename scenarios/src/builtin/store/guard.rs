@@ -1,4 +1,8 @@
-//! `groundhog store` for the store of a guard.
+//! `groundhog store list`, `check` and `clear` for the store of a guard.
+//!
+//! Such a store has one record per peer, and one *lease*: the record of the sequence numbers that this node
+//! has reserved. The `finding` of an [`Inspected`] record is its content, or the defect that makes it
+//! unusable.
 
 use super::{describe, directory};
 use crate::runner::exit::{print_answer, print_failures};
@@ -16,77 +20,82 @@ use groundhog_reports::{Exit, Failure, count, counted};
 use serde_json::{Value, json};
 use std::path::Path;
 
-const PEER_COST: &str = "The guard forgets this peer's highest sequence and counter regime, and does not quarantine \
+const CLEAR_PEER_WARNING: &str = "The guard forgets this peer's highest sequence and counter regime, and does not quarantine \
     it. Its messages that are still fresh may be accepted once more. To rule that out, keep the node stopped for \
     the maximum age plus the maximum skew, 10 minutes by default.";
 
-const LEASE_COST: &str = "This node's sequences restart at 1. Each peer refuses its messages until they pass the \
+const CLEAR_LEASE_WARNING: &str = "This node's sequences restart at 1. Each peer refuses its messages until they pass the \
     highest sequence that the peer has stored, or until the peer forgets this node, after an hour by default. \
     Giving the node a new key avoids that.";
 
-/// The advice for a store that is described as one of streams only because nothing identifies it.
+/// The note to print if the records are too damaged to show whether the store belongs to streams or a guard.
 pub fn unidentified_note() -> String {
     format!(
         "note: no record shows whose store this is, so the output assumes streams. A guard needs no repair: it \
-         quarantines the peer, and then replaces the record. If you clear it anyway: {PEER_COST}"
+         quarantines the peer, and then replaces the record. If you clear it anyway: {CLEAR_PEER_WARNING}"
     )
 }
 
-/// Whether `name` is a peer that has a record here, even one that is too damaged to name it.
+/// Whether `name` is the id of a peer that has a record. It compares file names, so it also finds a record
+/// whose content is damaged.
 pub fn has_peer(files: &StoreContents, name: &str) -> bool {
     let Some(peer) = Did::parse(name) else { return false };
-    let canonical = record_name(&peer_key(&peer));
-    inspect(files).iter().any(|record| record.record == canonical)
+    let peer_record = record_name(&peer_key(&peer));
+    inspect(files).iter().any(|record| record.record == peer_record)
 }
 
+/// Prints every record, and the totals.
 pub fn list(files: &StoreContents, is_json: bool) -> Exit {
     let records = inspect(files);
     if is_json {
-        let records: Vec<Value> = records.iter().map(|record| data(record, files)).collect();
+        let records: Vec<Value> = records.iter().map(|record| record_json(record, files)).collect();
         text::json(&json!({ "protection": "guard", "records": records }));
     } else {
-        records.iter().for_each(|record| text::out(&entry(record, files)));
-        text::out(&totals(&records, files));
+        records.iter().for_each(|record| text::out(&record_text(record, files)));
+        text::out(&totals_line(&records, files));
     }
     Exit::Passed
 }
 
+/// Prints the unusable records, and fails if there are any. `foreign` names the files that do not belong to
+/// the store.
 pub fn check(files: &StoreContents, foreign: &[String], is_json: bool) -> Exit {
     let records = inspect(files);
     let bad: Vec<&Inspected> = records.iter().filter(|record| record.finding.is_err()).collect();
     let mut failures = Vec::new();
     if !bad.is_empty() {
-        let saw = format!(
+        let message = format!(
             "{} of {} cannot be used",
             count(bad.len() as u64),
             counted(records.len() as u64, "record")
         );
-        failures.push(Failure::new(Exit::Broken, "store check", saw).repeat(this_call()));
+        failures.push(Failure::new(Exit::Broken, "store check", message).repeat(this_call()));
     }
     if is_json {
         text::json(&json!({
             "protection": "guard",
             "healthy": bad.is_empty(),
             "records": records.len(),
-            "bad": bad.iter().map(|record| data(record, files)).collect::<Vec<_>>(),
+            "bad": bad.iter().map(|record| record_json(record, files)).collect::<Vec<_>>(),
             "unmarked": files.unmarked.len(),
             "temporaries": files.temporaries,
             "foreign": foreign,
         }));
         return groundhog_reports::exit(&failures);
     }
-    bad.iter().for_each(|record| text::out(&entry(record, files)));
-    text::out(&totals(&records, files));
+    bad.iter().for_each(|record| text::out(&record_text(record, files)));
+    text::out(&totals_line(&records, files));
     describe::print_leftovers(files.unmarked.len(), files.temporaries, foreign);
-    print_failures(&failures, false)
+    print_failures(&failures, is_json)
 }
 
 /// Clears one record, or every record of one peer. Without `is_confirmed`, only prints what that would cost.
 pub fn clear(files: &StoreContents, path: &Path, target: &str, is_confirmed: bool) -> Result<Exit> {
     let mut records = inspect(files);
     if let Some(peer) = Did::parse(target) {
-        let canonical = record_name(&peer_key(&peer));
-        records.retain(|record| record.peer == Some(peer) || record.record == canonical);
+        let peer_record = record_name(&peer_key(&peer));
+        // A damaged record may not name its peer, so match the file name as well.
+        records.retain(|record| record.peer == Some(peer) || record.record == peer_record);
     } else if let FileName::Record(name) = FileName::parse(target) {
         records.retain(|record| record.record == name);
     } else {
@@ -98,8 +107,9 @@ pub fn clear(files: &StoreContents, path: &Path, target: &str, is_confirmed: boo
             format!("{} has no record of {target}; see `groundhog store list`", path.display()).into()
         );
     };
-    records.iter().for_each(|record| text::out(&entry(record, files)));
-    text::out(&format!("{}\n", wrapped(if first.is_lease { LEASE_COST } else { PEER_COST }, width(), 0)));
+    records.iter().for_each(|record| text::out(&record_text(record, files)));
+    let warning = if first.is_lease { CLEAR_LEASE_WARNING } else { CLEAR_PEER_WARNING };
+    text::out(&format!("{}\n", wrapped(warning, width(), 0)));
     if !is_confirmed {
         return Err("nothing was changed; pass --yes to clear it".into());
     }
@@ -134,18 +144,21 @@ const fn effect(record: &Inspected, defect: Defect) -> &'static str {
     }
 }
 
-fn entry(record: &Inspected, files: &StoreContents) -> String {
-    let head = match record.finding {
+/// Describes a record in a few lines: a summary of its content, its peer, and its file.
+fn record_text(record: &Inspected, files: &StoreContents) -> String {
+    let summary = match record.finding {
         Ok(Content::Lease(end)) => format!("lease     sequence numbers reserved up to {end}"),
         Ok(Content::Peer(regime, highest)) => {
             format!("peer      highest {highest}, {} counter", regime_name(regime))
         }
         Ok(_) => "other".to_owned(),
         Err(defect) => {
-            format!("BAD       {}", wrapped(&format!("{defect}; {}", effect(record, defect)), width(), 10))
+            const LABEL: &str = "BAD       ";
+            let explanation = format!("{defect}; {}", effect(record, defect));
+            format!("{LABEL}{}", wrapped(&explanation, width(), LABEL.len()))
         }
     };
-    let owner = match record.peer {
+    let peer_line = match record.peer {
         Some(peer) => format!("  from    {peer}\n"),
         None if record.is_lease => String::new(),
         None => "  from    unknown: its key cannot be recovered\n".to_owned(),
@@ -153,10 +166,10 @@ fn entry(record: &Inspected, files: &StoreContents) -> String {
     let name = record.record;
     let size = files.file_bytes.get(&name).map_or("no file".to_owned(), |bytes| counted(*bytes, "byte"));
     let marker = if files.unmarked.contains(&name) { ", no marker yet" } else { "" };
-    format!("{head}\n{owner}  record  {name}  {size}{marker}\n\n")
+    format!("{summary}\n{peer_line}  record  {name}  {size}{marker}\n\n")
 }
 
-fn totals(records: &[Inspected], files: &StoreContents) -> String {
+fn totals_line(records: &[Inspected], files: &StoreContents) -> String {
     let peers = records.iter().filter(|record| !record.is_lease).count() as u64;
     let lease = if records.iter().any(|record| record.is_lease) { "a lease" } else { "no lease" };
     let bad = count(records.iter().filter(|record| record.finding.is_err()).count() as u64);
@@ -164,7 +177,7 @@ fn totals(records: &[Inspected], files: &StoreContents) -> String {
     format!("a guard's store with {} and {lease}, {bad} unusable, {bytes}\n", counted(peers, "peer record"))
 }
 
-fn data(record: &Inspected, files: &StoreContents) -> Value {
+fn record_json(record: &Inspected, files: &StoreContents) -> Value {
     let mut data = match record.finding {
         Ok(Content::Lease(end)) => json!({ "leased": end }),
         Ok(Content::Peer(regime, highest)) => json!({ "high": highest, "regime": regime_name(regime) }),

@@ -1,11 +1,15 @@
-//! `groundhog store`: inspects a store of streams or of a guard, or clears one stream or peer. Only `clear --yes` writes, and never while a node holds
-//! the lock.
+//! `groundhog store`: lists or checks the records of a real node's store, or clears one stream or peer. Only
+//! `clear --yes` writes, and never while a node holds the lock.
+//!
+//! This file detects the kind of store and handles a streams store; [`guard`] handles a guard's. Of an
+//! [`Inspected`] record, `finding` is the decoded content or the reason why it cannot be restored, and
+//! `spells` is the table and stream that the file names, if they can be recovered.
 
 mod describe;
 mod directory;
 mod guard;
 
-pub use describe::charged_to;
+pub use describe::introducer_name;
 
 use crate::runner::exit::{print_answer, print_failures};
 use crate::support::Result;
@@ -51,23 +55,32 @@ pub fn main(action: &What) -> Result<Exit> {
     | What::Check(Inspect { directory, .. })
     | What::Clear(Clear { directory, .. })) = action;
     let files = directory::contents(directory)?;
-    let names_peer = matches!(action, What::Clear(Clear { first, destination: None, .. }) if guard::has_peer(&files, first));
-    let is_guard = names_peer || is_guard_store(&files);
+    // If all records are damaged, a `clear` argument that matches a peer's file still identifies a guard.
+    let clears_guard_peer = match action {
+        What::Clear(Clear { first, destination: None, .. }) => guard::has_peer(&files, first),
+        _ => false,
+    };
+    let is_guard = clears_guard_peer || is_guard_store(&files);
     if !is_guard && is_unidentified(directory)? {
         text::err(format!("{}\n", wrapped(&guard::unidentified_note(), width(), 0)));
     }
-    match (action, is_guard) {
-        (What::List(arguments), false) => list(arguments),
-        (What::Check(arguments), false) => check(arguments),
-        (What::Clear(arguments), false) => clear(arguments),
-        (What::List(arguments), true) => Ok(guard::list(&files, arguments.json)),
-        (What::Check(arguments), true) => {
-            Ok(guard::check(&files, &directory::foreign(directory), arguments.json))
+    if is_guard {
+        match action {
+            What::List(arguments) => Ok(guard::list(&files, arguments.json)),
+            What::Check(arguments) => {
+                Ok(guard::check(&files, &directory::foreign_files(directory), arguments.json))
+            }
+            What::Clear(Clear { destination: Some(_), .. }) => {
+                Err("this is a guard's store, which has no streams; name a record or one peer".into())
+            }
+            What::Clear(arguments) => guard::clear(&files, directory, &arguments.first, arguments.yes),
         }
-        (What::Clear(Clear { destination: Some(_), .. }), true) => {
-            Err("this is a guard's store, which has no streams; name a record or one peer".into())
+    } else {
+        match action {
+            What::List(arguments) => list(arguments),
+            What::Check(arguments) => check(arguments),
+            What::Clear(arguments) => clear(arguments),
         }
-        (What::Clear(arguments), true) => guard::clear(&files, directory, &arguments.first, arguments.yes),
     }
 }
 
@@ -80,7 +93,9 @@ fn is_unidentified(directory: &Path) -> Result<bool> {
 fn list(arguments: &Inspect) -> Result<Exit> {
     let inspection = directory::inspect_streams(&arguments.directory)?;
     if arguments.json {
-        text::json(&json!({ "records": inspection.records.iter().map(describe::data).collect::<Vec<_>>() }));
+        text::json(
+            &json!({ "records": inspection.records.iter().map(describe::record_json).collect::<Vec<_>>() }),
+        );
     } else {
         text::out(&listing(inspection.records.iter(), &inspection));
     }
@@ -88,48 +103,61 @@ fn list(arguments: &Inspect) -> Result<Exit> {
 }
 
 fn check(arguments: &Inspect) -> Result<Exit> {
-    let (inspection, foreign) =
-        (directory::inspect_streams(&arguments.directory)?, directory::foreign(&arguments.directory));
-    let (records, temporaries) = (&inspection.records, inspection.temporaries);
+    let inspection = directory::inspect_streams(&arguments.directory)?;
+    let foreign = directory::foreign_files(&arguments.directory);
+    let records = &inspection.records;
+    let temporaries = inspection.temporaries;
     let bad = || records.iter().filter(|record| record.finding.is_err());
     let unmarked = records.iter().filter(|record| !record.is_marked).count();
-    let (lost, of) = (count(bad().count() as u64), count(records.len() as u64));
+    let bad_count = count(bad().count() as u64);
+    let total = count(records.len() as u64);
     let effect = if bad().any(is_unreadable) {
         "their streams refuse all traffic. An unreadable record may be intact: check its permissions and \
          the device first, because clearing a stream allows replays"
     } else {
         "their streams refuse all traffic until cleared with `groundhog store clear`"
     };
-    let saw = format!("{lost} of {of} records cannot be restored: {effect}");
-    let failure = bad().next().map(|_| Failure::new(Exit::Broken, "store check", saw).repeat(this_call()));
+    let message = format!("{bad_count} of {total} records cannot be restored: {effect}");
+    let has_bad_record = bad().next().is_some();
+    let failure =
+        has_bad_record.then(|| Failure::new(Exit::Broken, "store check", message).repeat(this_call()));
     if arguments.json {
         text::json(&json!({
-            "healthy": failure.is_none(), "records": records.len(), "bad": bad().map(describe::data).collect::<Vec<_>>(),
-            "unmarked": unmarked, "temporaries": temporaries, "foreign": foreign,
+            "healthy": failure.is_none(),
+            "records": records.len(),
+            "bad": bad().map(describe::record_json).collect::<Vec<_>>(),
+            "unmarked": unmarked,
+            "temporaries": temporaries,
+            "foreign": foreign,
         }));
         return Ok(failure.map_or(Exit::Passed, |failure| failure.exit));
     }
     text::out(&listing(bad(), &inspection));
     describe::print_leftovers(unmarked, temporaries, &foreign);
-    Ok(print_failures(failure.as_slice(), false))
+    Ok(print_failures(failure.as_slice(), arguments.json))
+}
+
+/// The table of a record, or `None` if the record cannot be restored.
+fn table_of(record: &Inspected) -> Option<Table> {
+    record.finding.as_ref().ok().map(|stored| stored.table())
 }
 
 fn is_unreadable(record: &Inspected) -> bool {
-    record.finding.as_ref().is_err_and(|why| why.id() == "unreadable")
+    record.finding.as_ref().is_err_and(|error| error.id() == "unreadable")
 }
 
 /// Describes the `shown` records, followed by the totals of the store.
 fn listing<'r>(shown: impl Iterator<Item = &'r Inspected>, inspection: &Inspection) -> String {
-    let shown: String = shown.map(|record| describe::entry(record) + "\n").collect();
+    let shown: String = shown.map(|record| describe::record_text(record) + "\n").collect();
     let records = &inspection.records;
-    let of = |table| {
-        let table_of = |record: &Inspected| record.finding.as_ref().ok().map(|stored| stored.table());
-        count(records.iter().filter(|record| table_of(record) == table).count() as u64)
-    };
-    let [senders, receivers, bad] = [Some(Table::Sender), Some(Table::Receiver), None].map(of);
+    let count_in = |table| count(records.iter().filter(|record| table_of(record) == table).count() as u64);
+    let senders = count_in(Some(Table::Sender));
+    let receivers = count_in(Some(Table::Receiver));
+    let bad = count_in(None);
     let bytes = count(records.iter().filter_map(|record| record.file_bytes).sum());
-    let all = format!("{senders} sender and {receivers} receiver streams, {bad} unrestorable, {bytes} bytes");
-    format!("{shown}{}\n", wrapped(&all, width(), 0))
+    let totals =
+        format!("{senders} sender and {receivers} receiver streams, {bad} unrestorable, {bytes} bytes");
+    format!("{shown}{}\n", wrapped(&totals, width(), 0))
 }
 
 #[derive(Args)]
@@ -151,10 +179,10 @@ pub struct Clear {
     #[arg(value_name = "DESTINATION", requires = "class")]
     destination: Option<String>,
     /// The stream's class: control, storage, e2e or application.
-    #[arg(value_name = "CLASS", requires = "table", value_parser = named::<Class>)]
+    #[arg(value_name = "CLASS", requires = "table", value_parser = parse_name::<Class>)]
     class: Option<Class>,
     /// The record's table: sender or receiver.
-    #[arg(value_name = "TABLE", value_parser = named::<Table>)]
+    #[arg(value_name = "TABLE", value_parser = parse_name::<Table>)]
     table: Option<Table>,
     /// The stream's network id. Needed only if the store's records do not determine it.
     #[arg(long, value_name = "ID", requires = "destination", hide = true)]
@@ -164,49 +192,55 @@ pub struct Clear {
     yes: bool,
 }
 
-/// Reads the name of a class or of a table.
-fn named<T: DeserializeOwned>(text: &str) -> Result<T, String> {
+/// Parses a class, a table or an account from its serialised name.
+fn parse_name<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     serde_json::from_value(text.into()).map_err(|error| error.to_string())
 }
 
-/// Clears one stream, or says what that would cost.
+/// Clears one stream and prints the consequences. Without `--yes`, it only prints them.
 fn clear(arguments: &Clear) -> Result<Exit> {
     let Clear { directory, yes, .. } = arguments;
     let records = directory::inspect_streams(directory)?.records;
-    let (name, table) = record(arguments, &records)?;
-    let Some(found) = records.iter().find(|record| record.record == name) else {
-        let what = format!("{} has no record or marker {name}", directory.display());
-        return Err(format!("{what}; see `groundhog store list`").into());
+    let (name, table) = resolve_record(arguments, &records)?;
+    let Some(target) = records.iter().find(|record| record.record == name) else {
+        let problem = format!("{} has no record or marker {name}", directory.display());
+        return Err(format!("{problem}; see `groundhog store list`").into());
     };
-    let table = table.or_else(|| found.finding.as_ref().ok().map(|stored| stored.table()));
-    text::out(&format!("{}\n{}\n", describe::entry(found), wrapped(describe::cost(table), width(), 0)));
+    let table = table.or_else(|| table_of(target));
+    text::out(&format!(
+        "{}\n{}\n",
+        describe::record_text(target),
+        wrapped(describe::consequences_of_clearing(table), width(), 0)
+    ));
     if !yes {
         return Err("nothing was changed; pass --yes to clear the stream".into());
     }
     let cleared = directory::clear_record(directory, name)?;
-    let what = match (cleared.record, cleared.marker) {
+    let removed = match (cleared.record, cleared.marker) {
         (true, true) => "the record and its marker",
         (true, false) => "the record, which had no marker",
         (false, _) => "the marker; the record was already missing",
     };
-    print_answer(&format!("\nremoved {what}\n"))
+    print_answer(&format!("\nremoved {removed}\n"))
 }
 
 /// The record that the arguments name, and its table if they specify it.
-fn record(arguments: &Clear, records: &[Inspected]) -> Result<(RecordName, Option<Table>)> {
+fn resolve_record(arguments: &Clear, records: &[Inspected]) -> Result<(RecordName, Option<Table>)> {
     let Clear { first, destination, class, table, .. } = arguments;
     let (Some(destination), Some(class), Some(table)) = (destination, *class, *table) else {
         if let (FileName::Record(name), None) = (FileName::parse(first), destination) {
             return Ok((name, None));
         }
-        let what = "expected 40 lower-case hex digits, or ORIGIN DESTINATION CLASS TABLE";
-        return Err(format!("invalid record name {first:?}: {what}").into());
+        let expected = "expected 40 lower-case hex digits, or ORIGIN DESTINATION CLASS TABLE";
+        return Err(format!("invalid record name {first:?}: {expected}").into());
     };
-    let did = |text: &String| {
-        named::<Did>(text)
+    let parse_account = |text: &String| {
+        parse_name::<Did>(text)
             .map_err(|_| format!("invalid account {text:?}: expected 0x and 40 lower-case hex digits"))
     };
-    let (origin, destination) = (did(first)?, did(destination)?);
+    let origin = parse_account(first)?;
+    let destination = parse_account(destination)?;
+    // Without `--network-id`, use the network of the stored records if they all have the same one.
     let networks = records.iter().filter_map(|record| record.spells.map(|(_, stream)| stream.network_id));
     let networks = networks.collect::<BTreeSet<NetworkId>>();
     let network_id = match (arguments.network_id, networks.first()) {

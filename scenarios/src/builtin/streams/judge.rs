@@ -1,6 +1,10 @@
-//! Judges the log of a node that uses streams.
+//! `groundhog judge streams`: runs the log of a real node through the streams engine.
+//!
+//! Each log record is parsed as a [`Line`] and applied to an engine on an in-memory disk. The engine's
+//! verdict becomes the record's [`Answer`]. The engine needs signed transactions, but a log has only names,
+//! so [`Signers`] derives a key from each name and signs on its behalf.
 
-use crate::builtin::store::charged_to;
+use crate::builtin::store::introducer_name;
 use crate::runner::judge::{Answer, Answering, Judge, Opening, hashed};
 use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
 use groundhog_engine::host::memory::MemoryMachine;
@@ -35,7 +39,8 @@ pub struct Streams {
     streams: groundhog_engine::streams::Streams,
     verifier: Verifier,
     signers: Signers,
-    me: String,
+    own_name: String,
+    /// The open connections, by the peer's name. Dropping a lease frees its slot.
     connections: BTreeMap<String, SlotLease>,
 }
 
@@ -55,7 +60,7 @@ pub enum Line {
     Reserve { destination: String, class: Class, count: NonZeroU64 },
     /// The next flush of a file fails.
     FailFlush {},
-    /// A record is damaged. The node notices this and the next two actions at its next start.
+    /// A record is damaged. As with `LoseRecord` and `Clear`, the node notices at its next start.
     Corrupt(RecordKey),
     /// A record disappears from the disk.
     LoseRecord(RecordKey),
@@ -77,7 +82,8 @@ pub struct Arriving {
     bytes: u32,
     /// When it was issued, by its origin's clock.
     stamp_ms: u64,
-    #[serde(default = "lifetime")]
+    /// Its lifetime.
+    #[serde(default = "default_ttl_ms")]
     ttl_ms: u64,
     /// The peer that delivered it, `inbox` or `self`. The default is its origin.
     via: Option<String>,
@@ -86,7 +92,7 @@ pub struct Arriving {
     link_local: bool,
 }
 
-const fn lifetime() -> u64 {
+const fn default_ttl_ms() -> u64 {
     DEFAULT_LIFETIME_MS
 }
 
@@ -96,15 +102,15 @@ pub struct RecordKey {
     origin: String,
     destination: String,
     class: Class,
-    #[serde(default = "receiver")]
+    #[serde(default = "default_table")]
     table: Table,
 }
 
-const fn receiver() -> Table {
+const fn default_table() -> Table {
     Table::Receiver
 }
 
-fn root() -> DiskPath {
+fn store_directory() -> DiskPath {
     DiskPath::new("transaction-replay")
 }
 
@@ -121,17 +127,18 @@ impl Judge for Streams {
 
     fn open(machine: &Arc<MemoryMachine>, name: &str, limits: &Limits) -> Opening<Self> {
         let machine = Arc::clone(machine);
-        let me = name.to_owned();
+        let own_name = name.to_owned();
         let mut signers = Signers::default();
         let config = limits.config(signers.signer(name).account());
         Box::pin(async move {
             let config = config?;
-            let opened = groundhog_engine::streams::Streams::open(&machine.host(), root(), config).await;
+            let opened =
+                groundhog_engine::streams::Streams::open(&machine.host(), store_directory(), config).await;
             let mut namespaces = Namespaces::default();
-            namespaces.declare(namespace()).expect("it is the only one");
+            namespaces.declare(namespace()).expect("no other namespace is declared");
             let streams = opened.map_err(|error| error.to_string())?.declaring(namespaces);
             let verifier = Verifier::new(NETWORK, CRYPTO, config.bugs);
-            Ok(Self { machine, streams, verifier, signers, me, connections: BTreeMap::new() })
+            Ok(Self { machine, streams, verifier, signers, own_name, connections: BTreeMap::new() })
         })
     }
 
@@ -143,15 +150,16 @@ impl Judge for Streams {
                 Answer::done().at_once()
             }
             Line::Admit(arriving) => {
-                self.admit(&arriving).unwrap_or_else(|why| Answer::refused(why).at_once())
+                self.admit(&arriving).unwrap_or_else(|reason| Answer::refused(reason).at_once())
             }
             Line::Taken { origin, destination, class, sequence } => {
-                let stream = self.stream(&origin, &destination, class);
+                let stream = self.stream_key(&origin, &destination, class);
                 self.taken(&stream, Sequence(sequence))
             }
             Line::Reserve { destination, class, count } => {
-                let (me, to) = (self.signers.signer(&self.me), self.signers.signer(&destination).account());
-                let reserving = self.streams.reserve(&me, to, class, count);
+                let own_signer = self.signers.signer(&self.own_name);
+                let destination = self.signers.signer(&destination).account();
+                let reserving = self.streams.reserve(&own_signer, destination, class, count);
                 Box::pin(async move {
                     match reserving.await {
                         Ok(Reservation { first, last, .. }) => {
@@ -162,20 +170,23 @@ impl Judge for Streams {
                 })
             }
             Line::FailFlush {} => {
-                self.machine.fail("flush", "", DiskErrorKind::Io);
+                let any_path = "";
+                self.machine.fail("flush", any_path, DiskErrorKind::Io);
                 Answer::done().at_once()
             }
-            Line::Corrupt(key) => self.change(&key, |mut record| {
+            Line::Corrupt(key) => self.rewrite_record(&key, |mut record| {
+                // One flipped bit makes the checksum fail.
                 if let Some(last) = record.last_mut() {
                     *last ^= 1;
                 }
                 Some(record)
             }),
-            Line::LoseRecord(key) => self.change(&key, |_| None),
+            Line::LoseRecord(key) => self.rewrite_record(&key, |_| None),
             Line::Clear(key) => {
-                let marker = marker_path(&root(), self.record(&key));
+                // Unlike a loss, clearing also removes the presence marker.
+                let marker = marker_path(&store_directory(), self.record_file_name(&key));
                 self.machine.put(&marker, None);
-                self.change(&key, |_| None)
+                self.rewrite_record(&key, |_| None)
             }
         }
     }
@@ -198,10 +209,12 @@ impl Streams {
         let is_link_local = arriving.link_local && arriving.class == Class::Application;
         let namespace = is_link_local.then(namespace);
         let prefix = namespace.as_ref().map(Namespace::prefix);
-        let payload = self.signers.sends(arriving, prefix)?;
+        let payload = self.signers.sign_payload(arriving, prefix)?;
         let verified = self.verifier.verify(payload, now).map_err(|error| error.id())?;
+        // Only the logged digest may distinguish a replay from a fork, so it replaces the computed one.
         let verified = verified.with_recorded_digest(hashed(&arriving.digest));
-        // A connected peer may be called `Inbox` or `Self`.
+        // Keywords ignore case, unless that would hide a connected peer with a name such as `Inbox` or
+        // `Self`.
         let is_keyword = |via: &str, keyword: &str| {
             via == keyword || (via.eq_ignore_ascii_case(keyword) && !self.connections.contains_key(via))
         };
@@ -213,58 +226,59 @@ impl Streams {
                 (Introducer::Slot(lease.slot()), Some(&**lease.link()))
             }
         };
-        let witness = &self.signers.signer(&self.me);
+        // The witness signs the evidence if the transaction is a fork.
+        let witness = &self.signers.signer(&self.own_name);
         let admitting = self.streams.admit(&verified, Arrival { introducer, link, witness });
-        Ok(Box::pin(async move { admitted(admitting.await) }))
+        Ok(Box::pin(async move { admission_answer(admitting.await) }))
     }
 
-    /// The log omits the mail's digest, so it is read from the stored record.
-    fn taken(&self, stream: &StreamKey, sequence: Sequence) -> Answering {
+    /// Reads the digest of mail in custody from the stream's stored record.
+    fn digest_in_custody(&self, stream: &StreamKey, sequence: Sequence) -> Option<[u8; 32]> {
         let name = record_name(&storage_key(Table::Receiver, stream));
-        let frame =
-            self.machine.content(&record_path(&root(), name)).and_then(|file| frame::decode(&file).ok());
-        let held = frame.and_then(|frame| match decode(&frame.record.value) {
-            Ok(Stored::Receiver { custody, .. }) => {
-                custody.iter().find(|mail| mail.sequence == sequence).copied()
-            }
-            _ => None,
-        });
-        let digest = held.map(|mail| mail.digest).unwrap_or_default();
+        let file = self.machine.content(&record_path(&store_directory(), name))?;
+        let frame = frame::decode(&file).ok()?;
+        let Ok(Stored::Receiver { custody, .. }) = decode(&frame.record.value) else { return None };
+        custody.iter().find(|mail| mail.sequence == sequence).map(|mail| mail.digest)
+    }
+
+    /// Reports to the engine that the application has taken mail. The engine needs its digest, which the log
+    /// omits.
+    fn taken(&self, stream: &StreamKey, sequence: Sequence) -> Answering {
+        let digest = self.digest_in_custody(stream, sequence).unwrap_or_default();
         let taking = self.streams.taken(stream, sequence, &digest);
         Box::pin(async move {
             taking.await.map_or_else(|error| Answer::refused(error.id()), |()| Answer::new("taken"))
         })
     }
 
-    fn stream(&mut self, origin: &str, destination: &str, class: Class) -> StreamKey {
+    fn stream_key(&mut self, origin: &str, destination: &str, class: Class) -> StreamKey {
         let [origin, destination] = [origin, destination].map(|name| self.signers.signer(name).account());
         StreamKey { network_id: NETWORK, origin, destination, class }
     }
 
-    fn record(&mut self, key: &RecordKey) -> RecordName {
-        let stream = self.stream(&key.origin, &key.destination, key.class);
+    fn record_file_name(&mut self, key: &RecordKey) -> RecordName {
+        let stream = self.stream_key(&key.origin, &key.destination, key.class);
         record_name(&storage_key(key.table, &stream))
     }
 
-    /// Replaces or deletes a stored record.
-    fn change(&mut self, key: &RecordKey, how: fn(Vec<u8>) -> Option<Vec<u8>>) -> Answering {
-        let path = record_path(&root(), self.record(key));
+    /// Replaces a record's file with the result of `rewrite`, or deletes it if that is `None`.
+    fn rewrite_record(&mut self, key: &RecordKey, rewrite: fn(Vec<u8>) -> Option<Vec<u8>>) -> Answering {
+        let path = record_path(&store_directory(), self.record_file_name(key));
         let Some(record) = self.machine.content(&path) else { return Answer::refused("no-record").at_once() };
-        self.machine.put(&path, how(record.to_vec()).map(Into::into));
+        self.machine.put(&path, rewrite(record.to_vec()).map(Into::into));
         Answer::done().at_once()
     }
 }
 
-fn admitted(result: Result<VerdictKind, AdmitError>) -> Answer {
-    let verdict = |id, dispatches: bool| Answer::new(id).with("dispatch", dispatches);
+fn admission_answer(result: Result<VerdictKind, AdmitError>) -> Answer {
     match result {
-        Ok(kind) => verdict(kind.id(), true),
+        Ok(kind) => Answer::new(kind.id()).with("dispatch", true),
         Err(error @ (AdmitError::Replay { .. } | AdmitError::Fork { .. } | AdmitError::Stale { .. })) => {
-            verdict(error.id(), false)
+            Answer::new(error.id()).with("dispatch", false)
         }
         Err(AdmitError::Refused(Refusal::StreamCapacityExceeded { introducer, limit, .. })) => {
             let refused = Answer::refused("stream-capacity-exceeded").with("limit", limit.id());
-            refused.with("introducer", charged_to(introducer))
+            refused.with("introducer", introducer_name(introducer))
         }
         Err(error) => Answer::refused(error.id()),
     }
@@ -302,16 +316,17 @@ impl Limits {
         if let Some(capacity_bytes) = self.store_budget_bytes {
             config.storage = Storage::Authoritative { capacity_bytes };
         }
-        let seed = LaneQuota::DEFAULT;
+        let default_quota = LaneQuota::DEFAULT;
         let quota = LaneQuota {
-            messages_per_s: self.quota_messages_per_s.unwrap_or(seed.messages_per_s),
-            message_burst: self.quota_message_burst.unwrap_or(seed.message_burst),
-            bytes_per_s: self.quota_bytes_per_s.unwrap_or(seed.bytes_per_s),
-            byte_burst: self.quota_byte_burst.unwrap_or(seed.byte_burst),
-            records: self.quota_records.unwrap_or(seed.records),
+            messages_per_s: self.quota_messages_per_s.unwrap_or(default_quota.messages_per_s),
+            message_burst: self.quota_message_burst.unwrap_or(default_quota.message_burst),
+            bytes_per_s: self.quota_bytes_per_s.unwrap_or(default_quota.bytes_per_s),
+            byte_burst: self.quota_byte_burst.unwrap_or(default_quota.byte_burst),
+            records: self.quota_records.unwrap_or(default_quota.records),
         };
         config.quota = match self.quota_messages_per_s {
             Some(0) => None,
+            // All four lanes get the same quota.
             _ => Some(QuotaConfig::new([quota; 4]).map_err(|error| error.to_string())?),
         };
         let defaults = self.successors.map_or(config.slots, SlotLimits::for_successors);
@@ -333,20 +348,23 @@ const CRYPTO: Crypto = Crypto::KeyedHash;
 
 /// A signer for each name that has appeared in the log.
 #[derive(Default)]
-struct Signers(BTreeMap<String, Arc<Signer>>);
+struct Signers {
+    by_name: BTreeMap<String, Arc<Signer>>,
+}
 
 impl Signers {
-    /// The signer of this name.
+    /// The signer of this name, which is created on first use.
     fn signer(&mut self, name: &str) -> Arc<Signer> {
-        if let Some(signer) = self.0.get(name) {
+        if let Some(signer) = self.by_name.get(name) {
             return Arc::clone(signer);
         }
-        let key = |what: &str| KeyPair::from_seed(&hashed(&format!("{what} {name}")));
-        let (account, delegated) = (key("account"), key("delegated"));
-        let always = (WallMs(0), WallMs(u64::MAX));
-        let delegation = Delegation::sign(&account, *delegated.public(), always, NETWORK, CRYPTO);
+        let key = |role: &str| KeyPair::from_seed(&hashed(&format!("{role} {name}")));
+        let account = key("account");
+        let delegated = key("delegated");
+        let always_valid = (WallMs(0), WallMs(u64::MAX));
+        let delegation = Delegation::sign(&account, *delegated.public(), always_valid, NETWORK, CRYPTO);
         let signer = Arc::new(Signer::new(delegated, delegation));
-        self.0.insert(name.to_owned(), Arc::clone(&signer));
+        self.by_name.insert(name.to_owned(), Arc::clone(&signer));
         signer
     }
 
@@ -354,11 +372,13 @@ impl Signers {
     ///
     /// # Errors
     /// Returns the reason, in kebab case, if the transaction cannot be signed.
-    fn sends(&mut self, arriving: &Arriving, prefix: Option<&[u8]>) -> Result<Payload, &'static str> {
+    fn sign_payload(&mut self, arriving: &Arriving, prefix: Option<&[u8]>) -> Result<Payload, &'static str> {
         let from = self.signer(&arriving.origin);
         let kind = [MessageKind::plain(arriving.class) as u8];
         let mut data = prefix.unwrap_or(&kind).to_vec();
-        data.resize(data.len().max((arriving.bytes as usize).min(DATA_MAX_BYTES + 1)), 0);
+        // Pad to the logged length. One byte over the limit is enough to be refused, so allocate no more.
+        let padded_length = (arriving.bytes as usize).min(DATA_MAX_BYTES + 1);
+        data.resize(data.len().max(padded_length), 0);
         let draft = Draft {
             destination: self.signer(&arriving.destination).account(),
             id: TransactionId(hashed(&arriving.digest)),

@@ -1,4 +1,7 @@
 //! Captions for the events of streams in a sequence diagram.
+//!
+//! An event is either reported by the engine, or observed by the simulator around it. A *transition* is the
+//! engine's decision on one admission or reservation; `staged` is the commit batch that will make it durable.
 
 use groundhog_engine::streams::events::{Decision, EngineEvent};
 use groundhog_reports::Mark;
@@ -8,36 +11,42 @@ use groundhog_sim::streams::event::transaction::{Answer, Transaction};
 use groundhog_sim::streams::event::{Event, Observed, Report};
 use groundhog_sim::units::NodeId;
 
-pub fn describe(line: &Line<'_>, _: &mut SequenceNumbers) -> Option<Caption> {
+/// The copy number of an original message, as opposed to a duplicate or a replay.
+const ORIGINAL: u32 = 0;
+
+/// The caption of an event, or `None` to omit the event from the diagram.
+pub fn caption(line: &Line<'_>, _: &mut SequenceNumbers) -> Option<Caption> {
     match Event::read(line.event) {
-        Some(Event::Engine { node, event: Report::Own(event), .. }) => of_engine(line, node, &event),
-        Some(Event::Seen(event)) => of_node(line, &event),
+        Some(Event::Engine { node, event: Report::Own(event), .. }) => engine_caption(line, node, &event),
+        Some(Event::Seen(event)) => observed_caption(line, &event),
         _ => Some(Caption::verbatim(line, Mark::Plain)),
     }
 }
 
-fn of_engine(line: &Line<'_>, node: NodeId, event: &EngineEvent) -> Option<Caption> {
+fn engine_caption(line: &Line<'_>, node: NodeId, event: &EngineEvent) -> Option<Caption> {
     use EngineEvent::{CustodyStall, LimitMet, LinkLocal, Quota, Retired, Transition, Unrestorable};
     Some(match *event {
         Transition { decision: Decision::Verdict { verdict, sequence, .. }, staged, record, .. } => {
             let batch = staged.map_or_else(String::new, |batch| format!(", batch {}", batch.0));
-            let message = Message::new(line, Some(sequence.0), 0);
+            let message = Message::new(line, Some(sequence.0), ORIGINAL);
             Caption::of_message(node, message, "", &format!(": {}{batch}", verdict.id()))
-                .with_record(record, record_of(line, "receiver"))
+                .with_record(record, record_label(line, "receiver"))
         }
         Transition { decision: Decision::Reserved { lease, .. }, staged, record, .. } => {
-            Caption::new(line, Mark::Plain, format!("reserves up to #{lease} in batch {}", staged?.0))
-                .with_record(record, record_of(line, "sender"))
+            // A reservation inside the current lease writes nothing, and is omitted.
+            let batch = staged?;
+            Caption::new(line, Mark::Plain, format!("reserves up to #{lease} in batch {}", batch.0))
+                .with_record(record, record_label(line, "sender"))
         }
-        // A refused charge appears as the message's refusal.
+        // Show only successful quota charges. A refused one appears as the message's refusal.
         Quota { charge, .. } if charge.refused.is_none() => {
             Caption::new(line, Mark::Plain, format!("charges {} B to the origin's quota", charge.data_bytes))
         }
         Unrestorable { .. } => Caption::new(line, Mark::Wrong, line.description().to_owned()),
         LimitMet { .. } => Caption::verbatim(line, Mark::Wrong),
         LinkLocal { decision: Decision::Verdict { verdict, sequence, .. }, .. } => {
-            let after = format!(": {}, by the connection's window in memory", verdict.id());
-            Caption::of_message(node, Message::new(line, Some(sequence.0), 0), "", &after)
+            let suffix = format!(": {}, by the connection's window in memory", verdict.id());
+            Caption::of_message(node, Message::new(line, Some(sequence.0), ORIGINAL), "", &suffix)
         }
         Retired { .. } | CustodyStall { .. } | LinkLocal { .. } => Caption::verbatim(line, Mark::Plain),
         _ => return None,
@@ -45,23 +54,26 @@ fn of_engine(line: &Line<'_>, node: NodeId, event: &EngineEvent) -> Option<Capti
 }
 
 /// Names a stream's record, such as `receiver record of n0->n1/control`.
-fn record_of(line: &Line<'_>, side: &str) -> String {
+fn record_label(line: &Line<'_>, table: &str) -> String {
     match line.subjects.first() {
         Some(stream) => {
-            format!("{side} record of n{}->n{}/{}", stream.origin.0, stream.destination.0, line.lane(stream))
+            format!("{table} record of n{}->n{}/{}", stream.origin.0, stream.destination.0, line.lane(stream))
         }
-        None => format!("{side} record of a stream with an account that no node has"),
+        None => format!("{table} record of a stream with an account that no node has"),
     }
 }
 
-fn of_node(line: &Line<'_>, event: &Observed) -> Option<Caption> {
+fn observed_caption(line: &Line<'_>, event: &Observed) -> Option<Caption> {
     let message_of = |transaction: Transaction, copy| Message::new(line, Some(transaction.sequence.0), copy);
     Some(match *event {
-        Observed::Exposed { message, node, transaction, .. } => {
-            Caption::of_message(node, message_of(transaction, 0), "signs ", &format!(" (message {message})"))
-        }
+        Observed::Exposed { message, node, transaction, .. } => Caption::of_message(
+            node,
+            message_of(transaction, ORIGINAL),
+            "signs ",
+            &format!(" (message {message})"),
+        ),
         Observed::Dispatched { node, transaction, .. } => {
-            Caption::of_message(node, message_of(transaction, 0), "dispatches ", "")
+            Caption::of_message(node, message_of(transaction, ORIGINAL), "dispatches ", "")
         }
         Observed::Answered { node, transaction, passage, answer, .. } => {
             let answer = match answer {
@@ -97,12 +109,13 @@ mod tests {
         let diagram = diagram(plan, until, Default::default());
         let (outcome, diagram) =
             gather_with_logs(plan, &RunSettings::default(), diagram, |diagram, line| {
-                diagram.take(line, true)
+                let matches_filter = true;
+                diagram.take(line, matches_filter)
             })?;
         Ok(picture(&diagram.story(&outcome, width), width))
     }
 
-    fn of_plan(plan: &Plan, width: usize) -> Result<String, RunError> {
+    fn render_to_first_violation(plan: &Plan, width: usize) -> Result<String, RunError> {
         render(plan, Until::Broken, width)
     }
 
@@ -118,37 +131,39 @@ mod tests {
     fn a_diagram_ends_with_the_violation_and_fits_a_page() {
         let plan = plan(&["early-release"]);
         for width in [40, 80, 120] {
-            let picture = of_plan(&plan, width).expect("the plan runs");
+            let picture = render_to_first_violation(&plan, width).expect("the plan runs");
             let lines: Vec<&str> = picture.lines().collect();
+            // A violation's line starts with `!!!`. Only prose may follow the last one, no rows of the
+            // diagram.
             let violation_line =
                 lines.iter().rposition(|line| line.starts_with("!!! ")).expect("an invariant is broken");
-            let after: Vec<&&str> =
+            let footer: Vec<&&str> =
                 lines[violation_line + 1..].iter().filter(|line| !line.is_empty()).collect();
             assert!(
-                after.iter().all(|line| line.starts_with(|letter: char| letter.is_alphanumeric())),
+                footer.iter().all(|line| line.starts_with(|letter: char| letter.is_alphanumeric())),
                 "{picture}"
             );
             assert!(lines.len() <= 100, "{picture}");
             assert!(lines.iter().all(|line| line.chars().count() <= width), "{picture}");
             assert!(picture.contains("!!! commit/release:") && picture.contains("reserves "), "{picture}");
-            assert_eq!(picture, of_plan(&plan, width).expect("the plan runs"));
+            assert_eq!(picture, render_to_first_violation(&plan, width).expect("the plan runs"));
         }
     }
 
     #[test]
     fn a_diagram_for_one_invariant_continues_past_other_violations() {
         let plan = plan(&["early-release"]);
-        let first = of_plan(&plan, 80).expect("the plan runs");
+        let first = render_to_first_violation(&plan, 80).expect("the plan runs");
         let later = render(&plan, Until::Invariant("streams/lease".to_owned()), 80).expect("the plan runs");
         assert!(!first.contains("streams/lease"), "{first}");
-        let broken: Vec<&str> =
+        let violations: Vec<&str> =
             later.lines().filter(|line| line.starts_with("!!! ") && line.contains(": ")).collect();
-        assert!(broken.last().is_some_and(|last| last.starts_with("!!! streams/lease:")), "{later}");
+        assert!(violations.last().is_some_and(|last| last.starts_with("!!! streams/lease:")), "{later}");
     }
 
     #[test]
     fn a_passing_run_is_drawn_to_its_end() {
-        let picture = of_plan(&plan(&[]), 80).expect("the plan runs");
+        let picture = render_to_first_violation(&plan(&[]), 80).expect("the plan runs");
         assert!(!picture.contains("!!! s") && !picture.contains("after this point"), "{picture}");
         assert!(picture.contains("all faults have ended"), "{picture}");
     }

@@ -1,4 +1,6 @@
-//! A [`Program`] that does the same work as the tasks in `scenarios/benchmarks/peers`, to compare with other simulators.
+//! The workload of `groundhog bench world --tasks`: each node of a ring sends datagrams to the next.
+//!
+//! It does the same work as the tasks in `scenarios/benchmarks/peers`, to compare with other simulators.
 
 use bytes::Bytes;
 use groundhog_sim::plan::LinkPlan;
@@ -19,7 +21,7 @@ const JITTER_US: u64 = 9_000;
 /// On each node, one task sends a datagram to the next node at every interval, and another task receives.
 struct Datagrams {
     nodes: u16,
-    per_node: u32,
+    datagrams_per_node: u32,
     received: Arc<AtomicU64>,
 }
 
@@ -27,16 +29,17 @@ impl Program for Datagrams {
     const ID: &'static str = "datagrams";
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
-        let next = NodeId((peer.id().0 + 1) % self.nodes);
-        let per_node = self.per_node;
+        let next_node = NodeId((peer.id().0 + 1) % self.nodes);
+        let datagrams_per_node = self.datagrams_per_node;
         let received = Arc::clone(&self.received);
         Box::pin(async move {
             peer.ready();
             let sender = peer.clone();
             peer.start("sender", async move {
-                for _ in 0..per_node {
+                for _ in 0..datagrams_per_node {
                     sender.host().sleep(Duration::from_micros(INTERVAL_US)).await;
-                    sender.tell(next, Bytes::copy_from_slice(&PAYLOAD));
+                    // `tell` sends a datagram outside the workload, and `next_told` receives one.
+                    sender.tell(next_node, Bytes::copy_from_slice(&PAYLOAD));
                 }
             });
             loop {
@@ -48,10 +51,14 @@ impl Program for Datagrams {
 }
 
 /// A fault-free plan on a ring. Its runs add the number of datagrams that arrive to `received`.
-pub fn plan(nodes: u16, per_node: u32, received: &Arc<AtomicU64>) -> Plan {
-    let protection = protected(Datagrams { nodes, per_node, received: Arc::clone(received) });
-    let base = benchmark_plans::messages(nodes, per_node, INTERVAL_US);
-    let is_on_ring = |link: &&LinkPlan| [1, nodes - 1].contains(&(link.b.0 - link.a.0));
+pub fn plan(nodes: u16, datagrams_per_node: u32, received: &Arc<AtomicU64>) -> Plan {
+    let protection = protected(Datagrams { nodes, datagrams_per_node, received: Arc::clone(received) });
+    let base = benchmark_plans::messages(nodes, datagrams_per_node, INTERVAL_US);
+    // Keep the links between consecutive nodes, and the one from the first node to the last.
+    let is_on_ring = |link: &&LinkPlan| {
+        let distance = link.b.0 - link.a.0;
+        distance == 1 || distance == nodes - 1
+    };
     let links = base.links.iter().filter(is_on_ring).map(|link| LinkPlan {
         latency_us: LATENCY_US,
         jitter_us: JITTER_US,
@@ -70,10 +77,14 @@ mod tests {
 
     #[test]
     fn every_datagram_is_recorded_and_received() {
+        const NODES: u16 = 10;
+        const PER_NODE: u32 = 20;
+        let sent = u64::from(NODES) * u64::from(PER_NODE);
         let received = Arc::default();
-        let outcome = run(&plan(10, 20, &received), RunOptions::default()).unwrap();
+        let outcome = run(&plan(NODES, PER_NODE, &received), RunOptions::default()).unwrap();
         assert!(outcome.held(), "{:?}", outcome.violations);
-        assert_eq!(received.load(Ordering::Relaxed), 200);
-        assert!(outcome.events >= 2 * 200, "{}", outcome.events);
+        assert_eq!(received.load(Ordering::Relaxed), sent);
+        // Each datagram has one event for its departure and one for its arrival.
+        assert!(outcome.events >= 2 * sent, "{}", outcome.events);
     }
 }

@@ -7,8 +7,8 @@ pub mod world;
 
 use std::time::Duration;
 
-/// The rate of `things` per second, rounded down.
-fn per_second(things: u64, time: Duration) -> u64 {
-    let rate = u128::from(things) * 1_000_000_000 / time.as_nanos().max(1);
+/// The rate per second of `count` events in `elapsed`, rounded down.
+fn per_second(count: u64, elapsed: Duration) -> u64 {
+    let rate = u128::from(count) * 1_000_000_000 / elapsed.as_nanos().max(1);
     u64::try_from(rate).unwrap_or(u64::MAX)
 }

@@ -2,7 +2,7 @@
 //!
 //! Each sample is the difference between two runs, one with twice the admissions, so setup costs cancel out.
 
-use super::world::timed;
+use super::world::timed_run;
 use crate::runner::exit::{exit_on_interrupt, print_failures};
 use crate::support::Result;
 use crate::support::invocation::this_call;
@@ -20,6 +20,7 @@ use serde::Serialize;
 use serde_json::json;
 use std::time::Duration;
 
+/// The benchmark fails if an admission with many streams costs more than this, relative to one with few.
 const MAX_RATIO_PER_MILLE: u64 = 1_200;
 
 /// Streams that the timed admissions are spread over.
@@ -28,6 +29,7 @@ const ACTIVE_STREAMS: u32 = 16;
 /// Simulated time for opening the retained streams.
 const SETUP_US: u64 = 2_000_000;
 
+/// The node that retains the streams and admits the timed messages.
 const RECEIVER: u64 = 1;
 
 /// Compare the CPU time of a simulated admission with few and with many retained streams. Fails above a ratio of 1.2.
@@ -59,58 +61,62 @@ struct AdmissionCost {
 
 /// Runs the benchmark.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    let costs = match exit_on_interrupt(&this_call(), || arguments.medians())? {
+    let costs = match exit_on_interrupt(&this_call(), || arguments.median_costs())? {
         Ok(costs) => costs,
         Err(failure) => return Ok(print_failures(&[failure.repeat(this_call())], arguments.json)),
     };
-    let ratio = costs[1].ns_per_admission * 1_000 / costs[0].ns_per_admission.max(1);
-    let result = format!("ratio {:.3}, limit {}", ratio as f64 / 1e3, MAX_RATIO_PER_MILLE as f64 / 1e3);
+    let [with_few, with_many] = costs;
+    let ratio_per_mille = with_many.ns_per_admission * 1_000 / with_few.ns_per_admission.max(1);
+    let summary =
+        format!("ratio {:.3}, limit {}", ratio_per_mille as f64 / 1e3, MAX_RATIO_PER_MILLE as f64 / 1e3);
     if arguments.json {
         text::json(
-            &json!({ "rows": costs, "ratio_per_mille": ratio, "ratio_at_most_per_mille": MAX_RATIO_PER_MILLE }),
+            &json!({ "rows": costs, "ratio_per_mille": ratio_per_mille, "ratio_at_most_per_mille": MAX_RATIO_PER_MILLE }),
         );
     } else {
         let rows = costs.map(|cost| {
             vec![count(cost.retained.into()), count(cost.admissions), duration(cost.ns_per_admission)]
         });
         let table = table(&["retained streams", "admissions", "CPU time each"], &rows, text::width());
-        text::out(&format!("{table}\n  {result}\n"));
+        text::out(&format!("{table}\n  {summary}\n"));
     }
-    if ratio <= MAX_RATIO_PER_MILLE {
+    if ratio_per_mille <= MAX_RATIO_PER_MILLE {
         return Ok(Exit::Passed);
     }
     Ok(print_failures(
-        &[Failure::new(Exit::Slow, "bench retained", result).repeat(this_call())],
+        &[Failure::new(Exit::Slow, "bench retained", summary).repeat(this_call())],
         arguments.json,
     ))
 }
 
 impl Arguments {
-    fn medians(&self) -> Result<[AdmissionCost; 2], Box<Failure>> {
-        let mut samples = [Vec::new(), Vec::new()];
+    /// The median cost with `--few` and with `--many` retained streams, in that order.
+    fn median_costs(&self) -> Result<[AdmissionCost; 2], Box<Failure>> {
+        let mut with_few = Vec::new();
+        let mut with_many = Vec::new();
         // Alternate, so that other load on the machine affects both sizes alike.
         for _ in 0..self.repeat {
-            samples[0].push(self.sample(self.few)?);
-            samples[1].push(self.sample(self.many)?);
+            with_few.push(self.sample(self.few)?);
+            with_many.push(self.sample(self.many)?);
         }
-        Ok(samples.map(|mut samples| {
+        Ok([with_few, with_many].map(|mut samples| {
             samples.sort_by_key(|cost| cost.ns_per_admission);
             samples[samples.len() / 2]
         }))
     }
 
     fn sample(&self, retained: u32) -> Result<AdmissionCost, Box<Failure>> {
-        let (fewer, shorter) = measure(retained, self.admissions)?;
-        let (more, longer) = measure(retained, 2 * self.admissions)?;
-        let admissions = more - fewer;
-        let extra_ns = u64::try_from(longer.saturating_sub(shorter).as_nanos()).unwrap_or(u64::MAX);
+        let (short_admissions, short_time) = measure(retained, self.admissions)?;
+        let (long_admissions, long_time) = measure(retained, 2 * self.admissions)?;
+        let admissions = long_admissions - short_admissions;
+        let extra_ns = u64::try_from(long_time.saturating_sub(short_time).as_nanos()).unwrap_or(u64::MAX);
         Ok(AdmissionCost { retained, admissions, ns_per_admission: extra_ns / admissions.max(1) })
     }
 }
 
 /// The number of delivered messages and the CPU time of one run, without invariants or a fingerprint.
 fn measure(retained: u32, admissions: u32) -> Result<(u64, Duration), Box<Failure>> {
-    let (outcome, time) = timed(&plan(retained, admissions), |plan, options| {
+    let (outcome, time) = timed_run(&plan(retained, admissions), |plan, options| {
         let ledger = LedgerOptions {
             invariants: InvariantSelection::None,
             unhashed: true,
@@ -120,8 +126,8 @@ fn measure(retained: u32, admissions: u32) -> Result<(u64, Duration), Box<Failur
     })?;
     let opened = outcome.counted("attackers", "streams opened");
     if opened != u64::from(retained) {
-        let saw = format!("only {opened} of {retained} streams were retained");
-        return Err(Box::new(Failure::new(Exit::Broken, "bench retained", saw)));
+        let message = format!("only {opened} of {retained} streams were retained");
+        return Err(Box::new(Failure::new(Exit::Broken, "bench retained", message)));
     }
     Ok((outcome.dispatched, time))
 }
@@ -133,15 +139,18 @@ fn plan(retained: u32, admissions: u32) -> Plan {
         admissions / ACTIVE_STREAMS,
         Crypto::KeyedHash,
     );
+    // Keep the messages to the receiver, and delay them until the flood is over. Id 0 is left for the flood.
     plan.actions.retain(|action| action.act.number("to") == RECEIVER);
     for (action, id) in plan.actions.iter_mut().zip(1..) {
         action.id = ActionId(id);
         action.at_us += SETUP_US;
     }
-    let act = Entry::of(&json!({
+    // Each message of the flood comes from a new account, and so opens a stream.
+    let flood = Entry::of(&json!({
         "do": "flood", "to": RECEIVER, "class": "storage", "keys": 0, "count": retained, "every_us": 100, "bytes": 64,
     }));
-    plan.actions.insert(0, Action { id: ActionId(0), at_us: 100_000, node: NodeId(0), act });
+    plan.actions.insert(0, Action { id: ActionId(0), at_us: 100_000, node: NodeId(0), act: flood });
+    // Let the flooder's single slot hold all of the streams.
     let slots = SlotLimits { slots: 64, floor: 16_384, pool: 0, inbox: 0, self_share: 0 };
     plan.config.change(|config: &mut Config| config.slots = Some(slots));
     plan.quiesce_us += SETUP_US;

@@ -1,4 +1,5 @@
-//! `groundhog bench world`: measures the simulator's speed on one core. Every run must pass and deliver all messages.
+//! `groundhog bench world`: measures the simulator's speed on one core. Every run must pass and deliver all
+//! messages.
 
 use super::{datagrams, per_second};
 use crate::compat;
@@ -23,7 +24,7 @@ const NETWORK_NODES: [u16; 3] = [10, 100, 1_000];
 /// The outgoing streams of each node in the admission benchmark, and the minimum number of messages per
 /// stream. The minimum keeps the cost of opening streams from dominating the measurement.
 const STREAMS_PER_NODE: u32 = 16;
-const FEWEST_PER_STREAM: u32 = 32;
+const MIN_MESSAGES_PER_STREAM: u32 = 32;
 
 /// Time between two messages of a node, in the densest run and in the sparse one that is compared to real time.
 const DENSE_EVERY_US: u64 = 100;
@@ -51,101 +52,109 @@ pub struct Arguments {
     json: bool,
 }
 
+/// One row of the output.
 #[derive(Serialize)]
-struct Figure {
+struct Measurement {
+    /// The quantity and its unit.
     what: &'static str,
     nodes: u16,
+    /// The measured value.
     reached: u64,
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { repeat, messages, tasks, json } = arguments;
     let tasks_flag = if *tasks { " --tasks" } else { "" };
-    let repeat = format!("bench world --repeat {repeat} --messages {messages}{tasks_flag}");
-    let repeat = command(repeat.split(' '));
-    let measure = || if *tasks { arguments.between_tasks() } else { arguments.figures() };
-    let figures = match exit_on_interrupt(&repeat, measure)? {
-        Ok(figures) => figures,
-        Err(failure) => return Ok(print_failures(&[failure.repeat(repeat)], *json)),
+    let command_line = format!("bench world --repeat {repeat} --messages {messages}{tasks_flag}");
+    let repeat_command = command(command_line.split(' '));
+    let measure =
+        || if *tasks { arguments.measure_datagrams() } else { arguments.measure_network_and_admissions() };
+    let measurements = match exit_on_interrupt(&repeat_command, measure)? {
+        Ok(measurements) => measurements,
+        Err(failure) => return Ok(print_failures(&[failure.repeat(repeat_command)], *json)),
     };
     if *json {
-        let rows = serde_json::json!(figures);
+        let rows = serde_json::json!(measurements);
+        // The rows of the default mode keep their deprecated `goal` field.
         text::json(&if *tasks { rows } else { compat::with_bench_goals(rows) });
         return Ok(Exit::Passed);
     }
-    let row = |Figure { what, nodes, reached }: &Figure| {
+    let row = |Measurement { what, nodes, reached }: &Measurement| {
         vec![(*what).to_owned(), count((*nodes).into()), count(*reached)]
     };
-    let rows: Vec<_> = figures.iter().map(row).collect();
+    let rows: Vec<_> = measurements.iter().map(row).collect();
     let table = table(&["what", "nodes", "measured"], &rows, text::width());
     print_answer(&format!("Simulator speed on one core of this machine\n\n{table}"))
 }
 
 /// A way to run a plan.
-type Run = fn(&Plan, RunOptions) -> Result<Outcome, RunError>;
+type RunFunction = fn(&Plan, RunOptions) -> Result<Outcome, RunError>;
 
 impl Arguments {
-    fn figures(&self) -> Result<Vec<Figure>, Box<Failure>> {
-        let mut figures = Vec::new();
+    fn measure_network_and_admissions(&self) -> Result<Vec<Measurement>, Box<Failure>> {
+        let mut measurements = Vec::new();
         for nodes in NETWORK_NODES {
-            let (sent, time) = self.network_alone(nodes, DENSE_EVERY_US)?;
+            let (sent, time) = self.time_network(nodes, DENSE_EVERY_US)?;
             let what = "messages/s, the network alone";
-            figures.push(Figure { what, nodes, reached: per_second(sent, time) });
+            measurements.push(Measurement { what, nodes, reached: per_second(sent, time) });
         }
         for nodes in NETWORK_NODES {
-            let (sent, time) = self.network_alone(nodes, SPARSE_EVERY_US)?;
+            let (sent, time) = self.time_network(nodes, SPARSE_EVERY_US)?;
             // Exclude the idle end of the run, which would inflate the ratio.
             let simulated_s = sent / u64::from(nodes) * SPARSE_EVERY_US / 1_000_000;
             let what = "simulated over real time";
-            figures.push(Figure { what, nodes, reached: per_second(simulated_s, time) });
+            measurements.push(Measurement { what, nodes, reached: per_second(simulated_s, time) });
         }
         for nodes in [10, 1_000] {
             let streams = u32::from(nodes) * STREAMS_PER_NODE;
-            let per_stream = (self.messages / 10 / streams).max(FEWEST_PER_STREAM);
+            let per_stream = (self.messages / 10 / streams).max(MIN_MESSAGES_PER_STREAM);
             let plan = benchmark_plans::admissions(nodes, per_stream, Crypto::KeyedHash);
-            let (outcome, time) = self.fastest(&plan, run)?;
+            let (outcome, time) = self.fastest_run(&plan, run)?;
             let reached = per_second(outcome.dispatched, time);
-            figures.push(Figure { what: "durable admissions/s", nodes, reached });
+            measurements.push(Measurement { what: "durable admissions/s", nodes, reached });
         }
-        Ok(figures)
+        Ok(measurements)
     }
 
-    fn between_tasks(&self) -> Result<Vec<Figure>, Box<Failure>> {
-        let mut figures = Vec::new();
+    fn measure_datagrams(&self) -> Result<Vec<Measurement>, Box<Failure>> {
+        let mut measurements = Vec::new();
         for nodes in NETWORK_NODES {
             let per_node = self.messages / u32::from(nodes);
             let sent = u64::from(per_node) * u64::from(nodes);
             let received = Arc::default();
-            let (_, time) = self.fastest(&datagrams::plan(nodes, per_node, &received), run)?;
+            let (_, time) = self.fastest_run(&datagrams::plan(nodes, per_node, &received), run)?;
+            // The counter is the sum over all repeats.
             let received = received.load(Ordering::Relaxed) / u64::from(self.repeat);
             if received != sent {
-                let saw = format!("{received} of {sent} messages arrived");
-                return Err(Box::new(Failure::new(Exit::Broken, "bench world", saw)));
+                let message = format!("{received} of {sent} messages arrived");
+                return Err(Box::new(Failure::new(Exit::Broken, "bench world", message)));
             }
-            figures.push(Figure {
+            measurements.push(Measurement {
                 what: "messages/s, between tasks",
                 nodes,
                 reached: per_second(sent, time),
             });
         }
-        Ok(figures)
+        Ok(measurements)
     }
 
     /// The number of messages sent and delivered without a protection engine, and the CPU time that took.
-    fn network_alone(&self, nodes: u16, every_us: u64) -> Result<(u64, Duration), Box<Failure>> {
+    fn time_network(&self, nodes: u16, every_us: u64) -> Result<(u64, Duration), Box<Failure>> {
         let plan = benchmark_plans::messages(nodes, self.messages / u32::from(nodes), every_us);
-        let (outcome, time) = self.fastest(&plan, run_transport_alone)?;
+        let (outcome, time) = self.fastest_run(&plan, run_transport_alone)?;
+        // Each message has two events: it is sent, and it is delivered.
         Ok((outcome.events / 2, time))
     }
 
-    fn fastest(&self, plan: &Plan, run: Run) -> Result<(Outcome, Duration), Box<Failure>> {
-        let runs = (0..self.repeat).map(|_| timed(plan, run)).collect::<Result<Vec<_>, _>>()?;
+    fn fastest_run(&self, plan: &Plan, run: RunFunction) -> Result<(Outcome, Duration), Box<Failure>> {
+        let runs = (0..self.repeat).map(|_| timed_run(plan, run)).collect::<Result<Vec<_>, _>>()?;
         Ok(runs.into_iter().min_by_key(|(_, time)| *time).expect("everything is measured at least once"))
     }
 }
 
-/// Returns a passing run and its CPU time. Nothing else may run in this process.
-pub(super) fn timed(plan: &Plan, run: Run) -> Result<(Outcome, Duration), Box<Failure>> {
+/// Runs a plan, and returns its outcome and CPU time. Fails if an invariant is violated or a message is lost.
+/// The time is that of the whole process, so nothing else may run in it.
+pub(super) fn timed_run(plan: &Plan, run: RunFunction) -> Result<(Outcome, Duration), Box<Failure>> {
     let processor_time = || {
         let time = clock_gettime(ClockId::ProcessCPUTime);
         Duration::new(time.tv_sec.cast_unsigned(), time.tv_nsec as u32)
@@ -157,12 +166,14 @@ pub(super) fn timed(plan: &Plan, run: Run) -> Result<(Outcome, Duration), Box<Fa
         Ok(outcome) if outcome.held() && outcome.dispatched == outcome.intended => {
             return Ok((outcome, time));
         }
-        Ok(Outcome { violations, dispatched, intended, .. }) => {
-            let arrived = format!("{dispatched} of {intended} messages arrived");
-            let broken = violations.into_iter().next().map(|violation| (violation.invariant, violation.saw));
-            let (what, saw) = broken.unwrap_or(("bench world", arrived));
-            Failure::new(Exit::Broken, what, saw)
-        }
+        Ok(Outcome { violations, dispatched, intended, .. }) => match violations.into_iter().next() {
+            Some(violation) => Failure::new(Exit::Broken, violation.invariant, violation.saw),
+            None => Failure::new(
+                Exit::Broken,
+                "bench world",
+                format!("{dispatched} of {intended} messages arrived"),
+            ),
+        },
         Err(error) => Failure::new(Exit::Incomplete, "groundhog itself", error.to_string()),
     };
     Err(Box::new(failure.detail("measured", &plan.scenario)))

@@ -1,4 +1,5 @@
-//! Sizing experiments with fixed plans.
+//! `groundhog size slot-floor` and `groundhog size custody`. Each is a *ramp*: a fixed series of runs with
+//! rising load, whose results are compared with a formula.
 
 pub mod custody;
 mod ramp;

@@ -1,4 +1,7 @@
 //! The options, runs and output that `size slot-floor` and `size custody` share.
+//!
+//! Both are *ramps*: they run a series of rising loads, and compare each result with a formula. The series is
+//! repeated for each value of a second parameter, which gives one *curve* of the chart.
 
 use crate::runner::exit::{WriteErrors, claim_folder, exit_on_interrupt, print_failures, with_verdict};
 use crate::support::Result;
@@ -28,42 +31,52 @@ pub struct Output {
     json: bool,
 }
 
-/// The most severe failure at one load. A run that violated an invariant or was stopped is not compared with the formula.
-/// `differs` describes a mismatch with the formula.
+/// The most severe failure of the run at one `load`: a violation, an early stop, or a `mismatch` with the
+/// formula. `command` is the subject of the last two.
 pub fn load_failure(
     outcome: &Outcome,
-    question: &str,
+    command: &str,
     load: &str,
-    differs: Option<String>,
+    mismatch: Option<String>,
 ) -> Option<Failure> {
-    let (exit, what, saw) = match (outcome.violations.first(), &outcome.cut, differs) {
-        (Some(broken), ..) => (Exit::Broken, broken.invariant, broken.saw.clone()),
-        (None, Some(cut), _) => (Exit::Incomplete, question, format!("the run was stopped early: {cut:?}")),
-        (None, None, differs) => (Exit::Slow, question, differs?),
+    let (exit, subject, message) = match (outcome.violations.first(), &outcome.cut, mismatch) {
+        (Some(violation), ..) => (Exit::Broken, violation.invariant, violation.saw.clone()),
+        (None, Some(cut), _) => (Exit::Incomplete, command, format!("the run was stopped early: {cut:?}")),
+        (None, None, mismatch) => (Exit::Slow, command, mismatch?),
     };
-    Some(Failure::new(exit, what, format!("{load}: {saw}")).repeat(this_call()))
+    Some(Failure::new(exit, subject, format!("{load}: {message}")).repeat(this_call()))
 }
 
 impl Output {
-    /// Claims the output folder, then runs each distinct load of each curve in ascending order. `option` is the flag that
-    /// selects the curves.
-    pub fn ramp<L: Ord + Copy, P>(
+    /// Locks the output folder, then calls `run(curve, load)` for each distinct pair in ascending order.
+    /// Returns the folder's lock, if there is a folder, and the results. `option` is the flag that selects
+    /// the curves, for error messages.
+    pub fn run_all<Load: Ord + Copy, Point>(
         &self,
         option: &str,
         curves: &[u64],
-        loads: &[L],
-        run: impl Fn(u64, L) -> Result<P>,
-    ) -> Result<(Option<RunFolder>, Vec<P>)> {
-        let (curves, loads) = (BTreeSet::from_iter(curves), BTreeSet::from_iter(loads));
+        loads: &[Load],
+        run: impl Fn(u64, Load) -> Result<Point>,
+    ) -> Result<(Option<RunFolder>, Vec<Point>)> {
+        let curves = BTreeSet::from_iter(curves);
+        let loads = BTreeSet::from_iter(loads);
         if curves.len() > MAX_CURVES {
             let limit = format!("the chart supports at most {MAX_CURVES}");
             return Err(format!("{option}: got {} different values, but {limit}", curves.len()).into());
         }
         let folder = self.out.as_ref().map(|folder| claim_folder(folder, None)).transpose()?;
         let progress = Progress::new(Some((curves.len() * loads.len()) as u64), "runs");
-        let all = curves.iter().flat_map(|curve| loads.iter().map(|load| (**curve, **load)));
-        let point = |(curve, load)| run(curve, load).inspect(|_| progress.step(|| 0));
-        let points = exit_on_interrupt(&this_call(), || all.map(point).collect::<Result<_>>())??;
+        let run_series = || -> Result<Vec<Point>> {
+            let mut points = Vec::new();
+            for &curve in &curves {
+                for &load in &loads {
+                    points.push(run(*curve, *load)?);
+                    progress.step(|| 0);
+                }
+            }
+            Ok(points)
+        };
+        let points = exit_on_interrupt(&this_call(), run_series)??;
         Ok((folder, points))
     }
 
@@ -89,7 +102,7 @@ impl Output {
             text::json(&summary(&failures));
         } else {
             let width = text::width();
-            let [answer, note] = [sizing.answer, note].map(|words| text::wrapped(words, width, 0));
+            let [answer, note] = [sizing.answer, note].map(|paragraph| text::wrapped(paragraph, width, 0));
             text::out(&format!("{answer}\n\n{}\n{note}\n", table(&sizing.head, &sizing.rows, width)));
         }
         Ok(print_failures(&failures, self.json))

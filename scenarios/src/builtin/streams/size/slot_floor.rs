@@ -1,5 +1,9 @@
-//! `groundhog size slot-floor`: floods one node, without faults, and counts the streams of the flooder and of honest
-//! peers.
+//! `groundhog size slot-floor`: floods one node, without faults, and counts the streams of the flooder and of
+//! honest peers.
+//!
+//! Each connection occupies a slot. A slot is guaranteed a *floor* of streams, and all slots share a *pool*
+//! beyond that. In a *rotation*, the flooder reconnects to get other slots and their floors. The number of
+//! streams that it opens is compared with a formula.
 
 use super::ramp::{Output, load_failure};
 use crate::support::{Result, target};
@@ -9,8 +13,8 @@ use groundhog_sim::run::{RunOptions, run};
 use serde::Serialize;
 
 /// The number of honest peers of the flooded node. Each has one stream per class.
-const HONEST: u64 = 4;
-const STREAMS_PER_EDGE: u64 = 4;
+const HONEST_PEERS: u64 = 4;
+const STREAMS_PER_PEER: u64 = 4;
 
 /// The hard capacity of a table.
 const MAX_STREAMS: u64 = 16_384;
@@ -19,7 +23,7 @@ const MAX_STREAMS: u64 = 16_384;
 const MAX_SLOTS: u64 = 256;
 
 /// Settings that reduce `origin-flood` to no faults and one attacker that only opens new streams.
-const FLOOD: &str = "time.chaos_ms=16000 time.settle_ms=1000 config.transaction_lifetime_ms=600000 links.hubs=1 \
+const FLOOD_SETTINGS: &str = "time.chaos_ms=16000 time.settle_ms=1000 config.transaction_lifetime_ms=600000 links.hubs=1 \
                      load.bursts=40 load.relayed_per_mille=0 crashes.at_time=0 disks.failing_batches=0 disks.slow=0 \
                      adversaries.parties=1 adversaries.flood_every_us=100 adversaries.flood_relayed_per_mille=0 \
                      adversaries.flood_again_per_mille=0 adversaries.flood_application_per_mille=0 \
@@ -47,137 +51,158 @@ pub struct Arguments {
     output: Output,
 }
 
-/// One run in the series of rising loads.
+/// The result of one run.
 #[derive(Clone, Debug, Serialize)]
 struct Point {
     slots: u64,
     rotations: u64,
+    /// The streams that the flooder opened.
     streams_taken: u64,
     streams_taken_by_the_formula: u64,
+    /// The peak number of streams in the node's table.
     most_streams: u64,
     honest_refused_below_floor: u64,
     honest_refused_above_floor: u64,
+    /// A violated invariant, an early stop, or a mismatch with the formula.
     trouble: Option<Failure>,
 }
 
-const HEAD: [&str; 7] =
+const HEADINGS: [&str; 7] =
     ["slots", "rotations", "taken", "formula", "peak held", "refused below", "above floor"];
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let defaults = SlotLimits::for_successors(DEFAULT_SUCCESSORS);
-    let (floor, pool) = (arguments.floor.unwrap_or(defaults.floor), arguments.pool.unwrap_or(defaults.pool));
+    let floor = arguments.floor.unwrap_or(defaults.floor);
+    let pool = arguments.pool.unwrap_or(defaults.pool);
     let limits = SlotLimits { floor, pool, ..defaults };
-    let (most, output) = (limits.max_streams(), &arguments.output);
-    let run = |rotations, slots| point(output.seed, &limits, slots, rotations);
-    let (_folder, points) = output.ramp("--rotations", &arguments.rotations, &arguments.slots, run)?;
+    let table_limit = limits.max_streams();
+    let options = &arguments.output;
+    let run = |rotations, slots| run_point(options.seed, &limits, slots, rotations);
+    let (_folder, points) = options.run_all("--rotations", &arguments.rotations, &arguments.slots, run)?;
     let answer = answer_sentence(&limits, &points);
     let curve = |points: &[Point]| {
         let point = |point: &Point| (point.slots, point.streams_taken, point.streams_taken_by_the_formula);
         (format!("{} rotations", points[0].rotations), points.iter().map(point).collect())
     };
     let cells = |point: &Point| {
-        let Point { slots, rotations, streams_taken, streams_taken_by_the_formula, most_streams, .. } =
-            *point;
-        let refused = [point.honest_refused_below_floor, point.honest_refused_above_floor];
-        let taken = [slots, rotations, streams_taken, streams_taken_by_the_formula, most_streams];
-        taken.into_iter().chain(refused).map(count).collect()
+        let values = [
+            point.slots,
+            point.rotations,
+            point.streams_taken,
+            point.streams_taken_by_the_formula,
+            point.most_streams,
+            point.honest_refused_below_floor,
+            point.honest_refused_above_floor,
+        ];
+        values.into_iter().map(count).collect()
     };
     let sizing = Sizing {
         title: "Does the slot floor withstand a flood?",
         answer: &answer,
         plotted: "Streams opened by the flooder, by number of slots",
-        curves: points.chunk_by(|one, next| one.rotations == next.rotations).map(curve).collect(),
-        limit: Some(("the table's limit", most)),
-        head: HEAD.to_vec(),
+        curves: points.chunk_by(|point, next| point.rotations == next.rotations).map(curve).collect(),
+        limit: Some(("the table's limit", table_limit)),
+        head: HEADINGS.to_vec(),
         rows: points.iter().map(cells).collect(),
     };
     let note = format!(
         "Taken: streams opened by the flooder. Formula: the floors of all slots it used, plus the pool. \
-         Peak held: streams in the table (limit {}). Refused: streams of the {HONEST} honest peers \
+         Peak held: streams in the table (limit {}). Refused: streams of the {HONEST_PEERS} honest peers \
          during the flood.",
-        count(most)
+        count(table_limit)
     );
     let failures = points.iter().filter_map(|point| point.trouble.clone()).collect();
     let json = serde_json::json!({
-        "question": "slot-floor", "answer": answer, "seed": output.seed, "slots": limits.slots, "floor": floor,
-        "pool": pool, "limit": most, "points": points,
+        "question": "slot-floor", "answer": answer, "seed": options.seed, "slots": limits.slots, "floor": floor,
+        "pool": pool, "limit": table_limit, "points": points,
     });
-    output.print_and_write(&sizing, &note, &json, failures)
+    options.print_and_write(&sizing, &note, &json, failures)
 }
 
 /// The number of slots charged to the flooder by the end. Honest connections keep their slots, and each
 /// rotation takes the least used of the others.
-fn charged(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
-    (slots * (rotations + 1)).min(u64::from(limits.slots).saturating_sub(HONEST))
+fn slots_used(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
+    (slots * (rotations + 1)).min(u64::from(limits.slots).saturating_sub(HONEST_PEERS))
 }
 
 /// The streams that a flooder opens if it sends more than enough: the floors of all slots that it ever held,
 /// plus the pool.
 fn formula(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
-    charged(limits, slots, rotations) * u64::from(limits.floor) + u64::from(limits.pool)
+    slots_used(limits, slots, rotations) * u64::from(limits.floor) + u64::from(limits.pool)
 }
 
-/// The fewest streams that the flooder must open; `formula` is the upper bound. Honest edges with more
+/// The fewest streams that the flooder must open; `formula` is the upper bound. Honest peers with more
 /// streams than their floor take some of the pool, and each of them lowers the fair claim of the flooder's
 /// slots. The table's hard capacity may also be reached first.
-fn least_taken(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
+fn min_streams_taken(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
     let floor = u64::from(limits.floor);
     let mut pooled = u64::from(limits.pool);
-    if floor < STREAMS_PER_EDGE {
-        let claims = slots * pooled.div_ceil(slots + HONEST);
-        pooled = claims.min(pooled.saturating_sub(HONEST * (STREAMS_PER_EDGE - floor)));
+    if floor < STREAMS_PER_PEER {
+        let fair_shares = slots * pooled.div_ceil(slots + HONEST_PEERS);
+        let left_by_honest_peers = pooled.saturating_sub(HONEST_PEERS * (STREAMS_PER_PEER - floor));
+        pooled = fair_shares.min(left_by_honest_peers);
     }
-    (charged(limits, slots, rotations) * floor + pooled).min(MAX_STREAMS - HONEST * STREAMS_PER_EDGE)
+    (slots_used(limits, slots, rotations) * floor + pooled).min(MAX_STREAMS - HONEST_PEERS * STREAMS_PER_PEER)
 }
 
-fn point(seed: u64, limits: &SlotLimits, slots: u64, rotations: u64) -> Result<Point> {
-    let SlotLimits { slots: of, floor, pool, inbox, self_share, .. } = limits;
+/// Simulates a flooder that holds `slots` slots at a time.
+fn run_point(seed: u64, limits: &SlotLimits, slots: u64, rotations: u64) -> Result<Point> {
+    let SlotLimits { slots: total_slots, floor, pool, inbox, self_share, .. } = limits;
+    // Each of the flooder's slots tries to open a few more streams than it can get.
     let keys = u64::from(*floor) + u64::from(*pool).div_ceil(slots) + 20;
-    let (capacity, waves) = ((limits.max_streams() + 100).min(MAX_STREAMS), rotations + 1);
+    // Leave room in the table, so that the slot limits are reached first.
+    let capacity = (limits.max_streams() + 100).min(MAX_STREAMS);
+    // One wave on the first connections, and one after each rotation. They share `time.chaos_ms`.
+    let waves = rotations + 1;
+    let wave_ms = 16_000 / waves;
+    // One node for each of the flooder's slots, and enough others for the receiver and its honest peers.
+    let nodes = slots + 2 * HONEST_PEERS + 4;
     let settings = format!(
-        "{FLOOD} nodes={} links.spokes={HONEST} config.slots={of} config.slot_floor={floor} config.slot_pool={pool} \
+        "{FLOOD_SETTINGS} nodes={nodes} links.spokes={HONEST_PEERS} config.slots={total_slots} config.slot_floor={floor} config.slot_pool={pool} \
          config.inbox_share={inbox} config.self_share={self_share} config.stream_capacity={capacity} \
          adversaries.party_slots={slots} adversaries.flood_keys={keys} adversaries.rotations={rotations} \
-         adversaries.flood_waves={waves} adversaries.flood_wave_ms={}",
-        slots + 2 * HONEST + 4,
-        16_000 / waves
+         adversaries.flood_waves={waves} adversaries.flood_wave_ms={wave_ms}"
     );
     let settings = settings.split(' ').map(target::setting).collect::<Result<Vec<_>, _>>()?;
-    let outcome = run(&target::find("origin-flood", &settings)?[0].plan(seed, &[]), RunOptions::default())?;
-    let flood = |column| outcome.counted("attackers", column);
-    let (taken, formula) = (flood("streams opened"), formula(limits, slots, rotations));
-    let expected = least_taken(limits, slots, rotations)..=formula;
-    let differs = || {
-        format!("the flooder opened {} streams, but the formula predicts {}", count(taken), count(formula))
-    };
+    let plan = target::find("origin-flood", &settings)?[0].plan(seed, &[]);
+    let outcome = run(&plan, RunOptions::default())?;
+    let attack_count = |column| outcome.counted("attackers", column);
+    let taken = attack_count("streams opened");
+    let predicted = formula(limits, slots, rotations);
+    let expected = min_streams_taken(limits, slots, rotations)..=predicted;
+    let mismatch = (!expected.contains(&taken)).then(|| {
+        format!("the flooder opened {} streams, but the formula predicts {}", count(taken), count(predicted))
+    });
     let load = format!("{slots} slots, {rotations} rotations");
     Ok(Point {
         slots,
         rotations,
         streams_taken: taken,
-        streams_taken_by_the_formula: formula,
-        most_streams: flood("fullest table and its limit"),
-        honest_refused_below_floor: flood("honest refused below floor"),
-        honest_refused_above_floor: flood("honest refused above floor"),
-        trouble: load_failure(&outcome, "size slot-floor", &load, (!expected.contains(&taken)).then(differs)),
+        streams_taken_by_the_formula: predicted,
+        most_streams: attack_count("fullest table and its limit"),
+        honest_refused_below_floor: attack_count("honest refused below floor"),
+        honest_refused_above_floor: attack_count("honest refused above floor"),
+        trouble: load_failure(&outcome, "size slot-floor", &load, mismatch),
     })
 }
 
 fn answer_sentence(limits: &SlotLimits, points: &[Point]) -> String {
-    let most =
+    let largest =
         points.iter().max_by_key(|point| (point.streams_taken, point.slots)).expect("a ramp has a load");
-    let sum = |of: fn(&Point) -> u64| points.iter().map(of).sum::<u64>();
+    let sum = |field: fn(&Point) -> u64| points.iter().map(field).sum::<u64>();
     let holds = match sum(|point| point.honest_refused_below_floor) {
         0 => "held".to_owned(),
         below => format!("did not hold ({} honest streams were refused below it)", count(below)),
     };
     let above = count(sum(|point| point.honest_refused_above_floor));
-    let (had, slots) = (count(charged(limits, most.slots, most.rotations)), count(most.slots));
-    let (taken, formula) = (count(most.streams_taken), count(most.streams_taken_by_the_formula));
+    let used = count(slots_used(limits, largest.slots, largest.rotations));
+    let slots = count(largest.slots);
+    let taken = count(largest.streams_taken);
+    let formula = count(largest.streams_taken_by_the_formula);
     let limit = count(limits.max_streams());
     format!(
         "A floor of {} streams per slot {holds}, and {above} honest streams were refused above it. The \
-         largest flood used {had} of {} slots, {slots} at a time, and opened {taken} streams (formula: \
+         largest flood used {used} of {} slots, {slots} at a time, and opened {taken} streams (formula: \
          {formula}, table limit: {limit}).",
         limits.floor, limits.slots,
     )
@@ -190,6 +215,7 @@ mod tests {
     #[test]
     fn a_flooder_takes_the_floors_of_all_its_slots_and_the_pool() {
         let limits = SlotLimits::for_successors(DEFAULT_SUCCESSORS);
+        // Each expected value is 32 streams for each slot used, plus the pool of 3,328.
         for (slots, rotations, taken) in
             [(1, 0, 3_360), (8, 0, 3_584), (64, 0, 5_376), (64, 2, 9_472), (64, 6, 13_696)]
         {

@@ -1,4 +1,7 @@
-//! The benchmark's load: a fixed number of admissions in flight, on a real or a simulated host.
+//! The load of `groundhog bench admissions`, on a real or a simulated host.
+//!
+//! It is a closed loop: each of a fixed number of clients starts its next admission when its last one
+//! returns.
 
 use super::node::Node;
 use crate::support::Result;
@@ -11,7 +14,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// Ends after `duration`, when the transactions run out, or when `stop` is set.
+/// The precision of the latency histogram.
+const SIGNIFICANT_DIGITS: u8 = 3;
+
+/// `in_flight` clients that admit `transactions` in order.
+///
+/// The load ends after `duration`, when the transactions run out, or when `stop` is set.
 #[derive(Clone)]
 pub struct ClosedLoop {
     pub transactions: Arc<Vec<Verified>>,
@@ -23,31 +31,36 @@ pub struct ClosedLoop {
 /// The result of one run, by the host's clock.
 pub struct Timings {
     pub latency_ns: Histogram<u64>,
-    /// From the first call to the last release.
+    /// From the start of the load until the last admission returned.
     pub elapsed: Duration,
 }
 
 impl Timings {
-    /// `None` if there are too few samples for this percentile.
+    /// The latency percentile with a label such as `p99`, or `None` if there are too few samples for it.
     pub fn percentile_ns(&self, label: &str) -> Option<u64> {
-        percentile(&self.latency_ns, *LADDER.iter().find(|step| step.label == label)?)
+        // `LADDER` lists the percentiles that reports show.
+        let wanted = LADDER.iter().find(|step| step.label == label)?;
+        percentile(&self.latency_ns, *wanted)
     }
 }
 
 impl ClosedLoop {
     /// Applies the load to a node.
     pub async fn run(self, node: Node) -> Result<Timings> {
-        let running = Arc::new(Running {
+        let running = Arc::new(RunningLoad {
             load: self,
             started_ns: node.host.monotonic_now().0,
             node,
-            next: Mutex::default(),
-            latency_ns: Mutex::new(Histogram::new(3).expect("three significant digits are supported")),
+            next_index: Mutex::default(),
+            latency_ns: Mutex::new(
+                Histogram::new(SIGNIFICANT_DIGITS).expect("three significant digits are supported"),
+            ),
         });
         let mut clients = Vec::new();
         for _ in 0..running.load.in_flight {
+            // A host's tasks have no join handle, so each client returns its result through a channel.
             let (sender, receiver) = tokio::sync::oneshot::channel();
-            let client = Arc::clone(&running).client().map(|result| drop(sender.send(result)));
+            let client = Arc::clone(&running).run_client().map(|result| drop(sender.send(result)));
             running.node.host.spawn("client", client)?;
             clients.push(receiver);
         }
@@ -60,35 +73,38 @@ impl ClosedLoop {
     }
 }
 
-struct Running {
+/// The state that the clients share.
+struct RunningLoad {
     load: ClosedLoop,
     node: Node,
     started_ns: u64,
-    next: Mutex<usize>,
+    /// The index of the next transaction to admit.
+    next_index: Mutex<usize>,
     latency_ns: Mutex<Histogram<u64>>,
 }
 
-impl Running {
+impl RunningLoad {
     fn elapsed_ns(&self) -> u64 {
         self.node.host.monotonic_now().0 - self.started_ns
     }
 
-    /// Starts the next admission. The lock keeps the transactions of a stream in order.
-    fn begin(&self) -> Option<(u64, Admitting)> {
-        let mut next = self.next.lock().expect("starting an admission does not panic");
+    /// Starts the next admission, and returns its start time in nanoseconds and its future. Returns `None`
+    /// once the load has ended. The lock keeps the transactions of a stream in order.
+    fn start_admission(&self) -> Option<(u64, Admitting)> {
+        let mut next_index = self.next_index.lock().expect("starting an admission does not panic");
         let now_ns = self.elapsed_ns();
         // Measure at least one admission, even if the tasks start late on a busy machine.
-        let is_over = *next > 0 && Duration::from_nanos(now_ns) >= self.load.duration;
+        let is_over = *next_index > 0 && Duration::from_nanos(now_ns) >= self.load.duration;
         if is_over || self.load.stop.load(Ordering::Relaxed) {
             return None;
         }
-        let transaction = self.load.transactions.get(*next)?;
-        *next += 1;
+        let transaction = self.load.transactions.get(*next_index)?;
+        *next_index += 1;
         Some((now_ns, self.node.admit(transaction)))
     }
 
-    async fn client(self: Arc<Self>) -> Result<()> {
-        while let Some((began_ns, admitting)) = self.begin() {
+    async fn run_client(self: Arc<Self>) -> Result<()> {
+        while let Some((began_ns, admitting)) = self.start_admission() {
             admitting.await?;
             let mut latency_ns = self.latency_ns.lock().expect("recording does not panic");
             latency_ns.record(self.elapsed_ns() - began_ns).expect("the histogram grows");

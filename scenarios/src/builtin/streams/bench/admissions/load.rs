@@ -1,8 +1,11 @@
-//! Measures admissions under a closed-loop load, and the raw rate of durable writes for comparison.
+//! The default mode of `groundhog bench admissions`: measures throughput and latency on the real disk.
+//!
+//! Each number of admissions in flight gets a new store and one row of the table. For comparison, each row
+//! also has the *raw* rate: serial durable writes without the engine.
 
 use super::Arguments;
 use super::closed_loop::{ClosedLoop, Timings};
-use super::node::{Node, signed, signer, verified};
+use super::node::{Node, sign_payload, signer, verify};
 use crate::builtin::streams::bench::per_second;
 use crate::runner::campaign::monitor::Monitor;
 use crate::runner::campaign::{cores, pool};
@@ -40,83 +43,105 @@ const LEGEND: &str = "Latency is from the call until the verdict is durable and 
          directory). x raw: admitted/s divided by raw/s. -: fewer than ten samples are above this \
          percentile.";
 
-const HEAD: [&str; 8] = ["in flight", "admitted/s", "p50", "p99", "max", "per batch", "raw/s", "x raw"];
+const HEADINGS: [&str; 8] = ["in flight", "admitted/s", "p50", "p99", "max", "per batch", "raw/s", "x raw"];
 
-/// The numbers of batches written, of their records, and of the admissions that waited for them.
-static BATCHES: Mutex<[u64; 3]> = Mutex::new([0; 3]);
+/// Totals over the batches that group commit wrote.
+#[derive(Clone, Copy)]
+struct BatchTotals {
+    batches: u64,
+    records: u64,
+    /// The admissions that waited for the batches.
+    transitions: u64,
+}
+
+impl BatchTotals {
+    const ZERO: Self = Self { batches: 0, records: 0, transitions: 0 };
+}
+
+/// The totals of the current row. They are static because the commit callback is a plain function.
+static BATCHES: Mutex<BatchTotals> = Mutex::new(BatchTotals::ZERO);
 
 fn count_batch(event: CommitEvent<'_>) {
     if let CommitEvent::BatchClosed { records, transitions, .. } = event {
-        let mut all = BATCHES.lock().expect("counting does not panic");
-        let more = [1, records.len() as u64, transitions.into()];
-        all.iter_mut().zip(more).for_each(|(count, more)| *count += more);
+        let mut totals = BATCHES.lock().expect("counting does not panic");
+        totals.batches += 1;
+        totals.records += records.len() as u64;
+        totals.transitions += u64::from(transitions);
     }
 }
 
+/// The number of records written without the engine, and how long that took.
+struct RawWrites {
+    records: u64,
+    elapsed: Duration,
+}
+
+/// The measurements for one number of admissions in flight.
 struct Row {
     in_flight: u32,
     timings: Timings,
-    batches: [u64; 3],
-    /// Records written one at a time, and how long that took.
-    raw: (u64, Duration),
+    totals: BatchTotals,
+    raw: RawWrites,
 }
 
 impl Row {
-    fn data(&self) -> serde_json::Value {
-        let [batches, records, transitions] = self.batches;
+    fn to_json(&self) -> serde_json::Value {
+        let BatchTotals { batches, records, transitions } = self.totals;
         json!({
             "in_flight": self.in_flight,
             "admissions": self.timings.latency_ns.len(),
-            "elapsed_ns": ns(self.timings.elapsed),
+            "elapsed_ns": nanoseconds(self.timings.elapsed),
             "latency_ns": {
                 "p50": self.timings.percentile_ns("p50"),
                 "p99": self.timings.percentile_ns("p99"),
                 "max": self.timings.latency_ns.max(),
             },
             "batches": batches, "records": records, "transitions": transitions,
-            "raw": { "records": self.raw.0, "elapsed_ns": ns(self.raw.1) },
+            "raw": { "records": self.raw.records, "elapsed_ns": nanoseconds(self.raw.elapsed) },
         })
     }
 
     fn cells(&self) -> Vec<String> {
-        let tenths = |part: u64, whole: u64| format!("{:.1}", part as f64 / whole.max(1) as f64);
+        let ratio = |dividend: u64, divisor: u64| format!("{:.1}", dividend as f64 / divisor.max(1) as f64);
         let latency = |label| self.timings.percentile_ns(label).map_or_else(|| "-".to_owned(), duration);
         let admitted = per_second(self.timings.latency_ns.len(), self.timings.elapsed);
-        let raw = per_second(self.raw.0, self.raw.1);
+        let raw = per_second(self.raw.records, self.raw.elapsed);
         vec![
             count(self.in_flight.into()),
             count(admitted),
             latency("p50"),
             latency("p99"),
             duration(self.timings.latency_ns.max()),
-            tenths(self.batches[1], self.batches[0]),
+            ratio(self.totals.records, self.totals.batches),
             count(raw),
-            tenths(admitted, raw),
+            ratio(admitted, raw),
         ]
     }
 }
 
+/// Measures every row in a subdirectory of `directory`, and prints the table.
 pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
     let progress = Progress::new(Some(arguments.in_flight.len() as u64), "rows");
-    let prepared = Arc::new(prepared(arguments.streams, wall_now()));
+    let transactions = Arc::new(prepare_transactions(arguments.streams, wall_now()));
     let mut rows = Vec::new();
-    for (place, in_flight) in arguments.in_flight.iter().enumerate() {
-        let row = directory.path().join(place.to_string());
+    for (index, in_flight) in arguments.in_flight.iter().enumerate() {
+        let store = directory.path().join(index.to_string());
         let load = ClosedLoop {
-            transactions: Arc::clone(&prepared),
+            transactions: Arc::clone(&transactions),
             in_flight: *in_flight,
             duration: arguments.seconds,
             stop: Arc::clone(&monitor.stop),
         };
-        rows.push(measure_row(load, &row)?);
+        rows.push(measure_row(load, &store)?);
         progress.step(|| 0);
     }
     drop(progress);
-    let (streams, inside) = (arguments.streams, described(directory));
+    let streams = arguments.streams;
+    let location = described(directory);
     if arguments.json {
-        let rows: Vec<_> = rows.iter().map(Row::data).collect();
+        let rows: Vec<_> = rows.iter().map(Row::to_json).collect();
         let time = "this machine's real time";
-        text::json(&json!({ "time": time, "directory": inside, "streams": streams, "rows": rows }));
+        text::json(&json!({ "time": time, "directory": location, "streams": streams, "rows": rows }));
         return Ok(Vec::new());
     }
     let load = match streams {
@@ -124,25 +149,30 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
         Some(streams) => format!("spread over {}", counted(streams.into(), "stream")),
     };
     let width = text::width();
-    let head = wrapped(&format!("Admissions in real time on {inside}; {load}."), width, 0);
-    let table = table(&HEAD, &rows.iter().map(Row::cells).collect::<Vec<_>>(), width);
-    text::out(&format!("{head}\n\n{table}\n{}\n", wrapped(LEGEND, width, 0)));
+    let title = wrapped(&format!("Admissions in real time on {location}; {load}."), width, 0);
+    let table = table(&HEADINGS, &rows.iter().map(Row::cells).collect::<Vec<_>>(), width);
+    text::out(&format!("{title}\n\n{table}\n{}\n", wrapped(LEGEND, width, 0)));
     Ok(Vec::new())
 }
 
 /// Signs and verifies transactions, spread round-robin over `streams` streams. With `None`, each has its own
 /// stream.
-pub fn prepared(streams: Option<u32>, now: WallMs) -> Vec<Verified> {
+pub fn prepare_transactions(streams: Option<u32>, now: WallMs) -> Vec<Verified> {
     let streams = u64::from(streams.unwrap_or(STREAMS_MAX));
     let prepare = |_, number: &u64| {
-        let (stream, classes) = (number % streams, Class::ALL.len() as u64);
-        let place = (Class::ALL[(stream % classes) as usize], Sequence(number / streams));
-        let payload = signed(&signer(stream / classes, 0), place, u128::from(*number), now);
-        verified(payload, Bugs::NONE, now).expect("signed here and now")
+        let stream = number % streams;
+        let sequence = Sequence(number / streams);
+        // Each origin has one stream per class.
+        let classes = Class::ALL.len() as u64;
+        let class = Class::ALL[(stream % classes) as usize];
+        let delegatee = 0;
+        let origin = signer(stream / classes, delegatee);
+        let payload = sign_payload(&origin, class, sequence, u128::from(*number), now);
+        verify(payload, Bugs::NONE, now).expect("it was just signed")
     };
-    let mut all = Vec::new();
-    pool::run(cores(), 0..u64::from(STREAMS_MAX), prepare, |_, verified| all.push(verified));
-    all
+    let mut transactions = Vec::new();
+    pool::run(cores(), 0..u64::from(STREAMS_MAX), prepare, |_, verified| transactions.push(verified));
+    transactions
 }
 
 /// The real wall clock.
@@ -152,25 +182,26 @@ pub fn wall_now() -> WallMs {
 }
 
 /// Applies the load to a new store in `directory`.
-pub fn on_real_disk(load: ClosedLoop, directory: &Path) -> Result<Timings> {
+pub fn run_on_real_disk(load: ClosedLoop, directory: &Path) -> Result<Timings> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async { load.run(Node::open(directory, Bugs::NONE, count_batch).await?).await })
 }
 
 /// Measures one row with a new store.
 fn measure_row(load: ClosedLoop, directory: &Path) -> Result<Row> {
-    let batches = || BATCHES.lock().expect("counting does not panic");
-    *batches() = Default::default();
-    let timings = on_real_disk(load.clone(), directory)?;
+    let totals = || BATCHES.lock().expect("counting does not panic");
+    *totals() = BatchTotals::ZERO;
+    let timings = run_on_real_disk(load.clone(), directory)?;
     let raw = measure_raw_writes(&directory.join("raw"), load.duration / 4)?;
-    Ok(Row { in_flight: load.in_flight, timings, batches: *batches(), raw })
+    Ok(Row { in_flight: load.in_flight, timings, totals: *totals(), raw })
 }
 
 /// Creates `directory`, then repeats a durable write (create, write, fsync, rename, fsync the directory) for
-/// `time`, and at least once. Returns the number of writes and the elapsed time.
-fn measure_raw_writes(directory: &Path, time: Duration) -> std::io::Result<(u64, Duration)> {
+/// `time`, and at least once.
+fn measure_raw_writes(directory: &Path, time: Duration) -> std::io::Result<RawWrites> {
     fs::create_dir(directory)?;
-    let (began, mut records) = (Instant::now(), 0);
+    let began = Instant::now();
+    let mut records = 0;
     while records == 0 || began.elapsed() < time {
         let temporary = directory.join("temporary");
         let mut file = File::create(&temporary)?;
@@ -180,9 +211,9 @@ fn measure_raw_writes(directory: &Path, time: Duration) -> std::io::Result<(u64,
         File::open(directory)?.sync_all()?;
         records += 1;
     }
-    Ok((records, began.elapsed()))
+    Ok(RawWrites { records, elapsed: began.elapsed() })
 }
 
-fn ns(time: Duration) -> u64 {
+fn nanoseconds(time: Duration) -> u64 {
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }

@@ -1,4 +1,7 @@
-//! `groundhog bench admissions`: runs the production engine on this machine's disk, in real time.
+//! `groundhog bench admissions`: runs the production streams engine on this machine's disk, in real time.
+//!
+//! This file holds the options, and selects one of three modes: [`load`] measures speed, [`predict`] compares
+//! it with a simulation, and [`kill`] tests crash recovery.
 
 mod closed_loop;
 pub mod kill;
@@ -11,7 +14,7 @@ use crate::runner::exit::{interrupted, print_failures};
 use crate::runner::scratch_directory;
 use crate::support::durations::seconds;
 use crate::support::invocation::this_call;
-use crate::support::{Result, target};
+use crate::support::{CallError, Result, target};
 use clap::Args;
 use groundhog_engine::bugs::Bug;
 use groundhog_engine::streams::AdmitError;
@@ -40,7 +43,7 @@ pub struct Arguments {
     in_flight: Vec<u32>,
     /// Duration of each row. A row ends early if the store fills up. Measuring the raw disk rate adds a quarter of this
     /// time.
-    #[arg(long, value_name = "SECONDS", default_value = "1", value_parser = time)]
+    #[arg(long, value_name = "SECONDS", default_value = "1", value_parser = parse_row_duration)]
     seconds: Duration,
     /// Spread admissions over N streams [default: a new stream per admission, which is the worst case]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=load::STREAMS_MAX as i64))]
@@ -78,12 +81,25 @@ pub struct Arguments {
 }
 
 /// Parses a real duration from 0.01 to 600 seconds.
-fn time(text: &str) -> Result<Duration, String> {
+fn parse_row_duration(text: &str) -> Result<Duration, String> {
     let time = Duration::from_micros(seconds(text)?);
     let allowed = Duration::from_millis(10)..=Duration::from_secs(600);
-    allowed.contains(&time).then_some(time).ok_or_else(|| "expected from 0.01 to 600 seconds".to_owned())
+    if allowed.contains(&time) { Ok(time) } else { Err("expected from 0.01 to 600 seconds".to_owned()) }
 }
 
+/// Converts an error that shows an engine bug to a failure, and passes any other error on.
+fn engine_failure(error: CallError) -> Result<Failure> {
+    match error.downcast_ref::<AdmitError>() {
+        // `Refused` covers disk errors, which are a problem of the environment.
+        None | Some(AdmitError::Refused(_)) => Err(error),
+        Some(refusal) => {
+            let message = format!("an honest transaction was refused: {refusal}");
+            Ok(Failure::new(Exit::Broken, Honest::ID, message))
+        }
+    }
+}
+
+/// Runs the selected mode in a scratch directory.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let directory = scratch_directory::fresh(arguments.dir.as_deref())?;
     let monitor = Monitor::listen(Limits::NONE)?;
@@ -99,29 +115,21 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let mut failures =
         match monitor.enforce_limits(&on_forced_exit, || bench(arguments, &directory, &monitor)) {
             Ok(failures) => failures,
-            // Ctrl-C at a terminal ends every process of the bench.
+            // Ctrl-C at a terminal ends every process of the bench, so the error is only a symptom.
             Err(_) if monitor.is_stopped() => Vec::new(),
-            Err(error) => match error.downcast_ref::<AdmitError>() {
-                // A disk error is an environment problem. Any other refusal is an engine bug.
-                None | Some(AdmitError::Refused(_)) => return Err(error),
-                Some(refusal) => {
-                    vec![Failure::new(
-                        Exit::Broken,
-                        Honest::ID,
-                        format!("an honest transaction was refused: {refusal}"),
-                    )]
-                }
-            },
+            Err(error) => vec![engine_failure(error)?],
         };
-    // Keep the directory of an unexpected failure for inspection.
-    let see =
-        (!failures.is_empty() && arguments.bug.is_empty()).then(|| directory.path().display().to_string());
-    match see {
-        Some(_) => drop(directory.keep()),
-        None => scratch_directory::remove(directory),
+    // Keep the directory for inspection after a failure, unless an injected bug explains the failure.
+    let mut kept_path = None;
+    if !failures.is_empty() && arguments.bug.is_empty() {
+        kept_path = Some(directory.path().display().to_string());
+        drop(directory.keep());
+    } else {
+        scratch_directory::remove(directory);
     }
     for failure in &mut failures {
-        (failure.see, failure.repeat) = (see.clone(), Some(this_call()));
+        failure.see = kept_path.clone();
+        failure.repeat = Some(this_call());
     }
     if monitor.is_stopped() {
         failures.push(interrupted());

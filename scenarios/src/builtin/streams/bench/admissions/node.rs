@@ -1,4 +1,6 @@
-//! The benchmark's node and transactions. Signatures use a keyed hash, because their cost is not part of an admission.
+//! The receiving node of `groundhog bench admissions`, and the transactions that are sent to it.
+//!
+//! Signatures use a keyed hash, because their cost is not part of an admission.
 
 use crate::support::Result;
 use groundhog_engine::bugs::Bugs;
@@ -30,14 +32,15 @@ const DATA_BYTES: usize = 64;
 
 /// The signer for `account` with its `delegatee`th key. The keys are the same in every run.
 pub fn signer(account: u64, delegatee: u64) -> Signer {
-    let key = |number: u64| {
-        let words = [account, number].map(u64::to_be_bytes).concat();
-        KeyPair::from_seed(&sha256(&[b"groundhog bench", &words]))
+    let derive_key = |key_index: u64| {
+        let seed = [account, key_index].map(u64::to_be_bytes).concat();
+        KeyPair::from_seed(&sha256(&[b"groundhog bench", &seed]))
     };
-    let (account, key) = (key(0), key(1 + delegatee));
-    let always = (WallMs(0), WallMs(u64::MAX));
-    let delegation = Delegation::sign(&account, *key.public(), always, NETWORK, CRYPTO);
-    Signer::new(key, delegation)
+    let account_key = derive_key(0);
+    let delegatee_key = derive_key(1 + delegatee);
+    let always_valid = (WallMs(0), WallMs(u64::MAX));
+    let delegation = Delegation::sign(&account_key, *delegatee_key.public(), always_valid, NETWORK, CRYPTO);
+    Signer::new(delegatee_key, delegation)
 }
 
 /// The receiving node's account, which differs from every origin's.
@@ -47,7 +50,7 @@ pub static NODE: LazyLock<Arc<Signer>> = LazyLock::new(|| Arc::new(signer(u64::M
 static PEER: LazyLock<Signer> = LazyLock::new(|| signer(u64::MAX - 1, 0));
 
 /// Signs a transaction to the node, and wraps it in a payload from the peer.
-pub fn signed(origin: &Signer, (class, sequence): (Class, Sequence), id: u128, now: WallMs) -> Payload {
+pub fn sign_payload(origin: &Signer, class: Class, sequence: Sequence, id: u128, now: WallMs) -> Payload {
     let mut data = [0; DATA_BYTES];
     data[0] = MessageKind::plain(class) as u8;
     let draft = Draft {
@@ -63,41 +66,45 @@ pub fn signed(origin: &Signer, (class, sequence): (Class, Sequence), id: u128, n
     Payload::sign(transaction.expect("a plain message within its limits"), &PEER, NETWORK, CRYPTO)
 }
 
-pub fn verified(payload: Payload, bugs: Bugs, now: WallMs) -> Result<Verified, VerifyError> {
+pub fn verify(payload: Payload, bugs: Bugs, now: WallMs) -> Result<Verified, VerifyError> {
     Verifier::new(NETWORK, CRYPTO, bugs).verify(payload, now)
 }
 
+/// A streams engine with open connections to the peer.
 pub struct Node {
     pub streams: Streams,
     pub host: Host,
     /// One connection per slot, used in turn because each slot limits its number of streams.
     connections: Vec<SlotLease>,
-    next: AtomicUsize,
+    next_connection: AtomicUsize,
 }
 
 impl Node {
-    /// Opens or creates the store in `directory`. `watch` receives its commit events.
-    pub async fn open(directory: &Path, bugs: Bugs, watch: fn(CommitEvent<'_>)) -> Result<Self> {
+    /// Opens or creates the store in `directory`. `on_commit` receives its commit events.
+    pub async fn open(directory: &Path, bugs: Bugs, on_commit: fn(CommitEvent<'_>)) -> Result<Self> {
         let machine = NativeMachine::new(directory)?;
-        machine.watch.get_or_init(|| watch);
+        machine.watch.get_or_init(|| on_commit);
         Self::on_host(machine.host(), &DiskPath::root(), bugs).await
     }
 
     /// Opens the store in a directory of a real or simulated host.
     pub async fn on_host(host: Host, directory: &DiskPath, bugs: Bugs) -> Result<Self> {
-        // One origin sends more here than any quota allows.
+        // Disable quotas, because one origin sends more here than any quota allows.
         let defaults = StreamsConfig::new(NETWORK, NODE.account());
         let config = StreamsConfig { bugs, crypto: CRYPTO, quota: None, ..defaults };
         let streams = Streams::open(&host, directory.join("store"), config).await?;
+        // Connect until no slot is free.
         let connections = std::iter::from_fn(|| streams.connected(PEER.account()).ok()).collect();
-        Ok(Self { streams, host, connections, next: AtomicUsize::new(0) })
+        Ok(Self { streams, host, connections, next_connection: AtomicUsize::new(0) })
     }
 
-    /// Begins an admission.
+    /// Starts to admit a transaction over the next connection.
     pub fn admit(&self, verified: &Verified) -> Admitting {
-        let next = self.next.fetch_add(1, Ordering::Relaxed);
-        let connection = &self.connections[next % self.connections.len()];
-        let (introducer, link) = (Introducer::Slot(connection.slot()), Some(&**connection.link()));
+        let turn = self.next_connection.fetch_add(1, Ordering::Relaxed);
+        let connection = &self.connections[turn % self.connections.len()];
+        let introducer = Introducer::Slot(connection.slot());
+        let link = Some(&**connection.link());
+        // The witness signs the evidence if the transaction is a fork.
         self.streams.admit(verified, Arrival { introducer, link, witness: &NODE })
     }
 }

@@ -1,8 +1,9 @@
-//! `bench admissions --predict`: the same engine and load on the simulated and on the real disk, side by side.
+//! `bench admissions --predict`: the same engine and load on the simulated and on the real disk, side by
+//! side.
 
 use super::Arguments;
 use super::closed_loop::{ClosedLoop, Timings};
-use super::load::{on_real_disk, prepared, wall_now};
+use super::load::{prepare_transactions, run_on_real_disk, wall_now};
 use super::node::Node;
 use crate::builtin::streams::bench::per_second;
 use crate::runner::calibration::{
@@ -23,7 +24,7 @@ use serde_json::json;
 use std::sync::Arc;
 use tempfile::TempDir;
 
-const HEAD: [&str; 7] = ["in flight", "metric", "simulated", "measured", "min", "max", "error"];
+const HEADINGS: [&str; 7] = ["in flight", "metric", "simulated", "measured", "min", "max", "error"];
 
 const LEGEND: &str = "Simulated and measured values are medians over the runs; min and max are the spread of the real runs. \
                       Error is simulated / measured - 1. -: a run had too few samples; increase --seconds.";
@@ -31,6 +32,7 @@ const LEGEND: &str = "Simulated and measured values are medians over the runs; m
 /// Measures, simulates, and prints the comparison.
 pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
     warn_of_debug_build();
+    // Without `--profile`, measure this machine to get one.
     let (settings, calibrated) = match &arguments.profile {
         Some(name) => (vec![profile::setting(name)], None),
         None => {
@@ -60,11 +62,12 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
     let title =
         format!("Admissions simulated with {source} and measured on {location}; {streams}, {runs} each.");
     let width = text::width();
-    let table = table(&HEAD, &rows.iter().flat_map(Row::lines).collect::<Vec<_>>(), width);
+    let table = table(&HEADINGS, &rows.iter().flat_map(Row::table_rows).collect::<Vec<_>>(), width);
     text::out(&format!("{}\n\n{table}\n{}\n", wrapped(&title, width, 0), wrapped(LEGEND, width, 0)));
     Ok(Vec::new())
 }
 
+/// Runs each load `--repeats` times on the real disk, and as often on the simulated `machine`.
 fn compare(
     arguments: &Arguments,
     machine: &SimulatedMachine,
@@ -73,7 +76,7 @@ fn compare(
 ) -> Result<Vec<Row>> {
     let runs = 2 * u64::from(arguments.repeats) * arguments.in_flight.len() as u64;
     let progress = Progress::new(Some(runs), "runs");
-    let load = |transactions: &Arc<_>, in_flight| ClosedLoop {
+    let new_load = |transactions: &Arc<_>, in_flight| ClosedLoop {
         transactions: Arc::clone(transactions),
         in_flight,
         duration: arguments.seconds,
@@ -86,20 +89,21 @@ fn compare(
         if monitor.is_stopped() {
             return Err("the benchmark was interrupted".into());
         }
-        let transactions = Arc::new(prepared(arguments.streams, wall_now()));
+        let transactions = Arc::new(prepare_transactions(arguments.streams, wall_now()));
         for (row, in_flight) in arguments.in_flight.iter().enumerate() {
             let store = directory.path().join(format!("{repeat}-{row}"));
-            measured[row].push(on_real_disk(load(&transactions, *in_flight), &store)?);
+            measured[row].push(run_on_real_disk(new_load(&transactions, *in_flight), &store)?);
             progress.step(|| 0);
         }
     }
 
-    let transactions = Arc::new(prepared(arguments.streams, WallMs(EPOCH_MS)));
+    // Simulated clocks start at `EPOCH_MS`, so these transactions must be valid then.
+    let transactions = Arc::new(prepare_transactions(arguments.streams, WallMs(EPOCH_MS)));
     let mut rows = Vec::new();
     for (in_flight, measured) in arguments.in_flight.iter().zip(measured) {
         let mut simulated = Vec::new();
         for seed in 0..arguments.repeats {
-            let load = load(&transactions, *in_flight);
+            let load = new_load(&transactions, *in_flight);
             simulated.push(machine.run(seed.into(), &monitor.stop, |host, directory| async move {
                 let node = Node::on_host(host, &directory, Bugs::NONE).await?;
                 load.run(node).await
@@ -111,6 +115,7 @@ fn compare(
     Ok(rows)
 }
 
+/// The comparison for one number of admissions in flight.
 #[derive(Serialize)]
 struct Row {
     in_flight: u32,
@@ -122,7 +127,9 @@ struct Row {
 impl Row {
     fn new(in_flight: u32, simulated: &[Timings], measured: &[Timings]) -> Self {
         let predict = |metric: fn(&Timings) -> Option<u64>| {
-            Prediction::new(Spread::of(simulated.iter().map(metric)), Spread::of(measured.iter().map(metric)))
+            let simulated = Spread::from_runs(simulated.iter().map(metric));
+            let measured = Spread::from_runs(measured.iter().map(metric));
+            Prediction::new(simulated, measured)
         };
         Self {
             in_flight,
@@ -132,7 +139,8 @@ impl Row {
         }
     }
 
-    fn lines(&self) -> [Vec<String>; 3] {
+    /// The cells of one table row per metric.
+    fn table_rows(&self) -> [Vec<String>; 3] {
         let line = |metric: &str, prediction: &Prediction, format: fn(u64) -> String| {
             let cells = [
                 Some(count(self.in_flight.into())),
@@ -153,6 +161,7 @@ impl Row {
     }
 }
 
+/// The simulated and the measured value of one metric, and the relative error of the simulated median.
 #[derive(Serialize)]
 struct Prediction {
     simulated: Option<Spread>,
@@ -181,8 +190,9 @@ struct Spread {
 }
 
 impl Spread {
-    /// `None` if any run lacks the metric: those are the slowest runs, so omitting them would bias the result.
-    fn of(runs: impl Iterator<Item = Option<u64>>) -> Option<Self> {
+    /// `None` if any run lacks the metric: those are the slowest runs, so omitting them would bias the
+    /// result.
+    fn from_runs(runs: impl Iterator<Item = Option<u64>>) -> Option<Self> {
         let values: Vec<u64> = runs.collect::<Option<_>>()?;
         Some(Self {
             min: percentile_of(&values, 0),
@@ -198,10 +208,12 @@ mod tests {
 
     #[test]
     fn the_error_is_relative_to_the_median_real_run() {
-        let spread = |values: [u64; 3]| Spread::of(values.into_iter().map(Some));
-        let prediction = json!(Prediction::new(spread([150, 150, 150]), spread([900, 100, 200])));
+        let spread = |values: [u64; 3]| Spread::from_runs(values.into_iter().map(Some));
+        let simulated = spread([150, 150, 150]);
+        let measured = spread([900, 100, 200]);
+        let prediction = json!(Prediction::new(simulated, measured));
         assert_eq!(prediction["measured"], json!({ "min": 100, "median": 200, "max": 900 }));
         assert_eq!(prediction["error_percent"], json!(-25.0));
-        assert!(Spread::of([Some(1), None].into_iter()).is_none());
+        assert!(Spread::from_runs([Some(1), None].into_iter()).is_none());
     }
 }

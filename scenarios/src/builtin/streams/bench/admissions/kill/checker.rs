@@ -1,4 +1,8 @@
-//! Checks invariants across all incarnations of the worker, using only the transactions it signed and dispatched.
+//! The checker of `groundhog bench admissions --kill`.
+//!
+//! A worker process is repeatedly killed and restarted, and each start is an *incarnation*. The checker reads
+//! only the [`Line`]s that the workers print. It checks that no transaction is admitted twice, no sequence
+//! number is signed twice, no new transaction is refused, and a kill skips at most one lease of sequences.
 
 use groundhog_engine::streams::SEQUENCE_LEASE;
 use groundhog_reports::{Exit, Failure};
@@ -19,7 +23,7 @@ pub enum Line {
     Begun,
     /// The batch is durable.
     Durable,
-    /// A signed transaction leaves the sender. Its sequence reservation has already been released.
+    /// A signed transaction leaves the sender. The engine has already returned its sequence number.
     Exposed {
         digest: Digest,
         stream: String,
@@ -27,7 +31,7 @@ pub enum Line {
         /// The encoded payload, as the peer delivers it.
         payload: Vec<u8>,
     },
-    /// The transaction with this digest is dispatched. Its admission has already been released.
+    /// The transaction with this digest is dispatched. The engine has already returned its verdict.
     Admitted(Digest),
     /// The transaction with this digest was refused for this reason.
     Refused(Digest, String),
@@ -38,9 +42,27 @@ pub enum Line {
 pub struct ExposedTransaction {
     /// The encoded payload, as the peer delivered it.
     pub payload: Vec<u8>,
+    /// `STREAM#SEQUENCE`, for messages.
     name: String,
+    /// The incarnation that signed it.
     exposed_in: u32,
+    /// The last incarnation that admitted it.
     admitted_in: Option<u32>,
+}
+
+/// How far a stream's sequence numbers have advanced.
+#[derive(Clone, Copy, Debug)]
+struct StreamProgress {
+    next_sequence: u64,
+    /// The incarnation that last used the stream.
+    incarnation: u32,
+}
+
+/// The violations of one invariant.
+#[derive(Debug)]
+struct Violations {
+    first_description: String,
+    count: u64,
 }
 
 /// Checks the lines that the workers report, and counts the results.
@@ -62,11 +84,11 @@ pub struct KillChecker {
     pub most_skipped: u64,
     /// The index of each transaction in `exposed`.
     indices: BTreeMap<Digest, usize>,
-    sequences: BTreeMap<(String, u64), Digest>,
-    /// Each stream's next sequence number, and the incarnation that last used the stream.
-    streams: BTreeMap<String, (u64, u32)>,
-    /// For each violated invariant, the description of the first violation and the number of violations.
-    violated: BTreeMap<&'static str, (String, u64)>,
+    /// The digest that was last signed for each stream and sequence number.
+    digests: BTreeMap<(String, u64), Digest>,
+    streams: BTreeMap<String, StreamProgress>,
+    /// The violations by invariant id.
+    violated: BTreeMap<&'static str, Violations>,
 }
 
 impl KillChecker {
@@ -77,17 +99,17 @@ impl KillChecker {
     }
 
     /// Checks the next line from the current worker.
-    pub fn line(&mut self, line: Line) {
+    pub fn check_line(&mut self, line: Line) {
         let incarnation = self.incarnation;
         match line {
             Line::Begun => self.is_writing = true,
             Line::Durable => self.is_writing = false,
             Line::Exposed { digest, stream, sequence, payload } => {
                 let name = format!("{stream}#{sequence}");
-                let before = self.sequences.insert((stream.clone(), sequence), digest);
-                if before.is_some_and(|before| before != digest) {
-                    let saw = format!("{name} was signed with a second digest in boot {incarnation}");
-                    self.record_violation(OneDigest::ID, saw);
+                let earlier_digest = self.digests.insert((stream.clone(), sequence), digest);
+                if earlier_digest.is_some_and(|earlier| earlier != digest) {
+                    let description = format!("{name} was signed with a second digest in boot {incarnation}");
+                    self.record_violation(OneDigest::ID, description);
                 }
                 self.check_skipped(stream, sequence);
                 self.indices.insert(digest, self.exposed.len());
@@ -101,10 +123,12 @@ impl KillChecker {
             Line::Admitted(digest) => {
                 let exposed = &mut self.exposed[self.indices[&digest]];
                 match exposed.admitted_in.replace(incarnation) {
-                    Some(before) => {
-                        let saw =
-                            format!("{} was admitted twice (boots {before} and {incarnation})", exposed.name);
-                        self.record_violation(AtMostOnce::ID, saw);
+                    Some(first_boot) => {
+                        let description = format!(
+                            "{} was admitted twice (boots {first_boot} and {incarnation})",
+                            exposed.name
+                        );
+                        self.record_violation(AtMostOnce::ID, description);
                     }
                     None if exposed.exposed_in == incarnation => self.admitted += 1,
                     None => self.admitted_later += 1,
@@ -127,34 +151,40 @@ impl KillChecker {
 
     /// Checks that a stream skips at most one lease per kill.
     fn check_skipped(&mut self, stream: String, sequence: u64) {
-        // Before a stream's first sequence, each killed incarnation may have reserved a lease without using
-        // it.
-        let (next, incarnation) = self.streams.get(&stream).copied().unwrap_or((0, 1));
-        let (kills, skipped) = (u64::from(self.incarnation - incarnation), sequence.saturating_sub(next));
+        // Count a new stream from the first incarnation, because each killed one may have reserved a lease
+        // for it without using it.
+        let unused = StreamProgress { next_sequence: 0, incarnation: 1 };
+        let previous = self.streams.get(&stream).copied().unwrap_or(unused);
+        let kills = u64::from(self.incarnation - previous.incarnation);
+        let skipped = sequence.saturating_sub(previous.next_sequence);
         if skipped > kills * SEQUENCE_LEASE.get() {
-            let saw = format!("{stream} skipped {skipped} sequences before #{sequence}, over {kills} kills");
-            self.record_violation(Lease::ID, saw);
+            let description =
+                format!("{stream} skipped {skipped} sequences before #{sequence}, over {kills} kills");
+            self.record_violation(Lease::ID, description);
         }
         self.most_skipped = self.most_skipped.max(skipped.div_ceil(kills.max(1)));
-        self.streams.insert(stream, (next.max(sequence + 1), self.incarnation));
+        let next_sequence = previous.next_sequence.max(sequence + 1);
+        self.streams.insert(stream, StreamProgress { next_sequence, incarnation: self.incarnation });
     }
 
-    fn record_violation(&mut self, invariant: &'static str, saw: String) {
-        self.violated.entry(invariant).or_insert((saw, 0)).1 += 1;
+    fn record_violation(&mut self, invariant: &'static str, description: String) {
+        let first = Violations { first_description: description, count: 0 };
+        self.violated.entry(invariant).or_insert(first).count += 1;
     }
 
     /// The number of violations of an invariant.
-    pub fn times(&self, invariant: &str) -> u64 {
-        self.violated.get(invariant).map_or(0, |(_, times)| *times)
+    pub fn violation_count(&self, invariant: &str) -> u64 {
+        self.violated.get(invariant).map_or(0, |violations| violations.count)
     }
 
     /// One failure per violated invariant, with its first violation and the number of further ones.
     pub fn failures(&self) -> Vec<Failure> {
-        let failure = |(invariant, (saw, times)): (&&str, &(String, u64))| {
-            let more = if *times > 1 { format!(", and {} more", times - 1) } else { String::new() };
-            Failure::new(Exit::Broken, *invariant, format!("{saw}{more}"))
-        };
-        self.violated.iter().map(failure).collect()
+        let mut failures = Vec::new();
+        for (invariant, Violations { first_description, count }) in &self.violated {
+            let more = if *count > 1 { format!(", and {} more", count - 1) } else { String::new() };
+            failures.push(Failure::new(Exit::Broken, *invariant, format!("{first_description}{more}")));
+        }
+        failures
     }
 }
 
@@ -162,41 +192,56 @@ impl KillChecker {
 mod tests {
     use super::*;
 
-    fn exposed(sequence: u64, id: u8) -> Line {
-        Line::Exposed { digest: [id; 32], stream: "a".to_owned(), sequence, payload: vec![id] }
+    // Three different transactions of one stream.
+    const A: Digest = [1; 32];
+    const B: Digest = [2; 32];
+    const C: Digest = [3; 32];
+
+    fn signed_at(sequence: u64, digest: Digest) -> Line {
+        Line::Exposed { digest, stream: "a".to_owned(), sequence, payload: vec![digest[0]] }
     }
 
-    /// Checks the lines of these incarnations, and returns the checker and the violated invariants.
-    fn violated(incarnations: Vec<Vec<Line>>) -> (KillChecker, Vec<&'static str>) {
+    /// Checks the lines of each incarnation in turn.
+    fn check(incarnations: Vec<Vec<Line>>) -> KillChecker {
         let mut checker = KillChecker::default();
         for incarnation in incarnations {
             checker.start_incarnation();
-            incarnation.into_iter().for_each(|line| checker.line(line));
+            incarnation.into_iter().for_each(|line| checker.check_line(line));
         }
-        let violated = checker.violated.keys().copied().collect();
-        (checker, violated)
+        checker
+    }
+
+    fn violated_ids(checker: &KillChecker) -> Vec<&'static str> {
+        checker.violated.keys().copied().collect()
     }
 
     #[test]
     fn a_replay_after_a_kill_is_counted_if_refused_and_a_violation_if_admitted() {
-        let refused = || Line::Refused([1; 32], "replay".to_owned());
-        let (checker, none) = violated(vec![vec![exposed(0, 1), Line::Admitted([1; 32])], vec![refused()]]);
-        assert_eq!((none, checker.refused["replay"]), (vec![], 1));
-        let twice = vec![vec![exposed(0, 1), Line::Admitted([1; 32])], vec![Line::Admitted([1; 32])]];
-        assert_eq!(violated(twice).1, [AtMostOnce::ID]);
-        assert_eq!(violated(vec![vec![exposed(0, 1), refused()]]).1, [Honest::ID], "it came first");
+        let refusal = || Line::Refused(A, "replay".to_owned());
+        let replay_refused = check(vec![vec![signed_at(0, A), Line::Admitted(A)], vec![refusal()]]);
+        assert!(violated_ids(&replay_refused).is_empty());
+        assert_eq!(replay_refused.refused["replay"], 1);
+
+        let replay_admitted = check(vec![vec![signed_at(0, A), Line::Admitted(A)], vec![Line::Admitted(A)]]);
+        assert_eq!(violated_ids(&replay_admitted), [AtMostOnce::ID]);
+
+        let original_refused = check(vec![vec![signed_at(0, A), refusal()]]);
+        assert_eq!(violated_ids(&original_refused), [Honest::ID]);
     }
 
     #[test]
     fn a_sequence_has_one_digest_and_a_kill_skips_a_lease_at_most() {
-        let (checker, none) = violated(vec![vec![exposed(0, 1), exposed(1, 2)], vec![exposed(66, 3)]]);
-        assert_eq!((none, checker.most_skipped), (vec![], 64));
-        assert_eq!(
-            violated(vec![vec![exposed(0, 1)], vec![exposed(66, 3)]]).1,
-            [Lease::ID],
-            "65 were skipped"
-        );
-        assert_eq!(violated(vec![vec![exposed(0, 1), exposed(2, 2)]]).1, [Lease::ID], "no kill was between");
-        assert_eq!(violated(vec![vec![exposed(0, 1)], vec![exposed(0, 2)]]).1, [OneDigest::ID]);
+        // A lease has 64 sequences, so after sequence 1 a restart may continue at 66, but not after 0.
+        let skips_64 = check(vec![vec![signed_at(0, A), signed_at(1, B)], vec![signed_at(66, C)]]);
+        assert!(violated_ids(&skips_64).is_empty());
+        assert_eq!(skips_64.most_skipped, 64);
+        let skips_65 = check(vec![vec![signed_at(0, A)], vec![signed_at(66, C)]]);
+        assert_eq!(violated_ids(&skips_65), [Lease::ID]);
+
+        let skips_without_kill = check(vec![vec![signed_at(0, A), signed_at(2, B)]]);
+        assert_eq!(violated_ids(&skips_without_kill), [Lease::ID]);
+
+        let reuses_sequence = check(vec![vec![signed_at(0, A)], vec![signed_at(0, B)]]);
+        assert_eq!(violated_ids(&reuses_sequence), [OneDigest::ID]);
     }
 }

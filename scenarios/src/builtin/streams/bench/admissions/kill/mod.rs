@@ -1,6 +1,8 @@
-//! `groundhog bench admissions --kill`: repeatedly kills and restarts a worker on one real store.
+//! `groundhog bench admissions --kill`: repeatedly kills and restarts a worker process on one real store.
 //!
-//! The parent reads every complete line of a worker, and waits for it to exit before starting the next.
+//! Each worker is first given earlier transactions again, as replays. It prints a line for each action, which
+//! the [`KillChecker`] checks. The parent reads every complete line of a worker, and waits for it to exit
+//! before starting the next. A last worker gets all earlier transactions and is not killed.
 
 mod checker;
 pub mod worker;
@@ -26,11 +28,11 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// A worker is killed after up to `LINES_MAX` lines plus `DELAY_MAX_MS`. One in `KILL_AT_START_ONE_IN` is
-/// killed while opening
-/// its store.
+/// The upper bounds of the fields of a [`KillPoint`].
 const LINES_MAX: u64 = 400;
 const DELAY_MAX_MS: u64 = 50;
+
+/// One worker in this many is killed without waiting for a line, so while it opens its store.
 const KILL_AT_START_ONE_IN: u64 = 5;
 
 /// The number of recent transactions that are resubmitted to each worker. Their admissions are the most at
@@ -40,22 +42,45 @@ const RESUBMITTED: usize = 200;
 /// New transactions per stream in the last incarnation, which is not killed.
 const NEW_AT_THE_END: u64 = 4;
 
+/// The width of the summary's label column.
+const LABEL_WIDTH: usize = 18;
+
 const SIGKILL: i32 = 9;
 
 const NOT_COVERED: &str = "power loss: SIGKILL leaves the page cache intact, so a missing fsync goes undetected. \
          `groundhog run crash-mid-batch` simulates power loss";
 
+/// When to kill a worker: after reading `after_lines` lines from it, and then waiting for `delay`.
+#[derive(Clone, Copy)]
+struct KillPoint {
+    after_lines: u64,
+    delay: Duration,
+}
+
+impl KillPoint {
+    fn generate(random: &RandomSource, round: u64) -> Self {
+        // Each of the round's three random choices has its own key.
+        const LINES: u64 = 0;
+        const DELAY: u64 = 1;
+        const AT_START: u64 = 2;
+        let up_to = |choice, max| random.draw(Purpose::Generate, [round, choice]).between(0, max);
+        let is_at_start = up_to(AT_START, KILL_AT_START_ONE_IN - 1) == 0;
+        let after_lines = if is_at_start { 0 } else { up_to(LINES, LINES_MAX) };
+        Self { after_lines, delay: Duration::from_millis(up_to(DELAY, DELAY_MAX_MS)) }
+    }
+}
+
+/// Runs all rounds on a store in `directory`, prints a summary, and returns the violated invariants.
 pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Result<Vec<Failure>> {
     let progress = Progress::new(Some(arguments.rounds.into()), "kills");
-    let draws = RandomSource::new(arguments.seed);
+    let random = RandomSource::new(arguments.seed);
     let mut checker = KillChecker::default();
-    let mut in_a_batch = Vec::new();
+    // For each round, whether the kill interrupted the write of a batch.
+    let mut killed_mid_batch = Vec::new();
     for round in 1..=u64::from(arguments.rounds) {
-        let draw = |which, most| draws.draw(Purpose::Generate, [round, which]).between(0, most);
-        let lines = if draw(2, KILL_AT_START_ONE_IN - 1) == 0 { 0 } else { draw(0, LINES_MAX) };
-        let kill = (lines, Duration::from_millis(draw(1, DELAY_MAX_MS)));
+        let kill = KillPoint::generate(&random, round);
         run_worker(&mut checker, directory.path(), &arguments.bug, Some(kill))?;
-        in_a_batch.push(checker.is_writing);
+        killed_mid_batch.push(checker.is_writing);
         if monitor.is_stopped() {
             return Ok(checker.failures());
         }
@@ -70,91 +95,97 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
             "directory": described(directory),
             "seed": arguments.seed,
             "bugs": arguments.bug.iter().map(|bug| bug.id()).collect::<Vec<_>>(),
-            "rounds": in_a_batch.iter().map(|is_writing| json!({ "in_a_batch": is_writing })).collect::<Vec<_>>(),
+            "rounds": killed_mid_batch.iter().map(|is_writing| json!({ "in_a_batch": is_writing })).collect::<Vec<_>>(),
             "sequences_signed": checker.exposed.len(),
             "most_skipped_by_a_kill": checker.most_skipped,
             "admitted": checker.admitted,
             "admitted_after_a_kill": checker.admitted_later,
             "handed_in_at_the_end": resubmitted,
             "replays_refused": checker.refused,
-            "admitted_twice": checker.times(AtMostOnce::ID),
-            "signed_twice": checker.times(OneDigest::ID),
+            "admitted_twice": checker.violation_count(AtMostOnce::ID),
+            "signed_twice": checker.violation_count(OneDigest::ID),
         }));
     } else {
-        print_summary(directory, &checker, &in_a_batch, resubmitted);
+        print_summary(directory, &checker, &killed_mid_batch, resubmitted);
     }
     Ok(checker.failures())
 }
 
-/// Runs one incarnation. `kill` is a number of lines to read and a further delay.
+/// Runs one incarnation. Without `kill`, the worker runs to its end.
 fn run_worker(
     checker: &mut KillChecker,
-    base: &Path,
+    directory: &Path,
     bugs: &[Bug],
-    kill: Option<(u64, Duration)>,
+    kill: Option<KillPoint>,
 ) -> Result<()> {
     checker.start_incarnation();
-    let all = checker.exposed.len();
-    let (new, resubmitted) =
-        if kill.is_some() { (u64::MAX, RESUBMITTED.min(all)) } else { (NEW_AT_THE_END, all) };
+    let signed = checker.exposed.len();
+    let new_per_stream = if kill.is_some() { u64::MAX } else { NEW_AT_THE_END };
+    let resubmitted = if kill.is_some() { RESUBMITTED.min(signed) } else { signed };
     let mut command = Command::new(crate::runner::campaign::executable::path()?);
     command.args([
         "bench-worker",
         "--life",
         &checker.incarnation.to_string(),
         "--new",
-        &new.to_string(),
+        &new_per_stream.to_string(),
         "--dir",
     ]);
-    command.arg(base).args(bugs.iter().flat_map(|bug| ["--bug", bug.id()]));
+    command.arg(directory).args(bugs.iter().flat_map(|bug| ["--bug", bug.id()]));
     // Keep Ctrl-C from the child. It exits when the parent closes its pipe.
     let mut worker = command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let mut input = BufWriter::new(worker.stdin.take().expect("its input is piped"));
-    for exposed in &checker.exposed[all - resubmitted..] {
+    for exposed in &checker.exposed[signed - resubmitted..] {
         serde_json::to_writer(&mut input, &exposed.payload)?;
         input.write_all(b"\n")?;
     }
     drop(input);
     let mut lines = BufReader::new(worker.stdout.take().expect("its output is piped")).lines();
-    for read in 0.. {
-        if let Some((_, later)) = kill.filter(|(lines, _)| *lines == read) {
-            std::thread::sleep(later);
+    for lines_read in 0.. {
+        if let Some(KillPoint { after_lines, delay }) = kill
+            && after_lines == lines_read
+        {
+            std::thread::sleep(delay);
             worker.kill()?;
         }
-        // The worker never acted on a truncated line.
+        // A truncated last line is ignored: the worker reports an action before it performs it.
         let line = lines.next().transpose()?.and_then(|line| serde_json::from_str::<Line>(&line).ok());
         let Some(line) = line else { break };
-        checker.line(line);
+        checker.check_line(line);
     }
     let status = worker.wait()?;
-    let exited_as_expected = status.signal() == kill.map(|_| SIGKILL) && status.success() == kill.is_none();
-    let other =
-        || Error::other(format!("the worker exited unexpectedly in boot {} ({status})", checker.incarnation));
-    if exited_as_expected { Ok(()) } else { Err(other().into()) }
+    let exited_as_expected = if kill.is_some() { status.signal() == Some(SIGKILL) } else { status.success() };
+    if !exited_as_expected {
+        let message = format!("the worker exited unexpectedly in boot {} ({status})", checker.incarnation);
+        return Err(Error::other(message).into());
+    }
+    Ok(())
 }
 
-fn print_summary(directory: &TempDir, checker: &KillChecker, in_a_batch: &[bool], resubmitted: usize) {
-    let never = |invariant| match checker.times(invariant) {
+fn print_summary(directory: &TempDir, checker: &KillChecker, killed_mid_batch: &[bool], resubmitted: usize) {
+    let how_often = |invariant| match checker.violation_count(invariant) {
         0 => "never".to_owned(),
         times => format!("{times} times"),
     };
     let refused = checker.refused.iter().map(|(reason, times)| format!("{} {reason}", count(*times)));
-    let writing = in_a_batch.iter().filter(|is_writing| **is_writing).count();
-    let (signed, resubmitted) = (count(checker.exposed.len() as u64), count(resubmitted as u64));
+    let writing = killed_mid_batch.iter().filter(|is_writing| **is_writing).count();
+    let signed = count(checker.exposed.len() as u64);
+    let resubmitted = count(resubmitted as u64);
     let skipped = format!("at most {} of a stream's sequences skipped by a kill", checker.most_skipped);
-    let (admitted, later) = (count(checker.admitted), count(checker.admitted_later));
+    let admitted = count(checker.admitted);
+    let later = count(checker.admitted_later);
     let facts = [
         ("directory", described(directory)),
-        ("kills", format!("{}, {writing} of them in the middle of a batch", in_a_batch.len())),
+        ("kills", format!("{}, {writing} of them in the middle of a batch", killed_mid_batch.len())),
         ("signed", format!("{signed} transactions; {skipped}, {SEQUENCE_LEASE} allowed")),
         ("admitted", format!("{admitted} on first submission, {later} on resubmission after a kill")),
         ("at the end", format!("all {resubmitted} transactions resubmitted")),
         ("replays refused", refused.collect::<Vec<_>>().join(", ")),
-        ("admitted twice", never(AtMostOnce::ID)),
-        ("signed twice", never(OneDigest::ID)),
+        ("admitted twice", how_often(AtMostOnce::ID)),
+        ("signed twice", how_often(OneDigest::ID)),
         ("does not show", NOT_COVERED.to_owned()),
     ];
-    let facts = facts.map(|(label, words)| labelled(label, &words, 18, text::width())).concat();
-    let what = "Repeated SIGKILL and restart with one store on this machine's disk";
-    text::out(&format!("{what}\n\n{facts}"));
+    let facts = facts.map(|(label, value)| labelled(label, &value, LABEL_WIDTH, text::width())).concat();
+    let title = "Repeated SIGKILL and restart with one store on this machine's disk";
+    text::out(&format!("{title}\n\n{facts}"));
 }

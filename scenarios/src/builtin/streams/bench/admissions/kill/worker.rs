@@ -1,8 +1,10 @@
-//! The process that is killed: a sender and a receiver on one store. It reports each action to its parent before
-//! performing it.
+//! The child process that `groundhog bench admissions --kill` kills: a sender and a receiver on one store.
+//!
+//! It reads payloads to resubmit from standard input, one JSON array of bytes per line. It reports each
+//! action as a [`Line`] on standard output before performing it.
 
 use super::checker::{Digest, Line};
-use crate::builtin::streams::bench::admissions::node::{NODE, Node, signed, signer, verified};
+use crate::builtin::streams::bench::admissions::node::{NODE, Node, sign_payload, signer, verify};
 use crate::support::{Result, target};
 use clap::Args;
 use groundhog_engine::bugs::{Bug, Bugs};
@@ -52,24 +54,29 @@ fn report_commit_event(event: CommitEvent<'_>) {
     }
 }
 
+fn parse_payload(line: std::io::Result<String>) -> Result<Payload> {
+    let bytes: Vec<u8> = serde_json::from_str(&line?)?;
+    Ok(Payload::decode(bytes.into())?)
+}
+
 /// Resubmits the payloads on standard input, then sends and admits new transactions until it is killed or
 /// done.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let bugs = arguments.bug.iter().copied().fold(Bugs::NONE, Bugs::with);
-    let resubmitted = |line: std::io::Result<String>| -> Result<Payload> {
-        Ok(Payload::decode(serde_json::from_str::<Vec<u8>>(&line?)?.into())?)
-    };
-    let resubmitted = Arc::new(std::io::stdin().lines().map(resubmitted).collect::<Result<Vec<_>, _>>()?);
-    let life = (arguments.life, arguments.new);
-    tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?.block_on(async {
+    let resubmitted = Arc::new(std::io::stdin().lines().map(parse_payload).collect::<Result<Vec<_>>>()?);
+    let Arguments { life: incarnation, new: new_per_stream, .. } = *arguments;
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
+    runtime.block_on(async {
         let node = Arc::new(Node::open(&arguments.dir, bugs, report_commit_event).await?);
         let spawn_stream = |stream| {
-            let (node, resubmitted) = (Arc::clone(&node), Arc::clone(&resubmitted));
+            let node = Arc::clone(&node);
+            let resubmitted = Arc::clone(&resubmitted);
             tokio::spawn(async move {
+                // The tasks share the resubmissions round-robin.
                 for payload in resubmitted.iter().skip(stream).step_by(STREAMS) {
                     receive(&node, bugs, payload.clone()).await;
                 }
-                send(&node, bugs, stream, life).await
+                send(&node, bugs, stream, incarnation, new_per_stream).await
             })
         };
         for task in (0..STREAMS).map(spawn_stream).collect::<Vec<_>>() {
@@ -79,15 +86,17 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     })
 }
 
-/// Reserves, signs and submits `new` transactions of one stream, one at a time. Every incarnation uses the
+/// Reserves, signs and submits `count` transactions of one stream, one at a time. Every incarnation uses the
 /// same account with a different delegatee key, so no two sign the same transaction.
-async fn send(node: &Node, bugs: Bugs, stream: usize, (life, new): (u32, u64)) -> Result<()> {
-    let (origin, class) = (stream / Class::ALL.len(), Class::ALL[stream % Class::ALL.len()]);
-    let signer = signer(origin as u64, life.into());
-    for number in 0..new {
+async fn send(node: &Node, bugs: Bugs, stream: usize, incarnation: u32, count: u64) -> Result<()> {
+    let origin = stream / Class::ALL.len();
+    let class = Class::ALL[stream % Class::ALL.len()];
+    let signer = signer(origin as u64, incarnation.into());
+    for number in 0..count {
         let reserved = node.streams.reserve(&signer, NODE.account(), class, NonZeroU64::MIN).await?;
-        let id = (u128::from(life) << 64) | u128::from(number);
-        let payload = signed(&signer, (class, reserved.first), id, node.host.wall_now());
+        // The id is unique across incarnations.
+        let id = (u128::from(incarnation) << 64) | u128::from(number);
+        let payload = sign_payload(&signer, class, reserved.first, id, node.host.wall_now());
         report(&Line::Exposed {
             digest: payload.transaction.digest(),
             stream: format!("{}/{class}", signer.account()),
@@ -103,7 +112,7 @@ async fn send(node: &Node, bugs: Bugs, stream: usize, (life, new): (u32, u64)) -
 async fn receive(node: &Node, bugs: Bugs, payload: Payload) {
     let digest: Digest = payload.transaction.digest();
     let refused = |reason: &str| report(&Line::Refused(digest, reason.to_owned()));
-    match verified(payload, bugs, node.host.wall_now()) {
+    match verify(payload, bugs, node.host.wall_now()) {
         Err(error) => refused(error.id()),
         Ok(verified) => match node.admit(&verified).await {
             Ok(_) => report(&Line::Admitted(digest)),
