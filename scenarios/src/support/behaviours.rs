@@ -1,4 +1,6 @@
-//! Known behaviours of the modelled systems that the self-test does not cover, for `groundhog list behaviours`.
+//! Known behaviours of the modelled systems that the self-test does not cover, for
+//! `groundhog list behaviours` and `groundhog explain`. They are read from `behaviours.toml`, which is
+//! compiled in.
 
 use crate::support::registration::REGISTERED;
 use serde::Deserialize;
@@ -12,6 +14,7 @@ pub struct Behaviour {
     pub name: String,
     /// The name in earlier releases. `explain` accepts it, and `list --json` prints it.
     pub released_id: Option<String>,
+    /// The description.
     pub about: String,
     /// The scenario that demonstrates an accepted cost.
     scenario: Option<String>,
@@ -24,9 +27,15 @@ pub struct Behaviour {
 impl Behaviour {
     /// The labelled lines that `explain` prints below the description.
     pub fn details(&self) -> Vec<(&'static str, String)> {
-        let lines =
+        let fields =
             [("shown by", &self.scenario), ("counted as", &self.deviation), ("not shown", &self.because)];
-        lines.into_iter().filter_map(|(label, text)| Some((label, text.clone()?))).collect()
+        let mut lines = Vec::new();
+        for (label, field) in fields {
+            if let Some(text) = field {
+                lines.push((label, text.clone()));
+            }
+        }
+        lines
     }
 }
 
@@ -49,7 +58,7 @@ mod tests {
 
     #[test]
     fn each_behaviour_has_an_existing_scenario_or_a_reason() {
-        let exists = |kind, name: &String| names::all(kind).iter().any(|named| named.name == name);
+        let exists = |kind, name: &String| names::all(kind).iter().any(|term| term.name == name);
         for Behaviour { name, scenario, deviation, because, .. } in all() {
             assert_ne!(scenario.is_some(), because.is_some(), "{name}");
             assert!(scenario.iter().all(|scenario| exists(Kind::Scenarios, scenario)), "{name}");

@@ -1,4 +1,7 @@
-//! The scenarios and plans that come with the command.
+//! The scenarios, plans and sizing questions that are compiled into the command.
+//!
+//! A third-party command, in which [`REGISTERED`] is set, has its own scenarios instead, and no plans or
+//! questions.
 
 use crate::support::registration::REGISTERED;
 use groundhog_engine::bugs::Bug;
@@ -48,6 +51,8 @@ fn scenarios_detecting(bug: Bug) -> impl Iterator<Item = &'static str> {
         .map(|(entry, _)| entry.name)
 }
 
+/// Builds a slice of [`Entry`] from the files `FOLDER/NAME.EXTENSION` of this crate. A name may be followed
+/// by a description.
 macro_rules! catalogue {
     ($folder:literal $extension:literal $($name:literal $($about:literal)?,)*) => {
         &[$(Entry {
@@ -60,7 +65,9 @@ macro_rules! catalogue {
 
 /// Every scenario, in the order in which `all` runs them.
 pub static CATALOGUE: LazyLock<Vec<Entry>> = LazyLock::new(|| match REGISTERED.get() {
-    Some(own) => own.scenarios.iter().map(|(name, text)| Entry { name, text, about: "" }).collect(),
+    Some(registered) => {
+        registered.scenarios.iter().map(|(name, text)| Entry { name, text, about: "" }).collect()
+    }
     None => BUILT_IN.to_vec(),
 });
 
@@ -94,7 +101,7 @@ pub fn scenario_of(bug: Bug) -> Result<&'static str, String> {
 
 /// The built-in plans. `all` excludes them, and third-party commands have none.
 pub fn plans() -> &'static [Entry] {
-    REGISTERED.get().map_or(PLANS, |_| &[])
+    if REGISTERED.get().is_some() { &[] } else { PLANS }
 }
 
 const PLANS: &[Entry] = catalogue! { "plans" ".json"
@@ -110,9 +117,10 @@ const PLANS: &[Entry] = catalogue! { "plans" ".json"
     "A published incident: a node restarts, and refuses its neighbour's new messages for an hour.",
 };
 
-/// The shipped sizing questions: scenarios with a `[question]` section, which `run all` and nightly runs leave out.
+/// The shipped sizing questions: scenarios with a `[question]` section, which `run all` and nightly runs
+/// leave out.
 pub fn questions() -> &'static [Entry] {
-    REGISTERED.get().map_or(QUESTIONS, |_| &[])
+    if REGISTERED.get().is_some() { &[] } else { QUESTIONS }
 }
 
 const QUESTIONS: &[Entry] = catalogue! { "questions" ".toml"
@@ -126,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_scenario_shows_each_injected_bug() {
+    fn exactly_one_scenario_detects_each_injected_bug() {
         for bug in groundhog_sim::protection::bugs() {
             assert_eq!(scenarios_detecting(bug).count(), 1, "{}", bug.id());
         }

@@ -7,19 +7,19 @@ use std::time::Duration;
 /// The longest time limit, which also applies if none is set.
 pub const YEAR: Duration = Duration::from_secs(31_536_000);
 
-/// Parses a real time. The unit is required.
+/// Parses a span of real time, such as a time limit. The unit is required.
 pub fn time(text: &str) -> Result<Duration, String> {
-    let has_unit = !matches!(Number::split(text), Ok((_, "")));
-    match duration(text) {
-        Some(time) if has_unit && !time.is_zero() && time <= YEAR => Ok(time),
+    let is_bare_number = Number::split(text).is_ok_and(|(_, suffix)| suffix.is_empty());
+    match parse_duration(text) {
+        Some(time) if !is_bare_number && !time.is_zero() && time <= YEAR => Ok(time),
         _ => Err("expected a time above 0 and up to 365d, with ms, s, m, h or d, such as 10m".to_owned()),
     }
 }
 
 /// Parses a simulated time, by default in seconds. Returns microseconds.
 pub fn seconds(text: &str) -> Result<u64, String> {
-    // The last part of `1m30` is in seconds too.
-    let time = duration(text).or_else(|| duration(&format!("{text}s")));
+    // Retry with a unit appended, so that `1m30` means `1m30s`.
+    let time = parse_duration(text).or_else(|| parse_duration(&format!("{text}s")));
     let time = time.filter(|time| time.subsec_nanos() % 1_000 == 0);
     let us = time.and_then(|time| u64::try_from(time.as_micros()).ok());
     us.ok_or_else(|| {
@@ -28,11 +28,15 @@ pub fn seconds(text: &str) -> Result<u64, String> {
 }
 
 /// Parses one quantity, such as `1_500ms`, or several, such as `1h 30m`.
-fn duration(text: &str) -> Option<Duration> {
+fn parse_duration(text: &str) -> Option<Duration> {
     const NANOSECOND_DECIMALS: i32 = 9;
-    let ns =
-        Unit::SECONDS.parse_fixed_point(text, NANOSECOND_DECIMALS).ok().and_then(|ns| u64::try_from(ns).ok());
-    ns.map(Duration::from_nanos).or_else(|| text.parse::<SignedDuration>().ok()?.try_into().ok())
+    if let Ok(ns) = Unit::SECONDS.parse_fixed_point(text, NANOSECOND_DECIMALS)
+        && let Ok(ns) = u64::try_from(ns)
+    {
+        return Some(Duration::from_nanos(ns));
+    }
+    let compound: SignedDuration = text.parse().ok()?;
+    compound.try_into().ok()
 }
 
 #[cfg(test)]
@@ -75,6 +79,7 @@ mod tests {
         }
     }
 
+    /// If both parsers accept a text, they agree.
     #[test]
     fn fuzz_durations() {
         crate::support::fuzz::check_text(&["8.214", "1_500ms", "1h 30m", "2d"], |text| {

@@ -1,4 +1,7 @@
-//! The external program of this invocation. It comes only from the command line, never from a plan or a scenario.
+//! Process-wide state for testing an external program, as in `groundhog exec -- COMMAND`.
+//!
+//! Child processes and printed repeat commands need the same program, so its arguments are kept here. They
+//! come only from the command line, never from a plan or a scenario.
 
 use super::invocation::quote;
 use std::ffi::OsString;
@@ -28,11 +31,12 @@ pub fn stops_at_first_violation() -> bool {
     STOPS_AT_FIRST_VIOLATION.load(Ordering::Relaxed)
 }
 
+/// Whether this invocation tests an external program.
 pub fn is_active() -> bool {
     ARGUMENTS.get().is_some()
 }
 
-/// Completes a command that is printed to be pasted into a shell.
+/// Appends the program's quoted [`arguments`] to a command that is printed to be pasted into a shell.
 pub fn with_program(command: String) -> String {
     arguments().iter().fold(command, |command, word| command + " " + &quote(&word.to_string_lossy()))
 }

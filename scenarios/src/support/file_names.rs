@@ -1,4 +1,7 @@
-//! File names for scenarios whose names map to the same [`file_stem`].
+//! Unique names for the output files of scenarios.
+//!
+//! [`file_stem`] reduces a scenario's name to characters that are safe in a file name, so two scenarios can
+//! get the same stem. A hash of the name then tells them apart.
 
 use groundhog_reports::{file_stem, hex};
 use sha2::{Digest, Sha256};
@@ -8,9 +11,10 @@ pub fn hashed_stem(scenario: &str) -> String {
     format!("{}-{}", file_stem(scenario), hex(&Sha256::digest(scenario)[..4]))
 }
 
-/// The file stem, hashed if it is shared with another of these scenarios. Case is ignored, as some file systems do.
-pub fn stem_among<'a>(scenario: &str, mut all: impl Iterator<Item = &'a str>) -> String {
+/// The file stem, hashed if it is shared with another of these scenarios. Case is ignored, as some file
+/// systems do.
+pub fn stem_among<'a>(scenario: &str, mut scenarios: impl Iterator<Item = &'a str>) -> String {
     let stem = file_stem(scenario);
-    let is_shared = all.any(|other| other != scenario && file_stem(other).eq_ignore_ascii_case(&stem));
+    let is_shared = scenarios.any(|other| other != scenario && file_stem(other).eq_ignore_ascii_case(&stem));
     if is_shared { hashed_stem(scenario) } else { stem }
 }

@@ -1,4 +1,7 @@
 //! The arguments of this process, and commands to paste into a shell.
+//!
+//! Failures and reports print a command that repeats them. These functions build it from the way in which
+//! this process was started.
 
 use crate::support::print::escape::starts_command;
 use clap::parser::ValueSource;
@@ -30,11 +33,18 @@ pub fn program() -> String {
     if let Some(package) = std::env::var_os("CARGO_PKG_NAME") {
         return if package == env!("CARGO_PKG_NAME") { ALIAS } else { CARGO_RUN }.to_owned();
     }
-    let called = std::env::args().next().filter(|called| called.contains('/'));
-    let Some(called) = called else { return "groundhog".to_owned() };
-    let folder = std::env::current_dir().ok().map(|folder| format!("{}/", folder.display()));
-    let below = folder.and_then(|folder| called.strip_prefix(&folder).map(str::to_owned));
-    quote(&below.filter(|below| below.contains('/')).unwrap_or(called))
+    let path = match std::env::args().next() {
+        Some(path) if path.contains('/') => path,
+        _ => return "groundhog".to_owned(),
+    };
+    // Shorten a path below the working directory. It must keep a slash, or the shell would search `PATH`.
+    if let Ok(folder) = std::env::current_dir()
+        && let Some(relative) = path.strip_prefix(&format!("{}/", folder.display()))
+        && relative.contains('/')
+    {
+        return quote(relative);
+    }
+    quote(&path)
 }
 
 /// A shell command that runs this program with these arguments.
@@ -49,20 +59,22 @@ pub fn this_call() -> String {
 
 /// The named options as they were passed to this process, each preceded by a space.
 pub fn given(options: &[&str]) -> String {
-    let Some((mut command, mut called)) = INVOCATION.get().cloned() else { return String::new() };
-    while let Some((name, inner)) = called.remove_subcommand() {
+    let Some((mut command, mut matches)) = INVOCATION.get().cloned() else { return String::new() };
+    // Descend to the innermost subcommand, which owns the options.
+    while let Some((name, inner)) = matches.remove_subcommand() {
         command = command.find_subcommand(&name).expect("it was called").clone();
-        called = inner;
+        matches = inner;
     }
     let mut words = String::new();
     for argument in command.get_arguments() {
-        let (id, name) = (argument.get_id().as_str(), argument.get_long().unwrap_or_default());
+        let id = argument.get_id().as_str();
+        let name = argument.get_long().unwrap_or_default();
         // --profile is short for a --set.
         let is_wanted = options.contains(&name) || (name == "profile" && options.contains(&"set"));
-        if !is_wanted || called.value_source(id) != Some(ValueSource::CommandLine) {
+        if !is_wanted || matches.value_source(id) != Some(ValueSource::CommandLine) {
             continue;
         }
-        for value in called.get_raw(id).into_iter().flatten() {
+        for value in matches.get_raw(id).into_iter().flatten() {
             words += &format!(" --{name}");
             if argument.get_action().takes_values() {
                 words += &format!(" {}", quote(&value.to_string_lossy()));
@@ -74,8 +86,8 @@ pub fn given(options: &[&str]) -> String {
 
 /// Quotes `word` if a shell would otherwise change it.
 pub fn quote(word: &str) -> String {
-    let plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./=:,+@%".contains(letter);
-    if !word.is_empty() && word.chars().all(plain) {
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "-_./=:,+@%".contains(character);
+    if !word.is_empty() && word.chars().all(is_plain) {
         return word.to_owned();
     }
     let mut quoted = String::new();
@@ -83,7 +95,8 @@ pub fn quote(word: &str) -> String {
         if character == '\'' {
             quoted += r"'\''";
         } else if starts_command(&word[index..]) {
-            // The character itself would be escaped when printed, so the shell has to produce it.
+            // Output escapes characters that a terminal or CI runner would act on, which would change the
+            // word. Let the shell's `printf` produce the character from octal escapes instead.
             let octal: String = character.to_string().bytes().map(|byte| format!("\\{byte:03o}")).collect();
             quoted += &format!(r#"'"$(printf '{octal}')"'"#);
         } else {

@@ -11,6 +11,7 @@ pub struct SharedKey {
 
 /// Every distinct definition of a key. A path appears more than once if protections define it differently.
 pub fn all() -> Vec<SharedKey> {
+    // Two keys are the same if these fields are equal.
     let definition = |key: &'static Key| (key.path, key.about, key.default, &key.range);
     let mut keys: Vec<SharedKey> = Vec::new();
     for protection in documented() {

@@ -1,4 +1,8 @@
 //! The names that `groundhog list` and `groundhog explain` describe.
+//!
+//! Scenarios, invariants, bugs, keys and the rest are each converted to a [`Term`]: a name, a description and
+//! labelled details. [`all`] returns the terms of one topic of `list`. [`everything`] adds the glossary, the
+//! percentiles and the commands, which only `explain` knows.
 
 use crate::support::catalogue::{CATALOGUE, Entry, SEEDS, plans, questions, scenario_of};
 use crate::support::invocation::{command, subcommands};
@@ -69,6 +73,7 @@ pub struct Term {
     /// The category, such as "invariant".
     pub category: &'static str,
     pub name: &'static str,
+    /// The description.
     pub about: String,
     /// Further lines for `explain`, as label and text.
     pub more: Vec<(&'static str, String)>,
@@ -93,140 +98,168 @@ const BUILT_IN_CATEGORIES: [&str; 8] = [
 /// Everything that `groundhog explain` knows.
 pub fn everything() -> Vec<Term> {
     let listed = Kind::value_variants().iter().copied().flat_map(all);
-    let is_printed = |category: &str| REGISTERED.get().is_none() || !BUILT_IN_CATEGORIES.contains(&category);
-    let words = GLOSSARY.iter().filter(|(category, _)| is_printed(category)).flat_map(|(category, words)| {
-        words.iter().map(|(name, about)| Term { category, name, about: about.clone(), more: Vec::new() })
-    });
-    let registered = REGISTERED.get().into_iter().flat_map(|own| &own.protections).map(|protection| {
-        let invariants = protection.vocabulary().invariants.iter().map(|one| one.id).collect::<Vec<_>>();
-        let about = "A third-party protection that is registered with this command.".to_owned();
-        let more = vec![("invariants", invariants.join(", "))];
-        Term { category: "replay protection", name: protection.id(), about, more }
-    });
-    let commands = subcommands().map(|typed| {
-        let about = typed.get_about().expect("every command has a description").to_string();
-        let more = vec![("options", command([typed.get_name(), "--help"]))];
-        Term { category: "command", name: typed.get_name(), about, more }
-    });
     listed
         .chain(unlisted_invariants())
-        .chain(words)
-        .chain(registered)
-        .chain(LADDER.iter().map(percentile))
-        .chain(commands)
+        .chain(glossary_terms())
+        .chain(third_party_protections())
+        .chain(LADDER.iter().map(percentile_term))
+        .chain(command_terms())
         .collect()
+}
+
+fn glossary_terms() -> impl Iterator<Item = Term> {
+    let applies = |category: &str| REGISTERED.get().is_none() || !BUILT_IN_CATEGORIES.contains(&category);
+    GLOSSARY.iter().filter(move |(category, _)| applies(category)).flat_map(|(category, words)| {
+        words.iter().map(|(name, about)| Term { category, name, about: about.clone(), more: Vec::new() })
+    })
+}
+
+fn third_party_protections() -> impl Iterator<Item = Term> {
+    REGISTERED.get().into_iter().flat_map(|registered| &registered.protections).map(|protection| {
+        let ids: Vec<_> = protection.vocabulary().invariants.iter().map(|invariant| invariant.id).collect();
+        let about = "A third-party protection that is registered with this command.".to_owned();
+        let more = vec![("invariants", ids.join(", "))];
+        Term { category: "replay protection", name: protection.id(), about, more }
+    })
+}
+
+fn command_terms() -> impl Iterator<Item = Term> {
+    subcommands().map(|subcommand| {
+        let about = subcommand.get_about().expect("every command has a description").to_string();
+        let more = vec![("options", command([subcommand.get_name(), "--help"]))];
+        Term { category: "command", name: subcommand.get_name(), about, more }
+    })
 }
 
 /// The invariants of `exec`, if this invocation has no external program.
 fn unlisted_invariants() -> Vec<Term> {
     let listed = protection::invariants();
     let all = documented().iter().flat_map(|protection| protection.vocabulary().all_invariants());
-    let named = |about: About| Term {
+    let new_term = |about: About| Term {
         category: Kind::Invariants.one(),
         name: about.id,
         about: about.states.to_owned(),
         more: invariant_details(&about),
     };
-    all.filter(|about| !listed.contains(about)).map(named).collect()
+    all.filter(|about| !listed.contains(about)).map(new_term).collect()
 }
 
-fn percentile(step: &Percentile) -> Term {
-    let (mut parts, mut whole) = (step.per_100_000, 100_000);
-    while parts % 10 == 0 {
-        (parts, whole) = (parts / 10, whole / 10);
+/// Explains a percentile such as `p99` by its fraction without trailing zeros, such as 99 of 100.
+fn percentile_term(step: &Percentile) -> Term {
+    let mut numerator = step.per_100_000;
+    let mut denominator = 100_000;
+    while numerator % 10 == 0 {
+        numerator /= 10;
+        denominator /= 10;
     }
-    let (parts, whole) = (count(parts.into()), count(whole));
-    let about = format!("The latency that {parts} of {whole} messages did not exceed.");
+    let about = format!(
+        "The latency that {} of {} messages did not exceed.",
+        count(numerator.into()),
+        count(denominator)
+    );
     Term { category: "line of output", name: step.label, about, more: Vec::new() }
 }
 
 /// All names of one topic, in declaration order.
 pub fn all(kind: Kind) -> Vec<Term> {
     let category = kind.one();
-    let named = |name, about: &str, more| Term { category, name, about: about.trim().to_owned(), more };
+    let new_term = |name, about: &str, more| Term { category, name, about: about.trim().to_owned(), more };
     match kind {
         Kind::Scenarios => {
-            let scenario = |entry: &Entry| named(entry.name, &entry.about(), scenario_coverage(entry.name));
+            let scenario =
+                |entry: &Entry| new_term(entry.name, &entry.about(), scenario_coverage(entry.name));
             CATALOGUE.iter().chain(plans()).map(scenario).collect()
         }
         Kind::Questions => {
             let answered_by = |entry: &Entry| vec![("answered by", command(["size", entry.name]))];
-            questions().iter().map(|entry| named(entry.name, &entry.about(), answered_by(entry))).collect()
+            questions().iter().map(|entry| new_term(entry.name, &entry.about(), answered_by(entry))).collect()
         }
         Kind::Invariants => {
             let invariants = protection::invariants();
-            invariants.iter().map(|one| named(one.id, one.states, invariant_details(one))).collect()
+            let term =
+                |invariant: &About| new_term(invariant.id, invariant.states, invariant_details(invariant));
+            invariants.iter().map(term).collect()
         }
         Kind::Bugs => {
-            protection::bugs().iter().map(|bug| named(bug.id(), bug.summary, detected(*bug))).collect()
+            protection::bugs().iter().map(|bug| new_term(bug.id(), bug.summary, bug_details(*bug))).collect()
         }
-        Kind::Behaviours => {
-            behaviours::all().iter().map(|one| named(&one.name, &one.about, one.details())).collect()
-        }
+        Kind::Behaviours => behaviours::all()
+            .iter()
+            .map(|behaviour| new_term(&behaviour.name, &behaviour.about, behaviour.details()))
+            .collect(),
         Kind::Coverage => {
-            let due = |one: &Point| {
-                let (times, scenarios) = (one.per_thousand_seeds, one.scenarios.join(", "));
-                let due = format!("{} in 1,000 seeds of {scenarios}", counted(times, "time"));
-                let mut more = vec![("due", due)];
-                if let Some(times) = swarm_target(one.id) {
-                    more.push(("with --swarm", counted(times, "time")));
-                }
-                named(one.id, one.says, more)
-            };
-            protection::coverage().iter().map(due).collect()
+            let coverage = protection::coverage();
+            coverage.iter().map(|point| new_term(point.id, point.says, coverage_details(point))).collect()
         }
         Kind::Deviations => {
-            let affects = |one: &Deviation| vec![("affects", one.invariants.join(", "))];
-            protection::deviations().iter().map(|one| named(one.id, one.means, affects(one))).collect()
+            let affects = |deviation: &Deviation| vec![("affects", deviation.invariants.join(", "))];
+            protection::deviations()
+                .iter()
+                .map(|deviation| new_term(deviation.id, deviation.means, affects(deviation)))
+                .collect()
         }
-        Kind::Faults => {
-            let all = protection::all();
-            let mut kinds: Vec<Term> = Vec::new();
-            // Protections can share a kind of fault, with the same key or with different ones.
-            for key in all.iter().flat_map(|protection| protection.vocabulary().keys()) {
-                let Some(kind) = key.kind.as_ref() else { continue };
-                let key_detail = ("key", key.path.to_owned());
-                match kinds.iter_mut().find(|named| named.name == kind.id) {
-                    Some(named) if named.more.contains(&key_detail) => {}
-                    Some(named) => named.more.insert(0, key_detail),
-                    None => {
-                        let heavy = format!("{} times the scenario's amount", kind.heavy);
-                        kinds.push(named(kind.id, kind.about, vec![key_detail, ("heavy", heavy)]));
-                    }
-                }
-            }
-            kinds
-        }
-        Kind::Keys => keys(),
+        Kind::Faults => fault_terms(),
+        Kind::Keys => key_terms(),
         Kind::Plants => {
             let planted = |plant: &Nondeterminism| {
                 let run = command(["run", "crash-mid-batch", "--plant", plant.id(), "--check"]);
-                named(plant.id(), plant.description(), vec![("planted by", run)])
+                new_term(plant.id(), plant.description(), vec![("planted by", run)])
             };
             Nondeterminism::ALL.iter().map(planted).collect()
         }
     }
 }
 
+/// How often a coverage point must be reached, and in which scenarios.
+fn coverage_details(point: &Point) -> Vec<(&'static str, String)> {
+    let times = counted(point.per_thousand_seeds, "time");
+    let mut more = vec![("due", format!("{times} in 1,000 seeds of {}", point.scenarios.join(", ")))];
+    if let Some(times) = swarm_target(point.id) {
+        more.push(("with --swarm", counted(times, "time")));
+    }
+    more
+}
+
+/// The kinds of fault that `--swarm` varies. Protections can share a kind, with the same key or with
+/// different ones, so each term lists all of its keys.
+fn fault_terms() -> Vec<Term> {
+    let mut terms: Vec<Term> = Vec::new();
+    for key in protection::all().iter().flat_map(|protection| protection.vocabulary().keys()) {
+        let Some(kind) = key.kind.as_ref() else { continue };
+        let key_detail = ("key", key.path.to_owned());
+        match terms.iter_mut().find(|term| term.name == kind.id) {
+            Some(term) if term.more.contains(&key_detail) => {}
+            Some(term) => term.more.insert(0, key_detail),
+            None => terms.push(Term {
+                category: Kind::Faults.one(),
+                name: kind.id,
+                about: kind.about.trim().to_owned(),
+                more: vec![key_detail, ("heavy", format!("{} times the scenario's amount", kind.heavy))],
+            }),
+        }
+    }
+    terms
+}
+
 /// The top-level keys and those of every protection. All definitions of one path share an entry.
-fn keys() -> Vec<Term> {
+fn key_terms() -> Vec<Term> {
     let category = Kind::Keys.one();
-    let of_head = |(name, about, values): (_, &str, _)| Term {
+    let top_level_term = |(name, about, values): (_, &str, _)| Term {
         category,
         name,
         about: about.to_owned(),
         more: vec![("values", values)],
     };
-    let mut keys: Vec<Term> = scenario_file::head().into_iter().map(of_head).collect();
+    let mut keys: Vec<Term> = scenario_file::top_level_keys().into_iter().map(top_level_term).collect();
     for keys::SharedKey { key, protections } in keys::all() {
         let values = format!("{}, default {}", keys::range(key), key.format(key.default));
         let mut more = vec![("for", protections.join(", ")), ("values", values)];
-        match keys.iter_mut().find(|named| named.name == key.path) {
-            Some(named) => {
-                if named.about != key.about {
+        match keys.iter_mut().find(|term| term.name == key.path) {
+            Some(term) => {
+                if term.about != key.about {
                     more.push(("meaning", key.about.to_owned()));
                 }
-                named.more.extend(more);
+                term.more.extend(more);
             }
             None => keys.push(Term { category, name: key.path, about: key.about.to_owned(), more }),
         }
@@ -235,17 +268,20 @@ fn keys() -> Vec<Term> {
 }
 
 /// The invariants and scenario that detect an injected bug, and the command that shows it.
-fn detected(bug: Bug) -> Vec<(&'static str, String)> {
+fn bug_details(bug: Bug) -> Vec<(&'static str, String)> {
     let (outcome, mechanism) = detected_by(bug);
     let mut more = vec![("invariant", outcome.to_owned())];
-    more.extend(mechanism.map(|invariant| ("and invariant", invariant.to_owned())));
+    if let Some(mechanism) = mechanism {
+        more.push(("and invariant", mechanism.to_owned()));
+    }
     match scenario_of(bug) {
         Ok(scenario) => {
             let shown = command(["run", scenario, "--bug", bug.id(), "--seeds", &SEEDS.to_string()]);
             more.extend([("scenario", scenario.to_owned()), ("shown by", shown)]);
         }
-        Err(why) => more.push(("scenario", why)),
+        Err(error) => more.push(("scenario", error)),
     }
+    // `entry` is the manual page that describes the correct behaviour. A third-party command has no manual.
     if !bug.entry.is_empty() && REGISTERED.get().is_none() {
         more.push(("see", bug.entry.to_owned()));
     }
@@ -258,11 +294,11 @@ fn invariant_details(invariant: &About) -> Vec<(&'static str, String)> {
         InvariantKind::Outcome => "only events that the simulator observes",
         InvariantKind::Mechanism => "also events that the engine reports",
     };
-    let is_named = |bug: &&Bug| {
+    let is_detected = |bug: &&Bug| {
         let (outcome, mechanism) = detected_by(**bug);
         outcome == invariant.id || mechanism == Some(invariant.id)
     };
-    let bugs: Vec<&str> = protection::bugs().iter().filter(is_named).map(|bug| bug.id()).collect();
+    let bugs: Vec<&str> = protection::bugs().iter().filter(is_detected).map(|bug| bug.id()).collect();
     let mut more = vec![("reads", reads.to_owned())];
     if !bugs.is_empty() {
         more.push(("detects", bugs.join(", ")));
@@ -298,30 +334,32 @@ mod tests {
     #[test]
     fn names_are_unique_and_described() {
         let names: Vec<Term> = Kind::value_variants().iter().copied().flat_map(all).collect();
-        for (index, named) in names.iter().enumerate() {
-            assert!(names[..index].iter().all(|other| other.name != named.name), "{} twice", named.name);
-            assert!(named.about.len() > 10, "{}", named.name);
+        for (index, term) in names.iter().enumerate() {
+            assert!(names[..index].iter().all(|other| other.name != term.name), "{} twice", term.name);
+            assert!(term.about.len() > 10, "{}", term.name);
         }
     }
 
     #[test]
     fn every_kind_of_fault_that_a_scenario_can_ask_for_is_explained() {
-        let (known, mut drawn) = (everything(), BTreeSet::new());
+        let known = everything();
+        let mut generated = BTreeSet::new();
+        // Enable up to 10 faults of every kind, and collect the kinds that appear in the plans.
         for protection in protection::all() {
             let id = protection.id();
-            let some =
+            let enable =
                 |key: &Key| Setting { key: key.path.to_owned(), value: key.range.end().min(&10).to_string() };
             let kinds = protection.vocabulary().keys().filter(|key| key.kind.is_some());
             let head = format!("format = 1\nname = \"all\"\nnodes = 8\nprotection = \"{id}\"\n");
             let scenario =
-                scenario_file::read("test", &head, &kinds.map(some).collect::<Vec<_>>()).expect(id);
+                scenario_file::read("test", &head, &kinds.map(enable).collect::<Vec<_>>()).expect(id);
             for plan in (0..10).map(|seed| generate(&scenario, seed)) {
-                drawn.extend(plan.faults.iter().map(|fault| plan.describe_fault(fault).kind));
+                generated.extend(plan.faults.iter().map(|fault| plan.describe_fault(fault).kind));
             }
         }
-        assert!(drawn.len() > 30, "{drawn:?}");
-        drawn.retain(|kind| !known.iter().any(|named| named.name == *kind));
-        assert!(drawn.is_empty(), "glossary.toml lacks {drawn:?}");
+        assert!(generated.len() > 30, "{generated:?}");
+        generated.retain(|kind| !known.iter().any(|term| term.name == *kind));
+        assert!(generated.is_empty(), "glossary.toml lacks {generated:?}");
     }
 
     #[test]

@@ -1,10 +1,16 @@
-//! Numbers with units, such as `0x2a`, `1_000`, `2G`, `10ms` and `10%`. Conversion is exact: nothing is rounded.
+//! Numbers with units, such as `0x2a`, `1_000`, `2G`, `10ms` and `10%`. Conversion is exact: nothing is
+//! rounded.
+//!
+//! The name of a flag or key determines its [`Unit`]. A text is split into a [`Number`] and a suffix, and
+//! then scaled from the suffix to that unit: `10ms` for `latency_us` is 10,000.
 
 const NS_PER_S: i128 = 1_000_000_000;
 
+/// Each suffix and its multiplier.
 const COUNT_SUFFIXES: &[(&str, i128)] =
     &[("k", 1_000), ("K", 1_000), ("M", 1_000_000), ("G", 1_000_000_000), ("T", 1_000_000_000_000)];
 
+/// Each suffix and its length in nanoseconds.
 const TIME_SUFFIXES: &[(&str, i128)] = &[
     ("ns", 1),
     ("us", 1_000),
@@ -22,12 +28,12 @@ const TIME_SUFFIXES: &[(&str, i128)] = &[
 pub enum Unit {
     Count,
     CountPerSecond,
-    /// This many bytes.
+    /// A unit of this many bytes.
     Bytes(i128),
     BytesPerSecond,
-    /// This many nanoseconds.
+    /// A unit of this many nanoseconds.
     Time(i128),
-    /// This many parts per million.
+    /// A unit of this many parts per million.
     Fraction(i128),
 }
 
@@ -66,6 +72,8 @@ impl Unit {
     pub fn parse_fixed_point(self, text: &str, decimals: i32) -> Result<i128, QuantityError> {
         let (number, suffix) = Number::split(text)?;
         let exponent = number.exponent + decimals;
+        // The result is mantissa * suffix size * 10^exponent / unit size. To stay in integers, a positive
+        // exponent scales the numerator and a negative one the denominator; the other is left unchanged.
         let times_power_of_ten =
             |value: i128, power: i32| value.checked_mul(10_i128.checked_pow(power.max(0).unsigned_abs())?);
         let scaled =
@@ -78,6 +86,7 @@ impl Unit {
         Ok(numerator / denominator)
     }
 
+    /// The size of this unit in items, bytes, nanoseconds or parts per million.
     fn size(self) -> i128 {
         match self {
             Self::Bytes(size) | Self::Time(size) | Self::Fraction(size) => size,
@@ -174,6 +183,8 @@ impl Number {
     }
 }
 
+// Each `take_` function consumes one part of a number from the front of `text`, if it is there.
+
 fn take_sign(text: &mut &str) -> i16 {
     let sign = if text.starts_with('-') { -1 } else { 1 };
     *text = text.strip_prefix(['-', '+']).unwrap_or(text);
@@ -209,6 +220,7 @@ mod tests {
     use super::*;
     use crate::support::fuzz;
 
+    /// The name of a key, a text, and its value in the key's unit.
     const VALID: [(&str, &str, i128); 18] = [
         ("seed", "0x2a", 42),
         ("seed", "0xFFFF_ffff_ffff_ffff", u64::MAX as i128),
@@ -256,6 +268,7 @@ mod tests {
         }
     }
 
+    /// Plain numbers parse as they do in the standard library, and no unit's parser panics.
     #[test]
     fn fuzz_quantities() {
         fuzz::check_text(&VALID.map(|(_, text, _)| text), |text| {

@@ -6,7 +6,7 @@ use groundhog_sim::invariants::InvariantKind;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-const UPDATE: &str = "UPDATE_DOCS=1 cargo test --workspace --lib reference_pages";
+const UPDATE_COMMAND: &str = "UPDATE_DOCS=1 cargo test --workspace --lib reference_pages";
 
 const KEYS_INTRODUCTION: &str = "\
 # Scenario keys
@@ -25,11 +25,13 @@ A *tolerated deviation* would violate an invariant, but is outside the protectio
 [fails a run](verdicts.md#settings-beyond-a-guarantee) only above the scenario's limit.
 ";
 
+/// One row of a Markdown table.
 fn row(cells: &[&str]) -> String {
     let cells: Vec<String> = cells.iter().map(|cell| cell.replace('|', "\\|")).collect();
     format!("| {} |\n", cells.join(" | "))
 }
 
+/// The heading row and the separator row of a Markdown table.
 fn header(cells: &[&str]) -> String {
     format!("\n{}{}|\n", row(cells), "|---".repeat(cells.len()))
 }
@@ -37,7 +39,7 @@ fn header(cells: &[&str]) -> String {
 fn keys_page() -> String {
     let mut page = format!("{KEYS_INTRODUCTION}\n## Top level\n");
     page += &header(&["Key", "Values", "Meaning"]);
-    for (name, about, values) in scenario_file::head() {
+    for (name, about, values) in scenario_file::top_level_keys() {
         page += &row(&[&format!("`{name}`"), &values, about]);
     }
     // Rows by section, then by the protections that they apply to.
@@ -45,14 +47,15 @@ fn keys_page() -> String {
     for keys::SharedKey { key, protections } in keys::all() {
         let (section, name) = key.path.split_once('.').expect("a path starts with its section");
         let is_universal = protections.len() == documented().len();
-        let users = if is_universal { "all protections".to_owned() } else { protections.join(", ") };
-        let rows = sections.entry(section).or_default().entry(users).or_default();
+        let applies_to = if is_universal { "all protections".to_owned() } else { protections.join(", ") };
+        let rows = sections.entry(section).or_default().entry(applies_to).or_default();
         *rows += &row(&[&format!("`{name}`"), &key.format(key.default), &keys::range(key), key.about]);
     }
     for (section, tables) in sections {
         page += &format!("\n## `[{section}]`\n");
-        for (users, rows) in tables {
-            page += &format!("\nFor {users}:\n{}{rows}", header(&["Key", "Default", "Range", "Meaning"]));
+        for (applies_to, rows) in tables {
+            page +=
+                &format!("\nFor {applies_to}:\n{}{rows}", header(&["Key", "Default", "Range", "Meaning"]));
         }
     }
     page
@@ -81,14 +84,15 @@ fn invariants_page() -> String {
     page
 }
 
+/// Asserts that `docs/FILE` holds `body`. If `UPDATE_DOCS` is set, writes the file first.
 fn assert_current(file: &str, body: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(file);
-    let page = format!("{body}\nThis page is generated from the source by `{UPDATE}`.\n");
+    let page = format!("{body}\nThis page is generated from the source by `{UPDATE_COMMAND}`.\n");
     if std::env::var_os("UPDATE_DOCS").is_some() {
         std::fs::write(&path, &page).expect("the page is writable");
     }
     let committed = std::fs::read_to_string(&path).unwrap_or_default();
-    assert!(committed == page, "docs/{file} is out of date; run `{UPDATE}`");
+    assert!(committed == page, "docs/{file} is out of date; run `{UPDATE_COMMAND}`");
 }
 
 #[test]

@@ -5,7 +5,8 @@ use groundhog_sim::protection::{self, Protected};
 use std::path::PathBuf;
 use std::sync::{LazyLock, OnceLock};
 
-/// Set in a third-party command.
+/// What the caller of `main_with` registered, or the external program of `exec`. Unset if the command runs
+/// the built-in protections.
 pub static REGISTERED: OnceLock<Own> = OnceLock::new();
 
 /// The protections, scenarios and regression cases of a third-party command.
@@ -19,14 +20,18 @@ pub struct Own {
     pub corpus: &'static [(&'static str, &'static str)],
 }
 
-/// The protections that the manual and `explain` describe. They include `exec`, which is registered only with `-- COMMAND`.
+/// The protections that the manual and `explain` describe. They include `exec`, which is registered only with
+/// `-- COMMAND`.
 pub fn documented() -> &'static [Protected] {
     static WITH_EXEC: LazyLock<Vec<Protected>> =
         LazyLock::new(|| [protection::all(), &[external::protection()]].concat());
     if REGISTERED.get().is_some() { protection::all() } else { &WITH_EXEC }
 }
 
-/// A folder of Groundhog's repository, if it exists here. Third-party commands never write to it.
+/// The path of a folder of Groundhog's repository, if it exists relative to the working directory. It is
+/// `None` in a third-party command, which must never write there.
 pub fn own_folder(folder: &str) -> Option<PathBuf> {
-    Some(PathBuf::from(folder)).filter(|folder| REGISTERED.get().is_none() && folder.is_dir())
+    let path = PathBuf::from(folder);
+    let is_usable = REGISTERED.get().is_none() && path.is_dir();
+    is_usable.then_some(path)
 }

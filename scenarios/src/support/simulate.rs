@@ -1,4 +1,7 @@
-//! Runs one plan in the simulator.
+//! Runs one plan in the simulator with the command's settings.
+//!
+//! [`simulate`] returns only the outcome. The `gather` functions also pass each event, as a [`Line`] of the
+//! timeline, to a callback that accumulates a value, such as a sequence diagram.
 
 use groundhog_sim::invariants::{Explanation, InvariantKind, InvariantSelection};
 use groundhog_sim::ledger::LedgerOptions;
@@ -63,7 +66,7 @@ impl RunSettings {
 /// Runs a plan.
 ///
 /// # Errors
-/// [`RunError`].
+/// If the simulator cannot run the plan. A violated invariant is part of the outcome, not an error.
 pub fn simulate(plan: &Plan, run_settings: &RunSettings) -> Result<Outcome, RunError> {
     run::run(plan, run_options(run_settings, None))
 }
@@ -75,24 +78,24 @@ fn run_options(run_settings: &RunSettings, sink: Option<Sink>) -> RunOptions {
     RunOptions { ledger, poll_budget, stop, reached_us, plant }
 }
 
-/// Runs a plan and folds its events into `gatherer`.
+/// Runs a plan and calls `on_line` with `accumulator` for each event.
 pub fn gather<T: Send + 'static>(
     plan: &Plan,
     run_settings: &RunSettings,
-    gatherer: T,
-    take: impl Fn(&mut T, &Line<'_>) + Send + 'static,
+    accumulator: T,
+    on_line: impl Fn(&mut T, &Line<'_>) + Send + 'static,
 ) -> Result<(Outcome, T), RunError> {
-    gather_from(run::run, plan, run_settings, gatherer, take)
+    gather_from(run::run, plan, run_settings, accumulator, on_line)
 }
 
-/// Like [`gather`], and also passes the log lines of node code to `take`.
+/// Like [`gather`], and also passes the log lines of node code to `on_line`.
 pub fn gather_with_logs<T: Send + 'static>(
     plan: &Plan,
     run_settings: &RunSettings,
-    gatherer: T,
-    take: impl Fn(&mut T, &Line<'_>) + Send + 'static,
+    accumulator: T,
+    on_line: impl Fn(&mut T, &Line<'_>) + Send + 'static,
 ) -> Result<(Outcome, T), RunError> {
-    gather_from(run::run_with_logs, plan, run_settings, gatherer, take)
+    gather_from(run::run_with_logs, plan, run_settings, accumulator, on_line)
 }
 
 /// An outcome, and an explanation for each of its violations.
@@ -102,27 +105,28 @@ pub type Explained = (Outcome, Vec<Explanation>);
 pub fn gather_explained<T: Send + 'static>(
     plan: &Plan,
     run_settings: &RunSettings,
-    gatherer: T,
-    take: impl Fn(&mut T, &Line<'_>) + Send + 'static,
+    accumulator: T,
+    on_line: impl Fn(&mut T, &Line<'_>) + Send + 'static,
 ) -> Result<(Explained, T), RunError> {
-    gather_from(run::run_explained, plan, run_settings, gatherer, take)
+    gather_from(run::run_explained, plan, run_settings, accumulator, on_line)
 }
 
 fn gather_from<R, T: Send + 'static>(
     run: fn(&Plan, RunOptions) -> Result<R, RunError>,
     plan: &Plan,
     run_settings: &RunSettings,
-    gatherer: T,
-    take: impl Fn(&mut T, &Line<'_>) + Send + 'static,
+    accumulator: T,
+    on_line: impl Fn(&mut T, &Line<'_>) + Send + 'static,
 ) -> Result<(R, T), RunError> {
-    let gatherer = Arc::new(Mutex::new(Some(gatherer)));
-    let shared = Arc::clone(&gatherer);
+    // The run owns its sink, so share the accumulator with it and take it back afterwards.
+    let accumulator = Arc::new(Mutex::new(Some(accumulator)));
+    let shared = Arc::clone(&accumulator);
     let sink = Box::new(move |line: &Line<'_>| {
-        if let Some(gatherer) = &mut *shared.lock().expect("gathering does not panic") {
-            take(gatherer, line);
+        if let Some(accumulator) = &mut *shared.lock().expect("gathering does not panic") {
+            on_line(accumulator, line);
         }
     });
     let outcome = run(plan, run_options(run_settings, Some(sink)))?;
-    let gathered = gatherer.lock().expect("gathering does not panic").take();
-    Ok((outcome, gathered.expect("it is taken once")))
+    let gathered = accumulator.lock().expect("gathering does not panic").take();
+    Ok((outcome, gathered.expect("the accumulator is taken only here")))
 }

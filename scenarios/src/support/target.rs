@@ -1,4 +1,6 @@
 //! Resolves names on the command line to scenarios, plans, invariants and bugs.
+//!
+//! A [`Target`] is what a command runs: a scenario, which generates one plan per seed, or a fixed plan.
 
 use crate::compat;
 use crate::support::catalogue::{CATALOGUE, plans, questions};
@@ -23,7 +25,8 @@ pub struct Target {
     pub pristine: bool,
     /// Whether swarm testing is on: each seed sets each fault kind to off, light or heavy.
     pub swarm: bool,
-    /// If set, one seed in this many keeps the scenario's Ed25519 signatures, and the others use the keyed hash.
+    /// If set, one seed in this many keeps the scenario's Ed25519 signatures, and the others use the keyed
+    /// hash.
     pub ed25519_one_in: Option<NonZeroU64>,
 }
 
@@ -35,6 +38,10 @@ pub enum Source {
 }
 
 impl Target {
+    fn new(argument: &str, source: Source) -> Self {
+        Self { argument: argument.to_owned(), source, pristine: false, swarm: false, ed25519_one_in: None }
+    }
+
     /// The plan of one seed, with the injected bugs. A fixed plan ignores `seed`.
     pub fn plan(&self, seed: u64, bugs: &[Bug]) -> Plan {
         let mut plan = match &self.source {
@@ -59,10 +66,11 @@ impl Target {
     /// Whether this seed runs as if with `--set crypto=keyed-hash`.
     pub fn replaces_ed25519(&self, seed: u64) -> bool {
         let (Some(one_in), Some(scenario)) = (self.ed25519_one_in, self.as_scenario()) else { return false };
-        // Choose pseudo-randomly instead of by `seed % one_in`. A scenario may run only every Nth seed, and then none of
-        // its seeds might be a multiple of `one_in`.
-        scenario.crypto.iter().any(|(crypto, _)| *crypto == Crypto::Ed25519)
-            && Dice::new(seed, "keeps ed25519", 0).below(one_in.get()) != 0
+        let may_use_ed25519 = scenario.crypto.iter().any(|(crypto, _)| *crypto == Crypto::Ed25519);
+        // Choose pseudo-randomly instead of by `seed % one_in`. A scenario may run only every Nth seed, and
+        // then none of its seeds might be a multiple of `one_in`.
+        let keeps_ed25519 = || Dice::new(seed, "keeps ed25519", 0).below(one_in.get()) == 0;
+        may_use_ed25519 && !keeps_ed25519()
     }
 
     /// The scenario, unless this is a fixed plan.
@@ -116,7 +124,7 @@ pub fn unknown<'n>(kind: &str, name: &str, names: impl Iterator<Item = &'n str>)
     unknown_in("list", kind, name, names)
 }
 
-/// Like [`unknown`], for names that the subcommand `list` prints.
+/// Like [`unknown`], but refers the user to `groundhog {list}` if no name is near.
 pub fn unknown_in<'n>(list: &str, kind: &str, name: &str, names: impl Iterator<Item = &'n str>) -> String {
     let near = nearest(name, names).map(|near| format!("the nearest is `{near}`"));
     let near = near.unwrap_or_else(|| format!("see `groundhog {list}`"));
@@ -148,9 +156,12 @@ pub fn nondeterminism(id: &str) -> Result<Nondeterminism, String> {
 
 /// Parses `key=value`.
 pub fn setting(text: &str) -> Result<Setting, String> {
-    let setting = text.split_once('=').map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned()));
-    let setting = setting.filter(|(key, _)| !key.is_empty()).map(|(key, value)| Setting { key, value });
-    setting.ok_or_else(|| "expected key=value".to_owned())
+    match text.split_once('=') {
+        Some((key, value)) if !key.trim().is_empty() => {
+            Ok(Setting { key: key.trim().to_owned(), value: value.trim().to_owned() })
+        }
+        _ => Err("expected key=value".to_owned()),
+    }
 }
 
 /// Reads a plan from a file or from the catalogue.
@@ -164,52 +175,48 @@ pub fn plan(name: &str) -> Result<Plan, String> {
     }
 }
 
-/// Resolves a catalogue name, `all` or a file path.
+/// Resolves a catalogue name, `all` or a file path, and applies `settings`. Only `all` gives several targets.
 pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
-    let target = |argument, source, pristine| Target {
-        argument,
-        source,
-        pristine,
-        swarm: false,
-        ed25519_one_in: None,
-    };
-    let scenario = |file: &str, text: &str| -> Result<Source, String> {
-        let scenario = scenario_file::read(file, text, settings).map_err(|error| error.to_string())?;
-        Ok(Source::Scenario(Box::new(scenario)))
-    };
-    let plan = |text: &str| -> Result<Target, String> {
-        let plan = compat::side_files::parse_plan(Path::new(name), text)?;
-        let plan = target(name.to_owned(), Source::Plan(Box::new(plan)), false);
-        plan.check_scenario_option(
-            "--profile",
-            settings.iter().any(|setting| setting.key == scenario_file::profile::KEY),
-        )?;
-        plan.check_scenario_option("--set", !settings.is_empty()).map(|()| plan)
-    };
-    let known = CATALOGUE.iter().filter(|entry| name == "all" || entry.name == name);
-    let known = known.chain(questions().iter().filter(|entry| entry.name == name)).map(|entry| {
-        let source = scenario(&format!("scenario {}", entry.name), entry.text)?;
-        Ok(target(entry.name.to_owned(), source, settings.is_empty()))
-    });
-    let known = known.collect::<Result<Vec<_>, String>>()?;
-    if !known.is_empty() {
-        return Ok(known);
+    let scenarios = CATALOGUE.iter().filter(|entry| name == "all" || entry.name == name);
+    let sizing_questions = questions().iter().filter(|entry| entry.name == name);
+    let mut targets = Vec::new();
+    for entry in scenarios.chain(sizing_questions) {
+        let source = scenario_source(&format!("scenario {}", entry.name), entry.text, settings)?;
+        targets.push(Target { pristine: settings.is_empty(), ..Target::new(entry.name, source) });
     }
-    if let Some(known) = plans().iter().find(|plan| plan.name == name) {
-        return Ok(vec![plan(known.text)?]);
+    if !targets.is_empty() {
+        return Ok(targets);
     }
     let path = Path::new(name);
-    let found = match path.extension() {
-        _ if has_extension(path, "toml") => target(name.to_owned(), scenario(name, &text_of(path)?)?, false),
-        _ if has_extension(path, "json") => plan(&text_of(path)?)?,
-        None if !path.exists() => {
-            let names =
-                CATALOGUE.iter().chain(plans()).chain(questions()).map(|entry| entry.name).chain(["all"]);
-            return Err(unknown("scenario or file", name, names));
-        }
-        _ => return Err(format!("{name} is neither a scenario (.toml) nor a plan (.json)")),
+    let target = if let Some(entry) = plans().iter().find(|entry| entry.name == name) {
+        plan_target(name, entry.text, settings)?
+    } else if has_extension(path, "toml") {
+        Target::new(name, scenario_source(name, &text_of(path)?, settings)?)
+    } else if has_extension(path, "json") {
+        plan_target(name, &text_of(path)?, settings)?
+    } else if path.extension().is_none() && !path.exists() {
+        let names = CATALOGUE.iter().chain(plans()).chain(questions()).map(|entry| entry.name).chain(["all"]);
+        return Err(unknown("scenario or file", name, names));
+    } else {
+        return Err(format!("{name} is neither a scenario (.toml) nor a plan (.json)"));
     };
-    Ok(vec![found])
+    Ok(vec![target])
+}
+
+/// Parses the TOML of a scenario. `file` names it in errors.
+fn scenario_source(file: &str, text: &str, settings: &[Setting]) -> Result<Source, String> {
+    let scenario = scenario_file::read(file, text, settings).map_err(|error| error.to_string())?;
+    Ok(Source::Scenario(Box::new(scenario)))
+}
+
+/// Parses the JSON of a fixed plan. Fails if there are `settings`, which apply only to scenarios.
+fn plan_target(name: &str, text: &str, settings: &[Setting]) -> Result<Target, String> {
+    let plan = compat::side_files::parse_plan(Path::new(name), text)?;
+    let target = Target::new(name, Source::Plan(Box::new(plan)));
+    let has_profile = settings.iter().any(|setting| setting.key == scenario_file::profile::KEY);
+    target.check_scenario_option("--profile", has_profile)?;
+    target.check_scenario_option("--set", !settings.is_empty())?;
+    Ok(target)
 }
 
 /// Sets swarm testing on every target. Enabling it for a fixed plan is an error.
@@ -225,8 +232,11 @@ pub fn swarmed(mut targets: Vec<Target>, swarm: bool) -> Result<Vec<Target>, Str
 pub fn text_of(path: &Path) -> Result<String, String> {
     let text = read_text(path).or_else(|error| {
         let moved = groundhog_reports::moved(path).ok_or(error)?;
-        let (was, is) = (path.display(), moved.display());
-        text::err(format_args!("note: {was} was moved by a later run; using {is}\n"));
+        text::err(format_args!(
+            "note: {} was moved by a later run; using {}\n",
+            path.display(),
+            moved.display()
+        ));
         read_text(&moved)
     });
     text.map_err(|error| format!("cannot read {}: {error}", path.display()))

@@ -1,4 +1,7 @@
 //! Fuzz targets for the files that users supply.
+//!
+//! Each test passes valid samples to [`check`] or [`check_text`], which call a closure on mutations of them.
+//! The closure asserts the property under test, and returns whether the parser accepted the input.
 
 use super::{check, check_text};
 use crate::support::catalogue::{CATALOGUE, plans, questions};
@@ -9,19 +12,24 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+/// Files that earlier releases wrote, in one folder per release commit.
 const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released");
 
 /// Text that is appended to any readable file is read back.
 #[test]
 fn fuzz_text_decoder() {
     let empty_gzip = b"\x1f\x8b\x08\0\0\0\0\0\0\x03\x03\0\0\0\0\0\0\0\0\0";
-    let samples = [&b"\xef\xbb\xbf"[..], b"\xff\xfe", b"\xfe\xff", empty_gzip].map(|start| {
+    let utf8_bom = &b"\xef\xbb\xbf"[..];
+    let utf16_le_bom = b"\xff\xfe";
+    let utf16_be_bom = b"\xfe\xff";
+    // Each sample is an empty file in one encoding, with some text appended in that encoding.
+    let samples = [utf8_bom, utf16_le_bom, utf16_be_bom, empty_gzip].map(|start| {
         let (_, format) = input::decode_all(start).unwrap();
         [start, &format.encode("{\"name\": \"é𝄞\"}\r\n")].concat()
     });
     check(&samples, |bytes| {
         let Ok((text, format)) = input::decode_all(bytes) else { return false };
-        // Appending to a shorter text changes the signature.
+        // The encoding is detected from the first bytes, so appending to a shorter text can change it.
         if text.len() >= 4 {
             let (longer, _) = input::decode_all(&*[bytes, &format.encode("é")].concat()).unwrap();
             assert_eq!(longer, [&text, "é".as_bytes()].concat());
@@ -30,6 +38,7 @@ fn fuzz_text_decoder() {
     });
 }
 
+/// Asserts that every value that the scenario can generate for a key is within the key's legal range.
 fn assert_in_range(scenario: &Scenario) {
     for key in scenario.protection.vocabulary().keys() {
         let (min, max) = scenario.draw(key).bounds();
@@ -62,7 +71,7 @@ fn fuzz_settings() {
 }
 
 /// The files in the archive of the first release whose names end with `suffix`.
-fn format_1_files(suffix: &str) -> Vec<String> {
+fn first_release_files(suffix: &str) -> Vec<String> {
     let folder = tempfile::tempdir().unwrap();
     let archive = format!("{RELEASED}/84f2efc/files.tar.gz");
     let listing = Command::new("tar").args(["-xvzf", &archive]).current_dir(&folder).output().unwrap();
@@ -78,7 +87,8 @@ fn format_1_files(suffix: &str) -> Vec<String> {
 #[test]
 fn fuzz_plans() {
     const MAX_SAMPLE_BYTES: usize = 4_000;
-    let mut samples = format_1_files(".json");
+    // The samples are the small plans of the first release, the regression corpus and the catalogue.
+    let mut samples = first_release_files(".json");
     samples.retain(|text| text.len() <= MAX_SAMPLE_BYTES && Plan::from_json(text).is_ok());
     let corpus = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus")).unwrap();
     let corpus = corpus.map(|entry| entry.unwrap().path()).filter(|path| input::has_extension(path, "json"));
@@ -87,16 +97,16 @@ fn fuzz_plans() {
     samples.retain(|text| text.len() <= MAX_SAMPLE_BYTES);
     samples.sort();
     check_text(&samples, |text| {
-        Plan::from_json(text)
-            .inspect(|plan| assert_eq!(Plan::from_json(&plan.to_json()).as_ref(), Ok(plan)))
-            .is_ok()
+        let Ok(plan) = Plan::from_json(text) else { return false };
+        assert_eq!(Plan::from_json(&plan.to_json()).as_ref(), Ok(&plan));
+        true
     });
 }
 
 /// An error names the file.
 #[test]
 fn fuzz_summaries_and_baselines() {
-    let mut samples = format_1_files("summary.json");
+    let mut samples = first_release_files("summary.json");
     for name in ["run/summary.json", "baselines/registry-full.json"] {
         samples.push(fs::read_to_string(format!("{RELEASED}/90409bd/{name}")).unwrap());
     }
@@ -104,6 +114,7 @@ fn fuzz_summaries_and_baselines() {
     let file = folder.path().join("summary.json");
     check(&samples, |bytes| {
         fs::write(&file, bytes).unwrap();
+        // `measured` loads results for `groundhog compare`, from a file or from a folder.
         let result = measured(&file).or_else(|_| measured(folder.path()));
         result.inspect_err(|error| assert!(error.to_string().contains("summary.json"))).is_ok()
     });

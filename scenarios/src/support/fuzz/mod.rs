@@ -1,6 +1,7 @@
 //! Seeded property tests for parsers: mutates valid samples, and checks a property on each result.
 //!
-//! The same tests serve as a fuzzer, without coverage guidance. `docs/development/testing.md` describes the settings.
+//! The same tests serve as a fuzzer, without coverage guidance. `docs/development/testing.md` describes the
+//! settings.
 
 mod file_formats;
 mod mutate;
@@ -14,29 +15,32 @@ use std::time::Instant;
 
 const DEFAULT_CASES: u64 = 300;
 
-fn setting(name: &str) -> Option<u64> {
+fn env_number(name: &str) -> Option<u64> {
     let value = std::env::var(name).ok()?;
     Some(value.parse().unwrap_or_else(|error| panic!("{name}={value}: {error}")))
 }
 
-/// Runs `target` on mutations of `samples`. It panics if a property is violated, and returns whether the parser
-/// accepted the input. The parser must accept the samples themselves.
+/// Runs `target` on mutations of `samples`.
+///
+/// `target` must panic if a property is violated, and return whether the parser accepted the input. The
+/// parser must accept the samples themselves. A failure prints the settings that repeat it.
 pub fn check(samples: &[impl AsRef<[u8]>], target: impl Fn(&[u8]) -> bool) {
     let samples: Vec<&[u8]> = samples.iter().map(AsRef::as_ref).collect();
     for sample in &samples {
         assert!(target(sample), "the parser rejects the sample {}", sample.escape_ascii());
     }
-    let first_seed = setting("GROUNDHOG_FUZZ_SEED").unwrap_or(0);
-    let seconds = setting("GROUNDHOG_FUZZ_SECONDS");
-    let cases =
-        setting("GROUNDHOG_FUZZ_CASES").unwrap_or(if seconds.is_some() { u64::MAX } else { DEFAULT_CASES });
+    let first_seed = env_number("GROUNDHOG_FUZZ_SEED").unwrap_or(0);
+    let seconds = env_number("GROUNDHOG_FUZZ_SECONDS");
+    let default_cases = if seconds.is_some() { u64::MAX } else { DEFAULT_CASES };
+    let cases = env_number("GROUNDHOG_FUZZ_CASES").unwrap_or(default_cases);
     let start = Instant::now();
     let mut executed = 0;
     let mut accepted = 0;
     while executed < cases && seconds.is_none_or(|limit| start.elapsed().as_secs() < limit) {
         let seed = first_seed.wrapping_add(executed);
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let input = mutate::mutate(samples.choose(&mut rng).expect("there is a sample"), &samples, &mut rng);
+        let sample = samples.choose(&mut rng).expect("there is a sample");
+        let input = mutate::mutate(sample, &samples, &mut rng);
         let Ok(is_accepted) = catch_unwind(AssertUnwindSafe(|| target(&input))) else {
             panic!("GROUNDHOG_FUZZ_SEED={seed} GROUNDHOG_FUZZ_CASES=1 fails on {}", input.escape_ascii());
         };

@@ -1,7 +1,7 @@
 //! Keeps printed text from acting as a command to a terminal or a CI runner.
 //!
-//! Names, paths and file contents reach the output in many places, so the escaping is applied once, just before writing. It never
-//! changes the value of a JSON document.
+//! Names, paths and file contents reach the output in many places, so the escaping is applied once, just
+//! before writing. It never changes the value of a JSON document.
 
 /// The only escape sequences that Groundhog prints: red, green, yellow and reset.
 const COLOURS: [&str; 4] = ["\x1b[1;31m", "\x1b[1;32m", "\x1b[1;33m", "\x1b[0m"];
@@ -9,12 +9,14 @@ const COLOURS: [&str; 4] = ["\x1b[1;31m", "\x1b[1;32m", "\x1b[1;33m", "\x1b[0m"]
 /// GitHub Actions and Azure Pipelines act on these anywhere in a line.
 const RUNNER_COMMANDS: [&str; 2] = ["##[", "##vso["];
 
-/// Escapes control characters and CI workflow commands.
+/// Escapes control characters and CI workflow commands. `keep_colours` lets Groundhog's own [`COLOURS`]
+/// through.
 pub fn escape(text: &str, keep_colours: bool) -> String {
     let mut escaped = String::with_capacity(text.len());
     let mut is_line_start = true;
     for (index, character) in text.char_indices() {
         let rest = &text[index..];
+        // GitHub Actions treats a line that starts with `::`, even after whitespace, as a command.
         if is_line_start && rest.starts_with("::") {
             escaped.push('\\');
         }

@@ -27,14 +27,17 @@ const MAX_ANNOTATIONS: usize = 10;
 fn annotations(failures: &[Failure]) -> String {
     let line = |failure: &&Failure| {
         let level = if failure.exit.is_failed() { "error" } else { "warning" };
-        let repeat = failure.repeat.iter().map(|repeat| format!("\nrepeat: {repeat}")).collect::<String>();
-        let title = escaped(&failure.what).replace(':', "%3A").replace(',', "%2C");
-        format!("::{level} title={title}::{}\n", escaped(&format!("{}{repeat}", failure.saw)))
+        let repeat =
+            failure.repeat.as_ref().map_or_else(String::new, |command| format!("\nrepeat: {command}"));
+        // The title is a property of the workflow command, in which `:` and `,` are delimiters.
+        let title = escape_annotation(&failure.what).replace(':', "%3A").replace(',', "%2C");
+        format!("::{level} title={title}::{}\n", escape_annotation(&format!("{}{repeat}", failure.saw)))
     };
     worst_first(failures).iter().take(MAX_ANNOTATIONS).map(line).collect()
 }
 
-fn escaped(text: &str) -> String {
+/// Percent-encodes the characters that would end or corrupt a workflow command.
+fn escape_annotation(text: &str) -> String {
     escape(text, false).replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
@@ -43,10 +46,15 @@ fn step_summary(report: &Report<'_>) -> String {
     let (seeds, passed) = report.seeds_and_passed();
     let mut text = format!("## Groundhog: {}\n\n{passed} of {seeds} seeds passed.\n", report.exit.verdict());
     for failure in worst_first(report.failures) {
-        let Failure { what, saw, repeat, .. } = failure;
-        text += &format!("\n- **{}** {}: {}\n", failure.exit.verdict(), code_span(what), code_span(saw));
+        let Failure { what: subject, saw: description, repeat, .. } = failure;
+        text += &format!(
+            "\n- **{}** {}: {}\n",
+            failure.exit.verdict(),
+            code_span(subject),
+            code_span(description)
+        );
         if let Some(repeat) = repeat {
-            let fence = delimiter(repeat, "```");
+            let fence = backtick_delimiter(repeat, "```");
             let command = escape(repeat, false).replace('\n', "\n  ");
             text += &format!("\n  {fence}sh\n  {command}\n  {fence}\n");
         }
@@ -59,13 +67,13 @@ fn step_summary(report: &Report<'_>) -> String {
 
 /// Markdown that shows the text literally, without links, images or HTML.
 fn code_span(text: &str) -> String {
-    let ticks = delimiter(text, "`");
+    let ticks = backtick_delimiter(text, "`");
     let padding = if text.contains('`') { " " } else { "" };
     format!("{ticks}{padding}{}{padding}{ticks}", text.replace(char::is_control, " "))
 }
 
 /// A run of backticks, no shorter than `shortest`, that does not occur in the text.
-fn delimiter(text: &str, shortest: &str) -> String {
+fn backtick_delimiter(text: &str, shortest: &str) -> String {
     let mut ticks = shortest.to_owned();
     while text.contains(&ticks) {
         ticks.push('`');

@@ -10,36 +10,46 @@ use std::time::{Duration, Instant};
 /// The interval between log lines.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
+/// How often the bar is redrawn while no step completes.
+const TICK_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The progress of a series of steps, on standard error.
 pub struct Progress {
     bar: ProgressBar,
-    what: &'static str,
+    /// What is counted, in the plural, such as `runs`.
+    unit: &'static str,
     began: Instant,
     /// When the last log line was printed.
     last_logged: Mutex<Instant>,
 }
 
 impl Progress {
-    pub fn new(length: Option<u64>, what: &'static str) -> Self {
+    /// A bar for `length` steps, or only a counter if their number is unknown.
+    pub fn new(length: Option<u64>, unit: &'static str) -> Self {
         let bar = length.map_or_else(ProgressBar::no_length, ProgressBar::new);
-        let (line, of) = if length.is_some() { ("{wide_bar} ", "/{len}") } else { ("", "") };
-        let template = format!("{{elapsed_precise}} {line}{{pos}}{of} {what}, {{per_sec}} {{msg}}");
+        let template = if length.is_some() {
+            format!("{{elapsed_precise}} {{wide_bar}} {{pos}}/{{len}} {unit}, {{per_sec}} {{msg}}")
+        } else {
+            format!("{{elapsed_precise}} {{pos}} {unit}, {{per_sec}} {{msg}}")
+        };
         let style = ProgressStyle::with_template(&template);
         let bar = bar.with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
         let began = Instant::now();
-        Self { bar, what, began, last_logged: Mutex::new(began) }
+        Self { bar, unit, began, last_logged: Mutex::new(began) }
     }
 
-    /// Shows the simulated time of a single run.
+    /// Shows how much simulated time a single run has covered, out of `end_us`. The run updates `reached_us`.
     pub fn of_run(reached_us: Arc<AtomicU64>, end_us: u64) -> Self {
-        let ns = |us: u64| duration(us.saturating_mul(1_000));
+        let format_us = |us: u64| duration(us.saturating_mul(1_000));
         let reached = move |_: &ProgressState, text: &mut dyn std::fmt::Write| {
-            let _ = write!(text, "{} of {}", ns(reached_us.load(Ordering::Relaxed)), ns(end_us));
+            let _ =
+                write!(text, "{} of {}", format_us(reached_us.load(Ordering::Relaxed)), format_us(end_us));
         };
         let progress = Self::new(None, "runs");
         if let Ok(style) = ProgressStyle::with_template("{elapsed_precise} {reached} simulated") {
             progress.bar.set_style(style.with_key("reached", reached));
         }
-        progress.bar.enable_steady_tick(Duration::from_millis(200));
+        progress.bar.enable_steady_tick(TICK_INTERVAL);
         progress
     }
 
@@ -48,11 +58,12 @@ impl Progress {
         self.bar.inc(1);
         if self.bar.is_hidden() && self.is_log_due() {
             let line =
-                line(self.began.elapsed(), self.bar.position(), self.bar.length(), self.what, failed());
+                log_line(self.began.elapsed(), self.bar.position(), self.bar.length(), self.unit, failed());
             let _ = writeln!(std::io::stderr(), "{line}");
         }
     }
 
+    /// Whether it is time for the next log line. If so, starts a new interval.
     fn is_log_due(&self) -> bool {
         let mut last_logged = self.last_logged.lock().expect("the lock's holders do not panic");
         let is_log_due = last_logged.elapsed() >= LOG_INTERVAL;
@@ -62,6 +73,7 @@ impl Progress {
         is_log_due
     }
 
+    /// Sets the number of completed steps, and the message beside the bar.
     pub fn at(&self, done: u64, message: &str) {
         self.bar.set_position(done);
         self.bar.set_message(message.to_owned());
@@ -70,7 +82,7 @@ impl Progress {
     /// Shows what is being worked on, and keeps the elapsed time ticking during a long step.
     pub fn describe(&self, message: String) {
         self.bar.set_message(message);
-        self.bar.enable_steady_tick(Duration::from_millis(200));
+        self.bar.enable_steady_tick(TICK_INTERVAL);
     }
 
     /// Hides the bar while `print` runs, and redraws it below the output.
@@ -84,14 +96,14 @@ impl Progress {
     }
 }
 
-fn line(elapsed: Duration, done: u64, of: Option<u64>, what: &str, failed: u64) -> String {
+fn log_line(elapsed: Duration, done: u64, total: Option<u64>, unit: &str, failed: u64) -> String {
     let minutes = elapsed.as_secs() / 60;
-    let of = of.map_or_else(String::new, |of| format!(" of {}", count(of)));
+    let of_total = total.map_or_else(String::new, |total| format!(" of {}", count(total)));
     let failed = match failed {
         0 => String::new(),
         failed => format!(", {} failed", count(failed)),
     };
-    format!("progress     {minutes} min, {}{of} {what}{failed}", count(done))
+    format!("progress     {minutes} min, {}{of_total} {unit}{failed}", count(done))
 }
 
 #[cfg(test)]
@@ -101,8 +113,11 @@ mod tests {
     #[test]
     fn a_log_line_shows_progress_and_failures() {
         let hour = Duration::from_secs(3_600 + 59);
-        assert_eq!(line(hour, 4_512, Some(22_100), "runs", 0), "progress     60 min, 4,512 of 22,100 runs");
-        assert_eq!(line(LOG_INTERVAL, 12, None, "runs", 1), "progress     1 min, 12 runs, 1 failed");
+        assert_eq!(
+            log_line(hour, 4_512, Some(22_100), "runs", 0),
+            "progress     60 min, 4,512 of 22,100 runs"
+        );
+        assert_eq!(log_line(LOG_INTERVAL, 12, None, "runs", 1), "progress     1 min, 12 runs, 1 failed");
     }
 
     #[test]

@@ -16,28 +16,29 @@ const DEFAULT_WIDTH: usize = 80;
 
 /// The output width: the `COLUMNS` variable, or else the width of the terminal.
 pub fn width() -> usize {
-    let asked = std::env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
+    let from_variable = std::env::var("COLUMNS").ok().and_then(|columns| columns.parse().ok());
     let terminal = || terminal_size::terminal_size_of(std::io::stdout()).map(|(width, _)| width.0.into());
-    asked.or_else(terminal).unwrap_or(DEFAULT_WIDTH).clamp(40, 200)
+    from_variable.or_else(terminal).unwrap_or(DEFAULT_WIDTH).clamp(40, 200)
 }
 
 /// Whether to use colours: only on a terminal, and only if `NO_COLOR` is unset or empty.
 pub fn colour() -> bool {
-    let refused = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-    !refused && std::io::stdout().is_terminal()
+    let is_disabled = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
+    !is_disabled && std::io::stdout().is_terminal()
 }
 
 /// Whether a write to standard output has failed.
-static LOST: AtomicBool = AtomicBool::new(false);
+static STDOUT_FAILED: AtomicBool = AtomicBool::new(false);
 
-/// Writes to standard output. A closed pipe is ignored. Other errors are reported once and affect [`ending`].
+/// Writes escaped text to standard output. A closed pipe is ignored. Other errors are reported once, and
+/// change the exit status through [`ending`].
 pub fn out(text: &str) {
     // Asking for the colour setting costs a system call, and most text has no escape sequence.
     let text = escape(text, text.contains('\x1b') && colour());
     let mut output = std::io::stdout().lock();
     if let Err(error) = output.write_all(text.as_bytes()).and_then(|()| output.flush())
         && error.kind() != std::io::ErrorKind::BrokenPipe
-        && !LOST.swap(true, Ordering::Relaxed)
+        && !STDOUT_FAILED.swap(true, Ordering::Relaxed)
     {
         err(format_args!("error: cannot write to standard output: {error}\n"));
     }
@@ -48,7 +49,8 @@ pub fn err(text: impl Display) {
     let _ = write!(std::io::stderr().lock(), "{}", escape(&text.to_string(), colour()));
 }
 
-/// Prints the `not tested` line, if there are topics. It is wrapped only on a terminal, so that `grep` finds all of it.
+/// Prints the `not tested` line, which lists what the runs did not exercise, if there is anything. It is
+/// wrapped only on a terminal, so that `grep` finds all of it.
 pub fn not_tested(topics: &[Untested]) {
     const LABEL: &str = "not tested   ";
     if topics.is_empty() {
@@ -80,10 +82,10 @@ pub fn id(value: &impl ValueEnum) -> String {
 
 /// Whether a write to standard output has failed.
 pub fn is_lost() -> bool {
-    LOST.load(Ordering::Relaxed)
+    STDOUT_FAILED.load(Ordering::Relaxed)
 }
 
-/// Makes the result at least incomplete if standard output failed.
+/// The final exit status of the command: `exit`, but at least incomplete if standard output failed.
 pub fn ending(exit: Exit) -> Exit {
     if is_lost() { exit.max(Exit::Incomplete) } else { exit }
 }

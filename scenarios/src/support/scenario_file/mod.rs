@@ -1,6 +1,8 @@
-//! Scenario files: TOML in, [`Scenario`] out.
+//! Parses a scenario file and the `--set` overrides into a [`Scenario`].
 //!
-//! An error names the file, line and key, the expected value, and the nearest valid name.
+//! [`reader`] collects the keys, and [`values`] converts their values. This file decides which keys exist,
+//! which depends on the scenario's protection, and checks the rules that span several keys. An error names
+//! the file, line and key, the expected value, and the nearest valid name.
 
 pub mod profile;
 pub mod question;
@@ -13,12 +15,12 @@ pub use reader::{ScenarioError, Setting, nearest};
 
 use super::quantity::Unit;
 use groundhog_reports::threshold_names;
-use groundhog_sim::plan::{Crypto, DiskProfile, MAX_NODES, Scenario, series};
+use groundhog_sim::plan::{Crypto, DiskProfile, Key, MAX_NODES, Scenario, series};
 use groundhog_sim::protection::Protected;
 use groundhog_sim::{protection, traffic};
-use reader::{Reader, Value};
+use reader::{Reader, Value, ValueError};
 use std::ops::RangeInclusive;
-use values::{choice, distribution, one_name, quantity, string, whole};
+use values::{choice, distribution, integer_in, keyword, quantity, string};
 
 /// The format of scenario files that this build reads.
 const FORMAT: i64 = 1;
@@ -27,7 +29,7 @@ const FORMAT: i64 = 1;
 const NODES: RangeInclusive<i64> = 2..=MAX_NODES as i64;
 
 /// How many of 1,000 seeds a scenario may get.
-const SEEDS: RangeInclusive<i64> = 1..=1_000;
+const SEEDS_PER_THOUSAND: RangeInclusive<i64> = 1..=1_000;
 
 /// Signature schemes. The first is the default.
 const CRYPTO: [(&str, Crypto); 2] = [("ed25519", Crypto::Ed25519), ("keyed-hash", Crypto::KeyedHash)];
@@ -35,11 +37,11 @@ const CRYPTO: [(&str, Crypto); 2] = [("ed25519", Crypto::Ed25519), ("keyed-hash"
 /// Crash models of the disk. The first is the default.
 const DISK: [(&str, DiskProfile); 2] = [("strict", DiskProfile::Strict), ("ordered", DiskProfile::Ordered)];
 
-/// The top-level keys, each with its description and legal values.
-pub fn head() -> [(&'static str, &'static str, String); 10] {
+/// The name, description and legal values of each top-level key.
+pub fn top_level_keys() -> [(&'static str, &'static str, String); 10] {
     let range = |range: RangeInclusive<i64>| format!("{} to {}", range.start(), range.end());
     let one_of = |ids: &[&str]| format!("{}; default {}", ids.join(", "), ids.first().unwrap_or(&"none"));
-    let protections: Vec<&str> = protection::all().iter().map(|one| one.id()).collect();
+    let protections: Vec<&str> = protection::all().iter().map(|protection| protection.id()).collect();
     [
         ("format", "The version of the file format.", FORMAT.to_string()),
         ("name", "The scenario's name in results.", "text".to_owned()),
@@ -73,13 +75,13 @@ pub fn head() -> [(&'static str, &'static str, String); 10] {
         (
             "seeds_per_thousand",
             "The scenario's share of the seeds, per 1,000, if several scenarios run together.",
-            range(SEEDS) + ", default 1000",
+            range(SEEDS_PER_THOUSAND) + ", default 1000",
         ),
     ]
 }
 
 /// Keys that make a scenario send something.
-const SENDING: [&str; 7] = [
+const SENDING_KEYS: [&str; 7] = [
     "mail.lost_per_day",
     "load.bursts",
     "load.after_quiesce_bursts",
@@ -104,91 +106,121 @@ pub fn read_among(
     text: &str,
     settings: &[Setting],
 ) -> Result<Scenario, ScenarioError> {
-    let all: Vec<_> = available.iter().map(|one| (one.id(), *one)).collect();
-    let named = Reader::new(file, text, Vec::new())?.read("protection", |value| one_name(value, &all))?;
-    let protection = named.unwrap_or(all[0].1);
+    // The protection determines which keys exist, so a first pass reads only that.
+    let by_id: Vec<_> = available.iter().map(|protection| (protection.id(), *protection)).collect();
+    let read_protection = |reader: &Reader<'_>| reader.read("protection", |value| keyword(value, &by_id));
+    let protection = read_protection(&Reader::new(file, text, Vec::new())?)?.unwrap_or(available[0]);
+
     let keys: Vec<_> = protection.vocabulary().keys().collect();
     let deviations = &protection.vocabulary().deviations;
-    let ceilings: Vec<String> = deviations.iter().map(|one| format!("deviations.{}", one.id)).collect();
-    let thresholds: Vec<String> =
+    let ceiling_keys: Vec<String> =
+        deviations.iter().map(|deviation| format!("deviations.{}", deviation.id)).collect();
+    let threshold_keys: Vec<String> =
         threshold_names().map(|label| format!("may_rise_percent.{label}")).collect();
-    let named = ceilings.iter().chain(&thresholds).map(String::as_str);
-    let known = keys.iter().map(|key| key.path).chain(head().map(|(name, ..)| name)).chain(named);
-    let mut reader = Reader::new(file, text, known.chain(question::KEYS).collect())?;
-    let format = reader.needed("format", whole(i64::MIN..=i64::MAX))?;
+    let mut known: Vec<&str> = keys.iter().map(|key| key.path).collect();
+    known.extend(top_level_keys().map(|(name, ..)| name));
+    known.extend(ceiling_keys.iter().chain(&threshold_keys).map(String::as_str));
+    known.extend(question::KEYS);
+
+    let mut reader = Reader::new(file, text, known)?;
+    let format = reader.required("format", integer_in(i64::MIN..=i64::MAX))?;
     if format != FORMAT {
-        let what = format!("expected {FORMAT}, the format that this build reads, found {format}");
-        return Err(reader.error_at("format", what).expect("it was read"));
+        let message = format!("expected {FORMAT}, the format that this build reads, found {format}");
+        return Err(reader.error_at("format", message).expect("the key was read"));
     }
     // Counts in the file are relative to the file's own number of nodes, even if a setting overrides it.
-    let counts_for = reader.read("nodes", whole(NODES))?;
-    reader.set(settings);
-    reader.only_known()?;
-    if reader
-        .read("protection", |value| one_name(value, &all))?
-        .is_some_and(|set| set.id() != protection.id())
-    {
-        let what = format!("this scenario is for {}; only its file can change that", protection.id());
-        return Err(reader.error_at("protection", what).expect("it was read"));
+    let counts_for = reader.read("nodes", integer_in(NODES))?;
+    reader.apply_settings(settings);
+    reader.reject_unknown_keys()?;
+    if read_protection(&reader)?.is_some_and(|selected| selected.id() != protection.id()) {
+        let message = format!("this scenario is for {}; only its file can change that", protection.id());
+        return Err(reader.error_at("protection", message).expect("the key was read"));
     }
+    // Only `groundhog size` uses the question, but every command reports errors in it.
     question::Question::read(&reader)?;
-    let nodes = reader.needed("nodes", whole(NODES))?;
-    let crypto = |value: &Value<'_>| choice(value, |value| one_name(value, &CRYPTO));
-    // Many databases never fsync their directory, which is safe on common file systems.
-    let default_disk = if protection.is_external() { DiskProfile::Ordered } else { DISK[0].1 };
-    let disk = |value: &Value<'_>| choice(value, |value| one_name(value, &DISK));
+    let nodes = reader.required("nodes", integer_in(NODES))?;
+    let (_, default_crypto) = CRYPTO[0];
+    let crypto = |value: &Value<'_>| choice(value, |value| keyword(value, &CRYPTO));
+    // External programs default to the lenient model: many databases never fsync their directory, which is
+    // safe on common file systems.
+    let default_disk = if protection.is_external() { DiskProfile::Ordered } else { DiskProfile::Strict };
+    let disk = |value: &Value<'_>| choice(value, |value| keyword(value, &DISK));
     let mut scenario = Scenario {
-        name: reader.needed("name", string)?,
+        name: reader.required("name", string)?,
         about: reader.read("about", string)?.unwrap_or_default(),
         nodes: nodes as u32,
         counts_for: counts_for.unwrap_or(nodes) as u32,
-        crypto: reader.read("crypto", crypto)?.unwrap_or_else(|| vec![(CRYPTO[0].1, 1)]),
+        // `crypto` and `disk` are lists of choices, each with a weight.
+        crypto: reader.read("crypto", crypto)?.unwrap_or_else(|| vec![(default_crypto, 1)]),
         disk: reader.read("disk", disk)?.unwrap_or_else(|| vec![(default_disk, 1)]),
         seeds_per_thousand: reader
-            .read("seeds_per_thousand", quantity(SEEDS, Unit::PER_MILLE))?
-            .unwrap_or(*SEEDS.end()) as u32,
+            .read("seeds_per_thousand", quantity(SEEDS_PER_THOUSAND, Unit::PER_MILLE))?
+            .unwrap_or(*SEEDS_PER_THOUSAND.end()) as u32,
         protection,
         draws: Default::default(),
         deviations: Default::default(),
         may_rise_percent: Default::default(),
     };
     for key in &keys {
-        let draw = reader.read(key.path, |value| distribution(value, key))?;
-        scenario.draws.extend(draw.map(|draw| (key.path, draw)));
+        if let Some(draw) = reader.read(key.path, |value| distribution(value, key))? {
+            scenario.draws.insert(key.path, draw);
+        }
     }
     profile::apply(&reader, file, settings, &mut scenario)?;
-    for (deviation, key) in deviations.iter().zip(&ceilings) {
+    for (deviation, key) in deviations.iter().zip(&ceiling_keys) {
         let expected = "expected how often the tolerated deviation may occur in one run, an integer from 0";
-        let ceiling = reader
-            .read(key, |value| whole(0..=i64::MAX)(value).map_err(|(at, _)| (at, expected.to_owned())))?;
-        scenario.deviations.extend(ceiling.map(|most| (deviation.id.to_owned(), most.cast_unsigned())));
+        let read_ceiling = |value: &Value<'_>| {
+            integer_in(0..=i64::MAX)(value)
+                .map_err(|error| ValueError { message: expected.to_owned(), ..error })
+        };
+        if let Some(ceiling) = reader.read(key, read_ceiling)? {
+            scenario.deviations.insert(deviation.id.to_owned(), ceiling.cast_unsigned());
+        }
     }
-    for (label, key) in threshold_names().zip(&thresholds) {
-        let percent = reader.read(key, quantity(0..=1_000_000, Unit::PERCENT))?;
-        scenario.may_rise_percent.extend(percent.map(|percent| (label.to_owned(), percent.cast_unsigned())));
+    for (label, key) in threshold_names().zip(&threshold_keys) {
+        if let Some(percent) = reader.read(key, quantity(0..=1_000_000, Unit::PERCENT))? {
+            scenario.may_rise_percent.insert(label.to_owned(), percent.cast_unsigned());
+        }
     }
     replace_traffic_amount(&mut scenario, settings);
+    // If the settings give the duration of a fault but not of the run, the run is lengthened to fit the
+    // fault.
     series::fit_given_durations(&mut scenario, |key| settings.iter().any(|setting| setting.key == key));
-    if let Some((key, what)) = conflict(&scenario) {
-        let at_default = ScenarioError { place: format!("{file}: {key}"), what: what.clone() };
-        return Err(reader.error_at(key, what).unwrap_or(at_default));
-    }
-    // Only an explicit number of hubs can be an error. The default is capped
-    // at the number of nodes.
-    let most = |path: &str| {
-        let key = keys.iter().find(|key| key.path == path);
-        key.map_or(0, |key| u64::try_from(scenario.draw(key).bounds().1).unwrap_or(0))
-    };
-    let hubs = scenario.for_nodes(most("links.hubs"));
-    if hubs > u64::from(scenario.nodes) {
-        let what = "expected at most as many hubs as nodes, because hubs are nodes, found up to";
-        reader.error_at("links.hubs", format!("{what} {hubs} and {nodes}")).map_or(Ok(()), Err)?;
-    }
-    if SENDING.into_iter().chain(traffic::AMOUNT_KEYS).all(|count| most(count) == 0) {
-        let what = "the scenario sends no messages; set load.bursts, load.after_quiesce_bursts, [traffic] or a scene";
-        reader.error_at("load.bursts", what.to_owned()).map_or(Ok(()), Err)?;
-    }
+    check_combinations(&reader, file, &scenario, &keys)?;
     Ok(scenario)
+}
+
+/// Checks the rules that involve several keys.
+fn check_combinations(
+    reader: &Reader<'_>,
+    file: &str,
+    scenario: &Scenario,
+    keys: &[&Key],
+) -> Result<(), ScenarioError> {
+    if let Some((key, message)) = conflict(scenario) {
+        // A key that has its default value has no line to point to.
+        let without_line = ScenarioError { place: format!("{file}: {key}"), what: message.clone() };
+        return Err(reader.error_at(key, message).unwrap_or(without_line));
+    }
+    // The largest value that a key can take, or 0 if the protection has no such key.
+    let max_value = |path: &str| {
+        let Some(key) = keys.iter().find(|key| key.path == path) else { return 0 };
+        let (_, max) = scenario.draw(key).bounds();
+        u64::try_from(max).unwrap_or(0)
+    };
+    let reject_if_set = |key: &str, message: String| reader.error_at(key, message).map_or(Ok(()), Err);
+
+    // Only an explicit number of hubs can be an error. The default is capped at the number of nodes.
+    let hubs = scenario.for_nodes(max_value("links.hubs"));
+    if hubs > u64::from(scenario.nodes) {
+        let message = "expected at most as many hubs as nodes, because hubs are nodes, found up to";
+        reject_if_set("links.hubs", format!("{message} {hubs} and {}", scenario.nodes))?;
+    }
+    if SENDING_KEYS.into_iter().chain(traffic::AMOUNT_KEYS).all(|key| max_value(key) == 0) {
+        let message = "the scenario sends no messages; set load.bursts, load.after_quiesce_bursts, [traffic] or a scene";
+        reject_if_set("load.bursts", message.to_owned())?;
+    }
+    Ok(())
 }
 
 /// Finds keys that are valid separately but not together. Returns the key at fault and an explanation.
@@ -196,7 +228,8 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     traffic::conflict(scenario).or_else(|| scenario.protection.conflict(scenario))
 }
 
-/// The amount of traffic has three forms. A setting in any form overrides the file's amount.
+/// The amount of traffic can be a total rate, a rate per sender, or a number in flight. If a setting gives it
+/// in any of these forms, removes the forms that only the file gave.
 fn replace_traffic_amount(scenario: &mut Scenario, settings: &[Setting]) {
     let is_set = |key: &str| settings.iter().any(|setting| setting.key == key);
     let is_positive = |key: &str| scenario.draws.get(key).is_some_and(|draw| draw.bounds().1 > 0);

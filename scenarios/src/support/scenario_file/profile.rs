@@ -1,7 +1,7 @@
 //! Machine profiles: a reusable `[machines]` table, shipped by name or stored in a file.
 
 use super::reader::Reader;
-use super::values::{distribution, string, whole};
+use super::values::{distribution, integer_in, string};
 use super::{FORMAT, ScenarioError, Setting, nearest};
 use groundhog_reports::input;
 use groundhog_sim::plan::generator::machines::Machines;
@@ -11,6 +11,7 @@ use std::path::Path;
 /// The top-level scenario key that selects a profile.
 pub const KEY: &str = "profile";
 
+/// The name and the text of each profile that is compiled in.
 const SHIPPED: [(&str, &str); 2] = [
     ("nfs", include_str!("../../../profiles/nfs.toml")),
     ("laptop-ssd", include_str!("../../../profiles/laptop-ssd.toml")),
@@ -18,6 +19,7 @@ const SHIPPED: [(&str, &str); 2] = [
 
 /// The setting that `--profile NAME` is short for.
 pub fn setting(name: &str) -> Setting {
+    // The value of a setting is TOML, and a JSON string is also a quoted TOML string.
     Setting { key: KEY.to_owned(), value: serde_json::Value::from(name).to_string() }
 }
 
@@ -28,7 +30,8 @@ pub fn shipped_names() -> String {
 
 /// Applies the selected profile, if any, to the scenario that was read from `file`.
 ///
-/// In increasing precedence: the file's profile, the file's keys, a profile in `settings`, the keys in `settings`.
+/// In increasing precedence: the file's profile, the file's keys, a profile in `settings`, the keys in
+/// `settings`.
 pub(super) fn apply(
     reader: &Reader<'_>,
     file: &str,
@@ -41,8 +44,9 @@ pub(super) fn apply(
     let text = if from_command_line {
         load(&name, Path::new(&name)).map_err(|what| ScenarioError { place: "--profile".to_owned(), what })?
     } else {
+        // A path in a scenario file is relative to that file.
         let path = Path::new(file).with_file_name(&name);
-        load(&name, &path).map_err(|what| reader.error_at(KEY, what).expect("the key was read"))?
+        load(&name, &path).map_err(|message| reader.error_at(KEY, message).expect("the key was read"))?
     };
     let in_machines = |key: &&Key| key.path.split('.').next() == Some(Machines::SECTION.name);
     let keys: Vec<&Key> = scenario.protection.vocabulary().keys().filter(in_machines).collect();
@@ -72,20 +76,22 @@ fn load(name: &str, path: &Path) -> Result<String, String> {
     ))
 }
 
+/// Reads the values that a profile gives to `keys`, by key path. A [`Draw`] is a fixed value or a
+/// distribution.
 fn parse(name: &str, text: &str, keys: &[&Key]) -> Result<Vec<(&'static str, Draw)>, ScenarioError> {
     let known = keys.iter().map(|key| key.path).chain(["format"]);
     let reader = Reader::new(name, text, known.collect())?;
-    reader.needed("format", whole(FORMAT..=FORMAT))?;
-    reader.only_known()?;
-    let mut draws = Vec::new();
+    reader.required("format", integer_in(FORMAT..=FORMAT))?;
+    reader.reject_unknown_keys()?;
+    let mut distributions = Vec::new();
     for key in keys {
         if let Some(draw) = reader.read(key.path, |value| distribution(value, key))? {
-            draws.push((key.path, draw));
+            distributions.push((key.path, draw));
         }
     }
-    if draws.is_empty() {
+    if distributions.is_empty() {
         let what = "a profile must set at least one key in [machines]".to_owned();
         return Err(ScenarioError { place: name.to_owned(), what });
     }
-    Ok(draws)
+    Ok(distributions)
 }

@@ -1,7 +1,8 @@
-//! The `[question]` section: the options of `groundhog size` that a scenario file supplies. It changes no run.
+//! The `[question]` section: the options of `groundhog size` that a scenario file supplies. It changes no
+//! run.
 
-use super::reader::{Reader, ScenarioError, Setting, Value};
-use super::values::{quantity, string, whole};
+use super::reader::{Reader, ScenarioError, Setting, Value, ValueError, ValueResult};
+use super::values::{integer_in, quantity, string};
 use crate::support::quantity::Unit;
 use crate::support::sizing::axis::Axis;
 use crate::support::sizing::requirement::Requirement;
@@ -52,21 +53,21 @@ impl Question {
     /// Reads the section from the text of a scenario. `file` names it in errors.
     pub fn of_file(file: &str, text: &str, settings: &[Setting]) -> Result<Self, ScenarioError> {
         let mut reader = Reader::new(file, text, KEYS.to_vec())?;
-        reader.set(settings);
+        reader.apply_settings(settings);
         Self::read(&reader)
     }
 
     pub(super) fn read(reader: &Reader<'_>) -> Result<Self, ScenarioError> {
         let [vary, require, by, show, seeds, confirm_seeds, precision] = KEYS;
-        let requirement = |value: &Value<'_>| parsed(value, Requirement::parse);
-        let axis = |value: &Value<'_>| parsed(value, Axis::parse_list);
+        let requirement = |value: &Value<'_>| parse_string(value, Requirement::parse);
+        let axis = |value: &Value<'_>| parse_string(value, Axis::parse_list);
         Ok(Self {
-            vary: reader.read(vary, |value| parsed(value, Axis::parse))?,
-            require: reader.read(require, |value| list(value, requirement))?.unwrap_or_default(),
-            by: reader.read(by, |value| list(value, axis))?.unwrap_or_default(),
-            show: reader.read(show, |value| list(value, string))?.unwrap_or_default(),
-            seeds: reader.read(seeds, whole(1..=MAX_SEEDS))?.map(|seeds| seeds as u32),
-            confirm_seeds: reader.read(confirm_seeds, whole(0..=MAX_SEEDS))?.map(|seeds| seeds as u32),
+            vary: reader.read(vary, |value| parse_string(value, Axis::parse))?,
+            require: reader.read(require, |value| read_list(value, requirement))?.unwrap_or_default(),
+            by: reader.read(by, |value| read_list(value, axis))?.unwrap_or_default(),
+            show: reader.read(show, |value| read_list(value, string))?.unwrap_or_default(),
+            seeds: reader.read(seeds, integer_in(1..=MAX_SEEDS))?.map(|seeds| seeds as u32),
+            confirm_seeds: reader.read(confirm_seeds, integer_in(0..=MAX_SEEDS))?.map(|seeds| seeds as u32),
             precision: reader
                 .read(precision, quantity(0..=MAX_PRECISION, Unit::PERCENT))?
                 .map(|percent| percent as u8),
@@ -87,14 +88,15 @@ impl Question {
     }
 }
 
-fn parsed<T>(value: &Value<'_>, parse: fn(&str) -> Result<T, String>) -> Result<T, (usize, String)> {
-    parse(&string(value)?).map_err(|why| (value.span().start, why))
+/// Reads a string, and parses it as the command line would.
+fn parse_string<T>(value: &Value<'_>, parse: fn(&str) -> Result<T, String>) -> ValueResult<T> {
+    parse(&string(value)?).map_err(|message| ValueError { offset: value.span().start, message })
 }
 
 /// Reads a list, or a single item as a list of one.
-fn list<T, E>(value: &Value<'_>, item: impl Fn(&Value<'_>) -> Result<T, E>) -> Result<Vec<T>, E> {
+fn read_list<T, E>(value: &Value<'_>, read_item: impl Fn(&Value<'_>) -> Result<T, E>) -> Result<Vec<T>, E> {
     match value.get_ref().as_array() {
-        Some(items) => items.iter().map(item).collect(),
-        None => Ok(vec![item(value)?]),
+        Some(items) => items.iter().map(read_item).collect(),
+        None => Ok(vec![read_item(value)?]),
     }
 }

@@ -1,4 +1,7 @@
 //! Collects the keys of a scenario file and of `--set`, and adds locations to errors.
+//!
+//! A [`Reader`] flattens the file into assignments to `section.key`, each with its position. The caller then
+//! reads each key with a function that converts its value.
 
 use crate::compat;
 use groundhog_sim::protection;
@@ -29,15 +32,23 @@ pub type Value<'a> = Spanned<DeValue<'a>>;
 
 type Result<T, E = ScenarioError> = std::result::Result<T, E>;
 
-/// A converted value, or the byte offset and cause of an error.
-pub type ValueResult<T> = Result<T, (usize, String)>;
+/// Why a value is invalid. The [`Reader`] adds the file, line and key.
+pub struct ValueError {
+    /// The byte offset of the invalid part.
+    pub offset: usize,
+    pub message: String,
+}
+
+/// The result of converting a [`Value`].
+pub type ValueResult<T> = Result<T, ValueError>;
 
 /// A key and its value.
 struct Assignment<'a> {
     key: String,
-    /// The byte offset of the key.
-    at: usize,
+    /// The byte offset of the key in the file.
+    key_offset: usize,
     value: Value<'a>,
+    /// Whether it comes from `--set` instead of the file.
     is_setting: bool,
 }
 
@@ -47,60 +58,69 @@ pub struct Reader<'a> {
     text: &'a str,
     /// All valid keys.
     known: Vec<&'a str>,
-    given: Vec<Assignment<'a>>,
+    assignments: Vec<Assignment<'a>>,
 }
 
 impl<'a> Reader<'a> {
-    /// Parses the TOML in `text`.
+    /// Parses the TOML in `text`. `file` names it in errors, and `known` lists the valid keys.
     pub fn new(file: &'a str, text: &'a str, known: Vec<&'a str>) -> Result<Self> {
-        let mut reader = Self { file, text, known, given: Vec::new() };
+        let mut reader = Self { file, text, known, assignments: Vec::new() };
         let table = DeTable::parse(text).map_err(|error| {
-            let at = error.span().map_or(0, |span| span.start);
-            ScenarioError { place: reader.line(at), what: error.message().to_owned() }
+            let offset = error.span().map_or(0, |span| span.start);
+            ScenarioError { place: reader.file_and_line(offset), what: error.message().to_owned() }
         })?;
         for (name, value) in table.into_inner() {
-            let at = name.span().start;
+            let offset = name.span().start;
+            // Map the old name of a renamed section to its current name.
             let name = compat::scenario_key(name.get_ref(), reader.sections());
             let is_section = reader.sections().any(|section| section == name);
-            let given = |key, at, value| Assignment { key, at, value, is_setting: false };
-            match (is_section, value.get_ref()) {
-                (false, _) => reader.given.push(given(name, at, value)),
-                (true, DeValue::Table(section)) => {
-                    let keys = section.iter().map(|(key, value)| {
-                        given(format!("{name}.{}", key.get_ref()), key.span().start, value.clone())
-                    });
-                    reader.given.extend(keys);
+            let from_file = |key, key_offset, value| Assignment { key, key_offset, value, is_setting: false };
+            if !is_section {
+                reader.assignments.push(from_file(name, offset, value));
+            } else if let DeValue::Table(section) = value.get_ref() {
+                for (key, value) in section.iter() {
+                    let path = format!("{name}.{}", key.get_ref());
+                    reader.assignments.push(from_file(path, key.span().start, value.clone()));
                 }
-                (true, other) => {
-                    let what = format!("expected a table [{name}], found {}", other.type_str());
-                    return Err(reader.error(&given(name, at, value.clone()), at, what));
-                }
+            } else {
+                let message = format!("expected a table [{name}], found {}", value.get_ref().type_str());
+                return Err(reader.error(&from_file(name, offset, value), offset, message));
             }
         }
         reader.reject_repeated_keys()?;
         Ok(reader)
     }
 
-    /// TOML forbids repeating a key, but a file can set one under both the old and the new name of its section.
+    /// TOML forbids repeating a key, but a file can set one under both the old and the new name of its
+    /// section.
     fn reject_repeated_keys(&self) -> Result<()> {
         let mut seen = std::collections::BTreeSet::new();
-        let mut known = self.given.iter().filter(|given| self.known.contains(&given.key.as_str()));
-        match known.find(|given| !seen.insert(given.key.clone())) {
-            Some(given) => Err(self.error(given, given.at, "this key is set twice".to_owned())),
-            None => Ok(()),
+        for assignment in &self.assignments {
+            if self.is_known(assignment) && !seen.insert(&assignment.key) {
+                return Err(self.error(
+                    assignment,
+                    assignment.key_offset,
+                    "this key is set twice".to_owned(),
+                ));
+            }
         }
+        Ok(())
+    }
+
+    fn is_known(&self, assignment: &Assignment<'_>) -> bool {
+        self.known.contains(&assignment.key.as_str())
     }
 
     /// Adds settings, which override the file.
-    pub fn set(&mut self, settings: &'a [Setting]) {
+    pub fn apply_settings(&mut self, settings: &'a [Setting]) {
         let sections: Vec<&str> = self.sections().collect();
-        self.given.extend(settings.iter().map(|Setting { key, value: text }| {
+        self.assignments.extend(settings.iter().map(|Setting { key, value: text }| {
             // Anything that is not a TOML value is a string, such as `strict` or `10ms`.
             let word = || Spanned::new(0..text.len(), DeValue::String(text.into()));
             let value = DeValue::parse(text).unwrap_or_else(|_| word());
             Assignment {
                 key: compat::scenario_key(key, sections.iter().copied()),
-                at: 0,
+                key_offset: 0,
                 value,
                 is_setting: true,
             }
@@ -111,74 +131,88 @@ impl<'a> Reader<'a> {
         self.known.iter().filter_map(|key| key.split_once('.')).map(|(section, _)| section)
     }
 
-    /// Rejects unknown keys.
-    pub fn only_known(&self) -> Result<()> {
-        let Some(given) = self.given.iter().find(|given| !self.known.contains(&given.key.as_str())) else {
+    /// Fails for the first unknown key, with a suggestion.
+    pub fn reject_unknown_keys(&self) -> Result<()> {
+        let Some(assignment) = self.assignments.iter().find(|assignment| !self.is_known(assignment)) else {
             return Ok(());
         };
-        if protection::all().iter().any(|other| other.vocabulary().keys().any(|key| key.path == given.key)) {
+        if protection::all()
+            .iter()
+            .any(|other| other.vocabulary().keys().any(|key| key.path == assignment.key))
+        {
             let what = "no such key for the protection of this scenario; another protection has it";
-            return Err(self.error(given, given.at, what.to_owned()));
+            return Err(self.error(assignment, assignment.key_offset, what.to_owned()));
         }
-        let (kind, near) = match given.key.strip_prefix("deviations.") {
+        let (kind, near) = match assignment.key.strip_prefix("deviations.") {
             Some(id) => {
                 let ids = self.known.iter().filter_map(|key| key.strip_prefix("deviations."));
                 ("tolerated deviation", nearest(id, ids))
             }
-            None => ("key", nearest(&given.key, self.known.iter().copied().chain(self.sections()))),
+            None => ("key", nearest(&assignment.key, self.known.iter().copied().chain(self.sections()))),
         };
-        Err(self.error(given, given.at, format!("no such {kind}{}", suggestion(near))))
+        Err(self.error(assignment, assignment.key_offset, format!("no such {kind}{}", suggestion(near))))
     }
 
-    fn line(&self, at: usize) -> String {
-        let above = self.text.as_bytes()[..at.min(self.text.len())].iter().filter(|byte| **byte == b'\n');
-        format!("{}:{}", self.file, above.count() + 1)
+    fn file_and_line(&self, offset: usize) -> String {
+        let text_before = &self.text.as_bytes()[..offset.min(self.text.len())];
+        let lines_before = text_before.iter().filter(|byte| **byte == b'\n').count();
+        format!("{}:{}", self.file, lines_before + 1)
     }
 
-    fn error(&self, given: &Assignment<'_>, at: usize, what: String) -> ScenarioError {
-        let place = if given.is_setting { "--set".to_owned() } else { self.line(at) };
-        ScenarioError { place: format!("{place}: {}", given.key), what }
+    fn error(&self, assignment: &Assignment<'_>, offset: usize, what: String) -> ScenarioError {
+        let place = if assignment.is_setting { "--set".to_owned() } else { self.file_and_line(offset) };
+        ScenarioError { place: format!("{place}: {}", assignment.key), what }
     }
 
     fn find(&self, key: &str) -> Option<&Assignment<'a>> {
-        self.given.iter().rfind(|given| given.key == key)
+        self.assignments.iter().rfind(|assignment| assignment.key == key)
     }
 
     /// An error located at the value of `key`, or `None` if the key is not set.
     pub fn error_at(&self, key: &str, what: String) -> Option<ScenarioError> {
-        self.find(key).map(|given| self.error(given, given.value.span().start, what))
+        self.find(key).map(|assignment| self.error(assignment, assignment.value.span().start, what))
     }
 
-    /// The value of a key, if it has one.
-    pub fn read<T>(&self, key: &str, how: impl Fn(&Value<'_>) -> ValueResult<T>) -> Result<Option<T>> {
-        let Some(given) = self.find(key) else { return Ok(None) };
-        how(&given.value).map(Some).map_err(|(at, what)| self.error(given, at, what))
+    /// The converted value of a key, or `None` if the key is not set.
+    pub fn read<T>(&self, key: &str, convert: impl Fn(&Value<'_>) -> ValueResult<T>) -> Result<Option<T>> {
+        let Some(assignment) = self.find(key) else { return Ok(None) };
+        convert(&assignment.value)
+            .map(Some)
+            .map_err(|error| self.error(assignment, error.offset, error.message))
     }
 
     /// The value of a required key.
-    pub fn needed<T>(&self, key: &str, how: impl Fn(&Value<'_>) -> ValueResult<T>) -> Result<T> {
+    pub fn required<T>(&self, key: &str, convert: impl Fn(&Value<'_>) -> ValueResult<T>) -> Result<T> {
         let place = format!("{}: {key}", self.file);
         let what = "this key is required".to_owned();
-        self.read(key, how)?.ok_or(ScenarioError { place, what })
+        self.read(key, convert)?.ok_or(ScenarioError { place, what })
     }
 }
 
+/// The end of an error message that suggests the `nearest` name, if there is one.
 pub fn suggestion(nearest: Option<&str>) -> String {
     nearest.map_or_else(String::new, |near| format!("; the nearest is `{near}`"))
 }
 
+/// A candidate is suggested only if its similarity is above this.
+const MIN_SIMILARITY_PER_MILLE: u32 = 700;
+
 /// The candidate that `name` was probably meant to be. A key without its section is near its full name.
 pub fn nearest<'n>(name: &str, candidates: impl Iterator<Item = &'n str>) -> Option<&'n str> {
     let name = name.to_lowercase();
-    let similarity = |candidate: &'n str| {
-        let last = candidate.rsplit(['.', '/']).next().unwrap_or(candidate);
-        let similarity = strsim::jaro_winkler(&name, candidate).max(strsim::jaro_winkler(&name, last));
-        // The similarity only selects a suggestion. Truncating it to thousandths makes the first of
-        // near-equal candidates win.
-        ((similarity * 1_000.0) as u32, candidate)
-    };
-    let similar = candidates.map(similarity).filter(|(similarity, _)| *similarity > 700);
-    similar.reduce(|best, next| if next.0 > best.0 { next } else { best }).map(|(_, candidate)| candidate)
+    let mut best = None;
+    let mut best_per_mille = MIN_SIMILARITY_PER_MILLE;
+    for candidate in candidates {
+        let last_part = candidate.rsplit(['.', '/']).next().unwrap_or(candidate);
+        let similarity = strsim::jaro_winkler(&name, candidate).max(strsim::jaro_winkler(&name, last_part));
+        // Truncating to thousandths makes the first of near-equal candidates win.
+        let per_mille = (similarity * 1_000.0) as u32;
+        if per_mille > best_per_mille {
+            best = Some(candidate);
+            best_per_mille = per_mille;
+        }
+    }
+    best
 }
 
 #[cfg(test)]

@@ -4,18 +4,25 @@ use super::{Setting, read};
 use crate::support::catalogue::CATALOGUE;
 use groundhog_sim::plan::Notation;
 use groundhog_sim::plan::generator::TIME;
-use groundhog_sim::plan::{Draw, generate, generate_swarm};
+use groundhog_sim::plan::{Draw, Entry, Plan, Scenario, generate, generate_swarm};
 use groundhog_sim::protection::all;
+use std::ops::Range;
 
-const HEAD: &str = "format = 1\nname = \"test\"\nnodes = 4\n";
+/// Three lines, so a key in a section that is appended to it is on line 5.
+const MINIMAL_SCENARIO: &str = "format = 1\nname = \"test\"\nnodes = 4\n";
 
-fn error(text: &str) -> String {
+fn setting(key: &str, value: &str) -> Setting {
+    Setting { key: key.to_owned(), value: value.to_owned() }
+}
+
+/// The error for a scenario file with this text.
+fn file_error(text: &str) -> String {
     read("test.toml", text, &[]).expect_err(text).to_string()
 }
 
-fn error_with(key: &str, value: &str) -> String {
-    let setting = Setting { key: key.to_owned(), value: value.to_owned() };
-    read("test.toml", HEAD, &[setting]).expect_err(key).to_string()
+/// The error for the minimal scenario with `--set key=value`.
+fn setting_error(key: &str, value: &str) -> String {
+    read("test.toml", MINIMAL_SCENARIO, &[setting(key, value)]).expect_err(key).to_string()
 }
 
 #[test]
@@ -71,7 +78,7 @@ fn every_error_names_file_line_and_key_and_what_was_expected() {
             "test.toml:5: deviations.clock-excursion: expected how often the tolerated deviation may occur in one run, an integer from 0",
         ),
     ] {
-        assert_eq!(error(&format!("{HEAD}{body}\n")), expected);
+        assert_eq!(file_error(&format!("{MINIMAL_SCENARIO}{body}\n")), expected);
     }
 }
 
@@ -87,90 +94,91 @@ fn a_scenario_that_contradicts_itself_or_sends_nothing_names_the_key() {
             "test.toml:5: load.bursts: the scenario sends no messages; set load.bursts, load.after_quiesce_bursts, [traffic] or a scene",
         ),
     ] {
-        assert_eq!(error(&format!("{HEAD}{body}\n")), expected);
+        assert_eq!(file_error(&format!("{MINIMAL_SCENARIO}{body}\n")), expected);
     }
-    let head = |nodes: u32, body: &str| format!("format = 1\nname = \"test\"\nnodes = {nodes}\n{body}\n");
+    // These similar scenarios are valid.
+    let with_nodes =
+        |nodes: u32, body: &str| format!("format = 1\nname = \"test\"\nnodes = {nodes}\n{body}\n");
     for text in [
-        head(2, ""),
-        head(4, "[links]\nhubs = 4"),
-        head(4, "[load]\nbursts = 0"),
-        head(4, "[load]\nbursts = 0\nafter_quiesce_bursts = 0\n[scenes]\nfloods = 1"),
+        with_nodes(2, ""),
+        with_nodes(4, "[links]\nhubs = 4"),
+        with_nodes(4, "[load]\nbursts = 0"),
+        with_nodes(4, "[load]\nbursts = 0\nafter_quiesce_bursts = 0\n[scenes]\nfloods = 1"),
     ] {
         read("test.toml", &text, &[]).expect(&text);
     }
-    let setting = |key: &str, value: &str| Setting { key: key.to_owned(), value: value.to_owned() };
     let fewer = [setting("nodes", "2")];
-    read("test.toml", &head(8, "[links]\nhubs = 8"), &fewer).expect("counts are scaled to the nodes");
-    assert!(error_with("links.hubs", "5").starts_with("--set: links.hubs: expected at most as many hubs"));
+    read("test.toml", &with_nodes(8, "[links]\nhubs = 8"), &fewer).expect("counts are scaled to the nodes");
+    assert!(setting_error("links.hubs", "5").starts_with("--set: links.hubs: expected at most as many hubs"));
 }
 
 #[test]
 fn every_value_can_be_a_distribution_that_a_setting_gives() {
-    let keys = all().iter().flat_map(|one| one.vocabulary().keys().map(|key| (one.id(), key)));
+    let keys =
+        all().iter().flat_map(|protection| protection.vocabulary().keys().map(|key| (protection.id(), key)));
     for (protection, key) in keys {
-        let text = format!("{HEAD}protection = \"{protection}\"\n");
-        let written = |value| match key.notation() {
+        let text = format!("{MINIMAL_SCENARIO}protection = \"{protection}\"\n");
+        let as_toml = |value| match key.notation() {
             Notation::Words(_) => format!("{:?}", key.format(value)),
             _ => key.format(value),
         };
-        let least = written(*key.range.start());
-        let most = key.range.end();
+        let min = as_toml(*key.range.start());
+        let max = key.range.end();
         let name = key.path.to_owned();
-        let span = Setting {
+        let range = Setting {
             key: name.clone(),
-            value: format!("{{ min = {least}, max = {} }}", written(key.default)),
+            value: format!("{{ min = {min}, max = {} }}", as_toml(key.default)),
         };
         let choice = Setting {
             key: name.clone(),
-            value: format!("{{ choices = [{least}, {}], weights = [1, 3] }}", written(key.default)),
+            value: format!("{{ choices = [{min}, {}], weights = [1, 3] }}", as_toml(key.default)),
         };
-        for setting in [span, choice] {
+        for setting in [range, choice] {
             read("test.toml", &text, &[setting]).expect(&name);
         }
-        let beyond = Setting {
+        let too_large = Setting {
             key: name.clone(),
-            value: format!("{{ min = {least}, max = {} }}", i128::from(*most) + 1),
+            value: format!("{{ min = {min}, max = {} }}", i128::from(*max) + 1),
         };
-        let refused = read("test.toml", &text, &[beyond]).expect_err(&name);
-        assert_eq!(refused.place, format!("--set: {name}"));
+        let error = read("test.toml", &text, &[too_large]).expect_err(&name);
+        assert_eq!(error.place, format!("--set: {name}"));
     }
-    for name in ["crypto", "disk"] {
-        let first = if name == "disk" { "ordered" } else { "keyed-hash" };
-        let value = format!(
-            "{{ choices = [\"{first}\", \"{}\"], weights = [2, 1] }}",
-            if name == "disk" { "strict" } else { "ed25519" }
-        );
-        read("test.toml", HEAD, &[Setting { key: name.to_owned(), value }]).expect(name);
+    for (name, first, second) in [("crypto", "keyed-hash", "ed25519"), ("disk", "ordered", "strict")] {
+        let value = format!("{{ choices = [\"{first}\", \"{second}\"], weights = [2, 1] }}");
+        read("test.toml", MINIMAL_SCENARIO, &[Setting { key: name.to_owned(), value }]).expect(name);
     }
     // `nodes` cannot be a distribution, because counts are relative to it.
     assert_eq!(
-        error_with("nodes", "{ min = 2, max = 3 }"),
+        setting_error("nodes", "{ min = 2, max = 3 }"),
         "--set: nodes: expected an integer from 2 to 10000, found table"
     );
 }
 
 #[test]
 fn invalid_toml_and_missing_required_keys_are_reported() {
-    let text = error("format = 1\nname = \"x\nnodes = 4\n");
+    let text = file_error("format = 1\nname = \"x\nnodes = 4\n");
     assert!(text.starts_with("test.toml:2: "), "{text}");
-    assert_eq!(error("name = \"x\"\nnodes = 4\n"), "test.toml: format: this key is required");
-    assert_eq!(error("format = 1\nname = \"x\"\n"), "test.toml: nodes: this key is required");
+    assert_eq!(file_error("name = \"x\"\nnodes = 4\n"), "test.toml: format: this key is required");
+    assert_eq!(file_error("format = 1\nname = \"x\"\n"), "test.toml: nodes: this key is required");
     assert_eq!(
-        error("format = 2\nname = \"x\"\nnodes = 4\n"),
+        file_error("format = 2\nname = \"x\"\nnodes = 4\n"),
         "test.toml:1: format: expected 1, the format that this build reads, found 2"
     );
 }
 
 #[test]
 fn an_error_of_a_setting_names_the_setting() {
-    assert_eq!(error_with("channels", "2"), "--set: channels: no such key; the nearest is `links.channels`");
     assert_eq!(
-        error_with("links.channels", "7"),
+        setting_error("channels", "2"),
+        "--set: channels: no such key; the nearest is `links.channels`"
+    );
+    assert_eq!(
+        setting_error("links.channels", "7"),
         "--set: links.channels: expected an integer from 1 to 4, found 7"
     );
-    assert_eq!(error_with("nodes", "1"), "--set: nodes: expected an integer from 2 to 10000, found 1");
+    assert_eq!(setting_error("nodes", "1"), "--set: nodes: expected an integer from 2 to 10000, found 1");
     assert_eq!(
-        error_with("deviations.clock", "1"),
+        setting_error("deviations.clock", "1"),
         "--set: deviations.clock: no such tolerated deviation; the nearest is `clock-excursion`"
     );
 }
@@ -183,8 +191,8 @@ fn the_last_setting_of_a_key_wins_over_the_file() {
         ("nodes", "6"),
         ("disk", "ordered"),
     ]
-    .map(|(key, value)| Setting { key: key.to_owned(), value: value.to_owned() });
-    let scenario = read("test.toml", &format!("{HEAD}[links]\nchannels = 4\n"), &settings)
+    .map(|(key, value)| setting(key, value));
+    let scenario = read("test.toml", &format!("{MINIMAL_SCENARIO}[links]\nchannels = 4\n"), &settings)
         .expect("the scenario is valid");
     assert_eq!(scenario.draws["links.channels"], Draw::Between(2, 3));
     assert_eq!((scenario.nodes, scenario.counts_for), (6, 4));
@@ -192,7 +200,8 @@ fn the_last_setting_of_a_key_wins_over_the_file() {
 
 #[test]
 fn a_sample_of_the_catalogue_gives_valid_plans_at_its_own_size_and_at_1000_nodes() {
-    assert_valid_plans(10);
+    let every_tenth = 10;
+    assert_valid_plans(every_tenth);
 }
 
 #[test]
@@ -201,18 +210,22 @@ fn every_scenario_of_the_catalogue_gives_valid_plans_at_its_own_size_and_at_1000
     assert_valid_plans(1);
 }
 
+/// 20 seeds for most scenarios, and fewer for those that are so large that they run a smaller share of seeds.
+fn seeds_to_test(scenario: &Scenario) -> Range<u64> {
+    0..u64::from(scenario.seeds_per_thousand / 50)
+}
+
+/// Generates and validates the plans of every `step`th scenario of the catalogue.
 fn assert_valid_plans(step: usize) {
     for entry in CATALOGUE.iter().step_by(step) {
         let scenario = read(entry.name, entry.text, &[]).expect(entry.name);
         assert_eq!(scenario.name, entry.name);
         assert!(!entry.about().is_empty());
-        // The plan of a week is large.
-        for seed in 0..u64::from(scenario.seeds_per_thousand / 50) {
+        for seed in seeds_to_test(&scenario) {
             let plan = generate(&scenario, seed);
             plan.check().expect(entry.name);
             generate_swarm(&scenario, seed).check().expect(entry.name);
         }
-        let setting = |key: &str, value: &str| Setting { key: key.to_owned(), value: value.to_owned() };
         let mut settings = vec![setting("nodes", "1000")];
         if scenario.seeds_per_thousand < 1_000 && !groundhog_sim::traffic::is_used(&scenario) {
             // Days of load on 1,000 nodes take a minute to generate, and a smaller load has the same kinds of
@@ -230,30 +243,31 @@ fn assert_valid_plans(step: usize) {
 }
 
 /// When the plan requests its last copy of a message.
-fn last_send_us(plan: &groundhog_sim::plan::Plan) -> u64 {
-    let series = |entry: &groundhog_sim::plan::Entry, count, interval| {
-        entry.number(count).saturating_sub(1) * entry.number(interval)
-    };
+fn last_send_us(plan: &Plan) -> u64 {
+    // The time from the first to the last of a number of repeats, given the names of the two fields.
+    let repeats_span =
+        |entry: &Entry, count, interval| entry.number(count).saturating_sub(1) * entry.number(interval);
     let ends = plan.actions.iter().map(|action| {
         action.at_us
-            + series(&action.act, "count", "every_us")
-            + series(&action.act, "copies", "copy_every_us")
+            + repeats_span(&action.act, "count", "every_us")
+            + repeats_span(&action.act, "copies", "copy_every_us")
     });
-    ends.max().unwrap_or(0) + series(&plan.config, "copies", "again_ms") * 1_000
+    ends.max().unwrap_or(0) + repeats_span(&plan.config, "copies", "again_ms") * 1_000
 }
 
 #[test]
 fn only_slow_machines_extend_the_settle_time_far_beyond_the_setting() {
     for entry in CATALOGUE.iter() {
         let scenario = read(entry.name, entry.text, &[]).expect(entry.name);
-        for seed in 0..u64::from(scenario.seeds_per_thousand / 50) {
+        for seed in seeds_to_test(&scenario) {
             for plan in [generate(&scenario, seed), generate_swarm(&scenario, seed)] {
+                // The settle time runs from the end of the faults (`quiesce_us`) to the end of the run.
                 let settles_ms = (plan.end_us - plan.quiesce_us) / 1_000;
-                let (least_ms, most_ms) = scenario.draw(&TIME.settle_ms).bounds();
-                // Bursts against slow verification may need a little more than the file says.
+                let (min_ms, max_ms) = scenario.draw(&TIME.settle_ms).bounds();
+                // Bursts against slow verification may need a little more than the file specifies.
                 let sending_ms = last_send_us(&plan).saturating_sub(plan.quiesce_us) / 1_000;
-                let most_ms = most_ms.cast_unsigned();
-                let expected_ms = least_ms.cast_unsigned()..most_ms + most_ms.max(sending_ms);
+                let max_ms = max_ms.cast_unsigned();
+                let expected_ms = min_ms.cast_unsigned()..max_ms + max_ms.max(sending_ms);
                 assert!(
                     expected_ms.contains(&settles_ms),
                     "{} {seed}: {settles_ms} ms, {expected_ms:?}",
@@ -262,6 +276,7 @@ fn only_slow_machines_extend_the_settle_time_far_beyond_the_setting() {
             }
         }
     }
+    // With flushes of one second, it is extended to more than a minute.
     let slow = Setting { key: "machines.flush_us".to_owned(), value: "1000000".to_owned() };
     let entry = CATALOGUE[0];
     let scenario = read(entry.name, entry.text, &[slow]).expect(entry.name);

@@ -1,13 +1,16 @@
-//! Converts TOML values to strings, keywords, quantities and distributions.
+//! Converts the TOML values of a scenario to strings, keywords, quantities and distributions.
+//!
+//! The value of every section key is stored as an integer. Its [`Notation`] determines how it is written: as
+//! a quantity, as a decimal that is stored in millionths, or as a word that is stored as its index.
 
-use super::reader::{Value, ValueResult, nearest, suggestion};
+use super::reader::{Value, ValueError, ValueResult, nearest, suggestion};
 use crate::support::quantity::{QuantityError, Unit};
 use groundhog_sim::plan::{Draw, Key, Notation};
 use std::ops::RangeInclusive;
 use toml::de::{DeTable, DeValue};
 
-fn invalid<T>(value: &Value<'_>, what: String) -> ValueResult<T> {
-    Err((value.span().start, what))
+fn invalid<T>(value: &Value<'_>, message: String) -> ValueResult<T> {
+    Err(ValueError { offset: value.span().start, message })
 }
 
 pub fn string(value: &Value<'_>) -> ValueResult<String> {
@@ -29,8 +32,14 @@ fn numeric_text(value: &Value<'_>) -> Option<String> {
     }
 }
 
-/// Reads an integer of `unit` within `range`. `or` names the other types that the value may have.
-fn integer(value: &Value<'_>, range: &RangeInclusive<i64>, unit: Unit, or: &str) -> ValueResult<i64> {
+/// Reads an integer of `unit` within `range`. `alternatives` is added to the error for a value that is not a
+/// number, to name the other types that it may have.
+fn integer(
+    value: &Value<'_>,
+    range: &RangeInclusive<i64>,
+    unit: Unit,
+    alternatives: &str,
+) -> ValueResult<i64> {
     let expected = format!("expected an integer from {} to {}", range.start(), range.end());
     let text = numeric_text(value).unwrap_or_default();
     let message = match unit.parse(&text) {
@@ -39,39 +48,43 @@ fn integer(value: &Value<'_>, range: &RangeInclusive<i64>, unit: Unit, or: &str)
             _ if text == number.to_string() => format!("{expected}, found {text}"),
             _ => format!("{expected}, found {text}, which is {number}"),
         },
-        Err(QuantityError::NotANumber) => format!("{expected}{or}, found {}", value.get_ref().type_str()),
+        Err(QuantityError::NotANumber) => {
+            format!("{expected}{alternatives}, found {}", value.get_ref().type_str())
+        }
         Err(error) => format!("{expected}, found {text}: {error}"),
     };
     invalid(value, message)
 }
 
-/// Reads a count within `range`.
-pub fn whole(range: RangeInclusive<i64>) -> impl Fn(&Value<'_>) -> ValueResult<i64> {
+/// Returns a function that reads a count within `range`.
+pub fn integer_in(range: RangeInclusive<i64>) -> impl Fn(&Value<'_>) -> ValueResult<i64> {
     quantity(range, Unit::Count)
 }
 
-/// Reads an integer of `unit` within `range`.
+/// Returns a function that reads an integer of `unit` within `range`.
 pub fn quantity(range: RangeInclusive<i64>, unit: Unit) -> impl Fn(&Value<'_>) -> ValueResult<i64> {
     move |value| integer(value, &range, unit, "")
 }
 
 /// Reads one of `names`, and returns the associated value.
-pub fn one_name<T: Copy>(value: &Value<'_>, names: &[(&str, T)]) -> ValueResult<T> {
+pub fn keyword<T: Copy>(value: &Value<'_>, names: &[(&str, T)]) -> ValueResult<T> {
     let ids = || names.iter().map(|(name, _)| *name);
     let expected = format!("expected one of {}", ids().collect::<Vec<_>>().join(", "));
     let Some(text) = value.get_ref().as_str() else {
         return invalid(value, format!("{expected}, found {}", value.get_ref().type_str()));
     };
-    let found = names.iter().find(|(name, _)| *name == text).map(|(_, one)| *one);
-    let other =
-        || invalid(value, format!("{expected}, found \"{text}\"{}", suggestion(nearest(text, ids()))));
-    found.map_or_else(other, Ok)
+    match names.iter().find(|(name, _)| *name == text) {
+        Some((_, meaning)) => Ok(*meaning),
+        None => invalid(value, format!("{expected}, found \"{text}\"{}", suggestion(nearest(text, ids())))),
+    }
 }
 
 /// A number with up to six decimal places, in millionths.
 fn decimal(value: &Value<'_>, key: &Key) -> ValueResult<i64> {
     let found = numeric_text(value).unwrap_or_else(|| value.get_ref().type_str().to_owned());
-    let parsed = Unit::of(key.path).parse_fixed_point(&found, Notation::ONE.ilog10().cast_signed());
+    // `Notation::ONE` is the stored value of 1.0.
+    let decimal_places = Notation::ONE.ilog10().cast_signed();
+    let parsed = Unit::of(key.path).parse_fixed_point(&found, decimal_places);
     if let Ok(Ok(millionths)) = parsed.map(i64::try_from)
         && key.range.contains(&millionths)
     {
@@ -85,53 +98,60 @@ fn decimal(value: &Value<'_>, key: &Key) -> ValueResult<i64> {
 }
 
 /// Reads a single value in the key's notation.
-fn scalar(value: &Value<'_>, key: &Key, or: &str) -> ValueResult<i64> {
+fn scalar(value: &Value<'_>, key: &Key, alternatives: &str) -> ValueResult<i64> {
     match key.notation() {
         Notation::Decimal => decimal(value, key),
-        Notation::Words(words) => one_name(value, &words.iter().copied().zip(0..).collect::<Vec<_>>()),
-        _ => integer(value, &key.range, Unit::of(key.path), or),
+        Notation::Words(words) => keyword(value, &words.iter().copied().zip(0..).collect::<Vec<_>>()),
+        _ => integer(value, &key.range, Unit::of(key.path), alternatives),
     }
 }
 
-/// Reads a fixed value or a distribution.
+/// Reads a fixed value, a range `{ min, max }`, or weighted `{ choices, weights }`.
 pub fn distribution(value: &Value<'_>, key: &Key) -> ValueResult<Draw> {
-    let whole = |value: &Value<'_>| scalar(value, key, "");
+    let read_scalar = |value: &Value<'_>| scalar(value, key, "");
     let DeValue::Table(table) = value.get_ref() else {
         return scalar(value, key, " or a distribution of them").map(Draw::Fixed);
     };
     if !table.contains_key("min") && !table.contains_key("max") {
-        return choice(value, whole).map(Draw::OneOf);
+        return choice(value, read_scalar).map(Draw::OneOf);
     }
     reject_other_keys(table, &["min", "max"])?;
-    let end = |name: &str| match table.get(name) {
-        Some(value) => whole(value),
+    let bound = |name: &str| match table.get(name) {
+        Some(value) => read_scalar(value),
         None => invalid(value, format!("expected both min and max: {name} is missing")),
     };
-    let (min, max) = (end("min")?, end("max")?);
+    let min = bound("min")?;
+    let max = bound("max")?;
     if min > max {
         return invalid(value, format!("min {} is greater than max {}", key.format(min), key.format(max)));
     }
     Ok(Draw::Between(min, max))
 }
 
-/// One value, or a choice among several by weight.
+/// Reads `{ choices, weights }` as pairs of a value and its weight. A single value has the weight 1, as do
+/// choices without weights.
 pub fn choice<T>(
     value: &Value<'_>,
     read: impl Fn(&Value<'_>) -> ValueResult<T>,
 ) -> ValueResult<Vec<(T, u32)>> {
     let DeValue::Table(table) = value.get_ref() else { return Ok(vec![(read(value)?, 1)]) };
     reject_other_keys(table, &["min", "max", "choices", "weights"])?;
-    let list = |name: &str| match table.get(name).map(|list| (list, list.get_ref().as_array())) {
-        Some((list, None)) => invalid(list, format!("expected a list under {name}")),
-        list => Ok(list.and_then(|(_, items)| items)),
+    let optional_list = |name: &str| {
+        let Some(list) = table.get(name) else { return Ok(None) };
+        match list.get_ref().as_array() {
+            Some(items) => Ok(Some(items)),
+            None => invalid(list, format!("expected a list under {name}")),
+        }
     };
-    let Some(items) = list("choices")?.filter(|items| !items.is_empty()) else {
+    let Some(items) = optional_list("choices")?.filter(|items| !items.is_empty()) else {
         let expected = "expected { min, max } or { choices = [..], weights = [..] } with at least one choice";
         return invalid(value, expected.to_owned());
     };
     let weight = |weight| integer(weight, &(0..=1_000_000), Unit::Count, "").map(|weight| weight as u32);
-    let weights = list("weights")?.map(|weights| weights.iter().map(weight).collect::<Result<Vec<_>, _>>());
-    let weights = weights.transpose()?.unwrap_or_else(|| vec![1; items.len()]);
+    let weights: Vec<u32> = match optional_list("weights")? {
+        Some(weights) => weights.iter().map(weight).collect::<ValueResult<_>>()?,
+        None => vec![1; items.len()],
+    };
     if weights.len() != items.len() {
         return invalid(value, format!("{} choices and {} weights", items.len(), weights.len()));
     }
@@ -148,5 +168,6 @@ fn reject_other_keys(table: &DeTable<'_>, names: &[&str]) -> ValueResult<()> {
     let text = other.get_ref();
     let expected = names.join(", ");
     let near = suggestion(nearest(text, names.iter().copied()));
-    Err((other.span().start, format!("unknown key `{text}` in a distribution, expected {expected}{near}")))
+    let message = format!("unknown key `{text}` in a distribution, expected {expected}{near}");
+    Err(ValueError { offset: other.span().start, message })
 }

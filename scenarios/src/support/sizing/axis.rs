@@ -1,4 +1,4 @@
-//! The scenario keys that a question varies, and their values.
+//! Parses `--vary` and `--by` of `groundhog size`: a scenario key, and the values to try for it.
 
 use crate::support::scenario_file::Setting;
 
@@ -15,15 +15,19 @@ impl Axis {
     /// Parses a range or a list.
     pub fn parse(text: &str) -> Result<Self, String> {
         let is_range = text.contains("..");
-        let axis = Self::split(text, is_range).filter(|axis| !is_range || axis.values.len() == 2);
-        axis.ok_or_else(|| "expected KEY=LO..HI or KEY=a,b,c".to_owned())
+        match Self::split(text, is_range) {
+            Some(axis) if !is_range || axis.values.len() == 2 => Ok(axis),
+            _ => Err("expected KEY=LO..HI or KEY=a,b,c".to_owned()),
+        }
     }
 
     /// Parses a list.
     pub fn parse_list(text: &str) -> Result<Self, String> {
-        Self::split(text, false).ok_or_else(|| "expected KEY=a,b,c".to_owned())
+        let is_range = false;
+        Self::split(text, is_range).ok_or_else(|| "expected KEY=a,b,c".to_owned())
     }
 
+    /// Splits a text into its key and values. `None` if any of them is empty.
     fn split(text: &str, is_range: bool) -> Option<Self> {
         let (key, values) = text.split_once('=')?;
         let key = key.trim().to_owned();

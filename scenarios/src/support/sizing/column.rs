@@ -1,4 +1,8 @@
-//! A metric in a chosen unit: what a requirement compares and a table of trials shows.
+//! A metric in a chosen unit: what a requirement of `groundhog size` compares, and its table of trials shows.
+//!
+//! The user's text, such as `refused%`, is parsed into a [`Selector`]. Which metrics exist is known only
+//! after a run, so the selector is then resolved against measured [`Metrics`]. The resulting [`Column`] reads
+//! the value from any trial.
 
 use super::metrics::{Metric, Metrics, metric_name};
 use crate::support::names;
@@ -10,6 +14,8 @@ use std::collections::BTreeSet;
 
 /// Durations from an hour up are shown in hours or days.
 const HOUR_NS: f64 = 3.6e12;
+
+const NS_PER_MS: f64 = 1e6;
 
 /// The unit of a measured value or a threshold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -30,7 +36,7 @@ impl Unit {
             Self::Number => measurement(value),
             Self::Percent => format!("{}%", measurement(value)),
             Self::PerSecond => format!("{}/s", measurement(value)),
-            Self::Nanoseconds if value >= HOUR_NS => simulated((value / 1e6) as u64),
+            Self::Nanoseconds if value >= HOUR_NS => simulated((value / NS_PER_MS) as u64),
             Self::Nanoseconds => duration(value as u64),
         }
     }
@@ -62,6 +68,7 @@ impl Selector {
             Some(metric) => metric,
             None => zero_counter_or_error(name, samples)?,
         };
+        // The units that the metric supports, its own unit first, and their description for an error.
         let (units, expected): (&[Unit], _) = match metric {
             Metric::Count { .. } => (&[Unit::Number, Unit::Percent, Unit::PerSecond], "a number, % or /s"),
             Metric::Gauge(_) => (&[Unit::Number, Unit::Percent], "a number or %"),
@@ -69,18 +76,20 @@ impl Selector {
             Metric::Rate(_) => (&[Unit::PerSecond], "a rate, such as 100/s"),
             Metric::Time { .. } => (&[Unit::Nanoseconds], "a time, such as 100ms"),
         };
-        let unit = self.unit.unwrap_or(units[0]);
+        let own_unit = units[0];
+        let unit = self.unit.unwrap_or(own_unit);
         if !units.contains(&unit) {
             return Err(format!("wrong unit for `{name}`: expected {expected}"));
         }
         let suffix = match unit {
             Unit::Percent => "%",
-            Unit::PerSecond if unit != units[0] => "/s",
+            Unit::PerSecond if unit != own_unit => "/s",
             _ => "",
         };
         let is_total = unit == Unit::Number && matches!(metric, Metric::Count { .. });
         let aggregate = match metric {
             Metric::Count { .. } | Metric::Rate(_) => Aggregate::Mean,
+            // Other levels are maxima, but these are already averaged over the seeds.
             Metric::Level(_) if name == "backlog" || name.ends_with(".mean") => Aggregate::Mean,
             Metric::Time { .. } if samples.iter().any(|metrics| metrics.is_percentile(name)) => {
                 Aggregate::Percentile
@@ -94,20 +103,21 @@ impl Selector {
 /// Resolves a name that no run measured: a counter that stayed at zero, or else an error with a suggestion.
 fn zero_counter_or_error(name: &str, samples: &[&Metrics]) -> Result<Metric, String> {
     let counters: BTreeSet<&str> = samples.iter().flat_map(|metrics| metrics.counters()).collect();
-    let words = names::everything();
-    let mut countable = Vec::new();
+    // Runs omit the names that a counter never counted, so take the possible ones from the glossary.
+    let terms = names::everything();
+    let mut possible_names = Vec::new();
     for counter in &counters {
-        let words = words.iter().filter(|word| glossary_categories(counter).contains(&word.category));
-        countable.extend(words.map(|word| metric_name(&format!("{counter}.{}", word.name))));
+        let possible = terms.iter().filter(|term| glossary_categories(counter).contains(&term.category));
+        possible_names.extend(possible.map(|term| metric_name(&format!("{counter}.{}", term.name))));
     }
     // A third-party protection does not declare what it counts, so any name is possible.
     let is_undeclared =
         REGISTERED.get().is_some() && name.split_once('.').is_some_and(|(id, _)| counters.contains(id));
-    if is_undeclared || countable.iter().any(|known| known == name) {
+    if is_undeclared || possible_names.iter().any(|known| known == name) {
         return Ok(Metric::Count { count: 0.0, messages: 0.0, seconds: 0.0 });
     }
     let measured = samples.iter().flat_map(|metrics| metrics.iter()).map(|(name, _)| name);
-    let mut known: Vec<&str> = measured.chain(countable.iter().map(String::as_str)).collect();
+    let mut known: Vec<&str> = measured.chain(possible_names.iter().map(String::as_str)).collect();
     // The first of equally near names wins: prefer `p99` to `latency.control.p99`.
     known.sort_by_key(|name| name.len());
     let hint = nearest(name, known.into_iter()).map(|near| format!("the nearest is `{near}`; "));
@@ -137,6 +147,7 @@ pub enum Aggregate {
     Mean,
     /// The percentile of all their samples.
     Percentile,
+    /// The highest value of any seed.
     Peak,
 }
 
@@ -153,15 +164,17 @@ pub struct Column {
 }
 
 impl Column {
-    /// Whether the metric is a share, rate or percentile over the whole run. Time without faults makes such a value
-    /// look better.
+    /// Whether the metric is a share, rate or percentile over the whole run. Time without faults makes such a
+    /// value look better.
     pub fn is_whole_run_ratio(&self) -> bool {
-        const MEASURED: [&str; 7] =
+        // These cover only the measured time, as do the latencies `p50`, `p99` and so on.
+        const MEASURED_TIME_METRICS: [&str; 7] =
             ["offered", "goodput", "delivered", "undelivered", "refused", "refused-messages", "backlog"];
-        let figure = self.name.split('.').next().unwrap_or_default();
+        let base_name = self.name.split('.').next().unwrap_or_default();
+        let is_overall_latency = base_name.trim_end_matches(|c: char| c.is_ascii_digit()) == "p";
         match self.aggregate {
-            Aggregate::Mean => self.unit != Unit::Number && !MEASURED.contains(&figure),
-            Aggregate::Percentile => figure.trim_end_matches(|c: char| c.is_ascii_digit()) != "p",
+            Aggregate::Mean => self.unit != Unit::Number && !MEASURED_TIME_METRICS.contains(&base_name),
+            Aggregate::Percentile => !is_overall_latency,
             Aggregate::Peak => false,
         }
     }
@@ -169,9 +182,10 @@ impl Column {
     /// The measured value, or `None` if there was nothing to measure.
     pub fn value(&self, metrics: &Metrics) -> Option<f64> {
         let Some(metric) = metrics.get(&self.name) else {
-            return (self.unit != Unit::Nanoseconds).then_some(0.0);
+            // An absent count is zero, but an absent time has no samples.
+            return if self.unit == Unit::Nanoseconds { None } else { Some(0.0) };
         };
-        let ratio = |part: f64, whole: f64| (whole > 0.0).then(|| part / whole);
+        let ratio = |dividend: f64, divisor: f64| (divisor > 0.0).then(|| dividend / divisor);
         match (metric, self.unit) {
             (Metric::Count { count, messages, .. }, Unit::Percent) => ratio(100.0 * count, messages),
             (Metric::Count { count, seconds, .. }, Unit::PerSecond) => ratio(count, seconds),

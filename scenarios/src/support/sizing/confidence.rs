@@ -1,13 +1,15 @@
-//! Decides whether a requirement holds beyond the noise between seeds.
+//! Decides whether a requirement of `groundhog size` holds beyond the noise between seeds.
 //!
-//! A mean or a percentile holds if its one-sided 99 % confidence bound does. A peak, or a requirement that tolerates nothing,
+//! Each seed gives one [`Sample`], and an [`Assessment`] combines them. A mean or a percentile holds if its
+//! one-sided 99 % confidence bound does. A *worst-case* requirement (a peak, or one that tolerates nothing)
 //! has no such bound: it must hold in every seed, and the search keeps a margin from the first failure.
 
 use super::column::{Aggregate, Unit};
 use super::metrics::{Metric, Metrics};
 use super::requirement::{Check, Side};
 
-/// Pairs of degrees of freedom and the 99th percentile of Student's t distribution. Each applies until the next pair.
+/// Pairs of degrees of freedom and the 99th percentile of Student's t distribution. Each applies until the
+/// next pair.
 const STUDENT_T: [(usize, f64); 14] = [
     (1, 31.821),
     (2, 6.965),
@@ -26,13 +28,13 @@ const STUDENT_T: [(usize, f64); 14] = [
 ];
 
 /// No more seeds are run once the confidence interval is narrower than this fraction of the threshold.
-const NEGLIGIBLE: f64 = 0.01;
+const NEGLIGIBLE_WIDTH: f64 = 0.01;
 
 /// The spread between seeds understates the uncertainty of fewer events than this.
 const FEW_EVENTS: f64 = 30.0;
 
 /// Something that happens this many times on average is missed with a probability of 1 %: ln 100.
-const UNSEEN_AT_MOST: f64 = 4.61;
+const MAX_UNOBSERVED_EVENTS: f64 = 4.61;
 
 /// The kinds of randomness that make results differ between seeds.
 #[derive(Clone, Copy, Debug, Default)]
@@ -46,7 +48,7 @@ pub struct Chance {
 /// What one seed contributes to the verdict on one requirement.
 #[derive(Clone, Copy, Debug)]
 pub struct Sample {
-    /// For a percentile, the percentage of messages that are too late.
+    /// The measured value. For a percentile, it is the percentage of messages that are too late.
     value: f64,
     holds: bool,
 }
@@ -54,7 +56,7 @@ pub struct Sample {
 impl Sample {
     /// `None` if the seed had nothing to measure.
     pub fn of(check: &Check, metrics: &Metrics) -> Option<Self> {
-        Some(Self { value: Estimate::of(check, metrics)?.value, holds: check.holds(metrics) })
+        Some(Self { value: Estimate::new(check, metrics)?.value, holds: check.holds(metrics) })
     }
 }
 
@@ -67,9 +69,12 @@ struct Estimate {
 }
 
 impl Estimate {
-    fn of(check: &Check, metrics: &Metrics) -> Option<Self> {
+    /// `None` if there was nothing to measure.
+    fn new(check: &Check, metrics: &Metrics) -> Option<Self> {
         let name = &check.column.name;
         if check.column.aggregate == Aggregate::Percentile && !check.is_worst_case() {
+            // A percentile has no simple confidence bound, but a share does. So `p99<100ms` is restated as:
+            // at most 1 % of the messages take 100 ms or more.
             let late = metrics.lateness(name, |ns| check.requirement.accepts(ns))?;
             return Some(Self {
                 value: late.percent,
@@ -102,52 +107,59 @@ impl Assessment {
     pub fn new(check: &Check, pooled: &Metrics, samples: &[Sample], chance: Chance) -> Self {
         let holds = check.holds(pooled);
         let certain = Self { holds, fails_clearly: !holds, is_settled: true };
-        let Some((estimate, deviation)) = Estimate::of(check, pooled).zip(standard_deviation(samples)) else {
+        let (Some(estimate), Some(deviation)) = (Estimate::new(check, pooled), standard_deviation(samples))
+        else {
+            // Without a value or a second seed, there is no noise to estimate.
             return certain;
         };
         let seeds = samples.len() as f64;
-        let spread = student_t(samples.len() - 1) * deviation;
-        let room = (estimate.threshold - estimate.value).abs();
+        // How far a single seed can be from the mean, with 99 % confidence.
+        let seed_spread = student_t(samples.len() - 1) * deviation;
+        let distance_to_threshold = (estimate.threshold - estimate.value).abs();
         if check.is_worst_case() {
             let failed = samples.iter().filter(|sample| !sample.holds).count();
             return Self {
                 holds,
                 fails_clearly: !holds && 2 * failed > samples.len(),
-                is_settled: !holds || spread <= room,
+                // A failure is final. A pass is settled once another seed is unlikely to cross the threshold.
+                is_settled: !holds || seed_spread <= distance_to_threshold,
             };
         }
-        let mut half_width = spread / seeds.sqrt();
-        // A lower bound on a share of the messages limits the share of the others.
+        // Half the width of the confidence interval of the mean.
+        let mut half_width = seed_spread / seeds.sqrt();
+        // `delivered>=99%` bounds the other 1 % of the messages, and those are the rare events to count.
         let is_complement = estimate.messages.is_some() && check.requirement.side() == Some(Side::Lower);
-        let limited = |value: f64| if is_complement { 100.0 - value } else { value };
+        let as_bounded_share = |value: f64| if is_complement { 100.0 - value } else { value };
+        // Seeds can agree by luck if events are rare, so widen the interval to what counting them allows.
         if let Some(messages) = estimate.messages {
-            let percent = limited(estimate.value);
+            let percent = as_bounded_share(estimate.value);
             let percent_per_event = 100.0 / (messages * seeds);
             if chance.per_message {
-                half_width = half_width.max(unseen_events(percent / percent_per_event) * percent_per_event);
+                half_width = half_width.max(poisson_margin(percent / percent_per_event) * percent_per_event);
             }
             if chance.per_fault && percent > 0.0 {
-                half_width = half_width.max(UNSEEN_AT_MOST * percent_per_event);
+                half_width = half_width.max(MAX_UNOBSERVED_EVENTS * percent_per_event);
             }
         }
-        if half_width <= room {
+        if half_width <= distance_to_threshold {
             return certain;
         }
+        // The threshold is inside the interval, so the requirement neither holds nor fails clearly.
         Self {
             holds: false,
             fails_clearly: false,
-            is_settled: half_width <= NEGLIGIBLE * limited(estimate.threshold),
+            is_settled: half_width <= NEGLIGIBLE_WIDTH * as_bounded_share(estimate.threshold),
         }
     }
 }
 
 fn student_t(degrees: usize) -> f64 {
-    STUDENT_T.iter().rfind(|(from, _)| *from <= degrees).map_or(f64::INFINITY, |(_, t)| *t)
+    STUDENT_T.iter().rfind(|(min_degrees, _)| *min_degrees <= degrees).map_or(f64::INFINITY, |(_, t)| *t)
 }
 
 /// `None` with fewer than two samples. Infinite samples give an infinite result.
 fn standard_deviation(samples: &[Sample]) -> Option<f64> {
-    let first = samples.first().filter(|_| samples.len() > 1)?;
+    let [first, _, ..] = samples else { return None };
     if samples.iter().all(|sample| sample.value.total_cmp(&first.value).is_eq()) {
         return Some(0.0);
     }
@@ -158,8 +170,12 @@ fn standard_deviation(samples: &[Sample]) -> Option<f64> {
 }
 
 /// How far the 99 % upper bound on the mean of a Poisson count is above a small observed count.
-fn unseen_events(observed: f64) -> f64 {
-    if observed < FEW_EVENTS { 2.33 * (observed.max(0.0) + 1.0).sqrt() + 2.45 } else { 0.0 }
+fn poisson_margin(observed: f64) -> f64 {
+    // A normal approximation: the 99th percentile of the standard normal distribution, and a correction for
+    // small counts.
+    const Z_99: f64 = 2.33;
+    const CORRECTION: f64 = 2.45;
+    if observed < FEW_EVENTS { Z_99 * (observed.max(0.0) + 1.0).sqrt() + CORRECTION } else { 0.0 }
 }
 
 #[cfg(test)]
@@ -168,12 +184,11 @@ mod tests {
     use crate::support::sizing::requirement::Requirement;
     use groundhog_reports::Totals;
 
-    /// Each seed offers 1,000 messages and loses the given number.
-    fn assess(requirement: &str, lost: &[u64], per_message: bool) -> Assessment {
-        assess_with(requirement, lost, Chance { per_message, per_fault: false })
-    }
+    const NO_CHANCE: Chance = Chance { per_message: false, per_fault: false };
+    const RANDOM_LOSS: Chance = Chance { per_message: true, per_fault: false };
 
-    fn assess_with(requirement: &str, lost: &[u64], chance: Chance) -> Assessment {
+    /// Assesses one seed for each element of `lost`. It offers 1,000 messages and loses that number.
+    fn assess(requirement: &str, lost: &[u64], chance: Chance) -> Assessment {
         let metrics = |lost: &[u64]| {
             let seeds = lost.len() as u64;
             let dispatched = 1_000 * seeds - lost.iter().sum::<u64>();
@@ -182,7 +197,7 @@ mod tests {
         let pooled = metrics(lost);
         let check = Requirement::parse(requirement).unwrap().resolve(&[&pooled]).unwrap();
         let samples: Vec<Sample> =
-            lost.chunks(1).filter_map(|one| Sample::of(&check, &metrics(one))).collect();
+            lost.chunks(1).filter_map(|seed| Sample::of(&check, &metrics(seed))).collect();
         Assessment::new(&check, &pooled, &samples, chance)
     }
 
@@ -190,38 +205,39 @@ mod tests {
     fn a_mean_holds_only_if_its_confidence_bound_does() {
         // The mean is 4.5 %, and the bounds are 4.541 x 0.577 / 2 = 1.31 points away.
         let lost = [40, 50, 40, 50];
-        assert!(assess("undelivered<=5.9%", &lost, false).holds);
-        assert!(assess("delivered>=94.1%", &lost, false).holds);
+        assert!(assess("undelivered<=5.9%", &lost, NO_CHANCE).holds);
+        assert!(assess("delivered>=94.1%", &lost, NO_CHANCE).holds);
         let unclear = Assessment { holds: false, fails_clearly: false, is_settled: false };
         for requirement in ["undelivered<=5.7%", "delivered>=94.3%", "undelivered<=3.3%"] {
-            assert_eq!(assess(requirement, &lost, false), unclear, "{requirement}");
+            assert_eq!(assess(requirement, &lost, NO_CHANCE), unclear, "{requirement}");
         }
-        assert!(assess("undelivered<=3.1%", &lost, false).fails_clearly);
-        assert!(assess("undelivered<=5%", &[50, 50], false).holds);
+        assert!(assess("undelivered<=3.1%", &lost, NO_CHANCE).fails_clearly);
+        assert!(assess("undelivered<=5%", &[50, 50], NO_CHANCE).holds);
     }
 
     #[test]
     fn seeing_no_random_failure_does_not_prove_a_small_share() {
-        assert!(assess("undelivered<=0.1%", &[0; 4], false).holds);
-        assert!(!assess("undelivered<=0.1%", &[0; 4], true).holds);
-        assert!(assess("undelivered<=0.1%", &[0; 8], true).holds);
+        assert!(assess("undelivered<=0.1%", &[0; 4], NO_CHANCE).holds);
+        // With no loss observed, up to 4.78 may be expected. That is over 0.1 % of 4,000, but not of 8,000.
+        assert!(!assess("undelivered<=0.1%", &[0; 4], RANDOM_LOSS).holds);
+        assert!(assess("undelivered<=0.1%", &[0; 8], RANDOM_LOSS).holds);
     }
 
     #[test]
     fn equal_losses_under_faults_do_not_prove_a_share_that_they_just_meet() {
         let faults = Chance { per_message: false, per_fault: true };
-        assert!(!assess_with("undelivered<=2%", &[20; 8], faults).holds);
-        assert!(assess_with("undelivered<=2%", &[19; 8], faults).holds);
-        assert!(assess_with("undelivered<=0.01%", &[0; 8], faults).holds);
+        assert!(!assess("undelivered<=2%", &[20; 8], faults).holds);
+        assert!(assess("undelivered<=2%", &[19; 8], faults).holds);
+        assert!(assess("undelivered<=0.01%", &[0; 8], faults).holds);
     }
 
     #[test]
     fn a_requirement_that_tolerates_nothing_fails_with_one_seed() {
         for requirement in ["undelivered==0", "delivered>=100%"] {
-            let rare = assess(requirement, &[0, 0, 1, 0], true);
+            let rare = assess(requirement, &[0, 0, 1, 0], RANDOM_LOSS);
             assert_eq!(rare, Assessment { holds: false, fails_clearly: false, is_settled: true });
-            assert!(assess(requirement, &[1, 0, 1, 1], true).fails_clearly);
-            assert!(assess(requirement, &[0; 4], true).holds);
+            assert!(assess(requirement, &[1, 0, 1, 1], RANDOM_LOSS).fails_clearly);
+            assert!(assess(requirement, &[0; 4], RANDOM_LOSS).holds);
         }
     }
 }

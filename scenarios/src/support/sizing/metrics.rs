@@ -1,6 +1,10 @@
-//! Flattens the figures of a scenario's runs into named numbers.
+//! Flattens the results of a scenario's runs into named numbers, which requirements can refer to.
 //!
-//! Names are derived from each figure's id and shape, so the figures of a third-party protection are metrics too.
+//! Runs report *figures*: structured measurements with an id and a [`Shape`], such as counts by name, a table
+//! or latency histograms. Each becomes one or more [`Metric`]s, such as `losses.partition`. The names are
+//! derived from the id and the shape, so the figures of a third-party protection become metrics too.
+//!
+//! A count covers either the whole run, or only the *measured time*: the steady load after the warm-up.
 
 use groundhog_reports::Totals;
 use groundhog_sim::figures::{Cell, LimitUse, Shape, add_row};
@@ -13,14 +17,14 @@ use hdrhistogram::Histogram;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The denominator of a percentile.
-const ALL_PARTS: u64 = 100_000;
+/// Percentiles are given in parts per 100,000: p99 is 99,000, and the maximum is 100,000.
+const RANK_SCALE: u64 = 100_000;
 
 /// Figures with such an id carry bookkeeping, not measurements.
 const RESERVED_PREFIX: &str = "groundhog-";
 
-/// To count as overload, the lowest backlog must rise by at least this much in each quarter of the measured time: a
-/// number of messages, and a fraction.
+/// To count as overload, the lowest backlog must rise by at least this much in each quarter of the measured
+/// time: a number of messages, and a fraction.
 const MIN_BACKLOG_RISE: f64 = 2.0;
 const MIN_BACKLOG_RISE_SHARE: f64 = 0.05;
 
@@ -35,7 +39,8 @@ pub enum Metric {
     Level(f64),
     /// Messages per second.
     Rate(f64),
-    /// Nanoseconds, or `None` without a sample. A percentile `is_sparse` if fewer than ten samples are above it.
+    /// Nanoseconds, or `None` without a sample. A percentile `is_sparse` if fewer than ten samples are above
+    /// it.
     Time { ns: Option<f64>, is_sparse: bool },
 }
 
@@ -53,7 +58,7 @@ pub struct Metrics {
     pub is_overloaded: bool,
     /// The kinds of fault and burst that the runs had, and whether any of each met the measured traffic.
     pub met_traffic: BTreeMap<&'static str, bool>,
-    percentiles: BTreeMap<String, Percentile>,
+    percentiles: BTreeMap<String, PercentileSamples>,
     /// The heading of each figure.
     titles: BTreeMap<&'static str, &'static str>,
     seeds: f64,
@@ -61,18 +66,20 @@ pub struct Metrics {
 
 /// What a percentile was computed from.
 #[derive(Clone, Debug)]
-struct Percentile {
+struct PercentileSamples {
     /// Each latency in nanoseconds, and how often it occurred.
     delivered: Arc<[(u64, u64)]>,
     undelivered: u64,
-    parts: u64,
+    per_100_000: u64,
 }
 
 /// A requirement on a percentile, restated as one on the share of late messages.
 pub struct Lateness {
+    /// The percentage of messages that were late.
     pub percent: f64,
+    /// The percentage that the percentile allows to be late, such as 1 for p99.
     pub allowed_percent: f64,
-    /// Per run.
+    /// The number of messages per run.
     pub messages: f64,
 }
 
@@ -100,9 +107,10 @@ impl Period {
     fn cell(self, cell: Cell) -> Metric {
         match cell {
             Cell::Count(count) => self.count(count),
+            // A limit of 0 means that there is none.
             Cell::Limit(LimitUse { most, limit: 0 }) => Metric::Level(most as f64),
             Cell::Limit(used) => Metric::Gauge(used),
-            Cell::Longest { ns } => time(Some(ns)),
+            Cell::Longest { ns } => time_metric(Some(ns)),
         }
     }
 }
@@ -116,19 +124,20 @@ impl Metrics {
             _ => 0,
         };
         let seeds = totals.seeds.max(1) as f64;
-        // A protection without an instrument has only the totals of the whole run.
+        // A protection reports the measured time only if it provides an `Instrument`. Otherwise, use the
+        // totals of the whole run.
         let is_instrumented =
             matches!(shape(THROUGHPUT), Some(Shape::Counts(counts)) if counts.contains_key("window-us"));
         let offered = if is_instrumented { counted(THROUGHPUT, "offered") } else { totals.intended };
         let delivered = if is_instrumented { counted(THROUGHPUT, "delivered") } else { totals.dispatched };
         let undelivered = offered.saturating_sub(delivered);
-        let window_s = counted(THROUGHPUT, "window-us") as f64 / 1e6;
-        let window = Period { seeds, messages: offered, seconds: window_s };
-        let run = Period { seeds, messages: totals.intended, seconds: totals.covered_ns as f64 / 1e9 };
+        let measured_s = counted(THROUGHPUT, "window-us") as f64 / 1e6;
+        let measured = Period { seeds, messages: offered, seconds: measured_s };
+        let whole_run = Period { seeds, messages: totals.intended, seconds: totals.covered_ns as f64 / 1e9 };
 
         let mut metrics = Self {
             messages: totals.intended as f64 / seeds,
-            measured_s: window_s / seeds,
+            measured_s: measured_s / seeds,
             is_overloaded: keeps_rising(
                 QUARTERS.map(|quarter| counted(BACKLOG_TROUGHS, quarter) as f64 / seeds),
             ),
@@ -141,31 +150,32 @@ impl Metrics {
         for (id, total) in &totals.figures {
             metrics.titles.insert(id, total.figure.title);
             match *id {
-                // These two get short names below.
+                // These two are added below under short names, such as `goodput` and `p99`.
                 THROUGHPUT | STEADY_LATENCY => {}
                 _ if id.starts_with(RESERVED_PREFIX) => {}
+                // These only echo the configuration.
                 _ if total.figure.unit == SETTING => {}
-                REFUSED_MESSAGES | BACKLOG => metrics.add_figure(id, &total.figure.shape, window, 0),
+                REFUSED_MESSAGES | BACKLOG => metrics.add_figure(id, &total.figure.shape, measured, 0),
                 _ => {
                     let undelivered = totals.intended.saturating_sub(totals.dispatched);
-                    metrics.add_figure(id, &total.figure.shape, run, undelivered);
+                    metrics.add_figure(id, &total.figure.shape, whole_run, undelivered);
                 }
             }
         }
         let deviations = totals.deviations.iter().map(|(id, used)| (*id, used.times)).collect();
-        metrics.add_counts("deviations", &deviations, run);
-        metrics.add_counts("losses", &totals.losses, run);
-        metrics.add_counts("faults", &totals.faults, run);
+        metrics.add_counts("deviations", &deviations, whole_run);
+        metrics.add_counts("losses", &totals.losses, whole_run);
+        metrics.add_counts("faults", &totals.faults, whole_run);
 
         if metrics.get(RECOVERY).is_none() {
-            metrics.add(RECOVERY, metrics.get("recovery.longest").unwrap_or(time(None)));
+            metrics.add(RECOVERY, metrics.get("recovery.longest").unwrap_or(time_metric(None)));
         }
-        metrics.add("delivered", window.count(delivered));
-        metrics.add("undelivered", window.count(undelivered));
+        metrics.add("delivered", measured.count(delivered));
+        metrics.add("undelivered", measured.count(undelivered));
         if is_instrumented {
-            metrics.add("offered", window.rate(offered));
-            metrics.add("goodput", window.rate(counted(THROUGHPUT, "completed")));
-            metrics.add("refused", window.count(counted(THROUGHPUT, "refused")));
+            metrics.add("offered", measured.rate(offered));
+            metrics.add("goodput", measured.rate(counted(THROUGHPUT, "completed")));
+            metrics.add("refused", measured.count(counted(THROUGHPUT, "refused")));
             metrics.add("backlog", Metric::Level(counted(BACKLOG, "at-end") as f64 / seeds));
         }
         let mut pooled = Latency::default();
@@ -204,20 +214,21 @@ impl Metrics {
         self.percentiles.contains_key(name)
     }
 
-    /// The messages behind a percentile whose latency `is_in_time` rejects. `None` if there were none at all.
+    /// The share of a percentile's messages that were undelivered, or whose latency in nanoseconds
+    /// `is_in_time` rejects. `None` if there were no messages.
     pub fn lateness(&self, name: &str, is_in_time: impl Fn(f64) -> bool) -> Option<Lateness> {
-        let Percentile { delivered, undelivered, parts } = self.percentiles.get(name)?;
+        let PercentileSamples { delivered, undelivered, per_100_000 } = self.percentiles.get(name)?;
         let total = undelivered + delivered.iter().map(|(_, times)| times).sum::<u64>();
         let slow = delivered.iter().filter(|(ns, _)| !is_in_time(*ns as f64));
         let late = undelivered + slow.map(|(_, times)| times).sum::<u64>();
         (total > 0).then(|| Lateness {
             percent: 100.0 * late as f64 / total as f64,
-            allowed_percent: 100.0 * (ALL_PARTS - parts) as f64 / ALL_PARTS as f64,
+            allowed_percent: 100.0 * (RANK_SCALE - per_100_000) as f64 / RANK_SCALE as f64,
             messages: total as f64 / self.seeds,
         })
     }
 
-    /// The figures that count by name.
+    /// The ids of the figures that hold a count for each name, such as `losses`.
     pub fn counters(&self) -> impl Iterator<Item = &'static str> {
         self.counters.iter().copied()
     }
@@ -226,13 +237,15 @@ impl Metrics {
         self.by_name.insert(metric_name(name), metric);
     }
 
+    /// Adds the metrics of one figure. `undelivered` messages count as infinitely late in its latencies.
     fn add_figure(&mut self, id: &'static str, shape: &Shape, period: Period, undelivered: u64) {
         match shape {
             Shape::Counts(counts) => self.add_counts(id, counts, period),
             Shape::Limit { used, .. } => self.add(id, Metric::Gauge(*used)),
             Shape::Table { columns, rows } => self.add_table(id, columns, rows, period),
             Shape::Latency(classes) => {
-                // The class of an undelivered message is not recorded, so it counts against every class in use.
+                // The class of an undelivered message is not recorded, so it counts against every class in
+                // use.
                 for (class, latency) in classes {
                     let late = if latency.from_intended.is_empty() { 0 } else { undelivered };
                     self.add_percentiles(&format!("{id}.{class}."), &latency.from_intended, late);
@@ -248,14 +261,18 @@ impl Metrics {
             }
             Shape::Spans(spans) => {
                 let longest = spans.iter().max_by_key(|span| span.length_ns());
-                self.add(&format!("{id}.longest"), time(Some(longest.map_or(0, |span| span.length_ns()))));
-                self.add(&format!("{id}.start"), time(longest.map(|span| span.from.0)));
+                self.add(
+                    &format!("{id}.longest"),
+                    time_metric(Some(longest.map_or(0, |span| span.length_ns()))),
+                );
+                self.add(&format!("{id}.start"), time_metric(longest.map(|span| span.from.0)));
             }
             // Totals keep no time series.
             Shape::Rates(_) | Shape::Longest(_) => {}
         }
     }
 
+    /// Adds `ID.NAME` for each count, and `ID` for their sum.
     fn add_counts(&mut self, id: &'static str, counts: &BTreeMap<&str, u64>, period: Period) {
         self.counters.insert(id);
         self.add(id, period.count(counts.values().sum()));
@@ -264,9 +281,11 @@ impl Metrics {
         }
     }
 
+    /// Adds `ID.COLUMN[ROW]` for each cell, and `ID.COLUMN` for each column merged over all rows.
     fn add_table(&mut self, id: &str, columns: &[&str], rows: &BTreeMap<u64, Vec<Cell>>, period: Period) {
         let mut merged = BTreeMap::new();
         for (key, row) in rows {
+            // Adding every row under the same key merges their cells.
             add_row(&mut merged, 0, row.clone());
             for (column, cell) in columns.iter().zip(row) {
                 self.add(&format!("{id}.{column}[{key}]"), period.cell(*cell));
@@ -277,26 +296,35 @@ impl Metrics {
         }
     }
 
+    /// Adds the percentiles of reports (`LADDER`), `p95` and `max`, each named with `prefix`.
     fn add_percentiles(&mut self, prefix: &str, delivered: &Histogram<u64>, undelivered: u64) {
         let ladder = LADDER.iter().map(|step| (step.label, u64::from(step.per_100_000)));
-        let steps: Arc<[_]> =
-            delivered.iter_recorded().map(|step| (step.value_iterated_to(), step.count_at_value())).collect();
-        for (label, parts) in ladder.chain([("p95", 95_000), ("max", ALL_PARTS)]) {
-            let ns = percentile(delivered, undelivered, parts);
-            let is_sparse = parts < ALL_PARTS && !allowed(delivered.len() + undelivered, parts, ALL_PARTS);
+        let buckets: Arc<[_]> = delivered
+            .iter_recorded()
+            .map(|bucket| (bucket.value_iterated_to(), bucket.count_at_value()))
+            .collect();
+        for (label, per_100_000) in ladder.chain([("p95", 95_000), ("max", RANK_SCALE)]) {
+            let ns = percentile(delivered, undelivered, per_100_000);
+            let is_max = per_100_000 == RANK_SCALE;
+            let has_enough_samples = || allowed(delivered.len() + undelivered, per_100_000, RANK_SCALE);
+            let is_sparse = !is_max && !has_enough_samples();
             let name = metric_name(&format!("{prefix}{label}"));
             self.add(&name, Metric::Time { ns, is_sparse });
-            if parts < ALL_PARTS {
-                self.percentiles
-                    .insert(name, Percentile { delivered: Arc::clone(&steps), undelivered, parts });
+            if !is_max {
+                self.percentiles.insert(
+                    name,
+                    PercentileSamples { delivered: Arc::clone(&buckets), undelivered, per_100_000 },
+                );
             }
         }
     }
 }
 
-/// Whether the lowest backlog rose by more than its noise in each quarter. The first quarter is left out, because the
-/// backlog of a healthy system also builds up at first.
-fn keeps_rising([_, troughs @ ..]: [f64; QUARTERS.len()]) -> bool {
+/// Whether the lowest backlog rose by more than its noise in each quarter. The first quarter is left out,
+/// because the backlog of a healthy system also builds up at first.
+fn keeps_rising(lowest_by_quarter: [f64; QUARTERS.len()]) -> bool {
+    let troughs = &lowest_by_quarter[1..];
+    // A random queue length fluctuates by about its square root.
     let noise = MIN_BACKLOG_RISE.max(troughs[0] * MIN_BACKLOG_RISE_SHARE).max(troughs[0].sqrt());
     troughs.windows(2).all(|pair| pair[1] - pair[0] >= noise)
 }
@@ -306,21 +334,21 @@ pub fn metric_name(label: &str) -> String {
     label.replace(':', "").replace(' ', "-")
 }
 
-fn time(ns: Option<u64>) -> Metric {
+fn time_metric(ns: Option<u64>) -> Metric {
     Metric::Time { ns: ns.map(|ns| ns as f64), is_sparse: false }
 }
 
 /// The nearest-rank percentile, with undelivered messages as infinitely late.
-fn percentile(delivered: &Histogram<u64>, undelivered: u64, parts: u64) -> Option<f64> {
-    let rank = ((delivered.len() + undelivered) * parts).div_ceil(ALL_PARTS);
+fn percentile(delivered: &Histogram<u64>, undelivered: u64, per_100_000: u64) -> Option<f64> {
+    let rank = ((delivered.len() + undelivered) * per_100_000).div_ceil(RANK_SCALE);
     if rank == 0 {
         return None;
     }
-    let mut seen = 0;
-    for step in delivered.iter_recorded() {
-        seen += step.count_at_value();
-        if seen >= rank {
-            return Some(step.value_iterated_to() as f64);
+    let mut cumulative = 0;
+    for bucket in delivered.iter_recorded() {
+        cumulative += bucket.count_at_value();
+        if cumulative >= rank {
+            return Some(bucket.value_iterated_to() as f64);
         }
     }
     Some(f64::INFINITY)
@@ -332,15 +360,20 @@ mod tests {
 
     #[test]
     fn undelivered_messages_are_infinitely_late() {
+        const P50: u64 = 50_000;
+        const P99: u64 = 99_000;
+        const MAX: u64 = RANK_SCALE;
         let mut latency = Latency::default();
-        assert_eq!(percentile(&latency.from_intended, 0, 50_000), None);
-        assert_eq!(percentile(&latency.from_intended, 1, 50_000), Some(f64::INFINITY));
+        for (undelivered, expected) in [(0, None), (1, Some(f64::INFINITY))] {
+            assert_eq!(percentile(&latency.from_intended, undelivered, P50), expected);
+        }
+        // 99 messages are delivered, after 1 to 99 ns.
         (1..=99).for_each(|ns| latency.record(ns, ns));
-        let delivered = &latency.from_intended;
-        assert_eq!(percentile(delivered, 1, 99_000), Some(99.0));
-        assert_eq!(percentile(delivered, 2, 99_000), Some(f64::INFINITY));
-        assert_eq!(percentile(delivered, 1, ALL_PARTS), Some(f64::INFINITY));
-        assert_eq!(percentile(delivered, 61, 50_000), Some(80.0));
+        for (undelivered, wanted, expected_ns) in
+            [(1, P99, 99.0), (2, P99, f64::INFINITY), (1, MAX, f64::INFINITY), (61, P50, 80.0)]
+        {
+            assert_eq!(percentile(&latency.from_intended, undelivered, wanted), Some(expected_ns));
+        }
     }
 
     #[test]

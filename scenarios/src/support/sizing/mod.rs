@@ -1,5 +1,5 @@
-//! The parts of capacity sizing that run no simulation: metrics, requirements on them, and the search for the value at which
-//! the requirements stop holding.
+//! The parts of capacity sizing that run no simulation: metrics, requirements on them, and the search for the
+//! value at which the requirements stop holding.
 
 pub mod axis;
 pub mod column;

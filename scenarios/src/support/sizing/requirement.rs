@@ -1,11 +1,15 @@
-//! Requirement expressions, such as `p99<100ms` and `undelivered<=0.1%`.
+//! The expressions of `--require`, such as `p99<100ms` and `undelivered<=0.1%`.
+//!
+//! A [`Requirement`] is only parsed. Resolving its metric against the results of some runs gives a [`Check`],
+//! which can be evaluated for any trial.
 
 use super::column::{Aggregate, Column, Selector, Unit};
 use super::metrics::Metrics;
 use crate::support::quantity::{self, Number};
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 
-/// Each operator with the orderings that satisfy it. Longer operators come first, because they are matched as prefixes.
+/// Each operator with the orderings that satisfy it. Longer operators come first, because they are matched as
+/// prefixes.
 const OPERATORS: [(&str, &[Ordering]); 6] = [
     ("<=", &[Less, Equal]),
     (">=", &[Greater, Equal]),
@@ -17,9 +21,11 @@ const OPERATORS: [(&str, &[Ordering]); 6] = [
 
 /// The unit that a threshold's suffix selects, and the size of the suffix in that unit.
 fn threshold_unit(metric: &str, suffix: &str) -> Option<(Unit, i128)> {
-    let amount = if metric.contains("bytes") { quantity::Unit::Bytes(1) } else { quantity::Unit::Count };
+    // `K` is 1,024 for a metric in bytes and 1,000 otherwise. A suffix such as `KiB` is accepted for any
+    // metric.
+    let preferred = if metric.contains("bytes") { quantity::Unit::Bytes(1) } else { quantity::Unit::Count };
     let size =
-        |suffix| amount.suffix_size(suffix).or_else(|_| quantity::Unit::Bytes(1).suffix_size(suffix)).ok();
+        |suffix| preferred.suffix_size(suffix).or_else(|_| quantity::Unit::Bytes(1).suffix_size(suffix)).ok();
     match suffix {
         "" => Some((Unit::Number, 1)),
         "%" => Some((Unit::Percent, 1)),
@@ -41,8 +47,10 @@ pub enum Side {
 pub struct Requirement {
     /// The expression as it was written.
     pub text: String,
+    /// In the metric's selected unit, with times in nanoseconds.
     pub threshold: f64,
     metric: Selector,
+    /// The orderings of a value relative to the threshold that meet the requirement.
     accepted: &'static [Ordering],
 }
 
@@ -52,8 +60,8 @@ impl Requirement {
         const EXPECTED: &str =
             "expected a metric, one of < <= == >= >, and a threshold, in quotes, such as 'p99<100ms'";
         let text = text.trim();
-        let operator_at = text.find(['<', '>', '=', '!']).filter(|at| *at > 0).ok_or(EXPECTED)?;
-        let (name, rest) = text.split_at(operator_at);
+        let operator_index = text.find(['<', '>', '=', '!']).filter(|index| *index > 0).ok_or(EXPECTED)?;
+        let (name, rest) = text.split_at(operator_index);
         let (operator, accepted) =
             OPERATORS.into_iter().find(|(operator, _)| rest.starts_with(operator)).ok_or(EXPECTED)?;
         let no_number = || format!("expected a number from 0 after `{operator}`");
@@ -68,19 +76,20 @@ impl Requirement {
         if threshold.is_sign_negative() || threshold.is_infinite() {
             return Err(no_number());
         }
-        // Zero is the same in every unit.
-        let unit = (number > 0.0 || unit != Unit::Number).then_some(unit);
+        // A bare zero is the same in every unit, so it selects the metric's own unit.
+        let has_unit = number > 0.0 || unit != Unit::Number;
+        let unit = has_unit.then_some(unit);
         let metric = Selector { name: name.trim().to_owned(), unit };
         Ok(Self { text: text.to_owned(), threshold, metric, accepted })
     }
 
     /// Checks the metric's name and unit against what some runs measured.
     pub fn resolve(&self, samples: &[&Metrics]) -> Result<Check, String> {
-        let column = self.metric.resolve(samples).map_err(|why| format!("'{}': {why}", self.text))?;
+        let column = self.metric.resolve(samples).map_err(|error| format!("'{}': {error}", self.text))?;
         Ok(Check { requirement: self.clone(), column })
     }
 
-    /// `None` for an equality.
+    /// Whether the threshold is an upper or a lower bound. `None` for an equality.
     pub fn side(&self) -> Option<Side> {
         match self.accepted[0] {
             Less => Some(Side::Upper),
@@ -117,11 +126,14 @@ impl Check {
         }
     }
 
-    /// Whether one bad seed can violate the requirement, so that an average over seeds cannot show that it holds.
+    /// Whether one bad seed can violate the requirement, so that an average over seeds cannot show that it
+    /// holds.
     pub fn is_worst_case(&self) -> bool {
         let threshold = self.requirement.threshold;
         match (self.column.aggregate, self.requirement.side()) {
+            // A peak, an equality and a lower bound on a percentile have no confidence bound.
             (Aggregate::Peak, _) | (_, None) | (Aggregate::Percentile, Some(Side::Lower)) => true,
+            // Other bounds are worst cases if they tolerate nothing: at most 0, or at least 100 %.
             (_, Some(Side::Upper)) => threshold <= 0.0,
             (_, Some(Side::Lower)) => self.column.unit == Unit::Percent && threshold >= 100.0,
         }

@@ -1,8 +1,10 @@
-//! Finds the value at which a pass turns into a failure, in either direction.
+//! The search of `groundhog size`: finds the value of a key at which a pass turns into a failure, in either
+//! direction. An [`Oracle`] runs the trials.
 //!
-//! The search tests both ends, bisects, spot-checks each side of the boundary, and confirms the boundary with more thorough
-//! trials. Confirmation can only move the boundary to the safe side. Last, it finds the range in which noise decides
-//! the verdict.
+//! 1. Test both ends of the range, bisect, and spot-check each side of the boundary.
+//! 2. Confirm the boundary with more thorough trials. This can only move it to the safe side.
+//! 3. Find the nearest value that fails beyond doubt. Between it and the boundary, noise decides the verdict.
+//! 4. For a *worst-case* requirement, which one bad seed violates, move the answer back by a safety margin.
 
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -13,8 +15,9 @@ pub const PRECISION_PERCENT: u8 = 1;
 /// How much longer each step is than the last, while the confirmation moves the boundary.
 const STEP_GROWTH: u128 = 3;
 
-/// If the chance that a seed fails rises linearly to one half over some distance, then N seeds show their first failure within
-/// this many Nths of that distance, with 99 % confidence: 2 ln 100, rounded up.
+/// With N seeds, the safety margin is `MARGIN_FACTOR / N` of the distance from the first failure to the clear
+/// one. If the chance that a seed fails rises linearly to one half over that distance, then N seeds show
+/// their first failure within that margin with 99 % confidence. The factor is 2 ln 100, rounded up.
 const MARGIN_FACTOR: u128 = 10;
 
 /// Why a trial is run.
@@ -38,7 +41,7 @@ pub trait Oracle {
     /// Whether a value fails by more than noise can explain. It may run a trial.
     fn fails_clearly(&mut self, value: i64, phase: Phase) -> Result<bool, Self::Error>;
 
-    /// If the bad side failed by a worst case: the number of seeds in which the good side passed.
+    /// The number of seeds in which the good side passed, if the bad side failed a worst-case requirement.
     fn worst_case_seeds(&self, boundary: Boundary) -> Option<u64>;
 
     /// Whether the passing trial of a value has faults.
@@ -50,6 +53,7 @@ pub trait Oracle {
 pub struct Options {
     /// Bisection ends when the passing and the failing value are this close, or adjacent.
     pub precision_percent: u8,
+    /// Whether to run the confirmation phase.
     pub confirm: bool,
 }
 
@@ -72,17 +76,24 @@ impl Boundary {
 pub struct Verdicts(pub BTreeMap<i64, bool>);
 
 impl Verdicts {
+    /// Whether `value` passed. It must have been tested.
+    fn passed(&self, value: i64) -> bool {
+        self.0[&value]
+    }
+
     /// Every change of verdict, in ascending order. A monotonic result has at most one.
     pub fn boundaries(&self) -> Vec<Boundary> {
-        let neighbours = self.0.iter().zip(self.0.iter().skip(1));
-        let changes = neighbours.filter_map(|((&low, low_passed), (&high, high_passed))| {
-            match (low_passed, high_passed) {
-                (true, false) => Some(Boundary { good: low, bad: high }),
-                (false, true) => Some(Boundary { good: high, bad: low }),
-                _ => None,
+        let Self(passed_by_value) = self;
+        let neighbours = passed_by_value.iter().zip(passed_by_value.iter().skip(1));
+        let mut boundaries = Vec::new();
+        for ((&low, &low_passed), (&high, &high_passed)) in neighbours {
+            if low_passed && !high_passed {
+                boundaries.push(Boundary { good: low, bad: high });
+            } else if high_passed && !low_passed {
+                boundaries.push(Boundary { good: high, bad: low });
             }
-        });
-        changes.collect()
+        }
+        boundaries
     }
 
     /// The boundary nearest to a passing end of the range, which is the cautious choice if there are several.
@@ -96,6 +107,7 @@ impl Verdicts {
 /// The verdicts of both phases.
 #[derive(Clone, Debug, Default)]
 pub struct Finding {
+    /// The verdicts before the confirmation.
     pub searched: Verdicts,
     /// The verdicts after the confirmation and the safety margin. Empty if there was nothing to confirm.
     pub confirmed: Verdicts,
@@ -123,6 +135,7 @@ pub fn search<O: Oracle>(oracle: &mut O, low: i64, high: i64, options: Options) 
         Search { oracle, low, high, options, phase: Phase::Search, verdicts: Verdicts::default() };
     search.test(&[low, high])?;
     if search.verdicts.boundary().is_none() {
+        // Both ends have the same verdict, so look for a different one between them.
         let middle = midpoint(low, high);
         search.test(&[midpoint(low, middle), middle, midpoint(middle, high)])?;
     }
@@ -152,6 +165,7 @@ struct Search<'a, O> {
 }
 
 impl<O: Oracle> Search<'_, O> {
+    /// Runs the trials of those values that have no verdict yet.
     fn test(&mut self, values: &[i64]) -> Result<(), O::Error> {
         let mut untested = values.to_vec();
         untested.dedup();
@@ -161,7 +175,8 @@ impl<O: Oracle> Search<'_, O> {
         Ok(())
     }
 
-    /// The smallest sufficient limit is often the peak use of a generous one. Two trials then give the exact answer.
+    /// The smallest sufficient limit is often the peak use of a generous one. Two trials then give the exact
+    /// answer.
     fn try_peak_use(&mut self) -> Result<(), O::Error> {
         let Some(Boundary { good, bad }) = self.verdicts.boundary() else { return Ok(()) };
         match self.oracle.peak_use(good) {
@@ -180,11 +195,13 @@ impl<O: Oracle> Search<'_, O> {
         Ok(())
     }
 
+    /// The requested precision at `value` as a distance, and at least 1.
     fn tolerance(&self, value: i64) -> u128 {
         (u128::from(value.unsigned_abs()) * u128::from(self.options.precision_percent) / 100).max(1)
     }
 
-    /// Bisection alone can never contradict itself, so test the widest untested gap on each side of the boundary.
+    /// Bisection alone can never contradict itself, so test the widest untested gap on each side of the
+    /// boundary.
     fn spot_check(&mut self) -> Result<(), O::Error> {
         let Some(Boundary { good, bad }) = self.verdicts.boundary() else { return Ok(()) };
         let (below, above): (Vec<i64>, Vec<i64>) =
@@ -198,6 +215,7 @@ impl<O: Oracle> Search<'_, O> {
         self.bisect()
     }
 
+    /// Starts the confirmation phase, which tests the passing side of the `searched` boundary again.
     fn confirm(&mut self, searched: &Verdicts) -> Result<(), O::Error> {
         self.phase = Phase::Confirm;
         self.verdicts = Verdicts::default();
@@ -207,7 +225,8 @@ impl<O: Oracle> Search<'_, O> {
                 self.verdicts.0.insert(bad, false);
                 self.retreat(Boundary { good, bad })
             }
-            None if searched.0[&self.low] => {
+            // Every value passed, so confirm both ends.
+            None if searched.passed(self.low) => {
                 self.test(&[self.low, self.high])?;
                 self.bisect()
             }
@@ -215,12 +234,14 @@ impl<O: Oracle> Search<'_, O> {
         }
     }
 
-    /// At least `distance` away from `from`, in the direction of `sign`, but within the range. Digits beyond the precision
-    /// are rounded away from `from`.
-    fn step(&self, from: i64, sign: i128, distance: u128) -> i64 {
-        let unit = 10_i128.pow(distance.clamp(1, self.tolerance(from)).ilog10());
+    /// At least `distance` away from `from`, in the direction of `sign`, but within the range. Digits beyond
+    /// the precision are rounded away from `from`.
+    fn step_from(&self, from: i64, sign: i128, distance: u128) -> i64 {
+        // Round to the largest power of ten that exceeds neither the distance nor the precision.
+        let round_to = 10_i128.pow(distance.clamp(1, self.tolerance(from)).ilog10());
         let exact = i128::from(from) + sign * distance as i128;
-        let rounded = exact + sign * (-sign * exact).rem_euclid(unit);
+        let to_next_multiple = (-sign * exact).rem_euclid(round_to);
+        let rounded = exact + sign * to_next_multiple;
         rounded.clamp(self.low.into(), self.high.into()) as i64
     }
 
@@ -230,8 +251,8 @@ impl<O: Oracle> Search<'_, O> {
         let mut distance = u128::from(value.abs_diff(boundary.bad)).max(self.tolerance(value));
         loop {
             self.test(&[value])?;
-            let next = self.step(value, -boundary.direction(), distance);
-            if self.verdicts.0[&value] || next == value {
+            let next = self.step_from(value, -boundary.direction(), distance);
+            if self.verdicts.passed(value) || next == value {
                 return self.bisect();
             }
             value = next;
@@ -244,7 +265,7 @@ impl<O: Oracle> Search<'_, O> {
         let mut value = boundary.bad;
         let mut distance = self.tolerance(value);
         while !self.oracle.fails_clearly(value, self.phase)? {
-            let next = self.step(value, boundary.direction(), distance);
+            let next = self.step_from(value, boundary.direction(), distance);
             if next == value {
                 return Ok(None);
             }
@@ -254,27 +275,29 @@ impl<O: Oracle> Search<'_, O> {
         Ok(Some(value))
     }
 
-    /// Moves the answer away from a failure that only some seeds show, because nearby values probably fail too, only
-    /// more rarely.
+    /// Moves the answer away from a failure that only some seeds show, because nearby values probably fail
+    /// too, only more rarely.
     fn keep_margin(&mut self, boundary: Boundary, clearly_bad: Option<i64>) -> Result<(), O::Error> {
         let Some(seeds) = self.oracle.worst_case_seeds(boundary) else { return Ok(()) };
         let end = if boundary.direction() > 0 { self.high } else { self.low };
-        let ramp = u128::from(clearly_bad.unwrap_or(end).abs_diff(boundary.bad));
-        let mut margin = (ramp * MARGIN_FACTOR).div_ceil(seeds.into());
+        let uncertain_width = u128::from(clearly_bad.unwrap_or(end).abs_diff(boundary.bad));
+        let mut margin = (uncertain_width * MARGIN_FACTOR).div_ceil(seeds.into());
         if self.oracle.has_faults(boundary.good) {
-            // Even at a sharp boundary, a fault can catch one more message in flight, too rarely for the seeds to show it.
+            // Even at a sharp boundary, a fault can catch one more message in flight, too rarely for the
+            // seeds to show it.
             margin = margin.max(self.tolerance(boundary.good));
         }
-        let good = self.step(boundary.good, -boundary.direction(), margin);
+        let good = self.step_from(boundary.good, -boundary.direction(), margin);
+        // Forget the passes inside the margin, so that the boundary moves to `good`.
         let skipped = good.min(boundary.bad) + 1..good.max(boundary.bad);
         self.verdicts.0.retain(|value, _| !skipped.contains(value));
         self.test(&[good])?;
-        if self.verdicts.0[&good] { Ok(()) } else { self.retreat(Boundary { good, ..boundary }) }
+        if self.verdicts.passed(good) { Ok(()) } else { self.retreat(Boundary { good, ..boundary }) }
     }
 }
 
-/// A round value near the middle of `low..=high`, strictly inside if there is room. The middle of a positive range is
-/// geometric, because precision is relative and low loads are cheaper to simulate.
+/// A round value near the middle of `low..=high`, strictly inside if there is room. The middle of a positive
+/// range is geometric, because precision is relative and low loads are cheaper to simulate.
 fn midpoint(low: i64, high: i64) -> i64 {
     if low.abs_diff(high) < 2 {
         return low;
@@ -282,22 +305,26 @@ fn midpoint(low: i64, high: i64) -> i64 {
     let low = i128::from(low);
     let high = i128::from(high);
     let middle = if low > 0 { (low * high).isqrt().max(low + 1) } else { low.midpoint(high) };
+    // Round to a power of ten that is small enough to keep the result away from the ends.
     let slack = ((middle - low) / 2).max(1);
-    let unit = 10_i128.pow(slack.ilog10());
-    ((middle + unit / 2).div_euclid(unit) * unit) as i64
+    let round_to = 10_i128.pow(slack.ilog10());
+    ((middle + round_to / 2).div_euclid(round_to) * round_to) as i64
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::ops::RangeInclusive;
 
-    struct Rule<F> {
+    struct FakeOracle<F> {
         passes: F,
+        /// The peak use that every trial reports.
         peak: Option<i64>,
-        clear_from: Option<i64>,
+        /// Failures below this value are within the noise. With `None`, every failure is clear.
+        fails_clearly_from: Option<i64>,
     }
 
-    impl<F: Fn(i64, Phase) -> bool> Oracle for Rule<F> {
+    impl<F: Fn(i64, Phase) -> bool> Oracle for FakeOracle<F> {
         type Error = std::convert::Infallible;
 
         fn test(&mut self, values: &[i64], phase: Phase) -> Result<Vec<bool>, Self::Error> {
@@ -309,7 +336,7 @@ mod tests {
         }
 
         fn fails_clearly(&mut self, value: i64, _: Phase) -> Result<bool, Self::Error> {
-            Ok(self.clear_from.is_none_or(|from| value >= from))
+            Ok(self.fails_clearly_from.is_none_or(|from| value >= from))
         }
 
         fn worst_case_seeds(&self, _: Boundary) -> Option<u64> {
@@ -321,27 +348,40 @@ mod tests {
         }
     }
 
-    fn find(low: i64, high: i64, precision_percent: u8, passes: impl Fn(i64, Phase) -> bool) -> Finding {
+    /// Values of `precision_percent`.
+    const EXACT: u8 = 0;
+    const ONE_PERCENT: u8 = 1;
+
+    /// Searches `range` and confirms the result, with trials that have no noise.
+    fn find(
+        range: RangeInclusive<i64>,
+        precision_percent: u8,
+        passes: impl Fn(i64, Phase) -> bool,
+    ) -> Finding {
         let options = Options { precision_percent, confirm: true };
-        let Ok(finding) = search(&mut Rule { passes, peak: None, clear_from: None }, low, high, options);
+        let mut oracle = FakeOracle { passes, peak: None, fails_clearly_from: None };
+        let Ok(finding) = search(&mut oracle, *range.start(), *range.end(), options);
         finding
     }
 
     #[test]
     fn every_threshold_is_found_in_both_directions() {
         for (low, high) in [(-40, 300), (0, 300), (1, 300), (1, 2), (i64::MIN, i64::MAX)] {
-            for edge in low.max(-40)..high.min(300) {
-                let load = find(low, high, 0, |value, _| value <= edge);
-                assert_eq!(load.confirmed.boundary(), Some(Boundary { good: edge, bad: edge + 1 }));
-                let limit = find(low, high, 0, |value, _| value > edge);
-                assert_eq!(limit.confirmed.boundary(), Some(Boundary { good: edge + 1, bad: edge }));
+            for threshold in low.max(-40)..high.min(300) {
+                let load = find(low..=high, EXACT, |value, _| value <= threshold);
+                assert_eq!(load.confirmed.boundary(), Some(Boundary { good: threshold, bad: threshold + 1 }));
+                let limit = find(low..=high, EXACT, |value, _| value > threshold);
+                assert_eq!(
+                    limit.confirmed.boundary(),
+                    Some(Boundary { good: threshold + 1, bad: threshold })
+                );
             }
         }
     }
 
     #[test]
     fn a_wide_range_is_bisected_to_one_percent_in_few_trials() {
-        let finding = find(1, 1_000_000, 1, |value, _| value <= 45_678);
+        let finding = find(1..=1_000_000, ONE_PERCENT, |value, _| value <= 45_678);
         let Boundary { good, bad } = finding.confirmed.boundary().expect("it is bracketed");
         assert!((good..bad).contains(&45_678) && (bad - good) * 100 <= good, "{finding:?}");
         assert!(finding.searched.0.len() <= 16, "{finding:?}");
@@ -349,17 +389,20 @@ mod tests {
 
     #[test]
     fn the_confirmation_moves_the_answer_only_to_the_safe_side() {
-        for edge in [0, 120, 499, 501, 900, 1_000] {
-            let passes = |value, phase| value <= if phase == Phase::Search { 500 } else { edge };
-            let expected = (edge > 0).then_some(Boundary { good: edge.min(500), bad: edge.min(500) + 1 });
-            assert_eq!(find(1, 1_000, 0, passes).decisive().boundary(), expected);
+        for threshold in [0, 120, 499, 501, 900, 1_000] {
+            // The search passes up to 500, and the confirmation up to `threshold`.
+            let passes = |value, phase| value <= if phase == Phase::Search { 500 } else { threshold };
+            let expected =
+                (threshold > 0).then_some(Boundary { good: threshold.min(500), bad: threshold.min(500) + 1 });
+            assert_eq!(find(1..=1_000, EXACT, passes).decisive().boundary(), expected);
         }
     }
 
     #[test]
     fn a_failure_that_few_seeds_show_gets_a_margin() {
-        let mut rule = Rule { passes: |value, _| value <= 500, peak: None, clear_from: Some(560) };
-        let Ok(finding) = search(&mut rule, 1, 1_000, Options { precision_percent: 0, confirm: true });
+        let mut oracle =
+            FakeOracle { passes: |value, _| value <= 500, peak: None, fails_clearly_from: Some(560) };
+        let Ok(finding) = search(&mut oracle, 1, 1_000, Options { precision_percent: 0, confirm: true });
         // The steps from 501 double, and the margin is 10 / 32 of their sum.
         assert_eq!(finding.clearly_bad, Some(564));
         assert_eq!(finding.decisive().boundary(), Some(Boundary { good: 480, bad: 501 }));
@@ -367,10 +410,13 @@ mod tests {
 
     #[test]
     fn a_margin_has_no_digits_beyond_the_precision() {
-        let mut rule =
-            Rule { passes: |value, _| value <= 4_900_000, peak: None, clear_from: Some(5_600_000) };
+        let mut oracle = FakeOracle {
+            passes: |value, _| value <= 4_900_000,
+            peak: None,
+            fails_clearly_from: Some(5_600_000),
+        };
         let Ok(finding) =
-            search(&mut rule, 1_000_000, 10_000_000, Options { precision_percent: 2, confirm: true });
+            search(&mut oracle, 1_000_000, 10_000_000, Options { precision_percent: 2, confirm: true });
         let good = finding.decisive().boundary().expect("it is bracketed").good;
         assert!(good < 4_700_000 && good % 10_000 == 0, "{finding:?}");
         assert_eq!(finding.clearly_bad.map(|value| value % 10_000), Some(0));
@@ -380,12 +426,12 @@ mod tests {
     fn noise_in_the_confirmation_does_not_reverse_the_direction() {
         let passes =
             |value, phase| if phase == Phase::Search { value <= 50 } else { value < 50 || value == 51 };
-        assert_eq!(find(1, 100, 0, passes).decisive().boundary(), Some(Boundary { good: 49, bad: 50 }));
+        assert_eq!(find(1..=100, EXACT, passes).decisive().boundary(), Some(Boundary { good: 49, bad: 50 }));
     }
 
     #[test]
     fn a_failure_on_the_passing_side_is_noticed_and_becomes_the_answer() {
-        let finding = find(0, 1_000, 0, |value, _| value < 900 && !(200..350).contains(&value));
+        let finding = find(0..=1_000, EXACT, |value, _| value < 900 && !(200..350).contains(&value));
         assert_eq!(finding.searched.boundaries().len(), 3);
         assert_eq!(finding.decisive().boundary(), Some(Boundary { good: 199, bad: 200 }));
     }
@@ -393,11 +439,12 @@ mod tests {
     #[test]
     fn peak_use_gives_an_exact_answer_and_a_wrong_peak_does_no_harm() {
         let options = Options { precision_percent: 1, confirm: false };
-        for (peak, most) in [(90_050, 90_050), (20_000, 90_950), (150_000, 90_950)] {
-            let mut rule = Rule { passes: |value, _| value >= 90_050, peak: Some(peak), clear_from: None };
-            let Ok(finding) = search(&mut rule, 10_000, 200_000, options);
+        for (peak, highest_answer) in [(90_050, 90_050), (20_000, 90_950), (150_000, 90_950)] {
+            let mut oracle =
+                FakeOracle { passes: |value, _| value >= 90_050, peak: Some(peak), fails_clearly_from: None };
+            let Ok(finding) = search(&mut oracle, 10_000, 200_000, options);
             let boundary = finding.decisive().boundary().expect("it is bracketed");
-            assert!((90_050..=most).contains(&boundary.good), "{finding:?}");
+            assert!((90_050..=highest_answer).contains(&boundary.good), "{finding:?}");
         }
     }
 }
