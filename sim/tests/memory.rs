@@ -1,4 +1,6 @@
 //! Tests that the process's memory does not grow with the number of runs.
+//!
+//! This is its own binary because it measures the whole process.
 
 #[expect(dead_code, reason = "this test uses only some helpers")]
 #[path = "all/support/mod.rs"]
@@ -10,27 +12,29 @@ mod resident;
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::plan::{Death, FaultKind, Plan};
 use groundhog_sim::run::{RunOptions, run};
-use groundhog_sim::streams::Act;
-use groundhog_sim::units::NodeId;
+use groundhog_sim::units::{FaultId, NodeId};
 use resident::resident_kib;
-use support::{burst, fault, quiet_plan};
+use support::{burst, change_burst, idle_plan, instant_fault};
 
 /// Four nodes that send, with one crash. The run ends while tasks, timers and frames are still pending.
 fn plan(seed: u64) -> Plan {
-    let mut plan = quiet_plan(4);
-    (plan.seed, plan.schedule_seed) = (seed, seed);
+    let mut plan = idle_plan(4);
+    plan.seed = seed;
+    plan.schedule_seed = seed;
     for (id, from) in (0..).zip(0..4_u16) {
-        let mut action = burst(id, 10_000, from, (from + 1) % 4, Class::ALL[usize::from(from)], 20);
-        action.act.change(|act: &mut Act| {
-            if let Act::Send(burst) = act {
-                (burst.every_us, burst.cancel_admit_every, burst.cancel_after_us) = (2_000, 2, 1_000_000);
-            }
+        let messages = burst(20, Class::ALL[usize::from(from)]).from(NodeId(from)).to(NodeId((from + 1) % 4));
+        let mut action = messages.at_us(10_000).every_us(2_000).with_id(id);
+        // These timeouts are longer than the run, so their timers are still pending at its end.
+        change_burst(&mut action, |burst| {
+            burst.cancel_admit_every = 2;
+            burst.cancel_after_us = 1_000_000;
         });
         plan.actions.push(action);
     }
     let crash = FaultKind::Crash { node: NodeId(1), death: Death::Power, down_us: 5_000, survivors: None };
-    plan.faults.push(fault(0, 30_000, 30_000, crash));
-    (plan.quiesce_us, plan.end_us) = (48_000, 50_000);
+    plan.faults.push(instant_fault(FaultId(0), 30_000, crash));
+    plan.quiesce_us = 48_000;
+    plan.end_us = 50_000;
     plan
 }
 
@@ -52,5 +56,6 @@ fn a_thousand_runs_take_no_more_memory_than_a_hundred() {
     run_all(100..1_000);
     let after_1_000 = resident_kib();
     println!("{after_100} KiB after 100 runs, {after_1_000} KiB after 1,000");
+    // Allow 20% of growth.
     assert!(after_1_000 * 10 <= after_100 * 12, "{after_100} KiB grew to {after_1_000} KiB");
 }

@@ -1,4 +1,5 @@
-//! Memory stays flat over many runs of every `Program`. This is its own binary because it measures the whole process.
+//! Memory stays flat over many runs of every `Program`. This is its own binary because it measures the whole
+//! process.
 
 use groundhog_sim::plan::{Crypto, DiskProfile, Draw, Scenario, generate};
 use groundhog_sim::program::prelude::*;
@@ -9,7 +10,8 @@ use groundhog_sim::run::{RunOptions, run};
 #[path = "all/support/resident.rs"]
 mod resident;
 
-/// Keeps its `Peer` alive in both ways that a third-party program can.
+/// Keeps its `Peer` alive in both ways that a third-party program can: it forgets a clone, and captures
+/// another in a callback that the simulator stores.
 struct Leaky;
 
 impl Program for Leaky {
@@ -54,14 +56,15 @@ fn memory_does_not_grow_with_the_number_of_runs() {
             deviations: BTreeMap::new(),
             may_rise_percent: BTreeMap::new(),
         };
-        let resident_after = |rounds| {
+        // Each round runs the same ten seeds. The first three rounds warm up the allocator.
+        let resident_kib_after = |rounds| {
             for seed in (0..rounds).flat_map(|_| 0..10) {
                 assert!(run(&generate(&scenario, seed), RunOptions::default()).unwrap().dispatched > 0);
             }
             resident::resident_kib()
         };
-        let warm = resident_after(3);
-        let growth = resident_after(10).saturating_sub(warm);
-        assert!(growth < 1_000, "{protection:?} grew by {growth} KiB in 100 runs");
+        let warm_kib = resident_kib_after(3);
+        let growth_kib = resident_kib_after(10).saturating_sub(warm_kib);
+        assert!(growth_kib < 1_000, "{protection:?} grew by {growth_kib} KiB in 100 runs");
     }
 }

@@ -10,10 +10,10 @@ use groundhog_engine::streams::key::Class;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Death, FaultKind, Plan};
 use groundhog_sim::run::{RunOptions, run};
-use groundhog_sim::units::NodeId;
+use groundhog_sim::units::{FaultId, NodeId};
 use std::io::Write;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use support::{burst, fault, quiet_plan};
+use support::{burst, fault_during, idle_plan};
 
 static TRACED_BYTES: AtomicUsize = AtomicUsize::new(0);
 
@@ -37,11 +37,11 @@ fn outcome(plan: &Plan) -> Outcome {
 
 #[test]
 fn every_level_of_tracing_changes_nothing() {
-    let mut plan = quiet_plan(3);
-    plan.actions.push(burst(0, 100_000, 0, 1, Class::Application, 60));
-    plan.actions.push(burst(1, 100_000, 1, 2, Class::Control, 60));
+    let mut plan = idle_plan(3);
+    plan.actions.push(burst(60, Class::Application).from(NodeId(0)).to(NodeId(1)).at_us(100_000).with_id(0));
+    plan.actions.push(burst(60, Class::Control).from(NodeId(1)).to(NodeId(2)).at_us(100_000).with_id(1));
     let crash = FaultKind::Crash { node: NodeId(1), death: Death::Power, down_us: 10_000, survivors: None };
-    plan.faults.push(fault(0, 103_000, 200_000, crash));
+    plan.faults.push(fault_during(FaultId(0), 103_000..200_000, crash));
     let untraced = outcome(&plan);
     tracing_subscriber::fmt()
         .with_max_level(tracing_subscriber::filter::LevelFilter::TRACE)

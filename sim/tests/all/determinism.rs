@@ -1,6 +1,12 @@
 //! Tests that the plan alone determines a run, regardless of threads, other runs and observers.
+//!
+//! *Quiescence* is the time at which all faults end. An outcome's `cut` is the reason why its run was stopped
+//! early, if it was. Times are in microseconds unless a name gives another unit.
 
-use crate::support::{burst, counts, fault, quiet_plan, record_run};
+use crate::support::{
+    assert_faults_ended, burst, change_burst, fault_during, idle_plan, metric_counts, record_passing_run,
+    record_run,
+};
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::figures::first_difference;
 use groundhog_sim::invariants::{InvariantKind, InvariantSelection};
@@ -18,25 +24,25 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Four nodes with every class, duplicates, cancelled calls, an attacker and a fault of each kind.
 fn busy_plan(seed: u64) -> Plan {
-    let mut plan = quiet_plan(4);
-    (plan.seed, plan.schedule_seed) = (seed, seed ^ 0x5eed);
+    let mut plan = idle_plan(4);
+    plan.seed = seed;
+    plan.schedule_seed = seed ^ 0x5eed;
+    // Each class sends 60 messages between each of three pairs of nodes.
     for (index, class) in (0..).zip(Class::ALL) {
         for (id, (from, to)) in (index * 3..).zip([(1, 0), (2, 1), (2, 3)]) {
-            let mut action = burst(id, 100_000, from, to, class, 60);
-            action.act.change(|act: &mut Act| {
-                if let Act::Send(burst) = act {
-                    (burst.every_us, burst.copies, burst.copy_every_us) = (3_000, 2, 40_000);
-                    (burst.cancel_reserve_every, burst.cancel_admit_every, burst.cancel_after_us) =
-                        (7, 5, 1_500);
-                }
+            let messages = burst(60, class).from(NodeId(from)).to(NodeId(to)).at_us(100_000).every_us(3_000);
+            let mut action = messages.copies(2).copy_every_us(40_000).with_id(id);
+            change_burst(&mut action, |burst| {
+                burst.cancel_reserve_every = 7;
+                burst.cancel_admit_every = 5;
+                burst.cancel_after_us = 1_500;
             });
             plan.actions.push(action);
         }
     }
-    let origin = NodeId(1);
-    let destination = NodeId(0);
-    let class = Class::Control;
-    let frame = FrameName { origin, destination, class, sequence: 3, copy: 0 };
+    // Node 1 changes its signing key. Later, an attacker replays one of its control frames on another lane.
+    let frame =
+        FrameName { origin: NodeId(1), destination: NodeId(0), class: Class::Control, sequence: 3, copy: 0 };
     plan.actions.push(Action {
         id: ActionId(100),
         at_us: 200_000,
@@ -49,13 +55,13 @@ fn busy_plan(seed: u64) -> Plan {
         node: NodeId(1),
         act: Act::Replay(Replay::of(frame, NodeId(0), Some(Class::Application))).into(),
     });
-    plan.faults = faults();
+    plan.faults = one_fault_of_each_kind();
     plan.quiesce_us = 700_000;
     plan.end_us = 1_000_000;
     plan
 }
 
-fn faults() -> Vec<Fault> {
+fn one_fault_of_each_kind() -> Vec<Fault> {
     let crash =
         |node, death| FaultKind::Crash { node: NodeId(node), death, down_us: 30_000, survivors: None };
     let link = |fault| FaultKind::Link { from: NodeId(1), to: NodeId(0), number: None, one_way: true, fault };
@@ -78,7 +84,12 @@ fn faults() -> Vec<Fault> {
         OwnFault::StallHandler { node: NodeId(0), class: Class::Storage }.into(),
         crash(2, Death::Process),
     ];
-    (0..).zip(kinds).map(|(id, kind)| fault(id, 120_000 + 15_000 * u64::from(id), 300_000, kind)).collect()
+    let mut faults = Vec::new();
+    for (id, kind) in (0..).zip(kinds) {
+        let start_us = 120_000 + 15_000 * u64::from(id);
+        faults.push(fault_during(FaultId(id), start_us..300_000, kind));
+    }
+    faults
 }
 
 fn outcome_of(plan: &Plan) -> Outcome {
@@ -91,12 +102,12 @@ fn fingerprint_of(plan: &Plan) -> [u8; 32] {
 
 #[test]
 fn the_busy_plan_exercises_its_faults_and_passes() {
-    let recorded = record_run(&busy_plan(1));
-    crate::support::assert_held(&recorded);
-    crate::support::assert_faults_ended(&recorded);
-    let [verdicts, deaths] = ["verdicts", "deaths"].map(|figure| counts(&recorded.outcome, figure));
+    let recorded = record_passing_run(&busy_plan(1));
+    assert_faults_ended(&recorded);
+    let verdicts = metric_counts(&recorded.outcome, "verdicts");
+    let crashes = metric_counts(&recorded.outcome, "deaths");
     let losses = &recorded.outcome.losses;
-    assert_eq!(deaths.values().sum::<u64>(), 2);
+    assert_eq!(crashes.values().sum::<u64>(), 2);
     assert!(verdicts["replay"] > 0 && verdicts["failed-batch"] > 0, "{verdicts:?}");
     for cause in ["link-loss", "caller-gone", "sender-crash"] {
         assert!(losses.contains_key(cause), "{cause}: {losses:?}");
@@ -109,12 +120,8 @@ fn the_same_plan_gives_the_same_run_and_other_seeds_give_others() {
     let other = fingerprint_of(&busy_plan(2));
     assert_eq!(fingerprint_of(&busy_plan(1)), baseline, "after another in one process");
     assert_ne!(other, baseline);
-    let scheduled_otherwise = Plan { schedule_seed: 99, ..busy_plan(1) };
-    assert_ne!(
-        fingerprint_of(&scheduled_otherwise),
-        baseline,
-        "the order of ready tasks is part of the plan"
-    );
+    let other_schedule = Plan { schedule_seed: 99, ..busy_plan(1) };
+    assert_ne!(fingerprint_of(&other_schedule), baseline, "the order of ready tasks is part of the plan");
 }
 
 #[test]
@@ -141,11 +148,11 @@ fn an_event_sink_does_not_change_the_outcome() {
 fn invariant_selection_and_hashing_change_no_event_or_other_metric() {
     let plan = busy_plan(1);
     let baseline = outcome_of(&plan);
-    let of_invariants = |name: &str| {
+    let depends_on_invariants = |name: &str| {
         ["deviation", "violation", "figure cases-"].iter().any(|prefix| name.starts_with(prefix))
     };
-    let others = |outcome: &Outcome| -> BTreeMap<String, String> {
-        outcome.values().into_iter().filter(|(name, _)| !of_invariants(name)).collect()
+    let other_values = |outcome: &Outcome| -> BTreeMap<String, String> {
+        outcome.values().into_iter().filter(|(name, _)| !depends_on_invariants(name)).collect()
     };
     let selections = [
         InvariantSelection::None,
@@ -155,26 +162,30 @@ fn invariant_selection_and_hashing_change_no_event_or_other_metric() {
     ];
     for invariants in selections {
         let ledger = LedgerOptions { invariants, ..LedgerOptions::default() };
-        let judged = run(&plan, RunOptions { ledger, ..RunOptions::default() }).expect("the plan runs");
-        assert_eq!((judged.fingerprint, &judged.checkpoints), (baseline.fingerprint, &baseline.checkpoints));
-        assert_eq!(first_difference(&others(&judged), &others(&baseline)), None);
+        let with_selection =
+            run(&plan, RunOptions { ledger, ..RunOptions::default() }).expect("the plan runs");
+        assert_eq!(
+            (with_selection.fingerprint, &with_selection.checkpoints),
+            (baseline.fingerprint, &baseline.checkpoints)
+        );
+        assert_eq!(first_difference(&other_values(&with_selection), &other_values(&baseline)), None);
     }
     let ledger = LedgerOptions { unhashed: true, ..LedgerOptions::default() };
     let unhashed = run(&plan, RunOptions { ledger, ..RunOptions::default() }).expect("the plan runs");
     assert_eq!(first_difference(&unhashed.values(), &baseline.values()), None);
 }
 
-/// Every event is attributed to the world, or to a task of the node that the event names.
 #[test]
 fn every_event_is_attributed_to_the_world_or_a_task_of_its_node() {
-    let per_task = Arc::new(std::sync::Mutex::new(std::collections::BTreeMap::<String, u64>::new()));
+    let per_task = Arc::new(std::sync::Mutex::new(BTreeMap::<String, u64>::new()));
     let mut options = RunOptions::default();
-    let into = Arc::clone(&per_task);
+    let sink_counts = Arc::clone(&per_task);
     options.ledger.sink = Some(Box::new(move |line| {
-        if let (Some((at, _)), Some(node)) = (line.doer.place(), line.node) {
-            assert_eq!(at, node, "{} by {:?}", line.text, line.doer);
+        // `doer` is what caused the event, and `place` returns its node and boot, if it is a task.
+        if let (Some((task_node, _)), Some(node)) = (line.doer.place(), line.node) {
+            assert_eq!(task_node, node, "{} by {:?}", line.text, line.doer);
         }
-        *into.lock().unwrap().entry(line.doer.task()).or_default() += 1;
+        *sink_counts.lock().unwrap().entry(line.doer.task()).or_default() += 1;
     }));
     run(&busy_plan(1), options).expect("the plan runs");
     let per_task = per_task.lock().unwrap();
@@ -196,13 +207,13 @@ fn every_event_is_attributed_to_the_world_or_a_task_of_its_node() {
 
 /// A short burst from node 0 to node 1, so that exactly one task signs messages.
 fn one_sender_plan() -> Plan {
-    let mut plan = quiet_plan(2);
-    plan.actions.push(burst(0, 100_000, 0, 1, Class::Control, 5));
+    let mut plan = idle_plan(2);
+    plan.actions.push(burst(5, Class::Control).from(NodeId(0)).to(NodeId(1)).at_us(100_000).with_id(0));
     plan
 }
 
-fn run_with_nondeterminism(plant: Nondeterminism) -> Outcome {
-    let options = RunOptions { plant: Some(plant), ..RunOptions::default() };
+fn run_with_nondeterminism(nondeterminism: Nondeterminism) -> Outcome {
+    let options = RunOptions { plant: Some(nondeterminism), ..RunOptions::default() };
     run(&one_sender_plan(), options).expect("the plan runs")
 }
 
@@ -211,7 +222,7 @@ fn a_livelocked_task_stops_the_run_and_is_named() {
     let outcome = run_with_nondeterminism(Nondeterminism::TaskWithoutEnd);
     let last = LastPoll { node: NodeId(0), life: Life(0), task: "sender of control".to_owned() };
     assert!(
-        matches!(&outcome.cut, Some(Cut::Livelock { last: Some(by), .. }) if *by == last),
+        matches!(&outcome.cut, Some(Cut::Livelock { last: Some(last_poll), .. }) if *last_poll == last),
         "{:?}",
         outcome.cut
     );
@@ -225,9 +236,12 @@ fn a_livelocked_task_stops_the_run_and_is_named() {
 #[test]
 fn a_thread_started_by_a_task_is_refused_and_reported() {
     let outcome = run_with_nondeterminism(Nondeterminism::ThreadInside);
-    let [broken] = &outcome.violations[..] else { panic!("{:?}", outcome.violations) };
-    assert_eq!((broken.invariant, broken.node), ("engine/no-thread", Some(NodeId(0))));
-    assert_eq!(broken.saw, "an operating-system thread was started by task `sender of control`, in boot 0");
+    let [violation] = &outcome.violations[..] else { panic!("{:?}", outcome.violations) };
+    assert_eq!((violation.invariant, violation.node), ("engine/no-thread", Some(NodeId(0))));
+    assert_eq!(
+        violation.saw,
+        "an operating-system thread was started by task `sender of control`, in boot 0"
+    );
     assert_eq!(outcome.cut, None);
     assert!(
         run_with_nondeterminism(Nondeterminism::ThreadInside) == outcome,
@@ -248,33 +262,39 @@ fn a_thread_started_by_the_simulator_aborts_the_run() {
 
 #[test]
 fn injected_nondeterminism_changes_runs_unless_madsim_intercepts_it() {
-    let outcome = |plant| run(&busy_plan(1), RunOptions { plant: Some(plant), ..RunOptions::default() });
-    for (plant, equal) in [
+    let run_with = |nondeterminism| {
+        let options = RunOptions { plant: Some(nondeterminism), ..RunOptions::default() };
+        run(&busy_plan(1), options).expect("the plan runs")
+    };
+    // madsim, the simulated runtime, controls hash seeds and clocks inside a run. It does not control what
+    // happens before the run, or direct reads of the operating system's entropy.
+    for (nondeterminism, is_intercepted) in [
         (Nondeterminism::MapBefore, false),
         (Nondeterminism::CounterBefore, false),
         (Nondeterminism::EntropyInside, false),
         (Nondeterminism::MapInside, true),
         (Nondeterminism::ClockInside, true),
     ] {
-        let [one, other] = [(); 2].map(|()| outcome(plant).expect("the plan runs"));
-        assert_eq!(one == other, equal, "{}", plant.id());
-        assert_ne!(one.fingerprint, fingerprint_of(&busy_plan(1)), "{} does something", plant.id());
+        let first = run_with(nondeterminism);
+        let second = run_with(nondeterminism);
+        assert_eq!(first == second, is_intercepted, "{}", nondeterminism.id());
+        assert_ne!(first.fingerprint, fingerprint_of(&busy_plan(1)), "{} has an effect", nondeterminism.id());
     }
 }
 
 #[test]
 fn a_plan_read_back_from_its_text_gives_the_same_run() {
     let plan = busy_plan(1);
-    let again = Plan::from_json(&plan.to_json()).expect("a plan reads back");
-    assert_eq!(again, plan);
-    assert_eq!(fingerprint_of(&again), fingerprint_of(&plan));
+    let read_back = Plan::from_json(&plan.to_json()).expect("a plan reads back");
+    assert_eq!(read_back, plan);
+    assert_eq!(fingerprint_of(&read_back), fingerprint_of(&plan));
 }
 
 #[test]
 fn real_signatures_and_keyed_hashes_give_the_same_verdicts() {
     let hashed = outcome_of(&busy_plan(1));
     let signed = outcome_of(&Plan { crypto: Crypto::Ed25519, ..busy_plan(1) });
-    assert_eq!(counts(&signed, "verdicts"), counts(&hashed, "verdicts"));
+    assert_eq!(metric_counts(&signed, "verdicts"), metric_counts(&hashed, "verdicts"));
     assert_eq!(signed.losses, hashed.losses);
     assert_eq!((signed.intended, signed.dispatched), (hashed.intended, hashed.dispatched));
     assert_eq!((signed.events, signed.violations), (hashed.events, hashed.violations));
@@ -282,67 +302,72 @@ fn real_signatures_and_keyed_hashes_give_the_same_verdicts() {
 
 #[test]
 fn removing_an_action_does_not_change_latencies_on_another_link() {
-    let mut plan = quiet_plan(4);
-    plan.actions.push(burst(0, 100_000, 0, 1, Class::Application, 100));
-    plan.actions.push(burst(1, 100_000, 2, 3, Class::Application, 100));
-    plan.actions.push(burst(2, 100_000, 2, 3, Class::Control, 100));
+    let mut plan = idle_plan(4);
+    plan.actions.push(burst(100, Class::Application).from(NodeId(0)).to(NodeId(1)).at_us(100_000).with_id(0));
+    plan.actions.push(burst(100, Class::Application).from(NodeId(2)).to(NodeId(3)).at_us(100_000).with_id(1));
+    plan.actions.push(burst(100, Class::Control).from(NodeId(2)).to(NodeId(3)).at_us(100_000).with_id(2));
     let arrivals = |plan: &Plan| {
         let recorded = record_run(plan);
         let delivered = recorded.timeline.into_iter().filter(|line| line.node == Some(NodeId(1)));
         let arrivals = delivered.filter(|line| line.kind == "dispatch");
         arrivals.map(|line| (line.at, line.text)).collect::<Vec<_>>()
     };
-    let whole = arrivals(&plan);
-    assert_eq!(whole.len(), 100);
-    for cut in [1, 2] {
+    let with_all_actions = arrivals(&plan);
+    assert_eq!(with_all_actions.len(), 100);
+    for removed_index in [1, 2] {
         let mut plan = plan.clone();
-        plan.actions.remove(cut);
-        assert_eq!(arrivals(&plan), whole);
+        plan.actions.remove(removed_index);
+        assert_eq!(arrivals(&plan), with_all_actions);
     }
 }
 
 #[test]
 fn removing_messages_does_not_change_the_latency_of_others() {
-    let mut plan = quiet_plan(2);
+    let mut plan = idle_plan(2);
     // Far enough apart that no frame waits for another in its channel.
     for (id, class) in [(0, Class::Control), (1, Class::Storage)] {
-        let mut action = burst(id, 100_000, 0, 1, class, 40);
-        action.act.change(|act: &mut Act| {
-            if let Act::Send(burst) = act {
-                burst.every_us = 3_000;
-            }
-        });
+        let action =
+            burst(40, class).from(NodeId(0)).to(NodeId(1)).at_us(100_000).every_us(3_000).with_id(id);
         plan.actions.push(action);
     }
-    let transits = |plan: &Plan| {
+    // The positions of the frame number and the message id among the words of a timeline line.
+    const FRAME_WORD: usize = 5;
+    const MESSAGE_WORD: usize = 7;
+    // Each message of action 1, whose ids begin with `1#`, and its time in flight.
+    let storage_transits = |plan: &Plan| {
         let recorded = record_run(plan);
-        let mut sent = std::collections::BTreeMap::new();
+        let mut sent_at_ns = BTreeMap::new();
         let mut transits = Vec::new();
         for line in &recorded.timeline {
             let words: Vec<&str> = line.text.split_whitespace().collect();
             match line.kind {
-                "send" => drop(sent.insert(words[5].to_owned(), line.at.0)),
-                "deliver" => transits.push((words[7].to_owned(), line.at.0 - sent[words[5]])),
+                "send" => {
+                    sent_at_ns.insert(words[FRAME_WORD].to_owned(), line.at.0);
+                }
+                "deliver" => {
+                    let transit_ns = line.at.0 - sent_at_ns[words[FRAME_WORD]];
+                    transits.push((words[MESSAGE_WORD].to_owned(), transit_ns));
+                }
                 _ => {}
             }
         }
         transits.retain(|(message, _)| message.starts_with("1#"));
         transits
     };
-    let whole = transits(&plan);
-    assert_eq!(whole.len(), 40);
+    let with_both_actions = storage_transits(&plan);
+    assert_eq!(with_both_actions.len(), 40);
     plan.actions.remove(0);
-    assert_eq!(transits(&plan), whole);
+    assert_eq!(storage_transits(&plan), with_both_actions);
 }
 
 #[test]
 fn a_poll_budget_that_is_too_small_ends_the_run() {
     let options = RunOptions { poll_budget: 1_000, ..RunOptions::default() };
-    let cut = run(&busy_plan(1), options).expect("the plan runs");
-    assert!(matches!(cut.cut, Some(Cut::Polls { limit: 1_000, last: Some(_) })), "{:?}", cut.cut);
-    assert!(!cut.held() && cut.events > 0 && cut.covered.as_us() < 1_000_000);
-    let whole = run(&busy_plan(1), RunOptions { poll_budget: 10_000_000, ..RunOptions::default() });
-    assert_eq!(whole.expect("the plan runs").cut, None);
+    let stopped = run(&busy_plan(1), options).expect("the plan runs");
+    assert!(matches!(stopped.cut, Some(Cut::Polls { limit: 1_000, last: Some(_) })), "{:?}", stopped.cut);
+    assert!(!stopped.held() && stopped.events > 0 && stopped.covered.as_us() < 1_000_000);
+    let complete = run(&busy_plan(1), RunOptions { poll_budget: 10_000_000, ..RunOptions::default() });
+    assert_eq!(complete.expect("the plan runs").cut, None);
 }
 
 #[test]
@@ -367,13 +392,13 @@ fn a_plan_with_an_invalid_reference_is_rejected() {
     let link =
         FaultKind::Link { from: NodeId(0), to: NodeId(1), number: None, one_way: false, fault: stalled };
     let phase = groundhog_sim::plan::Phase::Before;
-    let elsewhere = When::Operation { node: NodeId(0), life: Life(0), operation: 1, phase };
+    let operation_of_node_0 = When::Operation { node: NodeId(0), life: Life(0), operation: 1, phase };
     for (at, kind, expected) in [
         (When::Time { us: 0 }, crash(9), "there is no node 9"),
         (When::Time { us: 0 }, link, "no channel 4"),
-        (elsewhere, crash(1), "can only crash node 0 itself"),
+        (operation_of_node_0, crash(1), "can only crash node 0 itself"),
     ] {
-        let mut plan = quiet_plan(2);
+        let mut plan = idle_plan(2);
         plan.faults.push(Fault { id: FaultId(0), at, until_us: None, kind });
         let error = run(&plan, RunOptions::default()).expect_err("the plan is invalid").to_string();
         assert!(error.contains(expected), "{error}");

@@ -20,28 +20,46 @@ use tokio::runtime::Runtime;
 /// Paths chosen to conflict: files, a directory, and names below a directory, a missing directory and a file.
 const PATHS: [&str; 9] = ["", "a", "b", "d", "d/x", "d/y", "d/e", "missing/z", "a/under"];
 
-/// One request. Its arguments index into [`PATHS`] and the handles opened so far.
+/// An index into [`PATHS`].
+type PathIndex = usize;
+/// An index into the files opened so far, [`DiskPair::files`].
+type FileIndex = usize;
+
+/// One request, in a form that applies to both disks.
 #[derive(Clone, Debug)]
 enum Operation {
-    Create(usize),
-    Open(usize),
-    Write(usize, u64, usize, u8),
-    Flush(usize),
-    Read(usize),
-    Length(usize),
-    Close(usize),
-    Rename(usize, usize),
-    Remove(usize),
-    CreateDirectory(usize),
-    RemoveDirectory(usize),
-    List(usize),
-    FlushDirectory(usize),
-    Lock(usize),
+    Create(PathIndex),
+    Open(PathIndex),
+    Write {
+        file: FileIndex,
+        offset: u64,
+        length: usize,
+        first_byte: u8,
+    },
+    Flush(FileIndex),
+    Read(FileIndex),
+    Length(FileIndex),
+    Close(FileIndex),
+    Rename {
+        from: PathIndex,
+        to: PathIndex,
+    },
+    Remove(PathIndex),
+    CreateDirectory(PathIndex),
+    RemoveDirectory(PathIndex),
+    List(PathIndex),
+    FlushDirectory(PathIndex),
+    Lock(PathIndex),
+    /// Closes the lock at this index of [`DiskPair::locks`].
     Unlock(usize),
-    /// A request with a placeholder handle, and the index of the handle to use.
-    File(usize, FileRequest),
+    /// A request whose placeholder handle is replaced by that of `file`.
+    File {
+        file: FileIndex,
+        request: FileRequest,
+    },
 }
 
+/// Generates a request of the file API. Its handle is a placeholder, which [`with_handle`] replaces.
 fn file_request(paths: &'static [&'static str]) -> impl Strategy<Value = FileRequest> {
     let file = FileHandle(0);
     let open = (prop::sample::select(paths), any::<[bool; 4]>()).prop_map(
@@ -51,18 +69,29 @@ fn file_request(paths: &'static [&'static str]) -> impl Strategy<Value = FileReq
         },
     );
     let length = || prop_oneof![1 => Just(0), 1 => Just(512), 4 => 1_usize..2_000];
-    let read = (prop_oneof![9 => 0_u64..1_500, 1 => Just(u64::MAX)], prop_oneof![length(), Just(usize::MAX)]);
+    let read_offset = prop_oneof![9 => 0_u64..1_500, 1 => Just(u64::MAX)];
+    let read_length = prop_oneof![length(), Just(usize::MAX)];
+    let read = (read_offset, read_length).prop_map(move |(offset, length)| FileRequest::ReadAt {
+        file,
+        offset,
+        length,
+    });
+    let append = (any::<u8>(), length()).prop_map(move |(first_byte, length)| FileRequest::Append {
+        file,
+        bytes: counting_bytes(first_byte, length),
+    });
     prop_oneof![
         4 => open,
-        3 => (any::<u8>(), length()).prop_map(move |(fill, length)| FileRequest::Append { file, bytes: pattern(fill, length) }),
-        3 => read.prop_map(move |(offset, length)| FileRequest::ReadAt { file, offset, length }),
+        3 => append,
+        3 => read,
         2 => length().prop_map(move |length| FileRequest::SetLen { file, length: length as u64 }),
         1 => Just(FileRequest::FlushData { file }),
     ]
 }
 
-fn pattern(first: u8, length: usize) -> Bytes {
-    (0..length).map(|at| first.wrapping_add(at as u8)).collect()
+/// Bytes that count up from `first_byte`, so that misplaced data is noticed.
+fn counting_bytes(first_byte: u8, length: usize) -> Bytes {
+    (0..length).map(|index| first_byte.wrapping_add(index as u8)).collect()
 }
 
 fn with_handle(request: &FileRequest, handle: FileHandle) -> FileRequest {
@@ -78,7 +107,7 @@ fn with_handle(request: &FileRequest, handle: FileHandle) -> FileRequest {
 }
 
 /// Runs requests on a host and returns every answer. Both machines number their handles from 1.
-async fn transcript(host: Host, requests: &[(u64, FileRequest)]) -> Vec<Result<DiskAnswer, DiskErrorKind>> {
+async fn run_requests(host: Host, requests: &[(u64, FileRequest)]) -> Vec<Result<DiskAnswer, DiskErrorKind>> {
     let mut answers = Vec::new();
     for (handle, request) in requests {
         let answer = host.file_operation(with_handle(request, FileHandle(*handle))).await;
@@ -87,6 +116,7 @@ async fn transcript(host: Host, requests: &[(u64, FileRequest)]) -> Vec<Result<D
     answers
 }
 
+/// Generates any operation. Offsets and lengths favour 0 and the sector size of 512 bytes.
 fn operation() -> impl Strategy<Value = Operation> {
     let path = 0..PATHS.len();
     let file = 0_usize..6;
@@ -96,19 +126,19 @@ fn operation() -> impl Strategy<Value = Operation> {
     prop_oneof![
         6 => path.clone().prop_map(Operation::Create),
         4 => path.clone().prop_map(Operation::Open),
-        6 => write.prop_map(|(file, offset, length, fill)| Operation::Write(file, offset, length, fill)),
+        6 => write.prop_map(|(file, offset, length, first_byte)| Operation::Write { file, offset, length, first_byte }),
         1 => file.clone().prop_map(Operation::Flush),
         4 => file.clone().prop_map(Operation::Read),
         2 => file.clone().prop_map(Operation::Length),
         2 => file.clone().prop_map(Operation::Close),
-        5 => (path.clone(), path.clone()).prop_map(|(from, to)| Operation::Rename(from, to)),
+        5 => (path.clone(), path.clone()).prop_map(|(from, to)| Operation::Rename { from, to }),
         3 => path.clone().prop_map(Operation::Remove),
         4 => path.clone().prop_map(Operation::CreateDirectory),
         4 => path.clone().prop_map(Operation::RemoveDirectory),
         3 => path.clone().prop_map(Operation::List),
         1 => path.clone().prop_map(Operation::FlushDirectory),
         2 => path.prop_map(Operation::Lock),
-        30 => (file.clone(), file_request(&PATHS)).prop_map(|(file, request)| Operation::File(file, request)),
+        30 => (file.clone(), file_request(&PATHS)).prop_map(|(file, request)| Operation::File { file, request }),
         1 => file.prop_map(Operation::Unlock),
     ]
 }
@@ -118,11 +148,21 @@ struct DiskPair {
     runtime: Runtime,
     real: Arc<NativeMachine>,
     simulated: Disk,
-    files: Vec<(FileHandle, FileHandle)>,
-    locks: Vec<(FileHandle, FileHandle)>,
+    files: Vec<HandlePair>,
+    locks: Vec<HandlePair>,
 }
 
+/// The real handle and the simulated handle of the same file.
+type HandlePair = (FileHandle, FileHandle);
+
+/// The real answer and the simulated answer to the same request.
 type Answers = (Result<DiskAnswer, DiskErrorKind>, Result<DiskAnswer, DiskErrorKind>);
+
+#[derive(Clone, Copy)]
+enum HandleKind {
+    File,
+    Lock,
+}
 
 impl DiskPair {
     fn new(base: &std::path::Path, profile: DiskProfile) -> Self {
@@ -132,8 +172,9 @@ impl DiskPair {
         Self { runtime, real, simulated: Disk::new(config), files: Vec::new(), locks: Vec::new() }
     }
 
-    /// The real and the simulated handle at an index, or invalid handles.
-    fn handles(&self, file: Option<usize>) -> (FileHandle, FileHandle) {
+    /// The handles at an index, which wraps around. Returns invalid handles for `None`, or if no file was
+    /// opened yet.
+    fn handles(&self, file: Option<usize>) -> HandlePair {
         let index = file.and_then(|file| file.checked_rem(self.files.len()));
         index.map_or((FileHandle(u64::MAX), FileHandle(u64::MAX)), |index| self.files[index])
     }
@@ -141,9 +182,9 @@ impl DiskPair {
     /// Sends the same request to both disks. `request` receives each disk's own handle.
     fn send(&mut self, file: Option<usize>, request: impl Fn(FileHandle) -> DiskRequest) -> Answers {
         let (real, simulated) = self.handles(file);
-        let answer = self.runtime.block_on(self.real.disk(request(real)));
-        let other = self.simulated.apply(&request(simulated), None);
-        (answer.map_err(|error| error.kind), other.map_err(|error| error.kind))
+        let real_answer = self.runtime.block_on(self.real.disk(request(real)));
+        let simulated_answer = self.simulated.apply(&request(simulated), None);
+        (real_answer.map_err(|error| error.kind), simulated_answer.map_err(|error| error.kind))
     }
 
     /// Sends both disks the same request for one path.
@@ -162,7 +203,7 @@ impl DiskPair {
         let directory = |index: usize| self.is_directory(&DiskPath::new(PATHS[index]));
         match *operation {
             Operation::Open(path) => directory(path),
-            Operation::Rename(from, to) => directory(from) || PATHS[to].is_empty(),
+            Operation::Rename { from, to } => directory(from) || PATHS[to].is_empty(),
             Operation::FlushDirectory(path) => self.simulated.visible(&DiskPath::new(PATHS[path])).is_some(),
             _ => false,
         }
@@ -188,18 +229,18 @@ impl DiskPair {
                 self.send_for_path(index, |path| DiskRequest::FlushDirectory { path })
             }
             Operation::Lock(index) => self.send_for_path(index, |path| DiskRequest::LockDirectory { path }),
-            Operation::Rename(from, to) => {
+            Operation::Rename { from, to } => {
                 let path = |index: usize| DiskPath::new(PATHS[index]);
                 self.send(None, |_| DiskRequest::Rename { from: path(from), to: path(to) })
             }
-            Operation::Write(file, offset, length, fill) => {
-                let bytes = pattern(fill, length);
+            Operation::Write { file, offset, length, first_byte } => {
+                let bytes = counting_bytes(first_byte, length);
                 self.send(Some(file), |file| DiskRequest::Write { file, offset, bytes: bytes.clone() })
             }
             Operation::Flush(file) => self.send(Some(file), |file| DiskRequest::Flush { file }),
             Operation::Read(file) => self.send(Some(file), |file| DiskRequest::Read { file }),
             Operation::Length(file) => self.send(Some(file), |file| DiskRequest::Length { file }),
-            Operation::File(file, ref request) => {
+            Operation::File { file, ref request } => {
                 let (real, simulated) = self.handles(Some(file));
                 let real = self.runtime.block_on(self.real.file_operation(with_handle(request, real)));
                 let simulated = self.simulated.apply_file(&with_handle(request, simulated), None);
@@ -208,15 +249,19 @@ impl DiskPair {
             Operation::Close(file) => return self.close(self.files.get(file).copied()),
             Operation::Unlock(lock) => return self.close(self.locks.get(lock).copied()),
         };
-        Some(self.store_handles(answers, matches!(operation, Operation::Lock(_))))
+        let kind = if matches!(operation, Operation::Lock(_)) { HandleKind::Lock } else { HandleKind::File };
+        Some(self.store_handles(answers, kind))
     }
 
     /// Stores newly opened handles and removes them from the results, because handle values may differ.
-    fn store_handles(&mut self, answers: Answers, lock: bool) -> Answers {
+    fn store_handles(&mut self, answers: Answers, kind: HandleKind) -> Answers {
         match answers {
             (Ok(DiskAnswer::File(real)), Ok(DiskAnswer::File(simulated))) => {
-                let kept = if lock { &mut self.locks } else { &mut self.files };
-                kept.push((real, simulated));
+                let handles = match kind {
+                    HandleKind::File => &mut self.files,
+                    HandleKind::Lock => &mut self.locks,
+                };
+                handles.push((real, simulated));
                 (Ok(DiskAnswer::Done), Ok(DiskAnswer::Done))
             }
             other => other,
@@ -224,7 +269,7 @@ impl DiskPair {
     }
 
     /// Closes a handle on both disks. It stays in the list, to test use after close.
-    fn close(&mut self, handles: Option<(FileHandle, FileHandle)>) -> Option<Answers> {
+    fn close(&mut self, handles: Option<HandlePair>) -> Option<Answers> {
         let (real, simulated) = handles?;
         self.real.close(real);
         self.simulated.close(simulated);
@@ -232,19 +277,19 @@ impl DiskPair {
     }
 
     /// Compares everything below a directory.
-    fn compare(&mut self, directory: &DiskPath) -> Result<(), TestCaseError> {
+    fn compare_trees(&mut self, directory: &DiskPath) -> Result<(), TestCaseError> {
         let (real, simulated) = self.send(None, |_| DiskRequest::List { path: directory.clone() });
         prop_assert_eq!(&real, &simulated, "{}", directory);
         let Ok(DiskAnswer::Entries(entries)) = real else { panic!("{directory} is listed") };
         for entry in entries {
             let path = directory.join(&entry.name);
             if entry.kind == EntryKind::Directory {
-                self.compare(&path)?;
+                self.compare_trees(&path)?;
                 continue;
             }
             let opened = self.send(None, |_| DiskRequest::Open { path: path.clone() });
             prop_assert_eq!(
-                self.store_handles(opened, false),
+                self.store_handles(opened, HandleKind::File),
                 (Ok(DiskAnswer::Done), Ok(DiskAnswer::Done)),
                 "{}",
                 path
@@ -273,7 +318,7 @@ proptest! {
                 prop_assert_eq!(real, simulated, "act {}: {:?}", index, operation);
             }
         }
-        disks.compare(&DiskPath::root())?;
+        disks.compare_trees(&DiskPath::root())?;
     }
 
     #[test]
@@ -282,8 +327,8 @@ proptest! {
     ) {
         let base = tempfile::tempdir().expect("a temporary directory");
         let DiskPair { runtime, real, .. } = DiskPair::new(base.path(), DiskProfile::Strict);
-        let expected = runtime.block_on(transcript(real.host(), &requests));
-        prop_assert_eq!(runtime.block_on(transcript(MemoryMachine::new().host(), &requests)), expected);
+        let expected = runtime.block_on(run_requests(real.host(), &requests));
+        prop_assert_eq!(runtime.block_on(run_requests(MemoryMachine::new().host(), &requests)), expected);
     }
 }
 
@@ -292,7 +337,9 @@ async fn concurrent_native_appends_do_not_overlap() {
     let base = tempfile::tempdir().unwrap();
     let host = NativeMachine::new(base.path()).unwrap().host();
     let file = host.create(&DiskPath::new("log")).await.unwrap();
-    futures_util::future::try_join_all((0..200).map(|_| host.append(file, pattern(0, 10)))).await.unwrap();
+    futures_util::future::try_join_all((0..200).map(|_| host.append(file, counting_bytes(0, 10))))
+        .await
+        .unwrap();
     assert_eq!(host.length(file).await, Ok(2_000));
 }
 
@@ -304,9 +351,11 @@ async fn the_in_memory_disk_keeps_only_flushed_and_dsync_writes() {
     machine.put(&path, Some("abcdef".into()));
     let file = host.open_with(&path, OpenOptions::new()).await.unwrap();
     let dsync = host.open_with(&path, OpenOptions::new().dsync(true)).await.unwrap();
+    // These two changes are flushed, which makes `ab\0X` durable.
     host.set_len(file, 2).await.unwrap();
     host.write(file, 3, "X".into()).await.unwrap();
     host.flush_data(file).await.unwrap();
+    // Of these three, only the append through the `dsync` handle is durable.
     host.write(file, 0, "Y".into()).await.unwrap();
     host.append(dsync, "Z".into()).await.unwrap();
     host.set_len(file, 1).await.unwrap();

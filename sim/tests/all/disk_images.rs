@@ -1,8 +1,13 @@
-//! The bound on crash images at full size. This is an integration test because it needs the optimised library.
+//! Tests the limit on crash images at its default size. A *crash image* is one state in which a power failure
+//! can leave a disk.
+//!
+//! This is an integration test because it needs the optimised library.
 
 use groundhog_engine::host::disk::{DiskPath, DiskRequest};
 use groundhog_sim::plan::DiskProfile;
 use groundhog_sim::world::disk::{Disk, DiskConfig};
+
+const MAX_IMAGES: usize = 65_536;
 
 #[test]
 fn enumeration_stops_at_the_bound_and_reports_it() {
@@ -13,11 +18,14 @@ fn enumeration_stops_at_the_bound_and_reports_it() {
         directories,
         tag: |_| None,
     });
+    // Each of 30 unflushed creations can survive or not, which gives 2^30 images.
     for name in 0..30 {
         let path = DiskPath::new(&format!("d/{name}"));
         disk.apply(&DiskRequest::Create { path }, None).expect("the file is created");
     }
+    // `images` requires that no file is open.
     disk.process_crash();
-    let images = disk.images(&|_| false, 65_536);
-    assert!(!images.complete && images.images.len() <= 65_536);
+    // The predicate marks no file as one that is deleted unread, so every file distinguishes images.
+    let result = disk.images(&|_| false, MAX_IMAGES);
+    assert!(!result.complete && result.images.len() <= MAX_IMAGES);
 }

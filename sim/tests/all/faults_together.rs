@@ -1,11 +1,14 @@
 //! Tests random combinations of all kinds of fault: the invariants must hold and every fault must end.
+//!
+//! Each seed generates 12 actions and up to 8 faults for four nodes that are linked in a cycle.
+//! `GROUNDHOG_TEST_SEEDS` sets the number of seeds.
 
-use crate::support::{quiet_plan, record_run};
+use crate::support::{assert_faults_ended, idle_plan, record_run};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::plan::{
-    Action, ClockFault, Death, DiskFault, DiskOperation, DiskProfile, Fault, FaultKind, LinkFault, Phase,
-    Plan, Table, When,
+    Action, ClockFault, Death, DiskFault, DiskOperation, DiskProfile, Fault, FaultKind, LinkFault, LinkPlan,
+    Phase, Plan, Table, When,
 };
 use groundhog_sim::streams::{Act, Burst, FrameName, OwnFault, Replay};
 use groundhog_sim::units::{ActionId, FaultId, Life, NodeId};
@@ -14,22 +17,30 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 const NODES: u16 = 4;
+/// Adding one of these to a node id, modulo `NODES`, gives the next or the previous node of the cycle.
+const NEIGHBOUR_OFFSETS: [u16; 2] = [1, NODES - 1];
+/// The time at which all faults end.
 const QUIESCE_US: u64 = 600_000;
 
-fn node(rng: &mut ChaCha8Rng) -> NodeId {
+fn random_node(rng: &mut ChaCha8Rng) -> NodeId {
     NodeId(rng.random_range(0..NODES))
 }
 
+/// When a fault begins: at a disk operation, commit step or task poll in one of the node's first three boots,
+/// or at a time.
 fn random_trigger(rng: &mut ChaCha8Rng, node: NodeId) -> When {
     let life = Life(rng.random_range(0..3));
     match rng.random_range(0..6) {
         0 => {
-            let phase = *[Phase::Before, Phase::Partly, Phase::After].choose(rng).expect("three");
+            let phase =
+                *[Phase::Before, Phase::Partly, Phase::After].choose(rng).expect("the list is not empty");
             When::Operation { node, life, operation: rng.random_range(0..120), phase }
         }
         1 => {
-            let step = *Step::ALL.choose(rng).expect("some");
-            let table = *[None, Some(Table::Sender), Some(Table::Receiver)].choose(rng).expect("three");
+            let step = *Step::ALL.choose(rng).expect("the list is not empty");
+            let table = *[None, Some(Table::Sender), Some(Table::Receiver)]
+                .choose(rng)
+                .expect("the list is not empty");
             When::Step { node, life, step, table, count: rng.random_range(1..20) }
         }
         2 => When::Poll { node, life, poll: rng.random_range(0..600) },
@@ -37,12 +48,12 @@ fn random_trigger(rng: &mut ChaCha8Rng, node: NodeId) -> When {
     }
 }
 
-fn crash(rng: &mut ChaCha8Rng, node: NodeId) -> FaultKind {
-    let death = *[Death::Process, Death::Power].choose(rng).expect("two");
+fn random_crash(rng: &mut ChaCha8Rng, node: NodeId) -> FaultKind {
+    let death = *[Death::Process, Death::Power].choose(rng).expect("the list is not empty");
     FaultKind::Crash { node, death, down_us: rng.random_range(0..60_000), survivors: None }
 }
 
-fn disk(rng: &mut ChaCha8Rng, node: NodeId) -> FaultKind {
+fn random_disk_fault(rng: &mut ChaCha8Rng, node: NodeId) -> FaultKind {
     use DiskOperation as Op;
     let (fault, operations) = match rng.random_range(0..8) {
         // Reads are not failed: an unreadable record is a tolerated deviation, and is tested elsewhere.
@@ -63,9 +74,9 @@ fn disk(rng: &mut ChaCha8Rng, node: NodeId) -> FaultKind {
     FaultKind::Disk { node, fault, operations: operations.to_vec(), skip, count }
 }
 
-fn link(rng: &mut ChaCha8Rng) -> FaultKind {
-    let from = node(rng);
-    let to = NodeId((from.0 + [1, NODES - 1].choose(rng).expect("two")) % NODES);
+fn random_link_fault(rng: &mut ChaCha8Rng) -> FaultKind {
+    let from = random_node(rng);
+    let to = NodeId((from.0 + NEIGHBOUR_OFFSETS.choose(rng).expect("the list is not empty")) % NODES);
     let per_mille = rng.random_range(1..=1_000);
     let channel = rng.random_range(0..4);
     let fault = match rng.random_range(0..7) {
@@ -80,7 +91,7 @@ fn link(rng: &mut ChaCha8Rng) -> FaultKind {
     FaultKind::Link { from, to, number: None, one_way: rng.random(), fault }
 }
 
-fn clock(rng: &mut ChaCha8Rng, node: NodeId) -> FaultKind {
+fn random_clock_fault(rng: &mut ChaCha8Rng, node: NodeId) -> FaultKind {
     let fault = match rng.random_range(0..5) {
         0 => ClockFault::Step { by_ms: rng.random_range(-1_000..1_000) },
         1 => ClockFault::Drift { ppm: rng.random_range(-100_000..100_000) },
@@ -92,38 +103,43 @@ fn clock(rng: &mut ChaCha8Rng, node: NodeId) -> FaultKind {
 }
 
 fn random_fault(rng: &mut ChaCha8Rng, id: u32) -> Fault {
-    let of = node(rng);
-    let at = random_trigger(rng, of);
+    let target = random_node(rng);
+    let at = random_trigger(rng, target);
     let kind = match rng.random_range(0..10) {
-        0..3 => crash(rng, of),
-        3..5 => disk(rng, of),
-        5..7 => link(rng),
-        7 => clock(rng, of),
-        8 => OwnFault::StallHandler { node: of, class: *Class::ALL.choose(rng).expect("four") }.into(),
-        _ => FaultKind::SlowProcessor { node: of, factor: rng.random_range(2..50) },
+        0..3 => random_crash(rng, target),
+        3..5 => random_disk_fault(rng, target),
+        5..7 => random_link_fault(rng),
+        7 => random_clock_fault(rng, target),
+        8 => OwnFault::StallHandler {
+            node: target,
+            class: *Class::ALL.choose(rng).expect("the list is not empty"),
+        }
+        .into(),
+        _ => FaultKind::SlowProcessor { node: target, factor: rng.random_range(2..50) },
     };
     let from_us = if let When::Time { us } = at { us } else { 0 };
     let until_us = rng.random::<bool>().then(|| rng.random_range(from_us..=QUIESCE_US));
     Fault { id: FaultId(id), at, until_us, kind }
 }
 
+/// A change of signing key, a replay, or most often a burst to a neighbour or through it to the node beyond.
 fn random_action(rng: &mut ChaCha8Rng, id: u32) -> Action {
-    let from = node(rng);
-    let side = *[1, NODES - 1].choose(rng).expect("two");
-    let next = NodeId((from.0 + side) % NODES);
-    let class = *Class::ALL.choose(rng).expect("four");
+    let from = random_node(rng);
+    let direction = *NEIGHBOUR_OFFSETS.choose(rng).expect("the list is not empty");
+    let neighbour = NodeId((from.0 + direction) % NODES);
+    let class = *Class::ALL.choose(rng).expect("the list is not empty");
     let at_us = rng.random_range(20_000..QUIESCE_US + 100_000);
     let act = match rng.random_range(0..10) {
         0 => Act::RotateDelegatee {},
         1 => {
             let sequence = rng.random_range(1..10);
-            let frame = FrameName { origin: from, destination: next, class, sequence, copy: 0 };
-            Act::Replay(Replay::of(frame, next, None))
+            let frame = FrameName { origin: from, destination: neighbour, class, sequence, copy: 0 };
+            Act::Replay(Replay::of(frame, neighbour, None))
         }
         _ => {
             let relayed = rng.random_range(0..4) == 0;
             Act::Send(Burst {
-                via: relayed.then_some(next),
+                via: relayed.then_some(neighbour),
                 count: rng.random_range(1..60),
                 every_us: rng.random_range(0..4_000),
                 bytes: rng.random_range(1..2_000),
@@ -132,17 +148,31 @@ fn random_action(rng: &mut ChaCha8Rng, id: u32) -> Action {
                 cancel_reserve_every: rng.random_range(0..8),
                 cancel_admit_every: rng.random_range(0..8),
                 cancel_after_us: rng.random_range(0..4_000),
-                ..Burst::one(if relayed { NodeId((next.0 + side) % NODES) } else { next }, class)
+                ..Burst::one(
+                    if relayed { NodeId((neighbour.0 + direction) % NODES) } else { neighbour },
+                    class,
+                )
             })
         }
     };
     Action { id: ActionId(id), at_us, node: from, act: act.into() }
 }
 
+/// Whether the fault stalls a channel that its link does not have, which would make the plan invalid.
+fn stalls_missing_channel(kind: &FaultKind, links: &[LinkPlan]) -> bool {
+    let FaultKind::Link { from, to, fault, .. } = kind else { return false };
+    let (LinkFault::StallChannel { channel } | LinkFault::StallReceiver { channel }) = fault else {
+        return false;
+    };
+    let ends = (*from.min(to), *from.max(to));
+    !links.iter().any(|link| (link.a, link.b) == ends && *channel < link.channels)
+}
+
 fn random_plan(seed: u64) -> Plan {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let mut plan = quiet_plan(NODES);
-    (plan.seed, plan.schedule_seed) = (seed, seed);
+    let mut plan = idle_plan(NODES);
+    plan.seed = seed;
+    plan.schedule_seed = seed;
     plan.profile.disk = if rng.random() { DiskProfile::Strict } else { DiskProfile::Ordered };
     for link in &mut plan.links {
         link.channels = rng.random_range(1..=4);
@@ -150,33 +180,25 @@ fn random_plan(seed: u64) -> Plan {
     }
     plan.actions = (0..12).map(|id| random_action(&mut rng, id)).collect();
     plan.faults = (0..8).map(|id| random_fault(&mut rng, id)).collect();
-    plan.faults.retain(|fault| match &fault.kind {
-        FaultKind::Link { from, to, fault, .. } => {
-            let (LinkFault::StallChannel { channel } | LinkFault::StallReceiver { channel }) = fault else {
-                return true;
-            };
-            let ends = (*from.min(to), *from.max(to));
-            plan.links.iter().any(|link| (link.a, link.b) == ends && *channel < link.channels)
-        }
-        _ => true,
-    });
-    (plan.quiesce_us, plan.end_us) = (QUIESCE_US, 1_500_000);
+    plan.faults.retain(|fault| !stalls_missing_channel(&fault.kind, &plan.links));
+    plan.quiesce_us = QUIESCE_US;
+    plan.end_us = 1_500_000;
     plan
 }
 
 #[test]
 fn invariants_hold_and_every_fault_ends_under_random_combinations() {
     let seeds = std::env::var("GROUNDHOG_TEST_SEEDS").ok().and_then(|seeds| seeds.parse().ok());
-    let mut began = 0;
-    let mut failed = Vec::new();
+    let mut faults_begun = 0;
+    let mut failures = Vec::new();
     for seed in 0..seeds.unwrap_or(60) {
         let recorded = record_run(&random_plan(seed));
-        crate::support::assert_faults_ended(&recorded);
-        began += recorded.of("fault").count();
+        assert_faults_ended(&recorded);
+        faults_begun += recorded.events("fault").count();
         if !recorded.outcome.held() {
-            failed.push((seed, recorded.outcome.violations, recorded.outcome.cut));
+            failures.push((seed, recorded.outcome.violations, recorded.outcome.cut));
         }
     }
-    assert!(failed.is_empty(), "failing seeds and their violations: {failed:#?}");
-    assert!(began > 150, "{began} faults began");
+    assert!(failures.is_empty(), "failing seeds and their violations: {failures:#?}");
+    assert!(faults_begun > 150, "{faults_begun} faults began");
 }

@@ -1,113 +1,145 @@
 //! Tests that each link fault blocks, loses, duplicates or delays the intended frames, and then ends.
+//!
+//! In `one_way_plan`, node 0 sends node 1 a message every 5 ms: 200 messages from 100 ms on, and 50 more
+//! after quiescence, the time (2 s) at which all faults end. Times are in microseconds unless a name gives
+//! another unit.
+//!
+//! Checks for silence begin a few milliseconds after the fault, because earlier messages are still being
+//! admitted.
 
-use crate::support::{RecordedRun, burst, fault, latency, one_way_plan, with_and_without};
+use crate::support::{
+    QUIESCE_US, RecordedRun, application_latency, burst, fault_during, one_way_plan, open_ended_fault,
+    record_passing_run, record_run, run_with_and_without,
+};
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::plan::{FaultKind, LinkFault, Plan};
-use groundhog_sim::streams::Act;
-use groundhog_sim::units::NodeId;
+use groundhog_sim::units::{FaultId, NodeId};
 
-fn on_link(from: u16, to: u16, one_way: bool, fault: LinkFault) -> FaultKind {
-    FaultKind::Link { from: NodeId(from), to: NodeId(to), number: None, one_way, fault }
+const SENDER: NodeId = NodeId(0);
+const RECEIVER: NodeId = NodeId(1);
+const FAULT_START_US: u64 = 300_000;
+const FAULT_END_US: u64 = 700_000;
+
+/// A fault of the direction in which the messages travel.
+fn forward(fault: LinkFault) -> FaultKind {
+    FaultKind::Link { from: SENDER, to: RECEIVER, number: None, one_way: true, fault }
+}
+
+/// A fault of the direction in which the receiver returns acknowledgements and credit.
+fn reverse(fault: LinkFault) -> FaultKind {
+    FaultKind::Link { from: RECEIVER, to: SENDER, number: None, one_way: true, fault }
+}
+
+fn both_ways(fault: LinkFault) -> FaultKind {
+    FaultKind::Link { from: SENDER, to: RECEIVER, number: None, one_way: false, fault }
 }
 
 /// Runs `plan` with and without this fault, which lasts from 300 to 700 ms.
 fn run_with_fault(plan: &Plan, kind: FaultKind) -> (RecordedRun, RecordedRun) {
-    with_and_without(plan, fault(0, 300_000, 700_000, kind))
+    run_with_and_without(plan, fault_during(FaultId(0), FAULT_START_US..FAULT_END_US, kind))
 }
 
-fn lost(recorded: &RecordedRun, cause: &str) -> u64 {
+fn lost_to(recorded: &RecordedRun, cause: &str) -> u64 {
     recorded.outcome.losses.get(cause).copied().unwrap_or(0)
 }
 
 /// Dispatches of a class between two times.
-fn of_class(recorded: &RecordedRun, class: Class, from_us: u64, until_us: u64) -> usize {
-    let dispatched = recorded.of("dispatch").filter(|line| (from_us..until_us).contains(&line.at.as_us()));
+fn dispatched_in_class(recorded: &RecordedRun, class: Class, from_us: u64, until_us: u64) -> usize {
+    let dispatched =
+        recorded.events("dispatch").filter(|line| (from_us..until_us).contains(&line.at.as_us()));
     dispatched.filter(|line| line.text.contains(&format!("/{class}#"))).count()
 }
 
 #[test]
 fn a_forward_partition_loses_messages_only_while_it_lasts() {
-    for one_way in [false, true] {
-        let (faulted, quiet) = run_with_fault(&one_way_plan(), on_link(0, 1, one_way, LinkFault::Partition));
-        assert_eq!(faulted.dispatched_between(302_000, 700_000), 0);
-        assert!(lost(&faulted, "partition") >= 8 && lost(&quiet, "partition") == 0);
-        assert!(faulted.dispatched_between(700_000, 2_000_000) > 50, "messages pass again");
-        assert_eq!(faulted.outcome.dispatched + lost(&faulted, "partition"), faulted.outcome.intended);
+    for partition in [both_ways(LinkFault::Partition), forward(LinkFault::Partition)] {
+        let (faulted, fault_free) = run_with_fault(&one_way_plan(), partition);
+        assert_eq!(faulted.dispatched_between(302_000, FAULT_END_US), 0);
+        assert!(lost_to(&faulted, "partition") >= 8 && lost_to(&fault_free, "partition") == 0);
+        assert!(faulted.dispatched_between(FAULT_END_US, QUIESCE_US) > 50, "messages pass again");
+        assert_eq!(faulted.outcome.dispatched + lost_to(&faulted, "partition"), faulted.outcome.intended);
     }
 }
 
 #[test]
 fn a_reverse_partition_stalls_the_lane_and_loses_nothing() {
-    let (faulted, quiet) = run_with_fault(&one_way_plan(), on_link(1, 0, true, LinkFault::Partition));
+    let (faulted, fault_free) = run_with_fault(&one_way_plan(), reverse(LinkFault::Partition));
     assert_eq!(faulted.outcome.dispatched, faulted.outcome.intended, "messages are late, not lost");
-    let during = |recorded: &RecordedRun| recorded.dispatched_between(300_000, 700_000);
+    let dispatched_in_fault =
+        |recorded: &RecordedRun| recorded.dispatched_between(FAULT_START_US, FAULT_END_US);
     assert!(
-        during(&faulted) * 2 < during(&quiet),
+        dispatched_in_fault(&faulted) * 2 < dispatched_in_fault(&fault_free),
         "the window fills: {} of {}",
-        during(&faulted),
-        during(&quiet)
+        dispatched_in_fault(&faulted),
+        dispatched_in_fault(&fault_free)
     );
 }
 
 #[test]
 fn lost_frames_are_lost_messages() {
-    let (faulted, quiet) =
-        run_with_fault(&one_way_plan(), on_link(0, 1, true, LinkFault::Loss { per_mille: 500 }));
-    let losses = lost(&faulted, "link-loss");
-    let sent = quiet.dispatched_between(300_000, 700_000) as u64;
+    let (faulted, fault_free) = run_with_fault(&one_way_plan(), forward(LinkFault::Loss { per_mille: 500 }));
+    let losses = lost_to(&faulted, "link-loss");
+    let sent = fault_free.dispatched_between(FAULT_START_US, FAULT_END_US) as u64;
     assert!((sent / 4..=sent * 3 / 4).contains(&losses), "about half of {sent}: {losses}");
-    let last = faulted.of("frame-lost").last().unwrap();
-    assert!(last.at.as_us() <= 701_000, "none is lost after the fault");
-    assert_eq!(lost(&quiet, "link-loss"), 0);
+    let last_loss = faulted.events("frame-lost").last().unwrap();
+    assert!(last_loss.at.as_us() <= 701_000, "none is lost after the fault");
+    assert_eq!(lost_to(&fault_free, "link-loss"), 0);
 }
 
 #[test]
 fn frames_delivered_twice_are_replays_and_never_dispatched_twice() {
-    let (faulted, quiet) =
-        run_with_fault(&one_way_plan(), on_link(0, 1, true, LinkFault::Duplicate { per_mille: 1_000 }));
+    let (faulted, fault_free) =
+        run_with_fault(&one_way_plan(), forward(LinkFault::Duplicate { per_mille: 1_000 }));
     let duplicates = |recorded: &RecordedRun| {
-        recorded.of("deliver").filter(|line| line.text.contains("(duplicate)")).count() as u64
+        recorded.events("deliver").filter(|line| line.text.contains("(duplicate)")).count() as u64
     };
-    assert!(duplicates(&faulted) > 70 && duplicates(&quiet) == 0);
+    assert!(duplicates(&faulted) > 70 && duplicates(&fault_free) == 0);
     assert_eq!(faulted.outcome.counted("verdicts", "replay"), duplicates(&faulted));
-    assert_eq!(faulted.outcome.dispatched, quiet.outcome.dispatched);
-    assert_eq!(faulted.of("dispatch").count(), quiet.of("dispatch").count());
+    assert_eq!(faulted.outcome.dispatched, fault_free.outcome.dispatched);
+    assert_eq!(faulted.events("dispatch").count(), fault_free.events("dispatch").count());
 }
 
 #[test]
 fn a_delay_makes_messages_late_and_is_over_when_it_ends() {
-    let (faulted, quiet) =
-        run_with_fault(&one_way_plan(), on_link(0, 1, true, LinkFault::Delay { us: 50_000 }));
+    let (faulted, fault_free) = run_with_fault(&one_way_plan(), forward(LinkFault::Delay { us: 50_000 }));
     assert_eq!(faulted.outcome.dispatched, faulted.outcome.intended);
     assert_eq!(faulted.dispatched_between(303_000, 350_000), 0, "what is sent first arrives 50 ms later");
-    assert!(quiet.dispatched_between(303_000, 350_000) > 5);
-    let late = latency(&faulted).from_intended.max();
-    assert!(late >= 50_000_000, "{late} ns");
-    let arrivals = |recorded: &RecordedRun| -> Vec<_> {
-        let delivered = recorded.of("deliver").filter(|line| line.at.as_us() > 720_000);
+    assert!(fault_free.dispatched_between(303_000, 350_000) > 5);
+    let max_latency_ns = application_latency(&faulted).from_intended.max();
+    assert!(max_latency_ns >= 50_000_000, "{max_latency_ns} ns");
+    let later_arrivals = |recorded: &RecordedRun| -> Vec<_> {
+        let delivered = recorded.events("deliver").filter(|line| line.at.as_us() > 720_000);
         delivered.map(|line| line.at).collect()
     };
-    assert_eq!(arrivals(&faulted), arrivals(&quiet), "frames sent later are as fast as without the fault");
+    assert_eq!(
+        later_arrivals(&faulted),
+        later_arrivals(&fault_free),
+        "frames sent later are as fast as without the fault"
+    );
 }
 
 #[test]
 fn a_bandwidth_fault_lowers_throughput_until_it_ends() {
-    let narrow = LinkFault::Bandwidth { bytes_per_s: 20_000 };
-    let (faulted, quiet) = run_with_fault(&one_way_plan(), on_link(0, 1, true, narrow));
-    let during = |recorded: &RecordedRun| recorded.dispatched_between(320_000, 700_000);
-    assert!(during(&faulted) > 0, "some pass");
-    assert!(during(&faulted) * 2 < during(&quiet), "{} of {}", during(&faulted), during(&quiet));
+    let low_bandwidth = LinkFault::Bandwidth { bytes_per_s: 20_000 };
+    let (faulted, fault_free) = run_with_fault(&one_way_plan(), forward(low_bandwidth));
+    let dispatched_in_fault = |recorded: &RecordedRun| recorded.dispatched_between(320_000, FAULT_END_US);
+    assert!(dispatched_in_fault(&faulted) > 0, "some pass");
+    assert!(
+        dispatched_in_fault(&faulted) * 2 < dispatched_in_fault(&fault_free),
+        "{} of {}",
+        dispatched_in_fault(&faulted),
+        dispatched_in_fault(&fault_free)
+    );
     assert_eq!(faulted.outcome.dispatched, faulted.outcome.intended, "the rest passes afterwards");
 }
 
 #[test]
 fn a_low_bandwidth_link_has_higher_latency() {
     let mut plan = one_way_plan();
-    let fast = crate::support::record_run(&plan);
+    let fast = record_run(&plan);
     plan.links[0].bandwidth_bytes_per_s = 500_000;
-    let slow = crate::support::record_run(&plan);
-    crate::support::assert_held(&slow);
-    let min_latency = |recorded: &RecordedRun| latency(recorded).from_sent.min();
+    let slow = record_passing_run(&plan);
+    let min_latency = |recorded: &RecordedRun| application_latency(recorded).from_sent.min();
     assert!(
         min_latency(&slow) > min_latency(&fast) + 500_000,
         "{} and {} ns",
@@ -121,23 +153,25 @@ fn a_low_bandwidth_link_has_higher_latency() {
 fn a_stalled_channel_blocks_only_its_class() {
     for kind in [LinkFault::StallChannel { channel: 1 }, LinkFault::StallReceiver { channel: 1 }] {
         let mut plan = one_way_plan();
+        // Every class sends 30 messages during the fault.
         for (id, class) in (10..).zip(Class::ALL) {
-            let mut action = burst(id, 310_000, 0, 1, class, 30);
-            action.act.change(|act: &mut Act| {
-                if let Act::Send(burst) = act {
-                    burst.every_us = 2_000;
-                }
-            });
+            let action =
+                burst(30, class).from(SENDER).to(RECEIVER).at_us(310_000).every_us(2_000).with_id(id);
             plan.actions.push(action);
         }
-        let (faulted, quiet) = run_with_fault(&plan, on_link(0, 1, true, kind));
-        let held = Class::ALL[1];
-        assert_eq!(of_class(&faulted, held, 310_000, 700_000), 0, "{kind:?}");
-        assert_eq!(of_class(&quiet, held, 310_000, 700_000), 30);
-        assert_eq!(of_class(&faulted, held, 700_000, 2_000_000), 30, "{kind:?}: all of it passes after");
-        for class in Class::ALL.into_iter().filter(|class| *class != held) {
-            let during = |recorded| of_class(recorded, class, 310_000, 700_000);
-            assert_eq!(during(&faulted), during(&quiet), "{class}");
+        let (faulted, fault_free) = run_with_fault(&plan, forward(kind));
+        // Each class has its own channel, and channel 1 is the stalled one.
+        let stalled_class = Class::ALL[1];
+        assert_eq!(dispatched_in_class(&faulted, stalled_class, 310_000, FAULT_END_US), 0, "{kind:?}");
+        assert_eq!(dispatched_in_class(&fault_free, stalled_class, 310_000, FAULT_END_US), 30);
+        assert_eq!(
+            dispatched_in_class(&faulted, stalled_class, FAULT_END_US, QUIESCE_US),
+            30,
+            "{kind:?}: all of it passes after"
+        );
+        for class in Class::ALL.into_iter().filter(|class| *class != stalled_class) {
+            let dispatched_in_fault = |recorded| dispatched_in_class(recorded, class, 310_000, FAULT_END_US);
+            assert_eq!(dispatched_in_fault(&faulted), dispatched_in_fault(&fault_free), "{class}");
         }
     }
 }
@@ -147,11 +181,10 @@ fn an_open_ended_link_fault_ends_at_quiescence() {
     for kind in
         [LinkFault::Partition, LinkFault::StallChannel { channel: 3 }, LinkFault::Loss { per_mille: 1_000 }]
     {
-        let mut lasting = fault(0, 300_000, 0, on_link(0, 1, false, kind));
-        lasting.until_us = None;
-        let (faulted, _) = with_and_without(&one_way_plan(), lasting);
-        assert_eq!(faulted.dispatched_between(302_000, 2_000_000), 0, "{kind:?}");
-        let ended = faulted.of("fault-ended").next().unwrap();
-        assert_eq!(ended.at.as_us(), 2_000_000);
+        let lasting = open_ended_fault(FaultId(0), FAULT_START_US, both_ways(kind));
+        let (faulted, _) = run_with_and_without(&one_way_plan(), lasting);
+        assert_eq!(faulted.dispatched_between(302_000, QUIESCE_US), 0, "{kind:?}");
+        let ended = faulted.events("fault-ended").next().unwrap();
+        assert_eq!(ended.at.as_us(), QUIESCE_US);
     }
 }

@@ -1,18 +1,30 @@
 //! End-to-end tests of mail: holding, draining and taking it, with crashes and lost carriers.
+//!
+//! *Mail* is an application message that other nodes, its carriers, store for an offline destination. The
+//! `mail` metric counts what happens to it.
 
+use crate::support::{burst, idle_plan, metric_counts, open_ended_fault};
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::outcome::Outcome;
-use groundhog_sim::plan::{Action, Death, Fault, FaultKind, Plan, When};
+use groundhog_sim::plan::{Action, Death, Fault, FaultKind, Plan};
 use groundhog_sim::run::{RunOptions, run};
-use groundhog_sim::streams::{Act, Burst, Config, MailAct, MailPlan};
+use groundhog_sim::streams::{Act, Config, MailAct, MailPlan};
 use groundhog_sim::units::{ActionId, FaultId, NodeId};
 
+const RECEIVER: NodeId = NodeId(0);
+const SENDER: NodeId = NodeId(1);
+/// A millisecond, in microseconds.
 const MS: u64 = 1_000;
 const DAY_US: u64 = 86_400_000_000;
 
-/// Node 0 is down from 100 to 500 ms, while node 1 sends it `mails` messages. `acts` are scheduled at node 0.
+/// The receiver's application stops taking mail, which then stays in custody.
+const STOP_TAKING: MailAct = MailAct::Taking { after_us: None };
+const TAKE_AT_ONCE: MailAct = MailAct::Taking { after_us: Some(0) };
+
+/// The receiver is down from 100 to 500 ms, while the sender sends it `mails` messages. Each of `acts`
+/// happens at the receiver, at the time paired with it.
 fn absent_receiver_plan(mails: u32, acts: &[(u64, MailAct)]) -> Plan {
-    let mut plan = crate::support::quiet_plan(5);
+    let mut plan = idle_plan(5);
     let mail = MailPlan {
         lifetime_ms: 86_400_000,
         carrier_bytes: 1 << 20,
@@ -20,41 +32,42 @@ fn absent_receiver_plan(mails: u32, acts: &[(u64, MailAct)]) -> Plan {
         take_after_us: 10 * MS,
     };
     plan.config.change(|config: &mut Config| config.mail = Some(mail));
-    plan.actions = vec![send(0, 200 * MS, mails)];
+    plan.actions =
+        vec![burst(mails, Class::Application).from(SENDER).to(RECEIVER).at_us(200 * MS).with_id(0)];
     plan.actions.extend((1..).zip(acts).map(|(id, (at_us, act))| Action {
         id: ActionId(id),
         at_us: *at_us,
-        node: NodeId(0),
+        node: RECEIVER,
         act: Act::Mail(*act).into(),
     }));
-    plan.faults = vec![crash(0, 100 * MS, 400 * MS)];
-    (plan.quiesce_us, plan.end_us) = (4_000 * MS, 6_000 * MS);
+    plan.faults = vec![receiver_outage(FaultId(0), 100 * MS..500 * MS)];
+    plan.quiesce_us = 4_000 * MS;
+    plan.end_us = 6_000 * MS;
     plan
 }
 
-fn send(id: u32, at_us: u64, count: u32) -> Action {
-    let burst = Burst { count, every_us: 100, ..Burst::one(NodeId(0), Class::Application) };
-    Action { id: ActionId(id), at_us, node: NodeId(1), act: Act::Send(burst).into() }
+/// A process crash that keeps the receiver down for this span.
+fn receiver_outage(id: FaultId, span_us: std::ops::Range<u64>) -> Fault {
+    let down_us = span_us.end - span_us.start;
+    let kind = FaultKind::Crash { node: RECEIVER, death: Death::Process, down_us, survivors: None };
+    open_ended_fault(id, span_us.start, kind)
 }
 
-fn crash(id: u32, us: u64, down_us: u64) -> Fault {
-    let kind = FaultKind::Crash { node: NodeId(0), death: Death::Process, down_us, survivors: None };
-    Fault { id: FaultId(id), at: When::Time { us }, until_us: None, kind }
-}
-
-fn outcome(plan: &Plan) -> Outcome {
+fn outcome_of(plan: &Plan) -> Outcome {
     run(plan, RunOptions::default()).unwrap()
 }
 
-fn mail(outcome: &Outcome, what: &str) -> u64 {
-    outcome.counted("mail", what)
+fn mail_count(outcome: &Outcome, counter: &str) -> u64 {
+    outcome.counted("mail", counter)
 }
 
 #[test]
 fn mail_is_held_while_its_destination_is_away_and_taken_when_it_is_back() {
-    let outcome = outcome(&absent_receiver_plan(5, &[]));
+    let outcome = outcome_of(&absent_receiver_plan(5, &[]));
     assert_eq!(outcome.violations, []);
-    assert_eq!((mail(&outcome, "held"), mail(&outcome, "taken"), mail(&outcome, "fetched")), (5, 5, 5));
+    assert_eq!(mail_count(&outcome, "held"), 5);
+    assert_eq!(mail_count(&outcome, "taken"), 5);
+    assert_eq!(mail_count(&outcome, "fetched"), 5);
     assert_eq!((outcome.intended, outcome.dispatched), (5, 5));
 }
 
@@ -62,24 +75,20 @@ fn mail_is_held_while_its_destination_is_away_and_taken_when_it_is_back() {
 fn without_mail_a_message_to_an_absent_node_is_lost() {
     let mut plan = absent_receiver_plan(5, &[]);
     plan.config.change(|config: &mut Config| config.mail = None);
-    let outcome = outcome(&plan);
+    let outcome = outcome_of(&plan);
     assert_eq!((outcome.dispatched, outcome.losses.get("receiver-not-ready")), (0, Some(&5)));
-    assert!(crate::support::counts(&outcome, "mail").is_empty());
+    assert!(metric_counts(&outcome, "mail").is_empty());
 }
 
 #[test]
 fn mail_not_taken_before_a_crash_is_redelivered_and_taken_once() {
-    let mut plan = absent_receiver_plan(
-        40,
-        &[
-            (300 * MS, MailAct::Taking { after_us: None }),
-            (2_000 * MS, MailAct::Taking { after_us: Some(0) }),
-        ],
-    );
-    plan.faults.push(crash(1, 1_000 * MS, 100 * MS));
-    let outcome = outcome(&plan);
+    let mut plan = absent_receiver_plan(40, &[(300 * MS, STOP_TAKING), (2_000 * MS, TAKE_AT_ONCE)]);
+    // The receiver crashes with all 40 mails in custody. That is more than its window of 32 sequences.
+    plan.faults.push(receiver_outage(FaultId(1), 1_000 * MS..1_100 * MS));
+    let outcome = outcome_of(&plan);
     assert_eq!(outcome.violations, []);
-    assert_eq!((mail(&outcome, "held"), mail(&outcome, "taken")), (40, 40));
+    assert_eq!(mail_count(&outcome, "held"), 40);
+    assert_eq!(mail_count(&outcome, "taken"), 40);
     assert_eq!(outcome.counted("verdicts", "redelivered"), 40);
     assert!(outcome.coverage["custody/redelivered-below-window"] > 0);
     assert_eq!(outcome.coverage["custody/died-before-taking"], 1);
@@ -87,24 +96,26 @@ fn mail_not_taken_before_a_crash_is_redelivered_and_taken_once() {
 
 #[test]
 fn mail_is_lost_only_if_every_carrier_loses_it() {
-    let lost = outcome(&absent_receiver_plan(3, &[(400 * MS, MailAct::Lose {})]));
-    assert_eq!((lost.violations.len(), lost.losses.get("lost-at-carriers")), (0, Some(&3)));
-    let one = outcome(&absent_receiver_plan(3, &[(400 * MS, MailAct::LoseOne {})]));
-    assert_eq!((one.violations.len(), mail(&one, "taken")), (0, 3));
+    let all_lose = outcome_of(&absent_receiver_plan(3, &[(400 * MS, MailAct::Lose {})]));
+    assert_eq!((all_lose.violations.len(), all_lose.losses.get("lost-at-carriers")), (0, Some(&3)));
+    let one_loses = outcome_of(&absent_receiver_plan(3, &[(400 * MS, MailAct::LoseOne {})]));
+    assert_eq!((one_loses.violations.len(), mail_count(&one_loses, "taken")), (0, 3));
 }
 
 #[test]
 fn carriers_out_of_reach_delay_mail_and_lose_none() {
     let plan = absent_receiver_plan(3, &[(450 * MS, MailAct::Unreachable { for_us: 1_000 * MS })]);
-    let outcome = outcome(&plan);
-    assert_eq!((outcome.violations.len(), mail(&outcome, "taken")), (0, 3));
+    let outcome = outcome_of(&plan);
+    assert_eq!((outcome.violations.len(), mail_count(&outcome, "taken")), (0, 3));
 }
 
 #[test]
 fn an_inbox_keeps_the_newest_64_and_counts_evictions() {
-    let outcome = outcome(&absent_receiver_plan(70, &[]));
+    let outcome = outcome_of(&absent_receiver_plan(70, &[]));
     assert_eq!(outcome.violations, []);
-    assert_eq!((mail(&outcome, "held"), mail(&outcome, "taken"), mail(&outcome, "pushed-out")), (70, 64, 6));
+    assert_eq!(mail_count(&outcome, "held"), 70);
+    assert_eq!(mail_count(&outcome, "taken"), 64);
+    assert_eq!(mail_count(&outcome, "pushed-out"), 6);
     assert_eq!(outcome.losses.get("pushed-out"), Some(&6));
 }
 
@@ -112,23 +123,25 @@ fn an_inbox_keeps_the_newest_64_and_counts_evictions() {
 fn a_carrier_without_room_refuses_and_keeps_what_it_has() {
     let mut plan = absent_receiver_plan(5, &[]);
     plan.config.change(|config: &mut Config| config.mail.as_mut().unwrap().carrier_bytes = 2_000);
-    let outcome = outcome(&plan);
+    let outcome = outcome_of(&plan);
     assert_eq!(outcome.violations, []);
-    let (held, refused) = (mail(&outcome, "held"), mail(&outcome, "not held"));
+    let held = mail_count(&outcome, "held");
+    let refused = mail_count(&outcome, "not held");
     assert!(held > 0 && refused > 0 && held + refused == 5, "{held} held, {refused} refused");
     assert_eq!(outcome.losses.get("hold-refused"), Some(&refused));
-    assert_eq!(mail(&outcome, "taken"), held);
+    assert_eq!(mail_count(&outcome, "taken"), held);
 }
 
 #[test]
 fn untaken_mail_expires_and_idle_days_cost_few_events() {
-    let mut plan = absent_receiver_plan(3, &[(300 * MS, MailAct::Taking { after_us: None })]);
+    let mut plan = absent_receiver_plan(3, &[(300 * MS, STOP_TAKING)]);
     plan.config.change(|config: &mut Config| config.mail.as_mut().unwrap().drain_every_us = DAY_US / 24);
-    (plan.quiesce_us, plan.end_us) = (5 * DAY_US, 6 * DAY_US);
-    let outcome = outcome(&plan);
+    plan.quiesce_us = 5 * DAY_US;
+    plan.end_us = 6 * DAY_US;
+    let outcome = outcome_of(&plan);
     assert_eq!(outcome.violations, []);
     assert_eq!(
-        (mail(&outcome, "taken"), mail(&outcome, "expired")),
+        (mail_count(&outcome, "taken"), mail_count(&outcome, "expired")),
         (0, 3),
         "the carriers drop it after a day"
     );
@@ -138,8 +151,12 @@ fn untaken_mail_expires_and_idle_days_cost_few_events() {
 #[test]
 fn a_flood_of_fresh_accounts_is_mail_like_any_other() {
     let mut plan = absent_receiver_plan(0, &[(1_000 * MS, MailAct::Flood { mails: 10, every_us: 100 })]);
+    // Keep only the flood: no honest sender, and no crash.
     plan.actions.remove(0);
     plan.faults.clear();
-    let outcome = outcome(&plan);
-    assert_eq!((outcome.violations.len(), mail(&outcome, "held"), mail(&outcome, "taken")), (0, 10, 10));
+    let outcome = outcome_of(&plan);
+    assert_eq!(
+        (outcome.violations.len(), mail_count(&outcome, "held"), mail_count(&outcome, "taken")),
+        (0, 10, 10)
+    );
 }

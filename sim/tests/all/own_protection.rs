@@ -1,4 +1,7 @@
 //! Tests a third-party protection, the sliding window of RFC 6479, through the public API.
+//!
+//! The protection is the `vpn-window` example. Its key `window.save_every` sets after how many packets it
+//! saves its window to disk; 0 never saves it. Other test modules use it through [`vpn_scenario`].
 
 #[path = "../../../scenarios/own/vpn-window/src/vpn.rs"]
 mod vpn;
@@ -15,9 +18,10 @@ use groundhog_sim::protection;
 use groundhog_sim::run::{RunError, RunOptions, run};
 use vpn::Vpn;
 
-pub fn scenario(draws: &[(&'static str, i64)]) -> Scenario {
-    let more = [("time.settle_ms", 1_000), ("links.ordered_per_mille", 1_000), ("load.replays", 40)];
-    let draws = more.iter().chain(draws).map(|(path, value)| (*path, Draw::Fixed(*value)));
+/// Four nodes that run the example, with ordered links and 40 replays. `settings` sets further scenario keys.
+pub fn vpn_scenario(settings: &[(&'static str, i64)]) -> Scenario {
+    let defaults = [("time.settle_ms", 1_000), ("links.ordered_per_mille", 1_000), ("load.replays", 40)];
+    let draws = defaults.iter().chain(settings).map(|(path, value)| (*path, Draw::Fixed(*value)));
     Scenario { draws: draws.collect(), ..Scenario::new("storm", protected(Vpn), 4) }
 }
 
@@ -30,9 +34,14 @@ impl Runner for SequentialRunner {
         invariant: &str,
         plans: &mut Plans<'_>,
     ) -> Result<Option<(usize, CandidateResult)>, OutOfTime> {
-        let plans = plans.enumerate();
-        let seen = plans.filter_map(|(number, plan)| Some((number, self.run(invariant, &plan).ok()?)));
-        Ok(seen.into_iter().find(|(_, seen)| seen.breaks()))
+        for (index, plan) in plans.enumerate() {
+            // A candidate that cannot be run does not count as a violation.
+            let Ok(result) = self.run(invariant, &plan) else { continue };
+            if result.breaks() {
+                return Ok(Some((index, result)));
+            }
+        }
+        Ok(None)
     }
 
     fn run(&mut self, invariant: &str, plan: &Plan) -> Result<CandidateResult, RunError> {
@@ -42,15 +51,16 @@ impl Runner for SequentialRunner {
     }
 }
 
-pub fn outcome(plan: &Plan) -> Outcome {
+/// Runs a plan with every invariant.
+pub fn outcome_of(plan: &Plan) -> Outcome {
     run(plan, RunOptions::default()).expect("the plan can be run")
 }
 
 #[test]
 fn an_in_memory_window_refuses_replays_if_no_node_crashes() {
     for seed in 0..10 {
-        let outcome = outcome(&generate(
-            &scenario(&[("window.save_every", 0), ("links.duplicate_per_mille", 100)]),
+        let outcome = outcome_of(&generate(
+            &vpn_scenario(&[("window.save_every", 0), ("links.duplicate_per_mille", 100)]),
             seed,
         ));
         assert!(outcome.held(), "{:?}", outcome.violations);
@@ -62,7 +72,7 @@ fn an_in_memory_window_refuses_replays_if_no_node_crashes() {
 fn a_window_saved_with_each_packet_survives_every_crash() {
     for seed in 0..10 {
         let draws = [("window.save_every", 1), ("crashes.at_time", 20), ("crashes.at_operation", 20)];
-        let outcome = outcome(&generate(&scenario(&draws), seed));
+        let outcome = outcome_of(&generate(&vpn_scenario(&draws), seed));
         assert!(outcome.held(), "{:?}", outcome.violations);
         assert!(outcome.counted("deaths", "power-failure") > 0);
     }
@@ -70,35 +80,35 @@ fn a_window_saved_with_each_packet_survives_every_crash() {
 
 #[test]
 fn a_run_goes_on_until_slow_senders_links_and_disks_are_done() {
-    for slow in [
+    for slow_setting in [
         ("load.every_us", 50_000),
         ("links.latency_us", 600_000),
         ("links.bandwidth_bytes_per_s", 10_000),
         ("machines.flush_us", 100_000),
     ] {
         for seed in 0..3 {
-            let outcome = outcome(&generate(&scenario(&[slow]), seed));
-            assert!(outcome.held(), "{slow:?}: {:?}", outcome.violations);
+            let outcome = outcome_of(&generate(&vpn_scenario(&[slow_setting]), seed));
+            assert!(outcome.held(), "{slow_setting:?}: {:?}", outcome.violations);
         }
     }
 }
 
 #[test]
 fn channel_stalls_target_the_channel_that_a_program_uses() {
-    let plan = generate(&scenario(&[("network.stalled_channels", 20)]), 0);
+    let plan = generate(&vpn_scenario(&[("network.stalled_channels", 20)]), 0);
     assert_eq!(plan.faults.len(), 20);
-    let strikes = |fault: &Fault| {
+    let stalls_channel_0 = |fault: &Fault| {
         matches!(fault.kind, FaultKind::Link { fault: LinkFault::StallChannel { channel: 0 }, .. })
     };
-    assert!(plan.faults.iter().all(strikes), "{:?}", plan.faults);
+    assert!(plan.faults.iter().all(stalls_channel_0), "{:?}", plan.faults);
     assert!(plan.protection.vocabulary().keys().all(|key| key.path != "links.channels"));
 }
 
 #[test]
 fn a_message_due_before_its_sender_is_ready_is_lost_as_not_ready() {
-    let mut plan = generate(&scenario(&[]), 0);
+    let mut plan = generate(&vpn_scenario(&[]), 0);
     plan.actions.iter_mut().for_each(|action| action.at_us = 0);
-    let losses = outcome(&plan).losses;
+    let losses = outcome_of(&plan).losses;
     assert!(losses.keys().eq(["not-ready"].iter()), "{losses:?}");
 }
 
@@ -106,44 +116,44 @@ fn a_message_due_before_its_sender_is_ready_is_lost_as_not_ready() {
 fn a_third_party_bug_is_detected_and_distinct_from_the_built_in_ones() {
     let bug = protected(Vpn).vocabulary().bugs[0];
     assert!(protection::bugs().iter().all(|other| !Bugs::NONE.with(*other).has(bug)));
-    let breaks = |seed| {
-        let mut plan = generate(&scenario(&[("crashes.at_time", 20)]), seed);
+    let seed_detects_bug = |seed| {
+        let mut plan = generate(&vpn_scenario(&[("crashes.at_time", 20)]), seed);
         plan.bugs.push(bug.id().to_owned());
-        outcome(&plan).violations.iter().any(|violation| violation.invariant == "program/accepted")
+        outcome_of(&plan).violations.iter().any(|violation| violation.invariant == "program/accepted")
     };
-    assert!((0..10).any(breaks));
+    assert!((0..10).any(seed_detects_bug));
 }
 
 #[test]
 fn the_example_crate_uses_the_same_compiler_flags_as_the_workspace() {
     let flags = |file: &'static str| file.lines().filter(|line| line.contains("flags =")).collect::<Vec<_>>();
-    let elsewhere = flags(include_str!("../../../scenarios/own/vpn-window/.cargo/config.toml"));
-    assert_eq!(elsewhere, flags(include_str!("../../../.cargo/config.toml")));
+    let example_flags = flags(include_str!("../../../scenarios/own/vpn-window/.cargo/config.toml"));
+    assert_eq!(example_flags, flags(include_str!("../../../.cargo/config.toml")));
 }
 
 #[test]
 fn a_periodically_saved_window_acts_twice_after_a_crash_and_shrinks_to_three_steps() {
     const ACTED_ONCE: &str = "program/acted-once";
-    let scenario = scenario(&[("window.save_every", 64), ("crashes.at_time", 10)]);
-    let broken = (0..100)
+    let scenario = vpn_scenario(&[("window.save_every", 64), ("crashes.at_time", 10)]);
+    let failing_plan = (0..100)
         .map(|seed| generate(&scenario, seed))
-        .find(|plan| outcome(plan).violations.iter().any(|violation| violation.invariant == ACTED_ONCE));
-    let plan = broken.expect("one of a hundred seeds shows it");
-    let small = shrink(&plan, ACTED_ONCE, &mut SequentialRunner, None).expect("it shrinks").plan;
-    assert!(small.actions.len() + small.faults.len() <= 3, "{}", small.to_json());
-    assert_eq!(small.config.number("save_every"), 64, "shrinking keeps the configuration");
+        .find(|plan| outcome_of(plan).violations.iter().any(|violation| violation.invariant == ACTED_ONCE));
+    let plan = failing_plan.expect("one of a hundred seeds shows it");
+    let minimal = shrink(&plan, ACTED_ONCE, &mut SequentialRunner, None).expect("it shrinks").plan;
+    assert!(minimal.actions.len() + minimal.faults.len() <= 3, "{}", minimal.to_json());
+    assert_eq!(minimal.config.number("save_every"), 64, "shrinking keeps the configuration");
     // The plan's JSON reproduces the run.
-    let read = Plan::from_json_of(&small.to_json(), &[protected(Vpn)]).expect("it is a plan");
-    assert_eq!(outcome(&read).fingerprint, outcome(&small).fingerprint);
-    assert_eq!(outcome(&read).violations[0].invariant, ACTED_ONCE);
+    let read_back = Plan::from_json_of(&minimal.to_json(), &[protected(Vpn)]).expect("it is a plan");
+    assert_eq!(outcome_of(&read_back).fingerprint, outcome_of(&minimal).fingerprint);
+    assert_eq!(outcome_of(&read_back).violations[0].invariant, ACTED_ONCE);
 }
 
 #[test]
 fn shrinking_keeps_the_disk_model() {
     let scenario =
-        scenario(&[("window.save_every", 64), ("crashes.at_time", 10), ("machines.flush_depth", 1)]);
-    let plan = (0..100).map(|seed| generate(&scenario, seed)).find(|plan| !outcome(plan).held()).unwrap();
-    let small = shrink(&plan, "program/acted-once", &mut SequentialRunner, None).expect("it shrinks").plan;
-    assert!(small.nodes.len() < plan.nodes.len());
-    assert!(small.to_json().contains("\"flush_depth\": 1"), "{}", small.to_json());
+        vpn_scenario(&[("window.save_every", 64), ("crashes.at_time", 10), ("machines.flush_depth", 1)]);
+    let plan = (0..100).map(|seed| generate(&scenario, seed)).find(|plan| !outcome_of(plan).held()).unwrap();
+    let minimal = shrink(&plan, "program/acted-once", &mut SequentialRunner, None).expect("it shrinks").plan;
+    assert!(minimal.nodes.len() < plan.nodes.len());
+    assert!(minimal.to_json().contains("\"flush_depth\": 1"), "{}", minimal.to_json());
 }

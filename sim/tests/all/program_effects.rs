@@ -1,4 +1,7 @@
-//! The recorded effects of faults excuse and explain the violations of a third-party program.
+//! Tests that the recorded effects of faults excuse and explain the violations of a third-party program.
+//!
+//! An *effect* is something that a fault really did, such as corrupting a file or undoing its creation. An
+//! invariant asks for the effects on the subject of a violation, and the report shows them as its cause.
 
 use groundhog_engine::host::disk::{DiskError, DiskPath};
 use groundhog_sim::invariants::{Explanation, FileId};
@@ -14,7 +17,8 @@ const CONTENT: &str = "seen";
 /// Writes a file for each packet and flushes its content, but never its directory.
 #[derive(Clone, Copy, PartialEq)]
 enum Store {
-    /// Starts from a snapshot of its disk, as an `exec` program does, and refuses to start if a file is corrupt.
+    /// Starts from a snapshot of its disk, as an `exec` program does, and refuses to start if a file is
+    /// corrupt.
     Validates,
     /// Refuses to restart without looking at its disk.
     NeverReopens,
@@ -41,11 +45,11 @@ impl Program for Store {
             loop {
                 match peer.next().await {
                     Work::Send(message) => peer.send(&message, Default::default()),
-                    Work::Packet(packet) if files.contains_key(&path(packet.id().ordinal)) => {
+                    Work::Packet(packet) if files.contains_key(&packet_file(packet.id().ordinal)) => {
                         peer.refuse(packet, "replay");
                     }
                     Work::Packet(packet) => {
-                        save(&peer, packet.id().ordinal).await.expect("no operation fails");
+                        save_packet(&peer, packet.id().ordinal).await.expect("no operation fails");
                         peer.act(packet);
                     }
                 }
@@ -54,16 +58,18 @@ impl Program for Store {
     }
 }
 
-fn path(ordinal: u32) -> DiskPath {
+/// The file that records the message with this number in its burst.
+fn packet_file(ordinal: u32) -> DiskPath {
     DiskPath::new(&format!("data/{ordinal}"))
 }
 
-async fn save(peer: &Peer, ordinal: u32) -> Result<(), DiskError> {
-    let file = peer.host().create(&path(ordinal)).await?;
+async fn save_packet(peer: &Peer, ordinal: u32) -> Result<(), DiskError> {
+    let file = peer.host().create(&packet_file(ordinal)).await?;
     peer.host().write(file, 0, CONTENT.into()).await?;
     peer.host().flush(file).await
 }
 
+/// Reports a violation about the first file at every power failure, to show which effects are attached to it.
 struct KeepsFirstFile;
 
 impl Judge for KeepsFirstFile {
@@ -72,14 +78,14 @@ impl Judge for KeepsFirstFile {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         if let Event::PowerLost { node, .. } = *event {
-            let effects = found.view.effects_on(node, FileId::Path(&path(0)), Life(0));
+            let effects = found.view.effects_on(node, FileId::Path(&packet_file(0)), Life(0));
             found.did_wrong_to(node, "lost a file".to_owned(), "the first file".to_owned(), &effects);
         }
     }
 }
 
 /// Node 0 sends two messages to node 1, which then suffers `faults`. An attacker replays the second message.
-fn run(store: Store, faults: Value) -> (Outcome, Vec<Explanation>) {
+fn run_with_faults(store: Store, faults: Value) -> (Outcome, Vec<Explanation>) {
     let actions = json!([
         { "id": 0, "at_us": 100_000, "node": 0, "do": "send", "to": 1, "count": 2, "every_us": 100_000, "bytes": 1 },
         { "id": 1, "at_us": 900_000, "node": 0, "do": "replay", "from": 0, "to": 1, "number": 1 },
@@ -93,7 +99,8 @@ fn run(store: Store, faults: Value) -> (Outcome, Vec<Explanation>) {
     run_explained(&plan, RunOptions::default()).expect("the plan is valid")
 }
 
-fn crash(death: &str) -> Value {
+/// A crash at 500 ms, where `death` is `process` or `power`. A power failure loses every unflushed change.
+fn crash_of_node_1(death: &str) -> Value {
     json!({
         "id": 1, "at": { "time_us": 500_000 }, "kind": "crash", "node": 1, "death": death, "down_us": 0,
         "survivors": { "of": 0, "kept": [] },
@@ -106,25 +113,30 @@ fn corruption_excuses_a_failed_start_only_if_the_node_has_read_it() {
         "id": 0, "at": { "time_us": 0 }, "kind": "disk", "node": 1, "fault": "flipped-bit", "operations": [],
         "skip": 0, "count": 1,
     });
-    let faults = json!([flipped_bit, crash("process")]);
-    let (outcome, _) = run(Store::Validates, faults.clone());
+    let faults = json!([flipped_bit, crash_of_node_1("process")]);
+    // This node reads the corrupt file, so its failure to start is excused.
+    let (outcome, _) = run_with_faults(Store::Validates, faults.clone());
     assert_eq!(outcome.violations, []);
     assert_eq!(outcome.counted("cases-skipped", "recovery/ready"), 1);
 
-    let (outcome, explanations) = run(Store::NeverReopens, faults);
+    // This node never reads the file, so the flipped bit is reported but is no excuse.
+    let (outcome, explanations) = run_with_faults(Store::NeverReopens, faults);
     assert_eq!(outcome.violations[0].invariant, "recovery/ready");
     assert!(explanations[0].effects[0].starts_with("a flipped bit corrupted data/0"), "{explanations:?}");
 }
 
 #[test]
 fn a_violation_names_only_the_effects_on_its_subject() {
-    let (_, explanations) = run(Store::Validates, json!([crash("power")]));
-    let lines = |explanation: &Explanation| {
-        let effects = explanation.effects.iter().filter_map(|effect| effect.split(" (t=").next());
-        explanation.subject.as_deref().into_iter().chain(effects).collect::<Vec<_>>().join("; ")
+    let (_, explanations) = run_with_faults(Store::Validates, json!([crash_of_node_1("power")]));
+    // The subject and then the effects, each without its time.
+    let summary = |explanation: &Explanation| {
+        let mut parts: Vec<&str> = Vec::new();
+        parts.extend(explanation.subject.as_deref());
+        parts.extend(explanation.effects.iter().filter_map(|effect| effect.split(" (t=").next()));
+        parts.join("; ")
     };
     assert_eq!(
-        explanations.iter().map(lines).collect::<Vec<_>>(),
+        explanations.iter().map(summary).collect::<Vec<_>>(),
         [
             "the first file; the creation of data/0 was not durable at the power failure",
             "message 0#1 at node 1; node 1 lost power; the creation of data/1 was not durable at the power failure",

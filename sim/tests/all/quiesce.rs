@@ -1,7 +1,11 @@
-//! Tests that quiescence ends every kind of fault. No fault event follows it, and both recovery and dispatch
-//! complete within a bound.
+//! Tests that every kind of fault ends at *quiescence*, the plan's `quiesce_us`. No fault event follows it,
+//! and both recovery and dispatch complete within a bound.
+//!
+//! The tests generate faults of every kind, and [`RecoveryChecker`] examines the events of each run.
+//! `GROUNDHOG_TEST_SEEDS` sets the number of random plans, and `GROUNDHOG_TEST_FROM` the seed that generates
+//! them.
 
-use crate::support::{burst, quiet_plan};
+use crate::support::{burst, idle_plan};
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::{Class, Table};
@@ -13,7 +17,7 @@ use groundhog_sim::plan::{
 };
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::streams::event::{Event, Observed, World};
-use groundhog_sim::streams::{Act, OwnFault, RecordOf, StoreAct};
+use groundhog_sim::streams::{OwnFault, RecordOf, StoreAct};
 use groundhog_sim::units::{ActionId, FaultId, FrameNumber, Life, MessageId, NodeId, SimTime};
 use groundhog_sim::world::clock::EPOCH_MS;
 use proptest::prelude::*;
@@ -28,13 +32,15 @@ const READY_WITHIN_US: u64 = 200_000;
 /// A message is dispatched this soon. The transport retries every 200 ms.
 const DISPATCHED_WITHIN_US: u64 = 500_000;
 /// Every clock is correct this soon. A clock that is ahead runs at half speed until then.
-const TRUE_WITHIN_US: u64 = 12_000_000;
+const CLOCKS_CORRECT_WITHIN_US: u64 = 12_000_000;
+const READY_BY_US: u64 = QUIESCE_US + READY_WITHIN_US;
+const END_US: u64 = QUIESCE_US + CLOCKS_CORRECT_WITHIN_US + DISPATCHED_WITHIN_US + 100_000;
 /// The largest clock error from one fault, in milliseconds.
-const WRONG_MS: i64 = 700;
-const FAULTS: usize = 8;
+const MAX_CLOCK_ERROR_MS: i64 = 700;
+const MAX_FAULTS: usize = 8;
 
 /// The number of fault kinds that [`kind_index`] distinguishes.
-const KINDS: usize = 34;
+const KIND_COUNT: usize = 34;
 
 /// The index of a fault's kind. The match is exhaustive, so a new kind must be added here and to
 /// [`fault_kind`].
@@ -88,30 +94,38 @@ fn kind_index(kind: &FaultKind) -> usize {
 /// The random values from which a fault is built.
 #[derive(Clone, Copy, Debug)]
 struct FaultParams {
+    /// The node that the fault affects.
     node: u16,
-    next: bool,
-    both: bool,
+    /// Whether a link fault affects the link to the next node of the cycle, instead of the previous one.
+    to_next_node: bool,
+    /// Makes a disk fault unlimited, a link fault one-way, or a change to the store stop the node.
+    variant: bool,
+    /// The source of small values, such as a channel, a class, a probability or a clock error.
     small: u16,
+    /// A duration in microseconds, a slowdown factor or a bandwidth.
     large: u32,
 }
 
 /// Builds the fault kind with this index. Its parameters range from small to extreme.
 fn fault_kind(index: usize, params: FaultParams) -> FaultKind {
-    let FaultParams { next, both, small, large, .. } = params;
+    let FaultParams { to_next_node, variant, small, large, .. } = params;
     let node = NodeId(params.node);
-    let to = NodeId((params.node + if next { 1 } else { NODES - 1 }) % NODES);
+    let to = NodeId((params.node + if to_next_node { 1 } else { NODES - 1 }) % NODES);
     let per_mille = 1 + small % 1_000;
     let channel = u8::try_from(small % 4).expect("below 4");
-    let ms = i64::from(small) % WRONG_MS;
+    let error_ms = i64::from(small) % MAX_CLOCK_ERROR_MS;
+    // Up to just under 50%.
     let ppm = 1 + i32::from(small % 1_000) * 499;
     let disk = |fault| FaultKind::Disk {
         node,
         fault,
-        operations: operations(fault, small),
+        operations: affected_operations(fault, small),
         skip: u32::from(small % 5),
-        count: if both { 0 } else { 1 + u32::from(small % 4) },
+        count: if variant { 0 } else { 1 + u32::from(small % 4) },
     };
     let link = |one_way, fault| FaultKind::Link { from: node, to, number: None, one_way, fault };
+    let one_way_link = |fault| link(true, fault);
+    let two_way_link = |fault| link(false, fault);
     let clock = |fault| FaultKind::Clock { node, fault };
     match index {
         0 => FaultKind::Crash { node, death: Death::Process, down_us: large.into(), survivors: None },
@@ -131,49 +145,49 @@ fn fault_kind(index: usize, params: FaultParams) -> FaultKind {
         13 => disk(DiskFault::Slow { factor: large.max(2) }),
         14 => disk(DiskFault::Stuck { fails: false }),
         15 => disk(DiskFault::Stuck { fails: true }),
-        16 => link(true, LinkFault::Partition),
-        17 => link(false, LinkFault::Partition),
-        18 => link(both, LinkFault::Loss { per_mille }),
-        19 => link(both, LinkFault::Duplicate { per_mille }),
-        20 => link(both, LinkFault::Delay { us: large.into() }),
-        21 => link(both, LinkFault::Bandwidth { bytes_per_s: 1 + u64::from(large) }),
-        22 => link(both, LinkFault::StallChannel { channel }),
-        23 => link(both, LinkFault::StallReceiver { channel }),
-        32 => link(false, LinkFault::DropConnection),
-        24 => clock(ClockFault::Step { by_ms: ms }),
-        25 => clock(ClockFault::Step { by_ms: -1 - ms }),
+        16 => one_way_link(LinkFault::Partition),
+        17 => two_way_link(LinkFault::Partition),
+        18 => link(variant, LinkFault::Loss { per_mille }),
+        19 => link(variant, LinkFault::Duplicate { per_mille }),
+        20 => link(variant, LinkFault::Delay { us: large.into() }),
+        21 => link(variant, LinkFault::Bandwidth { bytes_per_s: 1 + u64::from(large) }),
+        22 => link(variant, LinkFault::StallChannel { channel }),
+        23 => link(variant, LinkFault::StallReceiver { channel }),
+        32 => two_way_link(LinkFault::DropConnection),
+        24 => clock(ClockFault::Step { by_ms: error_ms }),
+        25 => clock(ClockFault::Step { by_ms: -1 - error_ms }),
         26 => clock(ClockFault::Drift { ppm }),
         27 => clock(ClockFault::Drift { ppm: -ppm }),
         28 => clock(ClockFault::Freeze),
         29 => clock(ClockFault::Pause),
-        30 => clock(ClockFault::BehindAtBoot { by_ms: ms.unsigned_abs() }),
+        30 => clock(ClockFault::BehindAtBoot { by_ms: error_ms.unsigned_abs() }),
         31 => {
             let class = Class::ALL[usize::from(small % 4)];
             let table = Table::Receiver;
             let of = RecordOf { origin: to, destination: node, class, table };
             let act = StoreAct::RemoveMarker { of };
-            OwnFault::Store { node, act, stopped_us: if both { large.into() } else { 0 } }.into()
+            OwnFault::Store { node, act, stopped_us: if variant { large.into() } else { 0 } }.into()
         }
-        _ => unreachable!("there are {KINDS} kinds"),
+        _ => unreachable!("there are {KIND_COUNT} kinds"),
     }
 }
 
-/// Selects one operation for a disk fault, or none, which means all.
-fn operations(fault: DiskFault, small: u16) -> Vec<DiskOperation> {
+/// The operations that a disk fault affects: one that `small` selects, or an empty list, which means all.
+fn affected_operations(fault: DiskFault, small: u16) -> Vec<DiskOperation> {
     use DiskOperation as Op;
-    let some: &[DiskOperation] = match fault {
+    let candidates: &[DiskOperation] = match fault {
         DiskFault::Error => &[Op::Create, Op::Write, Op::Rename, Op::Remove, Op::Read, Op::List],
         DiskFault::Stuck { .. } | DiskFault::Slow { .. } => {
             &[Op::Write, Op::Flush, Op::Rename, Op::FlushDirectory]
         }
         _ => &[],
     };
-    some.get(usize::from(small % 8)).map_or_else(Vec::new, |operation| vec![*operation])
+    candidates.get(usize::from(small % 8)).map_or_else(Vec::new, |operation| vec![*operation])
 }
 
 /// The node whose records this fault may damage, roll back or make unreadable to the running incarnation. Its
 /// streams may then fail as a tolerated deviation, so they need not recover.
-fn leaves_damage(kind: &FaultKind) -> Option<NodeId> {
+fn damaged_node(kind: &FaultKind) -> Option<NodeId> {
     match kind {
         FaultKind::Disk {
             node,
@@ -191,13 +205,21 @@ fn leaves_damage(kind: &FaultKind) -> Option<NodeId> {
     }
 }
 
-/// Generates a fault that is likely to be active at quiescence, to begin then, or never to trigger.
-fn fault() -> impl Strategy<Value = (When, Option<u64>, FaultKind)> {
+/// Generates the trigger, end and kind of a fault that is likely to be active at quiescence, to begin then,
+/// or never to trigger.
+fn any_fault() -> impl Strategy<Value = (When, Option<u64>, FaultKind)> {
     let large = prop_oneof![2..60u32, 1_000..2_000_000u32, Just(u32::MAX)];
-    let params = (0..NODES, any::<bool>(), any::<bool>(), any::<u16>(), large)
-        .prop_map(|(node, next, both, small, large)| FaultParams { node, next, both, small, large });
+    let params = (0..NODES, any::<bool>(), any::<bool>(), any::<u16>(), large).prop_map(
+        |(node, to_next_node, variant, small, large)| FaultParams {
+            node,
+            to_next_node,
+            variant,
+            small,
+            large,
+        },
+    );
     let until = prop_oneof![6 => Just(None), 2 => Just(Some(QUIESCE_US)), 1 => (1..1_000u64).prop_map(Some)];
-    (0..KINDS, params, when(), until).prop_map(|(index, params, at, until)| {
+    (0..KIND_COUNT, params, any_trigger(), until).prop_map(|(index, params, at, until)| {
         let kind = fault_kind(index, params);
         let at = match (at, &kind) {
             // A crash at a disk operation must target the node that performs it.
@@ -206,6 +228,7 @@ fn fault() -> impl Strategy<Value = (When, Option<u64>, FaultKind)> {
             }
             (at, _) => at,
         };
+        // For a fault that begins at a time, the generated value is its duration.
         let until = match (until, at) {
             (Some(after_us), When::Time { us }) => Some((us + after_us).min(QUIESCE_US)),
             (until, _) => until,
@@ -214,7 +237,8 @@ fn fault() -> impl Strategy<Value = (When, Option<u64>, FaultKind)> {
     })
 }
 
-fn when() -> impl Strategy<Value = When> {
+/// Generates the start of a fault, most often in the last 60 ms before quiescence.
+fn any_trigger() -> impl Strategy<Value = When> {
     let any_node = || (0..NODES).prop_map(NodeId);
     let life = || (0..2u32).prop_map(Life);
     let phases = prop_oneof![Just(Phase::Before), Just(Phase::Partly), Just(Phase::After)];
@@ -232,25 +256,30 @@ fn when() -> impl Strategy<Value = When> {
     ]
 }
 
+/// The start, length and pace of a set of bursts.
+struct TrafficPhase {
+    at_us: u64,
+    count: u32,
+    every_us: u64,
+}
+
 /// Traffic on every link and class: during the faults, once every node must be ready, and once clocks must be
 /// correct.
-fn actions() -> Vec<Action> {
-    let times =
-        [(20_000, 60, 6_000), (QUIESCE_US + READY_WITHIN_US, 3, 20_000), (QUIESCE_US + TRUE_WITHIN_US, 1, 0)];
+fn traffic() -> Vec<Action> {
+    let during_faults = TrafficPhase { at_us: 20_000, count: 60, every_us: 6_000 };
+    let once_ready = TrafficPhase { at_us: READY_BY_US, count: 3, every_us: 20_000 };
+    let once_clocks_are_correct =
+        TrafficPhase { at_us: QUIESCE_US + CLOCKS_CORRECT_WITHIN_US, count: 1, every_us: 0 };
     let mut actions: Vec<Action> = Vec::new();
-    for (at_us, count, every_us) in times {
+    for TrafficPhase { at_us, count, every_us } in [during_faults, once_ready, once_clocks_are_correct] {
         for from in 0..NODES {
             for to in [(from + 1) % NODES, (from + NODES - 1) % NODES] {
                 for class in Class::ALL {
-                    let id = u32::try_from(actions.len()).expect("a few");
-                    let mut action = burst(id, at_us + u64::from(id % 16) * 300, from, to, class, count);
-                    action.act.change(|act: &mut Act| {
-                        if let Act::Send(burst) = act {
-                            burst.every_us = every_us;
-                            burst.bytes = 20 + id * 7;
-                        }
-                    });
-                    actions.push(action);
+                    let id = u32::try_from(actions.len()).expect("the number is small");
+                    // Vary the start and the size, so that the bursts are not in lockstep.
+                    let start_us = at_us + u64::from(id % 16) * 300;
+                    let messages = burst(count, class).from(NodeId(from)).to(NodeId(to)).at_us(start_us);
+                    actions.push(messages.every_us(every_us).bytes(20 + id * 7).with_id(id));
                 }
             }
         }
@@ -274,17 +303,18 @@ impl std::fmt::Debug for GeneratedPlan {
 }
 
 prop_compose! {
-    fn plan()(
+    fn any_plan()(
         seed in any::<u64>(),
         strict in any::<bool>(),
         ordered in any::<bool>(),
-        faults in proptest::collection::vec(fault(), 1..=FAULTS),
-        offsets_ms in proptest::collection::vec(-WRONG_MS..=WRONG_MS, usize::from(NODES)),
-        wrong_at_boot_ms in -WRONG_MS..=WRONG_MS,
+        faults in proptest::collection::vec(any_fault(), 1..=MAX_FAULTS),
+        offsets_ms in proptest::collection::vec(-MAX_CLOCK_ERROR_MS..=MAX_CLOCK_ERROR_MS, usize::from(NODES)),
+        wrong_at_boot_ms in -MAX_CLOCK_ERROR_MS..=MAX_CLOCK_ERROR_MS,
         corrected_after_us in prop_oneof![Just(0), 1..2 * QUIESCE_US],
     ) -> GeneratedPlan {
-        let mut plan = quiet_plan(NODES);
-        (plan.seed, plan.schedule_seed) = (seed, seed.rotate_left(17));
+        let mut plan = idle_plan(NODES);
+        plan.seed = seed;
+        plan.schedule_seed = seed.rotate_left(17);
         plan.profile.disk = if strict { DiskProfile::Strict } else { DiskProfile::Ordered };
         plan.links.iter_mut().for_each(|link| link.ordered = ordered);
         for (node, offset_ms) in plan.nodes.iter_mut().zip(offsets_ms) {
@@ -293,12 +323,20 @@ prop_compose! {
         plan.nodes[0].clock.wrong_at_boot_ms = wrong_at_boot_ms;
         plan.nodes[0].clock.corrected_after_us = corrected_after_us;
         plan.nodes[1].clock.drift_ppm = 300;
-        plan.actions = actions();
-        plan.faults = (0..).zip(faults).map(|(id, (at, until_us, kind))| Fault { id: FaultId(id), at, until_us, kind }).collect();
+        plan.actions = traffic();
+        for (id, (at, until_us, kind)) in (0..).zip(faults) {
+            plan.faults.push(Fault { id: FaultId(id), at, until_us, kind });
+        }
         plan.quiesce_us = QUIESCE_US;
-        plan.end_us = QUIESCE_US + TRUE_WITHIN_US + DISPATCHED_WITHIN_US + 100_000;
+        plan.end_us = END_US;
         GeneratedPlan(plan)
     }
+}
+
+struct PendingMessage {
+    sent_at: SimTime,
+    from: NodeId,
+    to: NodeId,
 }
 
 /// Collects the problems after quiescence from the stream of events.
@@ -310,10 +348,14 @@ struct RecoveryChecker {
     /// The active faults.
     active: BTreeSet<FaultId>,
     /// The faults that ended at quiescence.
-    healed: BTreeSet<FaultId>,
+    ended_at_quiescence: BTreeSet<FaultId>,
+    /// The nodes that are up and have opened their stores.
     ready: BTreeSet<NodeId>,
-    sent_after: BTreeSet<FrameNumber>,
-    due: BTreeMap<MessageId, (SimTime, NodeId, NodeId)>,
+    /// The frames sent after quiescence. Earlier ones may still have a duplicate in flight.
+    frames_sent_after: BTreeSet<FrameNumber>,
+    /// The messages sent from `READY_BY_US` on that have not been dispatched yet.
+    undispatched: BTreeMap<MessageId, PendingMessage>,
+    /// How far each node's wall clock was ahead at its last reading.
     ahead_ms: BTreeMap<NodeId, u64>,
     problems: Vec<String>,
 }
@@ -324,7 +366,7 @@ impl RecoveryChecker {
             Event::World(World::FaultBegan { fault }) => drop(self.active.insert(fault)),
             Event::World(World::FaultEnded { fault }) => {
                 if line.at == SimTime::from_us(QUIESCE_US) {
-                    self.healed.insert(fault);
+                    self.ended_at_quiescence.insert(fault);
                 }
                 self.active.remove(&fault);
             }
@@ -363,45 +405,44 @@ impl RecoveryChecker {
                 injected || error.is_some_and(indicates_fault)
             }
             Event::World(World::FrameSent { frame, .. }) => {
-                self.sent_after.insert(frame);
+                self.frames_sent_after.insert(frame);
                 false
             }
             Event::World(World::FrameDelivered { frame, duplicate, .. }) => {
-                duplicate && self.sent_after.contains(&frame)
+                duplicate && self.frames_sent_after.contains(&frame)
             }
             Event::World(World::NotSent { node, .. }) => {
-                at >= SimTime::from_us(QUIESCE_US + READY_WITHIN_US) && !self.damaged.contains(&node)
+                at >= SimTime::from_us(READY_BY_US) && !self.damaged.contains(&node)
             }
             Event::World(World::Booted { wall, node, .. })
-            | Event::Seen(Observed::Arrived { wall, node, .. }) => self.clock(at, node, wall.0),
+            | Event::Seen(Observed::Arrived { wall, node, .. }) => self.clock_is_wrong(at, node, wall.0),
             Event::World(World::Intended { message, node, to, .. }) => {
-                if at >= SimTime::from_us(QUIESCE_US + READY_WITHIN_US) {
-                    self.due.insert(message, (at, node, to));
+                if at >= SimTime::from_us(READY_BY_US) {
+                    self.undispatched.insert(message, PendingMessage { sent_at: at, from: node, to });
                 }
                 false
             }
             Event::Seen(Observed::Dispatched { message: Some(message), .. }) => {
-                let sent = self.due.remove(&message);
-                sent.is_some_and(|(sent, ..)| at > sent.plus_ns(DISPATCHED_WITHIN_US * 1_000))
+                let pending = self.undispatched.remove(&message);
+                pending.is_some_and(|pending| at > pending.sent_at.plus_ns(DISPATCHED_WITHIN_US * 1_000))
             }
             _ => false,
         };
         if is_wrong {
             self.problems.push(line.text.to_owned());
         }
-        let first_due = SimTime::from_us(QUIESCE_US + READY_WITHIN_US);
-        if at >= first_due && self.ready.len() < usize::from(NODES) {
+        if at >= SimTime::from_us(READY_BY_US) && self.ready.len() < usize::from(NODES) {
             self.problems.push(format!("ready at {at}: {:?}", self.ready));
         }
     }
 
     /// Whether a clock reading is wrong. A clock must not be behind, must approach true time, and must reach
     /// it in time.
-    fn clock(&mut self, at: SimTime, node: NodeId, wall_ms: u64) -> bool {
+    fn clock_is_wrong(&mut self, at: SimTime, node: NodeId, wall_ms: u64) -> bool {
         let true_ms = EPOCH_MS + at.as_us() / 1_000;
         let Some(ahead_ms) = wall_ms.checked_sub(true_ms) else { return true };
         let before_ms = self.ahead_ms.insert(node, ahead_ms).unwrap_or(u64::MAX);
-        let must_be_correct = at >= SimTime::from_us(QUIESCE_US + TRUE_WITHIN_US);
+        let must_be_correct = at >= SimTime::from_us(QUIESCE_US + CLOCKS_CORRECT_WITHIN_US);
         // Both are whole milliseconds, rounded down.
         ahead_ms > before_ms.saturating_add(1) || (must_be_correct && ahead_ms > 0)
     }
@@ -412,40 +453,41 @@ fn indicates_fault(error: DiskErrorKind) -> bool {
     !matches!(error, DiskErrorKind::NotFound | DiskErrorKind::AlreadyExists)
 }
 
-fn watch(plan: &Plan) -> (Outcome, RecoveryChecker) {
-    let damaged = plan.faults.iter().filter_map(|fault| leaves_damage(&fault.kind)).collect();
-    let watch = Arc::new(Mutex::new(RecoveryChecker { damaged, ..RecoveryChecker::default() }));
-    let inside = Arc::clone(&watch);
+fn run_with_checker(plan: &Plan) -> (Outcome, RecoveryChecker) {
+    let damaged = plan.faults.iter().filter_map(|fault| damaged_node(&fault.kind)).collect();
+    let checker = Arc::new(Mutex::new(RecoveryChecker { damaged, ..RecoveryChecker::default() }));
+    let sink_checker = Arc::clone(&checker);
     let mut options = RunOptions::default();
-    options.ledger.sink = Some(Box::new(move |line| inside.lock().unwrap().event(line)));
+    options.ledger.sink = Some(Box::new(move |line| sink_checker.lock().unwrap().event(line)));
     let outcome = run(plan, options).expect("the plan runs");
-    let watch = std::mem::take(&mut *watch.lock().unwrap());
-    (outcome, watch)
+    let checker = std::mem::take(&mut *checker.lock().unwrap());
+    (outcome, checker)
 }
 
 /// Runs a plan. Returns the problems after quiescence, and the kinds of fault that ended at it.
 fn recovery_problems(plan: &Plan) -> (Vec<String>, BTreeSet<usize>) {
-    let (outcome, mut watch) = watch(plan);
-    for (message, (sent, from, to)) in std::mem::take(&mut watch.due) {
-        if !watch.damaged.contains(&from) && !watch.damaged.contains(&to) {
-            watch
+    let (outcome, mut checker) = run_with_checker(plan);
+    for (message, PendingMessage { sent_at, from, to }) in std::mem::take(&mut checker.undispatched) {
+        if !checker.damaged.contains(&from) && !checker.damaged.contains(&to) {
+            checker
                 .problems
-                .push(format!("message {message} of {from} to {to}, sent at {sent}, was not dispatched"));
+                .push(format!("message {message} of {from} to {to}, sent at {sent_at}, was not dispatched"));
         }
     }
-    if !watch.quiesced || outcome.cut.is_some() {
-        watch.problems.push("the run did not complete".to_owned());
+    if !checker.quiesced || outcome.cut.is_some() {
+        checker.problems.push("the run did not complete".to_owned());
     }
-    watch.problems.extend(outcome.violations.iter().map(|broken| format!("{broken:?}")));
-    let healed = watch.healed.iter().map(|id| kind_index(&plan.faults[id.0 as usize].kind));
-    let healed = healed.collect();
-    (watch.problems, healed)
+    checker.problems.extend(outcome.violations.iter().map(|violation| format!("{violation:?}")));
+    let ended_at_quiescence =
+        checker.ended_at_quiescence.iter().map(|id| kind_index(&plan.faults[id.0 as usize].kind));
+    let ended_at_quiescence = ended_at_quiescence.collect();
+    (checker.problems, ended_at_quiescence)
 }
 
 #[test]
 fn every_fault_kind_has_its_own_index() {
-    let params = FaultParams { node: 1, next: true, both: true, small: 6, large: 9 };
-    for index in 0..KINDS {
+    let params = FaultParams { node: 1, to_next_node: true, variant: true, small: 6, large: 9 };
+    for index in 0..KIND_COUNT {
         assert_eq!(kind_index(&fault_kind(index, params)), index);
     }
 }
@@ -460,40 +502,51 @@ fn every_fault_ends_at_quiescence_and_the_system_recovers() {
         failure_persistence: None,
         ..ProptestConfig::default()
     };
-    let healed: Mutex<BTreeMap<usize, u32>> = Mutex::default();
+    let ended_at_quiescence: Mutex<BTreeMap<usize, u32>> = Mutex::default();
     let mut runner = proptest::test_runner::TestRunner::new(config);
-    let checked = runner.run(&plan(), |GeneratedPlan(plan)| {
+    let checked = runner.run(&any_plan(), |GeneratedPlan(plan)| {
         let (problems, kinds) = recovery_problems(&plan);
-        kinds.into_iter().for_each(|kind| *healed.lock().unwrap().entry(kind).or_default() += 1);
+        kinds.into_iter().for_each(|kind| *ended_at_quiescence.lock().unwrap().entry(kind).or_default() += 1);
         prop_assert!(problems.is_empty(), "{:#?}", &problems[..problems.len().min(12)]);
         Ok(())
     });
     if let Err(error) = checked {
         panic!("{error}");
     }
-    let healed = healed.into_inner().unwrap();
-    for index in 0..KINDS {
-        assert!(healed.contains_key(&index), "kind {index} was never on at quiescence: {healed:?}");
+    let ended_at_quiescence = ended_at_quiescence.into_inner().unwrap();
+    for index in 0..KIND_COUNT {
+        assert!(
+            ended_at_quiescence.contains_key(&index),
+            "kind {index} was never on at quiescence: {ended_at_quiescence:?}"
+        );
     }
 }
 
 #[test]
-fn all_kinds_at_once_are_healed() {
-    let mut plan = quiet_plan(NODES);
-    plan.actions = actions();
-    (plan.quiesce_us, plan.end_us) =
-        (QUIESCE_US, QUIESCE_US + TRUE_WITHIN_US + DISPATCHED_WITHIN_US + 100_000);
-    for index in 0..KINDS {
-        let id = u32::try_from(index).expect("a few");
+fn all_kinds_of_fault_at_once_end_at_quiescence() {
+    let mut plan = idle_plan(NODES);
+    plan.actions = traffic();
+    plan.quiesce_us = QUIESCE_US;
+    plan.end_us = END_US;
+    for index in 0..KIND_COUNT {
+        let id = u32::try_from(index).expect("the number is small");
         // Crashes come last, so that the other faults are already active.
-        let at = When::Time { us: QUIESCE_US - if index < 2 { 1_000 } else { 20_000 } };
-        let small = u16::try_from(index).expect("a few") * 37;
-        let params =
-            FaultParams { node: small % NODES, next: index % 2 == 0, both: true, small, large: 1_000_000 };
+        let is_crash = index < 2;
+        let lead_us = if is_crash { 1_000 } else { 20_000 };
+        let at = When::Time { us: QUIESCE_US - lead_us };
+        let small = u16::try_from(index).expect("the number is small") * 37;
+        let params = FaultParams {
+            node: small % NODES,
+            to_next_node: index % 2 == 0,
+            variant: true,
+            small,
+            large: 1_000_000,
+        };
         plan.faults.push(Fault { id: FaultId(id), at, until_us: None, kind: fault_kind(index, params) });
     }
-    let (problems, healed) = recovery_problems(&plan);
+    let (problems, ended_at_quiescence) = recovery_problems(&plan);
     assert_eq!(problems, Vec::<String>::new());
-    assert_eq!(healed.len(), KINDS, "{healed:?}");
+    assert_eq!(ended_at_quiescence.len(), KIND_COUNT, "{ended_at_quiescence:?}");
+    // 3 phases, 4 nodes, 2 neighbours and 4 classes give 96 bursts.
     assert_eq!(plan.actions.last().map(|action| action.id), Some(ActionId(95)));
 }

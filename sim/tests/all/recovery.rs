@@ -1,6 +1,8 @@
-//! Liveness, loss causes, draining and the standard clocks, with a third-party program.
+//! Tests the checks that apply to every `Program` once faults have ended: that its nodes become ready and
+//! deliver again, that each loss has the right cause, and that a backlog may drain. Also tests that
+//! `std::time` shows simulated time.
 
-use crate::own_protection::{outcome, scenario};
+use crate::own_protection::{outcome_of, vpn_scenario};
 use bytes::Bytes;
 use groundhog_sim::outcome::Outcome;
 use groundhog_sim::plan::{Scenario, generate};
@@ -8,6 +10,10 @@ use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;
 use std::time::{Duration, Instant, SystemTime};
 
+const NO_CRASHES: i64 = 0;
+const SOME_CRASHES: i64 = 10;
+
+/// A program without replay protection. Each variant is one way in which its nodes behave or misbehave.
 #[derive(Clone, Copy, PartialEq)]
 enum Behaviour {
     Healthy,
@@ -15,10 +21,12 @@ enum Behaviour {
     HangsOnReopen,
     ReopensSlowly,
     WithholdsAfterRestart,
+    /// Refuses every packet with this reason.
     RefusesAfterRestart(&'static str),
     CrashesOnPacketsAfterRestart,
     StopsReading,
     HandlesSlowly,
+    /// Asserts at each packet that the clocks of `std::time` agree with those of its host.
     ComparesClocks,
 }
 
@@ -34,7 +42,8 @@ impl Program for Behaviour {
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         let behaviour = *self;
         Box::pin(async move {
-            let restarted = peer.life().0 > 0;
+            let restarted = peer.life() > Life(0);
+            // `gives_up` reports that the node cannot continue, with a reason.
             match behaviour {
                 Self::FailsToReopen if restarted => return peer.gives_up("store"),
                 Self::HangsOnReopen if restarted => return,
@@ -50,8 +59,8 @@ impl Program for Behaviour {
                         peer.withhold(&message)
                     }
                     (Work::Send(message), _) => peer.send(&message, Bytes::new()),
-                    (Work::Packet(packet), Self::RefusesAfterRestart(why)) if restarted => {
-                        peer.refuse(packet, why)
+                    (Work::Packet(packet), Self::RefusesAfterRestart(reason)) if restarted => {
+                        peer.refuse(packet, reason)
                     }
                     (Work::Packet(_), Self::CrashesOnPacketsAfterRestart) if restarted => {
                         peer.gives_up("store")
@@ -74,11 +83,12 @@ impl Program for Behaviour {
     }
 }
 
-fn run(behaviour: Behaviour, crashes: i64) -> Outcome {
+fn run_behaviour(behaviour: Behaviour, crashes: i64) -> Outcome {
     let draws = [("crashes.at_time", crashes), ("load.after_quiesce_bursts", 12)];
-    outcome(&generate(&Scenario { protection: protected(behaviour), ..scenario(&draws) }, 1))
+    outcome_of(&generate(&Scenario { protection: protected(behaviour), ..vpn_scenario(&draws) }, 1))
 }
 
+/// The ids of the violated invariants, without consecutive repeats.
 fn violated(outcome: &Outcome) -> Vec<&'static str> {
     let mut ids: Vec<_> = outcome.violations.iter().map(|violation| violation.invariant).collect();
     ids.dedup();
@@ -90,7 +100,7 @@ fn a_node_that_never_becomes_ready_again_fails() {
     for (behaviour, reason) in
         [(Behaviour::FailsToReopen, "(store)"), (Behaviour::HangsOnReopen, "never finished")]
     {
-        let outcome = run(behaviour, 10);
+        let outcome = run_behaviour(behaviour, SOME_CRASHES);
         assert_eq!(violated(&outcome), ["recovery/ready"]);
         assert!(outcome.violations[0].saw.contains(reason), "{:?}", outcome.violations);
     }
@@ -101,39 +111,43 @@ fn a_node_that_is_ready_but_delivers_nothing_new_fails() {
     use Behaviour::*;
     for behaviour in [WithholdsAfterRestart, RefusesAfterRestart("undeclared"), CrashesOnPacketsAfterRestart]
     {
-        assert_eq!(violated(&run(behaviour, 10)), ["recovery/delivers"]);
+        assert_eq!(violated(&run_behaviour(behaviour, SOME_CRASHES)), ["recovery/delivers"]);
     }
 }
 
 #[test]
 fn slow_recovery_and_declared_refusals_pass_and_count_as_skipped() {
     for behaviour in [Behaviour::ReopensSlowly, Behaviour::RefusesAfterRestart("declared")] {
-        let outcome = run(behaviour, 10);
+        let outcome = run_behaviour(behaviour, SOME_CRASHES);
         assert!(outcome.held(), "{:?}", outcome.violations);
         assert!(outcome.counted("cases-skipped", "recovery/delivers") > 0);
+        // One case for each of the four nodes.
         assert_eq!(outcome.counted("cases-checked", "recovery/ready"), 4);
     }
 }
 
 #[test]
 fn a_receiver_that_is_down_is_not_reported_as_a_partition() {
-    let outcome = run(Behaviour::Healthy, 10);
+    let outcome = run_behaviour(Behaviour::Healthy, SOME_CRASHES);
     assert!(outcome.held(), "{:?}", outcome.violations);
     assert!(outcome.losses.contains_key("receiver-not-ready") && !outcome.losses.contains_key("partition"));
 }
 
 #[test]
 fn a_shrinking_backlog_is_drained_and_a_stuck_one_fails() {
-    let slow = run(Behaviour::HandlesSlowly, 0);
+    let slow = run_behaviour(Behaviour::HandlesSlowly, NO_CRASHES);
     assert!(slow.held(), "{:?}", slow.violations);
     assert_eq!(slow.dispatched, slow.intended);
     assert!(slow.counted("drained", "backlog") > 1_000);
-    assert_eq!(violated(&run(Behaviour::StopsReading, 0)), ["program/explained", "recovery/delivers"]);
+    assert_eq!(
+        violated(&run_behaviour(Behaviour::StopsReading, NO_CRASHES)),
+        ["program/explained", "recovery/delivers"]
+    );
 }
 
 #[test]
 #[cfg_attr(not(madsim), ignore = "only madsim intercepts the standard clocks")]
 fn the_standard_clocks_show_simulated_time() {
-    let outcome = run(Behaviour::ComparesClocks, 0);
+    let outcome = run_behaviour(Behaviour::ComparesClocks, NO_CRASHES);
     assert!(outcome.held() && outcome.dispatched > 0, "{:?}", outcome.violations);
 }

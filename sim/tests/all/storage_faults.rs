@@ -1,6 +1,11 @@
-//! The unmodified engine under faults that destroy stored data. Every violation must be excused by a recorded effect.
+//! The unmodified engine under faults that destroy stored data. Every violation must be excused by a recorded
+//! effect.
+//!
+//! An *effect* is something that a fault really did to a record. An excused violation is counted as a
+//! tolerated deviation. `GROUNDHOG_STORAGE_SEEDS` sets the number of random plans. Times are in microseconds
+//! unless a name gives another unit.
 
-use crate::support::{assert_held, burst, quiet_plan, record_run};
+use crate::support::{burst, idle_plan, record_passing_run};
 use groundhog_engine::streams::key::{Class, Table};
 use groundhog_sim::plan::{
     Action, Death, DiskFault, DiskOperation, DiskProfile, Fault, FaultKind, Plan, When,
@@ -16,29 +21,34 @@ use std::collections::BTreeSet;
 const SENDER: NodeId = NodeId(0);
 const RECEIVER: NodeId = NodeId(1);
 const CLASSES: [Class; 2] = [Class::Control, Class::Storage];
+/// The time at which all faults end.
 const QUIESCE_US: u64 = 60_000;
 
-/// These combine several faults on one file: a bad sector under a flipped bit, two restores, and damage before a removal.
+/// These combine several faults on one file: a bad sector under a flipped bit, two restores, and damage
+/// before a removal.
 const REGRESSION_SEEDS: [u64; 3] = [6_525, 18_041, 19_889];
 
 fn add_action(plan: &mut Plan, at_us: u64, node: NodeId, act: Act) {
     plan.actions.push(Action { id: ActionId(plan.actions.len() as u32), at_us, node, act: act.into() });
 }
 
-fn add_fault(plan: &mut Plan, us: u64, until_us: Option<u64>, kind: FaultKind) {
-    plan.faults.push(Fault { id: FaultId(plan.faults.len() as u32), at: When::Time { us }, until_us, kind });
+fn add_fault(plan: &mut Plan, from_us: u64, until_us: Option<u64>, kind: FaultKind) {
+    let id = FaultId(plan.faults.len() as u32);
+    plan.faults.push(Fault { id, at: When::Time { us: from_us }, until_us, kind });
 }
 
-fn add_crash(plan: &mut Plan, us: u64, node: NodeId, death: Death) {
-    add_fault(plan, us, None, FaultKind::Crash { node, death, down_us: 0, survivors: None });
+fn add_crash(plan: &mut Plan, at_us: u64, node: NodeId, death: Death) {
+    add_fault(plan, at_us, None, FaultKind::Crash { node, death, down_us: 0, survivors: None });
 }
 
 /// Two streams that send before, during and after the faults, with replays of their first messages.
-fn traffic() -> Plan {
-    let mut plan = quiet_plan(2);
+fn traffic_plan() -> Plan {
+    let mut plan = idle_plan(2);
     for at_us in [5_000, 20_000, 35_000, 50_000, 100_000] {
         for class in CLASSES {
-            plan.actions.push(burst(plan.actions.len() as u32, at_us, SENDER.0, RECEIVER.0, class, 2));
+            plan.actions.push(
+                burst(2, class).from(SENDER).to(RECEIVER).at_us(at_us).with_id(plan.actions.len() as u32),
+            );
             let frame = FrameName { origin: SENDER, destination: RECEIVER, class, sequence: 0, copy: 0 };
             add_action(&mut plan, at_us + 8_000, SENDER, Act::Replay(Replay::of(frame, RECEIVER, None)));
         }
@@ -52,12 +62,17 @@ fn record(class: Class, table: Table) -> RecordOf {
     RecordOf { origin: SENDER, destination: RECEIVER, class, table }
 }
 
+/// Adds one fault at the node that holds a random record, and then up to two crashes, which expose the
+/// damage.
 fn add_random_fault(plan: &mut Plan, rng: &mut ChaCha8Rng) {
-    let of = record(*CLASSES.choose(rng).unwrap(), *[Table::Sender, Table::Receiver].choose(rng).unwrap());
-    let node = of.holder();
+    let class = *CLASSES.choose(rng).unwrap();
+    let table = *[Table::Sender, Table::Receiver].choose(rng).unwrap();
+    let target = record(class, table);
+    let node = target.holder();
     let from_us = rng.random_range(0..45_000);
     let until_us = from_us + rng.random_range(1..12_000);
-    let disk = |fault, operations: &[DiskOperation], count| FaultKind::Disk {
+    // An empty list of operations means every kind, and a count of 0 means no limit.
+    let disk_fault = |fault, operations: &[DiskOperation], count| FaultKind::Disk {
         node,
         fault,
         operations: operations.to_vec(),
@@ -65,9 +80,12 @@ fn add_random_fault(plan: &mut Plan, rng: &mut ChaCha8Rng) {
         count,
     };
     match rng.random_range(0..8) {
-        0..3 => {
-            add_fault(plan, from_us, Some(until_us), disk(DiskFault::LyingFlush, &[], rng.random_range(0..3)))
-        }
+        0..3 => add_fault(
+            plan,
+            from_us,
+            Some(until_us),
+            disk_fault(DiskFault::LyingFlush, &[], rng.random_range(0..3)),
+        ),
         3 => {
             let faults = [
                 DiskFault::FlippedBit,
@@ -75,18 +93,24 @@ fn add_random_fault(plan: &mut Plan, rng: &mut ChaCha8Rng) {
                 DiskFault::MisdirectedWrite,
                 DiskFault::FailedDirectoryFlush { read_only: false },
             ];
-            add_fault(plan, from_us, Some(until_us), disk(*faults.choose(rng).unwrap(), &[], 1));
+            add_fault(plan, from_us, Some(until_us), disk_fault(*faults.choose(rng).unwrap(), &[], 1));
         }
-        4 => add_fault(plan, from_us, Some(QUIESCE_US), disk(DiskFault::Error, &[DiskOperation::Read], 1)),
+        4 => add_fault(
+            plan,
+            from_us,
+            Some(QUIESCE_US),
+            disk_fault(DiskFault::Error, &[DiskOperation::Read], 1),
+        ),
+        // Restore the node's disk from a backup.
         5 => add_action(plan, until_us, node, Act::PutBack { taken_us: from_us, down_us: 0 }),
         _ => {
             let acts = [
-                StoreAct::Clear { of },
+                StoreAct::Clear { of: target },
                 StoreAct::RemoveStore,
-                StoreAct::RemoveRecord { of },
-                StoreAct::RemoveMarker { of },
-                StoreAct::FlipBit { of, bit: 1_000 },
-                StoreAct::Unreadable { of, sector: 0 },
+                StoreAct::RemoveRecord { of: target },
+                StoreAct::RemoveMarker { of: target },
+                StoreAct::FlipBit { of: target, bit: 1_000 },
+                StoreAct::Unreadable { of: target, sector: 0 },
             ];
             let act = *acts.choose(rng).unwrap();
             add_fault(
@@ -110,7 +134,7 @@ fn random_storage_faults_lead_only_to_named_deviations() {
     let mut failures = Vec::new();
     for seed in (0..seeds).chain(REGRESSION_SEEDS) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        let mut plan = traffic();
+        let mut plan = traffic_plan();
         plan.seed = seed;
         plan.profile.disk = *[DiskProfile::Strict, DiskProfile::Ordered].choose(&mut rng).unwrap();
         for _ in 0..rng.random_range(1..6) {
@@ -141,19 +165,21 @@ fn random_storage_faults_lead_only_to_named_deviations() {
 
 #[test]
 fn an_invalid_value_stays_damage_after_an_open_has_rewritten_its_file() {
-    let mut plan = traffic();
+    let mut plan = traffic_plan();
+    // Keep the first burst, which creates the record, and everything after the crash below.
     plan.actions.retain(|action| action.at_us >= 35_000 || action.id == ActionId(0));
+    // This leaves a record with a valid checksum and an invalid value. The node opens its store twice
+    // afterwards.
     let act = StoreAct::WithoutCharge { of: record(Class::Control, Table::Receiver) };
     add_fault(&mut plan, 15_000, None, OwnFault::Store { node: RECEIVER, act, stopped_us: 1 }.into());
     add_crash(&mut plan, 25_000, RECEIVER, Death::Process);
-    let recorded = record_run(&plan);
-    assert_held(&recorded);
+    let recorded = record_passing_run(&plan);
     assert!(recorded.outcome.deviations.contains_key("unavailable-stream"));
 }
 
 #[test]
 fn an_explanation_names_the_lost_change_of_its_own_record_only() {
-    let mut plan = traffic();
+    let mut plan = traffic_plan();
     plan.bugs = vec!["no-directory-flush".into()];
     let mut explained = 0;
     add_crash(&mut plan, 10_000, RECEIVER, Death::Power);
@@ -177,8 +203,9 @@ fn an_explanation_names_the_lost_change_of_its_own_record_only() {
 
 #[test]
 fn a_disk_fault_takes_effect_only_if_it_strikes() {
-    for (skip, spans) in [(0, 1), (1_000_000, 0)] {
-        let mut plan = traffic();
+    // A fault that skips a million operations never strikes, so the outcome has no span for it.
+    for (skip, expected_spans) in [(0, 1), (1_000_000, 0)] {
+        let mut plan = traffic_plan();
         let fault = DiskFault::LyingFlush;
         add_fault(
             &mut plan,
@@ -186,6 +213,6 @@ fn a_disk_fault_takes_effect_only_if_it_strikes() {
             None,
             FaultKind::Disk { node: RECEIVER, fault, operations: Vec::new(), skip, count: 1 },
         );
-        assert_eq!(run(&plan, RunOptions::default()).unwrap().fault_spans.len(), spans);
+        assert_eq!(run(&plan, RunOptions::default()).unwrap().fault_spans.len(), expected_spans);
     }
 }

@@ -34,28 +34,43 @@ enum OperationFault {
 
 /// How a boot ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum End {
+enum BootEnd {
+    /// A process crash, which keeps the page cache.
     Process,
     /// A power failure. The bit mask selects the pending changes that survive.
-    Power(u64),
+    Power { survivor_mask: u64 },
 }
 
-const ENDS: [End; 5] = [
-    End::Process,
-    End::Power(0),
-    End::Power(u64::MAX),
-    End::Power(0x5555_5555_5555_5555),
-    End::Power(0xCCCC_CCCC_CCCC_CCCC),
+/// A process crash, and power failures that keep no change, every change, every other one, and every other
+/// pair.
+const BOOT_ENDS: [BootEnd; 5] = [
+    BootEnd::Process,
+    BootEnd::Power { survivor_mask: 0 },
+    BootEnd::Power { survivor_mask: u64::MAX },
+    BootEnd::Power { survivor_mask: 0x5555_5555_5555_5555 },
+    BootEnd::Power { survivor_mask: 0xCCCC_CCCC_CCCC_CCCC },
 ];
 
-/// One faulty boot: the operation's number, its fault, and how the boot ends.
-type FaultyBoot = (u64, OperationFault, End);
+/// A fault, and the number within its boot of the disk operation that it strikes.
+#[derive(Clone, Copy, Debug)]
+struct Injection {
+    operation: u64,
+    fault: OperationFault,
+}
 
+/// A boot that opens the store with one fault, and then crashes.
+#[derive(Clone, Copy, Debug)]
+struct FaultyBoot {
+    injection: Injection,
+    end: BootEnd,
+}
+
+/// The disk of a [`DiskMachine`], and the state of its current boot.
 struct Node {
     disk: Disk,
     /// The number of operations in this boot so far.
     operations: u64,
-    injected: Option<(u64, OperationFault)>,
+    injected: Option<Injection>,
     crashed: bool,
 }
 
@@ -64,6 +79,7 @@ struct DiskMachine(Mutex<Node>);
 
 impl DiskMachine {
     fn new(profile: DiskProfile) -> Arc<Self> {
+        // The disk identifies each version of a record by the generation in its header.
         let tag = |file: &[u8]| {
             frame::decode(&Bytes::copy_from_slice(file)).ok().map(|frame| frame.header.generation.0)
         };
@@ -76,21 +92,24 @@ impl DiskMachine {
         self.0.lock().expect("no test panics while it holds the node")
     }
 
-    fn begin(&self, injected: Option<(u64, OperationFault)>) {
+    fn begin_boot(&self, injected: Option<Injection>) {
         let mut node = self.node();
         node.disk.start_life();
-        (node.operations, node.injected, node.crashed) = (0, injected, false);
+        node.operations = 0;
+        node.injected = injected;
+        node.crashed = false;
     }
 
-    fn end(&self, end: End) {
+    fn end_boot(&self, end: BootEnd) {
         let mut node = self.node();
         match end {
-            End::Process => node.disk.process_crash(),
-            End::Power(kept) => {
-                let mut asked = 0;
+            BootEnd::Process => node.disk.process_crash(),
+            BootEnd::Power { survivor_mask } => {
+                let mut change_number = 0;
                 node.disk.power_failure(&mut |_| {
-                    asked += 1;
-                    kept >> (asked % 64) & 1 == 1
+                    change_number += 1;
+                    let bit = 1_u64 << (change_number % 64);
+                    survivor_mask & bit != 0
                 });
             }
         }
@@ -102,7 +121,10 @@ impl Node {
     fn perform(&mut self, request: &DiskRequest) -> Option<Result<DiskAnswer, DiskError>> {
         let number = self.operations;
         self.operations += 1;
-        let injected = self.injected.filter(|(at, _)| *at == number).map(|(_, injected)| injected);
+        let injected = match self.injected {
+            Some(Injection { operation, fault }) if operation == number => Some(fault),
+            _ => None,
+        };
         self.crashed |= injected == Some(OperationFault::CrashBefore);
         if self.crashed {
             return None;
@@ -155,36 +177,37 @@ impl Machine for DiskMachine {
     fn report(&self, _: &dyn Reported) {}
 }
 
-fn root() -> DiskPath {
+fn store_root() -> DiskPath {
     DiskPath::new("data/node/transaction-replay")
 }
 
-fn open(machine: &Arc<DiskMachine>, bugs: Bugs) -> Option<Result<FileStore, OpenError>> {
+/// Opens the store. Returns `None` if the node crashed meanwhile, because its disk then never answers.
+fn open_store(machine: &Arc<DiskMachine>, bugs: Bugs) -> Option<Result<FileStore, OpenError>> {
     let host = Host::new(Arc::clone(machine) as Arc<dyn Machine>);
     let config = StoreConfig { bugs, ..StoreConfig::default() };
-    FileStore::open(&host, root(), config).now_or_never().map(|opened| opened.map(|(store, _)| store))
+    FileStore::open(&host, store_root(), config).now_or_never().map(|opened| opened.map(|(store, _)| store))
 }
 
 /// Opens the store without faults and commits a record. Returns the states in which a power failure could
 /// leave that record.
 fn commit_without_faults(machine: &Arc<DiskMachine>, bugs: Bugs) -> Vec<RecordContent> {
-    machine.begin(None);
-    let mut store = open(machine, bugs).expect("no crash is injected").expect("the store opens");
+    machine.begin_boot(None);
+    let mut store = open_store(machine, bugs).expect("no crash is injected").expect("the store opens");
     let name = record_name("key");
     let record = Record { storage_key: "key".into(), value: Bytes::from_static(b"value") };
     let put = Put { name, table: Table::Receiver, record };
     let written =
         store.write_batch(BatchNumber(1), &[put], &[]).now_or_never().expect("no crash is injected");
     written.expect("the batch is written");
-    machine.node().disk.possible_contents(record_path(&root(), name).as_str()).into_vec()
+    machine.node().disk.possible_contents(record_path(&store_root(), name).as_str()).into_vec()
 }
 
 /// Runs one boot that opens the store with this fault. Returns whether the faulty operation was reached.
-fn run_faulty_boot(machine: &Arc<DiskMachine>, (at, injected, end): FaultyBoot) -> bool {
-    machine.begin(Some((at, injected)));
-    drop(open(machine, Bugs::NONE));
-    let reached = machine.node().operations > at;
-    machine.end(end);
+fn run_faulty_boot(machine: &Arc<DiskMachine>, boot: FaultyBoot) -> bool {
+    machine.begin_boot(Some(boot.injection));
+    drop(open_store(machine, Bugs::NONE));
+    let reached = machine.node().operations > boot.injection.operation;
+    machine.end_boot(boot.end);
     reached
 }
 
@@ -192,19 +215,24 @@ fn run_faulty_boot(machine: &Arc<DiskMachine>, (at, injected, end): FaultyBoot) 
 fn boots_at(operation: u64) -> impl Iterator<Item = FaultyBoot> {
     let faults =
         [OperationFault::Failure, OperationFault::CrashBefore, OperationFault::CrashAfter].into_iter();
-    faults.flat_map(move |injected| ENDS.map(|end| (operation, injected, end)))
+    faults.flat_map(move |fault| {
+        BOOT_ENDS.map(|end| FaultyBoot { injection: Injection { operation, fault }, end })
+    })
 }
 
-/// Checks every pair of faulty first and second boots. Returns the number of histories.
-fn sweep(profile: DiskProfile) -> u64 {
+/// Checks every history, which is a pair of faulty first and second boots. Returns the number of histories.
+fn check_all_histories(profile: DiskProfile) -> u64 {
     let mut histories = 0;
-    let survives = |machine: &Arc<DiskMachine>, boots: &[FaultyBoot]| {
-        let certain = commit_without_faults(machine, Bugs::NONE);
-        assert_eq!(certain, [RecordContent::Generation(1)], "{profile:?}, after {boots:?}");
+    let assert_record_survives = |machine: &Arc<DiskMachine>, boots: &[FaultyBoot]| {
+        let possible_contents = commit_without_faults(machine, Bugs::NONE);
+        // The only possible content is the one that was committed.
+        assert_eq!(possible_contents, [RecordContent::Generation(1)], "{profile:?}, after {boots:?}");
     };
     for operation in 0.. {
         let machine = DiskMachine::new(profile);
-        if !run_faulty_boot(&machine, (operation, OperationFault::Failure, End::Process)) {
+        // Stop at the first operation number that the open does not reach.
+        let injection = Injection { operation, fault: OperationFault::Failure };
+        if !run_faulty_boot(&machine, FaultyBoot { injection, end: BootEnd::Process }) {
             return histories;
         }
         for first in boots_at(operation) {
@@ -214,7 +242,7 @@ fn sweep(profile: DiskProfile) -> u64 {
                     let machine = DiskMachine::new(profile);
                     run_faulty_boot(&machine, first);
                     reached |= run_faulty_boot(&machine, second);
-                    survives(&machine, &[first, second]);
+                    assert_record_survives(&machine, &[first, second]);
                     histories += 1;
                 }
                 if !reached {
@@ -229,7 +257,7 @@ fn sweep(profile: DiskProfile) -> u64 {
 #[test]
 fn a_record_is_durable_after_any_faults_in_the_first_two_opens() {
     for profile in [DiskProfile::Strict, DiskProfile::Ordered] {
-        let histories = sweep(profile);
+        let histories = check_all_histories(profile);
         assert!(histories > 10_000, "only {histories} histories");
     }
 }
@@ -237,6 +265,6 @@ fn a_record_is_durable_after_any_faults_in_the_first_two_opens() {
 #[test]
 fn a_store_that_does_not_flush_its_ancestors_is_detected() {
     let machine = DiskMachine::new(DiskProfile::Strict);
-    let certain = commit_without_faults(&machine, Bugs::NONE.with(Bug::AncestorsNotFlushed));
-    assert!(certain.len() > 1, "{certain:?}");
+    let possible_contents = commit_without_faults(&machine, Bugs::NONE.with(Bug::AncestorsNotFlushed));
+    assert!(possible_contents.len() > 1, "{possible_contents:?}");
 }

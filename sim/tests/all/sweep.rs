@@ -1,7 +1,14 @@
 //! Tests the crash sweep: a small group commit passes at every crash point, injected bugs are found, and each
 //! finding is an ordinary plan.
+//!
+//! A sweep first *surveys* a plan to list each node's crash points, and then explores them. It runs the rest
+//! of the plan from every *image*: a state in which a crash at that point can leave the disk. At depth 1 and
+//! 2 it also crashes during the recoveries, and a `Tally` has one `Level` of counts for each depth. A *probe*
+//! records the points and images of one boot (`Life`) without changing the run.
+//!
+//! Times are in microseconds unless a name gives another unit.
 
-use crate::support::{burst, quiet_plan};
+use crate::support::{burst, idle_plan};
 use groundhog_engine::host::observe::Step;
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::explore::sweep::{
@@ -11,7 +18,6 @@ use groundhog_sim::explore::sweep::{
 use groundhog_sim::invariants::InvariantSelection;
 use groundhog_sim::plan::{Action, Death, DiskProfile, Fault, FaultKind, Phase, Plan, Survivors, When};
 use groundhog_sim::run::{RunError, RunOptions, run, run_probed};
-use groundhog_sim::streams::Act;
 use groundhog_sim::units::{FaultId, Life, NodeId};
 use groundhog_sim::world::probe::Point;
 use std::ops::Range;
@@ -19,117 +25,142 @@ use std::ops::Range;
 const SENDER: NodeId = NodeId(0);
 const RECEIVER: NodeId = NodeId(1);
 
-/// Eight messages of four streams at once, each sent four times, so that copies cross a restart; then one more of each.
-fn plan_of(disk: DiskProfile) -> Plan {
-    let mut plan = quiet_plan(2);
+/// Depths of a sweep: how many further crashes strike during the recoveries from the first.
+const NO_NESTING: u8 = 0;
+const ONE_NESTED_CRASH: u8 = 1;
+const TWO_NESTED_CRASHES: u8 = 2;
+
+/// Eight messages of four streams at once, each sent four times, so that copies cross a restart; then one
+/// more of each.
+fn group_commit_plan(disk: DiskProfile) -> Plan {
+    let mut plan = idle_plan(2);
     plan.profile.disk = disk;
     plan.actions = (0..).zip(Class::ALL).map(|(id, class)| repeated_burst(id, class)).collect();
-    plan.actions.extend((4..).zip(Class::ALL).map(|(id, class)| burst(id, 260_000, 0, 1, class, 1)));
+    plan.actions.extend(
+        (4..)
+            .zip(Class::ALL)
+            .map(|(id, class)| burst(1, class).from(SENDER).to(RECEIVER).at_us(260_000).with_id(id)),
+    );
     plan.quiesce_us = 230_000;
     plan.end_us = 400_000;
     plan
 }
 
 fn repeated_burst(id: u32, class: Class) -> Action {
-    let mut action = burst(id, 50_000, SENDER.0, RECEIVER.0, class, 2);
-    action.act.change(|act: &mut Act| {
-        if let Act::Send(burst) = act {
-            (burst.every_us, burst.copies, burst.copy_every_us) = (0, 4, 40_000);
-        }
-    });
-    action
+    burst(2, class)
+        .from(SENDER)
+        .to(RECEIVER)
+        .at_us(50_000)
+        .every_us(0)
+        .copies(4)
+        .copy_every_us(40_000)
+        .with_id(id)
 }
 
 /// A sweep runner that runs jobs sequentially.
 struct SequentialRunner {
     invariants: InvariantSelection,
     /// The number of runs left before it is interrupted.
-    left: usize,
+    runs_left: usize,
     /// Whether to stop after the first violation.
     stops_at_first: bool,
-    broken: bool,
+    found_violation: bool,
 }
 
 impl SequentialRunner {
-    fn all() -> Self {
-        Self { invariants: InvariantSelection::All, left: usize::MAX, stops_at_first: false, broken: false }
+    fn with_all_invariants() -> Self {
+        Self {
+            invariants: InvariantSelection::All,
+            runs_left: usize::MAX,
+            stops_at_first: false,
+            found_violation: false,
+        }
     }
 }
 
 impl Runner for SequentialRunner {
     fn run(&mut self, jobs: Vec<Job>) -> Option<Vec<Result<JobResult, RunError>>> {
-        if self.stops_at_first && self.broken {
+        if self.stops_at_first && self.found_violation {
             return None;
         }
-        let mut all = Vec::new();
+        let mut results = Vec::new();
         for job in jobs {
-            if self.left == 0 {
+            if self.runs_left == 0 {
                 return None;
             }
-            self.left -= 1;
+            self.runs_left -= 1;
             let mut options = RunOptions::default();
             options.ledger.invariants = self.invariants.clone();
             options.ledger.unhashed = true;
-            all.push(job.run(options));
-            self.broken |= all.iter().flatten().any(|done| !done.violations.is_empty());
+            results.push(job.run(options));
+            self.found_violation |= results.iter().flatten().any(|result| !result.violations.is_empty());
         }
-        Some(all)
+        Some(results)
     }
 }
 
-fn settings(depth: u8) -> Settings {
+fn settings_with_depth(depth: u8) -> Settings {
     Settings { depth, ..Settings::default() }
 }
 
 /// Explores these crash points of `node` to `depth`, and asserts that all pass.
 fn explore_checked(plan: &Plan, node: NodeId, points: Range<u64>, depth: u8) -> Vec<Level> {
-    let holds = Survey::default();
-    let (tally, stopped) =
-        explore(plan, &holds, &settings(depth), node, points, &mut SequentialRunner::all());
+    let empty_survey = Survey::default();
+    let (tally, stopped) = explore(
+        plan,
+        &empty_survey,
+        &settings_with_depth(depth),
+        node,
+        points,
+        &mut SequentialRunner::with_all_invariants(),
+    );
     assert_eq!(stopped, None);
+    // `beyond` counts the crashes that have more images than the limit.
     assert!(tally.held() && tally.levels.iter().all(|level| level.beyond == 0), "{tally:#?}");
     tally.levels
 }
 
 /// Explores every crash point of both nodes' first incarnations, with every crash image. Returns the numbers
 /// of points, images and runs.
-fn every_point(disk: DiskProfile) -> (u64, u64, u64) {
-    let plan = plan_of(disk);
+fn explore_every_point(disk: DiskProfile) -> (u64, u64, u64) {
+    let plan = group_commit_plan(disk);
     let Survey { nodes, broken } =
-        Survey::of(&plan, &settings(0), &mut SequentialRunner::all()).expect("it runs");
+        Survey::of(&plan, &settings_with_depth(NO_NESTING), &mut SequentialRunner::with_all_invariants())
+            .expect("it runs");
     assert_eq!(broken, []);
-    let mut all = Tally::default();
+    let mut total = Tally::default();
     for node in &nodes {
         let count = node.at_operations + node.at_steps;
         assert_eq!(count, node.points.end - node.points.start);
         assert!(node.at_operations <= 3 * node.operations);
-        let levels = explore_checked(&plan, node.node, node.points.clone(), 0);
-        assert_eq!(levels[0].points, count, "N of N");
+        let levels = explore_checked(&plan, node.node, node.points.clone(), NO_NESTING);
+        assert_eq!(levels[0].points, count, "every point is explored");
         assert_eq!(levels[0].images, levels[0].runs, "each image is one run");
-        all.add(Tally { levels, ..Tally::default() });
+        total.add(Tally { levels, ..Tally::default() });
     }
-    let Level { points, images, runs, .. } = all.levels[0];
+    let Level { points, images, runs, .. } = total.levels[0];
     (points, images, runs)
 }
 
 #[test]
 fn every_point_of_a_group_commit_holds_on_a_strict_disk() {
-    let (points, images, runs) = every_point(DiskProfile::Strict);
+    let (points, images, runs) = explore_every_point(DiskProfile::Strict);
     println!("{points} points, {images} images, {runs} runs");
+    // The lower bounds detect a sweep that silently covers less than it used to.
     assert!(points >= 280, "points were lost: {points} of 280");
     assert!(images >= 1_459, "images were lost: {images} of 1,459");
 }
 
 #[test]
 fn every_point_of_a_group_commit_holds_on_an_ordered_disk() {
-    let (points, images, runs) = every_point(DiskProfile::Ordered);
+    let (points, images, runs) = explore_every_point(DiskProfile::Ordered);
     println!("{points} points, {images} images, {runs} runs");
     assert!(points >= 280, "points were lost: {points} of 280");
     assert!(images >= 983, "images were lost: {images} of 983");
 }
 
 /// The crash points of a node's first incarnation.
-fn points(plan: &Plan, node: NodeId) -> Vec<Point> {
+fn crash_points(plan: &Plan, node: NodeId) -> Vec<Point> {
     let life = ProbedIncarnation {
         node,
         life: Life(0),
@@ -139,43 +170,56 @@ fn points(plan: &Plan, node: NodeId) -> Vec<Point> {
         most_images: 1_000,
     };
     let probe = Probe { life: Some(life) };
-    run_probed(plan, RunOptions::default(), probe).expect("the plan runs").1.points
+    let (_, probed) = run_probed(plan, RunOptions::default(), probe).expect("the plan runs");
+    probed.points
 }
 
-fn at_step(point: &Point, wanted: Step, wanted_count: u32) -> bool {
+fn is_at_step(point: &Point, wanted: Step, wanted_count: u32) -> bool {
     matches!(point.at, When::Step { step, count, .. } if step == wanted && count == wanted_count)
 }
 
 #[test]
 fn nested_crashes_during_recovery_pass_and_keep_their_coverage() {
-    let mut levels = Tally::default();
+    let mut total = Tally::default();
     for (disk, step) in [(DiskProfile::Strict, Step::Renamed), (DiskProfile::Ordered, Step::Marked)] {
-        let plan = plan_of(disk);
-        let all = points(&plan, RECEIVER);
-        let number = all.iter().position(|point| at_step(point, step, 2)).expect("two of four") as u64;
-        levels.add(Tally {
-            levels: explore_checked(&plan, RECEIVER, number..number + 1, 2),
+        let plan = group_commit_plan(disk);
+        let points = crash_points(&plan, RECEIVER);
+        let index =
+            points.iter().position(|point| is_at_step(point, step, 2)).expect("the step is reached twice")
+                as u64;
+        total.add(Tally {
+            levels: explore_checked(&plan, RECEIVER, index..index + 1, TWO_NESTED_CRASHES),
             ..Tally::default()
         });
     }
-    println!("{:#?}", levels.levels);
-    assert_eq!(levels.levels.len(), 3);
-    assert_eq!(levels.levels[0].points, 2);
-    for (level, (points, images, runs)) in
-        levels.levels.iter().zip([(2, 14, 14), (1_503, 3_321, 63), (7_259, 15_694, 16)])
-    {
+    println!("{:#?}", total.levels);
+    assert_eq!(total.levels.len(), 3);
+    assert_eq!(total.levels[0].points, 2);
+    // The least that each depth must cover.
+    struct Minimum {
+        points: u64,
+        images: u64,
+        runs: u64,
+    }
+    let minimums = [
+        Minimum { points: 2, images: 14, runs: 14 },
+        Minimum { points: 1_503, images: 3_321, runs: 63 },
+        Minimum { points: 7_259, images: 15_694, runs: 16 },
+    ];
+    for (level, Minimum { points, images, runs }) in total.levels.iter().zip(minimums) {
         assert!(level.points >= points, "points were lost: {level:?}");
         assert!(level.images >= images, "images were lost: {level:?}");
-        assert!(level.runs >= runs, "images were lost: {level:?}");
+        assert!(level.runs >= runs, "runs were lost: {level:?}");
         assert_eq!(level.late, 0, "each recovery is over before quiescence");
     }
 }
 
 #[test]
 fn probing_does_not_change_the_fingerprint() {
-    let plan = plan_of(DiskProfile::Strict);
-    let alone = run(&plan, RunOptions::default()).expect("the plan runs");
+    let plan = group_commit_plan(DiskProfile::Strict);
+    let unprobed = run(&plan, RunOptions::default()).expect("the plan runs");
     for node in [SENDER, RECEIVER] {
+        // With `opening`, the probe stops once the store is open.
         for (life, opening) in [(Life(0), false), (Life(0), true), (Life(1), true)] {
             let life = ProbedIncarnation {
                 node,
@@ -186,47 +230,52 @@ fn probing_does_not_change_the_fingerprint() {
                 most_images: 9,
             };
             let probe = Probe { life: Some(life) };
-            let (seen, _) = run_probed(&plan, RunOptions::default(), probe).expect("the plan runs");
-            assert_eq!(seen.fingerprint, alone.fingerprint);
+            let (probed_outcome, _) = run_probed(&plan, RunOptions::default(), probe).expect("the plan runs");
+            assert_eq!(probed_outcome.fingerprint, unprobed.fingerprint);
         }
     }
 }
 
 #[test]
 fn crash_points_record_output_only_after_the_store_has_opened() {
-    let all = points(&plan_of(DiskProfile::Strict), SENDER);
-    let opened = all.iter().position(|point| at_step(point, Step::Opened, 1)).expect("it opens");
-    assert!(all[..=opened].iter().all(|point| point.given_out == 0));
-    let last = all.last().expect("points").given_out;
-    assert!(last != 0 && all.iter().filter(|point| point.given_out != last).count() > opened);
+    let points = crash_points(&group_commit_plan(DiskProfile::Strict), SENDER);
+    let opened_index = points.iter().position(|point| is_at_step(point, Step::Opened, 1)).expect("it opens");
+    // `given_out` is a digest of the node's externally visible events so far, or 0 if there were none.
+    assert!(points[..=opened_index].iter().all(|point| point.given_out == 0));
+    let final_output = points.last().expect("points").given_out;
+    assert!(
+        final_output != 0
+            && points.iter().filter(|point| point.given_out != final_output).count() > opened_index
+    );
 }
 
-fn crash(id: u32, at: When, death: Death, survivors: Option<Survivors>) -> Fault {
+fn receiver_crash(id: FaultId, at: When, death: Death, survivors: Option<Survivors>) -> Fault {
     let kind = FaultKind::Crash { node: RECEIVER, death, down_us: 20_000, survivors };
-    Fault { id: FaultId(id), at, until_us: None, kind }
+    Fault { id, at, until_us: None, kind }
 }
 
 #[test]
 fn a_plans_survivors_determine_the_crash_image() {
-    let mut plan = plan_of(DiskProfile::Strict);
-    let all = points(&plan, RECEIVER);
-    let point = all.iter().max_by_key(|point| point.power.images.len()).expect("points");
+    let mut plan = group_commit_plan(DiskProfile::Strict);
+    let points = crash_points(&plan, RECEIVER);
+    let point = points.iter().max_by_key(|point| point.power.images.len()).expect("points");
     assert!(point.power.images.len() >= 8 && !point.power.more);
     for (state, survivors) in &point.power.images {
-        plan.faults = vec![crash(4, point.at, Death::Power, Some(survivors.clone()))];
-        let again = Plan::from_json(&plan.to_json()).expect("the plan is read back");
-        assert_eq!(again, plan);
-        let (outcome, probed) = run_probed(&again, RunOptions::default(), Probe::default()).expect("it runs");
+        plan.faults = vec![receiver_crash(FaultId(4), point.at, Death::Power, Some(survivors.clone()))];
+        let read_back = Plan::from_json(&plan.to_json()).expect("the plan is read back");
+        assert_eq!(read_back, plan);
+        let (outcome, probed) =
+            run_probed(&read_back, RunOptions::default(), Probe::default()).expect("it runs");
         assert!(outcome.held(), "{:?}", outcome.violations);
-        let [death] = probed.deaths[..] else { panic!("one crash: {:?}", probed.deaths) };
-        assert_eq!((death.fault, death.of, death.state), (FaultId(4), survivors.of, *state));
+        let [crash] = probed.deaths[..] else { panic!("one crash: {:?}", probed.deaths) };
+        assert_eq!((crash.fault, crash.of, crash.state), (FaultId(4), survivors.of, *state));
     }
 }
 
 #[test]
 fn a_crash_without_survivors_omits_the_field_and_is_not_probed() {
-    let mut plan = plan_of(DiskProfile::Strict);
-    plan.faults = vec![crash(0, When::Time { us: 56_000 }, Death::Power, None)];
+    let mut plan = group_commit_plan(DiskProfile::Strict);
+    plan.faults = vec![receiver_crash(FaultId(0), When::Time { us: 56_000 }, Death::Power, None)];
     assert!(!plan.to_json().contains("survivors"));
     let (outcome, probed) = run_probed(&plan, RunOptions::default(), Probe::default()).expect("it runs");
     assert_eq!((outcome.counted("deaths", "power-failure"), probed.deaths), (1, Vec::new()));
@@ -234,44 +283,56 @@ fn a_crash_without_survivors_omits_the_field_and_is_not_probed() {
 
 #[test]
 fn invalid_survivors_are_rejected() {
-    let survivors = |of, kept| Some(Survivors { of, kept });
-    for (survivors, why) in [
-        (survivors(3, vec![1, 0]), "not in order"),
-        (survivors(3, vec![1, 1]), "listed twice"),
-        (survivors(3, vec![3]), "not below the number of changes, 3"),
-        (survivors(u32::MAX, vec![]), "more than"),
+    // `kept` lists the indices of the surviving changes, out of `of` changes.
+    for (survivors, expected_error) in [
+        (Some(Survivors { of: 3, kept: vec![1, 0] }), "not in order"),
+        (Some(Survivors { of: 3, kept: vec![1, 1] }), "listed twice"),
+        (Some(Survivors { of: 3, kept: vec![3] }), "not below the number of changes, 3"),
+        (Some(Survivors { of: u32::MAX, kept: vec![] }), "more than"),
     ] {
-        let mut plan = plan_of(DiskProfile::Strict);
-        plan.faults = vec![crash(0, When::Time { us: 1 }, Death::Power, survivors)];
-        let error = plan.check().expect_err(why).to_string();
-        assert!(error.contains("fault 0") && error.contains(why), "{error}");
+        let mut plan = group_commit_plan(DiskProfile::Strict);
+        plan.faults = vec![receiver_crash(FaultId(0), When::Time { us: 1 }, Death::Power, survivors)];
+        let error = plan.check().expect_err(expected_error).to_string();
+        assert!(error.contains("fault 0") && error.contains(expected_error), "{error}");
     }
 }
 
 #[test]
 fn a_sweep_replaces_a_planned_crash_only_at_the_same_point() {
-    let mut plan = plan_of(DiskProfile::Strict);
+    let mut plan = group_commit_plan(DiskProfile::Strict);
     let operation = |operation, phase| When::Operation { node: RECEIVER, life: Life(0), operation, phase };
-    plan.faults = vec![crash(3, operation(30, Phase::After), Death::Process, None)];
-    let all = points(&plan, RECEIVER);
-    let last = all.last().expect("points");
+    plan.faults = vec![receiver_crash(FaultId(3), operation(30, Phase::After), Death::Process, None)];
+    let points = crash_points(&plan, RECEIVER);
+    let last = points.last().expect("points");
+    // The planned crash ends the boot, so it is at the last point. `own` lists the planned crashes of a
+    // point.
     assert_eq!((last.at, &last.own[..]), (operation(30, Phase::After), &[FaultId(3)][..]));
-    let from = all.len() as u64 - 4;
-    let levels = explore_checked(&plan, RECEIVER, from..all.len() as u64, 0);
+    let first_index = points.len() as u64 - 4;
+    let levels = explore_checked(&plan, RECEIVER, first_index..points.len() as u64, NO_NESTING);
     assert_eq!(levels[0].points, 4);
     assert!(levels[0].runs >= 8);
 }
 
 #[test]
 fn a_sweep_can_be_interrupted_and_its_parts_add_up() {
-    let plan = plan_of(DiskProfile::Strict);
-    let whole = explore_checked(&plan, RECEIVER, 60..66, 1);
-    let mut interrupted = SequentialRunner { left: 9, ..SequentialRunner::all() };
-    let (_, stopped) = explore(&plan, &Survey::default(), &settings(1), RECEIVER, 60..66, &mut interrupted);
+    let plan = group_commit_plan(DiskProfile::Strict);
+    let whole = explore_checked(&plan, RECEIVER, 60..66, ONE_NESTED_CRASH);
+    let mut interrupted = SequentialRunner { runs_left: 9, ..SequentialRunner::with_all_invariants() };
+    let (_, stopped) = explore(
+        &plan,
+        &Survey::default(),
+        &settings_with_depth(ONE_NESTED_CRASH),
+        RECEIVER,
+        60..66,
+        &mut interrupted,
+    );
     assert_eq!(stopped, Some(SweepError::Interrupted));
     let mut sum = Tally::default();
     for part in [60..62, 62..65, 65..66] {
-        sum.add(Tally { levels: explore_checked(&plan, RECEIVER, part, 1), ..Tally::default() });
+        sum.add(Tally {
+            levels: explore_checked(&plan, RECEIVER, part, ONE_NESTED_CRASH),
+            ..Tally::default()
+        });
     }
     assert_eq!(sum.levels, whole);
 }
@@ -279,20 +340,22 @@ fn a_sweep_can_be_interrupted_and_its_parts_add_up() {
 /// Sweeps a plan with this injected bug, and returns the plan for the first crash point that violates
 /// `invariant`.
 fn first_failing_plan(bug: &str, invariant: &str, node: NodeId, depth: u8) -> Plan {
-    let mut plan = plan_of(DiskProfile::Strict);
+    let mut plan = group_commit_plan(DiskProfile::Strict);
     plan.bugs = vec![bug.to_owned()];
     // A few images per crash are enough to find an injected bug, although there are thousands of torn ones.
-    let settings = Settings { most_images: 40, ..settings(depth) };
+    let settings = Settings { most_images: 40, ..settings_with_depth(depth) };
     let invariants = InvariantSelection::Ids([invariant.to_owned()].into());
-    let mut runner = SequentialRunner { invariants, stops_at_first: true, ..SequentialRunner::all() };
+    let mut runner =
+        SequentialRunner { invariants, stops_at_first: true, ..SequentialRunner::with_all_invariants() };
     let survey = Survey::of(&plan, &settings, &mut runner).expect("it runs");
     assert_eq!(survey.broken, [], "there is no violation without a crash");
     let points = survey.nodes.iter().find(|swept| swept.node == node).expect("it has points").points.clone();
-    for number in points {
-        let (tally, _) = explore(&plan, &survey, &settings, node, number..number + 1, &mut runner);
+    for index in points {
+        let (tally, _) = explore(&plan, &survey, &settings, node, index..index + 1, &mut runner);
         assert_eq!(tally.failed, None);
-        if let Some(broken) = tally.broken.get(invariant) {
-            return struck(&plan, &broken.deaths);
+        if let Some(finding) = tally.broken.get(invariant) {
+            // `struck` adds the finding's crashes to the plan.
+            return struck(&plan, &finding.deaths);
         }
     }
     panic!("{bug} is not found");
@@ -301,14 +364,14 @@ fn first_failing_plan(bug: &str, invariant: &str, node: NodeId, depth: u8) -> Pl
 #[test]
 fn a_bug_is_found_by_a_crash_point_and_the_plan_written_for_it_fails_again() {
     for (bug, invariant, node, depth) in [
-        ("no-flush-before-rename", "streams/old-or-new", RECEIVER, 0),
-        ("no-directory-flush", "streams/old-or-new", RECEIVER, 0),
-        ("early-release", "streams/at-most-once", RECEIVER, 0),
-        ("lease-written-after-exposure", "streams/one-digest", SENDER, 0),
-        ("one-flush-for-marker-and-record", "store/markers", RECEIVER, 0),
-        ("memory-store-after-restart", "streams/at-most-once", RECEIVER, 0),
-        ("ancestors-not-flushed", "streams/old-or-new", RECEIVER, 0),
-        ("mark-before-flush-at-open", "store/markers", RECEIVER, 1),
+        ("no-flush-before-rename", "streams/old-or-new", RECEIVER, NO_NESTING),
+        ("no-directory-flush", "streams/old-or-new", RECEIVER, NO_NESTING),
+        ("early-release", "streams/at-most-once", RECEIVER, NO_NESTING),
+        ("lease-written-after-exposure", "streams/one-digest", SENDER, NO_NESTING),
+        ("one-flush-for-marker-and-record", "store/markers", RECEIVER, NO_NESTING),
+        ("memory-store-after-restart", "streams/at-most-once", RECEIVER, NO_NESTING),
+        ("ancestors-not-flushed", "streams/old-or-new", RECEIVER, NO_NESTING),
+        ("mark-before-flush-at-open", "store/markers", RECEIVER, ONE_NESTED_CRASH),
     ] {
         let plan = first_failing_plan(bug, invariant, node, depth);
         let plan = Plan::from_json(&plan.to_json()).expect("an ordinary plan");
@@ -325,13 +388,22 @@ fn a_bug_is_found_by_a_crash_point_and_the_plan_written_for_it_fails_again() {
 
 #[test]
 fn a_violation_without_a_crash_is_reported_once_and_not_at_every_point() {
-    let mut plan = plan_of(DiskProfile::Strict);
-    let nobody = Settings { nodes: vec![NodeId(2)], ..settings(0) };
-    let refused = Survey::of(&plan, &nobody, &mut SequentialRunner::all());
+    let mut plan = group_commit_plan(DiskProfile::Strict);
+    let missing_node = Settings { nodes: vec![NodeId(2)], ..settings_with_depth(NO_NESTING) };
+    let refused = Survey::of(&plan, &missing_node, &mut SequentialRunner::with_all_invariants());
     assert_eq!(refused, Err(SweepError::NoNode(NodeId(2))));
     plan.bugs = vec!["early-release".to_owned()];
-    let survey = Survey::of(&plan, &settings(0), &mut SequentialRunner::all()).expect("it runs");
+    let survey =
+        Survey::of(&plan, &settings_with_depth(NO_NESTING), &mut SequentialRunner::with_all_invariants())
+            .expect("it runs");
     assert!(survey.breaks("commit/release"));
-    let (tally, _) = explore(&plan, &survey, &settings(0), RECEIVER, 80..90, &mut SequentialRunner::all());
+    let (tally, _) = explore(
+        &plan,
+        &survey,
+        &settings_with_depth(NO_NESTING),
+        RECEIVER,
+        80..90,
+        &mut SequentialRunner::with_all_invariants(),
+    );
     assert!(!tally.broken.is_empty() && !tally.broken.contains_key("commit/release"), "{tally:?}");
 }

@@ -1,17 +1,19 @@
 //! Tests that every message is dispatched exactly once: directly, relayed, reordered or replayed.
+//!
+//! Times are in microseconds unless a name gives another unit.
 
-use crate::support::{burst, quiet_plan, record_run};
+use crate::support::{burst, idle_plan, instant_fault, record_passing_run};
 use groundhog_engine::streams::key::Class;
 use groundhog_sim::plan::{Action, Death, FaultKind};
 use groundhog_sim::run::{RunOptions, run};
 use groundhog_sim::streams::{Act, FrameName, Replay};
-use groundhog_sim::units::{ActionId, NodeId};
+use groundhog_sim::units::{ActionId, FaultId, NodeId};
 
 #[test]
 fn every_message_of_a_quiet_world_is_dispatched_once() {
-    let mut plan = quiet_plan(3);
-    plan.actions.push(burst(0, 100_000, 0, 1, Class::Application, 50));
-    plan.actions.push(burst(1, 100_000, 1, 2, Class::Control, 50));
+    let mut plan = idle_plan(3);
+    plan.actions.push(burst(50, Class::Application).from(NodeId(0)).to(NodeId(1)).at_us(100_000).with_id(0));
+    plan.actions.push(burst(50, Class::Control).from(NodeId(1)).to(NodeId(2)).at_us(100_000).with_id(1));
     let outcome = run(&plan, RunOptions::default()).expect("the plan runs");
     assert!(outcome.held(), "{:#?}", outcome.violations);
     assert_eq!((outcome.intended, outcome.dispatched), (100, 100));
@@ -19,30 +21,24 @@ fn every_message_of_a_quiet_world_is_dispatched_once() {
 
 #[test]
 fn a_relay_forwards_messages_and_writes_nothing() {
-    let mut plan = quiet_plan(3);
-    let mut action = burst(0, 100_000, 0, 2, Class::E2e, 40);
-    action.act.change(|act: &mut Act| {
-        if let Act::Send(burst) = act {
-            burst.via = Some(NodeId(1));
-        }
-    });
+    let mut plan = idle_plan(3);
+    let action = burst(40, Class::E2e).from(NodeId(0)).to(NodeId(2)).at_us(100_000).via(NodeId(1)).with_id(0);
     plan.actions.push(action);
-    let recorded = record_run(&plan);
-    crate::support::assert_held(&recorded);
+    let recorded = record_passing_run(&plan);
     assert_eq!(recorded.outcome.dispatched, 40);
-    assert_eq!(recorded.count_at(1, "relay"), 40);
-    assert_eq!(recorded.count_at(1, "transition"), 0, "a relay's tables never change");
-    assert_eq!(recorded.count_at(2, "dispatch"), 40);
+    assert_eq!(recorded.events_at(NodeId(1), "relay").count(), 40);
+    // A `transition` event is a change to a node's replay tables.
+    assert_eq!(recorded.events_at(NodeId(1), "transition").count(), 0, "a relay's tables never change");
+    assert_eq!(recorded.events_at(NodeId(2), "dispatch").count(), 40);
 }
 
 #[test]
 fn frames_of_unordered_channels_are_admitted_once_each() {
-    let mut plan = quiet_plan(2);
+    let mut plan = idle_plan(2);
     plan.links[0].ordered = false;
     plan.links[0].jitter_us = 5_000;
-    plan.actions.push(burst(0, 100_000, 0, 1, Class::Storage, 100));
-    let recorded = record_run(&plan);
-    crate::support::assert_held(&recorded);
+    plan.actions.push(burst(100, Class::Storage).from(NodeId(0)).to(NodeId(1)).at_us(100_000).with_id(0));
+    let recorded = record_passing_run(&plan);
     assert_eq!(recorded.outcome.dispatched, 100);
     assert!(
         recorded.outcome.counted("verdicts", "late") > 0,
@@ -51,36 +47,44 @@ fn frames_of_unordered_channels_are_admitted_once_each() {
     );
 }
 
+struct PlannedReplay {
+    at_us: u64,
+    attacker: NodeId,
+    frame: FrameName,
+    /// The lane to send it on, if not its own.
+    lane: Option<Class>,
+}
+
 #[test]
 fn a_replayed_frame_is_never_dispatched_again() {
-    let mut plan = quiet_plan(3);
-    plan.actions.push(burst(0, 100_000, 0, 1, Class::Storage, 20));
+    let mut plan = idle_plan(3);
+    plan.actions.push(burst(20, Class::Storage).from(NodeId(0)).to(NodeId(1)).at_us(100_000).with_id(0));
     let origin = NodeId(0);
     let destination = NodeId(1);
+    let third_node = NodeId(2);
     let class = Class::Storage;
     let frame = FrameName { origin, destination, class, sequence: 7, copy: 0 };
     // Replays by the origin, on another lane and by a third node, before and after the receiver's restart.
     // The last frame was never recorded.
-    let never = FrameName { sequence: 999, ..frame };
+    let never_sent = FrameName { sequence: 999, ..frame };
     let replays = [
-        (200_000, 0, frame, None),
-        (210_000, 0, frame, Some(Class::Control)),
-        (220_000, 2, frame, None),
-        (600_000, 0, frame, None),
-        (610_000, 2, frame, Some(Class::E2e)),
-        (620_000, 0, never, None),
+        PlannedReplay { at_us: 200_000, attacker: origin, frame, lane: None },
+        PlannedReplay { at_us: 210_000, attacker: origin, frame, lane: Some(Class::Control) },
+        PlannedReplay { at_us: 220_000, attacker: third_node, frame, lane: None },
+        PlannedReplay { at_us: 600_000, attacker: origin, frame, lane: None },
+        PlannedReplay { at_us: 610_000, attacker: third_node, frame, lane: Some(Class::E2e) },
+        PlannedReplay { at_us: 620_000, attacker: origin, frame: never_sent, lane: None },
     ];
-    for (id, (at_us, node, frame, lane)) in (1..).zip(replays) {
-        let act = Act::Replay(Replay::of(frame, NodeId(1), lane));
-        plan.actions.push(Action { id: ActionId(id), at_us, node: NodeId(node), act: act.into() });
+    for (id, PlannedReplay { at_us, attacker, frame, lane }) in (1..).zip(replays) {
+        let act = Act::Replay(Replay::of(frame, destination, lane));
+        plan.actions.push(Action { id: ActionId(id), at_us, node: attacker, act: act.into() });
     }
     let crash = FaultKind::Crash { node: NodeId(1), death: Death::Power, down_us: 10_000, survivors: None };
-    plan.faults.push(crate::support::fault(0, 400_000, 400_000, crash));
-    let recorded = record_run(&plan);
-    crate::support::assert_held(&recorded);
-    assert_eq!(recorded.of("dispatch").count(), 20);
-    let arrived = recorded.of("arrive").filter(|line| line.text.contains("replayed")).count();
-    let unverified = recorded.of("unverified").count();
+    plan.faults.push(instant_fault(FaultId(0), 400_000, crash));
+    let recorded = record_passing_run(&plan);
+    assert_eq!(recorded.events("dispatch").count(), 20);
+    let arrived = recorded.events("arrive").filter(|line| line.text.contains("replayed")).count();
+    let unverified = recorded.events("unverified").count();
     assert_eq!(arrived + unverified, 5, "each recorded frame is sent again");
     assert_eq!(
         recorded.outcome.counted("verdicts", "replay"),
@@ -88,5 +92,6 @@ fn a_replayed_frame_is_never_dispatched_again() {
         "{:?}",
         recorded.outcome.figures["verdicts"]
     );
-    assert_eq!(recorded.of("no-replay").count(), 1);
+    // The attacker could not replay the frame that was never sent.
+    assert_eq!(recorded.events("no-replay").count(), 1);
 }

@@ -1,4 +1,8 @@
-//! Small plans and helpers shared by the tests.
+//! Small plans of the streams protection, and helpers that run a plan and inspect its events.
+//!
+//! A test starts from [`idle_plan`] or [`one_way_plan`], adds bursts and faults, and runs the plan with
+//! [`record_run`]. *Quiescence* is the time at which all faults end. Times are in microseconds unless a name
+//! gives another unit.
 
 pub mod ring;
 
@@ -11,19 +15,25 @@ use groundhog_sim::plan::{
     NodePlan, Plan, Profile, When,
 };
 use groundhog_sim::run::{RunOptions, run};
-use groundhog_sim::streams::{Act, Burst, Config, Streams};
+use groundhog_sim::streams::{Act, Burst, Config, Route, Streams};
 use groundhog_sim::units::{ActionId, FaultId, NodeId, SimTime};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
+/// The time at which all faults of an [`idle_plan`] end.
+pub const QUIESCE_US: u64 = 2_000_000;
+/// The time at which an [`idle_plan`] ends.
+pub const END_US: u64 = 3_000_000;
+
 /// The counts by name in a metric such as `verdicts`.
-pub fn counts<'o>(outcome: &'o Outcome, figure: &str) -> &'o BTreeMap<&'static str, u64> {
-    let Shape::Counts(counts) = &outcome.figures[figure].shape else { panic!("{figure} has another shape") };
+pub fn metric_counts<'o>(outcome: &'o Outcome, metric: &str) -> &'o BTreeMap<&'static str, u64> {
+    let Shape::Counts(counts) = &outcome.figures[metric].shape else { panic!("{metric} has another shape") };
     counts
 }
 
 /// The latency of application messages.
-pub fn latency(recorded: &RecordedRun) -> &Latency {
+pub fn application_latency(recorded: &RecordedRun) -> &Latency {
     let Shape::Latency(latencies) = &recorded.outcome.figures["latency"].shape else {
         panic!("another shape")
     };
@@ -31,7 +41,7 @@ pub fn latency(recorded: &RecordedRun) -> &Latency {
 }
 
 /// A plan with `nodes` nodes linked in a cycle, realistic latencies and costs, and no actions or faults.
-pub fn quiet_plan(nodes: u16) -> Plan {
+pub fn idle_plan(nodes: u16) -> Plan {
     let link = |a: u16, b: u16| LinkPlan {
         a: NodeId(a.min(b)),
         b: NodeId(a.max(b)),
@@ -96,22 +106,100 @@ pub fn quiet_plan(nodes: u16) -> Plan {
         links,
         actions: Vec::new(),
         faults: Vec::new(),
-        quiesce_us: 2_000_000,
-        end_us: 3_000_000,
+        quiesce_us: QUIESCE_US,
+        end_us: END_US,
         deviations: Default::default(),
         swarm: Default::default(),
         own: Entry::default(),
     }
 }
 
-/// A burst of messages that begins at `at_us`.
-pub fn burst(id: u32, at_us: u64, from: u16, to: u16, class: Class, count: u32) -> Action {
-    Action {
-        id: ActionId(id),
-        at_us,
-        node: NodeId(from),
-        act: Act::Send(Burst { count, every_us: 100, ..Burst::one(NodeId(to), class) }).into(),
+/// Begins to build an action that sends `count` messages, by default 100 us apart.
+pub fn burst(count: u32, class: Class) -> BurstBuilder {
+    let burst = Burst { count, every_us: 100, ..Burst::one(NodeId(0), class) };
+    BurstBuilder { sender: NodeId(0), start_us: 0, burst }
+}
+
+/// Builds an action that sends a [`Burst`]. [`with_id`](Self::with_id) finishes it.
+pub struct BurstBuilder {
+    sender: NodeId,
+    start_us: u64,
+    burst: Burst,
+}
+
+impl BurstBuilder {
+    /// Sets the node that signs and sends the messages.
+    pub fn from(mut self, sender: NodeId) -> Self {
+        self.sender = sender;
+        self
     }
+
+    /// Sets the destination.
+    pub fn to(mut self, destination: NodeId) -> Self {
+        self.burst.to = destination;
+        self
+    }
+
+    /// Sends the messages through a relay.
+    pub fn via(mut self, relay: NodeId) -> Self {
+        self.burst.via = Some(relay);
+        self
+    }
+
+    /// Sets how the messages are routed.
+    pub fn route(mut self, route: Route) -> Self {
+        self.burst.route = route;
+        self
+    }
+
+    /// Sets the time of the first message.
+    pub fn at_us(mut self, start_us: u64) -> Self {
+        self.start_us = start_us;
+        self
+    }
+
+    /// Sets the interval between messages.
+    pub fn every_us(mut self, interval_us: u64) -> Self {
+        self.burst.every_us = interval_us;
+        self
+    }
+
+    /// Sets the size of each message.
+    pub fn bytes(mut self, bytes: u32) -> Self {
+        self.burst.bytes = bytes;
+        self
+    }
+
+    /// Sets how many times each message is sent, including the first.
+    pub fn copies(mut self, copies: u32) -> Self {
+        self.burst.copies = copies;
+        self
+    }
+
+    /// Sets the interval between the copies of a message.
+    pub fn copy_every_us(mut self, interval_us: u64) -> Self {
+        self.burst.copy_every_us = interval_us;
+        self
+    }
+
+    /// Returns the finished action.
+    pub fn with_id(self, id: u32) -> Action {
+        Action {
+            id: ActionId(id),
+            at_us: self.start_us,
+            node: self.sender,
+            act: Act::Send(self.burst).into(),
+        }
+    }
+}
+
+/// Changes the burst that `action` sends. Does nothing to other kinds of action.
+pub fn change_burst(action: &mut Action, change: impl FnOnce(&mut Burst)) {
+    action.act.change(|act: &mut Act| {
+        if let Act::Send(burst) = act {
+            change(burst);
+        }
+    });
 }
 
 /// One line of a run's timeline.
@@ -123,8 +211,16 @@ pub struct TimelineLine {
     pub node: Option<NodeId>,
     /// The event's kind, which is the first word of its description.
     pub kind: &'static str,
-    /// The line.
+    /// The whole line, as a timeline prints it.
     pub text: String,
+}
+
+impl TimelineLine {
+    /// The text after the fixed-width columns for the time, the node and the kind.
+    pub fn details(&self) -> &str {
+        const DETAILS_COLUMN: usize = 35;
+        &self.text[DETAILS_COLUMN..]
+    }
 }
 
 /// A run's outcome and timeline.
@@ -138,34 +234,34 @@ pub struct RecordedRun {
 
 impl RecordedRun {
     /// Every event of a kind.
-    pub fn of(&self, kind: &str) -> impl Iterator<Item = &TimelineLine> {
+    pub fn events(&self, kind: &str) -> impl Iterator<Item = &TimelineLine> {
         self.timeline.iter().filter(move |line| line.kind == kind)
     }
 
-    /// How many events of a kind happened at a node.
-    pub fn count_at(&self, node: u16, kind: &str) -> usize {
-        self.of(kind).filter(|line| line.node == Some(NodeId(node))).count()
+    /// Every event of a kind at one node.
+    pub fn events_at(&self, node: NodeId, kind: &str) -> impl Iterator<Item = &TimelineLine> {
+        self.events(kind).filter(move |line| line.node == Some(node))
     }
 
     /// How many messages were dispatched between two true times, the second excluded.
     pub fn dispatched_between(&self, from_us: u64, until_us: u64) -> usize {
         let span = SimTime::from_us(from_us)..SimTime::from_us(until_us);
-        self.of("dispatch").filter(|line| span.contains(&line.at)).count()
+        self.events("dispatch").filter(|line| span.contains(&line.at)).count()
     }
 
     /// The number of disk results that a fault changed.
-    pub fn injected(&self) -> usize {
-        self.of("disk").filter(|line| line.text.ends_with("(fault)")).count()
+    pub fn faulty_disk_results(&self) -> usize {
+        self.events("disk").filter(|line| line.text.ends_with("(fault)")).count()
     }
 }
 
 /// Runs a plan with every invariant, and keeps its timeline.
 pub fn record_run(plan: &Plan) -> RecordedRun {
     let lines = Arc::new(Mutex::new(Vec::new()));
-    let kept = Arc::clone(&lines);
+    let sink_lines = Arc::clone(&lines);
     let mut options = RunOptions::default();
     options.ledger.sink = Some(Box::new(move |line| {
-        kept.lock().unwrap().push(TimelineLine {
+        sink_lines.lock().unwrap().push(TimelineLine {
             at: line.at,
             node: line.node,
             kind: line.event.word(),
@@ -177,8 +273,15 @@ pub fn record_run(plan: &Plan) -> RecordedRun {
     RecordedRun { outcome, timeline }
 }
 
+/// Like [`record_run`], and asserts that the run passed.
+pub fn record_passing_run(plan: &Plan) -> RecordedRun {
+    let recorded = record_run(plan);
+    assert_passed(&recorded);
+    recorded
+}
+
 /// Asserts that every invariant held and the run completed. Prints the end of the timeline otherwise.
-pub fn assert_held(recorded: &RecordedRun) {
+pub fn assert_passed(recorded: &RecordedRun) {
     let RecordedRun { outcome, timeline } = recorded;
     if !outcome.held() {
         for line in timeline.iter().rev().take(60).rev() {
@@ -191,61 +294,69 @@ pub fn assert_held(recorded: &RecordedRun) {
 
 /// Asserts that each fault that began ended exactly once, and that none had an effect after quiescence.
 pub fn assert_faults_ended(recorded: &RecordedRun) {
-    let began = "fault";
-    let ended = "fault-ended";
-    let faults = |kind| {
-        let mut ids: Vec<_> = recorded.of(kind).map(|line| line.text[35..].to_owned()).collect();
+    let began_kind = "fault";
+    let ended_kind = "fault-ended";
+    let fault_ids = |kind| {
+        let mut ids: Vec<_> = recorded.events(kind).map(|line| line.details().to_owned()).collect();
         ids.sort();
         ids
     };
-    assert_eq!(faults(began), faults(ended), "each fault that began ends once");
-    let mut after = recorded.timeline.iter().skip_while(|line| line.kind != "quiesced");
-    assert!(after.next().is_some(), "every run reaches quiescence");
-    for line in after {
-        let by_plan = line.kind == "died" && line.text.contains(", fault ");
-        let of_fault = [began, ended].contains(&line.kind) || by_plan || line.text.ends_with("(fault)");
-        assert!(!of_fault, "after quiescence: {}", line.text);
+    assert_eq!(fault_ids(began_kind), fault_ids(ended_kind), "each fault that began ends once");
+    let mut from_quiescence = recorded.timeline.iter().skip_while(|line| line.kind != "quiesced");
+    assert!(from_quiescence.next().is_some(), "every run reaches quiescence");
+    for line in from_quiescence {
+        let is_planned_crash = line.kind == "died" && line.text.contains(", fault ");
+        let is_fault_effect = [began_kind, ended_kind].contains(&line.kind)
+            || is_planned_crash
+            || line.text.ends_with("(fault)");
+        assert!(!is_fault_effect, "after quiescence: {}", line.text);
     }
 }
 
-/// A fault from one true time to another.
-pub fn fault(id: u32, from_us: u64, until_us: u64, kind: FaultKind) -> Fault {
-    Fault { id: FaultId(id), at: When::Time { us: from_us }, until_us: Some(until_us), kind }
+/// A fault that is active during a span of true time.
+pub fn fault_during(id: FaultId, span_us: Range<u64>, kind: FaultKind) -> Fault {
+    Fault { id, at: When::Time { us: span_us.start }, until_us: Some(span_us.end), kind }
+}
+
+/// A fault that begins and ends at the same time, such as a clock step.
+pub fn instant_fault(id: FaultId, at_us: u64, kind: FaultKind) -> Fault {
+    fault_during(id, at_us..at_us, kind)
+}
+
+/// A fault without an end of its own. If it is still active at quiescence, it ends then.
+pub fn open_ended_fault(id: FaultId, from_us: u64, kind: FaultKind) -> Fault {
+    Fault { id, at: When::Time { us: from_us }, until_us: None, kind }
 }
 
 /// Runs `plan` with and without `fault`, and returns the runs in that order. Asserts that both pass, that the
 /// fault began, ended and changed the run, and that messages sent after quiescence are dispatched.
-pub fn with_and_without(plan: &Plan, fault: Fault) -> (RecordedRun, RecordedRun) {
-    let quiet = record_run(plan);
-    assert_held(&quiet);
-    let mut faulty = plan.clone();
-    faulty.faults.push(fault);
-    let faulted = record_run(&faulty);
-    assert_held(&faulted);
+pub fn run_with_and_without(plan: &Plan, fault: Fault) -> (RecordedRun, RecordedRun) {
+    let fault_free = record_run(plan);
+    assert_passed(&fault_free);
+    let mut faulty_plan = plan.clone();
+    faulty_plan.faults.push(fault);
+    let faulted = record_run(&faulty_plan);
+    assert_passed(&faulted);
     assert_faults_ended(&faulted);
-    assert_eq!(faulted.of("fault").count(), 1, "the fault began");
-    assert_ne!(faulted.outcome.fingerprint, quiet.outcome.fingerprint, "the fault changes the run");
+    assert_eq!(faulted.events("fault").count(), 1, "the fault began");
+    assert_ne!(faulted.outcome.fingerprint, fault_free.outcome.fingerprint, "the fault changes the run");
     // Messages that the fault delayed are dispatched before the first message after quiescence is sent.
-    let after = |recorded: &RecordedRun| recorded.dispatched_between(plan.quiesce_us + 100_000, plan.end_us);
-    assert!(after(&quiet) > 0, "something is sent after quiescence");
-    assert_eq!(after(&faulted), after(&quiet), "what is sent after quiescence is dispatched");
-    (faulted, quiet)
+    let dispatched_later =
+        |recorded: &RecordedRun| recorded.dispatched_between(plan.quiesce_us + 100_000, plan.end_us);
+    assert!(dispatched_later(&fault_free) > 0, "something is sent after quiescence");
+    assert_eq!(
+        dispatched_later(&faulted),
+        dispatched_later(&fault_free),
+        "what is sent after quiescence is dispatched"
+    );
+    (faulted, fault_free)
 }
 
-/// Two nodes, of which the first sends 200 messages over the first second, and 50 after quiescence.
+/// Node 0 sends node 1 a message every 5 ms: 200 messages from 100 ms on, and 50 after quiescence.
 pub fn one_way_plan() -> Plan {
-    let mut plan = quiet_plan(2);
-    plan.actions.push(slow_burst(0, 100_000, 200, 5_000));
-    plan.actions.push(slow_burst(1, plan.quiesce_us + 100_000, 50, 5_000));
+    let messages = |count| burst(count, Class::Application).from(NodeId(0)).to(NodeId(1)).every_us(5_000);
+    let mut plan = idle_plan(2);
+    plan.actions.push(messages(200).at_us(100_000).with_id(0));
+    plan.actions.push(messages(50).at_us(QUIESCE_US + 100_000).with_id(1));
     plan
-}
-
-fn slow_burst(id: u32, at_us: u64, count: u32, every_us: u64) -> Action {
-    let mut action = burst(id, at_us, 0, 1, Class::Application, count);
-    action.act.change(|act: &mut Act| {
-        if let Act::Send(burst) = act {
-            burst.every_us = every_us;
-        }
-    });
-    action
 }

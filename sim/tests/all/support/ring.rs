@@ -1,14 +1,15 @@
-//! Small plans on a ring.
+//! Small plans whose nodes form a Chord ring, and so find their own connections instead of using a list of
+//! links.
 
-use super::quiet_plan;
+use super::idle_plan;
 use groundhog_sim::plan::{Action, Entry, Plan};
-use groundhog_sim::streams::{Act, LinkTemplate, Own, RingPlan, Route};
+use groundhog_sim::streams::{Act, LinkTemplate, Own, RingPlan};
 use groundhog_sim::units::{ActionId, NodeId};
 
 /// A second, in microseconds.
 pub const SECOND_US: u64 = 1_000_000;
 
-/// A ring whose members run maintenance once a second.
+/// A ring whose members run maintenance once a second. Faults end after 20 s, and the run after 40 s.
 pub fn ring_plan(nodes: u16) -> Plan {
     let links = LinkTemplate {
         latency_us: (1_000, 20_000),
@@ -27,22 +28,12 @@ pub fn ring_plan(nodes: u16) -> Plan {
         outside: Vec::new(),
         links,
     };
-    let links = Vec::new();
+    // A plan's `own` field holds the settings that are specific to its protection.
     let own = Entry::of(&Own { ring: Some(ring) });
-    Plan { links, own, quiesce_us: 20 * SECOND_US, end_us: 40 * SECOND_US, ..quiet_plan(nodes) }
+    Plan { links: Vec::new(), own, quiesce_us: 20 * SECOND_US, end_us: 40 * SECOND_US, ..idle_plan(nodes) }
 }
 
-/// Sets the route of a burst.
-pub fn with_route(route: Route, mut action: Action) -> Action {
-    action.act.change(|act: &mut Act| {
-        if let Act::Send(burst) = act {
-            burst.route = route;
-        }
-    });
-    action
-}
-
-/// An action of `node` at `at_us`.
-pub fn act(id: u32, at_us: u64, node: u16, act: Act) -> Action {
-    Action { id: ActionId(id), at_us, node: NodeId(node), act: act.into() }
+/// An action that `node` performs at `at_us`.
+pub fn action_at(id: ActionId, at_us: u64, node: NodeId, act: Act) -> Action {
+    Action { id, at_us, node, act: act.into() }
 }
