@@ -1,7 +1,12 @@
 //! Tests of comparisons: what differs, where two runs diverge, and which thresholds are exceeded.
+//!
+//! A `Measured` holds the results of one scenario, as loaded from an output folder. The number passed to
+//! `sample_plan`, `passing_outcome` and `failing_outcome` is a seed.
 
-use crate::samples::{held, of_run, plan, scenario};
-use groundhog_reports::{Exit, Failure, Measured, Report, Totals, compare, exit, measured, write};
+use crate::samples::{
+    failing_outcome, passing_outcome, run_totals, sample_plan, scenario_facts, with_run_report, write_final,
+};
+use groundhog_reports::{Exit, Failure, Measured, Report, Totals, compare, exit, measured};
 use groundhog_sim::figures::Shape;
 use groundhog_sim::outcome::Outcome;
 use serde_json::Value;
@@ -10,22 +15,24 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+const FOUR_SECONDS_NS: u64 = 4_000_000_000;
+
 /// Writes the outcomes of each scenario to a folder and loads its metrics. Each scenario allows p99 to rise
 /// by 5 %.
-fn campaign(scenarios: &[(&str, &[Outcome])]) -> Vec<Measured> {
-    let facts = |(name, outcomes): &(&str, &[Outcome])| {
+fn measure_campaign(scenarios: &[(&str, &[Outcome])]) -> Vec<Measured> {
+    let mut facts = Vec::new();
+    for &(name, outcomes) in scenarios {
         let mut totals = Totals::new(name);
         totals.may_rise_percent = BTreeMap::from([("p99".to_owned(), 5)]);
-        (0..)
-            .zip(*outcomes)
-            .for_each(|(seed, outcome)| totals.add(Totals::of_run(&plan(name, seed), outcome, false)));
-        scenario(totals, BTreeMap::new())
-    };
-    let scenarios: Vec<_> = scenarios.iter().map(facts).collect();
+        for (seed, outcome) in (0..).zip(outcomes) {
+            totals.add(run_totals(&sample_plan(name, seed), outcome));
+        }
+        facts.push(scenario_facts(totals, BTreeMap::new()));
+    }
     let report = Report {
         command: "groundhog run all",
         real: Duration::ZERO,
-        scenarios: &scenarios,
+        scenarios: &facts,
         parts: &[],
         failures: &[],
         exit: Exit::Passed,
@@ -33,92 +40,126 @@ fn campaign(scenarios: &[(&str, &[Outcome])]) -> Vec<Measured> {
         trace: None,
     };
     let folder = tempfile::tempdir().unwrap();
-    write(folder.path(), &report, false).unwrap();
+    write_final(folder.path(), &report).unwrap();
     measured(folder.path()).unwrap()
 }
 
-fn run(outcome: &Outcome) -> Vec<Measured> {
+/// Writes the report of one run, seed 7 of the scenario `one`, and loads its metrics.
+fn measure_run(outcome: &Outcome) -> Vec<Measured> {
     let folder = tempfile::tempdir().unwrap();
-    of_run(&plan("one", 7), outcome, &[], |report| write(folder.path(), report, false)).unwrap();
+    with_run_report(&sample_plan("one", 7), outcome, &[], |report| write_final(folder.path(), report))
+        .unwrap();
     measured(folder.path()).unwrap()
 }
 
-/// Adds `messages` samples of `ns` to the latency of `class`, and changes the fingerprint.
-fn slower(mut outcome: Outcome, class: &str, messages: u64, ns: u64) -> Outcome {
+/// Adds `messages` samples of `latency_ns` to the latency of `class`, and changes the fingerprint.
+fn with_slow_messages(mut outcome: Outcome, class: &str, messages: u64, latency_ns: u64) -> Outcome {
     let Shape::Latency(latencies) = &mut outcome.figures["latency"].shape else { panic!("another shape") };
-    (0..messages).for_each(|_| latencies[class].record(ns, ns));
+    (0..messages).for_each(|_| latencies[class].record(latency_ns, latency_ns));
     outcome.fingerprint[0] ^= 1;
     outcome
 }
 
-fn first_line(before: &[Measured], after: &[Measured]) -> String {
-    compare(before, after).0.text(200).lines().next().unwrap().to_owned()
+/// The comparison as text, wrapped to `width` columns.
+fn comparison_text(before: &[Measured], after: &[Measured], width: usize) -> String {
+    let (comparison, _) = compare(before, after);
+    comparison.text(width)
 }
 
-fn judged(before: &[Measured], after: &[Measured]) -> (Exit, Vec<Failure>) {
-    let failures = compare(before, after).1;
+fn first_line(before: &[Measured], after: &[Measured]) -> String {
+    comparison_text(before, after, 200).lines().next().unwrap().to_owned()
+}
+
+/// The thresholds that `after` exceeds, or that cannot be checked.
+fn comparison_failures(before: &[Measured], after: &[Measured]) -> Vec<Failure> {
+    let (_, failures) = compare(before, after);
+    failures
+}
+
+fn verdict(before: &[Measured], after: &[Measured]) -> Exit {
+    exit(&comparison_failures(before, after))
+}
+
+fn verdict_and_failures(before: &[Measured], after: &[Measured]) -> (Exit, Vec<Failure>) {
+    let failures = comparison_failures(before, after);
     (exit(&failures), failures)
 }
 
 #[test]
 fn the_headline_reports_latency_changes_and_differing_scenarios() {
-    let both = [held(0), held(1)];
-    let before = campaign(&[("a", &both), ("b", &both)]);
-    let same = "Not slower: no latency rose (compared: p50, p99).";
-    assert_eq!(first_line(&before, &before), format!("{same} Nothing differs in 2 scenarios."));
-    assert_eq!(judged(&before, &before).0, Exit::Passed);
+    let two_seeds = [passing_outcome(0), passing_outcome(1)];
+    let before = measure_campaign(&[("a", &two_seeds), ("b", &two_seeds)]);
+    let not_slower = "Not slower: no latency rose (compared: p50, p99).";
+    assert_eq!(first_line(&before, &before), format!("{not_slower} Nothing differs in 2 scenarios."));
+    assert_eq!(verdict(&before, &before), Exit::Passed);
 
-    let after = campaign(&[("a", &both), ("b", &[held(0), slower(held(1), "e2e", 90, 4_000_000_000)])]);
+    let after = measure_campaign(&[
+        ("a", &two_seeds),
+        ("b", &[passing_outcome(0), with_slow_messages(passing_outcome(1), "e2e", 90, FOUR_SECONDS_NS)]),
+    ]);
     let line = first_line(&before, &after);
     assert!(line.starts_with("Slower: latency e2e p99 of b rose by "), "{line}");
     assert!(line.ends_with(" %. 1 of 2 scenarios differ."), "{line}");
-    assert_eq!(first_line(&after, &before), format!("{same} 1 of 2 scenarios differ."));
-    let text = compare(&before, &after).0.text(80);
+    assert_eq!(first_line(&after, &before), format!("{not_slower} 1 of 2 scenarios differ."));
+    let text = comparison_text(&before, &after, 80);
     assert!(text.contains("\nb: seed 1 is the first that differs\n"), "{text}");
     assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
 }
 
 #[test]
 fn a_count_that_is_named_like_a_percentile_is_not_judged_as_a_latency() {
-    let mut before = campaign(&[("a", &[held(0)])]);
+    let mut before = measure_campaign(&[("a", &[passing_outcome(0)])]);
     let mut after = before.clone();
     for (measured, count) in [(&mut before, 1_000_000_u64), (&mut after, 9_000_000_000)] {
         for name in ["waits max_ns", "waits p99_ns"] {
             measured[0].figures.insert(name.to_owned(), count.into());
         }
     }
-    assert_eq!(judged(&before, &after), (Exit::Passed, Vec::new()));
+    assert_eq!(verdict_and_failures(&before, &after), (Exit::Passed, Vec::new()));
     assert!(first_line(&before, &after).starts_with("Not slower"));
 }
 
 #[test]
 fn a_latency_that_rises_further_than_its_scenario_allows_fails() {
-    let mut before = campaign(&[("a", &[held(0)])]);
-    let mut after = campaign(&[("a", &[slower(held(0), "storage", 900, 4_000_000_000)])]);
-    assert_eq!(judged(&before, &after).1.len(), 1, "results without costs have no default thresholds");
+    let mut before = measure_campaign(&[("a", &[passing_outcome(0)])]);
+    let mut after = measure_campaign(&[(
+        "a",
+        &[with_slow_messages(passing_outcome(0), "storage", 900, FOUR_SECONDS_NS)],
+    )]);
+    assert_eq!(
+        comparison_failures(&before, &after).len(),
+        1,
+        "results without costs have no default thresholds"
+    );
+    // With a cost metric, the default thresholds apply too.
     for measured in [&mut before, &mut after] {
         measured[0].figures.insert("disk-operations flushes".to_owned(), 1_u64.into());
     }
-    let (exit, failures) = judged(&before, &after);
+    let (exit, failures) = verdict_and_failures(&before, &after);
     assert_eq!(exit, Exit::Slow);
     for (percentile, limit) in [("p99", "the limit is 5 %"), ("p90", "the limit is 25 %")] {
         let failure =
             failures.iter().find(|failure| failure.what == format!("a latency storage {percentile}"));
         assert!(failure.is_some_and(|failure| failure.saw.ends_with(limit)), "{failures:?}");
     }
-    assert_eq!(judged(&after, &before).0, Exit::Passed, "it may fall");
+    assert_eq!(verdict(&after, &before), Exit::Passed, "it may fall");
 
-    let mut quiet = held(0);
-    quiet.figures.shift_remove("latency");
-    let quiet = campaign(&[("a", &[quiet])]);
-    let (exit, failures) = judged(&quiet, &after);
+    let mut without_latency = passing_outcome(0);
+    without_latency.figures.shift_remove("latency");
+    let without_latency = measure_campaign(&[("a", &[without_latency])]);
+    let (exit, failures) = verdict_and_failures(&without_latency, &after);
     assert_eq!((exit, failures[0].what.as_str()), (Exit::NothingChecked, "a p99"));
 }
 
 #[test]
 fn costs_are_judged_per_delivered_message_and_deliveries_per_intended_one() {
-    let with = |intended: u64, delivered: u64, flushes: u64| {
-        let mut measured = campaign(&[("a", &[held(0)])]);
+    struct Counts {
+        intended: u64,
+        delivered: u64,
+        flushes: u64,
+    }
+    let with_counts = |Counts { intended, delivered, flushes }: Counts| {
+        let mut measured = measure_campaign(&[("a", &[passing_outcome(0)])]);
         for (key, value) in
             [("intended", intended), ("dispatched", delivered), ("disk-operations flushes", flushes)]
         {
@@ -127,51 +168,59 @@ fn costs_are_judged_per_delivered_message_and_deliveries_per_intended_one() {
         measured
     };
     let exceeded = |before: &[Measured], after: &[Measured]| -> Vec<String> {
-        judged(before, after).1.iter().map(|failure| format!("{} {}", failure.what, failure.saw)).collect()
+        comparison_failures(before, after)
+            .iter()
+            .map(|failure| format!("{} {}", failure.what, failure.saw))
+            .collect()
     };
-    let before = with(100, 100, 200);
-    assert!(exceeded(&before, &with(100, 100, 220)).is_empty());
-    assert!(exceeded(&before, &with(200, 196, 400)).is_empty());
-    let mut slower = with(100, 100, 300);
+    // By default, flushes per message may rise by 10 %, and the delivered share may fall by 2 points.
+    let before = with_counts(Counts { intended: 100, delivered: 100, flushes: 200 });
+    assert!(
+        exceeded(&before, &with_counts(Counts { intended: 100, delivered: 100, flushes: 220 })).is_empty()
+    );
+    assert!(
+        exceeded(&before, &with_counts(Counts { intended: 200, delivered: 196, flushes: 400 })).is_empty()
+    );
+    let mut slower = with_counts(Counts { intended: 100, delivered: 100, flushes: 300 });
     assert_eq!(exceeded(&before, &slower), ["a flushes per message rose by 50.0 %; the limit is 10 %"]);
     assert!(first_line(&before, &slower).starts_with("Slower: a flushes per message"));
     slower[0].may_rise_percent.insert("flushes".to_owned(), 50);
     assert!(exceeded(&before, &slower).is_empty());
     assert_eq!(
-        exceeded(&with(100, 100, 0), &before),
+        exceeded(&with_counts(Counts { intended: 100, delivered: 100, flushes: 0 }), &before),
         ["a flushes per message rose from zero; the limit is 10 %"]
     );
     assert_eq!(
-        exceeded(&before, &with(100, 97, 194)),
+        exceeded(&before, &with_counts(Counts { intended: 100, delivered: 97, flushes: 194 })),
         ["a delivered messages fell from 100.0 % to 97.0 %; the limit is 2 percentage points"]
     );
 }
 
 #[test]
 fn sides_with_too_few_messages_pass_only_if_nothing_differs() {
-    let mut before = held(7);
+    let mut before = passing_outcome(7);
     before.figures.shift_remove("latency");
     let mut after = before.clone();
     after.events += 1;
-    let before = run(&before);
-    let after = run(&after);
-    let (exit, failures) = judged(&before, &after);
+    let before = measure_run(&before);
+    let after = measure_run(&after);
+    let (exit, failures) = verdict_and_failures(&before, &after);
     assert!(exit == Exit::NothingChecked && failures[0].saw.ends_with("run more seeds"), "{failures:?}");
-    assert_eq!(judged(&before, &before).0, Exit::Passed);
+    assert_eq!(verdict(&before, &before), Exit::Passed);
     assert_eq!(first_line(&before, &before), "Not slower. Nothing differs in 1 scenario.");
-    let mut killed = campaign(&[("a", &[])]);
-    killed[0].may_rise_percent.clear();
-    assert_eq!(judged(&killed, &killed).0, Exit::NothingChecked, "no seed was run");
+    let mut no_seeds = measure_campaign(&[("a", &[])]);
+    no_seeds[0].may_rise_percent.clear();
+    assert_eq!(verdict(&no_seeds, &no_seeds), Exit::NothingChecked, "no seed was run");
 }
 
 #[test]
 fn a_new_metric_is_not_a_difference_but_a_new_violation_is() {
-    let mut outcome = held(7);
+    let mut outcome = passing_outcome(7);
     outcome.figures.shift_remove("latency");
-    let before = run(&outcome);
+    let before = measure_run(&outcome);
     let mut after = before.clone();
     after[0].figures.insert("backlog".to_owned(), 3.into());
-    assert_eq!(judged(&before, &after).0, Exit::Passed);
+    assert_eq!(verdict(&before, &after), Exit::Passed);
     let expected = "Not slower. Nothing differs in 1 scenario. Not compared: 1 new metric.";
     assert_eq!(first_line(&before, &after), expected);
     assert!(!compare(&before, &after).0.scenarios[0].is_same(), "a baseline update must record it");
@@ -183,84 +232,109 @@ fn a_new_metric_is_not_a_difference_but_a_new_violation_is() {
 
 #[test]
 fn the_point_of_divergence_is_reported_as_precisely_as_it_is_known() {
-    let report_text = |before: &[Measured], after: &[Measured]| compare(before, after).0.text(200);
-    let many: Vec<Outcome> = vec![held(0); 101];
-    let mut late = many.clone();
-    late[100].events += 1;
-    let before = campaign(&[("a", &many)]);
-    let after = campaign(&[("a", &late), ("new", &many[..1])]);
+    let report_text = |before: &[Measured], after: &[Measured]| comparison_text(before, after, 200);
+    // Only the first 100 seeds keep their fingerprints, so a difference in the 101st cannot be located
+    // exactly.
+    let outcomes: Vec<Outcome> = vec![passing_outcome(0); 101];
+    let mut last_differs = outcomes.clone();
+    last_differs[100].events += 1;
+    let before = measure_campaign(&[("a", &outcomes)]);
+    let after = measure_campaign(&[("a", &last_differs), ("new", &outcomes[..1])]);
     let text = report_text(&before, &after);
     assert!(text.contains("\na: the first seed that differs comes after 99\n"), "{text}");
     assert!(text.lines().next().unwrap().ends_with(" Only one side has new."), "{text}");
-    let fewer = report_text(&campaign(&[("a", &many[..9])]), &campaign(&[("a", &many[..8])]));
-    let both = "\na: the common seeds are identical. Totals are not comparable, because the first side ran different seeds:";
-    assert!(fewer.contains(both) && fewer.starts_with("Latency cannot be compared: "), "{fewer}");
-    let (exit, failures) = judged(&campaign(&[("a", &many[..9])]), &campaign(&[("a", &many[..8])]));
-    assert!(exit == Exit::NothingChecked && failures[0].saw.ends_with("the same seeds"), "{failures:?}");
-    let mut without_thresholds = campaign(&[("a", &many[..8])]);
-    without_thresholds[0].may_rise_percent.clear();
-    assert_eq!(judged(&campaign(&[("a", &many[..9])]), &without_thresholds).0, Exit::NothingChecked);
-    let counted = report_text(&campaign(&[("a", &many[..1])]), &campaign(&[("a", &late[100..])]));
+    // The two sides ran different numbers of seeds.
+    let fewer_seeds_text =
+        report_text(&measure_campaign(&[("a", &outcomes[..9])]), &measure_campaign(&[("a", &outcomes[..8])]));
+    let different_seeds_note = "\na: the common seeds are identical. Totals are not comparable, because the first side ran different seeds:";
     assert!(
-        counted.contains("\na: the events are identical, but metrics are computed differently\n"),
-        "{counted}"
+        fewer_seeds_text.contains(different_seeds_note)
+            && fewer_seeds_text.starts_with("Latency cannot be compared: "),
+        "{fewer_seeds_text}"
+    );
+    let (exit, failures) = verdict_and_failures(
+        &measure_campaign(&[("a", &outcomes[..9])]),
+        &measure_campaign(&[("a", &outcomes[..8])]),
+    );
+    assert!(exit == Exit::NothingChecked && failures[0].saw.ends_with("the same seeds"), "{failures:?}");
+    let mut without_thresholds = measure_campaign(&[("a", &outcomes[..8])]);
+    without_thresholds[0].may_rise_percent.clear();
+    assert_eq!(
+        verdict(&measure_campaign(&[("a", &outcomes[..9])]), &without_thresholds),
+        Exit::NothingChecked
+    );
+    // The fingerprints are equal, but a metric is not.
+    let same_events_text = report_text(
+        &measure_campaign(&[("a", &outcomes[..1])]),
+        &measure_campaign(&[("a", &last_differs[100..])]),
+    );
+    assert!(
+        same_events_text.contains("\na: the events are identical, but metrics are computed differently\n"),
+        "{same_events_text}"
     );
 }
 
 #[test]
 fn the_first_differing_checkpoint_bounds_the_divergence() {
-    let before = held(7);
-    let mut after = slower(before.clone(), "control", 1, 1);
+    let before = passing_outcome(7);
+    let mut after = with_slow_messages(before.clone(), "control", 1, 1);
+    // A checkpoint is a hash taken after every 1,024 events. The third is the first that differs.
     after.checkpoints[2] = [2; 8];
     after.checkpoints[3] = [3; 8];
-    let text = compare(&run(&before), &run(&after)).0.text(80);
+    let text = comparison_text(&measure_run(&before), &measure_run(&after), 80);
     let head = "one: seed 7 is the first that differs, among events 2,048 to 3,071\n";
     assert!(text.contains(head), "{text}");
 }
 
 /// Collects the JSON pointer of every unsigned integer in `value`.
-fn numbers(value: &Value, at: &str, found: &mut Vec<String>) {
+fn collect_number_pointers(value: &Value, pointer: &str, pointers: &mut Vec<String>) {
     match value {
         Value::Object(fields) => {
-            fields.iter().for_each(|(name, value)| {
-                numbers(value, &format!("{at}/{}", name.replace('/', "~1")), found)
-            });
+            for (name, field) in fields {
+                // A JSON pointer escapes `/` as `~1`.
+                let escaped_name = name.replace('/', "~1");
+                collect_number_pointers(field, &format!("{pointer}/{escaped_name}"), pointers);
+            }
         }
         Value::Array(items) => {
-            (0..)
-                .zip(items)
-                .for_each(|(index, item): (u32, _)| numbers(item, &format!("{at}/{index}"), found));
+            for (index, item) in items.iter().enumerate() {
+                collect_number_pointers(item, &format!("{pointer}/{index}"), pointers);
+            }
         }
-        value => found.extend(value.is_u64().then(|| at.to_owned())),
+        value if value.is_u64() => pointers.push(pointer.to_owned()),
+        _ => {}
     }
 }
 
 #[test]
 fn a_change_of_any_metric_in_a_summary_is_detected() {
     let folder = tempfile::tempdir().unwrap();
-    of_run(&plan("one", 7), &crate::samples::failed(7), &[], |report| write(folder.path(), report, false))
-        .unwrap();
+    with_run_report(&sample_plan("one", 7), &failing_outcome(7), &[], |report| {
+        write_final(folder.path(), report)
+    })
+    .unwrap();
     let path = folder.path().join("summary.json");
     let before = measured(folder.path()).unwrap();
     let summary: Value = serde_json::from_str(&fs::read_to_string(&path).unwrap()).unwrap();
-    let mut all = Vec::new();
-    numbers(&summary, "", &mut all);
+    let mut pointers = Vec::new();
+    collect_number_pointers(&summary, "", &mut pointers);
     // Skip what is not compared: run metadata, the details of first violations, and the seed that came
     // nearest to a limit.
     let ignored = ["/format", "/real_ms", "/exit_code", "/seed", "/schedule_seed", "/violations_listed"];
-    all.retain(|at| !at.contains("/first/") && !at.ends_with("/seed"));
-    all.retain(|at| {
-        !ignored.iter().any(|prefix| {
-            at.strip_prefix(prefix).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-        })
-    });
-    assert!(all.len() > 150, "{}", all.len());
-    for at in all {
+    pointers.retain(|pointer| !pointer.contains("/first/") && !pointer.ends_with("/seed"));
+    for field in ignored {
+        pointers.retain(|pointer| pointer != field && !pointer.starts_with(&format!("{field}/")));
+    }
+    assert!(pointers.len() > 150, "{}", pointers.len());
+    for pointer in pointers {
         let mut changed = summary.clone();
-        let number = changed.pointer_mut(&at).unwrap();
+        let number = changed.pointer_mut(&pointer).unwrap();
         *number = (number.as_u64().unwrap() + 1).into();
         fs::write(&path, changed.to_string()).unwrap();
-        assert!(!first_line(&before, &measured(folder.path()).unwrap()).contains("Nothing differs"), "{at}");
+        assert!(
+            !first_line(&before, &measured(folder.path()).unwrap()).contains("Nothing differs"),
+            "{pointer}"
+        );
     }
 }
 

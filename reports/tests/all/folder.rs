@@ -1,8 +1,13 @@
 //! Tests of the files that a run or a campaign writes to its output folder.
+//!
+//! The number passed to `sample_plan`, `passing_outcome` and `failing_outcome` is a seed.
 
-use crate::samples::{of_run, scenario};
+use crate::samples::{
+    coverage_targets, failing_outcome, passing_outcome, run_totals, sample_plan, scenario_facts,
+    with_run_report, write_final,
+};
 use groundhog_reports::{
-    Exit, FORMAT, Failure, Mark, Part, Place, Report, ReportError, SequenceDiagram, Step, Totals, write,
+    Exit, FORMAT, Failure, Mark, Part, Place, Report, ReportError, SequenceDiagram, Step, Totals,
 };
 use groundhog_sim::outcome::{Cut, Outcome};
 use groundhog_sim::plan::Plan;
@@ -14,11 +19,13 @@ use std::path::Path;
 use std::path::PathBuf;
 use std::time::Duration;
 
-const REPEAT: &str = "groundhog replay out/crash-mid-batch-7/at-most-once.json";
+const REPEAT_COMMAND: &str = "groundhog replay out/crash-mid-batch-7/at-most-once.json";
 
 fn failure(exit: Exit) -> Failure {
-    let saw = "the result of <record & name> was returned before its batch was durable";
-    Failure::new(exit, "streams/at-most-once", saw).detail("also violated", "commit/release").repeat(REPEAT)
+    let description = "the result of <record & name> was returned before its batch was durable";
+    Failure::new(exit, "streams/at-most-once", description)
+        .detail("also violated", "commit/release")
+        .repeat(REPEAT_COMMAND)
 }
 
 fn write_run(
@@ -27,10 +34,10 @@ fn write_run(
     outcome: &Outcome,
     failures: &[Failure],
 ) -> Result<PathBuf, ReportError> {
-    of_run(plan, outcome, failures, |report| write(folder, report, false))
+    with_run_report(plan, outcome, failures, |report| write_final(folder, report))
 }
 
-fn names(folder: &Path) -> Vec<String> {
+fn file_names(folder: &Path) -> Vec<String> {
     let entries = fs::read_dir(folder).unwrap();
     let mut names: Vec<_> = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
     names.sort();
@@ -49,7 +56,7 @@ fn assert_self_contained(page: &str) {
 }
 
 /// The targets of the table of contents, in order. Asserts that each exists exactly once.
-fn contents(page: &str) -> Vec<&str> {
+fn table_of_contents(page: &str) -> Vec<&str> {
     let links = page.split("href=\"#").skip(1).map(|link| &link[..link.find('"').unwrap()]);
     let links: Vec<&str> = links.collect();
     for link in &links {
@@ -62,14 +69,15 @@ fn contents(page: &str) -> Vec<&str> {
 #[test]
 fn a_run_writes_its_report_summary_plan_and_histograms() {
     let folder = tempfile::tempdir().unwrap();
-    let plan = crate::samples::plan("crash-mid-batch", 7);
-    let outcome = crate::samples::failed(7);
+    let plan = sample_plan("crash-mid-batch", 7);
+    let outcome = failing_outcome(7);
     let page = write_run(folder.path(), &plan, &outcome, &[failure(Exit::Broken)]).unwrap();
     assert_eq!(page, folder.path().join("report.html"));
     let files =
         ["charts", "checkpoints.txt", "histograms", "junit.xml", "plan.json", "report.html", "summary.json"];
-    assert_eq!(names(folder.path()), files);
-    let histograms = names(&folder.path().join("histograms"));
+    assert_eq!(file_names(folder.path()), files);
+    let histograms = file_names(&folder.path().join("histograms"));
+    // Two histograms for each of the four classes, and one `.hlog` file.
     assert_eq!(histograms.iter().filter(|name| name.ends_with(".hgrm")).count(), 8);
     assert_eq!(histograms.len(), 9);
 
@@ -78,17 +86,17 @@ fn a_run_writes_its_report_summary_plan_and_histograms() {
 
     let summary = summary(folder.path());
     assert_eq!(summary["format"], FORMAT);
-    assert_eq!((&summary["verdict"], &summary["exit_code"]), (&"FAILED".into(), &1.into()));
-    assert_eq!(
-        (&summary["failures"][0]["exit"], &summary["failures"][0]["repeat"]),
-        (&"FAILED".into(), &REPEAT.into())
-    );
+    assert_eq!(summary["verdict"], "FAILED");
+    assert_eq!(summary["exit_code"], 1);
+    assert_eq!(summary["failures"][0]["exit"], "FAILED");
+    assert_eq!(summary["failures"][0]["repeat"], REPEAT_COMMAND);
     assert_eq!(summary["fingerprint"].as_str().unwrap().len(), 64);
     assert_eq!(summary["intended"], outcome.intended);
     assert_eq!(summary["invariants_broken"][1]["invariant"], "streams/at-most-once");
     assert_eq!(summary["invariants_broken"][1]["violations"], 2);
     assert_eq!(summary["violations_listed"].as_array().unwrap().len(), 3);
     let latencies = &summary["figures"]["latency"]["latency"];
+    // The sample has 15 application messages, too few for a median, and 60,000 control messages.
     let application = &latencies["application"]["from_intended"];
     assert_eq!((application["samples"].as_u64(), &application["p50_ns"]), (Some(15), &Value::Null));
     assert!(latencies["control"]["from_intended"]["p99_9_ns"].is_u64());
@@ -110,30 +118,33 @@ fn every_number_of_a_summary_is_an_integer() {
         }
     }
     let folder = tempfile::tempdir().unwrap();
-    write_run(folder.path(), &crate::samples::plan("a", 1), &crate::samples::held(1), &[]).unwrap();
+    write_run(folder.path(), &sample_plan("a", 1), &passing_outcome(1), &[]).unwrap();
     check(&summary(folder.path()), "");
 }
 
 #[test]
 fn equal_outcomes_produce_identical_files() {
-    let (one, two) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    for folder in [&one, &two] {
-        write_run(folder.path(), &crate::samples::plan("a", 3), &crate::samples::held(3), &[]).unwrap();
+    let first = tempfile::tempdir().unwrap();
+    let second = tempfile::tempdir().unwrap();
+    for folder in [&first, &second] {
+        write_run(folder.path(), &sample_plan("a", 3), &passing_outcome(3), &[]).unwrap();
     }
-    let charts = names(&one.path().join("charts")).into_iter().map(|name| format!("charts/{name}"));
-    for name in names(one.path()).into_iter().chain(charts).filter(|name| one.path().join(name).is_file()) {
-        let both = [&one, &two].map(|folder| fs::read(folder.path().join(&name)).unwrap());
-        assert!(both[0] == both[1], "{name} differs");
+    let charts = file_names(&first.path().join("charts")).into_iter().map(|name| format!("charts/{name}"));
+    for name in
+        file_names(first.path()).into_iter().chain(charts).filter(|name| first.path().join(name).is_file())
+    {
+        let contents = [&first, &second].map(|folder| fs::read(folder.path().join(&name)).unwrap());
+        assert!(contents[0] == contents[1], "{name} differs");
     }
 }
 
 #[test]
 fn the_html_report_starts_with_the_failure_and_is_self_contained() {
     let folder = tempfile::tempdir().unwrap();
-    let mut plan = crate::samples::plan("crash-mid-batch", 7);
+    let mut plan = sample_plan("crash-mid-batch", 7);
     plan.bugs = vec!["early-release".to_owned()];
-    let outcome = crate::samples::failed(7);
-    let failure = Failure { story: Some(story()), ..failure(Exit::Broken) };
+    let outcome = failing_outcome(7);
+    let failure = Failure { story: Some(sample_diagram()), ..failure(Exit::Broken) };
     let page = write_run(folder.path(), &plan, &outcome, &[failure]).unwrap();
     let page = fs::read_to_string(page).unwrap();
     assert_self_contained(&page);
@@ -153,49 +164,51 @@ fn the_html_report_starts_with_the_failure_and_is_self_contained() {
         "fault-log",
         "run-details",
     ];
-    assert_eq!(contents(&page), chapters);
+    assert_eq!(table_of_contents(&page), chapters);
     let position = |text: &str| page.find(text).unwrap_or_else(|| panic!("{text} is missing"));
     assert!(position("FAILED") < position("A result is returned before its batch is durable."));
-    assert!(position("streams/at-most-once") < position(REPEAT));
+    assert!(position("streams/at-most-once") < position(REPEAT_COMMAND));
     assert!(
-        position(REPEAT) < position("sends &lt;control#0&gt;") && position("has it twice") < position("<nav")
+        position(REPEAT_COMMAND) < position("sends &lt;control#0&gt;")
+            && position("has it twice") < position("<nav")
     );
     assert_eq!(
         page.matches("class=\"lives\"").count(),
-        1 + story().steps.len(),
+        1 + sample_diagram().steps.len(),
         "one slice of the diagram for the header and for each step"
     );
     assert!(page.contains("of &lt;record &amp; name&gt; was"), "the violation's text is escaped");
     assert!(page.contains("412 ms elapsed"), "real time is labelled as elapsed");
-    let figures = page.matches("<svg role=\"img\"").count();
-    assert_eq!(figures, 2 * 6, "two latency plots, three over time and the faults, each for two widths");
-    assert_eq!(names(&folder.path().join("charts")).len(), 6, "each chart also has a file");
-    for total in outcome.figures.values() {
-        assert!(page.contains(total.title), "{} is missing", total.title);
+    let chart_count = page.matches("<svg role=\"img\"").count();
+    assert_eq!(chart_count, 2 * 6, "two latency plots, three over time and the faults, each for two widths");
+    assert_eq!(file_names(&folder.path().join("charts")).len(), 6, "each chart also has a file");
+    for metric in outcome.figures.values() {
+        assert!(page.contains(metric.title), "{} is missing", metric.title);
     }
 }
 
 /// A diagram with a message, a crash and a violation.
-fn story() -> SequenceDiagram {
-    let [one, two] = [1, 2].map(NodeId);
+fn sample_diagram() -> SequenceDiagram {
+    let [sender, receiver] = [1, 2].map(NodeId);
     let places = [
-        (Place::At(one, Mark::Plain), "sends <control#0>"),
-        (Place::Between(one, two), "control#0"),
-        (Place::At(two, Mark::Death), "power failure"),
+        (Place::At(sender, Mark::Plain), "sends <control#0>"),
+        (Place::Between(sender, receiver), "control#0"),
+        (Place::At(receiver, Mark::Death), "power failure"),
         (Place::Across, "all faults have ended"),
         (Place::Broken("streams/at-most-once"), "node 2 has it twice"),
     ];
-    let step = |(at, (place, words)): (usize, (Place, &str))| Step {
-        at: SimTime::from_us(at as u64),
+    let step = |(index, (place, words)): (usize, (Place, &str))| Step {
+        at: SimTime::from_us(index as u64),
         place,
         words: words.to_owned(),
         down: BTreeSet::new(),
-        passed: at as u64 / 4,
+        // The number of omitted events before this step: one before the last, and none otherwise.
+        passed: index as u64 / 4,
     };
     let steps = places.into_iter().enumerate().map(step).collect();
     SequenceDiagram {
         planned: vec!["node 1 sends".to_owned()],
-        nodes: vec![one, two],
+        nodes: vec![sender, receiver],
         steps,
         ..SequenceDiagram::default()
     }
@@ -204,12 +217,13 @@ fn story() -> SequenceDiagram {
 #[test]
 fn junit_has_a_case_for_each_pass_and_each_cause_of_failure() {
     let folder = tempfile::tempdir().unwrap();
+    // Two failures with the same id, and one whose text has characters that XML forbids.
     let failures = [
         failure(Exit::Broken),
         failure(Exit::Broken),
         Failure::new(Exit::Incomplete, "polls", "\u{1b}\u{ffff}many"),
     ];
-    write_run(folder.path(), &crate::samples::plan("a", 7), &crate::samples::held(7), &failures).unwrap();
+    write_run(folder.path(), &sample_plan("a", 7), &passing_outcome(7), &failures).unwrap();
     let text = fs::read_to_string(folder.path().join("junit.xml")).unwrap();
     assert!(text.contains("<testsuites tests=\"4\" failures=\"2\" errors=\"1\" time=\"0.412\">"), "{text}");
     let cases = [
@@ -219,20 +233,20 @@ fn junit_has_a_case_for_each_pass_and_each_cause_of_failure() {
         "name=\"polls\" time=\"0.000\"",
     ];
     assert!(cases.iter().all(|case| text.matches(case).count() == 1), "{text}");
-    assert!(text.contains("<error message=\"  many\"") && text.contains(REPEAT), "{text}");
+    assert!(text.contains("<error message=\"  many\"") && text.contains(REPEAT_COMMAND), "{text}");
 }
 
 #[test]
 fn an_empty_run_has_an_html_report() {
     let folder = tempfile::tempdir().unwrap();
-    let plan = Plan { actions: Vec::new(), faults: Vec::new(), ..crate::samples::plan("empty", 1) };
+    let plan = Plan { actions: Vec::new(), faults: Vec::new(), ..sample_plan("empty", 1) };
     let outcome = Outcome {
         fault_spans: Vec::new(),
         figures: Default::default(),
         coverage: BTreeMap::new(),
         deviations: BTreeMap::new(),
         cut: Some(Cut::Polls { limit: 1_000_000, last: None }),
-        ..crate::samples::held(1)
+        ..passing_outcome(1)
     };
     let failures = [Failure::new(Exit::Incomplete, "polls", "too many")];
     let page = write_run(folder.path(), &plan, &outcome, &failures).unwrap();
@@ -241,7 +255,7 @@ fn an_empty_run_has_an_html_report() {
     assert!(page.contains("No data."));
     assert_eq!(summary(folder.path())["verdict"], "INCOMPLETE");
     assert_eq!(
-        names(folder.path()),
+        file_names(folder.path()),
         ["checkpoints.txt", "junit.xml", "plan.json", "report.html", "summary.json"]
     );
 }
@@ -249,22 +263,22 @@ fn an_empty_run_has_an_html_report() {
 #[test]
 fn the_html_report_explains_a_missing_trace() {
     let folder = tempfile::tempdir().unwrap();
-    let outcome = Outcome { events: 200_001, ..crate::samples::held(1) };
-    let page = write_run(folder.path(), &crate::samples::plan("a", 1), &outcome, &[]).unwrap();
+    // One event more than the limit for writing a trace.
+    let outcome = Outcome { events: 200_001, ..passing_outcome(1) };
+    let page = write_run(folder.path(), &sample_plan("a", 1), &outcome, &[]).unwrap();
     assert!(fs::read_to_string(page).unwrap().contains("not written: the run has 200,001 events"));
 }
 
 #[test]
 fn nothing_is_written_if_the_folder_cannot_be_created() {
     let root = tempfile::tempdir().unwrap();
-    let blocker = root.path().join("out");
-    fs::write(&blocker, "mine").unwrap();
-    let refused =
-        write_run(&blocker, &crate::samples::plan("a", 1), &crate::samples::held(1), &[]).unwrap_err();
-    assert!(matches!(refused, ReportError::Folder { .. }), "{refused}");
-    assert!(refused.to_string().contains("out"), "{refused}");
-    assert_eq!(fs::read_to_string(&blocker).unwrap(), "mine");
-    assert_eq!(names(root.path()), ["out"]);
+    let file_in_the_way = root.path().join("out");
+    fs::write(&file_in_the_way, "mine").unwrap();
+    let error = write_run(&file_in_the_way, &sample_plan("a", 1), &passing_outcome(1), &[]).unwrap_err();
+    assert!(matches!(error, ReportError::Folder { .. }), "{error}");
+    assert!(error.to_string().contains("out"), "{error}");
+    assert_eq!(fs::read_to_string(&file_in_the_way).unwrap(), "mine");
+    assert_eq!(file_names(root.path()), ["out"]);
 }
 
 #[test]
@@ -272,16 +286,17 @@ fn a_campaign_writes_its_verdicts_and_commands() {
     let folder = tempfile::tempdir().unwrap();
     let mut totals = Totals::new("crash-mid-batch");
     for seed in [9, 4, 7] {
-        let outcome = if seed == 9 { crate::samples::held(seed) } else { crate::samples::failed(seed) };
-        totals.add(Totals::of_run(&crate::samples::plan("crash-mid-batch", seed), &outcome, false));
+        let outcome = if seed == 9 { passing_outcome(seed) } else { failing_outcome(seed) };
+        totals.add(run_totals(&sample_plan("crash-mid-batch", seed), &outcome));
     }
-    let mut other = Totals::new("skewed/clocks");
-    other.add(Totals::of_run(&crate::samples::plan("skewed/clocks", 1), &crate::samples::held(1), false));
+    let mut missed_coverage = Totals::new("skewed/clocks");
+    missed_coverage.add(run_totals(&sample_plan("skewed/clocks", 1), &passing_outcome(1)));
     // Enough seeds for every coverage target to be at least 1.
-    other.seeds = 1_000;
-    other.passed = 1_000;
-    other.coverage.remove("death/process/sender/directory-flush");
-    let scenarios = [scenario(totals, BTreeMap::new()), scenario(other, crate::samples::coverage())];
+    missed_coverage.seeds = 1_000;
+    missed_coverage.passed = 1_000;
+    missed_coverage.coverage.remove("death/process/sender/directory-flush");
+    let scenarios =
+        [scenario_facts(totals, BTreeMap::new()), scenario_facts(missed_coverage, coverage_targets())];
     let campaign = Report {
         command: "groundhog run all --seeds 3",
         real: Duration::from_secs(2),
@@ -292,20 +307,19 @@ fn a_campaign_writes_its_verdicts_and_commands() {
         run: None,
         trace: None,
     };
-    write(folder.path(), &campaign, false).unwrap();
+    write_final(folder.path(), &campaign).unwrap();
     let page = fs::read_to_string(folder.path().join("report.html")).unwrap();
     assert_self_contained(&page);
-    assert!(page.contains(REPEAT) && page.contains("regression cases"));
+    assert!(page.contains(REPEAT_COMMAND) && page.contains("regression cases"));
     assert!(page.contains("not reached"));
-    assert_eq!(contents(&page), ["summary", "scenarios", "run-details"]);
+    assert_eq!(table_of_contents(&page), ["summary", "scenarios", "run-details"]);
     assert_eq!(page.matches("<details class=\"scenario\" id=").count(), 2, "each scenario is folded");
     assert!(page.contains("0 of 2 passed"));
     let summary = summary(folder.path());
-    assert_eq!((&summary["verdict"], &summary["exit_code"]), (&"FAILED".into(), &1.into()));
-    assert_eq!(
-        (&summary["parts"][0]["passed"], &summary["parts"][0]["verdict"]),
-        (&56.into(), &"FAILED".into())
-    );
+    assert_eq!(summary["verdict"], "FAILED");
+    assert_eq!(summary["exit_code"], 1);
+    assert_eq!(summary["parts"][0]["passed"], 56);
+    assert_eq!(summary["parts"][0]["verdict"], "FAILED");
     assert_eq!(summary["scenarios"][0]["seeds_passed"], 1);
     assert_eq!(summary["scenarios"][0]["invariants_broken"][0]["first_seed"], 4);
     assert_eq!(summary["scenarios"][1]["verdict"], "FAILED");
@@ -323,8 +337,8 @@ fn scenarios_whose_names_make_one_file_name_keep_their_own_files() {
     let folder = tempfile::tempdir().unwrap();
     let scenarios = ["a/b", "a-b"].map(|name| {
         let mut totals = Totals::new(name);
-        totals.add(Totals::of_run(&crate::samples::plan(name, 1), &crate::samples::held(1), false));
-        scenario(totals, BTreeMap::new())
+        totals.add(run_totals(&sample_plan(name, 1), &passing_outcome(1)));
+        scenario_facts(totals, BTreeMap::new())
     });
     let campaign = Report {
         command: "groundhog run all",
@@ -336,8 +350,9 @@ fn scenarios_whose_names_make_one_file_name_keep_their_own_files() {
         run: None,
         trace: None,
     };
-    write(folder.path(), &campaign, false).unwrap();
-    assert_eq!(names(&folder.path().join("histograms")).len(), 2 * 9);
+    write_final(folder.path(), &campaign).unwrap();
+    // Each scenario has nine histogram files.
+    assert_eq!(file_names(&folder.path().join("histograms")).len(), 2 * 9);
     let page = fs::read_to_string(folder.path().join("report.html")).unwrap();
     assert!(page.contains("id=\"a-b\"") && page.contains("id=\"a-b-again\""), "each has its own anchor");
 }

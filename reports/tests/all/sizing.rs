@@ -1,15 +1,22 @@
-//! The report of a capacity search.
+//! Tests the HTML report and charts of a capacity search (`groundhog size`). A search consists of *trials*,
+//! each of which tries one value and passes if it meets the requirement.
 
 use groundhog_reports::sizing::{Metric, Search, SearchReport, Trial, Unit};
 use std::collections::BTreeMap;
 use std::fs;
 
+/// The requirement: p99 latency stays below 100 ms.
+const P99_LIMIT_NS: f64 = 1e8;
+/// With this capacity, the trials up to 370 per second pass, and the three above fail.
+const CAPACITY_PER_S: f64 = 455.0;
+
 /// Trials of a queue that serves `capacity` messages per second.
-fn search(capacity: f64) -> Search {
+fn sample_search(capacity: f64) -> Search {
     let mut search = Search::new(&capacity.to_string());
     for rate in [10.0, 1_000.0, 100.0, 320.0, 560.0, 420.0, 370.0] {
+        // The p99 of an M/M/1 queue is ln(100) / (capacity - rate) seconds, and infinite beyond its capacity.
         let p99 = 4.6e9 / f64::max(capacity - rate, 0.0);
-        let mut trial = Trial::new(rate, p99 < 1e8);
+        let mut trial = Trial::new(rate, p99 < P99_LIMIT_NS);
         let measured = [("p99", p99), ("offered", rate), ("delivered", capacity.min(rate))];
         trial.measured = measured.map(|(name, value)| (name.to_owned(), value)).into();
         search.trials.push(trial);
@@ -19,21 +26,22 @@ fn search(capacity: f64) -> Search {
     search
 }
 
-fn report(capacities: &[f64]) -> SearchReport {
+/// A report with one search for each capacity.
+fn sample_report(capacities: &[f64]) -> SearchReport {
     let mut report =
         SearchReport::new("Lane <rate>", "One lane carries 370/s.", "rate", "groundhog size lane");
     let mut p99 = Metric::new("p99", Unit::Nanoseconds);
-    p99.bounds.push(("p99<100ms".to_owned(), 1e8));
+    p99.bounds.push(("p99<100ms".to_owned(), P99_LIMIT_NS));
     report.metrics.push(p99);
     report
         .metrics
         .extend(["offered", "delivered", "unmeasured"].map(|name| Metric::new(name, Unit::PerSecond)));
-    report.searches = capacities.iter().copied().map(search).collect();
+    report.searches = capacities.iter().copied().map(sample_search).collect();
     report
 }
 
 /// The HTML report, and the charts by file name.
-fn written(report: &SearchReport) -> (String, BTreeMap<String, String>) {
+fn write_report(report: &SearchReport) -> (String, BTreeMap<String, String>) {
     let folder = tempfile::tempdir().unwrap();
     let page = fs::read_to_string(report.write(folder.path()).unwrap()).unwrap();
     let files = fs::read_dir(folder.path().join("charts")).unwrap().map(Result::unwrap);
@@ -45,7 +53,7 @@ fn written(report: &SearchReport) -> (String, BTreeMap<String, String>) {
 
 #[test]
 fn charts_mark_the_requirement_and_the_answer() {
-    let (page, charts) = written(&report(&[455.0]));
+    let (page, charts) = write_report(&sample_report(&[CAPACITY_PER_S]));
     assert_eq!(Vec::from_iter(charts.keys()), ["offered-delivered-by-rate.svg", "p99-by-rate.svg"]);
     for text in ["required: p99&lt;100ms", "last good: 370", "infinite (undelivered)", "xmlns="] {
         assert!(charts["p99-by-rate.svg"].contains(text), "{text}");
@@ -57,17 +65,20 @@ fn charts_mark_the_requirement_and_the_answer() {
 
 #[test]
 fn a_second_key_adds_a_heat_map_with_a_cell_per_trial() {
-    let mut report = report(&[200.0, 455.0, 900.0]);
+    let mut report = sample_report(&[200.0, CAPACITY_PER_S, 900.0]);
+    // `by` names the second key, which has one search for each of its values.
     report.by = Some("disk".to_owned());
-    let (_, charts) = written(&report);
+    let (_, charts) = write_report(&report);
     let heat_map = &charts["heat-map-of-p99-by-rate-and-disk.svg"];
+    // Three searches of seven trials.
     assert_eq!(heat_map.matches("<title>").count(), 3 * 7);
     assert!(heat_map.contains("disk = 200") && heat_map.contains("<title>46 ms at 100</title>"));
 }
 
 #[test]
 fn every_colour_has_a_dark_variant() {
-    for chart in written(&report(&[455.0])).1.values() {
+    let (_, charts) = write_report(&sample_report(&[CAPACITY_PER_S]));
+    for chart in charts.values() {
         let (_, dark) = chart.split_once("prefers-color-scheme: dark").unwrap();
         let colours: Vec<&str> = chart.split("=\"#").skip(1).map(|rest| &rest[..6]).collect();
         assert!(colours.len() > 10);
@@ -78,12 +89,14 @@ fn every_colour_has_a_dark_variant() {
 #[test]
 fn a_single_extreme_trial_is_drawn() {
     for value in [0.0, 1e-9, -3.0, 1e19, f64::INFINITY] {
-        let mut report = report(&[455.0]);
+        let mut report = sample_report(&[CAPACITY_PER_S]);
+        // XML forbids these characters.
         report.by = Some("\u{ffff}\u{1b}".to_owned());
-        let mut trial = Trial::new(value, true);
+        let passed = true;
+        let mut trial = Trial::new(value, passed);
         trial.measured.insert("offered".to_owned(), value);
         report.searches[0].trials = vec![trial];
-        let (_, charts) = written(&report);
+        let (_, charts) = write_report(&report);
         assert_eq!(charts.len(), 2);
         assert!(
             charts.values().all(|chart| !chart.contains("NaN") && !chart.contains(['\u{ffff}', '\u{1b}']))

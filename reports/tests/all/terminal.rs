@@ -1,6 +1,11 @@
 //! Tests of the terminal summary.
+//!
+//! The number passed to `sample_plan`, `passing_outcome` and `failing_outcome` is a seed.
 
-use crate::samples::{of_run, scenario};
+use crate::samples::{
+    coverage_targets, failing_outcome, passing_outcome, run_totals, sample_plan, scenario_facts,
+    with_run_report,
+};
 use groundhog_reports::{Exit, Failure, Part, Report, TerminalOptions, Totals, terminal};
 use groundhog_sim::figures::{Shape, Span};
 use groundhog_sim::outcome::Outcome;
@@ -12,12 +17,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use unicode_width::UnicodeWidthStr;
 
-const LOOK: TerminalOptions = TerminalOptions { width: 80, colour: false, verbose: true };
+/// The label and 64 hex digits. This line is never wrapped.
+const FINGERPRINT_LINE_LENGTH: usize = "fingerprint ".len() + 64;
+const OPTIONS: TerminalOptions = TerminalOptions { width: 80, colour: false, verbose: true };
 
-fn shown(plan: &Plan, outcome: &Outcome, exit: Exit, options: TerminalOptions) -> String {
+/// The terminal summary of one run. It has one failure unless `exit` is `Passed`.
+fn run_summary(plan: &Plan, outcome: &Outcome, exit: Exit, options: TerminalOptions) -> String {
     let failure = Failure::new(exit, "streams/at-most-once", "twice");
     let failures = if exit == Exit::Passed { Vec::new() } else { vec![failure] };
-    of_run(plan, outcome, &failures, |report| terminal(report, options))
+    with_run_report(plan, outcome, &failures, |report| terminal(report, options))
 }
 
 fn assert_fits(text: &str, width: usize) {
@@ -29,31 +37,31 @@ fn assert_fits(text: &str, width: usize) {
 
 #[test]
 fn the_verdict_is_first_and_every_line_fits_eighty_columns() {
-    let mut plan = crate::samples::plan("crash-mid-batch", u64::MAX);
+    let mut plan = sample_plan("crash-mid-batch", u64::MAX);
     plan.bugs = vec!["early-release".to_owned()];
-    for (outcome, exit) in
-        [(crate::samples::held(1), Exit::Passed), (crate::samples::failed(2), Exit::Broken)]
-    {
+    for (outcome, exit) in [(passing_outcome(1), Exit::Passed), (failing_outcome(2), Exit::Broken)] {
         for verbose in [false, true] {
-            let text = shown(&plan, &outcome, exit, TerminalOptions { verbose, ..LOOK });
+            let text = run_summary(&plan, &outcome, exit, TerminalOptions { verbose, ..OPTIONS });
             assert_fits(&text, 80);
             assert!(text.starts_with(&format!("{}   crash-mid-batch   seed ", exit.verdict())), "{text}");
             assert!(text.contains("  injected bugs   early-release\n") && !text.contains('\x1b'));
             assert_eq!(text.contains("coverage"), verbose, "{text}");
-            assert!(
-                text.lines().last().is_some_and(|last| last.starts_with("fingerprint ") && last.len() == 76)
-            );
+            assert!(text.lines().last().is_some_and(
+                |last| last.starts_with("fingerprint ") && last.len() == FINGERPRINT_LINE_LENGTH
+            ));
         }
     }
 }
 
 #[test]
 fn a_percentile_without_ten_samples_above_is_a_dash() {
-    let text = shown(&crate::samples::plan("a", 7), &crate::samples::held(7), Exit::Passed, LOOK);
+    let text = run_summary(&sample_plan("a", 7), &passing_outcome(7), Exit::Passed, OPTIONS);
     let row = |class: &str| {
         let line = text.lines().find(|line| line.trim_start().starts_with(class));
         line.unwrap().split_whitespace().map(str::to_owned).collect::<Vec<_>>()
     };
+    // A row has the class, its number of samples and then the percentiles, where a latency takes two words.
+    // With 15 samples, `application` has no percentile. With 900, `e2e` lacks the last two.
     assert_eq!(row("application")[2..6], ["-", "-", "-", "-"]);
     assert_eq!(row("e2e")[8..10], ["-", "-"]);
     assert!(!row("control").contains(&"-".to_owned()));
@@ -61,18 +69,23 @@ fn a_percentile_without_ten_samples_above_is_a_dash() {
 
 #[test]
 fn losses_without_a_cause_are_reported() {
-    let outcome = Outcome { losses: BTreeMap::from([("link-loss", 1)]), ..crate::samples::held(7) };
-    let text = shown(&crate::samples::plan("a", 7), &outcome, Exit::Passed, LOOK);
+    let outcome = Outcome { losses: BTreeMap::from([("link-loss", 1)]), ..passing_outcome(7) };
+    let text = run_summary(&sample_plan("a", 7), &outcome, Exit::Passed, OPTIONS);
     assert!(text.contains("not delivered, cause unknown"), "{text}");
 }
 
 #[test]
 fn colour_changes_nothing_but_colour() {
-    let plan = crate::samples::plan("a", 7);
-    let outcome = crate::samples::failed(7);
-    let of = |colour| shown(&plan, &outcome, Exit::Broken, TerminalOptions { colour, ..LOOK });
-    assert_ne!(of(false), of(true));
-    assert_eq!(of(true).replace("\x1b[1;31m", "").replace("\x1b[0m", ""), of(false));
+    let plan = sample_plan("a", 7);
+    let outcome = failing_outcome(7);
+    let summary_with_colour =
+        |colour| run_summary(&plan, &outcome, Exit::Broken, TerminalOptions { colour, ..OPTIONS });
+    let plain = summary_with_colour(false);
+    let coloured = summary_with_colour(true);
+    assert_ne!(plain, coloured);
+    let bold_red = "\x1b[1;31m";
+    let reset = "\x1b[0m";
+    assert_eq!(coloured.replace(bold_red, "").replace(reset, ""), plain);
 }
 
 #[test]
@@ -80,10 +93,10 @@ fn a_campaign_has_a_line_for_each_thing_checked_and_the_verdict_last() {
     let scenarios = ["crash-mid-batch", "a-scenario-with-a-very-long-name"].map(|name| {
         let mut totals = Totals::new(name);
         for seed in 0..4 {
-            let outcome = if seed == 2 { crate::samples::failed(seed) } else { crate::samples::held(seed) };
-            totals.add(Totals::of_run(&crate::samples::plan(name, seed), &outcome, false));
+            let outcome = if seed == 2 { failing_outcome(seed) } else { passing_outcome(seed) };
+            totals.add(run_totals(&sample_plan(name, seed), &outcome));
         }
-        scenario(totals, crate::samples::coverage())
+        scenario_facts(totals, coverage_targets())
     });
     let report = Report {
         command: "groundhog run all --seeds 4",
@@ -96,7 +109,7 @@ fn a_campaign_has_a_line_for_each_thing_checked_and_the_verdict_last() {
         trace: None,
     };
     assert_eq!(
-        terminal(&report, TerminalOptions { verbose: false, ..LOOK }),
+        terminal(&report, TerminalOptions { verbose: false, ..OPTIONS }),
         "  regression cases        PASSED           57 of 57
   crash-mid-batch         FAILED           3 of 4 seeds passed
   a-scenario-with-a-very-long-name
@@ -105,9 +118,9 @@ fn a_campaign_has_a_line_for_each_thing_checked_and_the_verdict_last() {
 FAILED   6 of 8 seeds of 2 scenarios passed, in 1.00 s of real time
 "
     );
-    let narrow = terminal(&report, TerminalOptions { verbose: false, width: 40, ..LOOK });
+    let narrow = terminal(&report, TerminalOptions { verbose: false, width: 40, ..OPTIONS });
     assert!(narrow.contains("  crash-mid-batch\n    FAILED           3 of 4 seeds passed\n"), "{narrow}");
-    let text = terminal(&report, LOOK);
+    let text = terminal(&report, OPTIONS);
     assert_fits(&text, 80);
     assert!(text.contains("death/process/sender/directory-flush"), "{text}");
 }
@@ -122,12 +135,12 @@ proptest! {
 
     #[test]
     fn every_line_fits_any_width(width in 40_u16..140, name in "\\PC{0,60}", control in "[\\x00-\\x1f]{0,3}") {
-        let plan = crate::samples::plan("a", 3);
-        let mut outcome = crate::samples::failed(3);
+        let plan = sample_plan("a", 3);
+        let mut outcome = failing_outcome(3);
         let label = format!("{name}{control}end");
         let stall = Span { label, from: SimTime(0), until: SimTime(5) };
         outcome.figures["custody-stalls"].shape = Shape::Spans(vec![stall]);
-        let text = shown(&plan, &outcome, Exit::Broken, TerminalOptions { width, ..LOOK });
+        let text = run_summary(&plan, &outcome, Exit::Broken, TerminalOptions { width, ..OPTIONS });
         for line in text.lines().filter(|line| !line.starts_with("fingerprint ")) {
             prop_assert!(line.width() <= usize::from(width), "{}", line);
             prop_assert!(!line.chars().any(char::is_control));
@@ -137,19 +150,21 @@ proptest! {
 
 #[test]
 fn excused_violations_are_counted_by_deviation_for_a_run_and_for_a_campaign() {
-    let plan = crate::samples::plan("crash-mid-batch", 1);
+    let plan = sample_plan("crash-mid-batch", 1);
     let deviations = BTreeMap::from([("cancelled-caller", 1), ("failed-batch-landed", 3)]);
-    let outcome = Outcome { deviations, ..crate::samples::held(1) };
-    let options = TerminalOptions { width: 100, verbose: false, ..LOOK };
+    let outcome = Outcome { deviations, ..passing_outcome(1) };
+    let options = TerminalOptions { width: 100, verbose: false, ..OPTIONS };
     let check = |report: &Report<'_>, expected: &str| {
         let text = terminal(report, options);
         assert!(text.contains(&format!("  excused         {expected}\n")), "{text}");
         let folder = tempfile::tempdir().expect("a folder");
-        let page = groundhog_reports::write(folder.path(), report, true).expect("it is written");
+        // An interim report is enough, and omits the charts.
+        let is_running = true;
+        let page = groundhog_reports::write(folder.path(), report, is_running).expect("it is written");
         let page = std::fs::read_to_string(page).expect("a page");
         assert!(page.contains(&format!("<dt>Excused</dt><dd>{expected}</dd>")), "{expected}");
     };
-    of_run(&plan, &outcome, &[], |report| {
+    with_run_report(&plan, &outcome, &[], |report| {
         check(report, "4 violations: failed-batch-landed 3, cancelled-caller 1");
         let scenarios = [report.scenarios[0].clone(), report.scenarios[0].clone()];
         check(
@@ -157,6 +172,6 @@ fn excused_violations_are_counted_by_deviation_for_a_run_and_for_a_campaign() {
             "8 violations: failed-batch-landed 6, cancelled-caller 2",
         );
     });
-    let clean = Outcome { deviations: BTreeMap::new(), ..outcome };
-    assert!(!shown(&plan, &clean, Exit::Passed, options).contains("excused"));
+    let without_deviations = Outcome { deviations: BTreeMap::new(), ..outcome };
+    assert!(!run_summary(&plan, &without_deviations, Exit::Passed, options).contains("excused"));
 }

@@ -1,7 +1,10 @@
-//! Realistic sample plans and outcomes for the tests.
+//! Realistic sample plans and outcomes for the tests, built without running a simulation.
+//!
+//! The values are arbitrary but fixed for each seed. Together they fill every part of a report. A *slice* is
+//! one interval of a metric over time.
 
 use groundhog_engine::streams::key::Class;
-use groundhog_reports::{Failure, Report, ScenarioFacts, Totals, exit};
+use groundhog_reports::{Failure, Report, ReportError, ScenarioFacts, Totals, exit, write};
 use groundhog_sim::figures::{ByName, Cell, Figure, LimitUse, Shape, Span};
 use groundhog_sim::latency::Latency;
 use groundhog_sim::outcome::{FaultSpan, Outcome, Violation};
@@ -12,8 +15,10 @@ use groundhog_sim::plan::{
 use groundhog_sim::streams::{Act, Burst, Config, Streams};
 use groundhog_sim::units::{ActionId, FaultId, Life, NodeId, SimTime};
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+/// A millisecond, in nanoseconds.
 const MS: u64 = 1_000_000;
 const SLICES: u64 = 300;
 const SLICE_NS: u64 = 50 * MS;
@@ -30,7 +35,7 @@ impl Rng {
 }
 
 /// A plan of 32 nodes.
-pub fn plan(scenario: &str, seed: u64) -> Plan {
+pub fn sample_plan(scenario: &str, seed: u64) -> Plan {
     Plan {
         format: FORMAT,
         groundhog: "0.1.0".to_owned(),
@@ -85,16 +90,16 @@ pub fn plan(scenario: &str, seed: u64) -> Plan {
     }
 }
 
-fn link(b: u16) -> LinkPlan {
+fn link(node: u16) -> LinkPlan {
     LinkPlan {
         a: NodeId(0),
-        b: NodeId(b),
+        b: NodeId(node),
         number: 0,
         latency_us: 800,
         jitter_us: 300,
         bandwidth_bytes_per_s: 12_500_000,
-        channels: 1 + (b % 4) as u8,
-        ordered: b.is_multiple_of(2),
+        channels: 1 + (node % 4) as u8,
+        ordered: node.is_multiple_of(2),
         loss_per_mille: 2,
         duplicate_per_mille: 1,
     }
@@ -127,10 +132,10 @@ fn fault(id: u32) -> Fault {
     }
 }
 
-/// An outcome of [`plan`] in which every invariant held.
-pub fn held(seed: u64) -> Outcome {
+/// An outcome of [`sample_plan`] in which every invariant held.
+pub fn passing_outcome(seed: u64) -> Outcome {
     let mut rng = Rng(seed);
-    let (traffic, intended) = traffic(&mut rng);
+    let (traffic, intended) = traffic_metric(&mut rng);
     let losses = BTreeMap::from([
         ("link-loss", 30 + rng.below(9)),
         ("sender-crash", 41),
@@ -151,25 +156,29 @@ pub fn held(seed: u64) -> Outcome {
             ("death/process/sender/directory-flush", rng.below(3)),
             ("failed-batch-with-another-on-top", 1),
         ]),
-        fault_spans: (0..40).map(|id| span(id, &mut rng)).collect(),
+        fault_spans: (0..40).map(|id| fault_span(id, &mut rng)).collect(),
         intended,
         dispatched: intended - losses.values().sum::<u64>(),
         losses,
         arrived: 18_324,
         slice_ns: SLICE_NS,
-        figures: [("traffic", traffic)].into_iter().chain(figures(&mut rng)).collect(),
+        figures: [("traffic", traffic)].into_iter().chain(other_metrics(&mut rng)).collect(),
         cut: None,
     }
 }
 
 /// At least one metric of each shape except `Rates`.
-fn figures(rng: &mut Rng) -> Vec<(&'static str, Figure)> {
+fn other_metrics(rng: &mut Rng) -> Vec<(&'static str, Figure)> {
     let latencies =
         CLASSES.into_iter().enumerate().map(|(class, name)| (name, latency(class, rng))).collect();
     let verdicts = [("first", 64), ("advance", 17_950), ("late", 211), ("replay", 96), ("stale", 3)];
     let sizes = (1..90).map(|size| (size, 2_400 / (u64::from(size) * u64::from(size)) + 1)).collect();
-    let row = |taken, most| {
-        vec![Cell::Count(taken), Cell::Limit(LimitUse { most, limit: 540 }), Cell::Longest { ns: taken * MS }]
+    let row = |opened, most| {
+        vec![
+            Cell::Count(opened),
+            Cell::Limit(LimitUse { most, limit: 540 }),
+            Cell::Longest { ns: opened * MS },
+        ]
     };
     let rows = [(1, row(49, 55)), (64, row(518 + rng.below(5), 304))].into();
     let stall = Span {
@@ -192,30 +201,44 @@ fn figures(rng: &mut Rng) -> Vec<(&'static str, Figure)> {
         ),
         ("longest-latency", Figure::new("Longest latency", "nanoseconds", Shape::Longest(longest))),
         ("custody-stalls", Figure::new("Custody refuses mail", "stalls", Shape::Spans(vec![stall]))),
-        ("largest-store", limit("largest store", 3_145_728, 41_943_040, Vec::new())),
+        (
+            "largest-store",
+            limit_metric("largest store", LimitUse { most: 3_145_728, limit: 41_943_040 }, Vec::new()),
+        ),
         (
             "fullest-table",
-            limit("fullest table", 4_488, 15_616, (0..SLICES).map(|slice| 900 + 12 * slice).collect()),
+            limit_metric(
+                "fullest table",
+                LimitUse { most: 4_488, limit: 15_616 },
+                (0..SLICES).map(|slice| 900 + 12 * slice).collect(),
+            ),
         ),
         (
             "shared-pool",
-            limit("shared pool", 3_328, 3_328, (0..SLICES).map(|slice| (slice * 20).min(3_328)).collect()),
+            limit_metric(
+                "shared pool",
+                LimitUse { most: 3_328, limit: 3_328 },
+                (0..SLICES).map(|slice| (slice * 20).min(3_328)).collect(),
+            ),
         ),
     ]
 }
 
-/// A metric for the use of a limit.
-pub fn limit(title: &'static str, most: u64, limit: u64, over_time: Vec<u64>) -> Figure {
-    Figure::new(title, "things", Shape::Limit { used: LimitUse { most, limit }, over_time })
+/// A metric for the use of a limit. `used.most` is the peak.
+pub fn limit_metric(title: &'static str, used: LimitUse, over_time: Vec<u64>) -> Figure {
+    Figure::new(title, "things", Shape::Limit { used, over_time })
 }
 
-fn traffic(rng: &mut Rng) -> (Figure, u64) {
+/// The messages intended and dispatched in each slice, with two outages, and the total number intended.
+fn traffic_metric(rng: &mut Rng) -> (Figure, u64) {
     let mut lines: ByName<Vec<u64>> = CLASSES.into_iter().map(|class| (class, Vec::new())).collect();
     let mut intended = Vec::new();
     for slice in 0..240 {
-        let dip = u64::from((90..110).contains(&slice) || (170..176).contains(&slice));
+        let is_outage = (90..110).contains(&slice) || (170..176).contains(&slice);
         for (class, line) in (0..).zip(lines.values_mut()) {
-            line.push((22 - 4 * class) * (4 - 3 * dip) / 4 + rng.below(6));
+            let normal_rate: u64 = 22 - 4 * class;
+            let rate = if is_outage { normal_rate / 4 } else { normal_rate };
+            line.push(rate + rng.below(6));
         }
         intended.push(70 + rng.below(12));
     }
@@ -224,9 +247,12 @@ fn traffic(rng: &mut Rng) -> (Figure, u64) {
     (Figure::new("Messages intended and dispatched", "messages", Shape::Rates(lines)), sum)
 }
 
+/// A long-tailed distribution of latencies for the class at this index of [`CLASSES`].
 fn latency(class: usize, rng: &mut Rng) -> Latency {
     let mut latency = Latency::default();
-    for _ in 0..[60_000, 12_000, 900, 15][class] {
+    // The last class has too few samples for any percentile.
+    let samples_by_class = [60_000, 12_000, 900, 15];
+    for _ in 0..samples_by_class[class] {
         let base = 2 * MS + class as u64 * MS / 2 + rng.below(2 * MS);
         let tail = match rng.below(1_000) {
             0 => rng.below(1_500) * MS,
@@ -234,31 +260,34 @@ fn latency(class: usize, rng: &mut Rng) -> Latency {
             10..100 => rng.below(9) * MS,
             _ => 0,
         };
-        latency.record(base + tail, base + tail / 3);
+        let from_intended_ns = base + tail;
+        let from_sent_ns = base + tail / 3;
+        latency.record(from_intended_ns, from_sent_ns);
     }
     latency
 }
 
-fn span(id: u64, rng: &mut Rng) -> FaultSpan {
-    let from = id * 300 * MS + rng.below(90 * MS);
-    let lasts = if id.is_multiple_of(3) { 0 } else { rng.below(700 * MS) };
+/// The time during which a fault was active. Every third fault is instantaneous.
+fn fault_span(id: u64, rng: &mut Rng) -> FaultSpan {
+    let start_ns = id * 300 * MS + rng.below(90 * MS);
+    let duration_ns = if id.is_multiple_of(3) { 0 } else { rng.below(700 * MS) };
     let kind = ["power failure", "process crash", "partition", "failed flush"][id as usize % 4];
     FaultSpan {
         fault: FaultId(id as u32),
         kind: ["power-failure", "process-crash", "partition", "failed-flush"][id as usize % 4],
         label: format!("{kind}, node {}", id % 32),
-        from: SimTime(from),
-        until: SimTime(from + lasts),
+        from: SimTime(start_ns),
+        until: SimTime(start_ns + duration_ns),
     }
 }
 
-/// An outcome with violations.
-pub fn failed(seed: u64) -> Outcome {
-    let violation = |invariant, at_ms: u64, saw: &str| Violation {
+/// An outcome that violates `streams/at-most-once` twice and `commit/release` once.
+pub fn failing_outcome(seed: u64) -> Outcome {
+    let violation = |invariant, at_ms: u64, description: &str| Violation {
         invariant,
         at: SimTime(at_ms * MS),
         node: Some(NodeId(3)),
-        saw: saw.to_owned(),
+        saw: description.to_owned(),
     };
     let twice = "node 3 dispatched 5a1f09c2->91be77d0/application#41 twice (t=8.214 s, t=11.090 s)";
     let early = "generation 12 of <record & name> was certain on no disk when its result was returned";
@@ -268,12 +297,12 @@ pub fn failed(seed: u64) -> Outcome {
             violation("commit/release", 11_250, early),
             violation("streams/at-most-once", 11_300, twice),
         ],
-        ..held(seed)
+        ..passing_outcome(seed)
     }
 }
 
-/// Coverage points that runs of the scenario should reach.
-pub fn coverage() -> BTreeMap<String, u64> {
+/// Coverage points that runs of the scenario should reach, each with its minimum count in 1,000 seeds.
+pub fn coverage_targets() -> BTreeMap<String, u64> {
     BTreeMap::from([
         ("death/power/receiver/renames".to_owned(), 1),
         ("death/process/sender/directory-flush".to_owned(), 50),
@@ -282,18 +311,30 @@ pub fn coverage() -> BTreeMap<String, u64> {
 }
 
 /// A scenario whose coverage targets are enforced.
-pub fn scenario(totals: Totals, coverage: BTreeMap<String, u64>) -> ScenarioFacts {
+pub fn scenario_facts(totals: Totals, coverage: BTreeMap<String, u64>) -> ScenarioFacts {
     ScenarioFacts { totals, coverage, not_judged: None }
 }
 
+/// The totals of one run that did not fail the determinism check.
+pub fn run_totals(plan: &Plan, outcome: &Outcome) -> Totals {
+    let is_nondeterministic = false;
+    Totals::of_run(plan, outcome, is_nondeterministic)
+}
+
+/// Writes all files of a finished report, and returns the path of its HTML page.
+pub fn write_final(folder: &Path, report: &Report<'_>) -> Result<PathBuf, ReportError> {
+    let is_running = false;
+    write(folder, report, is_running)
+}
+
 /// Builds the report of one run that took 412 ms, and passes it to `render`.
-pub fn of_run<T>(
+pub fn with_run_report<T>(
     plan: &Plan,
     outcome: &Outcome,
     failures: &[Failure],
     render: impl FnOnce(&Report<'_>) -> T,
 ) -> T {
-    let scenarios = [scenario(Totals::of_run(plan, outcome, false), BTreeMap::new())];
+    let scenarios = [scenario_facts(run_totals(plan, outcome), BTreeMap::new())];
     render(&Report {
         command: "groundhog run crash-mid-batch --seed 7 --set 'nodes=32'",
         real: Duration::from_millis(412),
