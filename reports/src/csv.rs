@@ -2,31 +2,37 @@
 
 use csv_core::Writer;
 
-/// Formats a header and rows as CSV. A cell that a spreadsheet would evaluate as a formula gets a leading apostrophe.
+/// Formats a header and rows as CSV. A cell that a spreadsheet would evaluate as a formula gets a leading
+/// apostrophe.
 pub fn csv(head: &[&str], rows: &[Vec<String>]) -> String {
     let mut text = record(head);
     text.extend(rows.iter().map(|row| record(row)));
     text
 }
 
+/// Formats one line of CSV, with its line break.
 fn record(cells: &[impl AsRef<str>]) -> String {
-    let cells: Vec<String> = cells.iter().map(|cell| without_formula(cell.as_ref())).collect();
-    // At worst, each byte is a doubled quote. Each cell, and an empty record, adds two quotes and a separator.
+    let cells: Vec<String> = cells.iter().map(|cell| escape_formula(cell.as_ref())).collect();
+    // At worst, each byte is a doubled quote. Each cell, and an empty record, adds two quotes and a
+    // separator.
     let mut bytes = vec![0; cells.iter().map(|cell| 2 * cell.len() + 3).sum::<usize>() + 3];
     let mut writer = Writer::new();
     let mut length = 0;
     for (index, cell) in cells.iter().enumerate() {
         if index > 0 {
-            length += writer.delimiter(&mut bytes[length..]).1;
+            let (_, written) = writer.delimiter(&mut bytes[length..]);
+            length += written;
         }
-        length += writer.field(cell.as_bytes(), &mut bytes[length..]).2;
+        let (_, _, written) = writer.field(cell.as_bytes(), &mut bytes[length..]);
+        length += written;
     }
-    length += writer.terminator(&mut bytes[length..]).1;
+    let (_, written) = writer.terminator(&mut bytes[length..]);
+    length += written;
     bytes.truncate(length);
     String::from_utf8(bytes).expect("quoting adds only ASCII")
 }
 
-fn without_formula(cell: &str) -> String {
+fn escape_formula(cell: &str) -> String {
     let starts_formula =
         cell.starts_with(['\t', '\r']) || cell.trim_start().starts_with(['=', '+', '-', '@']);
     let is_number = cell.parse::<f64>().is_ok_and(f64::is_finite);

@@ -1,4 +1,5 @@
-//! The results of a sizing experiment that is compared with a formula.
+//! The input of the HTML report of a sizing experiment, which simulates several loads and compares each
+//! result with the prediction of a formula.
 
 /// The points of a curve, each as the load, the simulated value and the formula's prediction.
 pub type CurvePoints = Vec<(u64, u64, u64)>;

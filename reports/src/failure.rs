@@ -2,11 +2,12 @@
 
 use crate::compat::detail_field;
 use crate::sequence_diagram::SequenceDiagram;
-use crate::text::{LABEL, listed, wrapped_after};
+use crate::text::{LABEL_WIDTH, labelled_list, wrapped_after};
 use serde::{Deserialize, Serialize, Serializer};
 use std::cmp::Reverse;
 
-/// The result of a command, ordered from best to worst. The maximum of several results is their combined result.
+/// The result of a command, ordered from best to worst. The maximum of several results is their combined
+/// result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub enum Exit {
     /// All requested checks ran and passed.
@@ -58,13 +59,16 @@ impl Exit {
 
     /// The verdict, with ANSI colours if `colour` is set.
     pub fn coloured(self, colour: bool) -> String {
-        let word = self.verdict();
+        const ANSI_RED: u8 = 31;
+        const ANSI_GREEN: u8 = 32;
+        const ANSI_YELLOW: u8 = 33;
+        let verdict = self.verdict();
         let code = match self {
-            Self::Passed => 32,
-            _ if self.is_failed() => 31,
-            _ => 33,
+            Self::Passed => ANSI_GREEN,
+            _ if self.is_failed() => ANSI_RED,
+            _ => ANSI_YELLOW,
         };
-        if colour { format!("\x1b[1;{code}m{word}\x1b[0m") } else { word.to_owned() }
+        if colour { format!("\x1b[1;{code}m{verdict}\x1b[0m") } else { verdict.to_owned() }
     }
 }
 
@@ -92,8 +96,9 @@ pub struct Failure {
     pub what: String,
     /// A description of the failure.
     pub saw: String,
-    /// Further details as labels and values. A value may have several lines. The labels become JSON field names.
-    #[serde(default, serialize_with = "as_object", skip_serializing_if = "Vec::is_empty")]
+    /// Further details as labels and values. A value may have several lines. The labels become JSON field
+    /// names.
+    #[serde(default, serialize_with = "serialize_details", skip_serializing_if = "Vec::is_empty")]
     pub details: Vec<(&'static str, String)>,
     /// The path of the HTML report.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -109,7 +114,11 @@ pub struct Failure {
     pub story: Option<SequenceDiagram>,
 }
 
-fn as_object<S: Serializer>(details: &[(&'static str, String)], serializer: S) -> Result<S::Ok, S::Error> {
+/// Writes the details as an object in JSON, and as a list of pairs in binary formats, which are read back.
+fn serialize_details<S: Serializer>(
+    details: &[(&'static str, String)],
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     if !serializer.is_human_readable() {
         return details.serialize(serializer);
     }
@@ -123,8 +132,8 @@ impl Failure {
     /// The label of the detail that states what faults did to the violation's subject, one effect per line.
     pub const CAUSE: &'static str = "cause";
 
-    /// The label of the detail that lists every operation that an external program lost. [`CAUSE`](Self::CAUSE) has the most relevant
-    /// ones, so this appears only in JSON.
+    /// The label of the detail that lists every operation that an external program lost.
+    /// [`CAUSE`](Self::CAUSE) has the most relevant ones, so this appears only in JSON.
     pub const LOST: &'static str = "lost";
 
     /// The label of the detail that quotes an external program's standard error.
@@ -149,39 +158,41 @@ impl Failure {
         self
     }
 
-    /// The details for a human reader.
+    /// The details for a human reader. [`LOST`](Self::LOST) is left out if there is a [`CAUSE`](Self::CAUSE).
     pub(crate) fn shown_details(&self) -> impl Iterator<Item = &(&'static str, String)> {
         let has_cause = self.details.iter().any(|(label, _)| *label == Self::CAUSE);
         self.details.iter().filter(move |(label, _)| !(has_cause && *label == Self::LOST))
     }
 
-    /// Wraps to `width` columns, except for quoted output, and for commands and paths, which must be easy to copy.
-    fn lines(&self, width: usize, colour: bool) -> String {
-        let head = self.exit.verdict().len() + 3 + self.what.chars().count();
-        let saw = wrapped_after(head, &self.saw, width, INDENT);
-        let mut text = format!("{}   {}{saw}\n", self.exit.coloured(colour), self.what);
-        for (label, words) in self.shown_details() {
-            text += &if *label == Self::STDERR {
-                quoted(label, words)
+    /// Renders this failure for a terminal. It wraps to `width` columns, except for quoted output, and for
+    /// commands and paths, which must be easy to copy.
+    fn render(&self, width: usize, colour: bool) -> String {
+        const GAP: &str = "   ";
+        let heading_width = self.exit.verdict().len() + GAP.len() + self.what.chars().count();
+        let description = wrapped_after(heading_width, &self.saw, width, INDENT);
+        let mut text = format!("{}{GAP}{}{description}\n", self.exit.coloured(colour), self.what);
+        for (label, value) in self.shown_details() {
+            if *label == Self::STDERR {
+                text += &quoted_output(label, value);
             } else {
-                listed(label, words, LABEL, width)
-            };
+                text += &labelled_list(label, value, LABEL_WIDTH, width);
+            }
         }
-        for (label, pasted) in [("see", &self.see), ("keep", &self.keep), ("repeat", &self.repeat)] {
-            if let Some(pasted) = pasted {
-                text += &format!("  {label:<width$}{pasted}\n", width = LABEL - 2);
+        for (label, value) in [("see", &self.see), ("keep", &self.keep), ("repeat", &self.repeat)] {
+            if let Some(value) = value {
+                text += &format!("  {label:<width$}{value}\n", width = LABEL_WIDTH - 2);
             }
         }
         text
     }
 }
 
-/// Shows each line unchanged, after a bar.
-fn quoted(label: &str, text: &str) -> String {
+/// Shows each line unchanged, after a bar. Only the first line has the label.
+fn quoted_output(label: &str, text: &str) -> String {
     let labels = std::iter::once(label).chain(std::iter::repeat(""));
     labels
         .zip(text.lines())
-        .map(|(label, line)| format!("  {label:<width$}| {line}\n", width = LABEL - 2))
+        .map(|(label, line)| format!("  {label:<width$}| {line}\n", width = LABEL_WIDTH - 2))
         .collect()
 }
 
@@ -202,7 +213,7 @@ pub fn block(failures: &[Failure], width: usize, colour: bool) -> String {
     let mut sorted: Vec<&Failure> = failures.iter().collect();
     // Stable, so that equally bad ones keep their order.
     sorted.sort_by_key(|failure| failure.exit);
-    sorted.into_iter().map(|failure| failure.lines(width, colour)).collect()
+    sorted.into_iter().map(|failure| failure.render(width, colour)).collect()
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Output folders.
 //!
-//! A folder holds the latest results. Older ones are moved to `earlier/` and never deleted. Folders that Groundhog did
-//! not create are rejected, and files are written atomically.
+//! A folder holds the latest results. Older ones are moved to `earlier/` and never deleted. Folders that
+//! Groundhog did not create are rejected, and files are written atomically.
 
 use crate::compat::output_folder::holds_only_released_output;
 use std::ffi::OsString;
@@ -36,47 +36,43 @@ pub enum ReportError {
 #[derive(Debug)]
 pub struct RunFolder {
     path: PathBuf,
+    /// The open marker file, which holds the lock.
     _marker: File,
 }
 
 impl RunFolder {
     /// Creates or locks `path` and archives its contents under `earlier/`.
     ///
-    /// `now` names this run's future archive, such as `2026-12-17T09-30-00Z`. If the folder contains the file
-    /// `resumes`, nothing is archived.
+    /// `start_time` names this run's future archive, such as `2026-12-17T09-30-00Z`. If the folder contains
+    /// `resume_file`, an interrupted run is continued and nothing is archived.
     ///
     /// # Errors
     /// [`ReportError::Folder`], [`ReportError::Foreign`] or [`ReportError::Busy`].
-    pub fn begin(path: &Path, now: &str, resumes: Option<&str>) -> Result<Self, ReportError> {
-        let failed = |error| ReportError::Folder(path.to_owned(), error);
-        fs::create_dir_all(path).map_err(failed)?;
-        let marker = path.join(MARKER);
-        if !results_in(path).map_err(failed)?.is_empty()
-            && !marker.exists()
-            && !holds_only_released_output(path)
-        {
+    pub fn begin(path: &Path, start_time: &str, resume_file: Option<&str>) -> Result<Self, ReportError> {
+        let folder_error = |error| ReportError::Folder(path.to_owned(), error);
+        fs::create_dir_all(path).map_err(folder_error)?;
+        let marker_path = path.join(MARKER);
+        let has_files = !results_in(path).map_err(folder_error)?.is_empty();
+        if has_files && !marker_path.exists() && !holds_only_released_output(path) {
             return Err(ReportError::Foreign(path.to_owned()));
         }
-        let marker = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(marker);
-        let mut marker = marker.map_err(failed)?;
+
+        let marker = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(marker_path);
+        let mut marker = marker.map_err(folder_error)?;
         // On a file system without locks, concurrent writers go undetected.
         if matches!(marker.try_lock(), Err(TryLockError::WouldBlock)) {
             return Err(ReportError::Busy(path.to_owned()));
         }
-        let mut began = String::new();
-        marker.read_to_string(&mut began).map_err(failed)?;
-        if !resumes.is_some_and(|file| path.join(file).exists()) {
-            // List the folder again, now that it is locked.
-            let left = results_in(path).map_err(failed)?;
-            if !left.is_empty() {
-                let earlier =
-                    create_archive(path, began.trim()).inspect_err(|_| mark_stale(path)).map_err(failed)?;
-                for name in left {
-                    fs::rename(path.join(&name), earlier.join(&name)).map_err(failed)?;
-                }
-            }
-            let written = marker.set_len(0).and_then(|()| marker.rewind());
-            written.and_then(|()| writeln!(marker, "{now}")).map_err(failed)?;
+        let mut previous_start_time = String::new();
+        marker.read_to_string(&mut previous_start_time).map_err(folder_error)?;
+
+        let is_resuming = resume_file.is_some_and(|file| path.join(file).exists());
+        if !is_resuming {
+            // This lists the folder again, now that it is locked.
+            archive_results(path, previous_start_time.trim()).map_err(folder_error)?;
+            marker.set_len(0).map_err(folder_error)?;
+            marker.rewind().map_err(folder_error)?;
+            writeln!(marker, "{start_time}").map_err(folder_error)?;
         }
         Ok(Self { path: path.to_owned(), _marker: marker })
     }
@@ -86,13 +82,15 @@ impl RunFolder {
         &self.path
     }
 
-    /// Appends `.stale` to the names of the reports, if their verdict is outdated and they cannot be rewritten.
+    /// Appends `.stale` to the names of the reports, if their verdict is outdated and they cannot be
+    /// rewritten.
     pub fn mark_stale(&self) {
         mark_stale(&self.path);
     }
 }
 
-/// Best effort: the caller already reports a write error. Renaming within a folder usually works on a full disk.
+/// Best effort: the caller already reports a write error. Renaming within a folder usually works on a full
+/// disk.
 fn mark_stale(folder: &Path) {
     for name in ["summary.json", "junit.xml", "report.html"] {
         let _ = fs::rename(folder.join(name), folder.join(format!("{name}.stale")));
@@ -105,16 +103,30 @@ fn results_in(path: &Path) -> io::Result<Vec<OsString>> {
     names.filter(|name| !matches!(name, Ok(name) if name == MARKER || name == EARLIER)).collect()
 }
 
-/// Creates the archive folder for the run that started at `began`.
-fn create_archive(path: &Path, began: &str) -> io::Result<PathBuf> {
-    let began = if began.is_empty() { "unknown" } else { began };
-    let all = path.join(EARLIER);
-    fs::create_dir_all(&all)?;
-    let numbered = (2..).map(|number| format!("{began}-{number}"));
-    for name in std::iter::once(began.to_owned()).chain(numbered) {
-        match fs::create_dir(all.join(&name)) {
+/// Moves any results in `folder` to a new archive, which is named after the start time of their run.
+fn archive_results(folder: &Path, start_time: &str) -> io::Result<()> {
+    let names = results_in(folder)?;
+    if names.is_empty() {
+        return Ok(());
+    }
+    // Reports that cannot be archived must not be mistaken for those of the new run.
+    let archive = create_archive(folder, start_time).inspect_err(|_| mark_stale(folder))?;
+    for name in names {
+        fs::rename(folder.join(&name), archive.join(&name))?;
+    }
+    Ok(())
+}
+
+/// Creates `earlier/START_TIME`, or `earlier/START_TIME-2` and so on if that exists.
+fn create_archive(folder: &Path, start_time: &str) -> io::Result<PathBuf> {
+    let start_time = if start_time.is_empty() { "unknown" } else { start_time };
+    let archives = folder.join(EARLIER);
+    fs::create_dir_all(&archives)?;
+    let numbered = (2..).map(|number| format!("{start_time}-{number}"));
+    for name in std::iter::once(start_time.to_owned()).chain(numbered) {
+        match fs::create_dir(archives.join(&name)) {
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-            made => return made.map(|()| all.join(name)),
+            result => return result.map(|()| archives.join(name)),
         }
     }
     unreachable!("some number is free")
@@ -122,30 +134,32 @@ fn create_archive(path: &Path, began: &str) -> io::Result<PathBuf> {
 
 /// The newest archived copy of `file`, if any.
 pub fn moved(file: &Path) -> Option<PathBuf> {
+    // Any ancestor can be the output folder. Archives are named by time, so the greatest path is the newest.
     file.ancestors().skip(1).find_map(|folder| {
         let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
-        let rest = file.strip_prefix(folder).unwrap_or(file);
-        let runs = fs::read_dir(folder.join(EARLIER)).ok()?.flatten();
-        runs.map(|run| run.path().join(rest)).filter(|file| file.is_file()).max()
+        let relative_path = file.strip_prefix(folder).unwrap_or(file);
+        let archives = fs::read_dir(folder.join(EARLIER)).ok()?.flatten();
+        archives.map(|archive| archive.path().join(relative_path)).filter(|file| file.is_file()).max()
     })
 }
 
-/// Writes named files to `folder`, creating it if needed. All are written under temporary names before any is renamed.
+/// Writes named files to `folder`, creating it if needed. All are written under temporary names before any is
+/// renamed.
 ///
 /// # Errors
 /// [`ReportError::Folder`] or [`ReportError::File`].
 pub fn write_files(folder: &Path, files: &[(String, impl AsRef<[u8]>)]) -> Result<Vec<PathBuf>, ReportError> {
     fs::create_dir_all(folder).map_err(|error| ReportError::Folder(folder.to_owned(), error))?;
     let temporary = |name: &str| folder.join(format!(".{name}.{}.partial", std::process::id()));
-    let failed = |path: PathBuf| move |error| ReportError::File(path, error);
+    let file_error = |path: PathBuf| move |error| ReportError::File(path, error);
     let written = files.iter().try_for_each(|(name, content)| {
         let path = temporary(name);
-        write_and_flush(&path, content.as_ref()).map_err(failed(path))
+        write_and_flush(&path, content.as_ref()).map_err(file_error(path))
     });
     let renamed = written.and_then(|()| {
         files.iter().try_for_each(|(name, _)| {
             let path = folder.join(name);
-            fs::rename(temporary(name), &path).map_err(failed(path))
+            fs::rename(temporary(name), &path).map_err(file_error(path))
         })
     });
     if renamed.is_err() {
@@ -171,20 +185,20 @@ mod tests {
 
     /// Every file below a folder, with its text.
     fn files_under(folder: &Path) -> Vec<(String, String)> {
-        let mut found = Vec::new();
+        let mut files = Vec::new();
         for entry in fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
             let name = path.file_name().unwrap().to_str().unwrap().to_owned();
             if path.is_dir() {
-                found.extend(
+                files.extend(
                     files_under(&path).into_iter().map(|(inner, text)| (format!("{name}/{inner}"), text)),
                 );
             } else if name != MARKER {
-                found.push((name, fs::read_to_string(path).unwrap()));
+                files.push((name, fs::read_to_string(path).unwrap()));
             }
         }
-        found.sort();
-        found
+        files.sort();
+        files
     }
 
     #[test]
@@ -196,13 +210,16 @@ mod tests {
             write_files(run.path(), &[file("a", text)]).unwrap();
             write_files(&run.path().join("seed"), &[file("b", text)]).unwrap();
         }
+        // The folder has Friday's files. The second run on Monday got a numbered archive.
         let names = ["a", "earlier/monday-2/a", "earlier/monday/a", "earlier/tuesday/a"];
         let texts = ["4", "2", "1", "3"];
-        let found = files_under(&folder);
+        let files = files_under(&folder);
         for (name, text) in names.into_iter().zip(texts) {
-            assert!(found.contains(&(name.to_owned(), text.to_owned())), "{name}: {found:?}");
+            assert!(files.contains(&(name.to_owned(), text.to_owned())), "{name}: {files:?}");
         }
-        assert_eq!(found.len(), 8, "{found:?}");
+        // Each of the four runs wrote two files.
+        assert_eq!(files.len(), 8, "{files:?}");
+        // A file that is gone is found in the newest archive.
         fs::remove_file(folder.join("seed/b")).unwrap();
         assert_eq!(moved(&folder.join("seed/b")), Some(folder.join("earlier/tuesday/seed/b")));
         assert_eq!(moved(&folder.join("seed/c")), None);
@@ -215,7 +232,9 @@ mod tests {
             let run = RunFolder::begin(root.path(), now, Some("journal")).unwrap();
             write_files(run.path(), &[file("journal", now), file(now, "")]).unwrap();
         }
+        // The journal made Tuesday's run resume, so the folder holds the journal and a file of each day.
         assert_eq!(files_under(root.path()).len(), 3);
+        // Without the journal, the next run archives both files under the original start time.
         fs::remove_file(root.path().join("journal")).unwrap();
         RunFolder::begin(root.path(), "friday", Some("journal")).unwrap();
         assert_eq!(files_under(root.path()).len(), 2);

@@ -41,6 +41,7 @@ pub fn duration(ns: u64) -> String {
     format!("{number} {unit}")
 }
 
+/// Chooses the unit of a duration, and rounds it to three significant digits in that unit.
 fn scaled_duration(ns: u64) -> (FixedPoint, &'static str) {
     let (unit_ns, unit) = match ns {
         0..1_000 => return (FixedPoint { scaled: ns.into(), decimals: 0 }, "ns"),
@@ -54,6 +55,7 @@ fn scaled_duration(ns: u64) -> (FixedPoint, &'static str) {
         _ => 0,
     };
     let scale = 10_u128.pow(decimals as u32);
+    // Adding half of the divisor rounds to the nearest.
     let scaled = (u128::from(ns) * scale + u128::from(unit_ns / 2)) / u128::from(unit_ns);
     (FixedPoint { scaled, decimals }, unit)
 }
@@ -91,7 +93,8 @@ pub fn measurement(value: f64) -> String {
     significant(value, 3)
 }
 
-/// Formats a setting or an axis tick. Four significant digits distinguish the neighbouring trials of a search.
+/// Formats a setting or an axis tick. Four significant digits distinguish the neighbouring trials of a
+/// search.
 pub(crate) fn decimal(value: f64) -> String {
     significant(value, 4)
 }
@@ -99,14 +102,16 @@ pub(crate) fn decimal(value: f64) -> String {
 /// Rounds to `digits` significant digits, but keeps every integer digit: `0.0125`, `5.55`, `90,050`.
 fn significant(value: f64, digits: u8) -> String {
     const MAX_DECIMALS: f64 = 15.0;
-    let decimals = (f64::from(digits - 1) - value.abs().log10().floor()).clamp(0.0, MAX_DECIMALS) as usize;
+    // The power of ten of the leading digit, such as -2 for 0.0125.
+    let exponent = value.abs().log10().floor();
+    let decimals = (f64::from(digits - 1) - exponent).clamp(0.0, MAX_DECIMALS) as usize;
     let scaled = (value.abs() * 10_f64.powi(decimals as i32)).round() as u128;
     let sign = if value < 0.0 && scaled > 0 { "-" } else { "" };
     format!("{sign}{}", FixedPoint { scaled, decimals }.without_trailing_zeros())
 }
 
 /// Formats a percentage with one decimal. Rounding never turns a partial share into `0.0 %` or `100.0 %`.
-pub(crate) fn share(part: u64, whole: u64) -> String {
+pub(crate) fn percentage(part: u64, whole: u64) -> String {
     let part = u128::from(part);
     let whole = u128::from(whole);
     let per_mille = match (part * 1_000 + whole / 2) / whole.max(1) {
@@ -117,35 +122,35 @@ pub(crate) fn share(part: u64, whole: u64) -> String {
     format!("{}.{} %", per_mille / 10, per_mille % 10)
 }
 
-/// Lists the fault kinds that are off or heavy. All others are light.
+/// Lists the fault kinds that swarm testing set to off or heavy in one seed. All others are light.
 pub(crate) fn describe_swarm(levels: &Levels) -> String {
-    let of = |wanted: Level| {
+    let kinds_at = |wanted: Level| {
         let kinds = levels.iter().filter(|(_, level)| **level == wanted).map(|(kind, _)| kind.as_str());
         let kinds: Vec<&str> = kinds.collect();
         if kinds.is_empty() { "none".to_owned() } else { kinds.join(", ") }
     };
-    format!("off: {}; heavy: {}", of(Level::Off), of(Level::Heavy))
+    format!("off: {}; heavy: {}", kinds_at(Level::Off), kinds_at(Level::Heavy))
 }
 
 /// Makes a scenario name safe for file names. Everything but ASCII letters, digits, dashes and underscores
 /// becomes a dash.
 pub fn file_stem(scenario: &str) -> String {
-    let keep = |letter: char| letter.is_ascii_alphanumeric() || letter == '-' || letter == '_';
-    scenario.chars().map(|letter| if keep(letter) { letter } else { '-' }).collect()
+    let is_safe = |letter: char| letter.is_ascii_alphanumeric() || letter == '-' || letter == '_';
+    scenario.chars().map(|letter| if is_safe(letter) { letter } else { '-' }).collect()
 }
 
-/// Reserves `name`, adding a suffix if it is already taken.
-pub(crate) fn unused(taken: &mut BTreeSet<String>, mut name: String) -> String {
+/// Adds `name` to `taken` and returns it, with a suffix if it was already taken.
+pub(crate) fn reserve_unique_name(taken: &mut BTreeSet<String>, mut name: String) -> String {
     while !taken.insert(name.clone()) {
         name.push_str("-again");
     }
     name
 }
 
-/// Joins the first `most` items and counts the rest.
-pub fn first_of<T: ToString>(all: &[T], most: usize) -> String {
-    let shown = all.iter().take(most).map(T::to_string).collect::<Vec<_>>().join(", ");
-    match all.len().saturating_sub(most) {
+/// Joins the first `max_shown` items and counts the rest.
+pub fn first_of<T: ToString>(items: &[T], max_shown: usize) -> String {
+    let shown = items.iter().take(max_shown).map(T::to_string).collect::<Vec<_>>().join(", ");
+    match items.len().saturating_sub(max_shown) {
         0 => shown,
         more => format!("{shown} and {more} more"),
     }
@@ -205,12 +210,15 @@ mod tests {
         for (ns, text) in round {
             assert_eq!(round_duration(ns), text);
         }
-        assert_eq!(share(1, 1_000_000), "0.1 %");
-        assert_eq!(share(0, 10), "0.0 %");
-        assert_eq!(share(3, 4), "75.0 %");
-        assert_eq!([share(1, 6), share(1, 3), share(2, 3)], ["16.7 %", "33.3 %", "66.7 %"]);
-        assert_eq!([share(9_999, 10_000), share(7, 7), share(8, 7)], ["99.9 %", "100.0 %", "114.3 %"]);
-        assert_eq!(share(5, 0), "0.0 %");
+        assert_eq!(percentage(1, 1_000_000), "0.1 %");
+        assert_eq!(percentage(0, 10), "0.0 %");
+        assert_eq!(percentage(3, 4), "75.0 %");
+        assert_eq!([percentage(1, 6), percentage(1, 3), percentage(2, 3)], ["16.7 %", "33.3 %", "66.7 %"]);
+        assert_eq!(
+            [percentage(9_999, 10_000), percentage(7, 7), percentage(8, 7)],
+            ["99.9 %", "100.0 %", "114.3 %"]
+        );
+        assert_eq!(percentage(5, 0), "0.0 %");
         assert_eq!(
             [0.0, 0.0125, -5.55, 455.26, 90_050.0].map(decimal),
             ["0", "0.0125", "-5.55", "455.3", "90,050"]

@@ -1,7 +1,9 @@
 //! Exports latencies in the formats of HdrHistogram: `.hgrm` for its plotter and `.hlog` for its log
 //! analyzer, both in milliseconds.
+//!
+//! Corrected latency is measured from the intended send time, and uncorrected latency from the actual one.
 
-use crate::format::{file_stem, unused};
+use crate::format::{file_stem, reserve_unique_name};
 use crate::report::Report;
 use groundhog_sim::figures::Shape;
 use hdrhistogram::Histogram;
@@ -16,52 +18,61 @@ pub(crate) fn histograms(report: &Report<'_>) -> Vec<(String, String)> {
     let mut files = Vec::new();
     let mut stems = BTreeSet::new();
     for scenario in report.scenarios {
-        let stem = unused(&mut stems, file_stem(&scenario.totals.scenario));
+        let stem = reserve_unique_name(&mut stems, file_stem(&scenario.totals.scenario));
         let prefix = if report.run.is_some() { String::new() } else { format!("{stem}-") };
         for (id, total) in &scenario.totals.figures {
             let Shape::Latency(latencies) = &total.figure.shape else { continue };
-            let both = latencies.iter().flat_map(|(class, latency)| {
-                let uncorrected = (format!("{class}-uncorrected"), &latency.from_sent);
-                [((*class).to_owned(), &latency.from_intended), uncorrected]
-            });
-            let named: Vec<Named<'_>> = both.filter(|(_, all)| !all.is_empty()).collect();
-            for (class, one) in &named {
-                files.push((format!("{prefix}{id}-{class}.hgrm"), percentile_distribution(one)));
+            let mut series = Vec::new();
+            for (class, latency) in latencies {
+                series.push(NamedHistogram { name: (*class).to_owned(), histogram: &latency.from_intended });
+                series.push(NamedHistogram {
+                    name: format!("{class}-uncorrected"),
+                    histogram: &latency.from_sent,
+                });
             }
-            if !named.is_empty() {
-                let mut all = Histogram::new(named[0].1.sigfig()).expect("a histogram has this precision");
+            series.retain(|named| !named.histogram.is_empty());
+            for NamedHistogram { name, histogram } in &series {
+                files.push((format!("{prefix}{id}-{name}.hgrm"), percentile_distribution(histogram)));
+            }
+            if let Some(first) = series.first() {
+                let mut all_classes =
+                    Histogram::new(first.histogram.sigfig()).expect("a histogram has this precision");
                 for latency in latencies.values() {
-                    all.add(&latency.from_intended).expect("it resizes itself");
+                    all_classes.add(&latency.from_intended).expect("the histogram resizes itself");
                 }
-                files.push((format!("{prefix}{id}.hlog"), log(&all, &named, scenario.totals.covered_ns)));
+                let log = interval_log(&all_classes, &series, scenario.totals.covered_ns);
+                files.push((format!("{prefix}{id}.hlog"), log));
             }
         }
     }
     files
 }
 
-/// A histogram with its name.
-type Named<'t> = (String, &'t Histogram<u64>);
+struct NamedHistogram<'t> {
+    name: String,
+    histogram: &'t Histogram<u64>,
+}
 
-/// Formats a log with one interval that spans all runs. It has a tagged line for each class, and an untagged
-/// one for `all`, which HistogramLogProcessor reads by default.
-fn log(all: &Histogram<u64>, latencies: &[Named<'_>], covered_ns: u128) -> String {
+/// Formats a log with one interval that spans all runs. It has a tagged line for each of `series`, and an
+/// untagged one for `all_classes`, which HistogramLogProcessor reads by default.
+fn interval_log(all_classes: &Histogram<u64>, series: &[NamedHistogram<'_>], simulated_ns: u128) -> String {
     let mut text = Vec::new();
     let mut serializer = V2DeflateSerializer::new();
-    let covered = Duration::from_nanos(u64::try_from(covered_ns).unwrap_or(u64::MAX));
-    let mut head = IntervalLogWriterBuilder::new();
-    head.add_comment("[Histogram log format version 1.3]").with_max_value_divisor(NS_PER_MS);
-    let mut log = head.begin_log_with(&mut text, &mut serializer).expect("writing to memory cannot fail");
+    let interval_length = Duration::from_nanos(u64::try_from(simulated_ns).unwrap_or(u64::MAX));
+    let mut builder = IntervalLogWriterBuilder::new();
+    builder.add_comment("[Histogram log format version 1.3]").with_max_value_divisor(NS_PER_MS);
+    let mut log = builder.begin_log_with(&mut text, &mut serializer).expect("writing to memory cannot fail");
     // A tag cannot contain commas or white space, but the name of a third party's class can.
     let tag = |name: &str| name.replace(|letter: char| letter == ',' || letter.is_whitespace(), "-");
-    let tagged = latencies.iter().map(|(name, histogram)| (Some(tag(name)), *histogram));
-    for (tag, histogram) in tagged.chain([(None, all)]) {
-        // The encoding includes the capacity, which depends on insertion order, so normalise it.
-        let most = histogram.max().max(2);
+    let tagged = series.iter().map(|named| (Some(tag(&named.name)), named.histogram));
+    for (tag, histogram) in tagged.chain([(None, all_classes)]) {
+        // The encoding includes the capacity, which depends on insertion order, so normalise it. The upper
+        // bound must be at least twice the lower bound of 1.
+        let upper_bound = histogram.max().max(2);
         let mut normalised =
-            Histogram::new_with_bounds(1, most, histogram.sigfig()).expect("the bounds are valid");
+            Histogram::new_with_bounds(1, upper_bound, histogram.sigfig()).expect("the bounds are valid");
         normalised.add(histogram).expect("the bounds cover the maximum");
-        log.write_histogram(&normalised, Duration::ZERO, covered, tag.as_deref().and_then(Tag::new))
+        log.write_histogram(&normalised, Duration::ZERO, interval_length, tag.as_deref().and_then(Tag::new))
             .expect("the histogram can be serialized");
     }
     String::from_utf8(text).expect("the log is UTF-8")
@@ -74,6 +85,7 @@ const NS_PER_MS: f64 = 1_000_000.0;
 
 /// The distribution of `nanoseconds`, in milliseconds. An empty histogram gives a table without rows.
 fn percentile_distribution(nanoseconds: &Histogram<u64>) -> String {
+    // Values are printed with as many decimals as the histogram has significant digits.
     let digits = usize::from(nanoseconds.sigfig());
     let mut text = "       Value     Percentile TotalCount 1/(1-Percentile)\n\n".to_owned();
     let mut total = 0;
@@ -112,13 +124,17 @@ mod tests {
     use super::*;
     use hdrhistogram::serialization::interval_log::{IntervalLogIterator, LogEntry};
 
+    const SIGNIFICANT_DIGITS: u8 = 3;
+
     struct Row {
         value_ms: f64,
         percentile: f64,
         total: u64,
+        /// The column `1/(1-Percentile)`.
         inverse: Option<f64>,
     }
 
+    /// Splits a `.hgrm` file into its rows and its comment lines.
     fn parse(text: &str) -> (Vec<Row>, Vec<&str>) {
         let mut lines = text.lines();
         assert_eq!(lines.next(), Some("       Value     Percentile TotalCount 1/(1-Percentile)"));
@@ -139,7 +155,8 @@ mod tests {
 
     #[test]
     fn the_text_parses_back_to_what_was_recorded() {
-        let mut histogram = Histogram::<u64>::new(3).unwrap();
+        let mut histogram = Histogram::<u64>::new(SIGNIFICANT_DIGITS).unwrap();
+        // One sample at each microsecond up to 10 ms.
         for value in 1..=10_000_u64 {
             histogram.record(value * 1_000).unwrap();
         }
@@ -152,6 +169,7 @@ mod tests {
         }
         for row in &rows {
             let value_ns = (row.value_ms * NS_PER_MS).round() as u64;
+            // The printed value is rounded to a microsecond, so allow for that much error.
             let counted = histogram.count_between(0, value_ns.saturating_sub(1_000));
             assert!(counted <= row.total && row.total <= histogram.len(), "at {} ms", row.value_ms);
             if let Some(inverse) = row.inverse {
@@ -169,9 +187,11 @@ mod tests {
 
     #[test]
     fn a_log_reads_back_to_what_was_recorded() {
-        let mut histogram = Histogram::<u64>::new(3).unwrap();
+        let mut histogram = Histogram::<u64>::new(SIGNIFICANT_DIGITS).unwrap();
+        // 40 samples of 7 ms, over 6.5 s of simulated time.
         histogram.record_n(7_000_000, 40).unwrap();
-        let text = log(&histogram, &[("end to,end".to_owned(), &histogram)], 6_500_000_000);
+        let series = [NamedHistogram { name: "end to,end".to_owned(), histogram: &histogram }];
+        let text = interval_log(&histogram, &series, 6_500_000_000);
         let entry = IntervalLogIterator::new(text.as_bytes()).next().unwrap();
         let Ok(LogEntry::Interval(interval)) = entry else { panic!("{text}") };
         assert_eq!(
@@ -185,7 +205,7 @@ mod tests {
 
     #[test]
     fn an_empty_histogram_has_no_rows() {
-        let text = percentile_distribution(&Histogram::<u64>::new(3).unwrap());
+        let text = percentile_distribution(&Histogram::<u64>::new(SIGNIFICANT_DIGITS).unwrap());
         let (rows, comments) = parse(&text);
         assert_eq!((rows.len(), comments.len()), (0, 3));
         assert!(!text.contains("NaN"), "{text}");

@@ -1,4 +1,6 @@
 //! The entries of the nightly history, an append-only file of JSON lines.
+//!
+//! Each line is a [`NightlyRun`]. [`FailurePeriod`] searches them for the commit that introduced a failure.
 
 #[doc(hidden)]
 pub use crate::compat::history_names::*;
@@ -73,40 +75,47 @@ impl NightlyRun {
     /// Fills in the verdict, scenario results, coverage and failures.
     pub fn of(self, scenarios: &[ScenarioFacts], failures: &[Failure], exit: Exit) -> Self {
         let mut coverage = BTreeMap::new();
-        let points = scenarios.iter().flat_map(ScenarioFacts::point_rates);
-        for point in points.filter(|point| point.due_per_thousand.is_some()) {
-            *coverage.entry(point.id.to_owned()).or_default() += point.reached;
+        for point in scenarios.iter().flat_map(ScenarioFacts::point_rates) {
+            let has_target = point.due_per_thousand.is_some();
+            if has_target {
+                *coverage.entry(point.id.to_owned()).or_default() += point.reached;
+            }
         }
-        let run = scenarios.iter().filter(|scenario| scenario.totals.seeds > 0);
-        let scenarios = run.map(|scenario| (scenario.totals.scenario.clone(), ScenarioResults::of(scenario)));
+        let scenarios = scenarios
+            .iter()
+            .filter(|scenario| scenario.totals.seeds > 0)
+            .map(|scenario| (scenario.totals.scenario.clone(), ScenarioResults::new(scenario)))
+            .collect();
         let record = |failure: &Failure| RecordedFailure {
             what: failure.what.clone(),
             saw: failure.saw.clone(),
             repeat: failure.repeat.clone(),
         };
-        let scenarios = scenarios.collect();
         let failures = failures.iter().map(record).collect();
         Self { verdict: exit.verdict().to_owned(), scenarios, coverage, failures, ..self }
     }
 
     /// The failure with this name.
-    pub fn saw(&self, what: &str) -> Option<&RecordedFailure> {
-        self.failures.iter().find(|failure| failure.what == what)
+    pub fn saw(&self, name: &str) -> Option<&RecordedFailure> {
+        self.failures.iter().find(|failure| failure.what == name)
     }
 
     /// The abbreviated commit id.
     pub fn commit_words(&self) -> &str {
-        self.commit.as_deref().map_or("an unknown commit", |commit| commit.get(..10).unwrap_or(commit))
+        const SHORT_ID_LENGTH: usize = 10;
+        self.commit
+            .as_deref()
+            .map_or("an unknown commit", |commit| commit.get(..SHORT_ID_LENGTH).unwrap_or(commit))
     }
 
     /// The date on which the run ended.
     pub fn day(&self) -> &str {
-        self.at.get(..10).unwrap_or(&self.at)
+        self.at.get(.."YYYY-MM-DD".len()).unwrap_or(&self.at)
     }
 }
 
 impl ScenarioResults {
-    fn of(scenario: &ScenarioFacts) -> Self {
+    fn new(scenario: &ScenarioFacts) -> Self {
         let totals = &scenario.totals;
         let mut figures = BTreeMap::new();
         for (id, total) in &totals.figures {
@@ -115,13 +124,14 @@ impl ScenarioResults {
                 Shape::Latency(latencies) => {
                     for (class, latency) in latencies {
                         for step in LADDER.iter().filter(|step| matches!(step.label, "p50" | "p99")) {
-                            let value = percentile(&latency.from_intended, *step);
-                            figures.extend(value.map(|ns| (latency_key(id, class, step.label), ns)));
+                            if let Some(ns) = percentile(&latency.from_intended, *step) {
+                                figures.insert(latency_key(id, class, step.label), ns);
+                            }
                         }
                     }
                 }
-                Shape::Limit { used: LimitUse { most, .. }, .. } => {
-                    figures.insert((*id).to_owned(), *most);
+                Shape::Limit { used: LimitUse { most: peak, .. }, .. } => {
+                    figures.insert((*id).to_owned(), *peak);
                 }
                 _ => {}
             }
@@ -148,18 +158,20 @@ pub struct FailurePeriod<'h> {
 }
 
 impl<'h> FailurePeriod<'h> {
-    /// Searches `nights`, oldest first. A commit counts as bad if any run of it had the failure.
-    pub fn find(nights: &'h [NightlyRun], what: &str) -> Option<Self> {
-        let has_failure = |night: &NightlyRun| night.saw(what).is_some();
-        let last = nights.iter().rposition(has_failure)?;
-        let is_bad = |night: &NightlyRun| {
+    /// Searches `nights`, oldest first, for the failure `name`. A commit counts as bad if any run of it had
+    /// the failure, because its other runs may just have missed a failing seed.
+    pub fn find(nights: &'h [NightlyRun], name: &str) -> Option<Self> {
+        let has_failure = |night: &NightlyRun| night.saw(name).is_some();
+        let has_bad_commit = |night: &NightlyRun| {
             night.commit.is_some()
                 && nights.iter().any(|other| other.commit == night.commit && has_failure(other))
         };
-        let without = nights[..last].iter().rposition(|night| !has_failure(night) && !is_bad(night));
-        let since =
-            nights[without.map_or(0, |without| without + 1)..].iter().find(|night| has_failure(night))?;
-        Some(Self { last: &nights[last], since, without: without.map(|without| &nights[without]) })
+        let last_failing = nights.iter().rposition(has_failure)?;
+        let last_good =
+            nights[..last_failing].iter().rposition(|night| !has_failure(night) && !has_bad_commit(night));
+        let after_last_good = &nights[last_good.map_or(0, |index| index + 1)..];
+        let since = after_last_good.iter().find(|night| has_failure(night))?;
+        Some(Self { last: &nights[last_failing], since, without: last_good.map(|index| &nights[index]) })
     }
 }
 
@@ -167,10 +179,11 @@ impl<'h> FailurePeriod<'h> {
 mod tests {
     use super::*;
 
-    fn night(commit: &str, names: &[&str]) -> NightlyRun {
+    /// A nightly run of `commit` with these failures.
+    fn night(commit: &str, failures: &[&str]) -> NightlyRun {
         let record = |what: &&str| RecordedFailure { what: (*what).to_owned(), ..RecordedFailure::default() };
         let commit = Some(commit.to_owned());
-        NightlyRun { commit, failures: names.iter().map(record).collect(), ..NightlyRun::default() }
+        NightlyRun { commit, failures: failures.iter().map(record).collect(), ..NightlyRun::default() }
     }
 
     #[test]
@@ -184,16 +197,17 @@ mod tests {
             night("d", &[]),
             night("e", &[]),
         ];
-        let found = |what: &str| {
-            let found = FailurePeriod::find(&nights, what)?;
+        // The commits of the last failing run, the first failing run and the last good run.
+        let commits = |what: &str| {
+            let period = FailurePeriod::find(&nights, what)?;
             let commit = |night: &NightlyRun| night.commit.clone().unwrap_or_default();
-            Some((commit(found.last), commit(found.since), found.without.map(commit)))
+            Some((commit(period.last), commit(period.since), period.without.map(commit)))
         };
         let owned = |text: &str| text.to_owned();
-        assert_eq!(found("x"), Some((owned("d"), owned("c"), Some(owned("b")))));
-        assert_eq!(found("y"), Some((owned("c"), owned("c"), Some(owned("b")))));
-        assert_eq!(found("z"), None);
+        assert_eq!(commits("x"), Some((owned("d"), owned("c"), Some(owned("b")))));
+        assert_eq!(commits("y"), Some((owned("c"), owned("c"), Some(owned("b")))));
+        assert_eq!(commits("z"), None);
         let always = [night("a", &["x"]), night("b", &["x"])];
-        assert!(FailurePeriod::find(&always, "x").is_some_and(|found| found.without.is_none()));
+        assert!(FailurePeriod::find(&always, "x").is_some_and(|period| period.without.is_none()));
     }
 }

@@ -1,51 +1,74 @@
 //! Renders verdicts as JUnit XML.
 //!
-//! GitLab merges cases with equal names and shows only a failure's text. Jenkins shows one failure per case, and GitHub
-//! reporters use `message` as the headline. Each cause is therefore a uniquely named case with self-contained text.
+//! GitLab merges cases with equal names and shows only a failure's text. Jenkins shows one failure per case,
+//! and GitHub reporters use `message` as the headline. Each cause is therefore a uniquely named case with
+//! self-contained text.
 
 use crate::failure::{Exit, Failure, block, exit};
-use crate::format::unused;
+use crate::format::reserve_unique_name;
 use crate::report::{Report, ScenarioFacts};
-use crate::text::xml_characters;
+use crate::text::replace_invalid_xml_characters;
 use maud::html;
 use std::collections::BTreeSet;
 
 /// The line width of a failure's text.
 const WIDTH: usize = 100;
 
-/// Renders `junit.xml`, with a test case for each scenario and part that passed, and one for each cause of
-/// failure.
+/// XML cannot hold ANSI escape sequences.
+const USE_COLOUR: bool = false;
+
+/// The test case of a scenario or another group of checks that passed.
+struct PassedCase {
+    class: &'static str,
+    name: String,
+    estimated_ms: u128,
+}
+
+/// Renders `junit.xml`, with a test case for each scenario and each other group of checks that passed, and
+/// one for each cause of failure.
 pub(crate) fn junit(report: &Report<'_>) -> String {
-    // An interim file must not look like a pass if the command is killed.
-    let saw = "the command was still running when this file was written";
-    let unfinished =
-        (exit(report.failures) != report.exit).then(|| Failure::new(report.exit, "the command", saw));
-    let has_passed = |exit: Exit| exit == Exit::Passed;
-    let parts =
-        report.parts.iter().filter(|part| has_passed(part.verdict)).map(|part| ("groundhog", part.what, 0));
-    let scenarios = report.scenarios.iter().filter(|scenario| has_passed(scenario.exit()));
-    let scenarios = scenarios.map(|scenario| {
-        ("groundhog.scenario", scenario.totals.scenario.as_str(), estimated_ms(report, scenario))
-    });
-    let mut taken = BTreeSet::new();
-    let mut name = |name: &str| unused(&mut taken, name.to_owned());
-    let passed: Vec<_> = parts.chain(scenarios).map(|(class, what, ms)| (class, name(what), ms)).collect();
+    // The verdict of an interim report is not explained by its failures. It gets an extra case, so that the
+    // file does not look like a pass if the command is killed.
+    let is_interim = exit(report.failures) != report.exit;
+    let description = "the command was still running when this file was written";
+    let unfinished = is_interim.then(|| Failure::new(report.exit, "the command", description));
+
+    let mut taken_names = BTreeSet::new();
+    let mut unique_name = |name: &str| reserve_unique_name(&mut taken_names, name.to_owned());
+    let mut passed = Vec::new();
+    for part in report.parts.iter().filter(|part| part.verdict == Exit::Passed) {
+        passed.push(PassedCase { class: "groundhog", name: unique_name(part.what), estimated_ms: 0 });
+    }
+    for scenario in report.scenarios.iter().filter(|scenario| scenario.exit() == Exit::Passed) {
+        passed.push(PassedCase {
+            class: "groundhog.scenario",
+            name: unique_name(scenario.totals.scenario.as_str()),
+            estimated_ms: estimated_ms(report, scenario),
+        });
+    }
     let causes = report.failures.iter().chain(&unfinished);
-    let causes: Vec<_> = causes.map(|failure| (name(&failure.what), failure)).collect();
+    let causes: Vec<_> = causes.map(|failure| (unique_name(failure.what.as_str()), failure)).collect();
+
+    // The verdict `FAILED` is a JUnit failure. An inconclusive verdict is a JUnit error.
     let is_failed = |failure: &Failure| failure.exit.is_failed();
     let failures = causes.iter().filter(|(_, failure)| is_failed(failure)).count();
-    let tests = passed.len() + causes.len();
     let errors = causes.len() - failures;
-    let time = seconds(report.real.as_millis());
-    let passed_ms: u128 = passed.iter().map(|(_, _, ms)| ms).sum();
-    let time_per_cause = seconds((report.real.as_millis() - passed_ms) / causes.len().max(1) as u128);
+    let tests = passed.len() + causes.len();
+
+    // The causes share the real time that the passed cases leave over.
+    let elapsed_ms = report.real.as_millis();
+    let passed_ms: u128 = passed.iter().map(|case| case.estimated_ms).sum();
+    let time = seconds(elapsed_ms);
+    let time_per_cause = seconds((elapsed_ms - passed_ms) / causes.len().max(1) as u128);
     let xml = html! {
         testsuites tests=(tests) failures=(failures) errors=(errors) time=(time) { "\n"
             testsuite name="groundhog" tests=(tests) failures=(failures) errors=(errors) skipped="0" time=(time) { "\n"
-                @for (class, name, ms) in passed { testcase classname=(class) name=(name) time=(seconds(ms)) {} "\n" }
+                @for case in passed {
+                    testcase classname=(case.class) name=(case.name) time=(seconds(case.estimated_ms)) {} "\n"
+                }
                 @for (name, failure) in causes {
                     testcase classname="groundhog.failure" name=(name) time=(time_per_cause) {
-                        @let text = block(std::slice::from_ref(failure), WIDTH, false);
+                        @let text = block(std::slice::from_ref(failure), WIDTH, USE_COLOUR);
                         @if is_failed(failure) {
                             failure message=(failure.saw) type=(failure.exit.verdict()) { (text) }
                         } @else {
@@ -56,11 +79,12 @@ pub(crate) fn junit(report: &Report<'_>) -> String {
             } "\n"
         }
     };
-    let xml = xml_characters(&xml.into_string());
+    let xml = replace_invalid_xml_characters(&xml.into_string());
     format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n{xml}\n")
 }
 
-/// Scenarios run interleaved on all cores, so the elapsed time is divided among them by their number of events.
+/// Scenarios run interleaved on all cores, so the elapsed time is divided among them by their number of
+/// events.
 fn estimated_ms(report: &Report<'_>, scenario: &ScenarioFacts) -> u128 {
     let events: u128 = report.scenarios.iter().map(|scenario| u128::from(scenario.totals.events)).sum();
     report.real.as_millis() * u128::from(scenario.totals.events) / events.max(1)

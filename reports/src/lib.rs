@@ -1,7 +1,7 @@
 //! Renders Groundhog results as terminal text, JSON, JUnit XML and HTML reports.
 //!
-//! The `groundhog` command uses this crate for its output. Use it directly if you run simulations from your own code.
-//! Add the outcome of each run to [`Totals`], describe the result in a [`Report`], and render it:
+//! The `groundhog` command uses this crate for its output. Use it directly if you run simulations from your
+//! own code. Add the outcome of each run to [`Totals`], describe the result in a [`Report`], and render it:
 //!
 //! ```
 //! use groundhog_reports::{Exit, Report, ScenarioFacts, Totals, summary, write};
@@ -95,7 +95,7 @@ pub use {
     folder::{EARLIER, moved, write_files},
     format::{count, counted, duration, file_stem, first_of, hex, measurement, real, simulated},
     groundhog_sim::latency::{LADDER, percentile},
-    page::{of_nights as nights_page, of_sizing as sizing_page},
+    page::{nights_page, sizing_page},
     sections::adjusted::adjustment_lines,
     sequence_diagram::{Mark, Place, SequenceDiagram, Step},
     terminal::{terminal_about, terminal_nightly},

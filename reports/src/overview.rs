@@ -1,16 +1,19 @@
 //! The opening lines of a scenario's summary: stalls, throughput, refusals, backlog and limits.
+//!
+//! The terminal and the HTML report show the same lines. Each function that builds one returns `None` if the
+//! runs have nothing to report for it.
 
 use crate::format::{count, counted, duration};
 use crate::report::ScenarioFacts;
 use crate::sizing::Unit;
 use crate::totals::Totals;
-use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape, Span};
+use groundhog_sim::figures::{Cell, Figure, LimitUse, Shape};
 use groundhog_sim::metrics::{BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, SETTING, STEADY_LATENCY, THROUGHPUT};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 /// Whether the overview covers a metric, so that it needs no table.
-pub(crate) fn shows(id: &str, figure: &Figure) -> bool {
+pub(crate) fn covers_metric(id: &str, figure: &Figure) -> bool {
     match &figure.shape {
         // A third-party metric may have the same id.
         Shape::Counts(counts) if id == THROUGHPUT => counts.contains_key("window-us"),
@@ -19,29 +22,30 @@ pub(crate) fn shows(id: &str, figure: &Figure) -> bool {
     }
 }
 
-/// A labelled line for each kind of period that occurred, such as a stall. Message counts and percentiles hide these.
-pub(crate) fn findings(totals: &Totals) -> Vec<(String, String)> {
+/// A label and a text for each kind of period that occurred, such as a stall. Message counts and percentiles
+/// hide these periods.
+pub(crate) fn period_lines(totals: &Totals) -> Vec<(String, String)> {
     let mut lines = Vec::new();
     for (id, total) in &totals.figures {
-        if let Shape::Spans(spans) = &total.figure.shape
-            && *id != crate::totals::adjusted::ENTRY
-            && let Some(longest @ Span { label, .. }) = spans.iter().max_by_key(|span| span.length_ns())
-        {
-            let length = period(longest.length_ns());
-            let text = match total.seed {
-                Some(seed) if totals.seeds > 1 => {
-                    format!("the longest lasted {length} (seed {seed}): {label}")
-                }
-                _ => format!("{}, lasting up to {length}: {label}", count(spans.len() as u64)),
-            };
-            lines.push((id.replace('-', " "), text));
+        let Shape::Spans(spans) = &total.figure.shape else { continue };
+        // The adjusted settings are stored as spans, but are not periods.
+        if *id == crate::totals::adjusted::ADJUSTMENTS_ID {
+            continue;
         }
+        let Some(longest) = spans.iter().max_by_key(|span| span.length_ns()) else { continue };
+        let label = &longest.label;
+        let length = format_period(longest.length_ns());
+        let text = match total.seed {
+            Some(seed) if totals.seeds > 1 => format!("the longest lasted {length} (seed {seed}): {label}"),
+            _ => format!("{}, lasting up to {length}: {label}", count(spans.len() as u64)),
+        };
+        lines.push((id.replace('-', " "), text));
     }
     lines
 }
 
 /// Labelled lines about the load and the limits.
-pub(crate) fn load(totals: &Totals) -> Vec<(&'static str, String)> {
+pub(crate) fn load_lines(totals: &Totals) -> Vec<(&'static str, String)> {
     let lines = [
         ("throughput", throughput(totals)),
         ("refused", refusals(totals)),
@@ -54,28 +58,32 @@ pub(crate) fn load(totals: &Totals) -> Vec<(&'static str, String)> {
 }
 
 /// The violations that deviations excused in all scenarios, if there are several scenarios.
-pub(crate) fn excused_in(scenarios: &[ScenarioFacts]) -> Option<String> {
+pub(crate) fn excused_across_scenarios(scenarios: &[ScenarioFacts]) -> Option<String> {
     if scenarios.len() > 1 { excused(scenarios.iter().map(|scenario| &scenario.totals)) } else { None }
 }
 
 /// The number of excused violations by deviation, most frequent first.
-fn excused<'t>(all: impl IntoIterator<Item = &'t Totals>) -> Option<String> {
+fn excused<'t>(scenarios: impl IntoIterator<Item = &'t Totals>) -> Option<String> {
     let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
-    for used in all.into_iter().flat_map(|totals| totals.deviations.values()).filter(|used| used.times > 0) {
+    let deviations = scenarios.into_iter().flat_map(|totals| totals.deviations.values());
+    for used in deviations.filter(|used| used.times > 0) {
         *counts.entry(used.deviation).or_default() += used.times;
     }
     let total = counted(counts.values().sum(), "violation");
     let mut counts = Vec::from_iter(counts);
     counts.sort_by_key(|(_, times)| Reverse(*times));
-    let by_deviation = listed(counts.iter().map(|(id, times)| format!("{id} {}", count(*times))).collect())?;
+    let by_deviation =
+        comma_separated(counts.iter().map(|(id, times)| format!("{id} {}", count(*times))).collect())?;
     Some(format!("{total}: {by_deviation}"))
 }
 
 /// A sentence about the undelivered messages that the latency metric `id` excludes.
-pub(crate) fn excluded(totals: &Totals, id: &str) -> Option<String> {
+pub(crate) fn excluded_messages_note(totals: &Totals, id: &str) -> Option<String> {
     let (offered, delivered) = match id {
         "latency" => (totals.intended, totals.dispatched),
-        STEADY_LATENCY => (number(totals, THROUGHPUT, "offered")?, number(totals, THROUGHPUT, "delivered")?),
+        STEADY_LATENCY => {
+            (named_count(totals, THROUGHPUT, "offered")?, named_count(totals, THROUGHPUT, "delivered")?)
+        }
         _ => return None,
     };
     Some(match offered.saturating_sub(delivered) {
@@ -89,13 +97,15 @@ pub(crate) fn capitalised(label: &str) -> String {
     letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
 }
 
-fn counts<'t>(totals: &'t Totals, id: &str) -> Option<&'t BTreeMap<&'static str, u64>> {
+/// The named counts of the metric `id`, if it consists of counts.
+fn metric_counts<'t>(totals: &'t Totals, id: &str) -> Option<&'t BTreeMap<&'static str, u64>> {
     let Shape::Counts(counts) = &totals.figures.get(id)?.figure.shape else { return None };
     Some(counts)
 }
 
-fn number(totals: &Totals, id: &str, name: &str) -> Option<u64> {
-    counts(totals, id)?.get(name).copied()
+/// The count called `name` in the metric `id`.
+fn named_count(totals: &Totals, id: &str, name: &str) -> Option<u64> {
+    metric_counts(totals, id)?.get(name).copied()
 }
 
 /// The first cell of each row of a table of limits.
@@ -105,46 +115,56 @@ fn limit_cells(figure: &Figure) -> Vec<LimitUse> {
     rows.values().filter_map(first).collect()
 }
 
-fn listed(items: Vec<String>) -> Option<String> {
+/// Joins the items, or returns `None` if there are none.
+fn comma_separated(items: Vec<String>) -> Option<String> {
     (!items.is_empty()).then(|| items.join(", "))
 }
 
 /// Formats a duration, in days if it is that long.
-fn period(ns: u64) -> String {
+fn format_period(ns: u64) -> String {
     const DAY_NS: u64 = 86_400_000_000_000;
     if ns < DAY_NS { duration(ns) } else { format!("{:.2} days", ns as f64 / DAY_NS as f64) }
+}
+
+/// Whether the scenario has a `[traffic]` section. Only then do its runs report a steady latency.
+fn has_steady_traffic(totals: &Totals) -> bool {
+    totals.figures.contains_key(STEADY_LATENCY)
 }
 
 fn per_second(messages: u64, window_us: u64) -> String {
     Unit::PerSecond.format(messages as f64 * 1e6 / window_us as f64)
 }
 
+/// The offered and the delivered rate during the measurement window.
 fn throughput(totals: &Totals) -> Option<String> {
-    let window_us = number(totals, THROUGHPUT, "window-us").filter(|us| *us > 0)?;
-    let offered = per_second(number(totals, THROUGHPUT, "offered")?, window_us);
-    let delivered = per_second(number(totals, THROUGHPUT, "completed")?, window_us);
-    let window = period((window_us / totals.seeds.max(1)).saturating_mul(1_000));
-    let when = if totals.figures.contains_key(STEADY_LATENCY) { "after the warm-up" } else { "of activity" };
+    let window_us = named_count(totals, THROUGHPUT, "window-us").filter(|us| *us > 0)?;
+    let offered = per_second(named_count(totals, THROUGHPUT, "offered")?, window_us);
+    // `completed` counts the deliveries inside the window.
+    let delivered = per_second(named_count(totals, THROUGHPUT, "completed")?, window_us);
+    let window_per_seed_us = window_us / totals.seeds.max(1);
+    let window = format_period(window_per_seed_us.saturating_mul(1_000));
+    let when = if has_steady_traffic(totals) { "after the warm-up" } else { "of activity" };
     Some(format!("{offered} offered, {delivered} delivered, in {window} {when}"))
 }
 
+/// The number of refused messages by reason, most frequent first.
 fn refusals(totals: &Totals) -> Option<String> {
-    let mut reasons: Vec<_> = counts(totals, REFUSED_MESSAGES)?.iter().collect();
+    let mut reasons: Vec<_> = metric_counts(totals, REFUSED_MESSAGES)?.iter().collect();
     reasons.sort_by_key(|(_, messages)| Reverse(**messages));
     let reasons = reasons.iter().map(|(reason, messages)| format!("{reason} {}", count(**messages)));
-    listed(reasons.collect())
+    comma_separated(reasons.collect())
 }
 
+/// The peak and the final number of messages in flight.
 fn backlog(totals: &Totals) -> Option<String> {
     let peak = limit_cells(&totals.figures.get(PEAK_BACKLOG)?.figure).first()?.most;
-    let at_end = number(totals, BACKLOG, "at-end")?.div_ceil(totals.seeds.max(1));
+    let at_end = named_count(totals, BACKLOG, "at-end")?.div_ceil(totals.seeds.max(1));
     let average = if totals.seeds > 1 { " on average" } else { "" };
-    let end =
-        if totals.figures.contains_key(STEADY_LATENCY) { "when the traffic ended" } else { "at the end" };
+    let end = if has_steady_traffic(totals) { "when the traffic ended" } else { "at the end" };
     Some(format!("up to {}, {}{average} {end}", counted(peak, "message"), count(at_end)))
 }
 
-/// Every limit that was used at all, the fullest first.
+/// Every limit that was used at all, as `id peak/limit`, the fullest first.
 fn peak_use(totals: &Totals) -> Option<String> {
     let mut limits = Vec::new();
     for (id, total) in &totals.figures {
@@ -154,18 +174,22 @@ fn peak_use(totals: &Totals) -> Option<String> {
             limits.push((id, used));
         }
     }
-    limits.sort_by(|(_, one), (_, other)| other.nearness(one));
-    listed(
+    // `nearness` orders two limits by the share that was used.
+    limits.sort_by(|(_, left), (_, right)| right.nearness(left));
+    comma_separated(
         limits.iter().map(|(id, used)| format!("{id} {}/{}", count(used.most), count(used.limit))).collect(),
     )
 }
 
+/// The limits that the scenario set to other values than production uses. Each is a metric with the unit
+/// `SETTING`, whose cells hold a configured value in `most` and the production value in `limit`.
 fn changed_limits(totals: &Totals) -> Option<String> {
     let settings = totals.figures.iter().filter(|(_, total)| total.figure.unit == SETTING);
     let settings = settings.filter_map(|(key, total)| {
         let cells = limit_cells(&total.figure);
         let values: Vec<String> = cells.iter().map(|cell| count(cell.most)).collect();
-        Some(format!("{key} {} (production {})", values.join(" to "), count(cells.first()?.limit)))
+        let production = count(cells.first()?.limit);
+        Some(format!("{key} {} (production {production})", values.join(" to ")))
     });
-    listed(settings.collect())
+    comma_separated(settings.collect())
 }

@@ -36,8 +36,8 @@ pub struct Report<'a> {
 impl Report<'_> {
     /// The total number of seeds in all scenarios, and the number that passed.
     pub fn seeds_and_passed(&self) -> (u64, u64) {
-        let all = || self.scenarios.iter().map(|scenario| &scenario.totals);
-        (all().map(|totals| totals.seeds).sum(), all().map(|totals| totals.passed).sum())
+        let all_totals = || self.scenarios.iter().map(|scenario| &scenario.totals);
+        (all_totals().map(|totals| totals.seeds).sum(), all_totals().map(|totals| totals.passed).sum())
     }
 }
 
@@ -104,15 +104,15 @@ pub struct PointRate<'a> {
 }
 
 impl PointRate<'_> {
-    /// Formats the count per 1,000 seeds.
+    /// Formats the count per 1,000 seeds, with one decimal if it is below 100.
     pub fn rate(&self) -> String {
-        let tenths = rounded(self.reached, 10_000, self.seeds);
+        let tenths = scaled_ratio(self.reached, 10_000, self.seeds);
         if tenths < 1_000 { format!("{}.{}", tenths / 10, tenths % 10) } else { count(self.per_thousand) }
     }
 }
 
 /// `part * scale / whole` to the nearest integer.
-fn rounded(part: u64, scale: u64, whole: u64) -> u64 {
+fn scaled_ratio(part: u64, scale: u64, whole: u64) -> u64 {
     let part = u128::from(part) * u128::from(scale);
     let whole = u128::from(whole.max(1));
     u64::try_from((part + whole / 2) / whole).unwrap_or(u64::MAX)
@@ -121,12 +121,12 @@ fn rounded(part: u64, scale: u64, whole: u64) -> u64 {
 impl ScenarioFacts {
     /// Every coverage point that has a target or was reached, sorted by id.
     pub fn point_rates(&self) -> Vec<PointRate<'_>> {
-        let reached = &self.totals.coverage;
+        let times_reached = &self.totals.coverage;
         let seeds = self.totals.seeds;
-        let names: BTreeSet<&str> =
-            self.coverage.keys().map(String::as_str).chain(reached.keys().copied()).collect();
+        let ids: BTreeSet<&str> =
+            self.coverage.keys().map(String::as_str).chain(times_reached.keys().copied()).collect();
         let rate = |id| {
-            let reached = reached.get(id).copied().unwrap_or(0);
+            let reached = times_reached.get(id).copied().unwrap_or(0);
             let due_per_thousand = self.coverage.get(id).copied();
             let due = due_per_thousand.unwrap_or(0).saturating_mul(seeds) / 1_000;
             let standing = match due_per_thousand {
@@ -135,10 +135,10 @@ impl ScenarioFacts {
                 Some(_) if reached < due => CoverageStatus::BelowShare,
                 Some(_) => CoverageStatus::Reached,
             };
-            let per_thousand = rounded(reached, 1_000, seeds);
+            let per_thousand = scaled_ratio(reached, 1_000, seeds);
             PointRate { id, reached, seeds, per_thousand, due_per_thousand, due, standing }
         };
-        names.into_iter().map(rate).collect()
+        ids.into_iter().map(rate).collect()
     }
 
     /// The result of all seeds, including coverage.
@@ -158,19 +158,20 @@ impl ScenarioFacts {
 mod tests {
     use super::*;
 
+    /// A scenario with five targets, and one point (`free`) without a target.
     fn facts(seeds: u64, not_judged: Option<&str>) -> ScenarioFacts {
         let mut totals = Totals::new("s");
         totals.seeds = seeds;
         totals.coverage = BTreeMap::from([("a", 9), ("b", 10), ("c", 1), ("free", 40_000)]);
-        let due = [("a", 50), ("b", 50), ("c", 1), ("never", 1), ("never-often", 50)];
-        let coverage = due.map(|(id, share)| (id.to_owned(), share)).into();
+        let targets_per_1000_seeds = [("a", 50), ("b", 50), ("c", 1), ("never", 1), ("never-often", 50)];
+        let coverage = targets_per_1000_seeds.map(|(id, target)| (id.to_owned(), target)).into();
         ScenarioFacts { totals, coverage, not_judged: not_judged.map(str::to_owned) }
     }
 
     #[test]
     fn each_point_is_compared_with_its_target() {
         let facts = facts(200, None);
-        let found: Vec<_> =
+        let actual: Vec<_> =
             facts.point_rates().iter().map(|point| (point.id, point.rate(), point.standing)).collect();
         let expected = [
             ("a", "45.0", CoverageStatus::BelowShare),
@@ -180,7 +181,7 @@ mod tests {
             ("never", "0.0", CoverageStatus::Unreached),
             ("never-often", "0.0", CoverageStatus::Unreached),
         ];
-        assert_eq!(found, expected.map(|(id, rate, standing)| (id, rate.to_owned(), standing)));
+        assert_eq!(actual, expected.map(|(id, rate, standing)| (id, rate.to_owned(), standing)));
     }
 
     #[test]
@@ -192,6 +193,7 @@ mod tests {
                 .map(|point| format!("{} {} of {}", point.id, point.reached, point.due))
                 .collect()
         };
+        // Over 200 seeds, a target of 50 requires 10 occurrences, and a target of 1 rounds down to none.
         assert_eq!(missed(&facts(200, None)), ["a 9 of 10", "never-often 0 of 10"]);
         assert_eq!(missed(&facts(1_000, None)).len(), 4);
         assert!(missed(&facts(199, Some("too few seeds"))).is_empty());

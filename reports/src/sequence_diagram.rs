@@ -1,4 +1,6 @@
 //! The content of a sequence diagram, shared by the terminal and the HTML report.
+//!
+//! Each node has a column with a vertical lifeline, and time runs downwards, one [`Step`] per row.
 
 use groundhog_sim::units::{NodeId, SimTime};
 use std::collections::BTreeSet;
@@ -36,7 +38,7 @@ pub enum Place {
 pub struct Step {
     /// The time of the first event.
     pub at: SimTime,
-    /// The position of a step in the diagram.
+    /// Where the step is drawn.
     pub place: Place,
     /// The description of the event.
     pub words: String,

@@ -1,4 +1,7 @@
 //! The results of a capacity search, as input for its HTML report.
+//!
+//! A search varies one scenario key to find the boundary at which the requirements stop holding. A trial runs
+//! the scenario at one value of that key.
 
 use crate::format::{measurement, round_duration};
 use std::collections::BTreeMap;
@@ -46,8 +49,9 @@ impl SearchReport {
         self.metrics.iter().filter(|metric| self.trials().any(|trial| trial.get(metric).is_some()))
     }
 
+    /// The caption of a search: `KEY = VALUE` of the second key, or else its label.
     pub(crate) fn name_of(&self, search: &Search) -> String {
-        self.by.as_ref().map_or_else(|| search.label.clone(), |by| format!("{by} = {}", search.label))
+        self.by.as_ref().map_or_else(|| search.label.clone(), |key| format!("{key} = {}", search.label))
     }
 }
 
@@ -118,10 +122,10 @@ impl Search {
 
     /// The trials that measured `metric` and their results, sorted by the varied key.
     pub(crate) fn measurements(&self, metric: &Metric) -> Vec<(&Trial, f64)> {
-        let mut all: Vec<_> =
+        let mut measurements: Vec<_> =
             self.trials.iter().filter_map(|trial| Some((trial, trial.get(metric)?))).collect();
-        all.sort_by(|one, other| one.0.value.total_cmp(&other.0.value));
-        all
+        measurements.sort_by(|(left, _), (right, _)| left.value.total_cmp(&right.value));
+        measurements
     }
 }
 
@@ -145,6 +149,7 @@ impl Trial {
         Self { value, passed, is_confirmation: false, measured: BTreeMap::new() }
     }
 
+    /// The value of `metric`, unless it is missing or not a number.
     pub(crate) fn get(&self, metric: &Metric) -> Option<f64> {
         self.measured.get(&metric.name).copied().filter(|value| !value.is_nan())
     }

@@ -1,5 +1,5 @@
-//! The JSON summary, as described by `docs/summary.schema.json`. Equal outcomes produce identical bytes, except for
-//! `real_ms`.
+//! The JSON summary, as described by `docs/summary.schema.json`. Equal outcomes produce identical bytes,
+//! except for `real_ms`.
 
 use crate::VERSION;
 use crate::failure::{Exit, Failure};
@@ -23,23 +23,26 @@ const MAX_VIOLATIONS: usize = 1_000;
 struct Summary<'a> {
     format: u32,
     kind: &'static str,
+    /// The version of Groundhog.
     groundhog: &'a str,
     real_ms: u64,
     failures: &'a [Failure],
     verdict: Exit,
     exit_code: u8,
     #[serde(flatten)]
-    of: Of<'a>,
+    body: SummaryBody<'a>,
 }
 
+/// The remaining fields, which differ between a single run and a campaign of several seeds or scenarios.
 #[derive(Serialize)]
 #[serde(untagged)]
-enum Of<'a> {
+enum SummaryBody<'a> {
     Run {
         seed: u64,
         schedule_seed: u64,
-        /// For readers that store numbers as doubles.
+        /// The schedule seed as text, for readers that store numbers as doubles and would round it.
         schedule_seed_exact: String,
+        /// The command that reproduces the run.
         repeat: &'a str,
         /// The level of each fault kind in this seed, under swarm testing.
         #[serde(skip_serializing_if = "Levels::is_empty")]
@@ -81,8 +84,8 @@ struct ScenarioSummary<'a> {
 /// Renders the JSON summary.
 pub fn summary(report: &Report<'_>) -> String {
     let Report { command, scenarios, parts, failures, exit, .. } = *report;
-    let of = match report.run {
-        Some((plan, outcome)) => Of::Run {
+    let body = match report.run {
+        Some((plan, outcome)) => SummaryBody::Run {
             seed: plan.seed,
             schedule_seed: plan.schedule_seed,
             schedule_seed_exact: plan.schedule_seed.to_string(),
@@ -92,10 +95,14 @@ pub fn summary(report: &Report<'_>) -> String {
             // A single run reports its swarm levels instead of seed counts per level.
             totals: Box::new(Totals { swarm: PerKind::default(), ..scenarios[0].totals.clone() }),
             adjusted: scenarios[0].totals.adjustments(),
-            not_tested: untested::of_totals(&scenarios[0].totals),
+            not_tested: untested::not_tested_in_scenario(&scenarios[0].totals),
             violations_listed: &outcome.violations[..outcome.violations.len().min(MAX_VIOLATIONS)],
         },
-        None => Of::Campaign { command, parts, scenarios: scenarios.iter().map(of_scenario).collect() },
+        None => SummaryBody::Campaign {
+            command,
+            parts,
+            scenarios: scenarios.iter().map(scenario_summary).collect(),
+        },
     };
     let summary = Summary {
         format: FORMAT,
@@ -105,18 +112,18 @@ pub fn summary(report: &Report<'_>) -> String {
         failures,
         verdict: exit,
         exit_code: exit.code(),
-        of,
+        body,
     };
     serde_json::to_string_pretty(&summary).expect("a summary serializes to JSON") + "\n"
 }
 
-fn of_scenario(scenario: &ScenarioFacts) -> ScenarioSummary<'_> {
+fn scenario_summary(scenario: &ScenarioFacts) -> ScenarioSummary<'_> {
     ScenarioSummary {
         verdict: scenario.exit(),
         exit_code: scenario.exit().code(),
         totals: &scenario.totals,
         adjusted: scenario.totals.adjustments(),
-        not_tested: untested::of_totals(&scenario.totals),
+        not_tested: untested::not_tested_in_scenario(&scenario.totals),
         point_rates: scenario.point_rates(),
         coverage_not_judged: scenario.not_judged.as_deref(),
         coverage_missed: scenario.missed(),

@@ -1,4 +1,5 @@
-//! The list of what was not tested, which qualifies a pass.
+//! Lists the attacks and faults that never reached the program under test. A pass is no evidence about those,
+//! so reports show the list beside the verdict.
 
 use crate::failure::Exit;
 use crate::report::Report;
@@ -12,7 +13,8 @@ pub fn tested(totals: &Totals) -> Tested {
 }
 
 /// The attacks and faults that no seed of a scenario tried.
-pub(crate) fn of_totals(totals: &Totals) -> Vec<Untested> {
+pub(crate) fn not_tested_in_scenario(totals: &Totals) -> Vec<Untested> {
+    // `Caller::Command` words each remedy for the command line.
     tested(totals).untested(Caller::Command)
 }
 
@@ -21,11 +23,11 @@ pub fn not_tested(report: &Report<'_>) -> Vec<Untested> {
     if report.exit != Exit::Passed {
         return Vec::new();
     }
-    let mut all = Tested::default();
+    let mut combined = Tested::default();
     for scenario in report.scenarios {
-        all.add(&tested(&scenario.totals));
+        combined.add(&tested(&scenario.totals));
     }
-    all.untested(Caller::Command)
+    combined.untested(Caller::Command)
 }
 
 /// The table for the HTML report, if a pass has left anything untested.
@@ -36,5 +38,5 @@ pub(crate) fn table(report: &Report<'_>) -> Option<Section> {
         return None;
     }
     let note = "These never reached the program, so the pass says nothing about them.";
-    Some(Section::of(vec!["attack or fault", "how to enable it"], rows).noted(note))
+    Some(Section::plain(vec!["attack or fault", "how to enable it"], rows).with_note(note))
 }

@@ -1,4 +1,5 @@
-//! Writes report files.
+//! Writes the files of an output folder: the HTML report, its charts, latency histograms and the
+//! machine-readable results.
 
 use crate::curves::Sizing;
 use crate::folder::{ReportError, write_files};
@@ -6,7 +7,7 @@ use crate::format::hex;
 use crate::histograms::histograms;
 use crate::history::NightlyRun;
 use crate::junit::junit;
-use crate::page::{Attachment, curves_page, history_page, page_of, search_page};
+use crate::page::{Attachment, curves_page, history_page, report_page, search_page};
 use crate::plot::Charts;
 use crate::report::Report;
 use crate::sizing::SearchReport;
@@ -14,7 +15,7 @@ use crate::summary::summary;
 use crate::timeline::Timeline;
 use std::path::{Path, PathBuf};
 
-const PAGE: &str = "report.html";
+const HTML_REPORT: &str = "report.html";
 
 /// The file name of a run's plan in its output folder.
 pub const PLAN: &str = "plan.json";
@@ -26,12 +27,12 @@ pub(crate) const CHECKPOINTS: &str = "checkpoints.txt";
 
 /// Writes `report.html`, `summary.json`, `junit.xml` and related files, and returns the path of the first.
 ///
-/// Set `is_running` for an interim report, which omits chart and histogram files.
+/// Set `is_interim` for an interim report, which omits chart and histogram files.
 ///
 /// # Errors
 /// If a file cannot be written. No file is left half-written.
-pub fn write(folder: &Path, report: &Report<'_>, is_running: bool) -> Result<PathBuf, ReportError> {
-    write_with_timelines(folder, report, &[], is_running)
+pub fn write(folder: &Path, report: &Report<'_>, is_interim: bool) -> Result<PathBuf, ReportError> {
+    write_with_timelines(folder, report, &[], is_interim)
 }
 
 /// Like [`write()`]. If a failure's diagram is among `timelines`, the HTML report includes its hidden events.
@@ -42,34 +43,41 @@ pub fn write_with_timelines(
     folder: &Path,
     report: &Report<'_>,
     timelines: &[Timeline],
-    is_running: bool,
+    is_interim: bool,
 ) -> Result<PathBuf, ReportError> {
     // A long run writes an interim report every second, and can have hundreds of histograms.
-    let histograms = if is_running { Vec::new() } else { histograms(report) };
+    let histograms = if is_interim { Vec::new() } else { histograms(report) };
     if !histograms.is_empty() {
         write_files(&folder.join("histograms"), &histograms)?;
     }
     let plan = report.run.map(|(plan, _)| plan.to_json());
-    let digests = |checkpoints: &[[u8; 8]]| checkpoints.iter().map(|digest| hex(digest) + "\n").collect();
-    let checkpoints = report.run.map(|(_, outcome)| digests(&outcome.checkpoints));
+    let to_hex_lines =
+        |checkpoints: &[[u8; 8]]| checkpoints.iter().map(|digest| hex(digest) + "\n").collect();
+    let checkpoints = report.run.map(|(_, outcome)| to_hex_lines(&outcome.checkpoints));
     let checkpoints_note =
         "a digest every 1,024 events, which groundhog compare uses to find where two runs diverge";
-    let attachments = [
+    // The first three files have content only in the report of a single run.
+    let candidates = [
         (PLAN, "all actions and faults of this run; the input of groundhog replay", plan),
         (CHECKPOINTS, checkpoints_note, checkpoints),
         ("trace.json", "all events of the run; open it at ui.perfetto.dev", report.trace.map(str::to_owned)),
         (SUMMARY, "all results and metrics as JSON", Some(summary(report))),
         ("junit.xml", "the verdicts as JUnit XML, for CI", Some(junit(report))),
     ];
-    let attachments = attachments.into_iter().filter_map(|(name, what, text)| Some((name, what, text?)));
-    let attachments: Vec<Attachment> = attachments.collect();
+    let mut attachments = Vec::new();
+    for (name, description, content) in candidates {
+        if let Some(content) = content {
+            attachments.push(Attachment { name, description, content });
+        }
+    }
     let mut charts = Charts::default();
-    let mut files = vec![(PAGE.to_owned(), page_of(report, timelines, &attachments, &mut charts))];
-    if !is_running {
+    let mut files = vec![(HTML_REPORT.to_owned(), report_page(report, timelines, &attachments, &mut charts))];
+    if !is_interim {
         write_charts(folder, &charts)?;
     }
-    files.extend(attachments.into_iter().map(|(name, _, text)| (name.to_owned(), text)));
-    write_files(folder, &files).map(|mut written| written.swap_remove(0))
+    files.extend(attachments.into_iter().map(|file| (file.name.to_owned(), file.content)));
+    write_files(folder, &files)?;
+    Ok(folder.join(HTML_REPORT))
 }
 
 impl SearchReport {
@@ -78,7 +86,7 @@ impl SearchReport {
     /// # Errors
     /// [`ReportError`] if a file cannot be written.
     pub fn write(&self, folder: &Path) -> Result<PathBuf, ReportError> {
-        write_page(folder, PAGE, |charts| search_page(self, charts))
+        write_page(folder, HTML_REPORT, |charts| search_page(self, charts))
     }
 }
 
@@ -87,7 +95,7 @@ impl SearchReport {
 /// # Errors
 /// [`ReportError`] if a file cannot be written.
 pub fn write_sizing(folder: &Path, sizing: &Sizing<'_>, repeat: &str) -> Result<PathBuf, ReportError> {
-    write_page(folder, PAGE, |charts| curves_page(sizing, repeat, charts))
+    write_page(folder, HTML_REPORT, |charts| curves_page(sizing, repeat, charts))
 }
 
 /// Writes the [`nights_page`](crate::nights_page) as `nightly.html`, with its charts, and returns its path.
@@ -98,6 +106,7 @@ pub fn write_nights(folder: &Path, nights: &[NightlyRun]) -> Result<PathBuf, Rep
     write_page(folder, "nightly.html", |charts| history_page(nights, charts))
 }
 
+/// Writes the HTML that `render` returns, and the charts that it adds. Returns the path of the HTML file.
 fn write_page(
     folder: &Path,
     name: &str,

@@ -15,10 +15,12 @@ impl Comparison<'_> {
     /// Like [`text`](Self::text), but with only the changed settings and the ten largest changes.
     pub fn brief(&self, width: usize) -> String {
         let mut text = format!("{}\n", wrapped(&self.headline(), width, 0));
-        let differing: Vec<_> = self.scenarios.iter().filter(|pair| !pair.is_unchanged()).collect();
+        let differing: Vec<_> = self.scenarios.iter().filter(|scenario| !scenario.is_unchanged()).collect();
         let Some(first) = differing.first() else { return text };
         text.push('\n');
-        for line in changed_settings(first.commands).into_iter().chain([first.heading()]) {
+        let mut intro_lines = changed_settings(first.before_command, first.after_command);
+        intro_lines.push(first.heading());
+        for line in intro_lines {
             text += &format!("{}\n", wrapped(&line, width, 2));
         }
         let mut changes = Vec::new();
@@ -30,6 +32,7 @@ impl Comparison<'_> {
         for (scenario, pair) in changes.iter().take(MAX_CHANGES) {
             let mut row = pair.row();
             if differing.len() > 1 {
+                // The first cell is the metric's label, which is ambiguous among several scenarios.
                 row[0] = format!("{} {}", scenario.scenario, row[0]);
             }
             rows.push(row);
@@ -46,56 +49,77 @@ impl Comparison<'_> {
     }
 }
 
+/// How important a changed metric is. The fields are compared in order, and a greater rank is listed first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ChangeRank {
+    is_bug_or_violation: bool,
+    /// Whether baselines keep the metric, and its two values are comparable.
+    is_main_metric: bool,
+    /// The change in millionths of the smaller value plus [`SMALL_COUNT`].
+    relative_change: u128,
+}
+
 impl ScenarioPair<'_> {
-    /// Bugs and violations come first, then the metrics that baselines keep, then the rest; each by relative change.
-    fn rank(&self, pair: &Pair<'_>) -> (bool, bool, u128) {
+    fn rank(&self, pair: &Pair<'_>) -> ChangeRank {
         let key = pair.key();
-        // Sums and maxima over different seeds are not comparable.
-        let is_main = key.is_in_baselines()
-            && (self.other_seeds.is_none() || self.percentile(pair).is_some_and(|label| label != "max"));
-        let number = |value: &Value| match value {
+        // Sums and maxima over different seeds are not comparable, but percentiles are.
+        let is_percentile = || self.percentile_label(pair).is_some_and(|label| label != "max");
+        let is_main_metric = key.is_in_baselines() && (self.has_same_seeds || is_percentile());
+        let as_integer = |value: &Value| match value {
             Value::Null if key.is_omitted_when_zero() => Some(0),
             value => value.as_u64(),
         };
-        let change = number(pair.before).zip(number(pair.after)).map_or(0, |(before, after)| {
-            u128::from(before.abs_diff(after)) * 1_000_000 / (u128::from(before.min(after)) + SMALL_COUNT)
-        });
-        (key.is_finding(), is_main, change)
+        let relative_change = match (as_integer(pair.before), as_integer(pair.after)) {
+            (Some(before), Some(after)) => {
+                let base = u128::from(before.min(after)) + SMALL_COUNT;
+                u128::from(before.abs_diff(after)) * 1_000_000 / base
+            }
+            _ => 0,
+        };
+        ChangeRank { is_bug_or_violation: key.is_bug_or_violation(), is_main_metric, relative_change }
     }
 }
 
 /// A line for each side whose command has settings that the other's lacks.
-fn changed_settings([before, after]: [&str; 2]) -> Vec<String> {
-    let before = settings(before);
-    let after = settings(after);
+fn changed_settings(before_command: &str, after_command: &str) -> Vec<String> {
+    let before = parse_settings(before_command);
+    let after = parse_settings(after_command);
     let mut lines = Vec::new();
     for (side, own, other) in [("before", &before, &after), ("after", &after, &before)] {
-        let only: Vec<&str> = own.iter().filter(|one| !other.contains(one)).map(String::as_str).collect();
-        if !only.is_empty() {
-            lines.push(format!("Only {side}: {}", only.join(" ")));
+        let unique: Vec<&str> =
+            own.iter().filter(|setting| !other.contains(setting)).map(String::as_str).collect();
+        if !unique.is_empty() {
+            lines.push(format!("Only {side}: {}", unique.join(" ")));
         }
     }
     lines
 }
 
 /// The options of a recorded shell command that change a scenario, with their original quoting.
-fn settings(command: &str) -> Vec<String> {
+fn parse_settings(command: &str) -> Vec<String> {
+    // Split at spaces outside single quotes. Outside quotes, a backslash escapes the next quote.
     let mut is_quoted = false;
     let mut is_escaped = false;
-    let words = command.split(|letter| {
-        is_quoted ^= letter == '\'' && !is_escaped;
+    let words = command.split(|letter: char| {
+        if letter == '\'' && !is_escaped {
+            is_quoted = !is_quoted;
+        }
         is_escaped = letter == '\\' && !is_quoted;
         letter == ' ' && !is_quoted
     });
+    // The words after `--` are the command line of an external program.
     let mut words = words.take_while(|word| *word != "--");
     let mut settings = Vec::new();
     while let Some(word) = words.next() {
-        match word.split_once('=').map_or((word, None), |(option, value)| (option, Some(value))) {
-            (option @ ("--set" | "--profile" | "--bug"), value) => {
-                settings.push(format!("{option} {}", value.or_else(|| words.next()).unwrap_or_default()));
-            }
-            ("--swarm", None) => settings.push(word.to_owned()),
-            _ => {}
+        let (option, attached_value) = match word.split_once('=') {
+            Some((option, value)) => (option, Some(value)),
+            None => (word, None),
+        };
+        if matches!(option, "--set" | "--profile" | "--bug") {
+            let value = attached_value.or_else(|| words.next()).unwrap_or_default();
+            settings.push(format!("{option} {value}"));
+        } else if word == "--swarm" {
+            settings.push(word.to_owned());
         }
     }
     settings
@@ -110,7 +134,7 @@ mod tests {
         let before = r"groundhog run a --set nodes=4 --out 'it'\''s --swarm' --set 'x={ min = 1 }'";
         let after = "groundhog run a --set=nodes=4 --swarm --out b -- program --set y=1";
         assert_eq!(
-            changed_settings([before, after]),
+            changed_settings(before, after),
             ["Only before: --set 'x={ min = 1 }'", "Only after: --swarm"]
         );
     }

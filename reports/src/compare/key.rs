@@ -1,7 +1,7 @@
 //! Decodes the keys under which baselines store metrics.
 //!
-//! A key is the metric's path in `summary.json`, joined with spaces, such as `latency control p99_ns`. Keys are part of the
-//! baseline format and never reworded. Text for people comes from [`MetricKey::label`].
+//! A key is the metric's path in `summary.json`, joined with spaces, such as `latency control p99_ns`. Keys
+//! are part of the baseline format and never reworded. Text for people comes from [`MetricKey::label`].
 
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::metrics::{BYTES, DISK_OPERATIONS};
@@ -9,43 +9,51 @@ use groundhog_sim::metrics::{BYTES, DISK_OPERATIONS};
 /// The path segment of latencies that are measured from the actual send time.
 pub(super) const UNCORRECTED: &str = "uncorrected";
 
-pub(super) struct MetricKey<'a>(Vec<&'a str>);
+/// A stored key, split at its spaces.
+pub(super) struct MetricKey<'a> {
+    segments: Vec<&'a str>,
+}
 
 impl<'a> MetricKey<'a> {
     pub fn new(stored: &'a str) -> Self {
-        Self(stored.split(' ').collect())
+        Self { segments: stored.split(' ').collect() }
     }
 
-    /// Whether a summary omits this metric when it is zero. Its appearance is then a change, not a new metric.
+    /// Whether a summary omits this metric when it is zero. Its appearance is then a change, not a new
+    /// metric.
     pub fn is_omitted_when_zero(&self) -> bool {
-        matches!(self.0[..], ["bugs" | "invariants_broken" | "losses", _, ..])
+        matches!(self.segments[..], ["bugs" | "invariants_broken" | "losses", _, ..])
     }
 
     /// Whether this metric is an injected bug or a number of violations.
-    pub fn is_finding(&self) -> bool {
-        matches!(self.0[..], ["bugs", _] | ["invariants_broken", .., "violations"])
+    pub fn is_bug_or_violation(&self) -> bool {
+        matches!(self.segments[..], ["bugs", _] | ["invariants_broken", .., "violations"])
     }
 
-    /// Baselines keep totals, costs, corrected latencies, violations and losses.
+    /// Whether baselines keep this metric. They keep totals, costs, corrected latencies (measured from the
+    /// intended send time), violations and losses.
     pub fn is_in_baselines(&self) -> bool {
-        match self.0[..] {
+        match self.segments[..] {
+            // A total such as `events` has one segment. Costs are counts of disk operations and bytes.
             [_] | [DISK_OPERATIONS | BYTES, _] => true,
             ["latency", .., UNCORRECTED, _] => false,
             ["latency", ..] => true,
+            // Injected bugs, violations and losses.
             _ => self.is_omitted_when_zero(),
         }
     }
 
     /// The invariant whose violations this metric counts.
     pub fn violated_invariant(&self) -> Option<String> {
-        let ["invariants_broken", invariant @ .., "violations"] = &self.0[..] else { return None };
+        let ["invariants_broken", invariant @ .., "violations"] = &self.segments[..] else { return None };
         Some(invariant.join(" "))
     }
 
-    /// The label of the percentile, or `max`, if this is named like a corrected latency. A count can have such a name too.
-    pub fn percentile(&self) -> Option<&'static str> {
-        match self.0[..] {
-            [.., class, field] if class != UNCORRECTED => percentile_label(field),
+    /// The label of the percentile, or `max`, if this is named like a corrected latency. A count can have
+    /// such a name too.
+    pub fn percentile_label(&self) -> Option<&'static str> {
+        match self.segments[..] {
+            [.., class, field] if class != UNCORRECTED => label_of_latency_field(field),
             _ => None,
         }
     }
@@ -57,24 +65,27 @@ impl<'a> MetricKey<'a> {
 
     /// The path without its last segment.
     pub fn parent(mut self) -> Vec<&'a str> {
-        self.0.pop();
-        self.0
+        self.segments.pop();
+        self.segments
     }
 
     pub fn is_nanoseconds(&self) -> bool {
-        self.0.last().is_some_and(|field| *field == "ns" || field.ends_with("_ns"))
+        self.segments.last().is_some_and(|field| *field == "ns" || field.ends_with("_ns"))
     }
 
     /// The name for people. It omits the unit, which is shown with the values.
     pub fn label(&self) -> String {
-        let word = |field: &&str| {
-            percentile_label(field).or(field.strip_suffix("_ns")).unwrap_or(field).replace('_', " ")
+        let readable = |segment: &&str| {
+            let without_unit = segment.strip_suffix("_ns").unwrap_or(segment);
+            label_of_latency_field(segment).unwrap_or(without_unit).replace('_', " ")
         };
-        self.0.iter().map(word).collect::<Vec<_>>().join(" ")
+        self.segments.iter().map(readable).collect::<Vec<_>>().join(" ")
     }
 }
 
-fn percentile_label(field: &str) -> Option<&'static str> {
+/// Converts a field such as `p99_9_ns` to its label, `p99.9`. `LADDER` lists the percentiles that reports
+/// show.
+fn label_of_latency_field(field: &str) -> Option<&'static str> {
     let name = field.strip_suffix("_ns")?;
     LADDER.iter().map(|step| step.label).chain(["max"]).find(|label| label.replace('.', "_") == name)
 }

@@ -1,6 +1,9 @@
 //! Loads the metrics to compare from a run's folder or from a baseline.
 //!
 //! A run provides every metric of its summary except real time and derived values. A baseline keeps a subset.
+//!
+//! The nested JSON of a summary is flattened into one map. Each key is the path of a value, joined with
+//! spaces, such as `latency control p99_ns`.
 
 use super::key::{MetricKey, UNCORRECTED};
 use crate::compat::summary_format_1;
@@ -14,8 +17,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-/// The metrics of one scenario, loaded from a run or a baseline. It is one side of a comparison, and its serialised form
-/// is the baseline file.
+/// The metrics of one scenario, loaded from a run or a baseline. It is one side of a comparison, and its
+/// serialised form is the baseline file.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Measured {
@@ -33,7 +36,7 @@ pub struct Measured {
     pub may_rise_percent: BTreeMap<String, u64>,
     /// Metric values by key, in display order. A percentile with too few samples is null.
     pub figures: Map<String, Value>,
-    /// The checkpoints of a single run.
+    /// The checkpoints of a single run: a digest every 1,024 events.
     #[serde(skip)]
     pub checkpoints: Vec<[u8; 8]>,
     /// The plan of a single run, as it was written.
@@ -41,14 +44,15 @@ pub struct Measured {
     pub plan: Option<String>,
 }
 
-/// An input of a comparison is unreadable or malformed.
+/// An input of a comparison is unreadable or malformed. It holds the file's path and a description of the
+/// problem.
 #[derive(Debug, thiserror::Error)]
 #[error("{}: {}", .0.display(), .1)]
 pub struct CompareError(PathBuf, String);
 
 fn read_error(path: &Path) -> impl Fn(io::Error) -> CompareError {
-    let what = "expected a baseline or a folder written by `groundhog run --out DIR`";
-    move |error| CompareError(path.to_owned(), format!("{error}; {what}"))
+    let hint = "expected a baseline or a folder written by `groundhog run --out DIR`";
+    move |error| CompareError(path.to_owned(), format!("{error}; {hint}"))
 }
 
 /// Summary fields that are not compared as plain metrics.
@@ -72,8 +76,8 @@ pub fn measured(path: &Path) -> Result<Vec<Measured>, CompareError> {
         return load_baseline(path).map(|baseline| vec![baseline]);
     }
     let files = fs::read_dir(path).map_err(read_error(path))?.flatten().map(|file| file.path());
-    let baselines = files.filter(|path| has_extension(path, "json"));
-    let mut baselines: Vec<PathBuf> = baselines.collect();
+    let mut baselines: Vec<PathBuf> = files.filter(|path| has_extension(path, "json")).collect();
+    // `locate` also finds a summary that was compressed with gzip.
     if baselines.is_empty() || locate(&path.join(SUMMARY)).exists() {
         return load_output_folder(path);
     }
@@ -85,8 +89,8 @@ pub fn measured(path: &Path) -> Result<Vec<Measured>, CompareError> {
 fn load_baseline(path: &Path) -> Result<Measured, CompareError> {
     let text = read_text(path).map_err(read_error(path))?;
     serde_json::from_str(&text).map_err(|error| {
-        let what = format!("not a baseline (to compare a run, pass its folder): {error}");
-        CompareError(path.to_owned(), what)
+        let problem = format!("not a baseline (to compare a run, pass its folder): {error}");
+        CompareError(path.to_owned(), problem)
     })
 }
 
@@ -94,23 +98,25 @@ fn load_baseline(path: &Path) -> Result<Measured, CompareError> {
 fn load_output_folder(folder: &Path) -> Result<Vec<Measured>, CompareError> {
     let path = locate(&folder.join(SUMMARY));
     let text = read_text(&path).map_err(read_error(&path))?;
-    let malformed = |what: String| CompareError(path.clone(), what);
+    let malformed = |problem: String| CompareError(path.clone(), problem);
     let mut summary: Value = serde_json::from_str(&text).map_err(|error| malformed(error.to_string()))?;
     summary_format_1::migrate(&mut summary).map_err(|error| malformed(error.to_string()))?;
     if summary["format"] != FORMAT {
-        let what = format!("expected format {FORMAT}, found {}", summary["format"]);
-        return Err(malformed(what));
+        let problem = format!("expected format {FORMAT}, found {}", summary["format"]);
+        return Err(malformed(problem));
     }
     if summary["kind"] == "size" || summary["kind"] == "size-ramp" {
         return Err(malformed("expected the summary of `run`, found that of `size`".to_owned()));
     }
+    // The summary of several seeds has a list of scenarios. That of a single run has its totals at the top
+    // level.
     if let Some(scenarios) = summary["scenarios"].as_array() {
         return Ok(scenarios.iter().map(|scenario| from_summary(scenario, &summary["command"])).collect());
     }
     // Folders of older versions have no checkpoints, and are compared without them.
-    let checkpoints = read_text(&locate(&folder.join(CHECKPOINTS))).unwrap_or_default();
-    let digest = |line: &str| u64::from_str_radix(line, 16).map(u64::to_be_bytes).ok();
-    let checkpoints = checkpoints.lines().map_while(digest).collect();
+    let checkpoint_lines = read_text(&locate(&folder.join(CHECKPOINTS))).unwrap_or_default();
+    let parse_digest = |line: &str| u64::from_str_radix(line, 16).map(u64::to_be_bytes).ok();
+    let checkpoints = checkpoint_lines.lines().map_while(parse_digest).collect();
     let plan = read_text(&locate(&folder.join(PLAN))).ok();
     Ok(vec![Measured { checkpoints, plan, ..from_summary(&summary, &summary["repeat"]) }])
 }
@@ -120,11 +126,11 @@ fn from_summary(summary: &Value, command: &Value) -> Measured {
     let string = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let mut figures = Map::new();
     // Insertion order is display order. `figures` holds the latencies, so it goes before the other fields.
-    for (id, figure) in summary["figures"].as_object().into_iter().flatten() {
+    for (id, figure) in fields_of(&summary["figures"]) {
         insert_metric(id, figure, &mut figures);
     }
     let is_metric = |name: &str| NON_METRIC_FIELDS.iter().all(|group| !group.contains(&name));
-    for (name, value) in summary.as_object().into_iter().flatten().filter(|(name, _)| is_metric(name)) {
+    for (name, value) in fields_of(summary).filter(|(name, _)| is_metric(name)) {
         flatten(name, value, &mut figures);
     }
     Measured {
@@ -158,55 +164,82 @@ impl Measured {
     }
 }
 
-/// Inserts each leaf of `value` under its path, whose parts are joined by spaces. A list element is named by its first
-/// field if that is a string, and otherwise by its index. The details of a first violation (`first`) are skipped.
-fn flatten(name: &str, value: &Value, into: &mut Map<String, Value>) {
+/// The field with the details of an invariant's first violation, which are not metrics.
+const FIRST_VIOLATION: &str = "first";
+
+/// The fields of a JSON object. Any other value has none.
+fn fields_of(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    value.as_object().into_iter().flatten()
+}
+
+/// The elements of a JSON array. Any other value has none.
+fn elements_of(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
+}
+
+/// Inserts each leaf of `value` under `key` followed by the leaf's path. A list element is named by its first
+/// field if that is a string, and otherwise by its index.
+fn flatten(key: &str, value: &Value, metrics: &mut Map<String, Value>) {
     match value {
         Value::Object(fields) => {
-            let fields = fields.iter().filter(|(field, value)| *field != "first" || !value.is_object());
-            fields.for_each(|(field, value)| flatten(&format!("{name} {field}"), value, into));
-        }
-        Value::Array(items) => {
-            for (index, item) in items.iter().enumerate() {
-                let mut fields = item.as_object().into_iter().flatten();
-                match fields.next().and_then(|(_, label)| label.as_str()) {
-                    Some(label) => fields
-                        .filter(|(field, _)| *field != "first")
-                        .for_each(|(field, value)| flatten(&format!("{name} {label} {field}"), value, into)),
-                    None => flatten(&format!("{name} {index}"), item, into),
+            for (field, value) in fields {
+                let is_violation_details = field == FIRST_VIOLATION && value.is_object();
+                if !is_violation_details {
+                    flatten(&format!("{key} {field}"), value, metrics);
                 }
             }
         }
-        value => drop(into.insert(name.to_owned(), value.clone())),
+        Value::Array(elements) => {
+            for (index, element) in elements.iter().enumerate() {
+                let mut fields = fields_of(element);
+                let Some(label) = fields.next().and_then(|(_, label)| label.as_str()) else {
+                    flatten(&format!("{key} {index}"), element, metrics);
+                    continue;
+                };
+                for (field, value) in fields.filter(|(field, _)| *field != FIRST_VIOLATION) {
+                    flatten(&format!("{key} {label} {field}"), value, metrics);
+                }
+            }
+        }
+        leaf => {
+            metrics.insert(key.to_owned(), leaf.clone());
+        }
     }
 }
 
-/// Inserts the values of one metric. Latencies from the actual send time are labelled uncorrected, as in the
-/// histogram files.
-fn insert_metric(id: &str, figure: &Value, into: &mut Map<String, Value>) {
-    for (field, value) in figure.as_object().into_iter().flatten() {
+/// Inserts the values of one entry of the summary's `figures`.
+fn insert_metric(id: &str, figure: &Value, metrics: &mut Map<String, Value>) {
+    for (field, value) in fields_of(figure) {
         match field.as_str() {
+            // These fields describe the metric and hold no measurement.
             "title" | "unit" | "note" | "seed" => {}
-            "latency" => {
-                for (class, latency) in value.as_object().into_iter().flatten() {
-                    for (measured_from, suffix) in
-                        [("from_intended", ""), ("from_sent", &format!(" {UNCORRECTED}"))]
-                    {
-                        flatten(&format!("{id} {class}{suffix}"), &latency[measured_from], into);
-                        // The digest would only repeat the other differences.
-                        into.shift_remove(&format!("{id} {class}{suffix} digest"));
-                    }
-                }
-            }
-            "table" => {
-                let columns = || value["columns"].as_array().into_iter().flatten().filter_map(Value::as_str);
-                for (row, cells) in value["rows"].as_object().into_iter().flatten() {
-                    for (column, cell) in columns().zip(cells.as_array().into_iter().flatten()) {
-                        flatten(&format!("{id} {row} {column}"), cell, into);
-                    }
-                }
-            }
-            _ => flatten(id, value, into),
+            "latency" => insert_latencies(id, value, metrics),
+            "table" => insert_table(id, value, metrics),
+            _ => flatten(id, value, metrics),
+        }
+    }
+}
+
+/// Inserts the percentiles of each message class. Latencies from the actual send time are labelled
+/// uncorrected, as in the histogram files.
+fn insert_latencies(id: &str, latencies: &Value, metrics: &mut Map<String, Value>) {
+    for (class, latency) in fields_of(latencies) {
+        let corrected_key = format!("{id} {class}");
+        let uncorrected_key = format!("{id} {class} {UNCORRECTED}");
+        for (field, key) in [("from_intended", corrected_key), ("from_sent", uncorrected_key)] {
+            flatten(&key, &latency[field], metrics);
+            // The histogram's digest would only repeat the other differences.
+            metrics.shift_remove(&format!("{key} digest"));
+        }
+    }
+}
+
+/// Inserts each cell of a table under its row and column.
+fn insert_table(id: &str, table: &Value, metrics: &mut Map<String, Value>) {
+    for (row, cells) in fields_of(&table["rows"]) {
+        let columns = elements_of(&table["columns"]).filter_map(Value::as_str);
+        for (column, cell) in columns.zip(elements_of(cells)) {
+            flatten(&format!("{id} {row} {column}"), cell, metrics);
         }
     }
 }

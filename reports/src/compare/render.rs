@@ -1,88 +1,130 @@
-//! Renders a comparison as text or JSON.
+//! Renders a comparison as text or JSON: a headline, and for each scenario the seed at which the two sides
+//! diverge and the metrics that differ. The first side is `before`, and the second is `after`.
 
 use super::key::MetricKey;
-use super::{Comparison, Pair, ScenarioPair};
+use super::{Comparison, LatencyPair, Pair, ScenarioPair};
 use crate::failure::Exit;
-use crate::format::{count, counted, duration, first_of, share};
+use crate::format::{count, counted, duration, first_of, percentage};
 use crate::text::{table, wrapped};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
+/// The headline names at most this many of the scenarios that only one side has.
+const MAX_NAMED_SCENARIOS: usize = 5;
+
 impl Comparison<'_> {
-    /// The headline: whether latency rose, and how many scenarios differ.
+    /// The headline: new violations, whether latency rose, how many scenarios differ, and what was not
+    /// compared.
     pub(super) fn headline(&self) -> String {
-        let all = self
+        let sentences = [
+            self.new_violations_sentence(),
+            Some(self.slowdown_sentence()),
+            self.differing_scenarios_sentence(),
+            self.unmatched_scenarios_sentence(),
+            self.new_metrics_sentence(),
+        ];
+        sentences.into_iter().flatten().collect::<Vec<_>>().join(" ")
+    }
+
+    /// Names the invariants that only the second side violated.
+    fn new_violations_sentence(&self) -> Option<String> {
+        let differences = self.scenarios.iter().flat_map(ScenarioPair::differences);
+        let added = differences.filter(|pair| pair.before.is_null());
+        let invariants: BTreeSet<String> = added.filter_map(|pair| pair.key().violated_invariant()).collect();
+        let names = Vec::from_iter(invariants).join(", ");
+        (!names.is_empty()).then(|| format!("Newly violated: {names}."))
+    }
+
+    fn slowdown_sentence(&self) -> String {
+        let mut latencies = self.scenarios.iter().flat_map(ScenarioPair::highest_percentiles);
+        let has_latency_risen = latencies.any(|latency| latency.before_ns < latency.after_ns);
+        // A cost or a lower percentile can exceed its threshold although the highest percentiles did not
+        // rise.
+        if !has_latency_risen && let Some(worst) = self.slowdowns().first() {
+            let metric = &worst.what;
+            let description = &worst.saw;
+            return format!("Slower: {metric} {description}.");
+        }
+        self.latency_sentence()
+    }
+
+    /// Reports the latency with the largest relative rise, among the highest percentiles of all scenarios.
+    fn latency_sentence(&self) -> String {
+        let latencies = self
             .scenarios
             .iter()
-            .flat_map(|one| one.highest_percentiles().map(move |latency| (one.scenario, latency)));
-        let rise = |(_, (_, before, after)): &(&str, (&Pair<'_>, u64, u64))| {
-            u128::from(*after) * 1_000_000 / u128::from((*before).max(1))
-        };
-        let worst = self.slowdowns().first().map(|worst| format!("Slower: {} {}.", worst.what, worst.saw));
-        let latency = match all.max_by_key(rise) {
+            .flat_map(|pair| pair.highest_percentiles().map(move |latency| (pair.scenario, latency)));
+        match latencies.max_by_key(|(_, latency)| ratio_in_millionths(latency)) {
             None if self.has_enough_data() => "Not slower.".to_owned(),
             None => "Latency cannot be compared: both sides must run the same seeds, and enough of them."
                 .to_owned(),
-            Some((scenario, (pair, before, after))) if before < after => {
-                let figure = pair.key().label();
-                let rise = share(after - before, before);
-                format!("Slower: {figure} of {scenario} rose by {rise}.")
+            Some((scenario, LatencyPair { metric, before_ns, after_ns })) if before_ns < after_ns => {
+                let label = metric.key().label();
+                let rise = percentage(after_ns - before_ns, before_ns);
+                format!("Slower: {label} of {scenario} rose by {rise}.")
             }
             Some(_) => format!("Not slower: no latency rose (compared: {}).", self.compared_percentiles()),
-        };
-        // A cost or a lower percentile can exceed its threshold although the highest percentiles did not rise.
-        let slower = match worst {
-            Some(worst)
-                if !self
-                    .scenarios
-                    .iter()
-                    .flat_map(ScenarioPair::highest_percentiles)
-                    .any(|(_, then, now)| then < now) =>
-            {
-                worst
-            }
-            _ => latency,
-        };
-        let all = self.scenarios.len() as u64;
-        let differ = self.scenarios.iter().filter(|scenario| !scenario.is_unchanged()).count() as u64;
-        let differ = match (differ, all) {
-            (0, _) => Some(format!("Nothing differs in {}.", counted(all, "scenario"))),
+        }
+    }
+
+    fn differing_scenarios_sentence(&self) -> Option<String> {
+        let total = self.scenarios.len() as u64;
+        let differing = self.scenarios.iter().filter(|scenario| !scenario.is_unchanged()).count() as u64;
+        match (differing, total) {
+            (0, _) => Some(format!("Nothing differs in {}.", counted(total, "scenario"))),
+            // The differences of the only scenario follow the headline anyway.
             (1, 1) => None,
-            _ => Some(format!("{} of {} differ.", count(differ), counted(all, "scenario"))),
-        };
-        let alone =
-            (!self.alone.is_empty()).then(|| format!("Only one side has {}.", first_of(&self.alone, 5)));
-        let broken = self.scenarios.iter().flat_map(ScenarioPair::differences).filter_map(|pair| {
-            let invariant = pair.key().violated_invariant()?;
-            pair.before.is_null().then_some(invariant)
-        });
-        let broken = Vec::from_iter(broken.collect::<BTreeSet<_>>()).join(", ");
-        let broken = (!broken.is_empty()).then(|| format!("Newly violated: {broken}."));
-        let new: BTreeSet<_> = self.scenarios.iter().flat_map(|scenario| &scenario.new_metrics).collect();
-        let new =
-            (!new.is_empty()).then(|| format!("Not compared: {}.", counted(new.len() as u64, "new metric")));
-        [broken, Some(slower), differ, alone, new].into_iter().flatten().collect::<Vec<_>>().join(" ")
+            _ => Some(format!("{} of {} differ.", count(differing), counted(total, "scenario"))),
+        }
+    }
+
+    fn unmatched_scenarios_sentence(&self) -> Option<String> {
+        if self.unmatched_scenarios.is_empty() {
+            return None;
+        }
+        Some(format!("Only one side has {}.", first_of(&self.unmatched_scenarios, MAX_NAMED_SCENARIOS)))
+    }
+
+    fn new_metrics_sentence(&self) -> Option<String> {
+        let keys: BTreeSet<_> = self.scenarios.iter().flat_map(|scenario| &scenario.new_metrics).collect();
+        (!keys.is_empty()).then(|| format!("Not compared: {}.", counted(keys.len() as u64, "new metric")))
     }
 
     /// The percentiles that had enough samples to be compared.
     fn compared_percentiles(&self) -> String {
-        let all = self.scenarios.iter().flat_map(ScenarioPair::highest_percentiles);
-        let labels = all.filter_map(|(pair, ..)| pair.key().percentile());
-        labels.collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>().join(", ")
+        let latencies = self.scenarios.iter().flat_map(ScenarioPair::highest_percentiles);
+        let labels: BTreeSet<_> =
+            latencies.filter_map(|latency| latency.metric.key().percentile_label()).collect();
+        Vec::from_iter(labels).join(", ")
     }
 
     /// Renders the headline and every difference in `width` columns.
     pub fn text(&self, width: usize) -> String {
-        let differ = self.scenarios.iter().filter(|scenario| !scenario.is_unchanged());
-        let answer = wrapped(&self.headline(), width, 0);
-        differ.fold(format!("{answer}\n"), |text, scenario| text + "\n" + &scenario.text(width))
+        let mut text = format!("{}\n", wrapped(&self.headline(), width, 0));
+        for scenario in self.scenarios.iter().filter(|scenario| !scenario.is_unchanged()) {
+            text.push('\n');
+            text += &scenario.text(width);
+        }
+        text
     }
 
     /// Renders the comparison as JSON, with `exit` as its verdict.
     pub fn json(&self, exit: Exit) -> Value {
         let scenarios: Vec<Value> = self.scenarios.iter().map(ScenarioPair::json).collect();
-        json!({ "verdict": exit, "exit_code": exit.code(), "answer": self.headline(), "scenarios": scenarios, "only_one_side": self.alone, "slowdowns": self.slowdowns() })
+        json!({
+            "verdict": exit,
+            "exit_code": exit.code(),
+            "answer": self.headline(),
+            "scenarios": scenarios,
+            "only_one_side": self.unmatched_scenarios,
+            "slowdowns": self.slowdowns(),
+        })
     }
+}
+
+/// The second side's latency divided by the first side's.
+fn ratio_in_millionths(latency: &LatencyPair<'_>) -> u128 {
+    u128::from(latency.after_ns) * 1_000_000 / u128::from(latency.before_ns.max(1))
 }
 
 impl ScenarioPair<'_> {
@@ -91,8 +133,8 @@ impl ScenarioPair<'_> {
         let divergent_events = self.divergent_events.as_ref().map_or_else(String::new, |events| {
             format!(", among events {} to {}", count(events.start), count(events.end - 1))
         });
-        let parts = match (self.first_seed, self.last_known) {
-            (Some(seed), _) if self.other_plan => {
+        let divergence = match (self.first_seed, self.last_fingerprinted_seed) {
+            (Some(seed), _) if self.has_different_plans => {
                 format!("seed {seed} has a different plan: the scenario or the plan generator changed")
             }
             (Some(seed), _) => format!("seed {seed} is the first that differs{divergent_events}"),
@@ -100,14 +142,18 @@ impl ScenarioPair<'_> {
             (None, _) if !self.has_fingerprints => {
                 "a format 1 summary has no fingerprints, so only metrics are compared".to_owned()
             }
-            (None, _) if self.other_seeds.is_some() => "the common seeds are identical".to_owned(),
+            (None, _) if !self.has_same_seeds => "the common seeds are identical".to_owned(),
             (None, Some(last)) => format!("the first seed that differs comes after {last}"),
             (None, _) => "the events are identical, but metrics are computed differently".to_owned(),
         };
-        let others = self.other_seeds.map(|command| {
-            format!(". Totals are not comparable, because the first side ran different seeds: those of `{command}`. Give both sides the same --seeds and --from")
-        });
-        parts + &others.unwrap_or_default()
+        if self.has_same_seeds {
+            return divergence;
+        }
+        let command = self.before_command;
+        format!(
+            "{divergence}. Totals are not comparable, because the first side ran different seeds: those of \
+             `{command}`. Give both sides the same --seeds and --from"
+        )
     }
 
     pub(super) fn heading(&self) -> String {
@@ -116,18 +162,19 @@ impl ScenarioPair<'_> {
 
     fn text(&self, width: usize) -> String {
         let rows: Vec<Vec<String>> = self.differences().map(Pair::row).collect();
-        let rows = match rows.is_empty() {
-            true => "  All metrics are identical.\n".to_owned(),
-            false => table(&["", "before", "after", "change"], &rows, width),
+        let body = if rows.is_empty() {
+            "  All metrics are identical.\n".to_owned()
+        } else {
+            table(&["", "before", "after", "change"], &rows, width)
         };
-        format!("{}\n{rows}", wrapped(&self.heading(), width, 2))
+        format!("{}\n{body}", wrapped(&self.heading(), width, 2))
     }
 
     fn json(&self) -> Value {
         json!({
             "scenario": self.scenario,
-            "same_seeds": self.other_seeds.is_none(),
-            "other_plan": self.other_plan,
+            "same_seeds": self.has_same_seeds,
+            "other_plan": self.has_different_plans,
             "first_seed": self.first_seed,
             "first_event_from": self.divergent_events.as_ref().map(|events| events.start),
             "first_event_below": self.divergent_events.as_ref().map(|events| events.end),
@@ -140,10 +187,10 @@ impl ScenarioPair<'_> {
 impl Pair<'_> {
     /// The metric's label, both values and the relative change.
     pub(super) fn row(&self) -> Vec<String> {
-        let change = match self.numbers() {
+        let change = match self.as_integers() {
             Some((before, after)) if before > 0 => {
                 let sign = if after < before { "-" } else { "+" };
-                format!("{sign}{}", share(after.abs_diff(before), before))
+                format!("{sign}{}", percentage(after.abs_diff(before), before))
             }
             _ => String::new(),
         };

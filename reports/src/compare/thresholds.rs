@@ -1,40 +1,47 @@
-//! Decides which changes are slowdowns. Every scenario has the default thresholds unless its file overrides them.
+//! Decides which changes are slowdowns. Every scenario has the default thresholds unless its file overrides
+//! them.
 
-use super::{Measured, OTHER_SEEDS, ScenarioPair};
+use super::{DIFFERENT_SEEDS_MESSAGE, Measured, ScenarioPair};
 use crate::failure::{Exit, Failure};
-use crate::format::share;
+use crate::format::percentage;
 use groundhog_sim::latency::LADDER;
 use groundhog_sim::metrics::{BYTES, DISK_OPERATIONS};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// Higher percentiles rest on fewer samples, so an unrelated change moves them further.
-const LATENCY_PERCENT: [(&str, u64); 3] = [("p50", 15), ("p90", 25), ("p99", 50)];
+/// The permitted rise of each percentile. Higher percentiles rest on fewer samples, so an unrelated change
+/// moves them further.
+const DEFAULT_LATENCY_PERCENT: [(&str, u64); 3] = [("p50", 15), ("p90", 25), ("p99", 50)];
 
-const COST_PERCENT: u64 = 10;
+/// The permitted rise of each [`Cost`].
+const DEFAULT_COST_PERCENT: u64 = 10;
 
-/// The threshold for the share of messages that were not delivered, in percentage points.
+/// The name of the threshold for the share of messages that were not delivered.
 const UNDELIVERED: &str = "undelivered";
-const UNDELIVERED_POINTS: u64 = 2;
+/// The permitted rise of that share, in percentage points.
+const DEFAULT_UNDELIVERED_POINTS: u64 = 2;
 
 /// A count that is compared per delivered message.
 pub(super) struct Cost {
     /// The key in `[may_rise_percent]`.
     threshold: &'static str,
-    figure: &'static str,
+    /// The id of the metric that holds the count.
+    metric: &'static str,
+    /// The name of the count within that metric.
     count: &'static str,
 }
 
 pub(super) const COSTS: [Cost; 4] = [
-    Cost { threshold: "flushes", figure: DISK_OPERATIONS, count: "flushes" },
-    Cost { threshold: "writes", figure: DISK_OPERATIONS, count: "writes" },
-    Cost { threshold: "bytes_written", figure: BYTES, count: "written" },
-    Cost { threshold: "bytes_sent", figure: BYTES, count: "sent" },
+    Cost { threshold: "flushes", metric: DISK_OPERATIONS, count: "flushes" },
+    Cost { threshold: "writes", metric: DISK_OPERATIONS, count: "writes" },
+    Cost { threshold: "bytes_written", metric: BYTES, count: "written" },
+    Cost { threshold: "bytes_sent", metric: BYTES, count: "sent" },
 ];
 
 impl Cost {
+    /// The key of the count in [`Measured::figures`].
     pub fn key(&self) -> String {
-        format!("{} {}", self.figure, self.count)
+        format!("{} {}", self.metric, self.count)
     }
 }
 
@@ -43,6 +50,7 @@ pub fn threshold_names() -> impl Iterator<Item = &'static str> {
     latency_labels().chain(COSTS.iter().map(|cost| cost.threshold)).chain([UNDELIVERED])
 }
 
+/// The label of each percentile that reports show, and `max`.
 fn latency_labels() -> impl Iterator<Item = &'static str> {
     LADDER.iter().map(|step| step.label).chain(["max"])
 }
@@ -70,88 +78,109 @@ impl Measured {
 impl ScenarioPair<'_> {
     /// Every metric that exceeds its threshold. Nothing is compared if the sides ran different seeds.
     pub(super) fn find_slowdowns(&self, before: &Measured, after: &Measured) -> Vec<Slowdown> {
-        if self.other_seeds.is_some() {
+        if !self.has_same_seeds {
             return Vec::new();
         }
-        let mut limits = BTreeMap::new();
-        // Results without costs are from a release that had no defaults, and that generated other crashes from the same seeds.
+        let mut thresholds = BTreeMap::new();
+        // Results without costs are from a release that had no defaults, and that generated other crashes
+        // from the same seeds.
         if COSTS.iter().any(|cost| before.figures.contains_key(&cost.key())) {
-            limits.extend(LATENCY_PERCENT);
-            limits.extend(COSTS.iter().map(|cost| (cost.threshold, COST_PERCENT)));
-            limits.insert(UNDELIVERED, UNDELIVERED_POINTS);
+            thresholds.extend(DEFAULT_LATENCY_PERCENT);
+            thresholds.extend(COSTS.iter().map(|cost| (cost.threshold, DEFAULT_COST_PERCENT)));
+            thresholds.insert(UNDELIVERED, DEFAULT_UNDELIVERED_POINTS);
         }
-        limits.extend(after.may_rise_percent.iter().map(|(name, percent)| (name.as_str(), *percent)));
+        thresholds.extend(after.may_rise_percent.iter().map(|(name, percent)| (name.as_str(), *percent)));
 
         let mut slowdowns = Vec::new();
         for label in latency_labels() {
-            let Some(percent) = limits.get(label) else { continue };
-            for (pair, then, now) in self.latencies(label) {
-                slowdowns.extend(self.rise(&pair.key().label(), then, now, *percent));
+            let Some(percent) = thresholds.get(label) else { continue };
+            for latency in self.latencies(label) {
+                let metric = latency.metric.key().label();
+                slowdowns.extend(self.check_rise(&metric, latency.before_ns, latency.after_ns, *percent));
             }
         }
         for cost in &COSTS {
-            let Some((then, now)) = per_message(before, after, &cost.key(), "dispatched") else { continue };
-            let Some(percent) = limits.get(cost.threshold) else { continue };
+            let Some(per_message) = ratios(before, after, &cost.key(), DELIVERED_KEY) else { continue };
+            let Some(percent) = thresholds.get(cost.threshold) else { continue };
             let metric = format!("{} per message", cost.threshold.replace('_', " "));
-            slowdowns.extend(self.rise(&metric, then, now, *percent));
+            slowdowns.extend(self.check_rise(&metric, per_message.before, per_message.after, *percent));
         }
-        if let Some((then, now)) = per_message(before, after, "dispatched", "intended")
-            && let Some(points) = limits.get(UNDELIVERED)
+        if let Some(delivered) = ratios(before, after, DELIVERED_KEY, OFFERED_KEY)
+            && let Some(points) = thresholds.get(UNDELIVERED)
         {
-            slowdowns.extend(self.fewer_delivered(then, now, *points));
+            slowdowns.extend(self.check_delivered_share(&delivered, *points));
         }
         slowdowns
     }
 
-    fn rise(&self, metric: &str, before: u64, after: u64, percent: u64) -> Option<Slowdown> {
+    /// Returns a slowdown if the metric rose by more than `percent`.
+    fn check_rise(&self, metric: &str, before: u64, after: u64, percent: u64) -> Option<Slowdown> {
         let rise = after.saturating_sub(before);
-        let amount = if before == 0 { "from zero".to_owned() } else { format!("by {}", share(rise, before)) };
-        let saw = format!("rose {amount}; the limit is {percent} %");
-        Some(self.slowdown(metric, saw, severity(rise, before, percent)?))
+        let amount =
+            if before == 0 { "from zero".to_owned() } else { format!("by {}", percentage(rise, before)) };
+        let description = format!("rose {amount}; the limit is {percent} %");
+        Some(self.slowdown(metric, description, severity(rise, before, percent)?))
     }
 
-    fn fewer_delivered(&self, before: u64, after: u64, points: u64) -> Option<Slowdown> {
-        let severity = severity(before.saturating_sub(after), SCALE, points)?;
-        let [before, after] = [before, after].map(|delivered| share(delivered, SCALE));
-        let saw = format!("fell from {before} to {after}; the limit is {points} percentage points");
-        Some(self.slowdown("delivered messages", saw, severity))
+    /// Returns a slowdown if the share of delivered messages fell by more than `points` percentage points.
+    fn check_delivered_share(&self, delivered: &Ratios, points: u64) -> Option<Slowdown> {
+        let severity = severity(delivered.before.saturating_sub(delivered.after), MILLION, points)?;
+        let before = percentage(delivered.before, MILLION);
+        let after = percentage(delivered.after, MILLION);
+        let description = format!("fell from {before} to {after}; the limit is {points} percentage points");
+        Some(self.slowdown("delivered messages", description, severity))
     }
 
-    fn slowdown(&self, metric: &str, saw: String, severity: u128) -> Slowdown {
-        Slowdown { severity, failure: Failure::new(Exit::Slow, format!("{} {metric}", self.scenario), saw) }
+    fn slowdown(&self, metric: &str, description: String, severity: u128) -> Slowdown {
+        let failure = Failure::new(Exit::Slow, format!("{} {metric}", self.scenario), description);
+        Slowdown { severity, failure }
     }
 
-    /// The scenario's own latency thresholds that cannot be checked. A single run is allowed to have too few samples.
+    /// The scenario's own latency thresholds that cannot be checked. A single run is allowed to have too few
+    /// samples.
     pub(super) fn unchecked_thresholds(&self, after: &Measured) -> Vec<Failure> {
+        let is_single_run = after.plan.is_some();
         let mut failures = Vec::new();
         for label in latency_labels().filter(|label| after.may_rise_percent.contains_key(*label)) {
-            if after.plan.is_none() && self.latencies(label).next().is_none() {
-                let saw = match self.other_seeds {
-                    Some(_) => OTHER_SEEDS.to_owned(),
-                    None => format!("too few messages arrived for a {label} on both sides; run more seeds"),
+            if !is_single_run && self.latencies(label).next().is_none() {
+                let description = if self.has_same_seeds {
+                    format!("too few messages arrived for a {label} on both sides; run more seeds")
+                } else {
+                    DIFFERENT_SEEDS_MESSAGE.to_owned()
                 };
-                failures.push(Failure::new(Exit::NothingChecked, format!("{} {label}", self.scenario), saw));
+                let name = format!("{} {label}", self.scenario);
+                failures.push(Failure::new(Exit::NothingChecked, name, description));
             }
         }
         failures
     }
 }
 
-/// Ratios are integers in millionths.
-const SCALE: u64 = 1_000_000;
+/// The keys of the numbers of messages that were delivered, and that the workload tried to send.
+const DELIVERED_KEY: &str = "dispatched";
+const OFFERED_KEY: &str = "intended";
 
-/// The ratio of two metrics on each side, if both sides have one.
-fn per_message(before: &Measured, after: &Measured, amount: &str, messages: &str) -> Option<(u64, u64)> {
-    let ratio = |side: &Measured| {
-        let scaled = u128::from(side.number(amount)?) * u128::from(SCALE);
-        u64::try_from(scaled.checked_div(side.number(messages)?.into())?).ok()
-    };
-    ratio(before).zip(ratio(after))
+const MILLION: u64 = 1_000_000;
+
+/// The ratio of two metrics on each side of a comparison, in millionths.
+struct Ratios {
+    before: u64,
+    after: u64,
 }
 
-/// `None` if `change` is at most `percent` of `whole`.
-fn severity(change: u64, whole: u64, percent: u64) -> Option<u128> {
+/// Divides one metric by another on each side. `None` if a side lacks either, or the denominator is zero.
+fn ratios(before: &Measured, after: &Measured, numerator_key: &str, denominator_key: &str) -> Option<Ratios> {
+    let ratio = |side: &Measured| {
+        let numerator = u128::from(side.number(numerator_key)?) * u128::from(MILLION);
+        let denominator = u128::from(side.number(denominator_key)?);
+        u64::try_from(numerator.checked_div(denominator)?).ok()
+    };
+    Some(Ratios { before: ratio(before)?, after: ratio(after)? })
+}
+
+/// `change` in thousandths of the permitted change, which is `percent` of `base`. `None` if it is permitted.
+fn severity(change: u64, base: u64, percent: u64) -> Option<u128> {
     let change = u128::from(change) * 100;
-    let permitted = u128::from(whole) * u128::from(percent);
+    let permitted = u128::from(base) * u128::from(percent);
     (change > permitted).then(|| change * 1_000 / permitted.max(1))
 }

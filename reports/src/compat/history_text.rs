@@ -1,4 +1,7 @@
-//! Writes and reads the facts that the released history format stores inside names, for lack of fields.
+//! Writes and reads facts that the nightly history stores inside names.
+//!
+//! The released file format cannot gain fields. A failure's name (`what`) therefore also lists the injected
+//! bugs, as in `NAME with BUG`, and a metric's key also identifies its unit.
 
 use crate::format::{count, duration};
 use crate::history::RecordedFailure;
@@ -7,8 +10,9 @@ use groundhog_sim::latency::LADDER;
 /// Separates a failure's name from each injected bug that was enabled.
 const BUG_SEPARATOR: &str = " with ";
 
-/// The names under which a nightly run reports work that it did not finish. History files store no other mark of it.
-const UNFINISHED: [&str; 7] =
+/// The names under which a nightly run reports work that it did not finish. History files store no other mark
+/// of it.
+const UNFINISHED_WORK_NAMES: [&str; 7] =
     ["regression cases", "baselines", "self-test", "random settings", "seeds", "night", "interrupted"];
 
 impl RecordedFailure {
@@ -24,7 +28,7 @@ impl RecordedFailure {
 
     /// Whether this reports a time limit, an interruption or a lost shard. No commit is to blame for those.
     pub fn is_unfinished_work(&self) -> bool {
-        UNFINISHED.contains(&self.name())
+        UNFINISHED_WORK_NAMES.contains(&self.name())
     }
 }
 
@@ -33,7 +37,8 @@ pub(crate) fn latency_key(id: &str, class: &str, percentile: &str) -> String {
     format!("{id} {class} {percentile}")
 }
 
-/// Formats a value from a scenario's `figures` with its unit.
+/// Formats a value from a scenario's `figures`: as a duration if its key ends in a percentile such as `p99`,
+/// and otherwise as a count.
 pub fn figure_words(figure: &str, value: u64) -> String {
     let is_latency = LADDER.iter().any(|step| figure.ends_with(&format!(" {}", step.label)));
     if is_latency { duration(value) } else { count(value) }

@@ -1,4 +1,7 @@
-//! Compatibility with earlier releases.
+//! Keeps programs and files of earlier releases working.
+//!
+//! This file has the old names of renamed items and the deprecated methods. The submodules handle old file
+//! formats and the old names in [`crate::history`].
 
 pub(crate) mod history_names;
 pub(crate) mod history_text;
@@ -49,7 +52,8 @@ impl Totals {
 
     #[deprecated(note = "use `add` with `Totals::of_run`")]
     pub fn absorb(&mut self, plan: &Plan, outcome: &Outcome) {
-        self.add(Self::of_run(plan, outcome, false));
+        let failed_determinism_check = false;
+        self.add(Self::of_run(plan, outcome, failed_determinism_check));
     }
 
     #[deprecated(note = "compare the fields `passed` and `seeds`")]

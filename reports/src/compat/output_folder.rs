@@ -6,9 +6,11 @@ use std::path::Path;
 /// Lists the files that the release wrote, in the format of `sha256sum`.
 const MANIFEST: &str = ".groundhog.sha256";
 
-/// Whether the release wrote everything in `folder`. It could share a folder with other files, which must not be moved.
+/// Whether the release wrote everything in `folder`. It could share a folder with other files, which must not
+/// be moved.
 pub fn holds_only_released_output(folder: &Path) -> bool {
     let Ok(manifest) = fs::read_to_string(folder.join(MANIFEST)) else { return false };
+    // Each line holds a digest, two spaces and a file name.
     let listed = manifest.lines().filter_map(|line| line.split_once("  ")).map(|(_, name)| name);
     let written: Vec<&str> = listed.chain([MANIFEST]).collect();
     let is_output = |entry: DirEntry| {

@@ -1,4 +1,7 @@
 //! Converts a format 1 summary to the field names and layout of format 3, so that it can be compared.
+//!
+//! Format 1 stored each kind of metric in a top-level list or map. Format 3 stores them all under `figures`,
+//! by id. A summary describes either a single run or a campaign, which has a list of `scenarios`.
 
 use crate::totals::MAX_FINGERPRINTS;
 use serde_json::{Map, Value, json};
@@ -9,8 +12,10 @@ type Object = Map<String, Value>;
 /// Stands in for the fingerprints of a campaign, which format 1 did not record.
 pub const UNKNOWN_FINGERPRINT: &str = "unknown";
 
+/// The length of the fingerprint prefixes in format 3, in hex digits.
 const FINGERPRINT_DIGITS: usize = 16;
 
+/// The name of each renamed field in format 1 and in format 3.
 const RENAMED_FIELDS: [(&str, &str); 8] = [
     ("seeds_held", "seeds_passed"),
     ("flaws", "bugs"),
@@ -22,7 +27,7 @@ const RENAMED_FIELDS: [(&str, &str); 8] = [
     ("marks_missed", "coverage_missed"),
 ];
 
-/// The name of each entry of `bounds`, and the id of its metric.
+/// The name of each entry of `bounds` in format 1, and the id of its metric in format 3.
 const LIMITS: [(&str, &str); 10] = [
     ("batches in hand at one node", "busiest-store"),
     ("deliveries in one table's custody", "mail-in-custody"),
@@ -56,6 +61,7 @@ pub fn migrate(summary: &mut Value) -> serde_json::Result<()> {
     summary["format"] = 3.into();
     let command = summary["command"].as_str().unwrap_or_default().to_owned();
     let Some(Value::Array(scenarios)) = summary.get_mut("scenarios") else {
+        // A single run has its totals and its fingerprint at the top level.
         let fingerprint = summary["fingerprint"].as_str().and_then(|digits| digits.get(..FINGERPRINT_DIGITS));
         let fingerprints = json!({ summary["seed"].to_string(): fingerprint });
         return migrate_totals(summary, fingerprints);
@@ -68,14 +74,19 @@ pub fn migrate(summary: &mut Value) -> serde_json::Result<()> {
     Ok(())
 }
 
-/// Format 1 records a campaign's seeds only in its command line. They are unknown if a scenario ran only some of them.
+/// Format 1 records a campaign's seeds only in its command line. They are unknown if a scenario ran only some
+/// of them.
 fn campaign_seeds(command: &str, seeds_run: Option<u64>) -> Option<Range<u64>> {
-    let option = |name| command.split(' ').skip_while(|word| *word != name).nth(1)?.parse::<u64>().ok();
-    let count = option("--seeds").filter(|count| Some(*count) == seeds_run)?;
-    let first = option("--from").unwrap_or(0);
+    let option_value = |option| {
+        let mut words_from_option = command.split(' ').skip_while(|word| *word != option);
+        words_from_option.nth(1)?.parse::<u64>().ok()
+    };
+    let count = option_value("--seeds").filter(|count| Some(*count) == seeds_run)?;
+    let first = option_value("--from").unwrap_or(0);
     Some(first..first.saturating_add(count))
 }
 
+/// Looks up `name` in pairs of old and new names. A name that is not listed stays as it is.
 fn renamed<'a>(names: &[(&str, &'a str)], name: &'a str) -> &'a str {
     names.iter().find(|(old, _)| *old == name).map_or(name, |(_, new)| new)
 }
@@ -89,15 +100,19 @@ fn take_key(entry: &mut Object, field: &'static str) -> serde_json::Result<Strin
     }
 }
 
+/// Converts the totals of one scenario or run, and adds its `fingerprints` by seed.
 fn migrate_totals(totals: &mut Value, fingerprints: Value) -> serde_json::Result<()> {
     let mut old: Object = serde_json::from_value(totals.take())?;
+    // Removes a list of objects from `old`. A missing list is empty.
     let mut take_list =
         |field| old.shift_remove(field).map_or(Ok(Vec::<Object>::new()), serde_json::from_value);
+    // Assigning through an index creates the missing objects along the path.
     let mut figures = json!({});
     for mut latency in take_list("latency")? {
         let class = take_key(&mut latency, "class")?;
-        let clock = format!("from_{}", take_key(&mut latency, "from")?);
-        figures["latency"]["latency"][class][clock] = latency.into();
+        let measured_from = format!("from_{}", take_key(&mut latency, "from")?);
+        // The path is the metric's id, its shape, the message class and the start of the measurement.
+        figures["latency"]["latency"][class][measured_from] = latency.into();
     }
     for mut bound in take_list("bounds")? {
         let name = take_key(&mut bound, "bounded")?;
@@ -119,8 +134,8 @@ fn migrate_totals(totals: &mut Value, fingerprints: Value) -> serde_json::Result
             figures[id]["counts"] = counts;
         }
     }
+    // Remove the `repeat` command from violations and stopped runs, because a command line is not a metric.
     for list in ["laws_broken", "cut"] {
-        // A command line is not a metric.
         let entries = old.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
         for entry in entries.filter_map(Value::as_object_mut) {
             entry.shift_remove("repeat");

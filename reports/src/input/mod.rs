@@ -1,4 +1,5 @@
-//! The reader for all text files that users supply: UTF-8 or UTF-16, with or without a byte order mark or gzip.
+//! The reader for all text files that users supply: UTF-8 or UTF-16, with or without a byte order mark or
+//! gzip.
 //!
 //! The format is detected from the content, not from the file name.
 
@@ -14,8 +15,10 @@ use std::io::{self, Cursor, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 use utf16::{ByteOrder, Utf16Reader};
 
+const MIB: u64 = 1 << 20;
+
 /// The largest file that is read into memory, measured both before and after decoding.
-const MAX_FILE_BYTES: u64 = 512 << 20;
+const MAX_FILE_BYTES: u64 = 512 * MIB;
 
 /// The number of leading bytes that identify a format.
 const SIGNATURE_BYTES: u64 = 4;
@@ -26,6 +29,7 @@ const GZIP_SIGNATURE: [u8; 2] = [0x1f, 0x8b];
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TextFormat {
     is_gzip: bool,
+    /// The byte order of UTF-16, or `None` for UTF-8.
     utf16: Option<ByteOrder>,
 }
 
@@ -53,23 +57,26 @@ pub fn decode<'a>(input: impl Read + 'a) -> io::Result<(Box<dyn Read + 'a>, Text
         input = Box::new(GzipReader(MultiGzDecoder::new(Cursor::new(signature).chain(input))));
         signature = read_signature(&mut input)?;
     }
-    let unsupported =
-        |format| invalid(format!("{format} is not supported; use UTF-8 or UTF-16 text, plain or with gzip"));
-    let (mark_bytes, utf16) = match signature[..] {
+    let unsupported = |format| {
+        invalid_data(format!("{format} is not supported; use UTF-8 or UTF-16 text, plain or with gzip"))
+    };
+    let (bom_length, utf16) = match signature[..] {
         [0xff, 0xfe, 0, 0] | [0, 0, 0xfe, 0xff] => return Err(unsupported("UTF-32")),
         [b'P', b'K', 3, 4] => return Err(unsupported("zip")),
         [0x28, 0xb5, 0x2f, 0xfd] => return Err(unsupported("zstd")),
         [0xfd, b'7', b'z', b'X'] => return Err(unsupported("xz")),
         [b'B', b'Z', b'h', b'1'..=b'9'] => return Err(unsupported("bzip2")),
+        // The byte order marks (BOM) of UTF-8 and UTF-16.
         [0xef, 0xbb, 0xbf, ..] => (3, None),
         [0xff, 0xfe, ..] => (2, Some(ByteOrder::Little)),
         [0xfe, 0xff, ..] => (2, Some(ByteOrder::Big)),
-        // JSON and TOML start with an ASCII character and never contain NUL.
+        // UTF-16 without a mark. JSON and TOML start with an ASCII character and never contain NUL.
         [1..=0x7f, 0, ..] => (0, Some(ByteOrder::Little)),
         [0, 1..=0x7f, ..] => (0, Some(ByteOrder::Big)),
         _ => (0, None),
     };
-    input = Box::new(Cursor::new(signature.split_off(mark_bytes)).chain(input));
+    // Put back the bytes that were read after the mark.
+    input = Box::new(Cursor::new(signature.split_off(bom_length)).chain(input));
     if let Some(order) = utf16 {
         input = Box::new(Utf16Reader::new(input, order));
     }
@@ -109,7 +116,7 @@ fn read_at_most(input: impl Read, limit: u64) -> io::Result<Vec<u8>> {
 
 fn check_size(bytes: u64, limit: u64) -> io::Result<()> {
     if bytes > limit {
-        return Err(invalid(format!("the file size exceeds the limit of {} MiB", limit >> 20)));
+        return Err(invalid_data(format!("the file size exceeds the limit of {} MiB", limit / MIB)));
     }
     Ok(())
 }
@@ -139,13 +146,13 @@ pub fn read_text(path: &Path) -> io::Result<String> {
     String::from_utf8(bytes).map_err(|error| {
         let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
         let line = valid.split(|byte| *byte == b'\n').count();
-        invalid(format!("line {line} is not valid UTF-8; save the file as UTF-8 or UTF-16"))
+        invalid_data(format!("line {line} is not valid UTF-8; save the file as UTF-8 or UTF-16"))
     })
 }
 
 /// Whether `path` has this extension in any letter case, optionally followed by `.gz`.
 pub fn has_extension(path: &Path, extension: &str) -> bool {
-    without_gz(path).extension().is_some_and(|found| found.eq_ignore_ascii_case(extension))
+    without_gz(path).extension().is_some_and(|actual| actual.eq_ignore_ascii_case(extension))
 }
 
 /// `path` without a final `.gz`.
@@ -156,8 +163,8 @@ pub fn without_gz(path: &Path) -> PathBuf {
     }
 }
 
-/// Finds a file with a fixed name, such as `summary.json`, that may have gained `.gz` or an upper-case extension.
-/// Returns `path` if no such file exists.
+/// Finds a file with a fixed name, such as `summary.json`, that may have gained `.gz` or an upper-case
+/// extension. Returns `path` if no such file exists.
 pub fn locate(path: &Path) -> PathBuf {
     let upper_case = path.with_extension(path.extension().unwrap_or_default().to_ascii_uppercase());
     let mut candidates = [path, &upper_case]
@@ -166,6 +173,6 @@ pub fn locate(path: &Path) -> PathBuf {
     candidates.find(|candidate| candidate.exists()).unwrap_or_else(|| path.to_owned())
 }
 
-fn invalid(message: impl Into<String>) -> io::Error {
+fn invalid_data(message: impl Into<String>) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, message.into())
 }

@@ -11,6 +11,7 @@ proptest! {
 
     #[test]
     fn text_survives_any_format_an_append_and_a_split_read(
+        // An optional byte order mark, then `{` as in JSON, then any printable text.
         first in "\u{feff}?\\{\\PC*",
         appended in "\\PC*",
         is_gzip: bool,
@@ -30,10 +31,15 @@ fn damaged_and_unsupported_files_are_rejected_with_the_cause() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let compressed = GZIP.encode("format = 1\n");
     for (bytes, cause) in [
+        // Truncated gzip.
         (&compressed[..compressed.len() - 1], "gzip"),
+        // UTF-16 with an odd number of bytes.
         (b"\xff\xfea\0b", "middle of a character"),
+        // UTF-16 with an unpaired low surrogate.
         (b"\xff\xfea\0\0\xdc", "surrogate"),
+        // The byte order mark of UTF-32.
         (b"\xff\xfe\0\0a\0\0\0", "UTF-32"),
+        // Latin-1.
         (b"a\ncaf\xe9", "line 2 is not valid UTF-8"),
     ] {
         fs::write(&file, bytes).unwrap();

@@ -1,6 +1,7 @@
-//! Streaming conversion from UTF-16 to UTF-8. Invalid input is an error, because replacing it could make two ids equal.
+//! Streaming conversion from UTF-16 to UTF-8. Invalid input is an error, because replacing it could make two
+//! ids equal.
 
-use super::invalid;
+use super::invalid_data;
 use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Read};
 use std::ops::Range;
@@ -30,11 +31,13 @@ impl ByteOrder {
     }
 }
 
+/// Reads UTF-16 from `R` and yields UTF-8.
 pub(super) struct Utf16Reader<R> {
     input: BufReader<R>,
     order: ByteOrder,
-    /// The start of a character that a read split.
+    /// The bytes of a character whose remainder has not been read yet.
     partial: Vec<u8>,
+    /// UTF-8 that has not been returned yet.
     decoded: VecDeque<u8>,
 }
 
@@ -43,13 +46,15 @@ impl<R: Read> Utf16Reader<R> {
         Self { input: BufReader::new(input), order, partial: Vec::new(), decoded: VecDeque::new() }
     }
 
+    /// Converts all complete characters in the input buffer, and keeps the remaining bytes in `partial`.
     fn decode_buffered(&mut self) -> io::Result<()> {
         self.partial.extend(self.input.buffer());
         self.input.consume(self.input.buffer().len());
         let (pairs, _) = self.partial.as_chunks();
         let mut units: Vec<u16> = pairs.iter().map(|pair| self.order.code_unit(*pair)).collect();
+        // A trailing high surrogate must wait for the second half of its pair.
         units.pop_if(|last| HIGH_SURROGATES.contains(last));
-        let text = String::from_utf16(&units).map_err(|error| invalid(error.to_string()))?;
+        let text = String::from_utf16(&units).map_err(|error| invalid_data(error.to_string()))?;
         self.partial.drain(..2 * units.len());
         self.decoded = text.into_bytes().into();
         Ok(())
@@ -62,7 +67,7 @@ impl<R: Read> Read for Utf16Reader<R> {
             self.decode_buffered()?;
         }
         if self.decoded.is_empty() && !self.partial.is_empty() {
-            return Err(invalid("the UTF-16 text ends in the middle of a character"));
+            return Err(invalid_data("the UTF-16 text ends in the middle of a character"));
         }
         self.decoded.read(buffer)
     }

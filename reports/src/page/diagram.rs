@@ -1,7 +1,9 @@
-//! Renders a sequence diagram as an HTML table. Each row draws its own slice, so the diagram stays aligned when text
-//! wraps.
+//! Renders a sequence diagram as an HTML table with a row for each step. Each row draws its own slice of the
+//! lifelines in SVG, so the diagram stays aligned when text wraps.
 //!
-//! Expanding and filtering need no script: style rules select rows by the state of the form controls.
+//! Expanding and filtering need no script: style rules select rows by the state of the form controls. The
+//! filter option for the node or message with index 3 has the class `n3` or `m3`, and so does every row that
+//! it keeps.
 
 use crate::sequence_diagram::{Mark, Place, Step};
 use crate::timeline::{Entry, Fold, Part, Timeline};
@@ -9,13 +11,13 @@ use groundhog_sim::units::{NodeId, SimTime};
 use maud::{Markup, html};
 use std::collections::BTreeSet;
 
-/// How far below the top of its row a step is drawn.
-const MIDDLE: &str = "13";
+/// How far below the top of its row a step is drawn, in pixels.
+const STEP_Y: &str = "13";
 
 /// The number of nodes, and of messages, that a filter offers.
 const MAX_CHOICES: usize = 32;
 
-/// The style rules of the filters.
+/// The style rules that hide each row that lacks the class of a selected filter option.
 pub(super) fn filter_rules() -> String {
     let rule = |class: String| format!(".timeline:has(option.{class}:checked) tr.event:not(.{class})");
     let rules: Vec<String> =
@@ -26,19 +28,23 @@ pub(super) fn filter_rules() -> String {
 /// The diagram with its filters.
 pub(super) fn timeline(timeline: &Timeline) -> Markup {
     let table = Table::new(timeline);
-    let columns = &timeline.story.nodes;
-    let mut time = None;
+    let columns = &timeline.diagram.nodes;
+    let mut previous_time = None;
     html! {
         div.timeline {
             div.filters {
                 label { "Node " select name="node" {
                     option { "all" }
-                    @for (index, node) in table.nodes.iter().enumerate() { option.chosen.(format!("n{index}")) { (name(*node)) } }
+                    @for (index, node) in table.node_choices.iter().enumerate() {
+                        option.chosen.(format!("n{index}")) { (node_name(*node)) }
+                    }
                 } }
-                @if !table.messages.is_empty() {
+                @if !table.message_choices.is_empty() {
                     label { "Message " select name="message" {
                         option { "all" }
-                        @for (index, name) in table.messages.iter().enumerate() { option.chosen.(format!("m{index}")) { (name) } }
+                        @for (index, message) in table.message_choices.iter().enumerate() {
+                            option.chosen.(format!("m{index}")) { (message) }
+                        }
                     } }
                 }
                 @if entries(timeline).any(|entry| entry.is_detail) {
@@ -46,19 +52,24 @@ pub(super) fn timeline(timeline: &Timeline) -> Markup {
                 }
             }
             table.story style=(format!("--nodes:{}", columns.len())) {
-                thead { tr { th { "time" } th.lives { div { @for node in columns { span { (name(*node)) } } } } th { "event" } } }
+                thead { tr {
+                    th { "time" }
+                    th.lives { div { @for node in columns { span { (node_name(*node)) } } } }
+                    th { "event" }
+                } }
                 @for part in &timeline.parts {
                     @match part {
-                        Part::Shown(entry) => tbody { (table.row(entry, time.replace(entry.step.at))) },
+                        Part::Shown(entry) => tbody { (table.row(entry, previous_time.replace(entry.step.at))) },
                         Part::Hidden(fold) => (table.fold(fold)),
                     }
                 }
             }
         }
-        @if !timeline.story.notes.is_empty() { p.note { (timeline.story.notes) } }
+        @if !timeline.diagram.notes.is_empty() { p.note { (timeline.diagram.notes) } }
     }
 }
 
+/// All events of the timeline, both shown and hidden.
 fn entries(timeline: &Timeline) -> impl Iterator<Item = &Entry> {
     timeline.parts.iter().flat_map(|part| match part {
         Part::Shown(entry) => std::slice::from_ref(entry),
@@ -66,7 +77,7 @@ fn entries(timeline: &Timeline) -> impl Iterator<Item = &Entry> {
     })
 }
 
-fn nodes_of(step: &Step) -> Vec<NodeId> {
+fn nodes_in_step(step: &Step) -> Vec<NodeId> {
     match step.place {
         Place::At(node, _) => vec![node],
         Place::Between(from, to) => vec![from, to],
@@ -77,19 +88,23 @@ fn nodes_of(step: &Step) -> Vec<NodeId> {
 /// The columns of a diagram and the choices of its filters.
 struct Table<'t> {
     columns: &'t [NodeId],
-    nodes: Vec<NodeId>,
-    messages: &'t [String],
+    node_choices: Vec<NodeId>,
+    message_choices: &'t [String],
 }
 
 impl<'t> Table<'t> {
     fn new(timeline: &'t Timeline) -> Self {
-        let columns = &timeline.story.nodes;
-        let all: BTreeSet<NodeId> = entries(timeline).flat_map(|entry| nodes_of(&entry.step)).collect();
-        let others = all.into_iter().filter(|node| !columns.contains(node));
-        let nodes = columns.iter().copied().chain(others).take(MAX_CHOICES).collect();
-        Self { columns, nodes, messages: &timeline.messages[..timeline.messages.len().min(MAX_CHOICES)] }
+        let columns = &timeline.diagram.nodes;
+        let involved: BTreeSet<NodeId> =
+            entries(timeline).flat_map(|entry| nodes_in_step(&entry.step)).collect();
+        let without_column = involved.into_iter().filter(|node| !columns.contains(node));
+        let node_choices = columns.iter().copied().chain(without_column).take(MAX_CHOICES).collect();
+        let message_choices = &timeline.messages[..timeline.messages.len().min(MAX_CHOICES)];
+        Self { columns, node_choices, message_choices }
     }
 
+    /// Renders consecutive hidden events as a summary row, with a checkbox that expands them if they were
+    /// kept.
     fn fold(&self, fold: &Fold) -> Markup {
         html! {
             @if fold.events > 0 || !fold.entries.is_empty() {
@@ -106,19 +121,21 @@ impl<'t> Table<'t> {
         }
     }
 
-    /// `previous` is the time of the row above, if that is visible by default.
-    fn row(&self, entry: &Entry, previous: Option<SimTime>) -> Markup {
+    /// Renders one step. `previous_time` is the time of the row above, if that is visible by default. A
+    /// repeated time is dimmed.
+    fn row(&self, entry: &Entry, previous_time: Option<SimTime>) -> Markup {
         let step = &entry.step;
         html! {
             tr class=(self.classes(entry).join(" ")) {
-                td { span.same[previous == Some(step.at)] { (step.at) } }
+                td { span.same[previous_time == Some(step.at)] { (step.at) } }
                 td.lives { (lifelines(step, self.columns)) }
-                td { (words(step)) }
+                td { (description_cell(step)) }
             }
         }
     }
 
-    /// Violations pass every filter. Crashes, boots and faults pass the message filter.
+    /// The CSS classes of a row, which decide the filters that it passes. Violations pass every filter.
+    /// Crashes, boots and faults pass the message filter.
     fn classes(&self, entry: &Entry) -> Vec<String> {
         if matches!(entry.step.place, Place::Broken(_)) {
             return vec!["breach".to_owned()];
@@ -127,77 +144,101 @@ impl<'t> Table<'t> {
         if entry.is_detail {
             classes.push("detail".to_owned());
         }
-        let nodes = nodes_of(&entry.step);
-        let nodes = (0..self.nodes.len()).filter(|index| nodes.contains(&self.nodes[*index]));
-        classes.extend(nodes.map(|index| format!("n{index}")));
-        let is_landmark = matches!(entry.step.place, Place::At(_, Mark::Death | Mark::Boot | Mark::Fault));
-        let messages = (0..self.messages.len()).filter(|index| is_landmark || entry.messages.contains(index));
-        classes.extend(messages.map(|index| format!("m{index}")));
+        let nodes = nodes_in_step(&entry.step);
+        for (index, node) in self.node_choices.iter().enumerate() {
+            if nodes.contains(node) {
+                classes.push(format!("n{index}"));
+            }
+        }
+        let concerns_all_messages =
+            matches!(entry.step.place, Place::At(_, Mark::Death | Mark::Boot | Mark::Fault));
+        for index in 0..self.message_choices.len() {
+            if concerns_all_messages || entry.messages.contains(&index) {
+                classes.push(format!("m{index}"));
+            }
+        }
         classes
     }
 }
 
-fn name(node: NodeId) -> String {
+fn node_name(node: NodeId) -> String {
     format!("n{}", node.0)
 }
 
-fn words(step: &Step) -> Markup {
-    let who = match step.place {
-        Place::At(node, _) => name(node),
-        Place::Between(from, to) => format!("{} \u{2192} {}", name(from), name(to)),
+fn description_cell(step: &Step) -> Markup {
+    let subject = match step.place {
+        Place::At(node, _) => node_name(node),
+        Place::Between(from, to) => format!("{} \u{2192} {}", node_name(from), node_name(to)),
         Place::Across => String::new(),
         Place::Broken(invariant) => format!("{invariant}:"),
     };
-    html! { b { (who) } " " (step.words) }
+    html! { b { (subject) } " " (step.words) }
 }
 
-/// The lifelines of all nodes during one step, with the step's marker.
-fn lifelines(step: &Step, nodes: &[NodeId]) -> Markup {
-    let across = |place: usize| {
-        let per_mille = (2 * place + 1) * 500 / nodes.len();
+/// The lifelines of all nodes during one step, with the step's marker or arrow.
+fn lifelines(step: &Step, columns: &[NodeId]) -> Markup {
+    const POINTS_RIGHT: &str = "M0 0L-9-5V5z";
+    const POINTS_LEFT: &str = "M0 0L9-5V5z";
+    // The centre of a column, as a percentage of the row's width.
+    let x_of = |column: usize| {
+        let per_mille = (1_000 * column + 500) / columns.len();
         format!("{}.{}%", per_mille / 10, per_mille % 10)
     };
-    let column = |node: NodeId| nodes.iter().position(|other| *other == node);
-    let lifeline = |node: &NodeId| match step.place {
-        Place::At(at, Mark::Death) if at == *node => Some(("0", MIDDLE)),
-        Place::At(at, Mark::Boot) if at == *node => Some((MIDDLE, "100%")),
-        _ => (!step.down.contains(node)).then_some(("0", "100%")),
-    };
+    let column_of = |node: NodeId| columns.iter().position(|other| *other == node);
+    // An end of an arrow whose node has no column is drawn at the left edge.
     let arrow = |from: NodeId, to: NodeId| {
-        let (tail, head) = (column(from), column(to));
-        let points = if tail < head { "M0 0L-9-5V5z" } else { "M0 0L9-5V5z" };
-        let [tail, head] = [tail, head].map(|place| place.map_or_else(|| "0".to_owned(), across));
+        let arrowhead = if column_of(from) < column_of(to) { POINTS_RIGHT } else { POINTS_LEFT };
+        let [tail_x, head_x] = [from, to].map(|node| column_of(node).map_or_else(|| "0".to_owned(), x_of));
         html! {
-            line.arrow x1=(tail) x2=(head) y1=(MIDDLE) y2=(MIDDLE) {}
-            (svg_path(&head, "arrow", points))
+            line.arrow x1=(tail_x) x2=(head_x) y1=(STEP_Y) y2=(STEP_Y) {}
+            (svg_path(&head_x, "arrow", arrowhead))
         }
     };
     html! {
         svg aria-hidden="true" {
-            @for (place, (from, until)) in nodes.iter().enumerate().filter_map(|(place, node)| Some((place, lifeline(node)?))) {
-                line x1=(across(place)) x2=(across(place)) y1=(from) y2=(until) {}
+            @for (column, node) in columns.iter().enumerate() {
+                @if let Some((top, bottom)) = lifeline_extent(step, *node) {
+                    line x1=(x_of(column)) x2=(x_of(column)) y1=(top) y2=(bottom) {}
+                }
             }
             @match step.place {
-                Place::At(node, mark) => { @if let Some(place) = column(node) { (marker(&across(place), mark)) } }
-                Place::Between(from, to) => { @if column(from).or(column(to)).is_some() { (arrow(from, to)) } }
-                Place::Across => line.across x1="0" x2="100%" y1=(MIDDLE) y2=(MIDDLE) {},
-                Place::Broken(_) => line.broken x1="0" x2="100%" y1=(MIDDLE) y2=(MIDDLE) {},
+                Place::At(node, mark) => {
+                    @if let Some(column) = column_of(node) { (marker(&x_of(column), mark)) }
+                }
+                Place::Between(from, to) => {
+                    @if column_of(from).is_some() || column_of(to).is_some() { (arrow(from, to)) }
+                }
+                Place::Across => line.across x1="0" x2="100%" y1=(STEP_Y) y2=(STEP_Y) {},
+                Place::Broken(_) => line.broken x1="0" x2="100%" y1=(STEP_Y) y2=(STEP_Y) {},
             }
         }
     }
 }
 
-fn marker(across: &str, mark: Mark) -> Markup {
+/// The top and bottom of a node's lifeline within a row. It ends at a crash and starts again at the next
+/// boot.
+fn lifeline_extent(step: &Step, node: NodeId) -> Option<(&'static str, &'static str)> {
+    match step.place {
+        Place::At(crashed, Mark::Death) if crashed == node => Some(("0", STEP_Y)),
+        Place::At(booted, Mark::Boot) if booted == node => Some((STEP_Y, "100%")),
+        _ if step.down.contains(&node) => None,
+        _ => Some(("0", "100%")),
+    }
+}
+
+/// Draws a dot for an ordinary event, a cross for a crash, a ring for a boot, a diamond for a fault or a
+/// triangle for an error.
+fn marker(x: &str, mark: Mark) -> Markup {
     match mark {
-        Mark::Plain => svg_path(across, "plain", "M-3 0a3 3 0 1 0 6 0a3 3 0 1 0-6 0"),
-        Mark::Death => svg_path(across, "death", "M-6-6L6 6M6-6L-6 6"),
-        Mark::Boot => svg_path(across, "boot", "M-5 0a5 5 0 1 0 10 0a5 5 0 1 0-10 0"),
-        Mark::Fault => svg_path(across, "struck", "M0-7L7 0L0 7L-7 0z"),
-        Mark::Wrong => svg_path(across, "wrong", "M0-7L7 6H-7z"),
+        Mark::Plain => svg_path(x, "plain", "M-3 0a3 3 0 1 0 6 0a3 3 0 1 0-6 0"),
+        Mark::Death => svg_path(x, "death", "M-6-6L6 6M6-6L-6 6"),
+        Mark::Boot => svg_path(x, "boot", "M-5 0a5 5 0 1 0 10 0a5 5 0 1 0-10 0"),
+        Mark::Fault => svg_path(x, "struck", "M0-7L7 0L0 7L-7 0z"),
+        Mark::Wrong => svg_path(x, "wrong", "M0-7L7 6H-7z"),
     }
 }
 
 /// Draws an SVG path at a horizontal position in the row.
-fn svg_path(across: &str, class: &str, shape: &str) -> Markup {
-    html! { svg.(class) x=(across) y=(MIDDLE) { path d=(shape) {} } }
+fn svg_path(x: &str, class: &str, shape: &str) -> Markup {
+    html! { svg.(class) x=(x) y=(STEP_Y) { path d=(shape) {} } }
 }

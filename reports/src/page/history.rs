@@ -1,10 +1,12 @@
 //! The HTML report of the nightly history: failures, trends and stale coverage.
+//!
+//! Every function takes the nightly runs sorted oldest first.
 
-use super::frame::{facts, page, section, verdict_line};
+use super::elements::{facts, page, section, verdict_line};
 use crate::failure::Exit;
 use crate::format::{count, counted, simulated};
-use crate::history::{FailurePeriod, NightlyRun, ScenarioResults, figure_words};
-use crate::plot::{self, Charts};
+use crate::history::{FailurePeriod, NightlyRun, ScenarioResults, figure_words as format_metric};
+use crate::plot::{self, Charts, NightlySeries};
 use crate::sections::Section;
 use crate::sections::style::{StyledCell, Tone};
 use maud::{Markup, PreEscaped, html};
@@ -24,20 +26,21 @@ const AGE_SCRIPT: &str = "const age = document.getElementById('age'), days = (Da
     if (days > 1.5) age.textContent = `No nightly run for ${Math.round(days)} days.`;";
 
 /// Renders the HTML report of these nightly runs, which must be sorted oldest first.
-pub fn of_nights(nights: &[NightlyRun]) -> String {
+pub fn nights_page(nights: &[NightlyRun]) -> String {
     history_page(nights, &mut Charts::default())
 }
 
 pub(crate) fn history_page(nights: &[NightlyRun], charts: &mut Charts) -> String {
     let title = counted(nights.len() as u64, "nightly run");
     let Some(last) = nights.last() else { return page(&title, &html! { h1 { (title) } }) };
-    let all = || nights.iter().flat_map(|night| night.scenarios.values());
-    let sum = |of: fn(&ScenarioResults) -> u64| all().map(of).fold(0_u64, u64::saturating_add);
+    let all_results = || nights.iter().flat_map(|night| night.scenarios.values());
+    let seeds = sum_of(all_results(), |results| results.seeds);
+    let simulated_ms = sum_of(all_results(), |results| results.simulated_ms);
     let commits: BTreeSet<_> = nights.iter().filter_map(|night| night.commit.as_ref()).collect();
-    let known = [
+    let overview = [
         ("Last", html! { (last.day()) ", " (last.commit_words()) }),
-        ("Total seeds", html! { (count(sum(|scenario| scenario.seeds))) }),
-        ("Total simulated time", html! { (simulated(sum(|scenario| scenario.simulated_ms))) }),
+        ("Total seeds", html! { (count(seeds)) }),
+        ("Total simulated time", html! { (simulated(simulated_ms)) }),
         ("Commits", html! { (count(commits.len() as u64)) }),
     ];
     let body = html! {
@@ -45,14 +48,14 @@ pub(crate) fn history_page(nights: &[NightlyRun], charts: &mut Charts) -> String
             h1 { (title) }
             (verdict_line(&stored_verdict(last), "in the latest run"))
             p.verdict.failed #age data-at=(last.at) {}
-            (facts(&known))
+            (facts(&overview))
         }
         main {
             h2 { "Failures" } (section(&failure_periods(nights)))
             h2 { "Trends" } (trends(nights, charts))
-            h2 { "Largest metric changes" } (section(&changes(nights)))
-            h2 { "Coverage points" } (section(&coverage(nights)))
-            h2 { "Slowest detections" } (section(&detections(nights)))
+            h2 { "Largest metric changes" } (section(&largest_changes(nights)))
+            h2 { "Coverage points" } (section(&missed_coverage(nights)))
+            h2 { "Slowest detections" } (section(&slowest_detections(nights)))
             h2 { "Scenarios" } (section(&scenarios(nights)))
         }
         script { (PreEscaped(AGE_SCRIPT)) }
@@ -60,120 +63,154 @@ pub(crate) fn history_page(nights: &[NightlyRun], charts: &mut Charts) -> String
     page(&title, &body)
 }
 
+/// Adds up one field of several results.
+fn sum_of<'r>(results: impl Iterator<Item = &'r ScenarioResults>, field: fn(&ScenarioResults) -> u64) -> u64 {
+    results.map(field).fold(0, u64::saturating_add)
+}
+
+/// Colours a verdict, which the history stores as text. Any but `PASSED` and `FAILED` counts as incomplete.
 fn stored_verdict(night: &NightlyRun) -> StyledCell {
     let exit = [Exit::Passed, Exit::Broken].into_iter().find(|exit| exit.verdict() == night.verdict);
-    StyledCell::coloured(&night.verdict, exit.map_or(Tone::Incomplete, Tone::of))
+    StyledCell::coloured(&night.verdict, exit.map_or(Tone::Incomplete, Tone::for_exit))
 }
 
 /// How many runs ago a condition last held.
-fn ago(nights: &[NightlyRun], condition: impl Fn(&NightlyRun) -> bool) -> StyledCell {
+fn runs_since(nights: &[NightlyRun], condition: impl Fn(&NightlyRun) -> bool) -> StyledCell {
     match nights.iter().rev().position(condition) {
         None => StyledCell::coloured("stale: never", Tone::Failed),
         Some(0) => "latest run".to_owned().into(),
-        Some(ago) if ago < STALE_NIGHTS => format!("{} ago", counted(ago as u64, "run")).into(),
-        Some(ago) => StyledCell::coloured(format!("stale: {ago} runs ago"), Tone::Failed),
+        Some(runs) if runs < STALE_NIGHTS => format!("{} ago", counted(runs as u64, "run")).into(),
+        Some(runs) => StyledCell::coloured(format!("stale: {runs} runs ago"), Tone::Failed),
     }
 }
 
+/// A row for each failure that ever occurred, with the commits that bracket its start. The latest comes
+/// first.
 fn failure_periods(nights: &[NightlyRun]) -> Section {
     let names: BTreeSet<&str> =
-        nights.iter().flat_map(NightlyRun::findings).map(|seen| seen.what.as_str()).collect();
-    let mut found: Vec<_> =
-        names.into_iter().filter_map(|what| Some((what, FailurePeriod::find(nights, what)?))).collect();
-    found.sort_by_key(|(_, period)| Reverse(&period.last.at));
-    let row = |(what, FailurePeriod { last, since, without }): &(&str, FailurePeriod<'_>)| {
-        let repeat = last.saw(what).and_then(|seen| seen.repeat.clone()).unwrap_or_default();
-        let without = without.map_or("none", NightlyRun::commit_words).to_owned();
-        vec![format!("{what}: {repeat}"), last.day().to_owned(), since.commit_words().to_owned(), without]
-    };
-    let head = vec!["failure and repeat command", "last", "first bad commit", "last good"];
-    Section::of(head, found.iter().map(row).collect())
-        .noted("The first bad commit is the first one with the failure after the last one without it.")
+        nights.iter().flat_map(NightlyRun::findings).map(|failure| failure.what.as_str()).collect();
+    let mut periods: Vec<_> =
+        names.into_iter().filter_map(|name| Some((name, FailurePeriod::find(nights, name)?))).collect();
+    periods.sort_by_key(|(_, period)| Reverse(&period.last.at));
+    let mut rows = Vec::new();
+    for (name, period) in periods {
+        let FailurePeriod { last: last_failing, since: first_failing, without: last_good } = period;
+        let latest_failure = last_failing.saw(name);
+        let repeat_command = latest_failure.and_then(|failure| failure.repeat.clone()).unwrap_or_default();
+        rows.push(vec![
+            format!("{name}: {repeat_command}"),
+            last_failing.day().to_owned(),
+            first_failing.commit_words().to_owned(),
+            last_good.map_or("none", NightlyRun::commit_words).to_owned(),
+        ]);
+    }
+    Section::plain(vec!["failure and repeat command", "last", "first bad commit", "last good"], rows)
+        .with_note("The first bad commit is the first one with the failure after the last one without it.")
 }
 
+/// Charts of seeds, failures and coverage points, with one value for each nightly run.
 fn trends(nights: &[NightlyRun], charts: &mut Charts) -> Markup {
-    let line =
-        |name: &str, of: &dyn Fn(&NightlyRun) -> u64| (name.to_owned(), nights.iter().map(of).collect());
-    let all = |of: fn(&ScenarioResults) -> u64| {
-        move |night: &NightlyRun| night.scenarios.values().map(of).fold(0, u64::saturating_add)
+    let series = |name: &'static str, value_of: fn(&NightlyRun) -> u64| NightlySeries {
+        name,
+        values: nights.iter().map(value_of).collect(),
     };
-    let reached = |night: &NightlyRun| night.coverage.values().filter(|times| **times > 0).count() as u64;
+    let seeds = series("seeds", |night| sum_of(night.scenarios.values(), |results| results.seeds));
+    let failed_seeds =
+        series("failed seeds", |night| sum_of(night.scenarios.values(), |results| results.failed));
+    let causes = series("causes", |night| night.findings().count() as u64);
+    let reached =
+        series("reached", |night| night.coverage.values().filter(|times| **times > 0).count() as u64);
+    let required = series("required", |night| night.coverage.len() as u64);
     let days: Vec<&str> = nights.iter().map(NightlyRun::day).collect();
-    let mut chart = |title, lines| charts.add(&plot::by_night(title, &days, lines));
     html! {
-        (chart("Seeds per nightly run", vec![line("seeds", &all(|scenario| scenario.seeds))]))
-        (chart("Failures per nightly run", vec![
-            line("failed seeds", &all(|scenario| scenario.failed)),
-            line("causes", &|night| night.findings().count() as u64),
-        ]))
-        (chart("Coverage points per nightly run", vec![
-            line("reached", &reached), line("required", &|night| night.coverage.len() as u64),
-        ]))
+        (charts.add(&plot::by_night("Seeds per nightly run", &days, &[seeds])))
+        (charts.add(&plot::by_night("Failures per nightly run", &days, &[failed_seeds, causes])))
+        (charts.add(&plot::by_night("Coverage points per nightly run", &days, &[reached, required])))
     }
 }
 
 /// The metrics of the latest run that differ most from the median of the earlier runs.
-fn changes(nights: &[NightlyRun]) -> Section {
-    let (last, before) = nights.split_last().expect("the history is not empty");
-    let before = &before[before.len().saturating_sub(COMPARED_RUNS)..];
+fn largest_changes(nights: &[NightlyRun]) -> Section {
+    let (latest, earlier) = nights.split_last().expect("the history is not empty");
+    let earlier = &earlier[earlier.len().saturating_sub(COMPARED_RUNS)..];
     let mut changes = Vec::new();
-    for (scenario, facts) in &last.scenarios {
-        for (figure, now) in &facts.figures {
-            let value = |night: &NightlyRun| night.scenarios.get(scenario)?.figures.get(figure).copied();
-            let mut values: Vec<u64> = before.iter().filter_map(value).collect();
-            values.sort_unstable();
-            let Some(median) = values.get(values.len() / 2).copied().filter(|one| *one > 0) else { continue };
-            let per_mille = u128::from(*now) * 1_000 / u128::from(median);
-            let times = format!("{}.{:02}", per_mille / 1_000, per_mille % 1_000 / 10);
-            let [now, before] = [*now, median].map(|value| figure_words(figure, value));
-            let row = vec![format!("{scenario}: {figure}"), now, before, times];
-            changes.push((Reverse(per_mille.abs_diff(1_000)), row));
+    for (scenario, results) in &latest.scenarios {
+        for (metric, latest_value) in &results.figures {
+            let value_in = |night: &NightlyRun| night.scenarios.get(scenario)?.figures.get(metric).copied();
+            let mut earlier_values: Vec<u64> = earlier.iter().filter_map(value_in).collect();
+            earlier_values.sort_unstable();
+            let median = earlier_values.get(earlier_values.len() / 2).copied().unwrap_or(0);
+            if median == 0 {
+                continue;
+            }
+            let ratio_per_mille = u128::from(*latest_value) * 1_000 / u128::from(median);
+            let change_per_mille = ratio_per_mille.abs_diff(1_000);
+            if change_per_mille == 0 {
+                continue;
+            }
+            let row = vec![
+                format!("{scenario}: {metric}"),
+                format_metric(metric, *latest_value),
+                format_metric(metric, median),
+                format!("{}.{:02}", ratio_per_mille / 1_000, ratio_per_mille % 1_000 / 10),
+            ];
+            changes.push((Reverse(change_per_mille), row));
         }
     }
-    changes.retain(|(by, _)| by.0 > 0);
     changes.sort();
     let rows = changes.into_iter().take(MAX_ROWS).map(|(_, row)| row).collect();
-    Section::of(vec!["", "now", "before", "ratio"], rows).noted(format!(
+    Section::plain(vec!["", "now", "before", "ratio"], rows).with_note(format!(
         "The latest run compared with the median of up to {COMPARED_RUNS} earlier runs. Latencies are in \
          simulated time."
     ))
 }
 
-fn coverage(nights: &[NightlyRun]) -> Section {
-    let last = nights.last().map(|night| &night.coverage);
-    let reached = |point: &String| ago(nights, |night| night.coverage.get(point) > Some(&0));
-    let missed = last.into_iter().flatten().filter(|(_, times)| **times == 0);
-    let rows = missed.map(|(point, _)| vec![point.clone().into(), reached(point)]).collect();
-    Section::styled(vec!["point", "last reached"], rows).noted("Coverage points that the latest run missed.")
-}
-
-fn detections(nights: &[NightlyRun]) -> Section {
-    let mut seeds: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
-    for (bug, after) in nights.iter().flat_map(|night| &night.detected_after) {
-        let (last, most) = seeds.entry(bug).or_default();
-        *last = *after;
-        *most = *after.max(most);
+fn missed_coverage(nights: &[NightlyRun]) -> Section {
+    let latest_coverage = nights.last().into_iter().flat_map(|night| &night.coverage);
+    let mut rows = Vec::new();
+    for (point, _) in latest_coverage.filter(|(_, times)| **times == 0) {
+        let last_reached =
+            runs_since(nights, |night| night.coverage.get(point).is_some_and(|times| *times > 0));
+        rows.push(StyledCell::row([point.clone()], last_reached));
     }
-    let mut seeds: Vec<_> = seeds.into_iter().collect();
-    seeds.sort_by_key(|(bug, (_, most))| (Reverse(*most), *bug));
-    let row = |(bug, (last, most)): &(&str, (u64, u64))| vec![(*bug).to_owned(), count(*last), count(*most)];
-    let rows = seeds.iter().take(MAX_ROWS).map(row).collect();
-    Section::of(vec!["injected bug", "latest", "max"], rows)
-        .noted("Number of seeds needed to detect each injected bug.")
+    Section::styled(vec!["point", "last reached"], rows)
+        .with_note("Coverage points that the latest run missed.")
 }
 
+/// The number of seeds that it took to detect one injected bug.
+#[derive(Default)]
+struct SeedsToDetect {
+    latest: u64,
+    max: u64,
+}
+
+fn slowest_detections(nights: &[NightlyRun]) -> Section {
+    let mut by_bug: BTreeMap<&str, SeedsToDetect> = BTreeMap::new();
+    for (bug, seeds) in nights.iter().flat_map(|night| &night.detected_after) {
+        let needed = by_bug.entry(bug).or_default();
+        needed.latest = *seeds;
+        needed.max = needed.max.max(*seeds);
+    }
+    let mut slowest_first = Vec::from_iter(by_bug);
+    slowest_first.sort_by_key(|(bug, needed)| (Reverse(needed.max), *bug));
+    let mut rows = Vec::new();
+    for (bug, needed) in slowest_first.into_iter().take(MAX_ROWS) {
+        rows.push(vec![bug.to_owned(), count(needed.latest), count(needed.max)]);
+    }
+    Section::plain(vec!["injected bug", "latest", "max"], rows)
+        .with_note("Number of seeds needed to detect each injected bug.")
+}
+
+/// A row for each scenario, with its totals over all nightly runs.
 fn scenarios(nights: &[NightlyRun]) -> Section {
     let names: BTreeSet<&String> = nights.iter().flat_map(|night| night.scenarios.keys()).collect();
     let row = |name: &String| {
-        let all = || nights.iter().filter_map(|night| night.scenarios.get(name));
-        let sum = |of: fn(&ScenarioResults) -> u64| all().map(of).fold(0, u64::saturating_add);
-        let run = ago(nights, |night| night.scenarios.contains_key(name));
-        let seeds = sum(|scenario| scenario.seeds);
-        let failed = sum(|scenario| scenario.failed);
-        StyledCell::row(
-            [name.clone(), count(seeds), count(failed), simulated(sum(|scenario| scenario.simulated_ms))],
-            run,
-        )
+        let all_results = || nights.iter().filter_map(|night| night.scenarios.get(name));
+        let seeds = sum_of(all_results(), |results| results.seeds);
+        let failed = sum_of(all_results(), |results| results.failed);
+        let simulated_ms = sum_of(all_results(), |results| results.simulated_ms);
+        let last_run = runs_since(nights, |night| night.scenarios.contains_key(name));
+        StyledCell::row([name.clone(), count(seeds), count(failed), simulated(simulated_ms)], last_run)
     };
     Section::styled(
         vec!["scenario", "seeds", "failed", "simulated", "last run"],

@@ -1,6 +1,9 @@
-//! The HTML report of a capacity search.
+//! The HTML report of a capacity search: the answer, charts of the metrics and a table of the trials.
+//!
+//! A trial runs the scenario at one value of the varied key. With `--by`, there is one search for each value
+//! of a second key, and the report adds a table of their answers and a heat map.
 
-use super::frame::{facts, page, table};
+use super::elements::{facts, page, table};
 use crate::failure::Exit;
 use crate::format::decimal;
 use crate::plot::{self, Charts};
@@ -20,9 +23,9 @@ pub(crate) fn search_page(report: &SearchReport, charts: &mut Charts) -> String 
             (facts(&[("Repeat", html! { code { (report.repeat) } })]))
         }
         main {
-            @if let Some(by) = &report.by {
+            @if let Some(second_key) = &report.by {
                 h2 { "Answers" }
-                (answers(by, &report.searches))
+                (answers_table(second_key, &report.searches))
             }
             @if let Some(heat_map) = plot::heat_map(report) {
                 (charts.add(&heat_map))
@@ -33,36 +36,40 @@ pub(crate) fn search_page(report: &SearchReport, charts: &mut Charts) -> String 
             h2 { "Trials" }
             @for search in &report.searches {
                 @if report.by.is_some() { h3 { (report.name_of(search)) } }
-                @if metrics.is_empty() { (trials(&report.varied_key, search, &[])) }
-                @for metrics in metrics.chunks(METRICS_PER_TABLE) { (trials(&report.varied_key, search, metrics)) }
+                @if metrics.is_empty() { (trials_table(&report.varied_key, search, &[])) }
+                @for metrics in metrics.chunks(METRICS_PER_TABLE) {
+                    (trials_table(&report.varied_key, search, metrics))
+                }
             }
         }
     };
     page(&report.title, &body)
 }
 
-fn answers(by: &str, searches: &[Search]) -> Markup {
+/// A row for each search, with the passing and the failing value that are nearest to its boundary.
+fn answers_table(second_key: &str, searches: &[Search]) -> Markup {
     let cell = |value: Option<f64>| value.map_or_else(|| "none".to_owned(), decimal).into();
     let row =
         |search: &Search| vec![search.label.clone().into(), cell(search.last_good), cell(search.first_bad)];
-    table(&[by, "last good", "first bad"], &searches.iter().map(row).collect::<Vec<_>>())
+    table(&[second_key, "last good", "first bad"], &searches.iter().map(row).collect::<Vec<_>>())
 }
 
-fn trials(varied_key: &str, search: &Search, metrics: &[&Metric]) -> Markup {
-    let mut head = vec![varied_key, "result"];
-    head.extend(metrics.iter().map(|metric| metric.name.as_str()));
+/// A row for each trial, sorted by the varied key, with a column for each of `metrics`.
+fn trials_table(varied_key: &str, search: &Search, metrics: &[&Metric]) -> Markup {
+    let mut headings = vec![varied_key, "result"];
+    headings.extend(metrics.iter().map(|metric| metric.name.as_str()));
     let row = |trial: &Trial| {
-        let kind = if trial.is_confirmation { " (confirmation)" } else { "" };
+        let suffix = if trial.is_confirmation { " (confirmation)" } else { "" };
+        // A missed requirement has the same verdict as a slowdown.
         let result = if trial.passed { Exit::Passed } else { Exit::Slow };
-        let mut cells = vec![format!("{}{kind}", decimal(trial.value)).into(), result.into()];
+        let mut cells = vec![format!("{}{suffix}", decimal(trial.value)).into(), result.into()];
         for metric in metrics {
-            cells.push(
-                trial.get(metric).map_or_else(|| "-".to_owned(), |value| metric.unit.format(value)).into(),
-            );
+            let text = trial.get(metric).map_or_else(|| "-".to_owned(), |value| metric.unit.format(value));
+            cells.push(text.into());
         }
         cells
     };
     let mut sorted: Vec<&Trial> = search.trials.iter().collect();
-    sorted.sort_by(|one, other| one.value.total_cmp(&other.value));
-    table(&head, &sorted.into_iter().map(row).collect::<Vec<_>>())
+    sorted.sort_by(|left, right| left.value.total_cmp(&right.value));
+    table(&headings, &sorted.into_iter().map(row).collect::<Vec<_>>())
 }

@@ -1,53 +1,75 @@
-//! Charts over evenly spaced categories, such as dates or loads.
+//! Charts over evenly spaced categories, such as dates or loads. The category with index `n` is at coordinate
+//! `n`.
 
 use super::theme::{Colour, FAILED};
-use super::{Axis, Line, Marker, Plot, to_f64};
-use crate::curves::{CurvePoints, Sizing};
+use super::{Axis, Line, Marker, Plot, Tick, Y_TICKS, to_f64};
+use crate::curves::Sizing;
 use crate::format::count;
 use std::collections::BTreeSet;
 
-/// A chart of values up to `most` over the categories `names`. It labels as many categories as fit.
-fn category_chart(title: &str, names: Vec<String>, until: f64, most: u64, lines: Vec<Line>) -> Plot {
-    let x = move |labels: usize| {
-        let named = names.iter().enumerate().step_by(names.len().div_ceil(labels).max(1));
-        let labels = named.map(|(at, name)| (to_f64(at as u64), name.clone())).collect();
-        Axis { from: -0.4, until, labels }
-    };
-    Plot { lines, ..Plot::new(title, "", x, Axis::linear(most, 6, count)) }
+/// The horizontal axis starts 0.4 before the first category, to keep markers off the edge.
+const X_START: f64 = -0.4;
+
+/// The horizontal axis ends 0.4 after the last category, whose coordinate is `categories - 1`.
+fn x_end(categories: usize) -> f64 {
+    to_f64(categories as u64) - 0.6
 }
 
-/// A chart with one line for each named series, which has a value for each of `days`.
-pub(crate) fn by_night(title: &str, days: &[&str], lines: Vec<(String, Vec<u64>)>) -> Plot {
-    let most = lines.iter().flat_map(|(_, values)| values).max().copied().unwrap_or(0);
-    let line = |(colour, (name, values)): (usize, (String, Vec<u64>))| {
-        let points = values.iter().enumerate().map(|(at, value)| (to_f64(at as u64), to_f64(*value)));
-        let points: Vec<_> = points.collect();
-        Line { dots: points.clone(), ..Line::new(&name, Colour::series(colour), points) }
+/// A chart of values up to `max_value` over the categories `names`. It labels as many categories as fit.
+fn category_chart(title: &str, names: Vec<String>, x_until: f64, max_value: u64, lines: Vec<Line>) -> Plot {
+    let build_x_axis = move |max_ticks: usize| {
+        let stride = names.len().div_ceil(max_ticks).max(1);
+        let labelled = names.iter().enumerate().step_by(stride);
+        let ticks =
+            labelled.map(|(index, name)| Tick { coordinate: to_f64(index as u64), label: name.clone() });
+        Axis { from: X_START, until: x_until, ticks: ticks.collect() }
     };
-    let lines = lines.into_iter().enumerate().map(line).collect();
-    let until = to_f64(days.len() as u64) - 0.6;
-    category_chart(title, days.iter().map(ToString::to_string).collect(), until, most, lines)
+    Plot { lines, ..Plot::new(title, "", build_x_axis, Axis::linear(max_value, Y_TICKS, count)) }
+}
+
+/// A named series with one value for each nightly run.
+pub(crate) struct NightlySeries {
+    pub name: &'static str,
+    pub values: Vec<u64>,
+}
+
+/// A chart with a line for each series. `days` has the date of each nightly run.
+pub(crate) fn by_night(title: &str, days: &[&str], series: &[NightlySeries]) -> Plot {
+    let max_value = series.iter().flat_map(|series| &series.values).max().copied().unwrap_or(0);
+    let mut lines = Vec::new();
+    for (index, NightlySeries { name, values }) in series.iter().enumerate() {
+        let points: Vec<_> =
+            values.iter().enumerate().map(|(night, value)| (to_f64(night as u64), to_f64(*value))).collect();
+        lines.push(Line { dots: points.clone(), ..Line::new(name, Colour::series(index), points) });
+    }
+    category_chart(title, days.iter().map(ToString::to_string).collect(), x_end(days.len()), max_value, lines)
 }
 
 /// Draws the limit and every curve, with simulated values as dots and the formula's predictions as a line.
 pub(crate) fn sizing(sizing: &Sizing<'_>) -> Plot {
-    let points = || sizing.curves.iter().flat_map(|(_, points)| points);
-    let limit = sizing.limit.map(|(_, limit)| limit);
-    let most = points().flat_map(|(_, simulated, formula)| [*simulated, *formula]).chain(limit).max();
-    let loads: BTreeSet<u64> = points().map(|(load, _, _)| *load).collect();
-    let at = |load: u64| to_f64(loads.range(..load).count() as u64);
-    let until = to_f64(loads.len().max(2) as u64) - 0.6;
-    let curve = |(colour, (name, points)): (usize, &(String, CurvePoints))| Line {
-        name: name.clone(),
-        colour: Colour::series(colour),
-        marker: Marker::Dot,
-        points: points.iter().map(|(load, _, formula)| (at(*load), to_f64(*formula))).collect(),
-        dots: points.iter().map(|(load, simulated, _)| (at(*load), to_f64(*simulated))).collect(),
-    };
-    let limit = sizing.limit.map(|(name, limit)| {
-        let points = vec![(-0.4, to_f64(limit)), (until, to_f64(limit))];
-        Line::new(name, FAILED, points)
-    });
-    let lines = sizing.curves.iter().enumerate().map(curve).chain(limit).collect();
-    category_chart(sizing.plotted, loads.into_iter().map(count).collect(), until, most.unwrap_or(1), lines)
+    let all_points = || sizing.curves.iter().flat_map(|(_, points)| points);
+    let values = all_points().flat_map(|(_, simulated, predicted)| [*simulated, *predicted]);
+    let limit_value = sizing.limit.map(|(_, limit)| limit);
+    let max_value = values.chain(limit_value).max().unwrap_or(1);
+
+    // Each distinct load is a category, in ascending order.
+    let loads: BTreeSet<u64> = all_points().map(|(load, _, _)| *load).collect();
+    let x_of = |load: u64| to_f64(loads.range(..load).count() as u64);
+    let x_until = x_end(loads.len().max(2));
+
+    let mut lines = Vec::new();
+    for (index, (name, points)) in sizing.curves.iter().enumerate() {
+        lines.push(Line {
+            name: name.clone(),
+            colour: Colour::series(index),
+            marker: Marker::Dot,
+            points: points.iter().map(|(load, _, predicted)| (x_of(*load), to_f64(*predicted))).collect(),
+            dots: points.iter().map(|(load, simulated, _)| (x_of(*load), to_f64(*simulated))).collect(),
+        });
+    }
+    if let Some((name, limit)) = sizing.limit {
+        lines.push(Line::new(name, FAILED, vec![(X_START, to_f64(limit)), (x_until, to_f64(limit))]));
+    }
+    let title = sizing.plotted;
+    category_chart(title, loads.into_iter().map(count).collect(), x_until, max_value, lines)
 }

@@ -1,9 +1,12 @@
-//! Shows the faults of a run: behind other charts, and in a chart of their own.
+//! Shows the faults of a run: as shaded bands behind other charts, and as bars in a chart of their own.
+//!
+//! The horizontal coordinate is simulated time in nanoseconds. A [`FaultSpan`] is the period in which one
+//! fault was active.
 
 use super::theme::FAULT;
 use super::{Axis, Band, FaultLabel, Plot, to_f64};
 use crate::format::counted;
-use crate::sections::span_words;
+use crate::sections::describe_fault_span;
 use groundhog_sim::outcome::{FaultSpan, Outcome};
 use groundhog_sim::plan::Plan;
 use std::collections::BTreeMap;
@@ -11,21 +14,35 @@ use std::collections::BTreeMap;
 const LEGEND: &str = "active faults (darker: more at once)";
 
 /// The maximum number of faults in a tooltip.
-const MAX_NAMED: usize = 5;
+const MAX_FAULTS_PER_TOOLTIP: usize = 5;
 
+/// The height of a row in the chart of faults, in pixels.
 const ROW_HEIGHT: u32 = 34;
+
+/// The top and bottom of a bar, as fractions of its row. The row's caption is above it.
+const BAR_TOP: f64 = 0.68;
+const BAR_BOTTOM: f64 = 0.92;
+
+/// A band gets darker with each active fault, up to `MAX_SHADED_FAULTS`.
+const BASE_OPACITY: f64 = 0.16;
+const OPACITY_PER_FAULT: f64 = 0.08;
+const MAX_SHADED_FAULTS: usize = 5;
 
 /// With more rows than this, the faults of one kind share a row.
 const MAX_ROWS: usize = 12;
 
-/// The narrowest band or bar is the chart's width divided by this. It also bounds their number.
+/// The time axis is divided into this many columns. No band or bar is narrower than a column, which also
+/// bounds their number.
 const COLUMNS: u64 = 400;
 
 /// The faults that took effect, in order of their start.
 pub(super) struct Faults<'a> {
     spans: Vec<&'a FaultSpan>,
+    /// The label of each span.
     labels: Vec<FaultLabel>,
+    /// The duration of one of the [`COLUMNS`].
     column_ns: u64,
+    /// The end of the time axis.
     until_ns: u64,
 }
 
@@ -35,7 +52,7 @@ impl<'a> Faults<'a> {
         let mut spans: Vec<_> = outcome.fault_spans.iter().filter(|span| span.from.0 <= until_ns).collect();
         spans.sort_by_key(|span| span.from);
         let label = |span: &&FaultSpan| FaultLabel {
-            at: to_f64(span.from.0),
+            start_ns: to_f64(span.from.0),
             kind: span.kind.replace('-', " "),
             nodes: kinds.get(&span.fault).map(|kind| kind.nodes()).unwrap_or_default(),
         };
@@ -45,65 +62,74 @@ impl<'a> Faults<'a> {
 
     /// Adds labelled background bands that darken with the number of active faults.
     pub fn shade(&self, plot: &mut Plot) {
-        let column = |ns: u64| (ns.min(self.until_ns) / self.column_ns) as usize;
-        let mut columns = vec![Vec::new(); column(u64::MAX) + 1];
+        let column_of = |ns: u64| (ns.min(self.until_ns) / self.column_ns) as usize;
+        // For each column, the indexes of the spans that are active in it.
+        let mut active_by_column: Vec<Vec<usize>> = vec![Vec::new(); column_of(self.until_ns) + 1];
         for (index, span) in self.spans.iter().enumerate() {
-            columns[column(span.from.0)..=column(span.until.0)]
-                .iter_mut()
-                .for_each(|active| active.push(index));
+            for active in &mut active_by_column[column_of(span.from.0)..=column_of(span.until.0)] {
+                active.push(index);
+            }
         }
-        let mut from = 0;
-        for alike in columns.chunk_by(|one, next| one == next) {
-            let until = from + alike.len() as u64;
-            let active = &alike[0];
+        // Adjacent columns with the same active faults form one band.
+        let x_of = |column: u64| to_f64(column) * to_f64(self.column_ns);
+        let mut start_column = 0;
+        for columns in active_by_column.chunk_by(|left, right| left == right) {
+            let end_column = start_column + columns.len() as u64;
+            let active = &columns[0];
             if !active.is_empty() {
+                let shaded_faults = active.len().min(MAX_SHADED_FAULTS);
                 plot.bands.push(Band {
                     name: LEGEND.to_owned(),
                     tooltip: self.tooltip(active),
                     colour: FAULT,
-                    opacity: 0.16 + 0.08 * to_f64(active.len().min(5) as u64),
-                    x_range: (to_f64(from) * to_f64(self.column_ns), to_f64(until) * to_f64(self.column_ns)),
-                    y_range: (plot.y.from, plot.y.until),
+                    opacity: BASE_OPACITY + OPACITY_PER_FAULT * to_f64(shaded_faults as u64),
+                    x_range: (x_of(start_column), x_of(end_column)),
+                    y_range: (plot.y_axis.from, plot.y_axis.until),
                 });
             }
-            from = until;
+            start_column = end_column;
         }
         plot.fault_labels.clone_from(&self.labels);
     }
 
     fn tooltip(&self, active: &[usize]) -> String {
-        let mut lines: Vec<_> =
-            active.iter().take(MAX_NAMED).map(|index| span_words(self.spans[*index])).collect();
+        let mut lines: Vec<_> = active
+            .iter()
+            .take(MAX_FAULTS_PER_TOOLTIP)
+            .map(|index| describe_fault_span(self.spans[*index]))
+            .collect();
         if active.len() > lines.len() {
             lines.push(format!("and {} more", active.len() - lines.len()));
         }
         lines.join("\n")
     }
 
-    /// A timeline with a row for each kind of fault and, if there is room, each target. `None` without faults.
+    /// A timeline with a row for each kind of fault and, if there is room, each node or link. `None` without
+    /// faults. `empty_chart` creates a chart with the given vertical axis.
     pub fn chart(&self, empty_chart: impl FnOnce(Axis) -> Plot) -> Option<Plot> {
         if self.spans.is_empty() {
             return None;
         }
-        let mut rows = self.rows(FaultLabel::text);
+        let mut rows = self.spans_by_caption(FaultLabel::text);
         let is_crowded = rows.len() > MAX_ROWS;
         if is_crowded {
-            rows = self.rows(|label| label.kind.clone());
+            rows = self.spans_by_caption(|label| label.kind.clone());
         }
         let mut plot = empty_chart(Axis::rows(rows.len()));
         plot.height = ROW_HEIGHT * rows.len() as u32;
+        // If the captions do not name the nodes, labels above the chart do.
         if is_crowded {
             plot.fault_labels.clone_from(&self.labels);
         }
         for ((caption, spans), row) in rows.into_iter().zip(0..) {
             plot.row_captions.push(caption);
-            for bar in bars(&spans, self.column_ns) {
-                let mut tooltip = span_words(bar.first);
-                if bar.others > 0 {
-                    tooltip += &format!(", and {}", counted(bar.others, "other fault"));
+            for bar in merge_into_bars(&spans, self.column_ns) {
+                let mut tooltip = describe_fault_span(bar.first);
+                if bar.merged_faults > 0 {
+                    tooltip += &format!(", and {}", counted(bar.merged_faults, "other fault"));
                 }
                 let x_range = (to_f64(bar.first.from.0), to_f64(bar.until_ns));
-                let y_range = (to_f64(row) + 0.92, to_f64(row) + 0.68);
+                let y_range = (to_f64(row) + BAR_BOTTOM, to_f64(row) + BAR_TOP);
                 plot.bands.push(Band {
                     name: String::new(),
                     tooltip,
@@ -117,7 +143,10 @@ impl<'a> Faults<'a> {
         Some(plot)
     }
 
-    fn rows(&self, caption: impl Fn(&FaultLabel) -> String) -> BTreeMap<String, Vec<&'a FaultSpan>> {
+    fn spans_by_caption(
+        &self,
+        caption: impl Fn(&FaultLabel) -> String,
+    ) -> BTreeMap<String, Vec<&'a FaultSpan>> {
         let mut rows: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (span, label) in self.spans.iter().zip(&self.labels) {
             rows.entry(caption(label)).or_default().push(*span);
@@ -130,20 +159,21 @@ impl<'a> Faults<'a> {
 struct Bar<'a> {
     first: &'a FaultSpan,
     until_ns: u64,
-    others: u64,
+    /// The number of faults after the first.
+    merged_faults: u64,
 }
 
 /// Widens spans to `min_ns` and merges those that then overlap.
-fn bars<'a>(spans: &[&'a FaultSpan], min_ns: u64) -> Vec<Bar<'a>> {
+fn merge_into_bars<'a>(spans: &[&'a FaultSpan], min_ns: u64) -> Vec<Bar<'a>> {
     let mut bars: Vec<Bar<'_>> = Vec::new();
     for span in spans {
         let until_ns = span.until.0.max(span.from.0.saturating_add(min_ns));
         match bars.last_mut().filter(|last| span.from.0 <= last.until_ns) {
             Some(last) => {
                 last.until_ns = last.until_ns.max(until_ns);
-                last.others += 1;
+                last.merged_faults += 1;
             }
-            None => bars.push(Bar { first: span, until_ns, others: 0 }),
+            None => bars.push(Bar { first: span, until_ns, merged_faults: 0 }),
         }
     }
     bars

@@ -1,13 +1,20 @@
-//! A heat map of one metric over two keys: a row per search and a cell per tried value.
+//! The heat map of a capacity search that was repeated for several values of a second key (`--by`).
+//!
+//! Each search is a row, and each value that it tried is a cell. A cell's shade shows one metric, and its
+//! marker shows whether the trial passed.
 
 use super::axis::Scale;
 use super::search::against_varied_key;
 use super::theme::{Colour, FAILED, INK};
-use super::{Axis, Band, Line, Marker, Plot, to_f64};
+use super::{Axis, Band, Line, Marker, Plot, Tick, to_f64};
 use crate::format::decimal;
 use crate::sizing::{Metric, Search, SearchReport, Trial};
 
+/// The height of a row, in pixels.
 const ROW_HEIGHT: u32 = 56;
+
+/// The maximum number of boundaries between shades.
+const MAX_THRESHOLDS: usize = 6;
 
 /// Top and middle of the cells, as shares of the row. The caption is above them.
 const CELL_TOP: f64 = 0.44;
@@ -15,12 +22,13 @@ const CELL_MIDDLE: f64 = 0.72;
 
 /// The heat map of the first metric, if the report has a second key.
 pub(crate) fn heat_map(report: &SearchReport) -> Option<Plot> {
-    let by = report.by.as_ref()?;
+    let second_key = report.by.as_ref()?;
     let metric = report.measured_metrics().next()?;
     let values = report.searches.iter().flat_map(|search| search.measurements(metric));
     let scale = Scale::covering(values.map(|(_, value)| value)).including_zero();
-    let thresholds = scale.axis(6, |value| metric.unit.format(value)).labels;
-    let title = format!("Heat map of {} by {} and {by}", metric.name, report.varied_key);
+    // The ticks of an axis over the values are round numbers, so they serve as the boundaries between shades.
+    let thresholds = scale.axis(MAX_THRESHOLDS, |value| metric.unit.format(value)).ticks;
+    let title = format!("Heat map of {} by {} and {second_key}", metric.name, report.varied_key);
     let (mut plot, x_scale) = against_varied_key(report, &title, Axis::rows(report.searches.len()));
     plot.height = ROW_HEIGHT * report.searches.len() as u32;
 
@@ -33,9 +41,10 @@ pub(crate) fn heat_map(report: &SearchReport) -> Option<Plot> {
         let centres: Vec<f64> = cells.iter().map(|(trial, _)| x_scale.coordinate(trial.value)).collect();
         for (index, (trial, value)) in cells.into_iter().enumerate() {
             let centre = centres[index];
+            // A cell reaches halfway to its neighbours. The axis clamps the outer cells to its edges.
             let left = centres[..index].last().map_or(f64::MIN, |previous| previous.midpoint(centre));
             let right = centres.get(index + 1).map_or(f64::MAX, |next| next.midpoint(centre));
-            let (name, colour, opacity) = shade(scale.coordinate(value), &thresholds);
+            let Shade { legend: name, colour, opacity } = shade(scale.coordinate(value), &thresholds);
             let tooltip = format!("{} at {}", metric.unit.format(value), decimal(trial.value));
             let y_range = (top + 1.0, top + CELL_TOP);
             plot.bands.push(Band { name, tooltip, colour, opacity, x_range: (left, right), y_range });
@@ -44,7 +53,7 @@ pub(crate) fn heat_map(report: &SearchReport) -> Option<Plot> {
         }
     }
     // The legend lists shades in the order of the bands.
-    plot.bands.sort_by(|one, other| one.opacity.total_cmp(&other.opacity));
+    plot.bands.sort_by(|left, right| left.opacity.total_cmp(&right.opacity));
     plot.lines.push(Line::markers("passed", INK, Marker::Dot, passed));
     plot.lines.push(Line::markers("failed", INK, Marker::Cross, failed));
     Some(plot)
@@ -52,25 +61,34 @@ pub(crate) fn heat_map(report: &SearchReport) -> Option<Plot> {
 
 /// One measurement per tried value: a confirmation replaces the shorter trial before it.
 fn latest_measurements<'a>(search: &'a Search, metric: &Metric) -> Vec<(&'a Trial, f64)> {
-    let all = search.measurements(metric);
-    let by_value = all.chunk_by(|one, next| one.0.value.total_cmp(&next.0.value).is_eq());
-    by_value.filter_map(|same| same.last().copied()).collect()
+    let sorted = search.measurements(metric);
+    let by_value = sorted.chunk_by(|(trial, _), (next, _)| trial.value.total_cmp(&next.value).is_eq());
+    by_value.filter_map(|same_value| same_value.last().copied()).collect()
 }
 
-/// The legend entry, colour and opacity of a cell.
-fn shade(coordinate: f64, thresholds: &[(f64, String)]) -> (String, Colour, f64) {
-    const FAINTEST: f64 = 0.1;
-    const STRONGEST: f64 = 0.7;
+/// The appearance of a cell.
+struct Shade {
+    legend: String,
+    colour: Colour,
+    opacity: f64,
+}
+
+/// The more thresholds a cell's value exceeds, the more opaque it is.
+fn shade(coordinate: f64, thresholds: &[Tick]) -> Shade {
+    const MIN_OPACITY: f64 = 0.1;
+    const MAX_OPACITY: f64 = 0.7;
     if coordinate.is_infinite() {
-        return ("infinite (undelivered)".to_owned(), FAILED, STRONGEST + 0.01);
+        // The legend is sorted by opacity, and this entry must come last.
+        let opacity = MAX_OPACITY + 0.01;
+        return Shade { legend: "infinite (undelivered)".to_owned(), colour: FAILED, opacity };
     }
-    let level = thresholds.partition_point(|(threshold, _)| *threshold < coordinate);
-    let name = match (thresholds[..level].last(), thresholds.get(level)) {
-        (Some((_, lower)), Some((_, upper))) => format!("{lower} to {upper}"),
-        (None, Some((_, upper))) => format!("up to {upper}"),
-        (Some((_, lower)), None) => format!("over {lower}"),
+    let exceeded = thresholds.partition_point(|threshold| threshold.coordinate < coordinate);
+    let legend = match (thresholds[..exceeded].last(), thresholds.get(exceeded)) {
+        (Some(lower), Some(upper)) => format!("{} to {}", lower.label, upper.label),
+        (None, Some(upper)) => format!("up to {}", upper.label),
+        (Some(lower), None) => format!("over {}", lower.label),
         (None, None) => String::new(),
     };
-    let share = to_f64(level as u64) / to_f64(thresholds.len().max(1) as u64);
-    (name, Colour::series(0), FAINTEST + share * (STRONGEST - FAINTEST))
+    let fraction = to_f64(exceeded as u64) / to_f64(thresholds.len().max(1) as u64);
+    Shade { legend, colour: Colour::series(0), opacity: MIN_OPACITY + fraction * (MAX_OPACITY - MIN_OPACITY) }
 }

@@ -1,8 +1,10 @@
-//! Charts of latency by percentile. Both axes are logarithmic, and the horizontal one shows 1 / (1 -
-//! percentile) to give the tail more room.
+//! Charts of latency by percentile.
+//!
+//! Both axes are logarithmic. The horizontal one shows `1 / (1 - quantile)` to give the tail more room, so
+//! p90 is at coordinate 1, p99 at 2, and the maximum of `n` samples at `log10(n)`.
 
 use super::axis::log10;
-use super::{Axis, Colour, Line, Plot};
+use super::{Axis, Colour, Line, Plot, Tick};
 use crate::format::round_duration;
 use groundhog_sim::latency::{LADDER, SAMPLES_ABOVE};
 use hdrhistogram::Histogram;
@@ -11,37 +13,63 @@ use hdrhistogram::Histogram;
 /// files gives smooth lines.
 const TICKS_PER_HALF_DISTANCE: u32 = 10;
 
-/// A chart with a line for each colour index, name and histogram. No histogram may be empty.
-pub(crate) fn latency(title: &str, histograms: &[(usize, &str, &Histogram<u64>)]) -> Plot {
-    let all = || histograms.iter().map(|(_, _, histogram)| histogram);
-    let min = all().map(|histogram| histogram.min()).min().unwrap_or(1);
-    let max = all().map(|histogram| histogram.max()).max().unwrap_or(1);
-    let samples = all().map(|histogram| histogram.len()).max().unwrap_or(0);
-    let until = log10(samples.max(100)) * 1.03;
-    let x = move |labels: usize| {
-        let position = |per_100_000: u32| 5.0 - log10(u64::from(100_000 - per_100_000));
-        let steps = LADDER.iter().map(|step| (position(step.per_100_000), step.label.to_owned()));
-        let mut steps: Vec<_> = steps.filter(|(position, _)| *position <= until).collect();
+/// The horizontal axis reaches at least as far as this number of samples would, which is p99.
+const MIN_AXIS_SAMPLES: u64 = 100;
+
+/// Lengthens the horizontal axis, to keep the dot of the maximum off the edge.
+const AXIS_PADDING_FACTOR: f64 = 1.03;
+
+/// The latencies of one message class.
+#[derive(Clone, Copy)]
+pub(crate) struct LatencySeries<'a> {
+    pub colour_index: usize,
+    pub name: &'a str,
+    pub histogram: &'a Histogram<u64>,
+}
+
+/// A chart with a line for each series. No histogram may be empty.
+pub(crate) fn latency(title: &str, series: &[LatencySeries<'_>]) -> Plot {
+    let histograms = || series.iter().map(|series| series.histogram);
+    let min_ns = histograms().map(|histogram| histogram.min()).min().unwrap_or(1);
+    let max_ns = histograms().map(|histogram| histogram.max()).max().unwrap_or(1);
+    let samples = histograms().map(|histogram| histogram.len()).max().unwrap_or(0);
+    let until = log10(samples.max(MIN_AXIS_SAMPLES)) * AXIS_PADDING_FACTOR;
+    let build_x_axis = move |max_ticks: usize| {
+        // `LADDER` lists the percentiles that reports show, in ascending order.
+        let ticks = LADDER.iter().map(|percentile| Tick {
+            coordinate: percentile_coordinate(percentile.per_100_000),
+            label: percentile.label.to_owned(),
+        });
+        let mut ticks: Vec<_> = ticks.filter(|tick| tick.coordinate <= until).collect();
         // Drop the lowest percentiles first, because the tail matters most.
-        steps.drain(..steps.len().saturating_sub(labels));
-        Axis { from: 0.0, until, labels: steps }
+        ticks.drain(..ticks.len().saturating_sub(max_ticks));
+        Axis { from: 0.0, until, ticks }
     };
-    let lines = histograms.iter().map(|(colour, name, histogram)| line(*colour, name, histogram)).collect();
-    Plot { lines, ..Plot::new(title, "percentile", x, Axis::logarithmic(min, max, round_duration)) }
+    let y_axis = Axis::logarithmic(min_ns, max_ns, round_duration);
+    Plot { lines: series.iter().map(line).collect(), ..Plot::new(title, "percentile", build_x_axis, y_axis) }
+}
+
+/// `log10(1 / (1 - quantile))`, for a quantile in parts per 100,000.
+fn percentile_coordinate(per_100_000: u32) -> f64 {
+    const LOG10_OF_100_000: f64 = 5.0;
+    LOG10_OF_100_000 - log10(u64::from(100_000 - per_100_000))
 }
 
 /// A line that ends when fewer than [`SAMPLES_ABOVE`] samples remain above it, and a dot for the maximum.
-fn line(colour: usize, name: &str, histogram: &Histogram<u64>) -> Line {
-    let mut below = 0;
-    let steps = histogram.iter_quantiles(TICKS_PER_HALF_DISTANCE).take_while(|step| {
-        below += step.count_since_last_iteration();
-        histogram.len() - below >= SAMPLES_ABOVE
-    });
-    let point = |quantile: f64, value| (-(1.0 - quantile).log10(), log10(value));
-    let points = steps.map(|step| point(step.quantile_iterated_to(), step.value_iterated_to()));
-    let points = std::iter::once((0.0, log10(histogram.min()))).chain(points).collect();
-    let dots = vec![(log10(histogram.len()), log10(histogram.max()))];
-    Line { dots, ..Line::new(name, Colour::series(colour), points) }
+fn line(series: &LatencySeries<'_>) -> Line {
+    let LatencySeries { colour_index, name, histogram } = *series;
+    let mut points = vec![(0.0, log10(histogram.min()))];
+    let mut samples_below = 0;
+    for step in histogram.iter_quantiles(TICKS_PER_HALF_DISTANCE) {
+        samples_below += step.count_since_last_iteration();
+        if histogram.len() - samples_below < SAMPLES_ABOVE {
+            break;
+        }
+        let x = -(1.0 - step.quantile_iterated_to()).log10();
+        points.push((x, log10(step.value_iterated_to())));
+    }
+    let maximum = (log10(histogram.len()), log10(histogram.max()));
+    Line { dots: vec![maximum], ..Line::new(name, Colour::series(colour_index), points) }
 }
 
 #[cfg(test)]
@@ -54,7 +82,8 @@ mod tests {
         for value in 1..=1_000_u64 {
             histogram.record(value * 1_000).unwrap();
         }
-        let line = line(0, "e2e", &histogram);
+        let line = line(&LatencySeries { colour_index: 0, name: "e2e", histogram: &histogram });
+        // Ten of 1,000 samples are above p99, which is at coordinate 2.
         let (last, _) = line.points[line.points.len() - 1];
         assert!(last <= 2.0 + 1e-9, "the line goes to {last}, past 99 %");
         assert!(last > 1.7, "the line stops at {last}");
@@ -63,9 +92,12 @@ mod tests {
     #[test]
     fn the_axis_names_percentiles_as_far_as_samples_go() {
         let mut histogram = Histogram::<u64>::new(3).unwrap();
+        // 10,000 samples reach as far as p99.99.
         histogram.record_n(5, 10_000).unwrap();
-        let plot = latency("", &[(0, "e2e", &histogram)]);
-        let names = |labels| (plot.x)(labels).labels.into_iter().map(|(_, name)| name).collect::<Vec<_>>();
+        let plot = latency("", &[LatencySeries { colour_index: 0, name: "e2e", histogram: &histogram }]);
+        let names = |max_ticks| {
+            (plot.build_x_axis)(max_ticks).ticks.into_iter().map(|tick| tick.label).collect::<Vec<_>>()
+        };
         assert_eq!(names(9), ["p50", "p75", "p90", "p99", "p99.9", "p99.99"]);
         assert_eq!(names(3), ["p99", "p99.9", "p99.99"]);
     }

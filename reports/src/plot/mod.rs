@@ -14,15 +14,15 @@ mod theme;
 mod time;
 
 pub(crate) use axis::to_f64;
-pub(crate) use categories::{by_night, sizing};
+pub(crate) use categories::{NightlySeries, by_night, sizing};
 pub(crate) use heat_map::heat_map;
-pub(crate) use latency::latency;
+pub(crate) use latency::{LatencySeries, latency};
 pub(crate) use search::metric_charts;
 pub(crate) use theme::style_sheet;
 pub(crate) use time::{TimeCharts, messages_over_time, metrics_over_time};
 
-use crate::format::{file_stem, unused};
-use axis::Axis;
+use crate::format::{file_stem, reserve_unique_name};
+use axis::{Axis, Tick};
 use fault_labels::FaultLabel;
 use maud::{Markup, html};
 use render::Layout;
@@ -32,6 +32,13 @@ use theme::Colour;
 /// The number of series that one chart can tell apart.
 pub(crate) const MAX_SERIES: usize = theme::SERIES.len();
 
+/// The usual number of ticks on a vertical axis.
+const Y_TICKS: usize = 6;
+
+/// The usual height of the plotting area, in pixels.
+const DEFAULT_HEIGHT: u32 = 270;
+
+/// The coordinates `(x, y)` on the axes of a chart.
 type Point = (f64, f64);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,17 +77,19 @@ struct Band {
     tooltip: String,
     colour: Colour,
     opacity: f64,
+    /// The coordinates of the left and right edges.
     x_range: (f64, f64),
+    /// The coordinates of the bottom and top edges.
     y_range: (f64, f64),
 }
 
 /// The content of a chart, independent of its size.
 pub(crate) struct Plot {
     title: String,
-    /// Builds the horizontal axis with at most this number of labels.
-    x: Box<dyn Fn(usize) -> Axis>,
+    /// Builds the horizontal axis with at most the given number of ticks. How many fit depends on the layout.
+    build_x_axis: Box<dyn Fn(usize) -> Axis>,
     x_title: String,
-    y: Axis,
+    y_axis: Axis,
     /// Height of the plotting area in pixels.
     height: u32,
     /// A caption for each row of an [`Axis::rows`].
@@ -92,13 +101,13 @@ pub(crate) struct Plot {
 }
 
 impl Plot {
-    fn new(title: &str, x_title: &str, x: impl Fn(usize) -> Axis + 'static, y: Axis) -> Self {
+    fn new(title: &str, x_title: &str, build_x_axis: impl Fn(usize) -> Axis + 'static, y_axis: Axis) -> Self {
         Self {
             title: title.to_owned(),
-            x: Box::new(x),
+            build_x_axis: Box::new(build_x_axis),
             x_title: x_title.to_owned(),
-            y,
-            height: 270,
+            y_axis,
+            height: DEFAULT_HEIGHT,
             row_captions: Vec::new(),
             bands: Vec::new(),
             fault_labels: Vec::new(),
@@ -114,19 +123,22 @@ pub(crate) struct Charts {
     pub prefix: String,
     /// File names and contents.
     pub files: Vec<(String, String)>,
+    /// The file names that are taken, without their extension.
     stems: BTreeSet<String>,
 }
 
 impl Charts {
-    /// Well below the 255 bytes that file systems allow.
+    /// The maximum length of a file name without its extension. It is well below the 255 bytes that file
+    /// systems allow.
     const MAX_STEM: usize = 120;
 
     /// Adds the chart's file and returns the chart as HTML.
     pub(crate) fn add(&mut self, plot: &Plot) -> Markup {
+        // `file_stem` turns spaces and punctuation into dashes. Collapse each run of dashes into one.
         let words = file_stem(&format!("{} {}", self.prefix, plot.title)).to_lowercase();
         let mut stem = words.split('-').filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
         stem.truncate(Self::MAX_STEM);
-        let name = format!("{}.svg", unused(&mut self.stems, stem));
+        let name = format!("{}.svg", reserve_unique_name(&mut self.stems, stem));
         self.files.push((name, render::svg(plot, Layout::File).into_string()));
         html! {
             h3 { (plot.title) }

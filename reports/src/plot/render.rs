@@ -1,10 +1,14 @@
-//! Renders a [`Plot`] with the SVG backend of plotters. No font is loaded, so the output is the same on every machine.
+//! Renders a [`Plot`] with the SVG backend of plotters. No font is loaded, so the output is the same on every
+//! machine.
+//!
+//! From top to bottom, a chart has a [`Header`], the plotting area and the labels of the horizontal axis. All
+//! sizes are in pixels unless stated otherwise.
 
 use super::axis::Axis;
-use super::fault_labels::{self, Placed};
+use super::fault_labels::{self, PlacedLabel};
 use super::theme::{Colour, FAULT, GRID, INK, LABEL, PAPER, style_sheet};
 use super::{Band, Line, Marker, Plot, to_f64};
-use crate::text::{wrapped, xml_characters};
+use crate::text::{replace_invalid_xml_characters, wrapped};
 use maud::{Markup, PreEscaped, html};
 use plotters::coord::Shift;
 use plotters::prelude::*;
@@ -13,6 +17,7 @@ use unicode_width::UnicodeWidthStr;
 
 type Canvas<'a> = DrawingArea<SVGBackend<'a>, Shift>;
 type DrawResult<T = ()> = Result<T, DrawingAreaErrorKind<std::io::Error>>;
+/// A position `(x, y)`, from the top left corner.
 type Pixel = (i32, i32);
 
 /// In the unit of plotters; about 14 pixels.
@@ -23,12 +28,25 @@ const LINE_HEIGHT: i32 = 22;
 const FAULT_LABEL_HEIGHT: i32 = 17;
 const MARGIN: i32 = 8;
 const SWATCH_WIDTH: i32 = 28;
+const SWATCH_HEIGHT: i32 = 12;
+/// The distances of a fault label from its pointer line, and of a row's caption from the row's corner.
+const FAULT_LABEL_INSET: i32 = 3;
+const CAPTION_INSET_X: i32 = 4;
+const CAPTION_INSET_Y: i32 = 6;
+const FAULT_POINTER_OPACITY: f64 = 0.6;
 const X_LABEL_AREA: i32 = 50;
 /// Minimum room left and right of the plotting area. It aligns the charts of a report.
 const MIN_LEFT: i32 = 72;
 const MIN_RIGHT: i32 = 34;
 /// A series with more markers than this gets smaller ones.
 const FEW_MARKERS: usize = 20;
+const MARKER_RADIUS: i32 = 4;
+const SMALL_MARKER_RADIUS: i32 = 3;
+/// A ring is this much larger than a dot, so that it can surround one.
+const RING_EXTRA_RADIUS: i32 = 3;
+/// The range of the number of ticks on the horizontal axis.
+const MIN_X_TICKS: usize = 2;
+const MAX_X_TICKS: usize = 10;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Layout {
@@ -61,6 +79,7 @@ pub(super) fn svg(plot: &Plot, layout: Layout) -> Markup {
             width=(width) height=(height) xmlns=[is_file.then_some("http://www.w3.org/2000/svg")] {
             @if is_file { style { (PreEscaped(style_sheet())) } }
             (PreEscaped(shapes))
+            // An invisible rectangle over each band carries its tooltip.
             @if layout != Layout::Narrow {
                 @for (band, [(left, top), (right, bottom)]) in plot.bands.iter().zip(band_corners) {
                     rect x=(left) y=(top) width=(right - left) height=(bottom - top) opacity="0" {
@@ -70,7 +89,7 @@ pub(super) fn svg(plot: &Plot, layout: Layout) -> Markup {
             }
         }
     };
-    PreEscaped(xml_characters(&element.into_string()))
+    PreEscaped(replace_invalid_xml_characters(&element.into_string()))
 }
 
 /// Draws everything and returns the corners of each band.
@@ -79,47 +98,56 @@ fn draw(canvas: Canvas<'_>, plot: &Plot, header: &Header<'_>, layout: Layout) ->
         canvas.fill(&PAPER.rgb())?;
     }
     header.draw(&canvas)?;
-    let Columns { left, right, x } = Columns::new(plot, layout);
-    let room = layout.width() - left - right;
+    let HorizontalLayout { left, right, x_axis } = HorizontalLayout::new(plot, layout);
+    let plot_width = layout.width() - left - right;
     let mut chart = ChartBuilder::on(&canvas)
         .margin_top(header.height)
         .margin_bottom(MARGIN)
         .margin_right(right)
         .x_label_area_size(X_LABEL_AREA)
         .y_label_area_size(left)
-        .build_cartesian_2d(x.clone(), plot.y.clone())?;
+        .build_cartesian_2d(x_axis.clone(), plot.y_axis.clone())?;
     chart
         .configure_mesh()
         .light_line_style(TRANSPARENT)
         .bold_line_style(GRID.rgb())
         .axis_style(GRID.rgb())
         .label_style(font(LABEL))
-        .x_desc(shortened(&plot.x_title, room))
+        .x_desc(shortened(&plot.x_title, plot_width))
         .draw()?;
 
     let mut band_corners = Vec::new();
     for band in &plot.bands {
-        let (left, bottom) = chart.backend_coord(&(band.x_range.0, band.y_range.0));
-        let (right, top) = chart.backend_coord(&(band.x_range.1, band.y_range.1));
+        let (x_from, x_until) = band.x_range;
+        let (y_bottom, y_top) = band.y_range;
+        let (left, bottom) = chart.backend_coord(&(x_from, y_bottom));
+        let (right, top) = chart.backend_coord(&(x_until, y_top));
         // An instant must stay visible.
         let corners = [(left, top), (right.max(left + 1), bottom)];
         draw_band(&canvas, band, corners)?;
         band_corners.push(corners);
     }
     for label in &header.fault_labels {
-        let (start, top) = chart.backend_coord(&(label.at, plot.y.until));
+        let (start, top) = chart.backend_coord(&(label.start_ns, plot.y_axis.until));
         let label_top = top - FAULT_LABEL_HEIGHT * (label.row as i32 + 1);
-        canvas.draw(&PathElement::new([(start, label_top), (start, top)], FAULT.rgb().mix(0.6)))?;
+        canvas.draw(&PathElement::new(
+            [(start, label_top), (start, top)],
+            FAULT.rgb().mix(FAULT_POINTER_OPACITY),
+        ))?;
         let label_left = left + (label.column * f64::from(CHARACTER_WIDTH)) as i32;
-        canvas.draw_text(&label.text, &font(LABEL), (label_left + 3, label_top))?;
+        canvas.draw_text(&label.text, &font(LABEL), (label_left + FAULT_LABEL_INSET, label_top))?;
     }
     for (row, caption) in plot.row_captions.iter().enumerate() {
-        let (left, top) = chart.backend_coord(&(x.from, to_f64(row as u64)));
-        canvas.draw_text(&shortened(caption, room), &font(LABEL), (left + 4, top + 6))?;
+        let (left, top) = chart.backend_coord(&(x_axis.from, to_f64(row as u64)));
+        canvas.draw_text(
+            &shortened(caption, plot_width),
+            &font(LABEL),
+            (left + CAPTION_INSET_X, top + CAPTION_INSET_Y),
+        )?;
     }
     for line in &plot.lines {
         chart.draw_series(LineSeries::new(line.points.iter().copied(), stroke(line)))?;
-        let radius = if line.dots.len() > FEW_MARKERS { 3 } else { 4 };
+        let radius = if line.dots.len() > FEW_MARKERS { SMALL_MARKER_RADIUS } else { MARKER_RADIUS };
         for dot in &line.dots {
             draw_marker(&canvas, line, chart.backend_coord(dot), radius)?;
         }
@@ -129,29 +157,37 @@ fn draw(canvas: Canvas<'_>, plot: &Plot, header: &Header<'_>, layout: Layout) ->
 }
 
 /// The margins left and right of the plotting area, and the axis between them.
-struct Columns {
+struct HorizontalLayout {
     left: i32,
     right: i32,
-    x: Axis,
+    x_axis: Axis,
 }
 
-impl Columns {
+impl HorizontalLayout {
     fn new(plot: &Plot, layout: Layout) -> Self {
-        let left = MIN_LEFT.max(widest_label(&plot.y) + 2 * MARGIN);
-        let x = horizontal_axis(plot, layout.width() - left - MIN_RIGHT);
-        Self { left, right: MIN_RIGHT.max(widest_label(&x) / 2 + MARGIN), x }
+        let left = MIN_LEFT.max(widest_label(&plot.y_axis) + 2 * MARGIN);
+        let x_axis = horizontal_axis(plot, layout.width() - left - MIN_RIGHT);
+        Self { left, right: MIN_RIGHT.max(widest_label(&x_axis) / 2 + MARGIN), x_axis }
     }
 }
 
 /// The axis with the most labels that fit side by side.
-fn horizontal_axis(plot: &Plot, room: i32) -> Axis {
-    let fits = |axis: &Axis| {
-        axis.labels.windows(2).all(|pair| {
-            let distance = axis.map(&pair[1].0, (0, room)) - axis.map(&pair[0].0, (0, room));
-            distance >= (text_width(&pair[0].1) + text_width(&pair[1].1)) / 2 + MARGIN
+fn horizontal_axis(plot: &Plot, plot_width: i32) -> Axis {
+    let labels_fit = |axis: &Axis| {
+        let pixel_of = |coordinate: f64| axis.map(&coordinate, (0, plot_width));
+        axis.ticks.iter().zip(axis.ticks.iter().skip(1)).all(|(tick, next)| {
+            let distance = pixel_of(next.coordinate) - pixel_of(tick.coordinate);
+            // Each label is centred on its tick.
+            distance >= (text_width(&tick.label) + text_width(&next.label)) / 2 + MARGIN
         })
     };
-    (3..=10).rev().map(&plot.x).find(fits).unwrap_or_else(|| (plot.x)(2))
+    for max_ticks in (MIN_X_TICKS + 1..=MAX_X_TICKS).rev() {
+        let axis = (plot.build_x_axis)(max_ticks);
+        if labels_fit(&axis) {
+            return axis;
+        }
+    }
+    (plot.build_x_axis)(MIN_X_TICKS)
 }
 
 fn draw_band(canvas: &Canvas<'_>, band: &Band, corners: [Pixel; 2]) -> DrawResult {
@@ -161,7 +197,7 @@ fn draw_band(canvas: &Canvas<'_>, band: &Band, corners: [Pixel; 2]) -> DrawResul
 fn draw_marker(canvas: &Canvas<'_>, line: &Line, centre: Pixel, radius: i32) -> DrawResult {
     match line.marker {
         Marker::Dot => canvas.draw(&Circle::new(centre, radius, line.colour.rgb().filled())),
-        Marker::Ring => canvas.draw(&Circle::new(centre, radius + 3, stroke(line))),
+        Marker::Ring => canvas.draw(&Circle::new(centre, radius + RING_EXTRA_RADIUS, stroke(line))),
         Marker::Cross => canvas.draw(&Cross::new(centre, radius, stroke(line))),
     }
 }
@@ -179,13 +215,15 @@ fn text_width(text: &str) -> i32 {
 }
 
 fn widest_label(axis: &Axis) -> i32 {
-    axis.labels.iter().map(|(_, label)| text_width(label)).max().unwrap_or(0)
+    axis.ticks.iter().map(|tick| text_width(&tick.label)).max().unwrap_or(0)
 }
 
+/// Wraps `text` to a width in pixels.
 fn lines_within(text: &str, pixels: i32) -> Vec<String> {
     wrapped(text, (pixels / CHARACTER_WIDTH) as usize, 0).lines().map(str::to_owned).collect()
 }
 
+/// Cuts `text` to one line of this width, with an ellipsis if it was longer.
 fn shortened(text: &str, pixels: i32) -> String {
     match lines_within(text, pixels).as_slice() {
         [first, _, ..] => format!("{first}\u{2026}"),
@@ -193,16 +231,18 @@ fn shortened(text: &str, pixels: i32) -> String {
     }
 }
 
+/// The sample of a line or band that precedes its name in the legend.
 enum Swatch<'a> {
     Line(&'a Line),
     Band(&'a Band),
 }
 
-/// The title, the legend and the fault labels, laid out above the plotting area. The built-in legend of plotters would cover data.
+/// The title, the legend and the fault labels, laid out above the plotting area. The built-in legend of
+/// plotters would cover data.
 struct Header<'a> {
     texts: Vec<(Pixel, String)>,
     swatches: Vec<(Pixel, Swatch<'a>)>,
-    fault_labels: Vec<Placed>,
+    fault_labels: Vec<PlacedLabel>,
     height: i32,
 }
 
@@ -217,19 +257,22 @@ impl<'a> Header<'a> {
         let visible = plot.lines.iter().filter(|line| !line.points.is_empty() || !line.dots.is_empty());
         let lines = visible.map(|line| (&line.name, Swatch::Line(line)));
         let bands = plot.bands.iter().map(|band| (&band.name, Swatch::Band(band)));
-        let mut listed = BTreeSet::new();
-        let mut next = (MARGIN, header.height);
+        let mut legend_names = BTreeSet::new();
+        // Legend entries flow from left to right, and continue on a new line when one is full.
+        let mut entry_left = MARGIN;
+        let mut entry_top = header.height;
         for (name, swatch) in lines.chain(bands) {
-            if name.is_empty() || !listed.insert(name) {
+            if name.is_empty() || !legend_names.insert(name) {
                 continue;
             }
-            let width = SWATCH_WIDTH + MARGIN + text_width(name);
-            if next.0 + width > right {
-                next = (MARGIN, header.height);
+            let entry_width = SWATCH_WIDTH + MARGIN + text_width(name);
+            if entry_left + entry_width > right {
+                entry_left = MARGIN;
+                entry_top = header.height;
             }
-            header.swatches.push((next, swatch));
-            header.add_text(name, (next.0 + SWATCH_WIDTH + MARGIN, next.1), right);
-            next.0 += width + 3 * MARGIN;
+            header.swatches.push(((entry_left, entry_top), swatch));
+            header.add_text(name, (entry_left + SWATCH_WIDTH + MARGIN, entry_top), right);
+            entry_left += entry_width + 3 * MARGIN;
         }
         header.height += MARGIN;
         header.add_fault_labels(plot, layout);
@@ -237,15 +280,16 @@ impl<'a> Header<'a> {
     }
 
     fn add_fault_labels(&mut self, plot: &Plot, layout: Layout) {
-        let Columns { left, right, x } = Columns::new(plot, layout);
+        let HorizontalLayout { left, right, x_axis } = HorizontalLayout::new(plot, layout);
         let characters = |pixels: i32| f64::from(pixels) / f64::from(CHARACTER_WIDTH);
-        let column_of = |at: f64| characters(x.map(&at, (0, layout.width() - left - right)));
+        let column_of = |time_ns: f64| characters(x_axis.map(&time_ns, (0, layout.width() - left - right)));
         let width = characters(layout.width() - left - MARGIN);
         self.fault_labels = fault_labels::layout(&plot.fault_labels, column_of, width);
         let rows = self.fault_labels.iter().map(|label| label.row as i32 + 1).max().unwrap_or(0);
         self.height += rows * FAULT_LABEL_HEIGHT;
     }
 
+    /// Adds text that wraps at `right`, and grows the header to hold it.
     fn add_text(&mut self, text: &str, (left, mut top): Pixel, right: i32) {
         for line in lines_within(text, right - left) {
             self.texts.push(((left, top), line));
@@ -260,11 +304,11 @@ impl<'a> Header<'a> {
         }
         for &((left, top), ref swatch) in &self.swatches {
             let right = left + SWATCH_WIDTH;
-            let middle = top + 6;
+            let middle = top + SWATCH_HEIGHT / 2;
             match swatch {
-                Swatch::Band(band) => draw_band(canvas, band, [(left, top), (right, top + 12)])?,
+                Swatch::Band(band) => draw_band(canvas, band, [(left, top), (right, top + SWATCH_HEIGHT)])?,
                 Swatch::Line(line) if line.points.is_empty() => {
-                    draw_marker(canvas, line, (left.midpoint(right), middle), 4)?;
+                    draw_marker(canvas, line, (left.midpoint(right), middle), MARKER_RADIUS)?;
                 }
                 Swatch::Line(line) => {
                     canvas.draw(&PathElement::new([(left, middle), (right, middle)], stroke(line)))?;

@@ -1,10 +1,12 @@
-//! The metrics of a capacity search against the varied key.
+//! Charts of a capacity search: each measured metric against the scenario key that the search varies.
 
 use super::axis::Scale;
 use super::theme::{Colour, FAILED, PASSED, SERIES};
-use super::{Axis, Line, Marker, Plot};
+use super::{Axis, Line, Marker, Plot, Tick};
 use crate::format::decimal;
 use crate::sizing::{Metric, Search, SearchReport, Unit};
+
+const MAX_Y_TICKS: usize = 8;
 
 /// One metric in one search.
 struct Series<'a> {
@@ -13,52 +15,55 @@ struct Series<'a> {
     search: &'a Search,
 }
 
-/// Charts of all measured metrics. In a single search, times share a chart and so do rates. With several searches, each metric has a
-/// chart with a line per search.
+/// Charts of all measured metrics. In a single search, times share a chart and so do rates. With several
+/// searches, each metric has a chart with a line per search.
 pub(crate) fn metric_charts(report: &SearchReport) -> Vec<Plot> {
-    let is_single = report.searches.len() == 1;
+    let is_single_search = report.searches.len() == 1;
     let mut groups: Vec<Vec<Series<'_>>> = Vec::new();
     for metric in report.measured_metrics() {
         let series = report.searches.iter().map(|search| {
-            let name = if is_single { metric.name.clone() } else { report.name_of(search) };
+            let name = if is_single_search { metric.name.clone() } else { report.name_of(search) };
             Series { name, metric, search }
         });
-        let shares_chart = is_single && matches!(metric.unit, Unit::Nanoseconds | Unit::PerSecond);
+        let shares_chart = is_single_search && matches!(metric.unit, Unit::Nanoseconds | Unit::PerSecond);
         match groups.iter_mut().find(|group| group[0].metric.unit == metric.unit) {
             Some(group) if shares_chart => group.extend(series),
             _ => groups.push(series.collect()),
         }
     }
+    // A group with more series than there are colours is split over several charts.
     groups.iter().flat_map(|group| group.chunks(SERIES.len())).map(|series| chart(report, series)).collect()
 }
 
 /// An empty chart with the varied key on the horizontal axis, and the scale of that axis.
-pub(super) fn against_varied_key(report: &SearchReport, title: &str, y: Axis) -> (Plot, Scale) {
+pub(super) fn against_varied_key(report: &SearchReport, title: &str, y_axis: Axis) -> (Plot, Scale) {
     let scale = Scale::covering(report.trials().map(|trial| trial.value));
-    (Plot::new(title, &report.varied_key, move |labels| scale.axis(labels, decimal), y), scale)
+    (Plot::new(title, &report.varied_key, move |max_ticks| scale.axis(max_ticks, decimal), y_axis), scale)
 }
 
+/// One chart of series that share a unit, with a line for each requirement and for the last good value.
 fn chart(report: &SearchReport, series: &[Series<'_>]) -> Plot {
-    let mut metrics: Vec<&Metric> = series.iter().map(|one| one.metric).collect();
-    metrics.dedup_by(|one, other| one.name == other.name);
+    let mut metrics: Vec<&Metric> = series.iter().map(|line| line.metric).collect();
+    metrics.dedup_by(|metric, previous| metric.name == previous.name);
     let bounds = || metrics.iter().flat_map(|metric| &metric.bounds);
-    let values = series.iter().flat_map(|one| one.search.measurements(one.metric)).map(|(_, value)| value);
-    let y_scale = Scale::covering(values.clone().chain(bounds().map(|(_, bound)| *bound))).including_zero();
-    let mut y = y_scale.axis(8, |value| metrics[0].unit.format(value));
+    let values = series.iter().flat_map(|line| line.search.measurements(line.metric)).map(|(_, value)| value);
+    let bound_values = bounds().map(|(_, bound)| *bound);
+    let y_scale = Scale::covering(values.clone().chain(bound_values)).including_zero();
+    let mut y_axis = y_scale.axis(MAX_Y_TICKS, |value| metrics[0].unit.format(value));
     if values.clone().any(f64::is_infinite) {
         // Infinite values are drawn at the top edge, which must not read as a finite tick.
-        y.until += (y.until - y.from) / 10.0;
-        y.labels.push((y.until, "infinite".to_owned()));
+        y_axis.until += (y_axis.until - y_axis.from) / 10.0;
+        y_axis.ticks.push(Tick { coordinate: y_axis.until, label: "infinite".to_owned() });
     }
     let names: Vec<&str> = metrics.iter().map(|metric| metric.name.as_str()).collect();
     let title = format!("{} by {}", names.join(", "), report.varied_key);
-    let (mut plot, x_scale) = against_varied_key(report, &title, y);
+    let (mut plot, x_scale) = against_varied_key(report, &title, y_axis);
 
     let mut markers = Vec::new();
-    for (index, one) in series.iter().enumerate() {
+    for (index, line) in series.iter().enumerate() {
         let colour = Colour::series(index);
         let mut points = Vec::new();
-        for (trial, value) in one.search.measurements(one.metric) {
+        for (trial, value) in line.search.measurements(line.metric) {
             let point = (x_scale.coordinate(trial.value), y_scale.coordinate(value));
             if value.is_infinite() {
                 markers.push(Line::markers("infinite (undelivered)", colour, Marker::Cross, vec![point]));
@@ -68,7 +73,7 @@ fn chart(report: &SearchReport, series: &[Series<'_>]) -> Plot {
                 points.push(point);
             }
         }
-        plot.lines.push(Line { dots: points.clone(), ..Line::new(&one.name, colour, points) });
+        plot.lines.push(Line { dots: points.clone(), ..Line::new(&line.name, colour, points) });
     }
     plot.lines.extend(markers);
     // Axes clamp coordinates, so these lines run from edge to edge.

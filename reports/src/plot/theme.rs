@@ -1,11 +1,12 @@
 //! Chart colours.
 //!
-//! plotters writes the light colours as SVG attributes. A style sheet selects on those attributes to add dark mode and dashes, so a
-//! viewer without CSS still shows a complete light chart.
+//! plotters writes the light colours as SVG attributes. A style sheet selects on those attributes to add dark
+//! mode and dashes, so a viewer without CSS still shows a complete light chart.
 
 use plotters::style::RGBColor;
 
-/// A colour in both schemes. Each has a different `light` value, because that is its selector.
+/// A colour as `0xRRGGBB` in the light and the dark scheme. No two colours may have the same `light` value,
+/// because the style sheet selects on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Colour {
     light: u32,
@@ -14,8 +15,11 @@ pub(super) struct Colour {
     dashes: &'static str,
 }
 
+/// The background.
 pub(super) const PAPER: Colour = Colour::solid(0xFCFCFB, 0x15181B);
+/// Titles and legends.
 pub(super) const INK: Colour = Colour::solid(0x1D2226, 0xE3E6E8);
+/// Labels of axes, rows and faults.
 pub(super) const LABEL: Colour = Colour::solid(0x59636D, 0xA0A9B1);
 pub(super) const GRID: Colour = Colour::solid(0xE4E7EA, 0x2A3036);
 pub(super) const FAULT: Colour = Colour::solid(0xB0892F, 0xC9A24D);

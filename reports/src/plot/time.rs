@@ -1,8 +1,11 @@
 //! Charts of metrics over simulated time.
+//!
+//! A run records each time series as one value per *slice*, a fixed interval of `Outcome::slice_ns`. Charts
+//! of rates combine several slices into a *step*. The horizontal coordinate is in nanoseconds.
 
 use super::faults::Faults;
 use super::theme::{Colour, FAILED, SERIES};
-use super::{Axis, Band, Line, Marker, Plot, Point, to_f64};
+use super::{Axis, Band, Line, Marker, Plot, Point, Tick, Y_TICKS, to_f64};
 use crate::format::{decimal, round_duration};
 use crate::report::Run;
 use groundhog_sim::figures::{ByName, Figure, Shape};
@@ -12,10 +15,18 @@ use std::cmp::Reverse;
 
 const NS_PER_S: u64 = 1_000_000_000;
 
-/// A rate is averaged over steps that hold about this many events, so that single events do not look like peaks.
+/// A rate is averaged over steps that hold about this many events, so that single events do not look like
+/// peaks.
 const EVENTS_PER_STEP: u64 = 20;
+/// The preferred range of the number of steps in a chart.
 const MIN_STEPS: usize = 24;
 const MAX_STEPS: usize = 320;
+
+/// The marks of periods such as stalls reach from this fraction of a chart's height to its top.
+const PERIOD_MARK_BOTTOM: f64 = 0.965;
+
+/// The time axis counts in minutes, hours or days if it spans at least this many of them.
+const MIN_UNITS_PER_AXIS: u64 = 4;
 
 /// Charts that share a time axis.
 pub(crate) struct TimeCharts {
@@ -30,35 +41,37 @@ pub(crate) fn messages_over_time(run: Run<'_>) -> TimeCharts {
     let (_, outcome) = run;
     let figures = [THROUGHPUT_OVER_TIME, LATENCY_OVER_TIME].map(|id| outcome.figures.get(id));
     let figures: Vec<&Figure> = figures.into_iter().flatten().collect();
-    let period = Period::covering(run, figures.iter().copied());
-    let mut plots: Vec<Plot> = figures.iter().flat_map(|figure| period.charts(figure)).collect();
-    plots.extend(period.faults.chart(|y| period.empty_chart("Faults", y)));
-    TimeCharts { plots, until_ns: period.until_ns }
+    let window = TimeWindow::covering(run, figures.iter().copied());
+    let mut plots: Vec<Plot> = figures.iter().flat_map(|figure| window.charts(figure)).collect();
+    plots.extend(window.faults.chart(|y_axis| window.empty_chart("Faults", y_axis)));
+    TimeCharts { plots, until_ns: window.until_ns }
 }
 
 /// All other time series and the use of limits, up to the last change of any of them.
 pub(crate) fn metrics_over_time(run: Run<'_>) -> TimeCharts {
     let (_, outcome) = run;
-    let period = Period::covering(run, outcome.figures.values());
+    let window = TimeWindow::covering(run, outcome.figures.values());
     let mut plots = Vec::new();
     for (id, figure) in &outcome.figures {
         if ![THROUGHPUT_OVER_TIME, LATENCY_OVER_TIME, GAUGE_SAMPLES].contains(id) {
-            plots.extend(period.charts(figure));
+            plots.extend(window.charts(figure));
         }
     }
-    plots.extend(period.limits());
-    TimeCharts { plots, until_ns: period.until_ns }
+    plots.extend(window.limits());
+    TimeCharts { plots, until_ns: window.until_ns }
 }
 
 /// The part of a run that some charts show. A run can be idle for much longer before it ends.
-struct Period<'a> {
+struct TimeWindow<'a> {
     outcome: &'a Outcome,
     faults: Faults<'a>,
     slice_ns: u64,
     until_ns: u64,
 }
 
-impl<'a> Period<'a> {
+impl<'a> TimeWindow<'a> {
+    /// The window from the start of the run until shortly after the last fault or the last change in
+    /// `figures`.
     fn covering((plan, outcome): Run<'a>, figures: impl Iterator<Item = &'a Figure>) -> Self {
         let slice_ns = outcome.slice_ns.max(1);
         let last_change_ns = figures.map(active_slices).max().unwrap_or(0).saturating_mul(slice_ns);
@@ -69,14 +82,18 @@ impl<'a> Period<'a> {
             // The last possible slice is left out, because it also counts everything after it.
             limit_ns = limit_ns.min(slice_ns.saturating_mul(MAX_SLICES as u64 - 1));
         }
-        let until_ns = active_ns.saturating_add(active_ns / 25).min(limit_ns).max(slice_ns);
+        let margin_ns = active_ns / 25;
+        let until_ns = active_ns.saturating_add(margin_ns).min(limit_ns).max(slice_ns);
         Self { outcome, faults: Faults::new(plan, outcome, until_ns), slice_ns, until_ns }
     }
 
+    /// The number of slices in the window.
     fn slices(&self) -> usize {
         self.until_ns.div_ceil(self.slice_ns).min(MAX_SLICES as u64) as usize
     }
 
+    /// The charts of a metric that is a time series of counts or of maximum durations. Other metrics have
+    /// none.
     fn charts(&self, figure: &Figure) -> Vec<Plot> {
         match &figure.shape {
             Shape::Rates(counts) => self.rates(figure.title, counts),
@@ -89,21 +106,26 @@ impl<'a> Period<'a> {
     fn durations(&self, title: &str, series: &ByName<Vec<u64>>) -> Vec<Plot> {
         let values =
             || series.values().flat_map(|values| values.iter().take(self.slices())).filter(|ns| **ns > 0);
-        let (Some(least), Some(most)) = (values().min(), values().max()) else { return Vec::new() };
+        let (Some(min_ns), Some(max_ns)) = (values().min(), values().max()) else { return Vec::new() };
         let lines = series.iter().enumerate().map(|(index, (name, values))| {
-            let dots = self.nonzero_points(values).map(|(at, ns)| (at, ns.log10())).collect();
+            let dots = self
+                .nonzero_points(values)
+                .map(|(time_ns, duration_ns)| (time_ns, duration_ns.log10()))
+                .collect();
             Line::markers(name, Colour::series(index), Marker::Dot, dots)
         });
-        let y = Axis::logarithmic(*least, *most, round_duration);
-        self.with_lines(&format!("{title} over time"), &y, lines.collect())
+        let y_axis = Axis::logarithmic(*min_ns, *max_ns, round_duration);
+        self.charts_with_lines(&format!("{title} over time"), &y_axis, lines.collect())
     }
 
+    /// Charts of event counts as rates: per second, or per hour if no series reaches one event per second.
     fn rates(&self, title: &str, series: &ByName<Vec<u64>>) -> Vec<Plot> {
         let step = slices_per_step(series, self.slices());
         let step_ns = self.slice_ns.saturating_mul(step as u64);
-        let counts: Vec<_> = series.values().map(|counts| sums(counts, self.slices(), step)).collect();
-        let most = counts.iter().flatten().copied().max().unwrap_or(0);
-        let is_frequent = u128::from(most) * u128::from(NS_PER_S) >= u128::from(step_ns);
+        let counts: Vec<_> =
+            series.values().map(|counts| sums_per_step(counts, self.slices(), step)).collect();
+        let max_count = counts.iter().flatten().copied().max().unwrap_or(0);
+        let is_frequent = u128::from(max_count) * u128::from(NS_PER_S) >= u128::from(step_ns);
         let (unit_ns, unit) = if is_frequent { (NS_PER_S, "second") } else { (3_600 * NS_PER_S, "hour") };
         // In thousandths, so that a few events a day do not round to zero.
         let rate = |count: u64| {
@@ -113,44 +135,36 @@ impl<'a> Period<'a> {
         let lines = series.keys().zip(&counts).enumerate().map(|(index, (name, counts))| {
             Line::new(name, Colour::series(index), staircase(counts.iter().copied().map(rate), step_ns))
         });
-        let y = Axis::linear(rate(most), 6, |rate| decimal(to_f64(rate) / 1_000.0));
-        let mut plots = self.with_lines(&format!("{title} per {unit}"), &y, lines.collect());
+        let y_axis = Axis::linear(rate(max_count), Y_TICKS, |rate| decimal(to_f64(rate) / 1_000.0));
+        let mut plots = self.charts_with_lines(&format!("{title} per {unit}"), &y_axis, lines.collect());
         for plot in &mut plots {
             plot.x_title = format!("simulated time, in steps of {}", round_duration(step_ns));
         }
         plots
     }
 
-    /// The share of each limit that was in use, fullest first. Periods such as stalls are marked along the top.
+    /// The share of each limit that was in use, fullest first. Periods such as stalls are marked along the
+    /// top.
     fn limits(&self) -> Vec<Plot> {
-        let samples = self.outcome.figures.get(GAUGE_SAMPLES).map(|figure| &figure.shape);
         let mut lines = Vec::new();
         for (id, figure) in &self.outcome.figures {
             let Shape::Limit { used, over_time } = &figure.shape else { continue };
-            let shares =
-                |values: &[u64]| values.iter().map(|value| per_million(*value, used.limit)).collect();
-            let line = if let Some(Shape::Longest(samples)) = samples
-                && let Some(samples) = samples.get(id)
-            {
-                let shares: Vec<u64> = shares(samples);
-                Line::markers(figure.title, SERIES[0], Marker::Dot, self.nonzero_points(&shares).collect())
-            } else {
-                let mut shares: Vec<u64> = shares(over_time);
-                shares.resize(self.slices(), shares.last().copied().unwrap_or(0));
-                Line::new(figure.title, SERIES[0], staircase(shares.into_iter(), self.slice_ns))
-            };
+            let line = self.limit_line(id, figure.title, used.limit, over_time);
             if has_data(&line) {
-                lines.push((per_million(used.most, used.limit), line));
+                let peak_per_million = per_million(used.most, used.limit);
+                lines.push((peak_per_million, line));
             }
         }
         lines.sort_by_key(|(peak, _)| Reverse(*peak));
         let mut plots = Vec::new();
         for group in lines.chunks(SERIES.len()) {
-            let y = Axis::linear(group[0].0, 6, |share| format!("{} %", to_f64(share) / 10_000.0));
+            let (highest_peak, _) = group[0];
+            let as_percent = |millionths: u64| format!("{} %", to_f64(millionths) / 10_000.0);
+            let y_axis = Axis::linear(highest_peak, Y_TICKS, as_percent);
             let coloured =
                 group.iter().zip(SERIES).map(|((_, line), colour)| Line { colour, ..line.clone() });
             let title = if plots.is_empty() { "Peak use of limits" } else { "Peak use of further limits" };
-            plots.extend(self.with_lines(title, &y, coloured.collect()));
+            plots.extend(self.charts_with_lines(title, &y_axis, coloured.collect()));
         }
         if let Some(plot) = plots.first_mut() {
             self.mark_periods(plot);
@@ -158,8 +172,29 @@ impl<'a> Period<'a> {
         plots
     }
 
+    /// The use of one limit, in millionths. The caller assigns the final colour.
+    ///
+    /// A limit that is only sampled is drawn as dots, because its level between the samples is unknown. Any
+    /// other keeps its last level until the end of the window.
+    fn limit_line(&self, id: &str, title: &str, limit: u64, peak_per_slice: &[u64]) -> Line {
+        let to_millionths =
+            |values: &[u64]| -> Vec<u64> { values.iter().map(|value| per_million(*value, limit)).collect() };
+        let sampled_limits = self.outcome.figures.get(GAUGE_SAMPLES).map(|figure| &figure.shape);
+        if let Some(Shape::Longest(samples_by_id)) = sampled_limits
+            && let Some(samples) = samples_by_id.get(id)
+        {
+            let samples = to_millionths(samples);
+            let dots = self.nonzero_points(&samples).collect();
+            return Line::markers(title, SERIES[0], Marker::Dot, dots);
+        }
+        let mut levels = to_millionths(peak_per_slice);
+        levels.resize(self.slices(), levels.last().copied().unwrap_or(0));
+        Line::new(title, SERIES[0], staircase(levels.into_iter(), self.slice_ns))
+    }
+
+    /// Marks each period that a metric reports, such as a stall, with a thin band along the top.
     fn mark_periods(&self, plot: &mut Plot) {
-        let top = plot.y.until;
+        let top = plot.y_axis.until;
         for figure in self.outcome.figures.values() {
             let Shape::Spans(spans) = &figure.shape else { continue };
             plot.bands.extend(spans.iter().map(|span| Band {
@@ -167,22 +202,24 @@ impl<'a> Period<'a> {
                 name: figure.title.to_owned(),
                 tooltip: span.label.clone(),
                 x_range: (to_f64(span.from.0), to_f64(span.until.0)),
-                y_range: (top * 0.965, top),
+                y_range: (top * PERIOD_MARK_BOTTOM, top),
                 opacity: 1.0,
             }));
         }
     }
 
+    /// A point in the middle of each slice whose value is not zero.
     fn nonzero_points(&self, values: &[u64]) -> impl Iterator<Item = Point> {
         let points = values.iter().take(self.slices()).zip(0..).filter(|(value, _)| **value > 0);
         points.map(|(value, slice)| (to_f64(self.slice_ns) * (to_f64(slice) + 0.5), to_f64(*value)))
     }
 
-    /// Draws the lines in front of the faults, in as many charts as it takes to give each line its own colour.
-    fn with_lines(&self, title: &str, y: &Axis, lines: Vec<Line>) -> Vec<Plot> {
+    /// Draws the lines in front of the faults, in as many charts as it takes to give each line its own
+    /// colour.
+    fn charts_with_lines(&self, title: &str, y_axis: &Axis, lines: Vec<Line>) -> Vec<Plot> {
         let mut plots = Vec::new();
         for group in lines.chunks(SERIES.len()) {
-            let mut plot = self.empty_chart(title, y.clone());
+            let mut plot = self.empty_chart(title, y_axis.clone());
             plot.lines = group.iter().filter(|line| has_data(line)).cloned().collect();
             if !plot.lines.is_empty() {
                 self.faults.shade(&mut plot);
@@ -192,26 +229,26 @@ impl<'a> Period<'a> {
         plots
     }
 
-    fn empty_chart(&self, title: &str, y: Axis) -> Plot {
-        let until = self.until_ns;
-        let long_units = [(86_400 * NS_PER_S, "d"), (3_600 * NS_PER_S, "h"), (60 * NS_PER_S, "min")];
-        let long_unit = long_units.into_iter().find(|(unit_ns, _)| until >= 4 * unit_ns);
-        let x = move |labels| {
-            let (unit_ns, ticks) = match long_unit {
-                Some((unit_ns, unit)) => {
-                    (unit_ns, Axis::linear(until / unit_ns, labels, |tick| format!("{tick} {unit}")))
-                }
-                None => (1, Axis::linear(until, labels, round_duration)),
-            };
-            let labels = ticks.labels.into_iter().map(|(tick, label)| (tick * to_f64(unit_ns), label));
-            Axis {
-                from: 0.0,
-                until: to_f64(until),
-                labels: labels.filter(|(ns, _)| *ns <= to_f64(until)).collect(),
-            }
-        };
-        Plot::new(title, "simulated time", x, y)
+    fn empty_chart(&self, title: &str, y_axis: Axis) -> Plot {
+        let until_ns = self.until_ns;
+        Plot::new(title, "simulated time", move |max_ticks| time_axis(until_ns, max_ticks), y_axis)
     }
+}
+
+/// An axis from zero to `until_ns`. A long one has its ticks at whole days, hours or minutes.
+fn time_axis(until_ns: u64, max_ticks: usize) -> Axis {
+    let long_units = [(86_400 * NS_PER_S, "d"), (3_600 * NS_PER_S, "h"), (60 * NS_PER_S, "min")];
+    let long_unit = long_units.into_iter().find(|(unit_ns, _)| until_ns >= MIN_UNITS_PER_AXIS * unit_ns);
+    let (unit_ns, axis_in_units) = match long_unit {
+        Some((unit_ns, unit)) => {
+            (unit_ns, Axis::linear(until_ns / unit_ns, max_ticks, |value| format!("{value} {unit}")))
+        }
+        None => (1, Axis::linear(until_ns, max_ticks, round_duration)),
+    };
+    let to_ns = |tick: Tick| Tick { coordinate: tick.coordinate * to_f64(unit_ns), label: tick.label };
+    let until = to_f64(until_ns);
+    let ticks = axis_in_units.ticks.into_iter().map(to_ns).filter(|tick| tick.coordinate <= until).collect();
+    Axis { from: 0.0, until, ticks }
 }
 
 /// The number of slices up to a figure's last event or change of level.
@@ -230,24 +267,26 @@ fn has_data(line: &Line) -> bool {
     !line.dots.is_empty() || line.points.iter().any(|(_, value)| *value > 0.0)
 }
 
-/// How many slices to average a rate over.
+/// How many slices to average a rate over. The step grows until the busiest series is smooth and has at most
+/// [`MAX_STEPS`] steps, or until the next size would leave fewer than [`MIN_STEPS`].
 fn slices_per_step(series: &ByName<Vec<u64>>, slices: usize) -> usize {
     let Some(busiest) = series.values().max_by_key(|counts| counts.iter().sum::<u64>()) else { return 1 };
     let mut chosen = 1;
-    for step in [2, 4, 5, 10, 20, 40, 50, 100, 200] {
-        let counts = sums(busiest, slices, chosen);
+    for larger in [2, 4, 5, 10, 20, 40, 50, 100, 200] {
+        let counts = sums_per_step(busiest, slices, chosen);
         let busy_steps = counts.iter().filter(|count| **count > 0).count() as u64;
         let is_smooth = counts.iter().sum::<u64>() >= EVENTS_PER_STEP * busy_steps;
-        if (is_smooth && counts.len() <= MAX_STEPS) || slices / step < MIN_STEPS {
+        let is_large_enough = is_smooth && counts.len() <= MAX_STEPS;
+        if is_large_enough || slices / larger < MIN_STEPS {
             break;
         }
-        chosen = step;
+        chosen = larger;
     }
     chosen
 }
 
 /// Adds up each `step` of the first `slices` counts. Missing counts are zero.
-fn sums(counts: &[u64], slices: usize, step: usize) -> Vec<u64> {
+fn sums_per_step(counts: &[u64], slices: usize, step: usize) -> Vec<u64> {
     let mut counts = counts.to_vec();
     counts.resize(slices, 0);
     counts.chunks(step).map(|group| group.iter().sum()).collect()
@@ -258,7 +297,7 @@ fn staircase(values: impl Iterator<Item = u64>, step_ns: u64) -> Vec<Point> {
     let values: Vec<u64> = values.collect();
     let mut points = Vec::new();
     let mut steps = 0;
-    for level in values.chunk_by(|one, next| one == next) {
+    for level in values.chunk_by(|value, next| value == next) {
         points.push((to_f64(steps) * to_f64(step_ns), to_f64(level[0])));
         steps += level.len() as u64;
         points.push((to_f64(steps) * to_f64(step_ns), to_f64(level[0])));
@@ -266,7 +305,7 @@ fn staircase(values: impl Iterator<Item = u64>, step_ns: u64) -> Vec<Point> {
     points
 }
 
-/// Rounds up, so that any use is visible.
+/// The used share of a limit in millionths. It rounds up, so that any use is visible.
 fn per_million(used: u64, limit: u64) -> u64 {
     used.saturating_mul(1_000_000).div_ceil(limit.max(1))
 }

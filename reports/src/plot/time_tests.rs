@@ -1,4 +1,7 @@
 //! Tests of the charts over simulated time.
+//!
+//! The horizontal coordinate of a point is in nanoseconds. The vertical one is in millionths of a limit, or
+//! in thousandths of an event per second.
 
 use super::*;
 use groundhog_sim::figures::LimitUse;
@@ -6,16 +9,20 @@ use groundhog_sim::plan::Crypto;
 use groundhog_sim::streams::benchmark_plans;
 use groundhog_sim::units::SimTime;
 
+/// A time series has one value for each slice of 0.1 s.
 const SLICE_NS: u64 = NS_PER_S / 10;
 
 /// The charts of a run of 1,000 slices with these metrics.
-fn charts(of: fn(Run<'_>) -> TimeCharts, figures: Vec<(&'static str, Shape)>) -> TimeCharts {
+fn charts(build_charts: fn(Run<'_>) -> TimeCharts, figures: Vec<(&'static str, Shape)>) -> TimeCharts {
     let figures = figures.into_iter().map(|(id, shape)| (id, Figure::new(id, "things", shape))).collect();
     let outcome =
         Outcome { covered: SimTime(1_000 * SLICE_NS), slice_ns: SLICE_NS, figures, ..Outcome::default() };
-    of((&benchmark_plans::admissions(9, 1, Crypto::KeyedHash), &outcome))
+    // Any plan will do, because the outcome has no faults to look up in it.
+    let plan = benchmark_plans::admissions(9, 1, Crypto::KeyedHash);
+    build_charts((&plan, &outcome))
 }
 
+/// A limit of 100 with a peak use of 50, and with this use in each slice.
 fn limit(over_time: Vec<u64>) -> Shape {
     Shape::Limit { used: LimitUse { most: 50, limit: 100 }, over_time }
 }
@@ -28,6 +35,7 @@ fn no_two_series_of_a_chart_share_a_colour() {
     let mut figures = vec![("rates", Shape::Rates(many())), ("durations", Shape::Longest(many()))];
     figures.extend(NAMES.map(|name| (name, limit(vec![1, 50]))));
     let plots = charts(metrics_over_time, figures).plots;
+    // There are eight colours, so the 11 rates, 11 durations and 11 limits need two charts each.
     assert_eq!(plots.iter().map(|plot| plot.lines.len()).collect::<Vec<_>>(), [8, 3, 8, 3, 8, 3]);
     for plot in plots {
         for (index, line) in plot.lines.iter().enumerate() {
@@ -43,16 +51,21 @@ fn samples_are_dots_and_levels_last_to_the_end_of_the_chart() {
         vec![("level", limit(vec![50, 10])), ("sampled", limit(Vec::new())), (GAUGE_SAMPLES, samples)];
     let TimeCharts { plots, until_ns } = charts(metrics_over_time, figures);
     let [level, sampled] = &plots[0].lines[..] else { panic!("there are two limits") };
+    // The chart ends 4 % after the fifth slice, which has the last sample. The level stays at 10 % until the
+    // end of the sixth.
     assert_eq!((until_ns, level.points.last()), (520_000_000, Some(&(6e8, 1e5))));
+    // The samples of 50 % and 20 % are dots in the middle of the second and the fifth slice.
     assert_eq!(sampled.points, []);
     assert_eq!(sampled.dots, [(1.5e8, 5e5), (4.5e8, 2e5)]);
 }
 
 #[test]
 fn a_low_steady_rate_is_level_and_the_idle_end_of_the_run_is_left_out() {
+    // Five events per second, during the first 50 of 100 seconds.
     let every_other_slice = (0..500).map(|slice| slice % 2).collect();
     let rates = Shape::Rates([("offered", every_other_slice)].into_iter().collect());
     let TimeCharts { plots, until_ns } = charts(messages_over_time, vec![(THROUGHPUT_OVER_TIME, rates)]);
+    // The chart ends 4 % after the last event.
     assert_eq!(until_ns, 52 * NS_PER_S);
     assert_eq!(plots[0].lines[0].points, [(0.0, 5_000.0), (50e9, 5_000.0), (50e9, 0.0), (52e9, 0.0)]);
 }

@@ -1,38 +1,47 @@
-//! Lists the settings that were not applied as requested.
+//! Lists the scenario settings that were not applied as requested. An [`Adjustment`] holds the key, the
+//! requested and the applied value, and a remedy for the user.
 
 use super::Section;
 use crate::format::count;
 use crate::totals::Totals;
 use groundhog_sim::plan::Adjustment;
 
-fn signed(value: i64) -> String {
+fn format_signed(value: i64) -> String {
     let sign = if value < 0 { "-" } else { "" };
     format!("{sign}{}", count(value.unsigned_abs()))
 }
 
-fn applied(adjustment: &Adjustment) -> String {
-    adjustment.applied.map_or_else(|| "unused".to_owned(), signed)
+fn applied_value(adjustment: &Adjustment) -> String {
+    adjustment.applied.map_or_else(|| "unused".to_owned(), format_signed)
 }
 
-/// Describes sorted adjustments, with one line for each remedy.
+/// Describes sorted adjustments as `key requested -> applied`. Consecutive ones with the same remedy share a
+/// line.
 pub fn adjustment_lines(adjustments: &[Adjustment]) -> Vec<String> {
-    let change = |one: &Adjustment| format!("{} {} -> {}", one.key, signed(one.requested), applied(one));
+    let change = |adjustment: &Adjustment| {
+        format!("{} {} -> {}", adjustment.key, format_signed(adjustment.requested), applied_value(adjustment))
+    };
     let line = |group: &[Adjustment]| {
         let changes: Vec<String> = group.iter().map(change).collect();
         format!("{} ({})", changes.join(", "), group[0].remedy)
     };
-    adjustments.chunk_by(|one, next| one.remedy == next.remedy).map(line).collect()
+    adjustments.chunk_by(|adjustment, next| adjustment.remedy == next.remedy).map(line).collect()
 }
 
 /// The table for the HTML report, if any setting was adjusted.
 pub(crate) fn table(totals: &Totals) -> Option<Section> {
-    let row = |one: &Adjustment| {
-        vec![format!("{} ({})", one.key, one.remedy), signed(one.requested), applied(one), count(one.times)]
+    let row = |adjustment: &Adjustment| {
+        vec![
+            format!("{} ({})", adjustment.key, adjustment.remedy),
+            format_signed(adjustment.requested),
+            applied_value(adjustment),
+            count(adjustment.times),
+        ]
     };
     let rows: Vec<_> = totals.adjustments().iter().map(row).collect();
     if rows.is_empty() {
         return None;
     }
     let note = "These settings were not applied as requested. Each row shows the largest change.";
-    Some(Section::of(vec!["key and remedy", "requested", "applied", "times"], rows).noted(note))
+    Some(Section::plain(vec!["key and remedy", "requested", "applied", "times"], rows).with_note(note))
 }

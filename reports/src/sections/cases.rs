@@ -1,4 +1,5 @@
-//! Shows how many cases each invariant checked and skipped.
+//! Shows how many cases each invariant checked and skipped. A case is one occasion on which an invariant
+//! applies, and it is skipped if the invariant could not judge it.
 
 use crate::format::{count, counted};
 use crate::sections::Section;
@@ -6,8 +7,8 @@ use crate::totals::Totals;
 use groundhog_sim::cases::{CHECKED, CaseCounts, SKIPPED};
 use groundhog_sim::figures::Shape;
 
-/// Whether this module shows the metric.
-pub(crate) fn shows(id: &str) -> bool {
+/// Whether this module shows the metric `id`, so that it needs no table of its own.
+pub(crate) fn covers_metric(id: &str) -> bool {
     id == CHECKED || id == SKIPPED
 }
 
@@ -29,23 +30,24 @@ pub(crate) fn section(totals: &Totals) -> Option<Section> {
     if rows.is_empty() {
         return None;
     }
-    Some(Section::of(vec!["invariant", "checked", "skipped"], rows).named("cases", "Cases by invariant").noted(
-        "A skipped case is one that the invariant applies to but could not judge. An invariant with no checked case \
-         was not tested. Invariants that do not count their cases are not listed.",
-    ))
+    let note = "A skipped case is one that the invariant applies to but could not judge. An invariant with no \
+                checked case was not tested. Invariants that do not count their cases are not listed.";
+    let table = Section::plain(vec!["invariant", "checked", "skipped"], rows);
+    Some(table.with_id_and_title("cases", "Cases by invariant").with_note(note))
 }
 
 /// The totals in one line. It names the invariants that skipped every case.
 pub(crate) fn summary(totals: &Totals) -> Option<String> {
-    let all = by_invariant(totals);
-    if all.is_empty() {
+    let invariants = by_invariant(totals);
+    if invariants.is_empty() {
         return None;
     }
-    let checked = count(all.iter().map(|(_, cases)| cases.checked).sum());
-    let skipped = count(all.iter().map(|(_, cases)| cases.skipped).sum());
-    let active = counted(all.iter().filter(|(_, cases)| cases.checked > 0).count() as u64, "invariant");
+    let checked = count(invariants.iter().map(|(_, cases)| cases.checked).sum());
+    let skipped = count(invariants.iter().map(|(_, cases)| cases.skipped).sum());
+    let active =
+        counted(invariants.iter().filter(|(_, cases)| cases.checked > 0).count() as u64, "invariant");
     let mut line = format!("{checked} checked by {active}, {skipped} skipped");
-    for (id, _) in all.iter().filter(|(_, cases)| cases.checked == 0 && cases.skipped > 0) {
+    for (id, _) in invariants.iter().filter(|(_, cases)| cases.checked == 0 && cases.skipped > 0) {
         line += &format!("; {id} skipped every case");
     }
     Some(line)

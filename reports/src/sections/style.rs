@@ -1,7 +1,7 @@
 //! Table cells with the styling that the HTML report gives them.
 
 use crate::failure::Exit;
-use crate::format::share;
+use crate::format::percentage;
 
 /// The colour of a cell or a verdict.
 #[derive(Clone, Copy, Debug)]
@@ -12,7 +12,7 @@ pub(crate) enum Tone {
 }
 
 impl Tone {
-    pub(crate) fn of(exit: Exit) -> Self {
+    pub(crate) fn for_exit(exit: Exit) -> Self {
         match exit {
             Exit::Passed => Self::Passed,
             _ if exit.is_failed() => Self::Failed,
@@ -29,11 +29,12 @@ impl Tone {
     }
 }
 
+/// The text of a cell, with an optional colour and bar. The terminal prints only the text.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StyledCell {
     pub text: String,
     pub tone: Option<Tone>,
-    /// The length of a bar behind the text.
+    /// The length of a bar behind the text, in percent of the cell's width.
     pub bar_percent: Option<f64>,
 }
 
@@ -44,7 +45,7 @@ impl StyledCell {
 
     pub(crate) fn percentage(part: u64, whole: u64) -> Self {
         let percent = if whole == 0 { 0.0 } else { 100.0 * part as f64 / whole as f64 };
-        Self { text: share(part, whole), tone: None, bar_percent: Some(percent) }
+        Self { text: percentage(part, whole), tone: None, bar_percent: Some(percent) }
     }
 
     /// A row of plain cells that ends with a styled one.
@@ -61,6 +62,6 @@ impl From<String> for StyledCell {
 
 impl From<Exit> for StyledCell {
     fn from(exit: Exit) -> Self {
-        Self::coloured(exit.verdict(), Tone::of(exit))
+        Self::coloured(exit.verdict(), Tone::for_exit(exit))
     }
 }

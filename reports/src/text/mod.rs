@@ -6,18 +6,20 @@ pub use table::table;
 
 use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
-/// Wraps `text` to `width` columns, for a cursor that is already at `indent`. Overlong words are split, and control
-/// characters become spaces.
+/// Wraps `text` to `width` columns, for a cursor that is already at `indent`. Overlong words are split, and
+/// control characters become spaces.
 pub fn wrapped(text: &str, width: usize, indent: usize) -> String {
     wrapped_after(indent, text, width, indent)
 }
 
-/// Like [`wrapped`], if the first line already has `used` columns.
-pub(crate) fn wrapped_after(used: usize, text: &str, width: usize, indent: usize) -> String {
+/// Like [`wrapped`], for a cursor that is at `start_column`. If that is beyond `indent`, the text starts
+/// after a gap.
+pub(crate) fn wrapped_after(start_column: usize, text: &str, width: usize, indent: usize) -> String {
     const GAP: usize = 3;
-    let first_indent = " ".repeat(if used > indent { used + GAP } else { used });
+    let first_indent = " ".repeat(if start_column > indent { start_column + GAP } else { start_column });
     let later_indent = " ".repeat(indent);
-    // The defaults depend on textwrap's features, which another crate may enable. Ids must not break at their hyphens.
+    // The defaults depend on textwrap's features, which another crate may enable. Ids must not break at their
+    // hyphens.
     let options = Options::new(width.max(indent + 1))
         .initial_indent(&first_indent)
         .subsequent_indent(&later_indent)
@@ -26,28 +28,33 @@ pub(crate) fn wrapped_after(used: usize, text: &str, width: usize, indent: usize
         .word_splitter(WordSplitter::NoHyphenation);
     let text = text.replace(char::is_control, " ").split_whitespace().collect::<Vec<_>>().join(" ");
     let mut lines = textwrap::wrap(&text, options);
-    lines[0] = lines[0].get(used..).unwrap_or_default().trim_end().to_owned().into();
+    // The caller has already written the first `start_column` columns, so remove the spaces that stood in for
+    // them.
+    lines[0] = lines[0].get(start_column..).unwrap_or_default().trim_end().to_owned().into();
     lines.join("\n")
 }
 
 /// The usual width of a label column, including its indent.
-pub(crate) const LABEL: usize = 18;
+pub(crate) const LABEL_WIDTH: usize = 18;
 
 /// Formats a label in `label_width` columns, including an indent of two, with wrapped text beside it and a
 /// final newline. The text starts on the next line if the label leaves no gap.
 pub fn labelled(label: &str, text: &str, label_width: usize, width: usize) -> String {
-    if !text.is_empty() && !label.is_empty() && label.chars().count() + 2 >= label_width {
+    let leaves_no_gap = !label.is_empty() && label.chars().count() + 2 >= label_width;
+    if leaves_no_gap && !text.is_empty() {
         return format!("  {label}\n{}", labelled("", text, label_width, width));
     }
-    let label = format!("  {label:<label_width$}", label_width = label_width.saturating_sub(2));
-    format!("{}\n", format!("{label}{}", wrapped(text, width, label_width)).trim_end())
+    let text = wrapped(text, width, label_width);
+    let line = format!("  {label:<padded_width$}{text}", padded_width = label_width.saturating_sub(2));
+    format!("{}\n", line.trim_end())
 }
 
 /// Like [`labelled`], for a text whose lines are separate items. Several items are marked with dashes.
-pub(crate) fn listed(label: &str, text: &str, label_width: usize, width: usize) -> String {
+pub(crate) fn labelled_list(label: &str, text: &str, label_width: usize, width: usize) -> String {
     if !text.contains('\n') {
         return labelled(label, text, label_width, width);
     }
+    // Only the first item has the label.
     let labels = std::iter::once(label).chain(std::iter::repeat(""));
     let item = |(label, item): (&str, &str)| {
         let item = wrapped(item, width, label_width + 2);
@@ -56,8 +63,9 @@ pub(crate) fn listed(label: &str, text: &str, label_width: usize, width: usize) 
     labels.zip(text.lines()).map(item).collect()
 }
 
-/// Replaces control characters, and the others that XML cannot represent even as entities, with spaces. Line feeds stay.
-pub(crate) fn xml_characters(text: &str) -> String {
+/// Replaces control characters, and the others that XML cannot represent even as entities, with spaces. Line
+/// feeds stay.
+pub(crate) fn replace_invalid_xml_characters(text: &str) -> String {
     let is_forbidden = |letter: char| letter.is_control() || matches!(letter, '\u{fffe}' | '\u{ffff}');
     text.replace(|letter| letter != '\n' && is_forbidden(letter), " ")
 }
@@ -68,9 +76,11 @@ mod tests {
 
     #[test]
     fn lines_fit_and_no_word_is_lost() {
+        const WIDTH: usize = 20;
+        const INDENT: usize = 4;
         let text = "one two three four five six seven eight nine ten";
-        let wrapped = wrapped(text, 20, 4);
-        assert!(wrapped.lines().all(|line| line.chars().count() <= 20), "{wrapped}");
+        let wrapped = wrapped(text, WIDTH, INDENT);
+        assert!(wrapped.lines().all(|line| line.chars().count() <= WIDTH), "{wrapped}");
         assert_eq!(
             wrapped.split_whitespace().collect::<Vec<_>>(),
             text.split_whitespace().collect::<Vec<_>>()
@@ -88,11 +98,12 @@ mod tests {
 
     #[test]
     fn a_label_precedes_its_wrapped_text() {
+        const LABEL_COLUMNS: usize = 8;
         assert_eq!(
-            labelled("see", "a page of it", 8, 12),
+            labelled("see", "a page of it", LABEL_COLUMNS, 12),
             "  see   a\n        page\n        of\n        it\n"
         );
-        assert_eq!(labelled("see", "", 8, 12), "  see\n");
-        assert_eq!(labelled("a long one", "text", 8, 20), "  a long one\n        text\n");
+        assert_eq!(labelled("see", "", LABEL_COLUMNS, 12), "  see\n");
+        assert_eq!(labelled("a long one", "text", LABEL_COLUMNS, 20), "  a long one\n        text\n");
     }
 }

@@ -5,6 +5,7 @@ use comfy_table::{CellAlignment, ColumnConstraint, Table, Width, presets};
 use unicode_width::UnicodeWidthStr;
 
 const INDENT: usize = 2;
+/// Columns are one to this many spaces apart, depending on the spare width.
 const MAX_GAP: usize = 3;
 
 /// Range of supported line widths.
@@ -14,32 +15,36 @@ const MAX_WIDTH: usize = 10_000;
 /// The first column is wrapped down to this width before the table is split.
 const MIN_LABEL_WIDTH: usize = 24;
 
-/// Formats a table in lines of at most `width` columns. The first column is left-aligned and the others are right-aligned.
+/// Formats a table in lines of at most `width` columns. The first column is left-aligned and the others are
+/// right-aligned.
 ///
-/// No cell is dropped. If the table is too wide, its first column is wrapped. Columns that still do not fit continue in another block
-/// below, which repeats the first column.
-pub fn table(head: &[&str], rows: &[Vec<String>], width: usize) -> String {
-    let room = width.clamp(MIN_WIDTH, MAX_WIDTH) - INDENT;
-    let count = rows.iter().map(Vec::len).fold(head.len().max(1), usize::max);
-    let mut values: Vec<Column> = (0..count).map(|index| Column::new(head, rows, index)).collect();
+/// No cell is dropped. If the table is too wide, its first column is wrapped. Columns that still do not fit
+/// continue in another block below, which repeats the first column.
+pub fn table(headings: &[&str], rows: &[Vec<String>], width: usize) -> String {
+    let available_width = width.clamp(MIN_WIDTH, MAX_WIDTH) - INDENT;
+    let column_count = rows.iter().map(Vec::len).fold(headings.len().max(1), usize::max);
+    let mut values: Vec<Column> = (0..column_count).map(|index| Column::new(headings, rows, index)).collect();
     let mut labels = values.remove(0);
     let values_width: usize = values.iter().map(|column| column.width + 1).sum();
-    labels.wrap(room.saturating_sub(values_width).max(MIN_LABEL_WIDTH.min(room / 2)));
+    // The labels get the width that the values leave over. Each value column needs a gap of at least one.
+    let min_label_width = MIN_LABEL_WIDTH.min(available_width / 2);
+    labels.wrap(available_width.saturating_sub(values_width).max(min_label_width));
 
     let mut blocks = Vec::new();
     let mut columns = vec![&labels];
-    let mut used = labels.width;
+    let mut block_width = labels.width;
     for column in &mut values {
-        column.wrap(room - labels.width - 1);
-        if used + 1 + column.width > room {
-            blocks.push(render(&columns, room));
+        column.wrap(available_width - labels.width - 1);
+        if block_width + 1 + column.width > available_width {
+            blocks.push(render(&columns, available_width));
+            // The next block starts with the labels again.
             columns.truncate(1);
-            used = labels.width;
+            block_width = labels.width;
         }
-        used += 1 + column.width;
+        block_width += 1 + column.width;
         columns.push(column);
     }
-    blocks.push(render(&columns, room));
+    blocks.push(render(&columns, available_width));
     blocks.join("\n")
 }
 
@@ -50,8 +55,8 @@ struct Column {
 }
 
 impl Column {
-    fn new(head: &[&str], rows: &[Vec<String>], index: usize) -> Self {
-        let title = two_lines(head.get(index).copied().unwrap_or(""));
+    fn new(headings: &[&str], rows: &[Vec<String>], index: usize) -> Self {
+        let title = two_lines(headings.get(index).copied().unwrap_or(""));
         let body = rows.iter().map(|row| row.get(index).map_or("", String::as_str));
         let cells: Vec<_> =
             title.into_iter().chain(body).map(|cell| cell.replace(char::is_control, " ")).collect();
@@ -69,8 +74,9 @@ impl Column {
     }
 }
 
-fn render(columns: &[&Column], room: usize) -> String {
-    let spare = room - columns.iter().map(|column| column.width).sum::<usize>();
+/// Renders one block of columns that fit side by side.
+fn render(columns: &[&Column], available_width: usize) -> String {
+    let spare = available_width - columns.iter().map(|column| column.width).sum::<usize>();
     let gap = (spare / (columns.len() - 1).max(1)).clamp(1, MAX_GAP);
     let mut table = Table::new();
     table.load_preset(presets::NOTHING);
@@ -93,9 +99,9 @@ fn render(columns: &[&Column], room: usize) -> String {
         .collect()
 }
 
-/// Splits a title at the space that makes it narrowest.
+/// Splits a title at the space that makes it narrowest. A single word goes on the lower line.
 fn two_lines(title: &str) -> [&str; 2] {
-    let splits = title.match_indices(' ').map(|(at, _)| [&title[..at], &title[at + 1..]]);
+    let splits = title.match_indices(' ').map(|(space, _)| [&title[..space], &title[space + 1..]]);
     splits.min_by_key(|[upper, lower]| upper.width().max(lower.width())).unwrap_or(["", title])
 }
 
@@ -109,14 +115,14 @@ mod tests {
 
     #[test]
     fn every_cell_appears_at_every_width() {
-        let head = ["attacker", "slots", "held", "refused", "honest", "newcomers", "peak"];
+        let headings = ["attacker", "slots", "held", "refused", "honest", "newcomers", "peak"];
         let values = ["1,000,001", "2,000,002", "3,000,003", "4,000,004", "5,000,005", "6,000,006"];
         let mut cells = row(&["a label that is too long for a narrow terminal"]);
         cells.extend(row(&values));
         for width in 24..130 {
-            let text = table(&head, std::slice::from_ref(&cells), width);
+            let text = table(&headings, std::slice::from_ref(&cells), width);
             assert!(text.lines().all(|line| line.width() <= width), "{width}:\n{text}");
-            assert!(head.iter().chain(&values).all(|cell| text.contains(cell)), "{width}:\n{text}");
+            assert!(headings.iter().chain(&values).all(|cell| text.contains(cell)), "{width}:\n{text}");
         }
     }
 

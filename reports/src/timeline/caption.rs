@@ -1,4 +1,7 @@
 //! The text and position of one event in a diagram.
+//!
+//! A [`Line`] is one event of a run with its formatted text. Groundhog captions the simulator's events
+//! itself, and a protection can supply a [`Describer`] for its own.
 
 use super::rows::Role;
 use crate::sequence_diagram::{Mark, Place};
@@ -20,6 +23,7 @@ pub struct Caption {
     pub(super) text: String,
     /// Overrides the role that follows from the place.
     pub(super) role: Option<Role>,
+    /// A record of a node's store that the text mentions, and a description of its content.
     pub(super) record: Option<(RecordName, String)>,
 }
 
@@ -29,9 +33,9 @@ impl Caption {
         Self::at(line.node.map_or(Place::Across, |node| Place::At(node, mark)), text)
     }
 
-    /// A caption with the event's own description.
+    /// A caption with the event's own kind and description.
     pub fn verbatim(line: &Line<'_>, mark: Mark) -> Self {
-        Self::new(line, mark, plain(line))
+        Self::new(line, mark, event_text(line))
     }
 
     /// A caption that names a message between two texts.
@@ -57,9 +61,11 @@ impl Caption {
 /// Identifies a message in a caption.
 #[derive(Clone, Copy, Debug)]
 pub struct Message {
-    /// The stream and the name of its lane.
+    /// The sender, receiver and lane, and the name of that lane. `None` if the event has no known stream.
     stream: Option<(Subject, &'static str)>,
+    /// The sequence number within the stream, if known.
     number: Option<u64>,
+    /// 0 for the original.
     copy: u32,
 }
 
@@ -70,7 +76,7 @@ impl Message {
         Self { stream, number, copy }
     }
 
-    /// `n0->n1/control#4 copy 1`.
+    /// The message's name, such as `n0->n1/control#4 copy 1`.
     fn name(&self) -> String {
         let stream = match self.stream {
             Some((stream, lane)) => format!("n{}->n{}/{lane}", stream.origin.0, stream.destination.0),
@@ -87,7 +93,7 @@ pub(super) fn copy_suffix(copy: u32) -> String {
 }
 
 /// The kind and the description of an event.
-pub(super) fn plain(line: &Line<'_>) -> String {
+pub(super) fn event_text(line: &Line<'_>) -> String {
     format!("{} {}", spaced(line.event.word()), line.description())
 }
 

@@ -1,8 +1,12 @@
 //! Builds a sequence diagram from the events of a run.
+//!
+//! [`Diagram`] receives each event as a [`Line`] and converts it to a row, until the violation that [`Until`]
+//! selects. It then chooses the nodes that get a column, lets [`Selection`] choose the rows that fit, and
+//! adds notes.
 
+use super::ascii;
 use super::caption::Describer;
 use super::folded::Timeline;
-use super::layout;
 use super::names::MessageNames;
 use super::rows::{Role, Row, Rows};
 use super::selection::Selection;
@@ -23,7 +27,8 @@ const MAX_LINES: usize = 72;
 /// Plans with more actions and faults are not listed.
 const MAX_PLANNED: usize = 12;
 
-const MAX_NAMED: usize = 8;
+/// The maximum number of entries in the legend, and of nodes that a note names.
+const MAX_NOTE_ITEMS: usize = 8;
 
 /// The end of a timeline.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -56,28 +61,35 @@ pub struct Diagram {
     rows: Rows,
     until: Until,
     /// If not empty, only these nodes have a column.
-    wanted: BTreeSet<NodeId>,
+    requested_nodes: BTreeSet<NodeId>,
     /// The nodes involved in the violation, most relevant first.
-    concerned: Vec<NodeId>,
+    involved_nodes: Vec<NodeId>,
     /// If the nodes share a server: the first one that acted on each message.
     first_actors: BTreeMap<MessageId, NodeId>,
     /// The violations that have a row.
-    shown: Vec<Violation>,
-    /// All violations that came with an event.
-    seen: Vec<Violation>,
-    taken: u64,
+    shown_violations: Vec<Violation>,
+    /// All violations that were added, with or without a row.
+    all_violations: Vec<Violation>,
+    /// The number of events up to the end of the diagram, excluding logs.
+    events_added: u64,
+    /// Whether the height is unlimited.
     is_unabridged: bool,
     /// The time of the violation that ends the diagram.
-    ended: Option<SimTime>,
+    end_time: Option<SimTime>,
 }
 
 impl Diagram {
-    /// Creates an empty diagram. If `wanted` is not empty, only those nodes get columns.
-    pub fn new(plan: &Plan, until: Until, wanted: BTreeSet<NodeId>, describer: Option<Describer>) -> Self {
+    /// Creates an empty diagram. If `requested_nodes` is not empty, only those nodes get columns.
+    pub fn new(
+        plan: &Plan,
+        until: Until,
+        requested_nodes: BTreeSet<NodeId>,
+        describer: Option<Describer>,
+    ) -> Self {
         let is_short = plan.actions.len() + plan.faults.len() <= MAX_PLANNED;
         let rows = Rows::new(plan, describer);
         let plan = AssertUnwindSafe(is_short.then(|| plan.clone()));
-        Self { plan, rows, until, wanted, ..Self::default() }
+        Self { plan, rows, until, requested_nodes, ..Self::default() }
     }
 
     /// Removes the limit on the height. Repeated rows still collapse.
@@ -86,54 +98,79 @@ impl Diagram {
         Self { is_unabridged: true, ..self }
     }
 
-    /// Adds the next line. If it is not `shown`, it is counted as omitted.
-    pub fn take(&mut self, line: &Line<'_>, shown: bool) {
-        if let Some(ended) = self.ended {
+    /// Adds the next event. Unless `matches_filter` is set, it is only counted as omitted.
+    pub fn take(&mut self, line: &Line<'_>, matches_filter: bool) {
+        let violations = line.broken;
+        if let Some(end_time) = self.end_time {
             self.rows.names.take(line);
-            // A model may object one event after the outcome that ends the diagram.
-            line.broken.iter().filter(|_| line.at == ended).for_each(|violation| self.broken(violation));
+            // A reference model may report its violation one event later, at the same simulated time.
+            if line.at == end_time {
+                self.add_violations(violations);
+            }
             return;
         }
-        self.taken += u64::from(!line.is_log());
-        if !shown {
-            return self.rows.take(line, false);
+        if !line.is_log() {
+            self.events_added += 1;
         }
+        if !matches_filter {
+            self.rows.add_event(line, matches_filter);
+            return;
+        }
+
         // The violation that ends the diagram comes last.
-        let (last, others): (Vec<_>, Vec<_>) =
-            line.broken.iter().partition(|violation| self.until.is(violation));
-        // A violation that a model finds between two events arrives with the later one.
-        let (earlier, others): (Vec<_>, Vec<_>) = others.into_iter().partition(|other| other.at < line.at);
-        earlier.into_iter().for_each(|violation| self.broken(violation));
-        self.rows.take(line, true);
-        others.into_iter().chain(last).for_each(|violation| self.broken(violation));
+        let (ending, others): (Vec<_>, Vec<_>) =
+            violations.iter().partition(|violation| self.until.is(violation));
+        // A violation that a model finds between two events arrives with the later one, but precedes its row.
+        let (earlier, simultaneous): (Vec<_>, Vec<_>) =
+            others.into_iter().partition(|other| other.at < line.at);
+        self.add_violations(earlier);
+        self.rows.add_event(line, matches_filter);
+        self.add_violations(simultaneous);
+        self.add_violations(ending);
+        self.note_involved_nodes(line);
+    }
+
+    /// Records the nodes that a violating event involves, so that they are preferred for columns.
+    fn note_involved_nodes(&mut self, line: &Line<'_>) {
+        let ends_diagram = self.end_time.is_some();
+        // With a shared server, the node that acted on the same message first is part of the violation.
         if self.rows.server.is_some()
-            && let Some((message, node)) = line.event.dispatched().zip(line.node)
+            && let Some(message) = line.event.dispatched()
+            && let Some(node) = line.node
         {
-            let first = *self.first_actors.entry(message).or_insert(node);
-            if self.ended.is_some() {
-                self.concerned.push(first);
+            let first_actor = *self.first_actors.entry(message).or_insert(node);
+            if ends_diagram {
+                self.involved_nodes.push(first_actor);
             }
         }
-        if self.ended.is_some() || (self.until == Until::End && !line.broken.is_empty()) {
-            self.concerned
-                .extend(line.subjects.iter().flat_map(|stream| [stream.origin, stream.destination]));
+        if ends_diagram || (self.until == Until::End && !line.broken.is_empty()) {
+            for stream in line.subjects {
+                self.involved_nodes.extend([stream.origin, stream.destination]);
+            }
         }
     }
 
-    /// Shows the first violation of each invariant, or all violations in a diagram of a whole run.
-    fn broken(&mut self, violation: &Violation) {
-        self.seen.push(violation.clone());
-        let is_last = self.ended.is_none() && self.until.is(violation);
-        if is_last || self.until == Until::End {
-            self.concerned.extend(violation.node);
-        } else if self.shown.iter().any(|shown| shown.invariant == violation.invariant) {
+    fn add_violations<'v>(&mut self, violations: impl IntoIterator<Item = &'v Violation>) {
+        for violation in violations {
+            self.add_violation(violation);
+        }
+    }
+
+    /// Gives a row to the first violation of each invariant, or to every violation in a diagram of a whole
+    /// run.
+    fn add_violation(&mut self, violation: &Violation) {
+        self.all_violations.push(violation.clone());
+        let ends_diagram = self.end_time.is_none() && self.until.is(violation);
+        if ends_diagram || self.until == Until::End {
+            self.involved_nodes.extend(violation.node);
+        } else if self.shown_violations.iter().any(|shown| shown.invariant == violation.invariant) {
             return;
         }
-        if is_last {
-            self.ended = Some(violation.at);
+        if ends_diagram {
+            self.end_time = Some(violation.at);
         }
-        self.rows.broken(violation);
-        self.shown.push(violation.clone());
+        self.rows.add_violation(violation);
+        self.shown_violations.push(violation.clone());
     }
 
     /// The names of the messages so far.
@@ -141,144 +178,185 @@ impl Diagram {
         &self.rows.names
     }
 
-    /// Selects the steps that fit one screen of `width` columns.
+    /// Finishes the diagram, with the steps that fit one screen of `width` columns.
     pub fn story(self, outcome: &Outcome, width: usize) -> SequenceDiagram {
-        self.timeline(outcome, width).story
+        self.timeline(outcome, width).diagram
     }
 
     /// Like [`story`](Self::story), and keeps the hidden events.
     pub fn timeline(mut self, outcome: &Outcome, width: usize) -> Timeline {
         // End-of-run checks have no event.
         for violation in &outcome.violations {
-            if self.ended.is_none() && !self.seen.contains(violation) {
-                self.broken(violation);
+            if self.end_time.is_none() && !self.all_violations.contains(violation) {
+                self.add_violation(violation);
             }
         }
         let rows = self.rows.finish();
-        let focus = self.focus(&rows);
-        let (nodes, others) = self.nodes(&rows, layout::max_columns(width));
-        let mut disks: BTreeSet<NodeId> = self.shown.iter().filter_map(|violation| violation.node).collect();
-        disks.extend(&self.wanted);
-        disks.extend(self.rows.server);
+        let focus = self.messages_in_focus(&rows);
+        let (columns, nodes_without_column) = self.choose_columns(&rows, ascii::max_columns(width));
+        let disks = self.nodes_with_visible_disk();
         let height = match self.until {
             Until::End => None,
+            // Unlike no height at all, an unlimited one still collapses repeated rows.
             _ if self.is_unabridged => Some(usize::MAX),
             _ => Some(MAX_LINES),
         };
-        let selection = Selection { columns: &nodes, disks: &disks, focus: &focus, width, height };
+        let selection = Selection { columns: &columns, disks: &disks, focus: &focus, width, height };
 
-        let mut indexes = BTreeMap::new();
-        let mut messages = Vec::new();
+        // Number the messages by relevance: those in focus, then the most recently mentioned.
+        let mut message_indexes = BTreeMap::new();
+        let mut message_names = Vec::new();
         for message in focus.iter().chain(rows.iter().rev().flat_map(|row| &row.messages)) {
-            indexes.entry(*message).or_insert_with(|| {
-                messages.push(self.rows.names.name(*message));
-                messages.len() - 1
+            message_indexes.entry(*message).or_insert_with(|| {
+                message_names.push(self.rows.names.name(*message));
+                message_names.len() - 1
             });
         }
-        let parts = selection.parts(&rows, &indexes);
-        let mut timeline = Timeline::new(
-            SequenceDiagram { planned: self.planned(), nodes, ..SequenceDiagram::default() },
-            parts,
-            messages,
-        );
+        let parts = selection.parts(&rows, &message_indexes);
+        let diagram =
+            SequenceDiagram { planned: self.plan_sentences(), nodes: columns, ..SequenceDiagram::default() };
+        let mut timeline = Timeline::new(diagram, parts, message_names);
 
-        let mut notes = self.legend(&timeline.story);
-        notes.extend(self.rows.server.map(|server| format!("n{} is the server.", server.0)));
-        let has_hidden_disk = |node: &&NodeId| {
-            !disks.contains(node) && rows.iter().any(|row| row.role == Role::Disk && row.nodes() == [**node])
+        let mut notes = self.legend(&timeline.diagram);
+        if let Some(server) = self.rows.server {
+            notes.push(format!("n{} is the server.", server.0));
+        }
+        let has_hidden_disk = |node: &NodeId| {
+            !disks.contains(node) && rows.iter().any(|row| row.role == Role::Disk && row.nodes() == [*node])
         };
         let hidden_disks: Vec<NodeId> =
-            timeline.story.nodes.iter().filter(has_hidden_disk).copied().collect();
-        for (what, nodes) in [("Disk operations not shown", hidden_disks), ("Nodes not shown", others)] {
-            if !nodes.is_empty() {
-                let names: Vec<String> = nodes.iter().map(|node| format!("n{}", node.0)).collect();
-                notes.push(format!("{what}: {}.", first_of(&names, MAX_NAMED)));
-            }
+            timeline.diagram.nodes.iter().copied().filter(has_hidden_disk).collect();
+        notes.extend(node_list_note("Disk operations not shown", &hidden_disks));
+        notes.extend(node_list_note("Nodes not shown", &nodes_without_column));
+        let later_events = outcome.events.saturating_sub(self.events_added);
+        if later_events > 0 {
+            notes.push(format!("Events after this point: {}.", count(later_events)));
         }
-        if let after @ 1.. = outcome.events.saturating_sub(self.taken) {
-            notes.push(format!("Events after this point: {}.", count(after)));
-        }
-        timeline.story.notes = notes.join(" ");
+        timeline.diagram.notes = notes.join(" ");
         timeline
     }
 
-    /// The messages that the last violation names, or else those of the last row that names any.
-    fn focus(&self, rows: &[Row]) -> BTreeSet<MessageId> {
-        let is_last = |row: &Row| {
+    /// The nodes whose disk operations are shown: those with a violation, the requested ones and the server.
+    fn nodes_with_visible_disk(&self) -> BTreeSet<NodeId> {
+        let mut nodes: BTreeSet<NodeId> =
+            self.shown_violations.iter().filter_map(|violation| violation.node).collect();
+        nodes.extend(&self.requested_nodes);
+        nodes.extend(self.rows.server);
+        nodes
+    }
+
+    /// The messages that the ending violation names, or else those of the last row at its node that names
+    /// any.
+    fn messages_in_focus(&self, rows: &[Row]) -> BTreeSet<MessageId> {
+        let is_ending_violation = |row: &Row| {
             let Place::Broken(invariant) = row.place else { return false };
-            self.shown.iter().any(|violation| violation.invariant == invariant && self.until.is(violation))
+            self.shown_violations
+                .iter()
+                .any(|violation| violation.invariant == invariant && self.until.is(violation))
         };
-        let Some(last) = rows.iter().position(is_last) else { return BTreeSet::new() };
-        let at_node = |row: &&Row| rows[last].speaker.is_none() || row.speaker == rows[last].speaker;
-        let latest = rows[..=last].iter().rev().filter(at_node).find(|row| !row.messages.is_empty());
+        let Some(end) = rows.iter().position(is_ending_violation) else { return BTreeSet::new() };
+        let violating_node = rows[end].source_node;
+        let is_at_violating_node = |row: &Row| violating_node.is_none() || row.source_node == violating_node;
+        let latest =
+            rows[..=end].iter().rev().find(|row| is_at_violating_node(row) && !row.messages.is_empty());
         latest.map(|row| row.messages.clone()).unwrap_or_default()
     }
 
     /// The plan in words, with the names of the messages that each action sends.
-    fn planned(&self) -> Vec<String> {
+    fn plan_sentences(&self) -> Vec<String> {
+        let Some(plan) = &*self.plan else { return Vec::new() };
+        plan.sentences_with(|action: &Action| self.message_names_suffix(action))
+    }
+
+    /// Names, in parentheses, the messages that an action sent or replayed. Empty if there are none.
+    fn message_names_suffix(&self, action: &Action) -> String {
         let names = &self.rows.names;
-        let messages = |action: &Action| {
-            let replayed = self.rows.replays.get(&(action.at_us, action.node));
-            match (names.last_of(action.id), replayed.copied()) {
-                (Some(last), _) if last.ordinal > 0 => {
-                    let first = MessageId { ordinal: 0, ..last };
-                    // A message that was never signed has another kind of name, which would not form a range.
-                    match (names.unique_name(first), names.unique_name(last)) {
-                        (Some(name), None) | (None, Some(name)) => format!(" (including {name})"),
-                        _ => format!(" ({} to {})", names.name(first), names.name(last)),
-                    }
+        let replayed = self.rows.replays.get(&(action.at_us, action.node)).copied();
+        match (names.last_of(action.id), replayed) {
+            // An action numbers its messages from 0, so this one sent several.
+            (Some(last), _) if last.ordinal > 0 => {
+                let first = MessageId { ordinal: 0, ..last };
+                // A message that was never signed has another kind of name, which would not form a range.
+                match (names.unique_name(first), names.unique_name(last)) {
+                    (Some(name), None) | (None, Some(name)) => format!(" (including {name})"),
+                    _ => format!(" ({} to {})", names.name(first), names.name(last)),
                 }
-                (Some(only), _) | (None, Some(only)) => format!(" ({})", names.name(only)),
-                (None, None) => String::new(),
             }
-        };
-        self.plan.iter().flat_map(|plan| plan.sentences_with(messages)).collect()
-    }
-
-    /// Explains the names of records, and the ambiguous ids, that appear in `story`.
-    fn legend(&self, story: &SequenceDiagram) -> Vec<String> {
-        let records = self.rows.records.iter().map(|(record, content)| (record.short(), content));
-        let named = records.filter(|(name, _)| story.steps.iter().any(|step| step.words.contains(name)));
-        let records = named.map(|(name, content)| format!("{name} is the {content}."));
-        let ids = self.rows.names.shared_ids(|node, id| {
-            let mut steps =
-                story.steps.iter().filter(|step| matches!(step.place, Place::At(at, _) if at == node));
-            steps.any(|step| step.words.split([' ', ',', ':']).any(|word| word == id))
-        });
-        records.chain(ids).take(MAX_NAMED).collect()
-    }
-
-    /// The nodes with columns, and the others that take part. Those of the violation come first, then the busiest.
-    fn nodes(&self, rows: &[Row], most: usize) -> (Vec<NodeId>, Vec<NodeId>) {
-        let asked = self.wanted.iter().chain(&self.concerned);
-        let mut events: BTreeMap<NodeId, u64> = asked.map(|node| (*node, 0)).collect();
-        for row in
-            rows.iter().filter(|row| row.matches_filter && matches!(row.role, Role::Landmark | Role::Step))
-        {
-            row.nodes().into_iter().for_each(|node| *events.entry(node).or_default() += 1);
+            (Some(message), _) | (None, Some(message)) => format!(" ({})", names.name(message)),
+            (None, None) => String::new(),
         }
-        let rank = |node: NodeId| {
-            let index = self.concerned.iter().position(|concerned| *concerned == node);
-            (!self.wanted.contains(&node), self.rows.server != Some(node), index.unwrap_or(usize::MAX))
-        };
-        let mut nodes: Vec<NodeId> = events.keys().copied().collect();
-        nodes.sort_by_key(|node| (rank(*node), Reverse(events[node]), *node));
-        let most = if self.wanted.is_empty() { most } else { most.min(self.wanted.len()) };
-        let others = nodes.split_off(nodes.len().min(most));
-        nodes.sort_unstable();
-        (nodes, others)
     }
+
+    /// Explains the names of records, and the ambiguous ids, that appear in `diagram`.
+    fn legend(&self, diagram: &SequenceDiagram) -> Vec<String> {
+        let mut sentences = Vec::new();
+        for (record, content) in &self.rows.records {
+            let name = record.short();
+            if diagram.steps.iter().any(|step| step.words.contains(&name)) {
+                sentences.push(format!("{name} is the {content}."));
+            }
+        }
+        let is_mentioned_at = |node: NodeId, id: &str| {
+            diagram.steps.iter().any(|step| {
+                let is_at_node = matches!(step.place, Place::At(step_node, _) if step_node == node);
+                is_at_node && step.words.split([' ', ',', ':']).any(|word| word == id)
+            })
+        };
+        sentences.extend(self.rows.names.explain_shared_ids(is_mentioned_at));
+        sentences.truncate(MAX_NOTE_ITEMS);
+        sentences
+    }
+
+    /// Returns the nodes that get a column, sorted by id, and the others that take part.
+    ///
+    /// Requested nodes are preferred, then the server, then those involved in the violation, then the
+    /// busiest.
+    fn choose_columns(&self, rows: &[Row], max_columns: usize) -> (Vec<NodeId>, Vec<NodeId>) {
+        let always_candidates = self.requested_nodes.iter().chain(&self.involved_nodes);
+        let mut rows_per_node: BTreeMap<NodeId, u64> = always_candidates.map(|node| (*node, 0)).collect();
+        for row in rows {
+            if row.matches_filter && matches!(row.role, Role::Landmark | Role::Step) {
+                for node in row.nodes() {
+                    *rows_per_node.entry(node).or_default() += 1;
+                }
+            }
+        }
+        let mut nodes: Vec<NodeId> = rows_per_node.keys().copied().collect();
+        nodes.sort_by_key(|node| {
+            let is_requested = self.requested_nodes.contains(node);
+            let is_server = self.rows.server == Some(*node);
+            let relevance =
+                self.involved_nodes.iter().position(|involved| involved == node).unwrap_or(usize::MAX);
+            (Reverse(is_requested), Reverse(is_server), relevance, Reverse(rows_per_node[node]), *node)
+        });
+        let mut column_count = nodes.len().min(max_columns);
+        if !self.requested_nodes.is_empty() {
+            column_count = column_count.min(self.requested_nodes.len());
+        }
+        let without_column = nodes.split_off(column_count);
+        nodes.sort_unstable();
+        (nodes, without_column)
+    }
+}
+
+/// A note that lists nodes after `heading`, or `None` if there are no nodes.
+fn node_list_note(heading: &str, nodes: &[NodeId]) -> Option<String> {
+    if nodes.is_empty() {
+        return None;
+    }
+    let names: Vec<String> = nodes.iter().map(|node| format!("n{}", node.0)).collect();
+    Some(format!("{heading}: {}.", first_of(&names, MAX_NOTE_ITEMS)))
 }
 
 /// Whether the columns of a diagram fit `width`.
-pub fn fits(story: &SequenceDiagram, width: usize) -> bool {
-    story.nodes.len() <= layout::max_columns(width)
+pub fn fits(diagram: &SequenceDiagram, width: usize) -> bool {
+    diagram.nodes.len() <= ascii::max_columns(width)
 }
 
 /// Renders a diagram with its legend in `width` columns.
-pub fn picture(story: &SequenceDiagram, width: usize) -> String {
+pub fn picture(diagram: &SequenceDiagram, width: usize) -> String {
     let legend = "X crash, o boot, * fault, ! error, !!! violated invariant, --> delivery";
-    let notes = [&story.notes, legend].map(|note| wrapped(note, width, 0));
+    let notes = [&diagram.notes, legend].map(|note| wrapped(note, width, 0));
     let notes = notes.iter().filter(|note| !note.is_empty()).map(|note| format!("\n{note}\n"));
-    layout::text(story, width) + &notes.collect::<String>()
+    ascii::render(diagram, width) + &notes.collect::<String>()
 }

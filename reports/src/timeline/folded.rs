@@ -1,4 +1,7 @@
 //! A sequence diagram together with the events that it hides.
+//!
+//! A [`Timeline`] is a list of parts, each either a shown event or a fold of hidden ones. The plain diagram
+//! keeps only the number of hidden events, in the `passed` field of the next step.
 
 use crate::format::counted;
 use crate::sequence_diagram::{Place, SequenceDiagram, Step};
@@ -7,7 +10,7 @@ use groundhog_sim::units::SimTime;
 /// A [`SequenceDiagram`] with its hidden events, which the HTML report can expand and filter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Timeline {
-    pub(crate) story: SequenceDiagram,
+    pub(crate) diagram: SequenceDiagram,
     pub(crate) parts: Vec<Part>,
     /// The names of the messages, most relevant first.
     pub(crate) messages: Vec<String>,
@@ -35,16 +38,23 @@ pub(crate) struct Fold {
     /// The number of events, excluding details.
     pub events: u64,
     /// The times of the first and the last event, if all of them resemble earlier rows.
-    pub repeats: Option<(SimTime, SimTime)>,
+    pub repeats: Option<TimeRange>,
     /// The events. A long run keeps only the most recent ones.
     pub entries: Vec<Entry>,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct TimeRange {
+    pub first: SimTime,
+    pub last: SimTime,
+}
+
 impl Fold {
+    /// The text that stands in for the hidden events.
     pub fn summary(&self) -> String {
         match self.repeats {
-            Some((_, until)) => {
-                format!("{} like those above, until {until}", counted(self.events, "more event"))
+            Some(TimeRange { last, .. }) => {
+                format!("{} like those above, until {last}", counted(self.events, "more event"))
             }
             None => format!("{} not shown", counted(self.events, "event")),
         }
@@ -52,42 +62,44 @@ impl Fold {
 }
 
 impl Timeline {
-    /// Completes `story` with the steps in `parts`.
-    pub(super) fn new(mut story: SequenceDiagram, parts: Vec<Part>, messages: Vec<String>) -> Self {
+    /// Completes `diagram` with the steps in `parts`. A fold of repeats becomes a step with its summary. Any
+    /// other fold only adds to the count of omitted events.
+    pub(super) fn new(mut diagram: SequenceDiagram, parts: Vec<Part>, messages: Vec<String>) -> Self {
         for part in &parts {
             let step = match part {
                 Part::Shown(entry) => entry.step.clone(),
-                Part::Hidden(fold @ Fold { repeats: Some((at, _)), .. }) => Step {
-                    at: *at,
+                Part::Hidden(fold @ Fold { repeats: Some(repeats), .. }) => Step {
+                    at: repeats.first,
                     place: Place::Across,
                     words: format!("... {}", fold.summary()),
                     down: Default::default(),
                     passed: 0,
                 },
                 Part::Hidden(fold) => {
-                    story.passed += fold.events;
+                    diagram.passed += fold.events;
                     continue;
                 }
             };
-            story.steps.push(Step { passed: std::mem::take(&mut story.passed), ..step });
+            let omitted_before = std::mem::take(&mut diagram.passed);
+            diagram.steps.push(Step { passed: omitted_before, ..step });
         }
-        Self { story, parts, messages }
+        Self { diagram, parts, messages }
     }
 
     /// A timeline without the hidden events.
-    pub(crate) fn of_story(story: &SequenceDiagram) -> Self {
+    pub(crate) fn from_diagram(diagram: &SequenceDiagram) -> Self {
         let gap = |events| Part::Hidden(Fold { events, ..Fold::default() });
         let mut parts = Vec::new();
-        for step in &story.steps {
+        for step in &diagram.steps {
             parts.push(gap(step.passed));
             parts.push(Part::Shown(Entry { step: step.clone(), messages: Vec::new(), is_detail: false }));
         }
-        parts.push(gap(story.passed));
-        Self { story: story.clone(), parts, messages: Vec::new() }
+        parts.push(gap(diagram.passed));
+        Self { diagram: diagram.clone(), parts, messages: Vec::new() }
     }
 
     /// The steps that are shown.
     pub const fn story(&self) -> &SequenceDiagram {
-        &self.story
+        &self.diagram
     }
 }

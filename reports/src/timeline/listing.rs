@@ -4,42 +4,53 @@ use crate::text::wrapped;
 use groundhog_sim::outcome::Violation;
 
 /// From this width up, continuation lines are aligned with the description.
-const WIDE: usize = 72;
+const MIN_ALIGNED_WIDTH: usize = 72;
 
 /// Runs of at least `MIN_DIGEST_DIGITS` hex digits are shortened to this length.
 const SHORT_DIGEST_DIGITS: usize = 6;
 const MIN_DIGEST_DIGITS: usize = 16;
 
-/// Shortens the digests in a message.
-pub fn abbreviated(saw: &str) -> String {
-    let short = |word: &str| {
-        let digits = word.bytes().take_while(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')).count();
-        let ends = word[digits..].chars().all(|letter| !letter.is_ascii_alphanumeric());
-        let is_number = word[..digits].bytes().all(|byte| byte.is_ascii_digit());
-        let shown =
-            if digits >= MIN_DIGEST_DIGITS && ends && !is_number { SHORT_DIGEST_DIGITS } else { digits };
-        format!("{}{}", &word[..shown], &word[digits..])
-    };
-    saw.split_inclusive(|letter: char| !letter.is_ascii_alphanumeric()).map(short).collect()
+/// Starts each line of a violation.
+const VIOLATION_PREFIX: &str = "!!! ";
+
+/// The indent of an event's continuation lines on a narrow terminal.
+const NARROW_INDENT: usize = 4;
+
+/// Shortens the hexadecimal digests in a text.
+pub fn shorten_digests(text: &str) -> String {
+    text.split_inclusive(|letter: char| !letter.is_ascii_alphanumeric()).map(shorten_if_digest).collect()
+}
+
+/// `word` ends with its separator, if it has one. A long decimal number is not a digest.
+fn shorten_if_digest(word: &str) -> String {
+    let hex_length = word.bytes().take_while(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')).count();
+    let (hex_digits, rest) = word.split_at(hex_length);
+    let is_whole_word = rest.chars().all(|letter| !letter.is_ascii_alphanumeric());
+    let is_decimal = hex_digits.bytes().all(|byte| byte.is_ascii_digit());
+    if hex_length >= MIN_DIGEST_DIGITS && is_whole_word && !is_decimal {
+        format!("{}{rest}", &hex_digits[..SHORT_DIGEST_DIGITS])
+    } else {
+        word.to_owned()
+    }
 }
 
 /// A violation, wrapped and highlighted.
 pub fn violation_lines(violation: &Violation, width: usize, colour: bool) -> String {
-    let (on, off) = if colour { ("\x1b[1;31m", "\x1b[0m") } else { ("", "") };
-    let description = format!("{}: {}", violation.invariant, abbreviated(&violation.saw));
-    let lines = wrapped(&description, width.saturating_sub(4), 0);
-    lines.lines().map(|line| format!("{on}!!! {line}{off}\n")).collect()
+    let (bold_red, reset) = if colour { ("\x1b[1;31m", "\x1b[0m") } else { ("", "") };
+    let description = format!("{}: {}", violation.invariant, shorten_digests(&violation.saw));
+    let lines = wrapped(&description, width.saturating_sub(VIOLATION_PREFIX.len()), 0);
+    lines.lines().map(|line| format!("{bold_red}{VIOLATION_PREFIX}{line}{reset}\n")).collect()
 }
 
-/// An event, wrapped to `width` columns.
+/// An event, wrapped to `width` columns. `head` holds its time, node and kind, padded to columns.
 pub fn event_line(head: &str, description: &str, width: usize) -> String {
     let line = format!("{head}{description}");
     if line.chars().count() <= width {
         line.trim_end().to_owned()
-    } else if width >= WIDE {
+    } else if width >= MIN_ALIGNED_WIDTH {
         format!("{head}{}", wrapped(description, width, head.len()))
     } else {
-        wrapped(&line, width, 4)
+        wrapped(&line, width, NARROW_INDENT)
     }
 }
 
@@ -50,9 +61,10 @@ mod tests {
 
     #[test]
     fn a_line_fits_any_width_and_loses_no_word() {
+        const HEAD_WIDTH: usize = 35;
         let text =
             "   0.616381 s n5.1    arrive       n4->n5/application#1 honest wall 1767225600616 ms copy 12";
-        let (head, description) = text.split_at(35);
+        let (head, description) = text.split_at(HEAD_WIDTH);
         let words = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
         for width in 40..=200 {
             let lines = event_line(head, description, width);
@@ -96,7 +108,7 @@ mod tests {
             ("deadbeefdeadbeefx \u{2026}\u{e9}", "deadbeefdeadbeefx \u{2026}\u{e9}"),
             ("", ""),
         ] {
-            assert_eq!(abbreviated(saw), short);
+            assert_eq!(shorten_digests(saw), short);
         }
     }
 }

@@ -1,9 +1,13 @@
 //! Renders the events of a run as a listing or as a sequence diagram.
+//!
+//! A diagram is built in stages. `rows` converts each event to a row, with the help of `caption` and `names`.
+//! `selection` decides which rows fit and folds the others. `diagram` drives both and produces a
+//! [`Timeline`], which `ascii` draws for the terminal.
 
+mod ascii;
 mod caption;
 mod diagram;
 mod folded;
-mod layout;
 mod listing;
 mod names;
 mod rows;

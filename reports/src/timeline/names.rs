@@ -1,9 +1,12 @@
 //! Gives each message a single name in events and violations.
 //!
-//! The workload, the engine and the checkers may each have their own name for a message. The run declares these as
-//! aliases. An alias that refers to several messages is not replaced.
+//! The workload, the engine and the checkers may each have their own name for a message. The run declares
+//! these as aliases. An alias that refers to several messages is not replaced.
+//!
+//! A message's canonical name is its preferred alias, such as `n0->n1/control#4`, if no other message has the
+//! same one. Otherwise it is the workload's id, `message 2#0`: the first message of action 2.
 
-use super::listing::abbreviated;
+use super::listing::shorten_digests;
 use crate::format::first_of;
 use groundhog_sim::ledger::alias::AliasKind;
 use groundhog_sim::ledger::event::Event;
@@ -12,21 +15,30 @@ use groundhog_sim::outcome::Violation;
 use groundhog_sim::units::{ActionId, MessageId, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
-const MESSAGE: &str = "message";
+const MESSAGE_NOUN: &str = "message";
 
 /// The number of messages that a note names for one id.
-const MAX_SHARING: usize = 3;
+const MAX_MESSAGES_PER_NOTE: usize = 3;
 
 /// The names of the messages of one run.
 #[derive(Clone, Debug, Default)]
 pub struct MessageNames {
     /// The last message of each action.
-    last: BTreeMap<ActionId, MessageId>,
-    preferred: BTreeMap<MessageId, String>,
-    /// The messages that have each preferred name. A sender that reuses a sequence number gives several the same.
-    holders: BTreeMap<String, BTreeSet<MessageId>>,
-    /// The other aliases of each node.
-    local: BTreeMap<NodeId, BTreeMap<String, (AliasKind, BTreeSet<MessageId>)>>,
+    last_by_action: BTreeMap<ActionId, MessageId>,
+    preferred_names: BTreeMap<MessageId, String>,
+    /// The messages that have each preferred name. A sender that reuses a sequence number gives several the
+    /// same.
+    messages_by_preferred_name: BTreeMap<String, BTreeSet<MessageId>>,
+    /// The aliases that only one node uses, by node and name.
+    local_aliases: BTreeMap<NodeId, BTreeMap<String, LocalAlias>>,
+}
+
+/// A name that one node uses, such as an id on the wire.
+#[derive(Clone, Debug)]
+struct LocalAlias {
+    kind: AliasKind,
+    /// The messages that have this name. It is ambiguous if there are several.
+    messages: BTreeSet<MessageId>,
 }
 
 /// A text in which each alias is replaced by its message's canonical name.
@@ -37,19 +49,22 @@ pub(super) struct Renamed {
 }
 
 impl MessageNames {
-    /// Reads the next line of a run with logs.
+    /// Records the message or alias that the next event declares. The run must have logs enabled, because
+    /// they carry the aliases.
     pub fn take(&mut self, line: &Line<'_>) {
         if let Event::Intended { message, .. } = *line.event {
-            self.last.insert(message.action, message);
+            self.last_by_action.insert(message.action, message);
         }
         let Some(alias) = line.alias() else { return };
         let name = alias.name.clone();
         if alias.kind == AliasKind::Preferred {
-            self.preferred.insert(alias.message, name.clone());
-            self.holders.entry(name).or_default().insert(alias.message);
+            self.preferred_names.insert(alias.message, name.clone());
+            self.messages_by_preferred_name.entry(name).or_default().insert(alias.message);
         } else {
-            let aliases = self.local.entry(alias.node).or_default();
-            aliases.entry(name).or_insert((alias.kind, BTreeSet::new())).1.insert(alias.message);
+            let aliases = self.local_aliases.entry(alias.node).or_default();
+            let local =
+                aliases.entry(name).or_insert(LocalAlias { kind: alias.kind, messages: BTreeSet::new() });
+            local.messages.insert(alias.message);
         }
     }
 
@@ -68,26 +83,27 @@ impl MessageNames {
         self.rename(node, text).text
     }
 
-    /// `n0->n1/control#4`, or `message 2#0`.
+    /// The canonical name: `n0->n1/control#4`, or `message 2#0`.
     pub(super) fn name(&self, message: MessageId) -> String {
-        self.unique_name(message).map_or_else(|| format!("{MESSAGE} {message}"), str::to_owned)
+        self.unique_name(message).map_or_else(|| format!("{MESSAGE_NOUN} {message}"), str::to_owned)
     }
 
+    /// The last message that `action` has sent so far.
     pub(super) fn last_of(&self, action: ActionId) -> Option<MessageId> {
-        self.last.get(&action).copied()
+        self.last_by_action.get(&action).copied()
     }
 
     /// A sentence for each wire id that satisfies `is_visible` and refers to several messages at one node.
-    pub(super) fn shared_ids(&self, is_visible: impl Fn(NodeId, &str) -> bool) -> Vec<String> {
+    pub(super) fn explain_shared_ids(&self, is_visible: impl Fn(NodeId, &str) -> bool) -> Vec<String> {
         let mut sentences = Vec::new();
-        for (node, aliases) in &self.local {
-            for (alias, (_, messages)) in aliases {
+        for (node, aliases) in &self.local_aliases {
+            for (alias, LocalAlias { messages, .. }) in aliases {
                 if messages.len() > 1 && is_visible(*node, alias) {
                     let names: Vec<String> = messages.iter().map(|message| self.name(*message)).collect();
                     sentences.push(format!(
                         "At n{}, {alias} stands for {}.",
                         node.0,
-                        first_of(&names, MAX_SHARING)
+                        first_of(&names, MAX_MESSAGES_PER_NOTE)
                     ));
                 }
             }
@@ -95,27 +111,37 @@ impl MessageNames {
         sentences
     }
 
+    /// The preferred name of `message`, unless it has none or shares it with another message.
     pub(super) fn unique_name(&self, message: MessageId) -> Option<&str> {
-        let name = self.preferred.get(&message)?;
-        (self.holders[name].len() == 1).then_some(name)
+        let name = self.preferred_names.get(&message)?;
+        (self.messages_by_preferred_name[name].len() == 1).then_some(name)
     }
 
+    fn was_sent(&self, message: MessageId) -> bool {
+        self.last_of(message.action).is_some_and(|last| message <= last)
+    }
+
+    /// Replaces each alias or id in `text` with the canonical name, and shortens digests. `node` is the node
+    /// whose local aliases the text uses.
     pub(super) fn rename(&self, node: Option<NodeId>, text: &str) -> Renamed {
         let mut words: Vec<String> = Vec::new();
         let mut messages = BTreeSet::new();
-        let mut named = BTreeSet::new();
+        let mut preferred_names_in_text = BTreeSet::new();
         for word in text.split(' ') {
-            let core = word.trim_start_matches('(').trim_end_matches([',', ':', ';', '.', ')']);
-            let mut remark = String::new();
-            let mut message = message_id(core).filter(|id| self.last_of(id.action) >= Some(*id));
-            if let Some(holders) = self.holders.get(core) {
-                messages.extend(holders);
-                named.insert(core);
-            } else if let Some((kind, holders)) = node.and_then(|node| self.local.get(&node)?.get(core)) {
-                messages.extend(holders);
-                message = holders.first().copied().filter(|_| holders.len() == 1);
-                if let AliasKind::Sequence(sequence) = kind {
-                    remark = format!(" (sequence {sequence})");
+            let bare_word = word.trim_start_matches('(').trim_end_matches([',', ':', ';', '.', ')']);
+
+            // Find the one message, if any, that the word refers to. Other things have ids of the same form,
+            // so an id counts only if the workload has sent that message.
+            let mut message = parse_message_id(bare_word).filter(|id| self.was_sent(*id));
+            let mut suffix = String::new();
+            if let Some(named) = self.messages_by_preferred_name.get(bare_word) {
+                messages.extend(named);
+                preferred_names_in_text.insert(bare_word);
+            } else if let Some(alias) = node.and_then(|node| self.local_aliases.get(&node)?.get(bare_word)) {
+                messages.extend(&alias.messages);
+                message = if alias.messages.len() == 1 { alias.messages.first().copied() } else { None };
+                if let AliasKind::Sequence(sequence) = alias.kind {
+                    suffix = format!(" (sequence {sequence})");
                 }
             }
             let Some(message) = message else {
@@ -123,10 +149,12 @@ impl MessageNames {
                 continue;
             };
             messages.insert(message);
-            let follows_noun = words.last().is_some_and(|last| last.trim_start_matches('(') == MESSAGE);
+
+            // Replace the word, without repeating a preceding "message".
+            let follows_noun = words.last().is_some_and(|last| last.trim_start_matches('(') == MESSAGE_NOUN);
             let name = match self.unique_name(message) {
-                // The text gave both names, and one is enough.
-                Some(name) if follows_noun && named.contains(name) => {
+                // The text has both names, as in `NAME (message ID)`, so drop the second.
+                Some(name) if follows_noun && preferred_names_in_text.contains(name) => {
                     words.pop();
                     continue;
                 }
@@ -134,14 +162,14 @@ impl MessageNames {
                 None if follows_noun => message.to_string(),
                 None => self.name(message),
             };
-            words.push(word.replacen(core, &(name + &remark), 1));
+            words.push(word.replacen(bare_word, &(name + &suffix), 1));
         }
-        Renamed { text: abbreviated(&words.join(" ")), messages }
+        Renamed { text: shorten_digests(&words.join(" ")), messages }
     }
 }
 
 /// The message that [`MessageId`] displays as `word`.
-fn message_id(word: &str) -> Option<MessageId> {
+fn parse_message_id(word: &str) -> Option<MessageId> {
     let (action, ordinal) = word.split_once('#')?;
     Some(MessageId { action: ActionId(action.parse().ok()?), ordinal: ordinal.parse().ok()? })
 }
@@ -156,19 +184,21 @@ mod tests {
         MessageId { action: ActionId(action), ordinal: 0 }
     }
 
+    /// Six actions with one message each. Messages 0 to 2 have preferred names, of which 1 and 2 share one.
+    /// Messages 3 to 5 have aliases at `NODE`, of which `00000000` is ambiguous.
     fn names() -> MessageNames {
-        let last = (0..6).map(|action| (ActionId(action), message(action))).collect();
-        let mut names = MessageNames { last, ..MessageNames::default() };
+        let last_by_action = (0..6).map(|action| (ActionId(action), message(action))).collect();
+        let mut names = MessageNames { last_by_action, ..MessageNames::default() };
         for (action, name) in [(0, "n0->n1/control#0"), (1, "n0->n1/e2e#7"), (2, "n0->n1/e2e#7")] {
-            names.preferred.insert(message(action), name.to_owned());
-            names.holders.entry(name.to_owned()).or_default().insert(message(action));
+            names.preferred_names.insert(message(action), name.to_owned());
+            names.messages_by_preferred_name.entry(name.to_owned()).or_default().insert(message(action));
         }
         let aliases = [
-            ("3fa9c012", (AliasKind::WireId, [message(3)].into())),
-            ("00000000", (AliasKind::WireId, [message(3), message(4)].into())),
-            ("n0#23", (AliasKind::Sequence(23), [message(5)].into())),
+            ("3fa9c012", LocalAlias { kind: AliasKind::WireId, messages: [message(3)].into() }),
+            ("00000000", LocalAlias { kind: AliasKind::WireId, messages: [message(3), message(4)].into() }),
+            ("n0#23", LocalAlias { kind: AliasKind::Sequence(23), messages: [message(5)].into() }),
         ];
-        names.local.insert(NODE, aliases.map(|(name, alias)| (name.to_owned(), alias)).into());
+        names.local_aliases.insert(NODE, aliases.map(|(name, alias)| (name.to_owned(), alias)).into());
         names
     }
 

@@ -1,6 +1,9 @@
-//! Converts each event to a row of a diagram.
+//! Converts each event of a run to a row of a sequence diagram.
+//!
+//! [`Rows`] chooses a [`Caption`] for each event, which gives the row its place, text and [`Role`]. An event
+//! without a caption becomes a detail. A *frame* is one transmission over a link, and may carry a message.
 
-use super::caption::{Caption, Describer, SequenceNumbers, copy_suffix, plain, spaced};
+use super::caption::{Caption, Describer, SequenceNumbers, copy_suffix, event_text, spaced};
 use super::names::MessageNames;
 use crate::sequence_diagram::{Mark, Place, Step};
 use groundhog_engine::host::observe::{CommitEvent, RecordName};
@@ -17,11 +20,14 @@ const MAX_DETAILS: usize = 2_000;
 /// The kind of event that reports an external program's file operation.
 const SYSTEM_CALL: &str = "call";
 
+const FIRST_BOOT: Life = Life(0);
+
 /// How important a row is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     /// A crash, a boot, a fault or a violation.
     Landmark,
+    /// An ordinary event, such as a delivery.
     Step,
     /// An operation that changes or flushes the disk, and that no fault struck.
     Disk,
@@ -36,10 +42,11 @@ pub struct Row {
     pub place: Place,
     pub text: String,
     pub role: Role,
-    /// The node whose names for messages the text uses.
-    pub speaker: Option<NodeId>,
+    /// The node at which the event happened. The text uses that node's aliases for messages.
+    pub source_node: Option<NodeId>,
     /// The messages that the text names. Set by [`Rows::finish`].
     pub messages: BTreeSet<MessageId>,
+    /// Whether the event passed the user's filter. If not, the row is only counted as omitted.
     pub matches_filter: bool,
 }
 
@@ -54,12 +61,13 @@ impl Row {
             place,
             text: text.to_owned(),
             role,
-            speaker: None,
+            source_node: None,
             messages: BTreeSet::new(),
             matches_filter: true,
         }
     }
 
+    /// Converts the row to a step, during which the nodes in `down` have no lifeline.
     pub fn step(&self, down: &BTreeSet<NodeId>) -> Step {
         Step { at: self.at, place: self.place, words: self.text.clone(), down: down.clone(), passed: 0 }
     }
@@ -74,14 +82,21 @@ impl Row {
     }
 }
 
+struct DetailRow {
+    /// The number of main rows before it.
+    position: usize,
+    row: Row,
+}
+
 /// A frame that was sent.
 #[derive(Clone, Debug)]
 struct Frame {
     from: NodeId,
     to: NodeId,
     message: Option<MessageId>,
+    /// The text on its arrow.
     label: String,
-    arrived: bool,
+    has_arrived: bool,
 }
 
 /// The column and the label of a fault. A crash has none, because its own event shows it.
@@ -94,35 +109,40 @@ fn fault_label(plan: &Plan, fault: &Fault) -> Option<(NodeId, String)> {
     }
 }
 
+/// The rows so far, and the state that later captions depend on.
 #[derive(Default)]
 pub struct Rows {
-    all: Vec<Row>,
-    /// Each with the number of other rows before it.
-    details: VecDeque<(usize, Row)>,
+    /// All rows except details.
+    main_rows: Vec<Row>,
+    /// The most recent details.
+    details: VecDeque<DetailRow>,
     pub names: MessageNames,
     /// What the records of the nodes' stores hold, as far as captions have stated it.
     pub records: BTreeMap<RecordName, String>,
     /// The message that an attacker replayed, by time in microseconds and node.
     pub replays: BTreeMap<(u64, NodeId), MessageId>,
-    faults: BTreeMap<FaultId, (NodeId, String)>,
-    numbers: SequenceNumbers,
+    /// The column and the label of each planned fault.
+    fault_labels: BTreeMap<FaultId, (NodeId, String)>,
+    sequence_numbers: SequenceNumbers,
     describer: Option<Describer>,
     frames: BTreeMap<FrameNumber, Frame>,
+    /// The messages that a node has acted on.
     dispatched: BTreeSet<MessageId>,
-    /// An external program's system calls are events of their own, which its disk operations only repeat.
+    /// Whether the protection is an external program. Its system calls are events of their own, which its
+    /// disk operations only repeat.
     is_external: bool,
     /// The node whose disk holds the state of all others.
     pub server: Option<NodeId>,
     has_faults: bool,
-    /// The number of rows when each node first became ready.
-    first_ready: BTreeMap<NodeId, usize>,
+    /// The number of main rows when each node became ready in its first boot.
+    rows_before_ready: BTreeMap<NodeId, usize>,
 }
 
 impl Rows {
     pub fn new(plan: &Plan, describer: Option<Describer>) -> Self {
-        let faults = plan.faults.iter().filter_map(|fault| Some((fault.id, fault_label(plan, fault)?)));
+        let fault_labels = plan.faults.iter().filter_map(|fault| Some((fault.id, fault_label(plan, fault)?)));
         Self {
-            faults: faults.collect(),
+            fault_labels: fault_labels.collect(),
             describer,
             server: plan.protection.server(plan),
             has_faults: !plan.faults.is_empty(),
@@ -131,16 +151,17 @@ impl Rows {
         }
     }
 
-    /// Adds the next line.
-    pub fn take(&mut self, line: &Line<'_>, matches_filter: bool) {
+    /// Adds the row of the next event. An event that only declares an alias has none.
+    pub fn add_event(&mut self, line: &Line<'_>, matches_filter: bool) {
         self.names.take(line);
         if line.alias().is_some() {
             return;
         }
         self.dispatched.extend(line.event.dispatched());
-        if let Event::Ready { node, life: Life(0) } = *line.event {
-            self.first_ready.insert(node, self.all.len());
+        if let Event::Ready { node, life: FIRST_BOOT } = *line.event {
+            self.rows_before_ready.insert(node, self.main_rows.len());
         }
+        // `Seen` is an event observed outside the engine, and `Engine` is one that the engine reports.
         let caption = match (line.event, self.describer) {
             (Event::Seen { .. }, _) if self.is_external && line.event.word() == SYSTEM_CALL => {
                 Some(Caption::new(line, Mark::Plain, line.description().to_owned()).with_role(Role::Disk))
@@ -149,66 +170,71 @@ impl Rows {
                 if self.server.is_some()
                     && let Some(step) = event.diagram_step() =>
             {
-                server_step(line, step)
+                server_caption(line, step)
             }
-            (Event::Engine { .. } | Event::Seen { .. }, Some(describe)) => describe(line, &mut self.numbers),
-            (Event::Commit { life, event, .. }, _) => commit(line, *life, event),
-            (event, _) => self.world(line, event),
+            (Event::Engine { .. } | Event::Seen { .. }, Some(describe)) => {
+                describe(line, &mut self.sequence_numbers)
+            }
+            (Event::Commit { life: boot, event, .. }, _) => commit_caption(line, *boot, event),
+            (event, _) => self.simulator_caption(line, event),
         };
         let caption = caption.unwrap_or_else(|| Caption::verbatim(line, Mark::Plain).with_role(Role::Detail));
         self.records.extend(caption.record);
         let row = Row::new(line.at, caption.place, &caption.text);
-        let row = Row { role: caption.role.unwrap_or(row.role), speaker: line.node, matches_filter, ..row };
+        let row =
+            Row { role: caption.role.unwrap_or(row.role), source_node: line.node, matches_filter, ..row };
         if row.role == Role::Detail {
-            self.details.push_back((self.all.len(), row));
+            self.details.push_back(DetailRow { position: self.main_rows.len(), row });
             self.details.drain(..self.details.len().saturating_sub(MAX_DETAILS));
         } else {
-            self.all.push(row);
+            self.main_rows.push(row);
         }
     }
 
-    pub fn broken(&mut self, violation: &Violation) {
+    pub fn add_violation(&mut self, violation: &Violation) {
         let row = Row::new(violation.at, Place::Broken(violation.invariant), &violation.saw);
-        self.all.push(Row { speaker: violation.node, ..row });
+        self.main_rows.push(Row { source_node: violation.node, ..row });
     }
 
     /// Takes all rows, in order, and replaces message aliases with canonical names.
     pub fn finish(&mut self) -> Vec<Row> {
         let mut details = std::mem::take(&mut self.details).into_iter().peekable();
         let mut rows = Vec::new();
-        for (index, mut row) in std::mem::take(&mut self.all).into_iter().enumerate() {
-            rows.extend(
-                std::iter::from_fn(|| details.next_if(|(before, _)| *before <= index)).map(|(_, row)| row),
-            );
-            // Creating an empty store is routine, if it succeeds.
-            let ready = row.speaker.and_then(|node| self.first_ready.get(&node));
-            if row.role == Role::Disk && ready.is_some_and(|ready| index < *ready) {
+        for (index, mut row) in std::mem::take(&mut self.main_rows).into_iter().enumerate() {
+            while let Some(detail) = details.next_if(|detail| detail.position <= index) {
+                rows.push(detail.row);
+            }
+            // Disk operations before a node is first ready only create its empty store, which is routine.
+            let ready_index = row.source_node.and_then(|node| self.rows_before_ready.get(&node));
+            if row.role == Role::Disk && ready_index.is_some_and(|ready_index| index < *ready_index) {
                 row.role = Role::Detail;
             }
             rows.push(row);
         }
-        rows.extend(details.map(|(_, row)| row));
+        rows.extend(details.map(|detail| detail.row));
         for row in &mut rows {
-            let renamed = self.names.rename(row.speaker, &row.text);
+            let renamed = self.names.rename(row.source_node, &row.text);
             row.text = renamed.text;
             row.messages = renamed.messages;
         }
         rows
     }
 
-    fn world(&mut self, line: &Line<'_>, event: &Event<'_>) -> Option<Caption> {
+    /// The caption of an event of the simulator itself: boots, crashes, faults, frames and disk operations.
+    fn simulator_caption(&mut self, line: &Line<'_>, event: &Event<'_>) -> Option<Caption> {
         match *event {
-            Event::DiskAnswered { .. } => self.disk_operation(line),
-            Event::Booted { life: Life(0), .. } | Event::Ready { .. } | Event::Intended { .. } => None,
-            Event::Booted { life, .. } => {
-                Some(Caption::new(line, Mark::Boot, format!("starts boot {}", life.0)))
+            Event::DiskAnswered { .. } => self.disk_caption(line),
+            Event::Booted { life: FIRST_BOOT, .. } | Event::Ready { .. } | Event::Intended { .. } => None,
+            Event::Booted { life: boot, .. } => {
+                Some(Caption::new(line, Mark::Boot, format!("starts boot {}", boot.0)))
             }
-            Event::Died { death, during, .. } => {
-                let step = during.map_or_else(String::new, |LastStep(step, batch, _)| match batch.0 {
-                    0 => format!("; {}", spaced(step.id())),
-                    batch => format!("; batch {batch}: {}", spaced(step.id())),
-                });
-                Some(Caption::new(line, Mark::Death, format!("{}{step}", spaced(death.id()))))
+            Event::Died { death: crash_kind, during: last_commit_step, .. } => {
+                let suffix = match last_commit_step {
+                    None => String::new(),
+                    Some(LastStep(step, batch, _)) if batch.0 == 0 => format!("; {}", spaced(step.id())),
+                    Some(LastStep(step, batch, _)) => format!("; batch {}: {}", batch.0, spaced(step.id())),
+                };
+                Some(Caption::new(line, Mark::Death, format!("{}{suffix}", spaced(crash_kind.id()))))
             }
             Event::PowerLost { kept, lost, .. } => {
                 let text = format!("{lost} of {} unflushed changes lost", kept + lost);
@@ -216,8 +242,8 @@ impl Rows {
             }
             Event::Quiesced if !self.has_faults => None,
             Event::Quiesced => Some(Caption::new(line, Mark::Plain, "all faults have ended".to_owned())),
-            Event::FaultBegan { fault } => self.fault(fault, "begins"),
-            Event::FaultEnded { fault } => self.fault(fault, "ends"),
+            Event::FaultBegan { fault } => self.fault_caption(fault, "begins"),
+            Event::FaultEnded { fault } => self.fault_caption(fault, "ends"),
             Event::ReplayMissed { .. } => Some(Caption::new(
                 line,
                 Mark::Plain,
@@ -228,9 +254,9 @@ impl Rows {
                 Some(Caption::verbatim(line, Mark::Wrong).with_role(Role::Landmark))
             }
             Event::NotSent { message, cause, .. } => {
-                let what =
+                let outcome =
                     if self.dispatched.contains(&message) { "is not sent again" } else { "is not sent" };
-                Some(Caption::new(line, Mark::Plain, format!("{message} {what}: {}", spaced(cause.id()))))
+                Some(Caption::new(line, Mark::Plain, format!("{message} {outcome}: {}", spaced(cause.id()))))
             }
             Event::FrameSent { frame, message, copy, from, to, .. } => {
                 let message = message.or_else(|| self.replayed_message(line, from));
@@ -240,31 +266,33 @@ impl Rows {
                 };
                 let sender = if copy == REPLAYED { "attacker sends" } else { "sends" };
                 let text = format!("{sender} {label} to n{}", to.0);
-                self.frames.insert(frame, Frame { from, to, message, label, arrived: false });
-                // The arrow of its delivery is enough for an original.
+                self.frames.insert(frame, Frame { from, to, message, label, has_arrived: false });
+                // Copy 0 is the original, for which the arrow of its delivery is enough.
                 (copy > 0).then(|| Caption::new(line, Mark::Plain, text))
             }
             Event::FrameDelivered { frame, duplicate, .. } => {
                 let frame = self.frames.get_mut(&frame)?;
-                frame.arrived = true;
+                frame.has_arrived = true;
                 let text = frame.label.clone() + if duplicate { " again" } else { "" };
                 Some(Caption::at(Place::Between(frame.from, frame.to), text))
             }
-            Event::FrameLost { frame, cause, .. } => self.lost_frame(frame, &spaced(cause.id())),
+            Event::FrameLost { frame, cause, .. } => self.lost_frame_caption(frame, &spaced(cause.id())),
             _ => Some(Caption::verbatim(line, Mark::Plain)),
         }
     }
 
+    /// Finds the message that an attacker's frame replays, from the names in the event's text, and records
+    /// it.
     fn replayed_message(&mut self, line: &Line<'_>, attacker: NodeId) -> Option<MessageId> {
         let message = self.names.rename(None, line.description()).messages.pop_first()?;
         self.replays.insert((line.at.as_us(), attacker), message);
         Some(message)
     }
 
-    fn lost_frame(&self, frame: FrameNumber, cause: &str) -> Option<Caption> {
-        let Frame { from, to, message, label, arrived } = self.frames.get(&frame)?;
+    fn lost_frame_caption(&self, frame: FrameNumber, cause: &str) -> Option<Caption> {
+        let Frame { from, to, message, label, has_arrived } = self.frames.get(&frame)?;
         let is_dispatched = message.is_some_and(|message| self.dispatched.contains(&message));
-        let (node, text) = match (arrived, is_dispatched) {
+        let (node, text) = match (has_arrived, is_dispatched) {
             // Only the frame's buffer is gone.
             (true, true) => return None,
             (true, false) => (to, format!("{label} lost: {cause}")),
@@ -274,7 +302,8 @@ impl Rows {
         Some(Caption::at(Place::At(*node, Mark::Plain), text))
     }
 
-    fn disk_operation(&self, line: &Line<'_>) -> Option<Caption> {
+    /// Shows an operation that a fault struck, and otherwise only one that writes or flushes data.
+    fn disk_caption(&self, line: &Line<'_>) -> Option<Caption> {
         use DiskOperation::{CreateDirectory, Length, List, LockDirectory, Open, Read};
         let Event::DiskAnswered { number, operation, error, injected, .. } = *line.event else { return None };
         let description = line.description();
@@ -292,14 +321,14 @@ impl Rows {
         }
     }
 
-    fn fault(&self, fault: FaultId, what: &str) -> Option<Caption> {
-        let (node, label) = self.faults.get(&fault)?;
-        Some(Caption::at(Place::At(*node, Mark::Fault), format!("fault {what}: {label}")))
+    fn fault_caption(&self, fault: FaultId, begins_or_ends: &str) -> Option<Caption> {
+        let (node, label) = self.fault_labels.get(&fault)?;
+        Some(Caption::at(Place::At(*node, Mark::Fault), format!("fault {begins_or_ends}: {label}")))
     }
 }
 
 /// The caption of an event in a run whose nodes share a server.
-fn server_step(line: &Line<'_>, step: DiagramStep<'_>) -> Option<Caption> {
+fn server_caption(line: &Line<'_>, step: DiagramStep<'_>) -> Option<Caption> {
     match step {
         DiagramStep::Arrow { from, label } => {
             Some(Caption::at(Place::Between(from, line.node?), label.to_owned()))
@@ -317,15 +346,16 @@ fn short_path(word: &str) -> String {
     }
 }
 
-fn commit(line: &Line<'_>, life: Life, event: &CommitEvent<'_>) -> Option<Caption> {
+/// The caption of an event of the group commit, which writes a node's records to its store in batches.
+fn commit_caption(line: &Line<'_>, boot: Life, event: &CommitEvent<'_>) -> Option<Caption> {
     match *event {
         CommitEvent::BatchDurable { batch } => {
             Some(Caption::new(line, Mark::Plain, format!("reports batch {} durable", batch.0)))
         }
         // Every node opens an empty store at its first boot.
-        CommitEvent::Opened { restored: 0, unrestorable: 0, .. } if life == Life(0) => None,
+        CommitEvent::Opened { restored: 0, unrestorable: 0, .. } if boot == FIRST_BOOT => None,
         CommitEvent::Opened { .. } => {
-            Some(Caption::new(line, Mark::Plain, plain(line)).with_role(Role::Landmark))
+            Some(Caption::new(line, Mark::Plain, event_text(line)).with_role(Role::Landmark))
         }
         CommitEvent::BatchFailed { .. } | CommitEvent::LoadFailed { .. } => {
             Some(Caption::verbatim(line, Mark::Wrong))

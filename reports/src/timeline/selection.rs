@@ -1,14 +1,18 @@
 //! Decides which rows a diagram shows, and folds the others.
+//!
+//! Rows that a filter excludes or that have no column are hidden first. If the diagram has a height, rows
+//! that repeat the same pattern then collapse, and the least important rows are dropped until the rest fit. A
+//! *landmark* is a crash, a boot, a fault or a violation.
 
-use super::folded::{Entry, Fold, Part};
-use super::layout;
+use super::ascii;
+use super::folded::{Entry, Fold, Part, TimeRange};
 use super::rows::{Role, Row};
 use crate::sequence_diagram::{Mark, Place};
 use groundhog_sim::units::{MessageId, NodeId};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Rows collapse if at least this many have the same shape.
+/// Rows collapse if at least this many have the same pattern.
 const MIN_REPEATS: usize = 4;
 
 /// A summary of fewer consecutive rows would save too little.
@@ -24,7 +28,20 @@ enum Visibility {
     Repeat,
     /// It does not fit, or a filter excludes it.
     Omitted,
+    /// It is an internal step, which is not counted among the hidden events.
     Detail,
+}
+
+/// The order in which rows are given room in a diagram.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Priority {
+    Violation,
+    Landmark,
+    /// A step that names a message in focus.
+    NamesFocus,
+    /// Any other row that is part of the work on such a message.
+    InFocus,
+    Other,
 }
 
 /// What a diagram is about, and its size.
@@ -43,7 +60,7 @@ pub struct Selection<'a> {
 impl Selection<'_> {
     /// Splits the rows into steps and folds. `messages` gives the index of each message's name.
     pub fn parts(&self, rows: &[Row], messages: &BTreeMap<MessageId, usize>) -> Vec<Part> {
-        let mut visibility: Vec<Visibility> = rows.iter().map(|row| self.initial(row)).collect();
+        let mut visibility: Vec<Visibility> = rows.iter().map(|row| self.initial_visibility(row)).collect();
         if let Some(height) = self.height {
             let in_focus = self.in_focus(rows);
             collapse_repeats(rows, &in_focus, &mut visibility);
@@ -52,7 +69,8 @@ impl Selection<'_> {
         fold(rows, &visibility, messages)
     }
 
-    fn initial(&self, row: &Row) -> Visibility {
+    fn initial_visibility(&self, row: &Row) -> Visibility {
+        // The last node of an arrow is its receiver. The sender needs no column.
         let has_column = row.nodes().last().is_none_or(|node| self.columns.contains(node));
         match row.role {
             Role::Detail => Visibility::Detail,
@@ -64,90 +82,101 @@ impl Selection<'_> {
 
     /// Whether each row concerns a message in focus. A row that names none continues the work of its node.
     fn in_focus(&self, rows: &[Row]) -> Vec<bool> {
-        let mut busy = BTreeSet::new();
+        let mut nodes_in_focus = BTreeSet::new();
         let mut in_focus = Vec::new();
         for row in rows {
             let node = row.nodes().last().copied();
             if !row.messages.is_disjoint(self.focus) {
-                busy.insert(node);
+                nodes_in_focus.insert(node);
             } else if !row.messages.is_empty() {
-                busy.remove(&node);
+                nodes_in_focus.remove(&node);
             }
-            in_focus.push(busy.contains(&node));
+            in_focus.push(nodes_in_focus.contains(&node));
         }
         in_focus
     }
 
     /// Keeps rows by importance, then by closeness to the violation.
     fn limit_height(&self, rows: &[Row], in_focus: &[bool], height: usize, visibility: &mut [Visibility]) {
-        let rank = |index: usize| match rows[index].role {
-            _ if matches!(rows[index].place, Place::Broken(_)) => 0,
-            Role::Landmark => 1,
-            Role::Step if !rows[index].messages.is_disjoint(self.focus) => 2,
-            _ if in_focus[index] => 3,
-            _ => 4,
+        let priority_of = |index: usize| match rows[index].role {
+            _ if matches!(rows[index].place, Place::Broken(_)) => Priority::Violation,
+            Role::Landmark => Priority::Landmark,
+            Role::Step if !rows[index].messages.is_disjoint(self.focus) => Priority::NamesFocus,
+            _ if in_focus[index] => Priority::InFocus,
+            _ => Priority::Other,
         };
         let shown = (0..rows.len()).filter(|index| visibility[*index] == Visibility::Shown);
-        let mut ranked: Vec<_> = shown.map(|index| (rank(index), Reverse(index))).collect();
+        let mut ranked: Vec<_> = shown.map(|index| (priority_of(index), Reverse(index))).collect();
         ranked.sort_unstable();
-        let mut room = height;
-        // Half of the room is kept for the steps, however many faults there are.
-        let mut room_for_landmarks = height / 2;
-        for (rank, Reverse(index)) in ranked {
-            if rank == 0 {
+        let mut lines_left = height;
+        // Half of the height is kept for the steps, however many faults there are.
+        let mut lines_left_for_landmarks = height / 2;
+        for (priority, Reverse(index)) in ranked {
+            // Violations are always shown, and do not count towards the height.
+            if priority == Priority::Violation {
                 continue;
             }
-            if room == 0 || (rank == 1 && room_for_landmarks == 0) {
+            if lines_left == 0 || (priority == Priority::Landmark && lines_left_for_landmarks == 0) {
                 visibility[index] = Visibility::Omitted;
                 continue;
             }
-            let lines = layout::lines_of(&rows[index], self.columns, self.width);
-            room = room.saturating_sub(lines);
-            room_for_landmarks = room_for_landmarks.saturating_sub(lines);
+            let lines = ascii::height_of(&rows[index], self.columns, self.width);
+            lines_left = lines_left.saturating_sub(lines);
+            lines_left_for_landmarks = lines_left_for_landmarks.saturating_sub(lines);
         }
     }
 }
 
-/// The text of a row without the words that contain a number, and its nodes.
-fn shape(row: &Row) -> (Vec<NodeId>, String) {
+/// What similar rows have in common: their nodes, and their text without the words that contain a digit.
+fn pattern(row: &Row) -> (Vec<NodeId>, String) {
     let words = row.text.split(' ').filter(|word| !word.contains(|letter: char| letter.is_ascii_digit()));
     (row.nodes(), words.collect::<Vec<_>>().join(" "))
 }
 
-/// Between two landmarks, hides all but the first and the last row of each frequent shape.
+/// Between two landmarks, hides all but the first and the last row of each frequent pattern.
 fn collapse_repeats(rows: &[Row], in_focus: &[bool], visibility: &mut [Visibility]) {
     let shown: Vec<usize> = (0..rows.len()).filter(|index| visibility[*index] == Visibility::Shown).collect();
     for stretch in shown.split(|index| rows[*index].role == Role::Landmark) {
         // The rows about the violation's message collapse only among themselves.
-        let mut alike: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+        let mut rows_by_pattern: BTreeMap<_, Vec<usize>> = BTreeMap::new();
         for index in stretch {
-            alike.entry((in_focus[*index], shape(&rows[*index]))).or_default().push(*index);
+            rows_by_pattern.entry((in_focus[*index], pattern(&rows[*index]))).or_default().push(*index);
         }
-        for ((is_focus, shape), indexes) in &alike {
-            let ends_in_focus = !is_focus
-                && alike.get(&(true, shape.clone())).is_some_and(|later| later.last() > indexes.last());
-            if indexes.len() >= MIN_REPEATS {
-                let end = if ends_in_focus { indexes.len() } else { indexes.len() - 1 };
-                indexes[1..end].iter().for_each(|index| visibility[*index] = Visibility::Repeat);
+        for ((is_in_focus, pattern), indexes) in &rows_by_pattern {
+            if indexes.len() < MIN_REPEATS {
+                continue;
+            }
+            // If a later row in focus has the same pattern, it serves as the last row of this group.
+            let similar_in_focus = || rows_by_pattern.get(&(true, pattern.clone()));
+            let ends_in_focus =
+                !is_in_focus && similar_in_focus().is_some_and(|later| later.last() > indexes.last());
+            let end = if ends_in_focus { indexes.len() } else { indexes.len() - 1 };
+            for index in &indexes[1..end] {
+                visibility[*index] = Visibility::Repeat;
             }
         }
     }
+    // Show the runs of repeats again that are too short to be worth a summary.
     let runs = shown.split(|index| visibility[*index] != Visibility::Repeat);
-    let short: Vec<usize> = runs.filter(|run| run.len() < MIN_FOLDED).flatten().copied().collect();
-    short.into_iter().for_each(|index| visibility[index] = Visibility::Shown);
+    let in_short_runs: Vec<usize> = runs.filter(|run| run.len() < MIN_FOLDED).flatten().copied().collect();
+    for index in in_short_runs {
+        visibility[index] = Visibility::Shown;
+    }
 }
 
+/// Converts the rows to parts, with a fold, perhaps empty, before each shown row and at the end.
 fn fold(rows: &[Row], visibility: &[Visibility], messages: &BTreeMap<MessageId, usize>) -> Vec<Part> {
     let hidden = visibility.iter().filter(|visibility| **visibility != Visibility::Shown).count();
+    // The oldest hidden rows are counted, but not kept.
     let mut to_drop = hidden.saturating_sub(MAX_HIDDEN);
     let mut parts = Vec::new();
-    let mut down = BTreeSet::new();
+    let mut crashed_nodes = BTreeSet::new();
     let mut fold = Fold::default();
     // Once a row is omitted, the rows above may not be those that a repeat resembles.
     let mut has_omissions = false;
     for (row, visibility) in rows.iter().zip(visibility) {
         let entry = || Entry {
-            step: row.step(&down),
+            step: row.step(&crashed_nodes),
             messages: row.messages.iter().filter_map(|message| messages.get(message).copied()).collect(),
             is_detail: *visibility == Visibility::Detail,
         };
@@ -163,13 +192,13 @@ fn fold(rows: &[Row], visibility: &[Visibility], messages: &BTreeMap<MessageId, 
             has_omissions |= *visibility == Visibility::Omitted;
             if *visibility != Visibility::Detail {
                 fold.events += 1;
-                let from = fold.repeats.map_or(row.at, |(from, _)| from);
-                fold.repeats = if has_omissions { None } else { Some((from, row.at)) };
+                let first = fold.repeats.map_or(row.at, |repeats| repeats.first);
+                fold.repeats = if has_omissions { None } else { Some(TimeRange { first, last: row.at }) };
             }
         }
         match row.place {
-            Place::At(node, Mark::Death) => _ = down.insert(node),
-            Place::At(node, Mark::Boot) => _ = down.remove(&node),
+            Place::At(node, Mark::Death) => _ = crashed_nodes.insert(node),
+            Place::At(node, Mark::Boot) => _ = crashed_nodes.remove(&node),
             _ => {}
         }
     }
@@ -208,7 +237,7 @@ mod tests {
         };
         let timeline =
             Timeline::new(SequenceDiagram::default(), selection.parts(&rows, &BTreeMap::new()), Vec::new());
-        timeline.story.steps.into_iter().map(|step| step.words).collect()
+        timeline.diagram.steps.into_iter().map(|step| step.words).collect()
     }
 
     #[test]
@@ -226,6 +255,7 @@ mod tests {
             "expected a refusal",
         ];
         assert_eq!(steps(Some(50)), expected);
+        // Without a height, all 20 steps, the crash and the violation are shown.
         assert_eq!(steps(None).len(), 22);
     }
 

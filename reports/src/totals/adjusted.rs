@@ -1,7 +1,8 @@
-//! Records the settings that were not applied as requested.
+//! Records the scenario settings that were not applied as requested.
 //!
-//! [`Totals`] cannot gain a field, so the list travels through merges and shard files as a reserved entry of its `figures`:
-//! one span for each adjustment, with the adjustment's JSON as its label. Only this module reads that entry.
+//! [`Totals`] is a released struct and cannot gain a field. The list therefore travels through merges and
+//! shard files as a reserved entry of its `figures`, which has one span for each adjustment, with the
+//! adjustment's JSON as its label. Only this module reads that entry.
 
 use crate::totals::{FigureTotal, Totals};
 use groundhog_sim::figures::{ByName, Figure, Shape, Span};
@@ -12,12 +13,13 @@ use serde::Serializer;
 use std::collections::BTreeSet;
 
 /// The id of the reserved entry.
-pub(crate) const ENTRY: &str = "groundhog-adjusted";
+pub(crate) const ADJUSTMENTS_ID: &str = "groundhog-adjusted";
 
 impl Totals {
     /// The settings that any of these runs changed or left unused.
     pub fn adjustments(&self) -> Vec<Adjustment> {
-        let Some(Shape::Spans(spans)) = self.figures.get(ENTRY).map(|entry| &entry.figure.shape) else {
+        let Some(Shape::Spans(spans)) = self.figures.get(ADJUSTMENTS_ID).map(|entry| &entry.figure.shape)
+        else {
             return Vec::new();
         };
         spans.iter().filter_map(|span| serde_json::from_str(&span.label).ok()).collect()
@@ -26,36 +28,40 @@ impl Totals {
     /// Drops the record of changed settings.
     #[doc(hidden)]
     pub fn clear_adjustments(&mut self) {
-        self.figures.shift_remove(ENTRY);
+        self.figures.shift_remove(ADJUSTMENTS_ID);
     }
 
-    pub(crate) fn add_adjustments(&mut self, more: Vec<Adjustment>) {
-        if more.is_empty() {
+    /// Merges `added` into the recorded adjustments.
+    pub(crate) fn add_adjustments(&mut self, added: Vec<Adjustment>) {
+        if added.is_empty() {
             return;
         }
-        let mut all = self.adjustments();
-        for adjustment in more {
-            adjustment.merge_into(&mut all);
+        let mut adjustments = self.adjustments();
+        for adjustment in added {
+            adjustment.merge_into(&mut adjustments);
         }
-        let spans = all.iter().map(|adjustment| Span {
+        let spans = adjustments.iter().map(|adjustment| Span {
             label: serde_json::to_string(adjustment).expect("an adjustment can be written as JSON"),
             from: SimTime(0),
             until: SimTime(0),
         });
         let figure = Figure::new("Adjusted settings", "settings", Shape::Spans(spans.collect()));
-        self.figures.insert(ENTRY, FigureTotal { figure, seed: None });
+        self.figures.insert(ADJUSTMENTS_ID, FigureTotal { figure, seed: None });
     }
 }
 
-/// The plan's adjustments, and one more if planned faults never struck.
-pub(crate) fn of_run(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
-    let mut all = plan.adjustments();
-    let struck: BTreeSet<_> = outcome.fault_spans.iter().map(|span| span.fault).collect();
-    if outcome.cut.is_none() && struck.len() < plan.faults.len() {
+/// The plan's adjustments, and one more if planned faults never took effect although the run completed.
+pub(crate) fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment> {
+    let mut adjustments = plan.adjustments();
+    let effective_faults: BTreeSet<_> = outcome.fault_spans.iter().map(|span| span.fault).collect();
+    let ran_to_end = outcome.cut.is_none();
+    if ran_to_end && effective_faults.len() < plan.faults.len() {
         let remedy = "the others found their node down, or met no trigger or disk operation";
-        all.push(Adjustment::new("faults", plan.faults.len() as i64, Some(struck.len() as i64), remedy));
+        let requested = plan.faults.len() as i64;
+        let applied = effective_faults.len() as i64;
+        adjustments.push(Adjustment::new("faults", requested, Some(applied), remedy));
     }
-    all
+    adjustments
 }
 
 /// Leaves the reserved entry out of JSON, which has a typed `adjusted` field instead.
@@ -64,7 +70,7 @@ pub(crate) fn serialize_figures<S: Serializer>(
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
     if serializer.is_human_readable() {
-        serializer.collect_map(figures.iter().filter(|(id, _)| **id != ENTRY))
+        serializer.collect_map(figures.iter().filter(|(id, _)| **id != ADJUSTMENTS_ID))
     } else {
         serializer.collect_map(figures)
     }

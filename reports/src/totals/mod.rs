@@ -1,4 +1,7 @@
 //! Aggregates outcomes. The totals have bounded size and do not depend on the order of the seeds.
+//!
+//! [`Totals::of_run`] converts the outcome of one seed, and [`Totals::add`] merges totals. Of several
+//! violations of an invariant, or several stopped runs, the example that is kept comes from the lowest seed.
 
 pub(crate) mod adjusted;
 
@@ -21,6 +24,9 @@ const NOTHING_DELIVERED: &str = "nothing-delivered";
 
 /// The maximum number of seeds whose fingerprints are kept.
 pub(crate) const MAX_FINGERPRINTS: usize = 100;
+
+/// The length of the part of a fingerprint that is kept.
+const FINGERPRINT_PREFIX_BYTES: usize = 8;
 
 /// The violations of one invariant over many seeds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,7 +111,7 @@ pub struct Totals {
     pub differ: u64,
     /// The first 8 bytes of the fingerprints of the lowest seeds, for comparing versions.
     pub fingerprints: BTreeMap<u64, String>,
-    /// The permitted latency increase between versions, in percent, by percentile.
+    /// The scenario's own thresholds: the permitted increase between versions, in percent, by metric.
     pub may_rise_percent: BTreeMap<String, u64>,
     /// The ids of the injected bugs.
     pub bugs: BTreeSet<String>,
@@ -129,18 +135,19 @@ pub struct Totals {
     pub arrived: u64,
     /// Messages lost for a known cause.
     pub lost: u64,
-    /// Messages neither dispatched nor lost for a known cause, including those in flight when a run was stopped.
+    /// Messages neither dispatched nor lost for a known cause, including those in flight when a run was
+    /// stopped.
     pub unexplained: u64,
     /// Violations by invariant.
-    #[serde(rename = "invariants_broken", serialize_with = "listed")]
+    #[serde(rename = "invariants_broken", serialize_with = "serialize_as_list")]
     pub broken: BTreeMap<&'static str, InvariantViolations>,
     /// Failing runs by their first violated invariant.
     pub causes: BTreeMap<&'static str, Cause>,
     /// Stopped runs by the id of the limit.
-    #[serde(rename = "cut", serialize_with = "listed")]
+    #[serde(rename = "cut", serialize_with = "serialize_as_list")]
     pub cuts: BTreeMap<&'static str, CutTotal>,
     /// The tolerated deviations that occurred, by id.
-    #[serde(serialize_with = "listed")]
+    #[serde(serialize_with = "serialize_as_list")]
     pub deviations: BTreeMap<&'static str, DeviationUse>,
     /// Coverage points reached.
     pub coverage: BTreeMap<&'static str, u64>,
@@ -154,11 +161,14 @@ pub struct Totals {
 }
 
 /// Serialises a map as a list in JSON, since each value contains its key.
-fn listed<T: Serialize, S: Serializer>(all: &BTreeMap<&str, T>, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_as_list<T: Serialize, S: Serializer>(
+    map: &BTreeMap<&str, T>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     if serializer.is_human_readable() {
-        serializer.collect_seq(all.values())
+        serializer.collect_seq(map.values())
     } else {
-        all.serialize(serializer)
+        map.serialize(serializer)
     }
 }
 
@@ -179,50 +189,48 @@ impl Totals {
         Self { scenario: scenario.to_owned(), ..Self::default() }
     }
 
-    /// The totals of one run. Set `differs` if it failed the determinism check.
-    pub fn of_run(plan: &Plan, outcome: &Outcome, differs: bool) -> Self {
+    /// The totals of one run. Set `failed_determinism_check` if a second run of the same plan differed.
+    pub fn of_run(plan: &Plan, outcome: &Outcome, failed_determinism_check: bool) -> Self {
         let lost = outcome.losses.values().sum::<u64>() - outcome.losses.get(UNEXPLAINED).unwrap_or(&0);
         let mut faults = BTreeMap::new();
-        outcome.fault_spans.iter().for_each(|span| *faults.entry(span.kind).or_default() += 1);
+        for span in &outcome.fault_spans {
+            *faults.entry(span.kind).or_default() += 1;
+        }
         for fault in plan.initial_clock_faults() {
             *faults.entry(fault.kind).or_default() += 1;
         }
-        let deviation = |(id, times): (&&'static str, &u64)| {
-            let ceiling = plan.deviations.get(*id).copied();
-            (*id, DeviationUse { deviation: id, times: *times, seeds: 1, most: *times, ceiling })
-        };
-        let mut broken = BTreeMap::new();
-        for first in &outcome.violations {
-            let invariant = first.invariant;
-            let first_seed = plan.seed;
-            let none = || InvariantViolations {
-                invariant,
-                violations: 0,
-                seeds: 1,
-                first_seed,
-                first: first.clone(),
-            };
-            broken.entry(invariant).or_insert_with(none).violations += 1;
+
+        let violations = violations_by_invariant(outcome, plan.seed);
+        let mut causes = BTreeMap::new();
+        if let Some(first) = outcome.violations.first() {
+            causes.insert(first.invariant, Cause { seeds: 1, broken: violations.clone() });
         }
-        let cause = |first: &Violation| (first.invariant, Cause { seeds: 1, broken: broken.clone() });
-        let level = |(kind, level): (&String, &Level)| {
-            let seeds = [Level::Off, Level::Light, Level::Heavy].map(|one| (one, u64::from(one == *level)));
-            (kind.clone(), seeds.into())
-        };
-        let cut = outcome.cut.iter().map(|cut| {
+        let mut cuts = BTreeMap::new();
+        if let Some(cut) = &outcome.cut {
             let limit = cut_id(cut);
-            (limit, CutTotal { limit, seeds: 1, first_seed: plan.seed, first: cut.clone() })
-        });
-        let figure = |(id, one): (&&'static str, &Figure)| Some((*id, FigureTotal::of(one, plan.seed)?));
+            cuts.insert(limit, CutTotal { limit, seeds: 1, first_seed: plan.seed, first: cut.clone() });
+        }
+        let mut deviations = BTreeMap::new();
+        for (&id, &times) in &outcome.deviations {
+            let ceiling = plan.deviations.get(id).copied();
+            deviations.insert(id, DeviationUse { deviation: id, times, seeds: 1, most: times, ceiling });
+        }
+        let figures = outcome
+            .figures
+            .iter()
+            .filter_map(|(id, figure)| Some((*id, FigureTotal::for_seed(figure, plan.seed)?)))
+            .collect();
+
+        let completed_without_violation = outcome.held();
         let mut totals = Self {
             scenario: plan.scenario.clone(),
             seeds: 1,
-            passed: u64::from(outcome.held() && !differs),
-            differ: differs.into(),
+            passed: u64::from(completed_without_violation && !failed_determinism_check),
+            differ: failed_determinism_check.into(),
             may_rise_percent: BTreeMap::new(),
-            fingerprints: [(plan.seed, hex(&outcome.fingerprint[..8]))].into(),
+            fingerprints: [(plan.seed, hex(&outcome.fingerprint[..FINGERPRINT_PREFIX_BYTES]))].into(),
             bugs: plan.bugs.iter().cloned().collect(),
-            swarm: plan.swarm.iter().map(level).collect(),
+            swarm: plan.swarm.iter().map(|(kind, level)| (kind.clone(), seeds_by_level(*level))).collect(),
             signatures: plan.crypto,
             nodes: plan.nodes.len() as u64,
             events: outcome.events,
@@ -232,17 +240,17 @@ impl Totals {
             arrived: outcome.arrived,
             lost,
             unexplained: outcome.intended.saturating_sub(outcome.dispatched).saturating_sub(lost),
-            causes: outcome.violations.first().map(cause).into_iter().collect(),
-            broken,
-            cuts: cut.collect(),
-            deviations: outcome.deviations.iter().map(deviation).collect(),
+            causes,
+            broken: violations,
+            cuts,
+            deviations,
             coverage: outcome.coverage.clone(),
             losses: outcome.losses.clone(),
             faults,
-            figures: outcome.figures.iter().filter_map(figure).collect(),
+            figures,
         };
-        totals.add_adjustments(adjusted::of_run(plan, outcome));
-        if outcome.held() && !totals.checked_traffic() {
+        totals.add_adjustments(adjusted::run_adjustments(plan, outcome));
+        if completed_without_violation && !totals.checked_traffic() {
             let counts = Shape::Counts([("seeds", 1)].into());
             let figure = Figure::new("Seeds that delivered nothing", "seeds", counts);
             totals.figures.insert(NOTHING_DELIVERED, FigureTotal { figure, seed: None });
@@ -258,7 +266,8 @@ impl Totals {
         }
     }
 
-    /// Whether the invariants had traffic to judge: a delivered message or, in a plan without honest messages, an attacker's.
+    /// Whether the invariants had traffic to judge: a delivered message or, in a plan without honest
+    /// messages, an attacker's.
     pub(crate) fn checked_traffic(&self) -> bool {
         self.dispatched > 0 || (self.intended == 0 && self.arrived > 0)
     }
@@ -279,75 +288,82 @@ impl Totals {
     }
 
     /// Adds other seeds of the same scenario.
-    pub fn add(&mut self, mut more: Self) {
-        self.add_adjustments(more.adjustments());
-        more.figures.shift_remove(adjusted::ENTRY);
-        self.seeds += more.seeds;
-        self.passed += more.passed;
-        self.differ += more.differ;
-        self.fingerprints.extend(more.fingerprints);
+    pub fn add(&mut self, mut other: Self) {
+        self.add_adjustments(other.adjustments());
+        other.figures.shift_remove(adjusted::ADJUSTMENTS_ID);
+        self.seeds += other.seeds;
+        self.passed += other.passed;
+        self.differ += other.differ;
+        self.fingerprints.extend(other.fingerprints);
         while self.fingerprints.len() > MAX_FINGERPRINTS {
             self.fingerprints.pop_last();
         }
-        self.bugs.extend(more.bugs);
-        for (kind, seeds) in more.swarm {
-            sum(self.swarm.entry(kind).or_default(), &seeds);
+        self.bugs.extend(other.bugs);
+        for (kind, seeds) in other.swarm {
+            add_counts(self.swarm.entry(kind).or_default(), &seeds);
         }
-        if more.signatures == Crypto::KeyedHash {
-            self.signatures = more.signatures;
+        if other.signatures == Crypto::KeyedHash {
+            self.signatures = other.signatures;
         }
-        self.nodes = self.nodes.max(more.nodes);
-        self.events += more.events;
-        self.covered_ns += more.covered_ns;
-        self.intended += more.intended;
-        self.dispatched += more.dispatched;
-        self.arrived += more.arrived;
-        self.lost += more.lost;
-        self.unexplained += more.unexplained;
-        add_broken(&mut self.broken, more.broken);
-        for (first, cause) in more.causes {
-            let known = self.causes.entry(first).or_default();
-            known.seeds += cause.seeds;
-            add_broken(&mut known.broken, cause.broken);
+        self.nodes = self.nodes.max(other.nodes);
+        self.events += other.events;
+        self.covered_ns += other.covered_ns;
+        self.intended += other.intended;
+        self.dispatched += other.dispatched;
+        self.arrived += other.arrived;
+        self.lost += other.lost;
+        self.unexplained += other.unexplained;
+        add_violations(&mut self.broken, other.broken);
+        for (first, cause) in other.causes {
+            let existing = self.causes.entry(first).or_default();
+            existing.seeds += cause.seeds;
+            add_violations(&mut existing.broken, cause.broken);
         }
-        for (limit, mut cut) in more.cuts {
-            if let Some(known) = self.cuts.remove(limit) {
-                let seeds = known.seeds + cut.seeds;
-                cut = CutTotal { seeds, ..if known.first_seed <= cut.first_seed { known } else { cut } };
+        for (limit, mut cut) in other.cuts {
+            if let Some(existing) = self.cuts.remove(limit) {
+                let seeds = existing.seeds + cut.seeds;
+                let lowest_seed = if existing.first_seed <= cut.first_seed { existing } else { cut };
+                cut = CutTotal { seeds, ..lowest_seed };
             }
             self.cuts.insert(limit, cut);
         }
-        for (id, met) in more.deviations {
-            let known = self.deviations.entry(id).or_default();
+        for (id, added) in other.deviations {
+            let existing = self.deviations.entry(id).or_default();
             // Report the strictest ceiling of any seed.
-            let ceiling = known.ceiling.into_iter().chain(met.ceiling).min();
-            let times = known.times + met.times;
-            let seeds = known.seeds + met.seeds;
-            let most = known.most.max(met.most);
-            *known = DeviationUse { deviation: id, times, seeds, most, ceiling };
+            let ceiling = existing.ceiling.into_iter().chain(added.ceiling).min();
+            let times = existing.times + added.times;
+            let seeds = existing.seeds + added.seeds;
+            let most = existing.most.max(added.most);
+            *existing = DeviationUse { deviation: id, times, seeds, most, ceiling };
         }
-        sum(&mut self.coverage, &more.coverage);
-        sum(&mut self.losses, &more.losses);
-        sum(&mut self.faults, &more.faults);
-        // A metric that only some seeds report goes after its predecessor, whichever seed comes first.
-        let mut next = 0;
-        for (id, figure) in more.figures {
+        add_counts(&mut self.coverage, &other.coverage);
+        add_counts(&mut self.losses, &other.losses);
+        add_counts(&mut self.faults, &other.faults);
+        self.add_figures(other.figures);
+    }
+
+    /// Merges metrics so that their order does not depend on which seed finished first.
+    fn add_figures(&mut self, figures: ByName<FigureTotal>) {
+        // A metric that only some seeds report goes after the one that precedes it in those seeds.
+        let mut insert_index = 0;
+        for (id, figure) in figures {
             if let Some((index, _, total)) = self.figures.get_full_mut(id) {
                 total.add(&figure);
-                next = index + 1;
+                insert_index = index + 1;
             } else {
-                self.figures.shift_insert(next, id, figure);
-                next += 1;
+                self.figures.shift_insert(insert_index, id, figure);
+                insert_index += 1;
             }
         }
-        // Only some seeds may report a setting, so their order would depend on which seed finished first.
+        // Only some seeds may report a setting, so settings go last, sorted by id. All other metrics have the
+        // key `None`, and the stable sort keeps their order.
         self.figures.sort_by_cached_key(|id, total| (total.figure.unit == SETTING).then_some(*id));
     }
 }
 
 impl FigureTotal {
     /// The total of one seed, or `None` for a metric that is only a time series.
-    fn of(figure: &Figure, seed: u64) -> Option<Self> {
+    fn for_seed(figure: &Figure, seed: u64) -> Option<Self> {
         let (shape, seed) = match &figure.shape {
             Shape::Rates(_) | Shape::Longest(_) => return None,
             Shape::Limit { used, .. } => (Shape::Limit { used: *used, over_time: Vec::new() }, Some(seed)),
@@ -357,31 +373,36 @@ impl FigureTotal {
         Some(Self { figure: Figure { shape, ..*figure }, seed })
     }
 
-    fn add(&mut self, Self { figure: more, seed }: &Self) {
-        match (&mut self.figure.shape, &more.shape) {
-            (Shape::Counts(total), Shape::Counts(more)) => sum(total, more),
-            (Shape::Sizes(total), Shape::Sizes(more)) => sum(total, more),
-            (Shape::Latency(total), Shape::Latency(more)) => {
-                more.iter().for_each(|(name, latency)| total.entry(name).or_default().add(latency));
+    /// Merges the same metric of other seeds. If two peaks or longest spans are equal, the lower seed wins.
+    fn add(&mut self, other: &Self) {
+        let other_seed = other.seed;
+        let prefer_lower_seed = self.seed.cmp(&other_seed);
+        match (&mut self.figure.shape, &other.figure.shape) {
+            (Shape::Counts(total), Shape::Counts(other)) => add_counts(total, other),
+            (Shape::Sizes(total), Shape::Sizes(other)) => add_counts(total, other),
+            (Shape::Latency(total), Shape::Latency(other)) => {
+                other.iter().for_each(|(name, latency)| total.entry(name).or_default().add(latency));
             }
-            (Shape::Table { rows, .. }, Shape::Table { rows: more, .. }) => {
-                more.iter().for_each(|(key, row)| add_row(rows, *key, row.clone()));
+            (Shape::Table { rows, .. }, Shape::Table { rows: other, .. }) => {
+                other.iter().for_each(|(key, row)| add_row(rows, *key, row.clone()));
                 if self.figure.unit == SETTING {
-                    // The range is enough, and does not grow with the number of seeds.
+                    // Each row is one value of the setting. Keep the lowest and the highest, so that the
+                    // table does not grow with the number of seeds.
                     *rows = [rows.pop_first(), rows.pop_last()].into_iter().flatten().collect();
                 }
             }
-            (Shape::Limit { used, .. }, Shape::Limit { used: more, .. }) => {
-                if more.nearness(used).then(self.seed.cmp(seed)).is_gt() {
-                    *used = *more;
-                    self.seed = *seed;
+            (Shape::Limit { used, .. }, Shape::Limit { used: other, .. }) => {
+                // `nearness` compares the fractions of the limits that were used.
+                if other.nearness(used).then(prefer_lower_seed).is_gt() {
+                    *used = *other;
+                    self.seed = other_seed;
                 }
             }
-            (Shape::Spans(total), Shape::Spans(more)) => {
+            (Shape::Spans(total), Shape::Spans(other)) => {
                 let longest = |spans: &[Span]| spans.iter().map(Span::length_ns).max();
-                if longest(more).cmp(&longest(total)).then(self.seed.cmp(seed)).is_gt() {
-                    *total = more.clone();
-                    self.seed = *seed;
+                if longest(other).cmp(&longest(total)).then(prefer_lower_seed).is_gt() {
+                    *total = other.clone();
+                    self.seed = other_seed;
                 }
                 total.sort_by_key(|span| Reverse(span.length_ns()));
                 total.truncate(1);
@@ -391,21 +412,44 @@ impl FigureTotal {
     }
 }
 
-fn sum<K: Copy + Ord>(into: &mut BTreeMap<K, u64>, from: &BTreeMap<K, u64>) {
+/// The violations of one run, grouped by invariant.
+fn violations_by_invariant(outcome: &Outcome, seed: u64) -> BTreeMap<&'static str, InvariantViolations> {
+    let mut by_invariant = BTreeMap::new();
+    for violation in &outcome.violations {
+        let invariant = violation.invariant;
+        let entry = by_invariant.entry(invariant).or_insert_with(|| InvariantViolations {
+            invariant,
+            violations: 0,
+            seeds: 1,
+            first_seed: seed,
+            first: violation.clone(),
+        });
+        entry.violations += 1;
+    }
+    by_invariant
+}
+
+/// The number of seeds at each swarm level, for a single seed: 1 at its own level and 0 at the others.
+fn seeds_by_level(own_level: Level) -> BTreeMap<Level, u64> {
+    [Level::Off, Level::Light, Level::Heavy].map(|level| (level, u64::from(level == own_level))).into()
+}
+
+fn add_counts<K: Copy + Ord>(into: &mut BTreeMap<K, u64>, from: &BTreeMap<K, u64>) {
     for (key, count) in from {
         *into.entry(*key).or_default() += count;
     }
 }
 
-fn add_broken(
+/// Adds up the counts of each invariant, and keeps the first violation of the lowest seed.
+fn add_violations(
     into: &mut BTreeMap<&'static str, InvariantViolations>,
     from: BTreeMap<&'static str, InvariantViolations>,
 ) {
     for (invariant, mut broken) in from {
-        if let Some(known) = into.remove(invariant) {
-            let violations = known.violations + broken.violations;
-            let seeds = known.seeds + broken.seeds;
-            let first = if known.first_seed <= broken.first_seed { known } else { broken };
+        if let Some(existing) = into.remove(invariant) {
+            let violations = existing.violations + broken.violations;
+            let seeds = existing.seeds + broken.seeds;
+            let first = if existing.first_seed <= broken.first_seed { existing } else { broken };
             broken = InvariantViolations { violations, seeds, ..first };
         }
         into.insert(invariant, broken);

@@ -1,4 +1,5 @@
-//! The HTML elements that all reports share.
+//! The HTML elements that all reports share: the document, the verdict, failures, definition lists and
+//! tables.
 
 use super::diagram::{filter_rules, timeline};
 use crate::failure::{Failure, worst_first};
@@ -30,40 +31,49 @@ pub(super) fn page(title: &str, body: &Markup) -> String {
 }
 
 /// The line under the title.
-pub(super) fn verdict_line(verdict: &StyledCell, words: &str) -> Markup {
+pub(super) fn verdict_line(verdict: &StyledCell, explanation: &str) -> Markup {
     let class = verdict.tone.map_or("", Tone::css_class);
-    html! { p.verdict.(class) { b { (verdict.text) } (words) } }
+    html! { p.verdict.(class) { b { (verdict.text) } (explanation) } }
 }
 
 /// Renders failures, worst first. A diagram that is among `timelines` can be expanded.
 pub(super) fn failures(failures: &[Failure], timelines: &[Timeline]) -> Markup {
     let sorted = worst_first(failures);
     // Only the first diagram starts expanded.
-    let first = sorted.iter().position(|failure| failure.story.is_some());
+    let first_with_diagram = sorted.iter().position(|failure| failure.story.is_some());
     html! {
         @for (index, failure) in sorted.into_iter().enumerate() {
-            div.alarm.(Tone::of(failure.exit).css_class()) {
+            div.alarm.(Tone::for_exit(failure.exit).css_class()) {
                 h2 { (failure.exit.verdict()) " " code { (failure.what) } }
                 p { (failure.saw) }
                 @if let Some(repeat) = &failure.repeat { pre { (repeat) } }
-                @if !failure.details.is_empty() {
-                    (facts(&failure.shown_details().map(|(label, text)| (*label, detail(label, text))).collect::<Vec<_>>()))
-                }
-                @if let Some(story) = &failure.story {
-                    details open[Some(index) == first] {
+                @if !failure.details.is_empty() { (failure_details(failure)) }
+                @if let Some(diagram) = &failure.story {
+                    details open[Some(index) == first_with_diagram] {
                         summary { "Timeline" }
-                        @if !story.planned.is_empty() && !failure.details.iter().any(|(label, _)| *label == Failure::PLAN) {
-                            ul { @for sentence in &story.planned { li { (sentence) } } }
+                        @if !diagram.planned.is_empty() && !has_plan_detail(failure) {
+                            ul { @for sentence in &diagram.planned { li { (sentence) } } }
                         }
-                        @match timelines.iter().find(|timeline| timeline.story() == story) {
-                            Some(complete) => (timeline(complete)),
-                            None => (timeline(&Timeline::of_story(story))),
+                        @match timelines.iter().find(|timeline| timeline.story() == diagram) {
+                            Some(with_hidden_events) => (timeline(with_hidden_events)),
+                            None => (timeline(&Timeline::from_diagram(diagram))),
                         }
                     }
                 }
             }
         }
     }
+}
+
+/// Whether the details already list the plan, so that the diagram need not repeat it.
+fn has_plan_detail(failure: &Failure) -> bool {
+    failure.details.iter().any(|(label, _)| *label == Failure::PLAN)
+}
+
+fn failure_details(failure: &Failure) -> Markup {
+    let entries: Vec<_> =
+        failure.shown_details().map(|(label, text)| (*label, detail(label, text))).collect();
+    facts(&entries)
 }
 
 /// The value of a failure's detail. Its lines are separate items.
@@ -75,10 +85,11 @@ fn detail(label: &str, text: &str) -> Markup {
 }
 
 /// A definition list.
-pub(super) fn facts(known: &[(&str, Markup)]) -> Markup {
-    html! { dl.facts { @for (what, which) in known { dt { (what) } dd { (which) } } } }
+pub(super) fn facts(entries: &[(&str, Markup)]) -> Markup {
+    html! { dl.facts { @for (term, definition) in entries { dt { (term) } dd { (definition) } } } }
 }
 
+/// A longer table is truncated, with a note.
 const MAX_ROWS: usize = 500;
 
 /// Tables with at least this many columns are stacked on narrow screens.
@@ -86,24 +97,34 @@ const MANY_COLUMNS: usize = 5;
 
 /// The note and the table of a section.
 pub(super) fn section(section: &Section) -> Markup {
-    let Section { note, head, rows, .. } = section;
+    let Section { note, headings, rows, .. } = section;
     html! {
         @if !rows.is_empty() && !note.is_empty() { p.note { (note) } }
-        (table(head, rows))
+        (table(headings, rows))
     }
 }
 
 /// A table in which percentages have a bar and verdicts have a colour.
-pub(super) fn table(head: &[&str], rows: &[Vec<StyledCell>]) -> Markup {
-    let is_wide = head.len() >= MANY_COLUMNS;
+pub(super) fn table(headings: &[&str], rows: &[Vec<StyledCell>]) -> Markup {
+    let is_wide = headings.len() >= MANY_COLUMNS;
     html! {
         @if rows.is_empty() { p.none { "None." } } @else {
             table.stacked[is_wide] {
-                thead { tr { @for name in head { th { (name) } } } }
-                tbody { @for row in rows.iter().take(MAX_ROWS) { tr { @for (cell, name) in row.iter().zip(head) {
-                    td class=[cell.tone.map(Tone::css_class)] data-head=[is_wide.then_some(name)]
-                        style=[cell.bar_percent.map(|share| format!("--share:{share:.1}%"))] { (cell.text) }
-                } } } }
+                thead { tr { @for name in headings { th { (name) } } } }
+                tbody {
+                    @for row in rows.iter().take(MAX_ROWS) {
+                        tr {
+                            @for (cell, name) in row.iter().zip(headings) {
+                                // A stacked table repeats the heading in each cell. `--share` is the bar's
+                                // length.
+                                td class=[cell.tone.map(Tone::css_class)] data-head=[is_wide.then_some(name)]
+                                    style=[cell.bar_percent.map(|share| format!("--share:{share:.1}%"))] {
+                                    (cell.text)
+                                }
+                            }
+                        }
+                    }
+                }
             }
             @if rows.len() > MAX_ROWS { p.note { "The first " (MAX_ROWS) " of " (count(rows.len() as u64)) "." } }
         }
@@ -117,7 +138,7 @@ mod tests {
     #[test]
     fn style_does_not_depend_on_the_text_of_a_cell() {
         let row = ["stale", "FAILED", "5 %"].map(str::to_owned).to_vec();
-        let html = section(&Section::of(vec!["a", "b", "c"], vec![row])).into_string();
+        let html = section(&Section::plain(vec!["a", "b", "c"], vec![row])).into_string();
         assert!(html.contains("<td>stale</td><td>FAILED</td><td>5 %</td>"), "{html}");
         let html = table(&["a"], &[vec![StyledCell::percentage(1, 4)]]).into_string();
         assert!(html.contains("--share:25.0%"), "{html}");

@@ -1,0 +1,119 @@
+//! The chapters of the HTML report that show a scenario's metrics as tables and charts.
+
+use super::Chapter;
+use super::elements::section;
+use crate::format::duration;
+use crate::plot::{self, Charts, LatencySeries, MAX_SERIES, TimeCharts};
+use crate::report::Run;
+use crate::sections::{Section, counts_with_shares, latency_table, sections};
+use crate::totals::Totals;
+use groundhog_sim::figures::{ByName, Shape};
+use groundhog_sim::latency::Latency;
+use hdrhistogram::Histogram;
+use maud::{Markup, html};
+
+/// The chapters of all metrics, in this order: latencies, time series of a single run, limits, counters and
+/// the remaining tables.
+pub(super) fn metric_chapters(
+    totals: &Totals,
+    run: Option<Run<'_>>,
+    charts: &mut Charts,
+) -> Vec<Chapter<'static>> {
+    let (counters, tables): (Vec<_>, Vec<_>) = sections(totals).into_iter().partition(Section::is_inline);
+    let mut chapters: Vec<Chapter<'static>> = Vec::new();
+    let mut other_tables = Vec::new();
+    for table in &tables {
+        match totals.figures.get(table.id).map(|total| &total.figure.shape) {
+            Some(Shape::Latency(latencies)) => {
+                chapters.push((table.title, latency(table, latencies, charts)))
+            }
+            _ => other_tables.push(table),
+        }
+    }
+    if let Some(run) = run {
+        chapters.push(("Other metrics over time", other_metrics(run, charts)));
+    }
+    for limits in other_tables.iter().filter(|table| table.id == "limits") {
+        chapters.push((limits.title, section(limits)));
+    }
+    chapters.push(("Counters", counter_columns(&counters, totals)));
+    for table in other_tables.iter().filter(|table| table.id != "limits") {
+        chapters.push((table.title, section(table)));
+    }
+    chapters
+}
+
+/// The tables of counters that are not empty, and the table of faults, side by side.
+fn counter_columns(counters: &[Section], totals: &Totals) -> Markup {
+    let faults =
+        counts_with_shares("faults", &totals.faults).with_id_and_title("faults", "Faults that took effect");
+    let tables = counters.iter().chain([&faults]).filter(|table| !table.rows.is_empty());
+    html! {
+        div.columns {
+            @for table in tables { div { h3 { (table.title) } (section(table)) } }
+        }
+    }
+}
+
+/// Charts and tables of corrected and uncorrected latency.
+fn latency(corrected_table: &Section, latencies: &ByName<Latency>, charts: &mut Charts) -> Markup {
+    // Draws one histogram of each message class, in as many charts as it takes to give each its own colour.
+    let mut plot = |caption: &str, histogram_of: fn(&Latency) -> &Histogram<u64>| {
+        let title = format!("{} {caption}", corrected_table.title);
+        let mut series = Vec::new();
+        for (colour_index, (name, latency)) in latencies.iter().enumerate() {
+            series.push(LatencySeries { colour_index, name, histogram: histogram_of(latency) });
+        }
+        html! {
+            @for group in series.chunks(MAX_SERIES) {
+                @let group: Vec<_> = group.iter().copied().filter(|line| !line.histogram.is_empty()).collect();
+                @if !group.is_empty() { (charts.add(&plot::latency(&title, &group))) }
+            }
+        }
+    };
+    html! {
+        p.note {
+            "Times are simulated: they come from the protocol and the disk, network and CPU models. "
+            "Both axes of the plots are logarithmic; the horizontal one shows 1 / (1 \u{2212} percentile). "
+            "A line ends when fewer than ten samples are above it; the dot to its right is the maximum."
+        }
+        (plot("from the intended send time (corrected)", |latency| &latency.from_intended))
+        (section(corrected_table))
+        (plot("from the actual send time (uncorrected)", |latency| &latency.from_sent))
+        (section(&latency_table(latencies, |latency| &latency.from_sent)))
+    }
+}
+
+/// The first chapter of a single run.
+pub(super) fn throughput_and_latency(run: Run<'_>, charts: &mut Charts) -> Chapter<'static> {
+    let mut note = "Messages that never arrived are counted when they were offered, and have no latency. Latency is from \
+                    the offer, and is shown at the time of delivery."
+        .to_owned();
+    let (_, outcome) = run;
+    if !outcome.fault_spans.is_empty() {
+        note += " Each fault is labelled with its node or link; \"n3 +4\" stands for faults at node 3 and four other nodes.";
+    }
+    ("Throughput and latency", over_time(run, &plot::messages_over_time(run), &note, charts))
+}
+
+fn other_metrics(run: Run<'_>, charts: &mut Charts) -> Markup {
+    let note = "Limits show the highest use on any node. A limit drawn as dots was read only at those times.";
+    over_time(run, &plot::metrics_over_time(run), note, charts)
+}
+
+/// Renders charts over simulated time, followed by `note`, and by a remark if they end before the run did.
+fn over_time((_, outcome): Run<'_>, time_charts: &TimeCharts, note: &str, charts: &mut Charts) -> Markup {
+    let run_length_ns = outcome.covered.0;
+    if time_charts.plots.is_empty() {
+        return html! { p.none { "No data." } };
+    }
+    html! {
+        @for plot in &time_charts.plots { (charts.add(plot)) }
+        p.note {
+            (note)
+            @if time_charts.until_ns < run_length_ns {
+                " The charts show the first " (duration(time_charts.until_ns)) " of " (duration(run_length_ns)) "."
+            }
+        }
+    }
+}
