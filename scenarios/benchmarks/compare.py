@@ -1,5 +1,8 @@
 """Measures the speed of a groundhog binary beside an earlier one, plain madsim and turmoil."""
 
+# Each benchmark is a function that runs commands as child processes and yields rows of the printed table.
+# `options.binaries` holds the binary to measure, followed by the baseline binary if one was given.
+
 import argparse
 import json
 import math
@@ -20,6 +23,9 @@ HERE = Path(__file__).resolve().parent
 MESSAGES = 500_000
 PEER_MESSAGES = {"madsim": MESSAGES, "turmoil": 10_000}
 
+REDIS_RACE_GOAL_SECONDS = 30
+REDIS_PASS_GOAL_SECONDS = 60
+
 
 @dataclass(frozen=True)
 class Measurement:
@@ -34,6 +40,7 @@ Row = tuple[str, list[float]]
 
 
 def measure(binary: Path, *arguments: object, exit_code: int = 0) -> Measurement:
+    """Runs a command in an empty folder, and raises an error unless it exits with `exit_code`."""
     command = [str(word) for word in (binary, *arguments)]
     with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryFile("w+") as output:
         started = time.monotonic()
@@ -44,40 +51,44 @@ def measure(binary: Path, *arguments: object, exit_code: int = 0) -> Measurement
             raise subprocess.CalledProcessError(process.returncode, shlex.join(command))
         output.seek(0)
         real_seconds = time.monotonic() - started
-        return Measurement(usage.ru_utime + usage.ru_stime, real_seconds, usage.ru_maxrss // 1024, output.read())
+        cpu_seconds = usage.ru_utime + usage.ru_stime
+        peak_mib = usage.ru_maxrss // 1024  # Linux reports KiB.
+        return Measurement(cpu_seconds, real_seconds, peak_mib, output.read())
 
 
-def seed(options: argparse.Namespace) -> Iterator[Row]:
+def benchmark_seed(options: argparse.Namespace) -> Iterator[Row]:
+    """Seeds per second of one typical scenario, on one core."""
     seeds = 100
     command = ("run", options.catalogue / "crash-mid-batch.toml", "--seeds", seeds, "--jobs", 1)
     seconds = [measure(binary, *command).cpu_seconds for binary in options.binaries]
     yield "crash-mid-batch, seeds/s", [seeds / elapsed for elapsed in seconds]
 
 
-def catalogue(options: argparse.Namespace) -> Iterator[Row]:
+def benchmark_catalogue(options: argparse.Namespace) -> Iterator[Row]:
     """The seeds of `run all --seeds 20`, from files, so that both binaries run the same scenarios."""
     seconds = [0.0 for _ in options.binaries]
     total_seeds = 0
     for file in sorted(options.catalogue.glob("*.toml")):
-        share = tomllib.loads(file.read_text()).get("seeds_per_thousand", 1000)
-        seeds = math.ceil(20 * share / 1000)
+        seeds_per_thousand = tomllib.loads(file.read_text()).get("seeds_per_thousand", 1000)
+        seeds = math.ceil(20 * seeds_per_thousand / 1000)
         total_seeds += seeds
         for index, binary in enumerate(options.binaries):
             seconds[index] += measure(binary, "run", file, "--seeds", seeds).cpu_seconds
     yield "catalogue, seeds/h", [total_seeds * 3600 / elapsed for elapsed in seconds]
 
 
-def world(options: argparse.Namespace) -> Iterator[Row]:
+def benchmark_world(options: argparse.Namespace) -> Iterator[Row]:
+    """The rows of `bench world`, whose JSON has the label in `what` and the measured value in `reached`."""
     command = ("bench", "world", "--repeat", 1, "--json")
     tables = [json.loads(measure(binary, *command).output) for binary in options.binaries]
     for rows in zip(*tables, strict=True):
         yield f"{rows[0]['what']}, {rows[0]['nodes']} nodes", [row["reached"] for row in rows]
 
 
-def peers(options: argparse.Namespace) -> Iterator[Row]:
+def benchmark_peers(options: argparse.Namespace) -> Iterator[Row]:
     """Each row has the rate of a Program, and that of the same tasks on another simulator."""
     build = ["cargo", "build", "--quiet", "--release", "--locked", "--target-dir=target"]
-    # madsim only has a simulated runtime with this flag.
+    # madsim only has a simulated runtime with this flag. Cargo splits the variable at 0x1f.
     flags = {"CARGO_ENCODED_RUSTFLAGS": "--cfg\x1fmadsim"}
     subprocess.run(build, cwd=HERE / "peers", env=os.environ | flags, check=True)
     binary = HERE / "peers/target/release/peer-simulators"
@@ -91,8 +102,8 @@ def peers(options: argparse.Namespace) -> Iterator[Row]:
             yield f"messages/s beside {simulator}, {nodes} nodes", [rates[nodes], peer_rate]
 
 
-def scale(options: argparse.Namespace) -> Iterator[Row]:
-    """Only the current binary, because an earlier one may need hours."""
+def benchmark_scale(options: argparse.Namespace) -> Iterator[Row]:
+    """Cost per event and peak memory of large runs. Skips the baseline binary, which may need hours."""
     for nodes in (250, 10_000):
         command = ("run", "all-faults", "--set", f"nodes={nodes}", "--watchdog", "1h", "--json")
         run = measure(options.binaries[0], *command)
@@ -101,29 +112,30 @@ def scale(options: argparse.Namespace) -> Iterator[Row]:
         yield f"all-faults, {nodes} nodes, peak MiB", [run.peak_mib]
 
 
-def self_test(options: argparse.Namespace) -> Iterator[Row]:
+def benchmark_self_test(options: argparse.Namespace) -> Iterator[Row]:
     seconds = [measure(binary, "self-test").cpu_seconds for binary in options.binaries]
     yield "self-tests/h", [3600 / elapsed for elapsed in seconds]
 
 
-def redis(options: argparse.Namespace) -> Iterator[Row]:
+def benchmark_redis(options: argparse.Namespace) -> Iterator[Row]:
     """Each row has the real time on two cores, and its goal. This interpreter must have the redis package."""
     server = "redis-server --bind 127.0.0.1 --port {port} --appendonly yes --appendfsync always"
     replica = HERE.parent / "own/exec/redis_replica.py"
     command = ("exec", "--jobs", 2, "--server", server, "--", sys.executable, replica, "{port}")
     race = measure(options.binaries[0], *command, "--get-then-set", exit_code=1)
-    yield "Redis race found and shrunk, real s", [race.real_seconds, 30]
-    yield "20 passing Redis seeds, real s", [measure(options.binaries[0], *command).real_seconds, 60]
+    yield "Redis race found and shrunk, real s", [race.real_seconds, REDIS_RACE_GOAL_SECONDS]
+    passing = measure(options.binaries[0], *command)
+    yield "20 passing Redis seeds, real s", [passing.real_seconds, REDIS_PASS_GOAL_SECONDS]
 
 
 BENCHMARKS = {
-    "seed": seed,
-    "catalogue": catalogue,
-    "world": world,
-    "peers": peers,
-    "scale": scale,
-    "self-test": self_test,
-    "redis": redis,
+    "seed": benchmark_seed,
+    "catalogue": benchmark_catalogue,
+    "world": benchmark_world,
+    "peers": benchmark_peers,
+    "scale": benchmark_scale,
+    "self-test": benchmark_self_test,
+    "redis": benchmark_redis,
 }
 
 # These need other programs, so they run only on request.

@@ -1,5 +1,10 @@
 """Measures how many mechanical mutants or realistic regressions of the engine Groundhog catches."""
 
+# An edit is a mutant (a one-line change found by `mutants`) or a regression (a change listed in
+# regressions.toml). `build` compiles all edits into one binary, in which an environment variable enables one
+# at a time. For each edit, `search` runs trials (groundhog commands) until one fails and so kills the edit.
+# `scores` compares the share of killed edits with each group's floor. See docs/development/mutation.md.
+
 import argparse
 import os
 import sys
@@ -39,8 +44,8 @@ def parse_arguments() -> argparse.Namespace:
     add = parser.add_argument
     add("filters", nargs="*", metavar="FILTER", help="an id, name, group or part of a path [default: all]")
     add("--regressions", action="store_true", help="run the realistic regressions against nightly's phases")
-    seeds = f"seeds per scenario [default: {MUTANT_SEEDS}, or {REGRESSION_SEEDS} with --regressions]"
-    add("--seeds", type=positive_integer, help=seeds)
+    seeds_help = f"seeds per scenario [default: {MUTANT_SEEDS}, or {REGRESSION_SEEDS} with --regressions]"
+    add("--seeds", type=positive_integer, help=seeds_help)
     add("--scenario", action="append", help="run only this scenario, or `corpus`; repeatable")
     add("--jobs", type=positive_integer, default=os.cpu_count(), help="number of parallel runs")
     add("--excluded", action="store_true", help="fail if an excluded mutant has an effect")
@@ -73,24 +78,26 @@ def read_exclusions(mutants: list[Mutant]) -> dict[str, str]:
     return exclusions
 
 
-def matches(edit: Mutant | Regression, text: str) -> bool:
+def matches_filter(edit: Mutant | Regression, text: str) -> bool:
     names = (edit.name, edit.area) if isinstance(edit, Regression) else (edit.group,)
     return text in (edit.id, *names) or text in str(edit.path)
 
 
-def select(edits: list[Edit], filters: list[str]) -> list[Edit]:
+def select_edits(edits: list[Edit], filters: list[str]) -> list[Edit]:
+    """The edits that match any filter, or all if there is none. Every filter must match some edit."""
     for text in filters:
-        if not any(matches(edit, text) for edit in edits):
+        if not any(matches_filter(edit, text) for edit in edits):
             raise MeasurementError(f"nothing matches {text!r}; see --list")
-    return [edit for edit in edits if not filters or any(matches(edit, text) for text in filters)]
+    return [edit for edit in edits if not filters or any(matches_filter(edit, text) for text in filters)]
 
 
 def select_trials(trials: list[Trial], names: list[str] | None, group: str) -> list[Trial]:
+    """The trials of the named scenarios, or all if none is named. `group` is for the error message."""
     if not names:
         return trials
-    if missing := set(names) - {trial.name.split()[0] for trial in trials}:
+    if missing := set(names) - {trial.scenario for trial in trials}:
         raise MeasurementError(f"{min(missing)!r} is not a scenario of {group}, or its share of --seeds is 0")
-    return [trial for trial in trials if trial.name.split()[0] in names]
+    return [trial for trial in trials if trial.scenario in names]
 
 
 def judge_all(edits: Sequence[Edit], judge: Callable[[Edit], Verdict], jobs: int) -> Counter[str]:
@@ -107,17 +114,20 @@ def judge_all(edits: Sequence[Edit], judge: Callable[[Edit], Verdict], jobs: int
 def measure_group(
     group: str, mutants: list[Mutant], exclusions: dict[str, str], options: argparse.Namespace
 ) -> Counter[str]:
+    """Runs one group's mutants against its protections' scenarios and corpus, and counts the verdicts."""
     trials = []
     for protection in GROUPS[group].protections:
         trials += scenario_trials(ROOT, protection, options.seeds) + corpus_trials(ROOT, WORK, protection)
     search = Search(BINARY, select_trials(trials, options.scenario, group), WORK)
 
     def judge(mutant: Mutant) -> Verdict:
-        if mutant.id in exclusions and not options.excluded:
+        is_excluded = mutant.id in exclusions
+        if is_excluded and not options.excluded:
             return Verdict("excluded")
         verdict = search.judge(mutant)
-        if mutant.id not in exclusions:
+        if not is_excluded:
             return verdict
+        # With --excluded, the mutant was run to confirm that it has no effect.
         if verdict.kind in ("killed", "changed"):
             raise MeasurementError(f"{mutant} is excluded, but has an effect in {verdict.evidence}")
         return Verdict("excluded", verdict.kind)
@@ -128,6 +138,7 @@ def measure_group(
 def measure_mutants(
     mutants: list[Mutant], exclusions: dict[str, str], options: argparse.Namespace
 ) -> dict[str, Counter[str]]:
+    """Counts the verdicts by group. Mutants that did not compile are listed as `unviable` and not counted."""
     rejected = rejected_ids(WORK)
     for mutant in mutants:
         if mutant.id in rejected:
@@ -141,6 +152,7 @@ def measure_mutants(
 
 
 def measure_regressions(regressions: list[Regression], options: argparse.Namespace) -> Counter[str]:
+    """Runs the regressions against the nightly phases of every protection, and counts the verdicts."""
     trials = []
     for protection in sorted({name for group in GROUPS.values() for name in group.protections}):
         trials += nightly_trials(ROOT, WORK, protection, options.seeds)
@@ -164,8 +176,8 @@ def main() -> int:
     regressions = read_regressions(ROOT, HERE / "regressions.toml")
     exclusions = read_exclusions(mutants)
     floors = read_floors(HERE / "floors.toml")
-    selected_mutants = [] if options.regressions else select(mutants, options.filters)
-    selected_regressions = select(regressions, options.filters) if options.regressions else []
+    selected_mutants = [] if options.regressions else select_edits(mutants, options.filters)
+    selected_regressions = select_edits(regressions, options.filters) if options.regressions else []
     if options.list:
         print_list([*selected_mutants, *selected_regressions], exclusions)
         return 0
@@ -188,4 +200,4 @@ if __name__ == "__main__":
         print(f"error: {failure}", file=sys.stderr)
         sys.exit(2)
     except KeyboardInterrupt:
-        sys.exit(130)
+        sys.exit(130)  # A shell's exit code for SIGINT.

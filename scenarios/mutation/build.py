@@ -1,4 +1,8 @@
-"""Builds one binary with every mutant and regression, from a copy of the working tree."""
+"""Builds one binary with every mutant and regression, from a copy of the working tree.
+
+Each edit is wrapped in a macro of `switch.rs`, which enables it at run time. The work folder holds the edited
+copy in `tree/`, cargo's output in `target/`, and the ids of mutants that do not compile in `rejected.txt`.
+"""
 
 import json
 import os
@@ -11,6 +15,7 @@ from regressions import Regression
 
 
 def mutated_sources(root: Path, mutants: list[Mutant], regressions: list[Regression]) -> dict[Path, bytes]:
+    """The content of every file that git does not ignore, with the edits and the switch module added."""
     command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
     listing = subprocess.run(command, cwd=root, check=True, stdout=subprocess.PIPE, text=True)
     paths = [Path(name) for name in listing.stdout.split("\0")]
@@ -24,14 +29,15 @@ def mutated_sources(root: Path, mutants: list[Mutant], regressions: list[Regress
         regression.apply(text_lines)
         sources[regression.path] = "\n".join(text_lines).encode()
     sources[Path("engine/src/switch.rs")] = Path(__file__).with_name("switch.rs").read_bytes()
-    # Macros are only visible to later modules, so the switch follows the crate's documentation.
-    crate = Path("engine/src/lib.rs")
-    sources[crate] = sources[crate].replace(b"\n\n", b"\n\n#[macro_use]\nmod switch;\n", 1)
+    # Macros are only visible to later modules, so the switch is declared first. That is at the first blank
+    # line, which ends the crate's documentation.
+    crate_root = Path("engine/src/lib.rs")
+    sources[crate_root] = sources[crate_root].replace(b"\n\n", b"\n\n#[macro_use]\nmod switch;\n", 1)
     return sources
 
 
 def write_tree(tree: Path, sources: dict[Path, bytes]) -> None:
-    """Leaves unchanged files untouched, so that cargo rebuilds as little as possible."""
+    """Makes `tree` hold exactly `sources`. Unchanged files are not written, so that cargo rebuilds less."""
     for file in list(tree.rglob("*")):
         if file.is_file() and file.relative_to(tree) not in sources:
             file.unlink()
@@ -43,27 +49,29 @@ def write_tree(tree: Path, sources: dict[Path, bytes]) -> None:
 
 
 def compile_tree(work: Path, mutants: list[Mutant]) -> set[str]:
-    """Returns the ids of the mutants that the compiler rejected."""
+    """Builds the edited copy, and returns the ids of the mutants whose lines do not compile."""
     command = [os.environ.get("CARGO", "cargo"), "build", "--quiet", "--workspace"]
     command += ["--message-format=json", f"--target-dir={work / 'target'}"]
-    # The wrapper only affects tests, and its copy is not executable.
+    # The repository's rustc wrapper only affects tests, and its copy is not executable.
     environment = os.environ | {"RUSTC_WORKSPACE_WRAPPER": ""}
     result = subprocess.run(command, cwd=work / "tree", env=environment, check=False, stdout=subprocess.PIPE)
     messages = [json.loads(line).get("message") for line in result.stdout.splitlines()]
     errors = [message for message in messages if message and message["level"] == "error"]
-    places = {(span["file_name"], span["line_start"]) for e in errors for span in e["spans"]}
-    rejected = {mutant.id for mutant in mutants if (str(mutant.path), mutant.line) in places}
+    error_lines = {(span["file_name"], span["line_start"]) for error in errors for span in error["spans"]}
+    rejected = {mutant.id for mutant in mutants if (str(mutant.path), mutant.line) in error_lines}
     if result.returncode != 0 and not rejected:
-        raise MeasurementError("the build failed\n" + "".join(e["rendered"] for e in errors))
+        raise MeasurementError("the build failed\n" + "".join(error["rendered"] for error in errors))
     return rejected
 
 
 def rejected_ids(work: Path) -> set[str]:
+    """The ids of the mutants that earlier builds found not to compile."""
     file = work / "rejected.txt"
     return set(file.read_text().split()) if file.exists() else set()
 
 
 def build(root: Path, work: Path, mutants: list[Mutant], regressions: list[Regression]) -> None:
+    """Compiles repeatedly, each time without the mutants that were rejected, until the build succeeds."""
     rejected = rejected_ids(work)
     while True:
         viable = [mutant for mutant in mutants if mutant.id not in rejected]

@@ -1,4 +1,9 @@
-"""Finds the mutants of the engine's source and rewrites a line for each."""
+"""Finds the mechanical mutants of the engine's source, and rewrites a line for each.
+
+A mutant drops a one-line statement or changes the condition of a one-line `if`. Lines are matched by regular
+expressions, without parsing. The rewritten line calls a macro of `switch.rs`, which chooses between the
+original and the mutated code at run time.
+"""
 
 import hashlib
 import re
@@ -31,10 +36,14 @@ SKIPPED_FILES = re.compile(
 )
 SKIPPED_LINES = re.compile(r"bug|BUG|assert|observe|\.step\(|report|count|tell|\blet\b")
 
+# `if CONDITION {` or `} else if CONDITION {`.
 CONDITION = re.compile(r"(?P<keyword>\s*(?:\} else )?if )(?P<condition>.+) \{")
+# A method call or a field assignment, such as `self.table.remove(key);` or `entry.count += 1;`.
 STATEMENT = re.compile(r"\s*\*?[a-z_]+\.[a-z_.]+(\(.*\)\??| [-+|]?= .*);")
+# The first line of a function's signature.
 FUNCTION = re.compile(r"\s*(?:pub\S* (?:\S+\) )?)?(?P<const>const )?(?:async )?fn (?P<name>\w+)")
 
+# Each operator, and the one that replaces it.
 COMPARISONS = {" <= ": " < ", " < ": " <= ", " >= ": " > ", " > ": " >= "}
 CONNECTIVES = {" && ": " || ", " || ": " && "}
 
@@ -47,7 +56,9 @@ class Mutant:
     group: str
     path: Path
     line: int
+    # A description of the change, which is also part of the id.
     edit: str
+    # The rewritten source line.
     replacement: str
 
     def __str__(self) -> str:
@@ -60,6 +71,7 @@ def mutate_condition(condition: str) -> tuple[str, str]:
         for old, new in operators.items():
             if old in condition:
                 return condition.replace(old, new, 1), macro
+    # A condition without any of the operators becomes `false`.
     return "false", "comparison"
 
 
@@ -78,26 +90,32 @@ def mutate_line(line: str) -> tuple[str, str] | None:
 
 
 def production_code(source: str) -> str:
+    """The source up to its inline test module."""
     return source.split("#[cfg(test)]\nmod tests {")[0]
 
 
 def mutants_in(source: str, group: str, path: Path) -> Iterator[Mutant]:
+    """The mutants of one file, in line order."""
+    # Numbers identical edits within one function, so that their ids differ.
     occurrences: Counter[str] = Counter()
-    function = None
-    for number, (previous, line) in enumerate(pairwise(production_code(source).split("\n")), 2):
-        function = FUNCTION.match(line) or function
-        if previous.endswith("=") and STATEMENT.fullmatch(line):
+    enclosing_function = None
+    lines = production_code(source).split("\n")
+    for line_number, (previous_line, line) in enumerate(pairwise(lines), start=2):
+        enclosing_function = FUNCTION.match(line) or enclosing_function
+        # The right-hand side of a wrapped assignment only looks like a statement.
+        if previous_line.endswith("=") and STATEMENT.fullmatch(line):
             continue
         mutation = mutate_line(line)
         # A const function cannot read the switch.
-        if mutation is None or function is None or function["const"]:
+        if mutation is None or enclosing_function is None or enclosing_function["const"]:
             continue
         edit, replacement = mutation
-        key = f"{path} {function['name']} {edit}"
+        key = f"{path} {enclosing_function['name']} {edit}"
         occurrences[key] += 1
+        # Seven hex digits fit the `u32` that the switch compares.
         mutant_id = hashlib.sha256(f"{key} {occurrences[key]}".encode()).hexdigest()[:7]
         replacement = replacement.replace("MUTANT_ID", f"0x{mutant_id}")
-        yield Mutant(mutant_id, group, path, number, edit, replacement)
+        yield Mutant(mutant_id, group, path, line_number, edit, replacement)
 
 
 def find_mutants(root: Path) -> list[Mutant]:

@@ -1,4 +1,8 @@
-"""Runs a range of seeds, a baseline or the corpus with one mutant enabled."""
+"""Defines the trials, and runs one with a mutant enabled.
+
+A trial is one groundhog command that may detect (kill) a mutant: a range of seeds of a scenario, a baseline
+check, or the regression corpus of a protection.
+"""
 
 import json
 import os
@@ -12,17 +16,22 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+# Exit codes of groundhog.
 FAILED = 1
 SLOWER = 5
-# The second code only says that some coverage points were not reached.
+# The second code only means that some coverage points were not reached.
 PASSED = (0, 6)
 # Far from the seeds that baselines, tests and mechanical mutants use.
 FIRST_FRESH_SEED = 1_000_000
+# Mechanical mutants meet the corpus along with the stage that completes 8 seeds.
+CORPUS_STAGE = 3
+# The line that `switch.rs` prints for each mutant that a run reaches.
 REACHED = re.compile(r"reached-mutant (\w+)\n")
 
 
 @dataclass(frozen=True)
 class Trial:
+    # A scenario's name or `corpus`, optionally followed by a space and details.
     name: str
     # Trials of a later stage run only for mutants that survived the earlier stages.
     stage: int
@@ -31,8 +40,13 @@ class Trial:
     inputs: tuple[Path, ...]
     killing_codes: tuple[int, ...] = (FAILED,)
 
+    @property
+    def scenario(self) -> str:
+        """The scenario's name, or `corpus`."""
+        return self.name.split()[0]
+
     def is_kill(self, result: "TrialResult") -> bool:
-        """A timeout proves nothing. A livelock is confirmed by counting polls."""
+        """A timeout may only mean a slow machine. A livelock is a kill, as counting polls confirms it."""
         return result.exit_code in self.killing_codes or "livelock" in result.failures
 
 
@@ -40,14 +54,18 @@ class Trial:
 class TrialResult:
     # `None` after a timeout.
     exit_code: int | None
+    # What failed, such as an invariant's id or "livelock".
     failures: list[str]
+    # By seed.
     fingerprints: dict[str, str]
+    # The ids of the mutants that a run with `MUTANT=survey` reached.
     reached: list[str]
     seconds: float
+    # Empty if the trial passed.
     output: str
 
 
-def scenarios(root: Path, protection: str) -> Iterator[tuple[Path, int]]:
+def scenario_files(root: Path, protection: str) -> Iterator[tuple[Path, int]]:
     """Each scenario file of a protection, with its seeds per thousand."""
     for file in sorted((root / "scenarios/catalogue").glob("*.toml")):
         scenario = tomllib.loads(file.read_text())
@@ -55,43 +73,59 @@ def scenarios(root: Path, protection: str) -> Iterator[tuple[Path, int]]:
             yield file, scenario.get("seeds_per_thousand", 1000)
 
 
-def run_arguments(file: Path, first: int, end: int) -> tuple[str, ...]:
-    return ("run", str(file), f"--from={first}", f"--seeds={end - first}", "--no-shrink", "--json")
+def run_arguments(file: Path, first_seed: int, end_seed: int) -> tuple[str, ...]:
+    """The arguments that run the seeds from `first_seed` up to, but excluding, `end_seed`."""
+    seed_count = end_seed - first_seed
+    return ("run", str(file), f"--from={first_seed}", f"--seeds={seed_count}", "--no-shrink", "--json")
 
 
 def scenario_trials(root: Path, protection: str, seeds: int) -> list[Trial]:
+    """Divides each scenario's share of `seeds` into consecutive ranges, so that a kill can come early."""
     trials = []
-    for file, share in scenarios(root, protection):
-        first = 0
+    for file, seeds_per_thousand in scenario_files(root, protection):
+        first_seed = 0
         # Each stage doubles the number of seeds.
         for stage in range(seeds.bit_length() + 1):
-            end = min(2**stage, seeds) * share // 1000
-            if end > first:
-                arguments = run_arguments(file, first, end)
-                trials.append(Trial(f"{file.stem} {first}..{end}", stage, arguments, (file,)))
-            first = end
+            end_seed = min(2**stage, seeds) * seeds_per_thousand // 1000
+            if end_seed > first_seed:
+                arguments = run_arguments(file, first_seed, end_seed)
+                name = f"{file.stem} {first_seed}..{end_seed}"
+                trials.append(Trial(name, stage, arguments, inputs=(file,)))
+            first_seed = end_seed
     return trials
 
 
 def nightly_trials(root: Path, work: Path, protection: str, seeds: int) -> list[Trial]:
-    """The corpus, baselines and new seeds of `nightly`, divided so that a run can skip some and stop early."""
+    """The corpus, baselines and new seeds of `nightly`, split so that a run can skip some and stop early."""
     corpus = corpus_trials(root, work, protection)
     trials = [replace(trial, name=f"corpus {protection}", stage=0) for trial in corpus]
     baselines = root / "scenarios/baselines"
-    for file, share in scenarios(root, protection):
+    for file, seeds_per_thousand in scenario_files(root, protection):
         baseline = baselines / f"{file.stem}.json"
         if baseline.exists():
             check = ("baseline", "check", str(file), f"--baselines={baselines}")
-            trials.append(Trial(f"{file.stem} baseline", 0, check, (file, baseline), (FAILED, SLOWER)))
-        end = FIRST_FRESH_SEED + seeds * share // 1000
-        if end > FIRST_FRESH_SEED:
-            run = (*run_arguments(file, FIRST_FRESH_SEED, end), "--swarm")
-            trials.append(Trial(f"{file.stem} {FIRST_FRESH_SEED}..{end} --swarm", 0, run, (file,)))
+            trials.append(
+                Trial(
+                    f"{file.stem} baseline",
+                    stage=0,
+                    arguments=check,
+                    inputs=(file, baseline),
+                    killing_codes=(FAILED, SLOWER),
+                )
+            )
+        end_seed = FIRST_FRESH_SEED + seeds * seeds_per_thousand // 1000
+        if end_seed > FIRST_FRESH_SEED:
+            run = (*run_arguments(file, FIRST_FRESH_SEED, end_seed), "--swarm")
+            name = f"{file.stem} {FIRST_FRESH_SEED}..{end_seed} --swarm"
+            trials.append(Trial(name, stage=0, arguments=run, inputs=(file,)))
     return trials
 
 
 def corpus_trials(root: Path, work: Path, protection: str) -> list[Trial]:
-    """Copies the cases without their injected bugs, because hiding such a bug is not a kill."""
+    """One trial for a protection's regression cases, or none if it has no cases.
+
+    The cases are copied without their injected bugs, because hiding such a bug is not a kill.
+    """
     folder = work / "corpus" / protection
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
@@ -102,10 +136,11 @@ def corpus_trials(root: Path, work: Path, protection: str) -> list[Trial]:
             names.append(f"unmodified-{file.stem}")
             (folder / f"{names[-1]}.json").write_text(json.dumps(plan | {"bugs": []}))
     arguments = ("corpus", "run", *names, f"--corpus={folder}")
-    return [Trial("corpus", 3, arguments, tuple(sorted(folder.iterdir())))] if names else []
+    return [Trial("corpus", CORPUS_STAGE, arguments, tuple(sorted(folder.iterdir())))] if names else []
 
 
 def run_trial(binary: Path, trial: Trial, mutant_id: str, timeout: float | None) -> TrialResult:
+    """Runs a trial in an empty folder. `mutant_id` may also be "survey"; `timeout` is in seconds."""
     started = time.monotonic()
     with tempfile.TemporaryDirectory() as reports:
         try:
@@ -119,7 +154,10 @@ def run_trial(binary: Path, trial: Trial, mutant_id: str, timeout: float | None)
                 timeout=timeout,
             )
         except subprocess.TimeoutExpired:
-            return TrialResult(None, ["timeout"], {}, [], time.monotonic() - started, "")
+            seconds = time.monotonic() - started
+            return TrialResult(
+                exit_code=None, failures=["timeout"], fingerprints={}, reached=[], seconds=seconds, output=""
+            )
     summary = json.loads(process.stdout) if "--json" in trial.arguments and process.stdout else {}
     results = summary.get("scenarios", [])
     return TrialResult(

@@ -1,7 +1,8 @@
-//! `peer-simulators madsim|turmoil NODES MESSAGES_PER_NODE` prints the number of datagrams delivered.
+//! Runs the workload of `groundhog bench world --tasks` on madsim or turmoil, to compare their speed with
+//! Groundhog's.
 //!
-//! Every node sends a small datagram to its neighbour every 10 ms, as in `groundhog bench world --tasks`. The caller
-//! measures the CPU time.
+//! `peer-simulators madsim|turmoil NODES MESSAGES_PER_NODE` prints the number of datagrams delivered. Every
+//! node sends a small datagram to its neighbour every 10 ms. The caller, `compare.py`, measures the CPU time.
 
 use groundhog_allocator as _;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -12,6 +13,8 @@ use std::time::Duration;
 const INTERVAL: Duration = Duration::from_millis(10);
 const PAYLOAD: [u8; 64] = [0; 64];
 const PORT: u16 = 9_000;
+/// madsim matches each receive with a send by a tag. One tag is enough here.
+const TAG: u64 = 0;
 
 static DELIVERED: AtomicU64 = AtomicU64::new(0);
 
@@ -30,12 +33,12 @@ fn run_madsim(nodes: u16, messages: u32) {
             madsim::task::spawn(async move {
                 for _ in 0..messages {
                     madsim::time::sleep(INTERVAL).await;
-                    sender.send_to(address((node + 1) % nodes), 0, &PAYLOAD).await.expect("no faults");
+                    sender.send_to(address((node + 1) % nodes), TAG, &PAYLOAD).await.expect("no faults");
                 }
             });
             let mut buffer = PAYLOAD;
             for _ in 0..messages {
-                socket.recv_from(0, &mut buffer).await.expect("no faults");
+                socket.recv_from(TAG, &mut buffer).await.expect("no faults");
                 DELIVERED.fetch_add(1, Ordering::Relaxed);
             }
         })
@@ -76,6 +79,7 @@ fn run_turmoil(nodes: u16, messages: u32) {
     simulation.run().expect("every node finishes");
 }
 
+/// Runs the simulator that the arguments name. Returns `None` if they are invalid.
 fn run(arguments: &[String]) -> Option<()> {
     let [simulator, nodes, messages] = arguments else { return None };
     let simulate = match simulator.as_str() {
