@@ -9,7 +9,13 @@ use groundhog_sim::program::prelude::*;
 use groundhog_sim::program::protected;
 use std::process::{Command, ExitCode};
 
-/// Refuses every packet.
+// Exit codes of the command.
+const SUCCESS: i32 = 0;
+const FAILED: i32 = 1;
+const ERROR: i32 = 2;
+const NOT_DETERMINISTIC: i32 = 4;
+
+/// Refuses every packet, declares a bug that no scenario detects, and panics while seed 13 is being planned.
 struct Idle;
 
 impl Program for Idle {
@@ -50,7 +56,9 @@ impl Program for Chatty {
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            let size = peer.config::<BTreeMap<String, usize>>()["leaks_pid"] * std::process::id() as usize;
+            let config = peer.config::<BTreeMap<String, usize>>();
+            let size = config["leaks_pid"] * std::process::id() as usize;
+            // Output that resembles the JSON which the processes of a determinism check exchange.
             println!("{{\"booted\": true}}");
             peer.ready();
             loop {
@@ -64,6 +72,7 @@ impl Program for Chatty {
     }
 }
 
+/// The name and TOML text of the command's built-in scenarios.
 const SCENARIOS: &[(&str, &str)] = &[
     (
         "chat",
@@ -79,7 +88,7 @@ const SCENARIOS: &[(&str, &str)] = &[
 const ACT_AS_COMMAND: &str = "GROUNDHOG_STRANGER";
 
 /// Runs this binary as the command, and returns its output and exit code.
-fn call(arguments: &[&str]) -> (String, Option<i32>) {
+fn run_as_command(arguments: &[&str]) -> (String, Option<i32>) {
     let mut command = Command::new(std::env::current_exe().expect("the path of this binary"));
     let folder = tempfile::tempdir().expect("a folder");
     command.current_dir(folder.path());
@@ -100,23 +109,30 @@ fn main() -> ExitCode {
             corpus: &[],
         });
     }
+    // Each row has the arguments, the exit code, a text that the output must have, and one that it must not.
     for (arguments, code, expected, forbidden) in [
         // The plans and documented behaviours of the built-in protections are not available.
-        (&["list"][..], 0, "quiet, mistyped\n", "behaviours"),
-        (&["list"], 0, "\n1 injected bug  ", "group-commit"),
-        (&["run", "group-commit"], 2, "unknown scenario or file `group-commit`", "idle"),
+        (&["list"][..], SUCCESS, "quiet, mistyped\n", "behaviours"),
+        (&["list"], SUCCESS, "\n1 injected bug  ", "group-commit"),
+        (&["run", "group-commit"], ERROR, "unknown scenario or file `group-commit`", "idle"),
         // An injected bug that no scenario detects is reported.
-        (&["explain", "no-directory-flush"], 0, "add `detects = [\"no-directory-flush\"]` to one", "docs/"),
-        (&["self-test"], 2, "error: no scenario detects no-directory-flush: add", "defect"),
-        // A panic during plan generation fails that seed, and the violations of the other seeds are still reported.
+        (
+            &["explain", "no-directory-flush"],
+            SUCCESS,
+            "add `detects = [\"no-directory-flush\"]` to one",
+            "docs/",
+        ),
+        (&["self-test"], ERROR, "error: no scenario detects no-directory-flush: add", "defect"),
+        // A panic during plan generation fails that seed, and the violations of the other seeds are still
+        // reported.
         (
             &["run", "quiet", "--from", "12", "--seeds", "3"],
-            1,
+            FAILED,
             "seed 13 of quiet panicked outside the simulation: unlucky seed",
             "Poison",
         ),
         // An embedded scenario has no file path, so errors use its name.
-        (&["run", "mistyped"], 2, "error: scenario mistyped:5: load.burst: no such key", "toml"),
+        (&["run", "mistyped"], ERROR, "error: scenario mistyped:5: load.burst: no such key", "toml"),
         // A third-party protection can be sized without extra code.
         (
             &[
@@ -128,27 +144,38 @@ fn main() -> ExitCode {
                 "--require",
                 "goodput<=10/s",
             ],
-            0,
+            SUCCESS,
             "The highest traffic.rate_per_s that meets goodput<=10/s is",
             "not bracket",
         ),
         // A bound on refusals is the requirement of a search, not a violation.
         (
             &["size", "reordering", "--vary", "cache.window=129..1024"],
-            0,
+            SUCCESS,
             "The lowest cache.window that meets refused-new<=1% is 4",
             "FAILED",
         ),
-        (&["run", "chat", "--check", "--set", "chatty.leaks_pid=1"], 4, "usual causes", "INCOMPLETE"),
+        // Nondeterminism is reported with its usual causes.
+        (
+            &["run", "chat", "--check", "--set", "chatty.leaks_pid=1"],
+            NOT_DETERMINISTIC,
+            "usual causes",
+            "INCOMPLETE",
+        ),
         // Output of node code does not disturb the comparison of two processes.
-        (&["run", "chat", "--check"], 0, "a second process produced identical results", "INCOMPLETE"),
-        (&["run", "chat", "--check", "--set", "chatty.leaks_pid=1"], 4, "there           send", "INCOMPLETE"),
+        (&["run", "chat", "--check"], SUCCESS, "a second process produced identical results", "INCOMPLETE"),
+        (
+            &["run", "chat", "--check", "--set", "chatty.leaks_pid=1"],
+            NOT_DETERMINISTIC,
+            "there           send",
+            "INCOMPLETE",
+        ),
         // `explain` knows the registered protections' terms, but not those of the built-in ones.
-        (&["explain", "idle"], 0, "idle   replay protection", "streams"),
-        (&["explain", "replay"], 0, "replay   command", "verdict"),
-        (&["explain", "quarantined"], 2, "see its source", "sender"),
+        (&["explain", "idle"], SUCCESS, "idle   replay protection", "streams"),
+        (&["explain", "replay"], SUCCESS, "replay   command", "verdict"),
+        (&["explain", "quarantined"], ERROR, "see its source", "sender"),
     ] {
-        let (printed, exit_code) = call(arguments);
+        let (printed, exit_code) = run_as_command(arguments);
         assert_eq!(exit_code, Some(code), "{arguments:?}: {printed}");
         assert!(printed.contains(expected) && !printed.contains(forbidden), "{arguments:?}: {printed}");
     }
@@ -158,9 +185,10 @@ fn main() -> ExitCode {
 
 fn replay_shows_the_logs_of_the_selected_node() {
     let plan = tempfile::NamedTempFile::with_suffix(".json").expect("a file");
-    std::fs::write(&plan, call(&["plan", "reordering", "--set", "load.messages=1"]).0)
-        .expect("the file is writable");
-    let (timeline, _) = call(&["replay", &plan.path().to_string_lossy(), "--all", "--node", "1"]);
+    let (plan_json, _) = run_as_command(&["plan", "reordering", "--set", "load.messages=1"]);
+    std::fs::write(&plan, plan_json).expect("the file is writable");
+    let (timeline, _) = run_as_command(&["replay", &plan.path().to_string_lossy(), "--all", "--node", "1"]);
     let logs: Vec<&str> = timeline.lines().filter(|line| line.ends_with("cache is empty")).collect();
+    // Both nodes log this line when they start. `n1.0` is node 1 in its boot 0.
     assert!(logs.len() == 1 && logs[0].contains("0.000000 s n1.0"), "{timeline}");
 }

@@ -1,12 +1,15 @@
-//! Buffer gauges report the real occupancy of their buffers.
+//! The gauges of the streams protection's buffers report real occupancy.
+//!
+//! A gauge is the peak use of a limit. A JSON summary has it under `figures.NAME.limit`, as the peak (`most`)
+//! and the `limit`.
 
-use crate::common::{groundhog, json};
+use crate::common::{groundhog, stdout_json};
 
 #[test]
 fn each_gauge_rises_and_stays_within_its_limit() {
-    let chunks = ["pending-messages", "reassembly-bytes", "peer-reassembly-bytes", "tombstones"];
+    let chunk_gauges = ["pending-messages", "reassembly-bytes", "peer-reassembly-bytes", "tombstones"];
     for (scenario, setting, gauges) in [
-        ("chunked-transfers", "peers.tombstones=4", &chunks[..]),
+        ("chunked-transfers", "peers.tombstones=4", &chunk_gauges[..]),
         (
             "steady-streams",
             "peers.references_sent=4",
@@ -14,11 +17,12 @@ fn each_gauge_rises_and_stays_within_its_limit() {
         ),
         ("custody-stall", "peers.mailbox_messages=1000", &["carrier-bytes", "mailbox"]),
     ] {
-        let summary = json(&groundhog(&["run", scenario, "--set", setting, "--json"]));
+        let summary = stdout_json(&groundhog(&["run", scenario, "--set", setting, "--json"]));
         for gauge in gauges {
-            let used = &summary["figures"][gauge]["limit"];
-            let limit = used["limit"].as_u64().unwrap();
-            assert!((1..=limit).contains(&used["most"].as_u64().unwrap()), "{gauge}: {used}");
+            let usage = &summary["figures"][gauge]["limit"];
+            let limit = usage["limit"].as_u64().unwrap();
+            let peak = usage["most"].as_u64().unwrap();
+            assert!((1..=limit).contains(&peak), "{gauge}: {usage}");
         }
     }
 }

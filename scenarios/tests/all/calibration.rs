@@ -1,13 +1,15 @@
-//! Machine profiles, `calibrate` and `bench admissions --predict`. No assertion depends on this machine's speed.
+//! Machine profiles, `calibrate` and `bench admissions --predict`. No assertion depends on this machine's
+//! speed.
 
-use crate::common::{err, fingerprint, groundhog_in, json, out, repeat};
+use crate::common::{exit, fingerprint, groundhog_in, repeat_command, stderr, stdout, stdout_json};
 use std::fs;
 use std::path::Path;
 use std::process::Output;
 
-fn call(folder: &Path, line: &str, exit_code: i32) -> Output {
+/// Runs `groundhog` with the arguments in `line`, and asserts its exit code.
+fn run_expecting(folder: &Path, line: &str, exit_code: i32) -> Output {
     let output = groundhog_in(folder, &line.split_whitespace().collect::<Vec<_>>());
-    assert_eq!(output.status.code(), Some(exit_code), "{line}: {}{}", out(&output), err(&output));
+    assert_eq!(output.status.code(), Some(exit_code), "{line}: {}{}", stdout(&output), stderr(&output));
     output
 }
 
@@ -17,13 +19,16 @@ fn set_overrides_the_profile_option_which_overrides_the_scenario() {
     let write =
         |name: &str, text: &str| fs::write(folder.path().join(name), format!("format = 1\n{text}")).unwrap();
     fs::create_dir(folder.path().join("sub")).unwrap();
+    // The scenario names the profile beside it, and overrides one of that profile's two keys.
     write("sub/s.toml", "name = 's'\nnodes = 2\nprofile = 'p.toml'\n[machines]\nflush_depth = 2");
     write("sub/p.toml", "[machines]\nflush_depth = 1\nqueue_depth = 7");
+    // `--profile` replaces the scenario's profile, so `queue_depth` returns to its default of 0.
     write("p.toml", "[machines]\nflush_depth = 3");
     for (options, flush_depth, queue_depth) in
         [("", 2, 7), ("--profile p.toml", 3, 0), ("--set machines.flush_depth=4 --profile p.toml", 4, 0)]
     {
-        let plan = json(&call(folder.path(), &format!("plan sub/s.toml {options}"), 0));
+        let plan =
+            stdout_json(&run_expecting(folder.path(), &format!("plan sub/s.toml {options}"), exit::SUCCESS));
         assert_eq!(plan["groundhog_disk_model"]["flush_depth"], flush_depth, "{options}");
         assert_eq!(plan["groundhog_disk_model"]["queue_depth"], queue_depth, "{options}");
     }
@@ -43,7 +48,7 @@ fn invalid_profiles_are_rejected_with_their_cause() {
         ("bench admissions --predict --profile missing.toml", "missing.toml"),
         ("calibrate --dir missing", "--dir: cannot write to missing"),
     ] {
-        let error = err(&call(folder.path(), line, 2));
+        let error = stderr(&run_expecting(folder.path(), line, exit::ERROR));
         assert!(error.contains(cause), "{line}: {error}");
     }
 }
@@ -52,20 +57,29 @@ fn invalid_profiles_are_rejected_with_their_cause() {
 fn a_failure_keeps_its_profile_in_the_repeat_command_and_the_plan() {
     let folder = tempfile::tempdir().unwrap();
     let line = "run crash-mid-batch --seed 0 --bug early-release --profile laptop-ssd --no-shrink";
-    let failed = call(folder.path(), line, 1);
-    assert!(repeat(&out(&failed)).contains("--profile laptop-ssd"), "{}", out(&failed));
-    let again = call(folder.path(), "run out/crash-mid-batch-0/plan.json --no-shrink --out again", 1);
+    let failed = run_expecting(folder.path(), line, exit::FAILED);
+    assert!(repeat_command(&stdout(&failed)).contains("--profile laptop-ssd"), "{}", stdout(&failed));
+    let again = run_expecting(
+        folder.path(),
+        "run out/crash-mid-batch-0/plan.json --no-shrink --out again",
+        exit::FAILED,
+    );
     assert_eq!(fingerprint(&again), fingerprint(&failed));
 }
 
 #[test]
 fn calibrate_writes_a_usable_profile_and_nothing_else() {
     let folder = tempfile::tempdir().unwrap();
-    let printed = out(&call(folder.path(), "calibrate --dir . --rounds 1 --out here.toml", 0));
+    let printed =
+        stdout(&run_expecting(folder.path(), "calibrate --dir . --rounds 1 --out here.toml", exit::SUCCESS));
     assert_eq!(fs::read_to_string(folder.path().join("here.toml")).unwrap(), printed);
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
     for scenario in ["retirement", "registry-full"] {
-        let plan = json(&call(folder.path(), &format!("plan {scenario} --profile here.toml"), 0));
+        let plan = stdout_json(&run_expecting(
+            folder.path(),
+            &format!("plan {scenario} --profile here.toml"),
+            exit::SUCCESS,
+        ));
         let median_us = plan["groundhog_disk_model"]["flush"]["p50_ns"].as_u64().unwrap() / 1_000;
         assert!(printed.contains(&format!("flush_p50_us = {median_us}\n")), "{printed}");
     }
@@ -75,9 +89,11 @@ fn calibrate_writes_a_usable_profile_and_nothing_else() {
 fn the_laptop_profile_predicts_one_commit_every_17_5_ms() {
     let folder = tempfile::tempdir().unwrap();
     let line = "bench admissions --dir . --predict --profile laptop-ssd --in-flight 1 --repeats 1 --seconds 0.5 --json";
-    let row = &json(&call(folder.path(), line, 0))["rows"][0];
+    let row = &stdout_json(&run_expecting(folder.path(), line, exit::SUCCESS))["rows"][0];
+    // With one request in flight, each admission waits for its own commit: 1 / 17.5 ms is 57 a second.
     assert_eq!(row["admissions_per_s"]["simulated"]["median"], 57);
-    assert_eq!(row["p50_ns"]["simulated"]["median"].as_u64().unwrap() / 100_000, 175);
+    let simulated_p50_ns = row["p50_ns"]["simulated"]["median"].as_u64().unwrap();
+    assert!((17_500_000..17_600_000).contains(&simulated_p50_ns), "{simulated_p50_ns}");
     assert!(row["admissions_per_s"]["measured"]["median"].is_u64());
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
 }

@@ -1,6 +1,6 @@
 //! `groundhog compare` and `baseline update`: exit codes, saved baselines, and the first diverging event.
 
-use crate::common::{err, groundhog_in, json, out};
+use crate::common::{exit, groundhog_in, single_spaced, stderr, stdout, stdout_json};
 use std::path::Path;
 use std::process::Output;
 
@@ -18,18 +18,21 @@ const SMALL: [&str; 9] = [
 ];
 
 /// Writes three result folders: `before`, an identical `same`, and `after` with slower flushes.
-fn write_results(folder: &Path, seeds: &[&str]) {
-    for (to, flush) in [("before", "200"), ("same", "200"), ("after", "9000")] {
-        let flush = format!("machines.flush_us={flush}");
-        let output = groundhog_in(folder, &[&SMALL[..], seeds, &["--set", &flush, "--out", to]].concat());
-        assert_eq!(output.status.code(), Some(0), "{}{}", out(&output), err(&output));
+fn write_results(folder: &Path, seed_options: &[&str]) {
+    for (out_folder, flush_us) in [("before", "200"), ("same", "200"), ("after", "9000")] {
+        let flush_setting = format!("machines.flush_us={flush_us}");
+        let output = groundhog_in(
+            folder,
+            &[&SMALL[..], seed_options, &["--set", &flush_setting, "--out", out_folder]].concat(),
+        );
+        assert_eq!(output.status.code(), Some(exit::SUCCESS), "{}{}", stdout(&output), stderr(&output));
     }
 }
 
+/// Asserts the exit code, and that the output contains `expected` if differences in white space are ignored.
 fn assert_exit_with(output: &Output, code: i32, expected: &str) {
-    let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let printed = out(output) + &err(output);
-    let is_printed = words(&printed).contains(&words(expected));
+    let printed = stdout(output) + &stderr(output);
+    let is_printed = single_spaced(&printed).contains(&single_spaced(expected));
     assert!(output.status.code() == Some(code) && is_printed, "{code} {expected}: {printed}");
 }
 
@@ -38,49 +41,65 @@ fn a_slowdown_fails_until_the_baseline_is_updated() {
     let folder = tempfile::tempdir().expect("a folder");
     let run = |arguments: &[&str]| groundhog_in(folder.path(), arguments);
     write_results(folder.path(), &["--seeds", "2"]);
-    assert_exit_with(&run(&["compare", "before", "same"]), 0, "Nothing differs in 1 scenario.");
+
+    // The comparison names the metric, the first differing seed and the changed setting.
+    assert_exit_with(&run(&["compare", "before", "same"]), exit::SUCCESS, "Nothing differs in 1 scenario.");
     let slower = run(&["compare", "before", "after"]);
-    assert_exit_with(&slower, 5, "FAILED   lane-interleaving latency ");
+    assert_exit_with(&slower, exit::METRIC_MISSED, "FAILED   lane-interleaving latency ");
     assert!(
-        out(&slower).contains("lane-interleaving: seed 0 is the first that differs\n"),
+        stdout(&slower).contains("lane-interleaving: seed 0 is the first that differs\n"),
         "{}",
-        out(&slower)
+        stdout(&slower)
     );
     assert_exit_with(
         &slower,
-        5,
+        exit::METRIC_MISSED,
         "Only before: --set machines.flush_us=200 Only after: --set machines.flush_us=9000",
     );
-    assert!(out(&slower).lines().count() <= 24, "{}", out(&slower));
-    assert!(out(&run(&["compare", "before", "after", "-v"])).lines().count() > 50);
-    let compared = json(&run(&["compare", "before", "after", "--json"]));
-    assert_eq!((&compared["verdict"], &compared["exit_code"]), (&"FAILED".into(), &5.into()));
+    // The default output fits one screen, and `-v` adds the details.
+    assert!(stdout(&slower).lines().count() <= 24, "{}", stdout(&slower));
+    assert!(stdout(&run(&["compare", "before", "after", "-v"])).lines().count() > 50);
+    let compared = stdout_json(&run(&["compare", "before", "after", "--json"]));
+    assert_eq!(
+        (&compared["verdict"], &compared["exit_code"]),
+        (&"FAILED".into(), &exit::METRIC_MISSED.into())
+    );
     assert_eq!(compared["scenarios"][0]["first_seed"], 0);
 
+    // A baseline and its reason change only if the results differ.
     let update = |from: &str, reason: &str| {
         run(&["baseline", "update", from, "--reason", reason, "--baselines", "baselines"])
     };
-    let reason = || {
+    let saved_reason = || {
         let text = std::fs::read(folder.path().join("baselines/lane-interleaving.json")).expect("a baseline");
         serde_json::from_slice::<serde_json::Value>(&text).expect("JSON")["reason"].clone()
     };
     assert_exit_with(
         &update("before", "it begins"),
-        0,
+        exit::SUCCESS,
         "wrote 1 baseline to baselines: lane-interleaving.json",
     );
-    assert_exit_with(&update("same", "again"), 0, "wrote 0 baselines to baselines");
-    assert_eq!(reason(), "it begins");
-    assert_exit_with(&run(&["compare", "baselines", "after"]), 5, "FAILED   lane-interleaving latency ");
-    assert_exit_with(&update("after", "slower disks"), 0, "  latency ");
-    assert_eq!(reason(), "slower disks");
-    assert_exit_with(&run(&["compare", "baselines/lane-interleaving.json", "after"]), 0, "Nothing differs");
+    assert_exit_with(&update("same", "again"), exit::SUCCESS, "wrote 0 baselines to baselines");
+    assert_eq!(saved_reason(), "it begins");
+    assert_exit_with(
+        &run(&["compare", "baselines", "after"]),
+        exit::METRIC_MISSED,
+        "FAILED   lane-interleaving latency ",
+    );
+    assert_exit_with(&update("after", "slower disks"), exit::SUCCESS, "  latency ");
+    assert_eq!(saved_reason(), "slower disks");
+    assert_exit_with(
+        &run(&["compare", "baselines/lane-interleaving.json", "after"]),
+        exit::SUCCESS,
+        "Nothing differs",
+    );
 
+    // Results with an injected bug can be compared, but cannot become a baseline.
     let bug = ["--seeds", "2", "--bug", "early-release", "--out", "bug"];
     run(&[&SMALL[..], &bug].concat());
-    assert_exit_with(&update("bug", "no"), 2, "lane-interleaving ran with an injected bug");
+    assert_exit_with(&update("bug", "no"), exit::ERROR, "lane-interleaving ran with an injected bug");
     assert!(
-        out(&run(&["compare", "baselines", "bug"])).contains("  bugs 0 "),
+        stdout(&run(&["compare", "baselines", "bug"])).contains("  bugs 0 "),
         "the injected bug is reported"
     );
 }
@@ -91,28 +110,38 @@ fn comparing_with_another_version_names_the_first_differing_event() {
     write_results(folder.path(), &["--seed", "1"]);
     // Imitate another version with a wrapper that changes the plan's schedule seed, so that the same plan
     // runs differently.
-    let (other, program) = (folder.path().join("other"), env!("CARGO_BIN_EXE_groundhog"));
+    let wrapper = folder.path().join("other");
+    let program = env!("CARGO_BIN_EXE_groundhog");
     let script =
         format!("#!/bin/sh\nsed -u 's/\"schedule_seed\":[0-9]*/\"schedule_seed\":1/' | '{program}' \"$@\"\n");
-    std::fs::write(&other, script).expect("a file");
+    std::fs::write(&wrapper, script).expect("a file");
     let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-    std::fs::set_permissions(&other, executable).expect("the script can be made executable");
-    let with =
+    std::fs::set_permissions(&wrapper, executable).expect("the script can be made executable");
+    let compare_with =
         |program: &str| groundhog_in(folder.path(), &["compare", "before", "after", "--with", program]);
-    let diverged = with("./other");
-    assert_exit_with(&diverged, 5, "The versions diverge in lane-interleaving seed 1, at event ");
-    assert!(out(&diverged).contains("\n  here            "), "{}", out(&diverged));
-    assert_exit_with(&with(program), 5, "so their generated plans differ");
-    assert_exit_with(&with("./nobody"), 2, "error: --with ./nobody: ");
-    assert_exit_with(&with("true"), 2, "not a groundhog executable");
+    let diverged = compare_with("./other");
+    assert_exit_with(
+        &diverged,
+        exit::METRIC_MISSED,
+        "The versions diverge in lane-interleaving seed 1, at event ",
+    );
+    assert!(stdout(&diverged).contains("\n  here            "), "{}", stdout(&diverged));
+    // The same version runs each plan identically, so the difference must be in the plans.
+    assert_exit_with(&compare_with(program), exit::METRIC_MISSED, "so their generated plans differ");
+    assert_exit_with(&compare_with("./nobody"), exit::ERROR, "error: --with ./nobody: ");
+    assert_exit_with(&compare_with("true"), exit::ERROR, "not a groundhog executable");
 }
 
 #[test]
 fn invalid_inputs_are_named_in_the_error() {
     let folder = tempfile::tempdir().expect("a folder");
     let run = |arguments: &[&str]| groundhog_in(folder.path(), arguments);
-    assert_exit_with(&run(&["compare", "nowhere", "nowhere"]), 2, "error: nowhere: ");
+    assert_exit_with(&run(&["compare", "nowhere", "nowhere"]), exit::ERROR, "error: nowhere: ");
     std::fs::write(folder.path().join("x.json"), "{}").expect("a file");
-    assert_exit_with(&run(&["compare", "x.json", "x.json"]), 2, "x.json: not a baseline");
-    assert_exit_with(&run(&["baseline", "update", ".", "--reason", "x"]), 2, "specify the baseline folder");
+    assert_exit_with(&run(&["compare", "x.json", "x.json"]), exit::ERROR, "x.json: not a baseline");
+    assert_exit_with(
+        &run(&["baseline", "update", ".", "--reason", "x"]),
+        exit::ERROR,
+        "specify the baseline folder",
+    );
 }

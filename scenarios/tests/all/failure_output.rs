@@ -1,48 +1,54 @@
 //! Terminal output for a failure: the order of its parts, its plan and cause, and its sequence diagram.
 
-use crate::common::{block, err, groundhog, groundhog_in, json, out, pasted_in, repeat};
+use crate::common::{
+    exit, failure_block, groundhog, groundhog_in, repeat_command, run_in_shell_at, stderr, stdout,
+    stdout_json,
+};
 use tempfile::TempDir;
 
+/// A run in which a power failure undoes the rename of a record, so that a message is dispatched twice.
 const LOST_RENAME: &str = "run crash-mid-batch --bug no-directory-flush --seed 2";
 
 /// Runs a command that must find a violation, and returns its folder and its output.
-fn failing(arguments: &str) -> (TempDir, String) {
+fn run_failing(arguments: &str) -> (TempDir, String) {
     let folder = tempfile::tempdir().expect("a folder");
     let output = groundhog_in(folder.path(), &Vec::from_iter(arguments.split(' ')));
-    assert_eq!(output.status.code(), Some(1), "{}{}", out(&output), err(&output));
-    (folder, out(&output))
+    assert_eq!(output.status.code(), Some(exit::FAILED), "{}{}", stdout(&output), stderr(&output));
+    (folder, stdout(&output))
 }
 
 /// The output of `replay` for a regression case, with its injected bug.
 fn replayed_case(name: &str) -> String {
     let path = format!("{}/corpus/{name}.json", env!("CARGO_MANIFEST_DIR"));
-    out(&groundhog(&["replay", &path]))
+    stdout(&groundhog(&["replay", &path]))
 }
 
-fn unwrapped(text: &str) -> String {
+/// The words of `text` on one line, without the diagram's lifelines (`|`) and violation markers (`!!!`).
+fn without_layout(text: &str) -> String {
     text.split_whitespace().filter(|word| !["|", "!!!"].contains(word)).collect::<Vec<_>>().join(" ")
 }
 
+/// Asserts that `text` contains the phrases in this order, ignoring its layout.
 fn assert_in_order(text: &str, phrases: &[&str]) {
-    let words = unwrapped(text);
+    let words = without_layout(text);
     let mut rest = words.as_str();
     for phrase in phrases {
-        rest = rest
-            .split_once(phrase)
-            .unwrap_or_else(|| panic!("no {phrase:?} in the expected order:\n{text}"))
-            .1;
+        let Some((_, after_phrase)) = rest.split_once(phrase) else {
+            panic!("no {phrase:?} in the expected order:\n{text}");
+        };
+        rest = after_phrase;
     }
 }
 
 #[test]
 fn a_failure_and_its_replay_show_plan_cause_and_diagram_before_the_statistics() {
-    let (folder, text) = failing(LOST_RENAME);
+    let (folder, text) = run_failing(LOST_RENAME);
     assert!(
         text.starts_with("FAILED   streams/at-most-once   node 0 dispatched n1->n0/application#0 twice"),
         "{text}"
     );
     let dispatch = "dispatches n1->n0/application#0";
-    let story = ["signs n1->n0/application#0", "rename .../", dispatch, "X power failure", dispatch];
+    let expected_rows = ["signs n1->n0/application#0", "rename .../", dispatch, "X power failure", dispatch];
     assert_in_order(
         &text,
         &[
@@ -55,27 +61,29 @@ fn a_failure_and_its_replay_show_plan_cause_and_diagram_before_the_statistics() 
     );
     assert!(!text.contains("no fault was involved"), "{text}");
 
-    let replayed = out(&pasted_in(folder.path(), repeat(&text)));
-    let file = std::fs::read_to_string(folder.path().join("out/crash-mid-batch-2/at-most-once.txt"))
+    // The run, its replay and the saved diagram all show the same events.
+    let replayed = stdout(&run_in_shell_at(folder.path(), repeat_command(&text)));
+    let diagram_file = std::fs::read_to_string(folder.path().join("out/crash-mid-batch-2/at-most-once.txt"))
         .expect("a file");
-    for text in [&text, &replayed, &file] {
-        assert_in_order(text, &story);
-        assert!(!unwrapped(text).contains("#0 lost"), "{text}");
+    for text in [&text, &replayed, &diagram_file] {
+        assert_in_order(text, &expected_rows);
+        assert!(!without_layout(text).contains("#0 lost"), "{text}");
     }
     assert_in_order(&replayed, &["plan - at ", "cause "]);
-    assert_in_order(&file, &["power failure at node 0", "Cause: "]);
+    assert_in_order(&diagram_file, &["power failure at node 0", "Cause: "]);
 
-    let listing = out(&pasted_in(folder.path(), &format!("{} --list", repeat(&text))));
+    // The list view has the internal steps too, and uses the same name for the message.
+    let listing = stdout(&run_in_shell_at(folder.path(), &format!("{} --list", repeat_command(&text))));
     assert_in_order(
         &listing,
         &["intend message n1->n0/application#0", "rename data/", "(already dispatched)"],
     );
-    assert!(!unwrapped(&listing).contains("message 0#0"), "{listing}");
+    assert!(!without_layout(&listing).contains("message 0#0"), "{listing}");
 }
 
 #[test]
 fn repeated_rows_collapse_and_the_models_expectation_is_kept() {
-    let (_folder, text) = failing("run corrupt-row --bug one-sided-horizon");
+    let (_folder, text) = run_failing("run corrupt-row --bug one-sided-horizon");
     assert!(text.matches("(fault)").count() <= 6, "{text}");
     assert_in_order(
         &text,
@@ -85,13 +93,15 @@ fn repeated_rows_collapse_and_the_models_expectation_is_kept() {
 
 #[test]
 fn a_failure_without_a_fault_reports_that_and_names_its_message_consistently() {
-    let (folder, text) = failing("run same-id-everywhere --bug not-atomic");
+    let (folder, text) = run_failing("run same-id-everywhere --bug not-atomic");
     assert_in_order(
         &text,
         &["handled message 0#0 again", "no fault was involved", "reserve the id of message 0#0"],
     );
-    let summary =
-        json(&groundhog_in(folder.path(), &["run", "same-id-everywhere", "--bug", "not-atomic", "--json"]));
+    let summary = stdout_json(&groundhog_in(
+        folder.path(),
+        &["run", "same-id-everywhere", "--bug", "not-atomic", "--json"],
+    ));
     let details = &summary["failures"][0]["details"];
     assert_eq!(details["cause"], "no fault was involved");
     assert!(details["plan"].as_str().is_some_and(|plan| plan.ends_with("(message 0#0)")), "{details}");
@@ -99,21 +109,21 @@ fn a_failure_without_a_fault_reports_that_and_names_its_message_consistently() {
 
 #[test]
 fn a_change_of_state_that_has_no_event_is_a_row_before_the_violation() {
-    for (case, story) in [
+    for (case, expected_rows) in [
         ("evicts-oldest", ["log removes the id of message 0#1", "registry/limit"]),
         ("full-waits-evict", ["from the wait table", "receipts/"]),
         ("restart-gap", ["log stores #1001 as a peer's highest sequence", "refuse message 0#1: floor"]),
         ("one-sided-horizon", ["log quarantines the peer", "guard/acted-once"]),
     ] {
-        assert_in_order(&replayed_case(case), &story);
+        assert_in_order(&replayed_case(case), &expected_rows);
     }
 }
 
 #[test]
 fn rows_show_the_charges_and_certificates_on_which_a_refusal_depends() {
-    let (_folder, text) = failing("run quota-burst --bug rejection-charges-quota");
+    let (_folder, text) = run_failing("run quota-burst --bug rejection-charges-quota");
     assert_in_order(&text, &["B to the origin's quota", "streams/origin-rate: "]);
-    let (_folder, text) = failing("run registry-full --bug certificate-without-reservation --seed 2");
+    let (_folder, text) = run_failing("run registry-full --bug certificate-without-reservation --seed 2");
     assert_in_order(&text, &[", certificate ", ": full", ": old-certificate"]);
 }
 
@@ -125,9 +135,13 @@ fn the_first_violated_invariant_is_not_listed_again() {
 
 #[test]
 fn a_violation_between_two_events_keeps_the_rows_in_order_of_time() {
-    let (_folder, text) = failing("run lost-receipts --bug dropped-message-answered");
-    let times = text.lines().filter_map(|line| line.trim_start().split_once(" s ")?.0.parse::<f64>().ok());
-    let times: Vec<f64> = times.collect();
+    let (_folder, text) = run_failing("run lost-receipts --bug dropped-message-answered");
+    // A row starts with its time, as in `0.003876 s `.
+    let row_seconds = |line: &str| {
+        let (seconds, _) = line.trim_start().split_once(" s ")?;
+        seconds.parse::<f64>().ok()
+    };
+    let times: Vec<f64> = text.lines().filter_map(row_seconds).collect();
     assert!(times.len() > 3 && times.is_sorted(), "{text}");
 }
 
@@ -139,7 +153,7 @@ fn the_link_model_describes_a_mismatch_in_words() {
 
 #[test]
 fn a_link_that_duplicates_a_frame_is_a_fault_although_the_plan_lists_none() {
-    let (_folder, text) = failing("run lost-receipts --bug duplicate-not-answered");
+    let (_folder, text) = run_failing("run lost-receipts --bug duplicate-not-answered");
     assert_in_order(&text, &["cause ", "a link duplicated a frame", " 0 faults"]);
 }
 
@@ -149,10 +163,10 @@ fn one_bug_gives_one_block_in_a_campaign_and_in_a_sweep() {
         "run crash-mid-batch --bug memory-store-after-restart --seeds 12 --no-shrink",
         "sweep group-commit --depth 0 --node 1 --from 0.002 --until 0.003 --bug no-directory-flush",
     ] {
-        let (_folder, text) = failing(arguments);
+        let (_folder, text) = run_failing(arguments);
         assert_eq!(text.matches("\n  repeat ").count(), 1, "{text}");
         for label in ["  cause ", "  also violated "] {
-            assert!(block(&text).iter().any(|line| line.starts_with(label)), "{text}");
+            assert!(failure_block(&text).iter().any(|line| line.starts_with(label)), "{text}");
         }
     }
 }

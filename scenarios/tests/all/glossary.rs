@@ -1,6 +1,9 @@
 //! `groundhog explain` defines every term in real output: labels, verdicts, causes, reasons and names.
+//!
+//! The tests collect words from terminal output, JSON summaries, scenario files and the declarations of
+//! events, and ask `explain` for each of them.
 
-use crate::common::{groundhog, groundhog_in, json, out};
+use crate::common::{exit, groundhog, groundhog_in, stdout, stdout_json};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,25 +11,24 @@ use std::path::Path;
 /// Summary fields that map terms to counts.
 const COUNTS: &[&str] = &["losses", "faults", "coverage", "swarm"];
 
-/// The labels of all labelled lines. A label is the lower-case text in a line's first 18 columns.
+/// The width of a label, with its indentation and padding.
+const LABEL_COLUMNS: usize = 18;
+
+/// The label of a line such as `  minimal case    2 actions`: indented lower-case words, padded to the width.
+fn label_of(line: &str) -> Option<String> {
+    let (label_columns, value) = line.split_at_checked(LABEL_COLUMNS)?;
+    let label = label_columns.strip_prefix("  ")?;
+    let is_aligned = !label.starts_with(' ') && label.ends_with(' ') && !value.starts_with(' ');
+    let is_lower_case = label.bytes().all(|letter| letter.is_ascii_lowercase() || letter == b' ');
+    (is_aligned && is_lower_case).then(|| label.trim().to_owned())
+}
+
+/// The labels of all labelled lines.
 fn labels(text: &str) -> impl Iterator<Item = String> {
-    let label = |line: &str| {
-        let (label, text) = line.split_at_checked(18)?;
-        let words =
-            label.strip_prefix("  ").filter(|label| label.ends_with(' ') && !label.starts_with(' '))?;
-        let is_label = !text.starts_with(' ')
-            && words.bytes().all(|letter| letter.is_ascii_lowercase() || letter == b' ');
-        is_label.then(|| words.trim().to_owned())
-    };
     // The note below a titled table is prose, and can wrap so that a line looks labelled.
     let is_table =
         |block: &str| block.strip_prefix("  ").is_some_and(|title| title.starts_with(char::is_uppercase));
-    text.split("\n\n")
-        .filter(|block| !is_table(block))
-        .flat_map(str::lines)
-        .filter_map(label)
-        .collect::<Vec<_>>()
-        .into_iter()
+    text.split("\n\n").filter(move |block| !is_table(block)).flat_map(str::lines).filter_map(label_of)
 }
 
 /// The terms that a summary uses as keys, column names and list entries.
@@ -34,16 +36,16 @@ fn summary_terms(summary: &Value) -> Vec<String> {
     let keys =
         COUNTS.iter().filter_map(|counts| summary[*counts].as_object()).flat_map(serde_json::Map::keys);
     let mut words: Vec<String> = keys.cloned().collect();
-    for (id, figure) in summary["figures"].as_object().expect("figures") {
-        let counts = ["counts", "latency"].iter().filter_map(|shape| figure[*shape].as_object());
+    for (id, metric) in summary["figures"].as_object().expect("figures") {
+        let counts = ["counts", "latency"].iter().filter_map(|shape| metric[*shape].as_object());
         words.extend(counts.flat_map(serde_json::Map::keys).cloned());
-        let columns = figure["table"]["columns"].as_array().into_iter().flatten();
+        let columns = metric["table"]["columns"].as_array().into_iter().flatten();
         words.extend(columns.filter_map(Value::as_str).map(str::to_owned));
         words.push(id.clone());
     }
-    for (list, name) in [("deviations", "deviation"), ("invariants_broken", "invariant")] {
+    for (list, name_field) in [("deviations", "deviation"), ("invariants_broken", "invariant")] {
         let listed = summary[list].as_array().into_iter().flatten();
-        words.extend(listed.filter_map(|one| one[name].as_str()).map(str::to_owned));
+        words.extend(listed.filter_map(|entry| entry[name_field].as_str()).map(str::to_owned));
     }
     words.extend(summary["verdict"].as_str().map(str::to_owned));
     words
@@ -53,9 +55,10 @@ fn summary_terms(summary: &Value) -> Vec<String> {
 fn headings_and_early_ends(text: &str) -> Vec<String> {
     let tables = ["  Latency", "  Batches", "  Limits"];
     let is_title = |line: &str| tables.iter().any(|title| line.starts_with(title));
-    let heads = text.lines().zip(text.lines().skip(1)).filter(|(title, _)| is_title(title));
-    let cuts = text.lines().filter_map(|line| line.trim().strip_prefix("ended early")?.split(':').next());
-    heads.map(|(_, heads)| heads).chain(cuts).flat_map(str::split_whitespace).map(str::to_owned).collect()
+    let line_pairs = text.lines().zip(text.lines().skip(1));
+    let headers = line_pairs.filter(|(title, _)| is_title(title)).map(|(_, header)| header);
+    let reasons = text.lines().filter_map(|line| line.trim().strip_prefix("ended early")?.split(':').next());
+    headers.chain(reasons).flat_map(str::split_whitespace).map(str::to_owned).collect()
 }
 
 /// The keys of a scenario file that belong to no section.
@@ -64,23 +67,32 @@ fn top_level_keys(text: &str) -> impl Iterator<Item = String> {
     lines.filter_map(|line| Some(line.split_once(" = ")?.0.to_owned()))
 }
 
+/// The name in the declaration of an event kind, which has the form `Variant = NUMBER "name"`.
+fn declared_event_kind(line: &str) -> Option<String> {
+    let (_variant, declaration) = line.split_once(" = ")?;
+    let (number, quoted) = declaration.split_once(" \"")?;
+    number.parse::<u8>().ok()?;
+    quoted.split('"').next().map(str::to_owned)
+}
+
 /// The names of all event kinds declared in the source files below `folder`.
 fn event_kinds(folder: &Path) -> Vec<String> {
-    let word = |line: &str| {
-        let (number, word) = line.split_once(" = ")?.1.split_once(" \"")?;
-        number.parse::<u8>().ok().and(word.split('"').next()).map(str::to_owned)
-    };
-    let of = |path: &Path| match path.is_dir() {
-        true => event_kinds(path),
-        false => std::fs::read_to_string(path).expect("a source").lines().filter_map(word).collect(),
-    };
-    let entries = std::fs::read_dir(folder).expect("the folder exists");
-    entries.flat_map(|entry| of(&entry.expect("an entry").path())).collect()
+    let mut kinds = Vec::new();
+    for entry in std::fs::read_dir(folder).expect("the folder exists") {
+        let path = entry.expect("an entry").path();
+        if path.is_dir() {
+            kinds.extend(event_kinds(&path));
+        } else {
+            let source = std::fs::read_to_string(&path).expect("a source");
+            kinds.extend(source.lines().filter_map(declared_event_kind));
+        }
+    }
+    kinds
 }
 
 /// The words that `groundhog explain` does not know.
-fn unknown(words: &BTreeSet<String>) -> Vec<&String> {
-    words.iter().filter(|word| groundhog(&["explain", word]).status.code() != Some(0)).collect()
+fn unknown_words(words: &BTreeSet<String>) -> Vec<&String> {
+    words.iter().filter(|word| groundhog(&["explain", word]).status.code() != Some(exit::SUCCESS)).collect()
 }
 
 #[test]
@@ -91,7 +103,7 @@ fn every_kind_of_event_is_explained_even_if_no_run_here_shows_it() {
     // These kinds wrap another event, whose name is printed instead.
     words.retain(|word| !["commit", "engine", "seen"].contains(&word.as_str()));
     assert!(words.len() > 60, "{words:?}");
-    assert!(unknown(&words).is_empty(), "glossary.toml lacks {:?}", unknown(&words));
+    assert!(unknown_words(&words).is_empty(), "glossary.toml lacks {:?}", unknown_words(&words));
 }
 
 #[test]
@@ -99,15 +111,19 @@ fn every_word_of_real_outputs_is_explained() {
     let folder = tempfile::tempdir().expect("a folder");
     let run = |arguments: &[&str]| groundhog_in(folder.path(), arguments);
     let mut words = BTreeSet::new();
+
+    // The keys of every scenario, and the summary of each that runs quickly.
     let catalogue = Path::new(env!("CARGO_MANIFEST_DIR")).join("catalogue");
     for file in std::fs::read_dir(catalogue).expect("the folder exists") {
         let path = file.expect("an entry").path();
         words.extend(top_level_keys(&std::fs::read_to_string(&path).expect("a scenario")));
         let name = path.file_stem().expect("a name").to_str().expect("the name is UTF-8");
         if !["week-of-churn", "all-faults", "full-batch"].contains(&name) {
-            words.extend(summary_terms(&json(&run(&["run", name, "--seed", "3", "--json"]))));
+            words.extend(summary_terms(&stdout_json(&run(&["run", name, "--seed", "3", "--json"]))));
         }
     }
+
+    // Terminal output: passing runs, a failure, runs that end early, and a sweep.
     for arguments in [
         &["run", "mail-flood", "-v"][..],
         &["run", "crash-mid-batch", "--seeds", "4", "-v", "--swarm"],
@@ -116,10 +132,12 @@ fn every_word_of_real_outputs_is_explained() {
         &["run", "crash-mid-batch", "--seed", "0", "--watchdog", "1ms"],
         &["sweep", "group-commit", "--depth", "0"],
     ] {
-        let printed = out(&run(arguments));
+        let printed = stdout(&run(arguments));
         words.extend(labels(&printed).chain(headings_and_early_ends(&printed)));
     }
-    let replayed = out(&run(&["replay", "out/crash-mid-batch-0/plan.json", "--all", "--json"]));
+
+    // The events of the failing run above. The text of a `step` event starts with the step's name.
+    let replayed = stdout(&run(&["replay", "out/crash-mid-batch-0/plan.json", "--all", "--json"]));
     for event in replayed.lines().map(|line| serde_json::from_str::<Value>(line).expect("JSON")) {
         // The last line is about the whole run.
         let Some(kind) = event["kind"].as_str() else { continue };
@@ -129,12 +147,14 @@ fn every_word_of_real_outputs_is_explained() {
         }
         words.insert(kind.to_owned());
     }
+
+    // Terms that the sources above do not yield.
     let terms = ["slot", "lease", "custody", "quota", "batch", "dispatched", "NOTHING CHECKED", "self-test"];
     let sections = ["deviations", "may_rise_percent"];
     // A metric name in the form that `groundhog history` prints.
-    let figure = ["latency control p99"];
-    words.extend(terms.iter().chain(&sections).chain(&figure).map(|word| (*word).to_owned()));
+    let metric_names = ["latency control p99"];
+    words.extend(terms.iter().chain(&sections).chain(&metric_names).map(|word| (*word).to_owned()));
     assert!(words.len() > 150, "{words:?}");
-    let unknown = unknown(&words);
+    let unknown = unknown_words(&words);
     assert!(unknown.is_empty(), "no output may use a word that is not explained: {unknown:?}");
 }

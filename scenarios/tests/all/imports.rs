@@ -1,26 +1,31 @@
-//! Imports between the top-level modules of a crate run one way. Test code and `compat` are exempt.
+//! The top-level modules of a crate import each other without cycles. Test code and `compat` are exempt.
+//!
+//! The tests tokenize a crate's sources, collect every path that starts with `crate` or `super`, and build a
+//! graph of the top-level modules from them.
 
 use proc_macro2::{Delimiter, TokenStream, TokenTree};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
-/// The callbacks from the simulator into a protection: the importing module and the item.
+/// The imports that may close a cycle, because the simulator calls back into a protection through them. Each
+/// is the importing module and the item.
 const CALLBACKS: &[(&str, &str)] =
     &[("plan", "protection::Protected"), ("world", "protection::Protected"), ("world", "protection::Setup")];
 
-/// A path that a module mentions. Both are relative to the crate root.
+/// One path that a module mentions. Both fields are segments of a path from the crate root.
 struct Import {
     module: Vec<String>,
     item: Vec<String>,
 }
 
-/// For each top-level module, those that it imports, each with one example.
+/// Maps an importing top-level module, then an imported one, to a description of one such import.
 type Graph = BTreeMap<String, BTreeMap<String, String>>;
 
 fn is_punct(token: &TokenTree, expected: char) -> bool {
     matches!(token, TokenTree::Punct(punct) if punct.as_char() == expected)
 }
 
+/// Whether `token` is the `;` or `{ ... }` that ends an item.
 fn ends_item(token: &TokenTree) -> bool {
     is_punct(token, ';') || matches!(token, TokenTree::Group(group) if group.delimiter() == Delimiter::Brace)
 }
@@ -30,9 +35,11 @@ fn is_test_attribute(attribute: &TokenTree) -> bool {
     text == "[cfg(test)]" || text.starts_with("[cfg(all(test,")
 }
 
-/// Resolves the path or use tree at the start of `tokens` against `base`.
+/// The absolute paths that the path or use tree at the start of `tokens` names, if it appears in module
+/// `base`.
 fn resolve(tokens: &[TokenTree], mut base: Vec<String>) -> Vec<Vec<String>> {
     match tokens.first() {
+        // `{a, b::c}` has one path or more for each branch.
         Some(TokenTree::Group(group)) => {
             let branches = Vec::from_iter(group.stream());
             let branches = branches.split(|token| is_punct(token, ',')).filter(|branch| !branch.is_empty());
@@ -43,6 +50,7 @@ fn resolve(tokens: &[TokenTree], mut base: Vec<String>) -> Vec<Vec<String>> {
         Some(TokenTree::Ident(name)) if name != "self" => base.push(name.to_string()),
         _ => {}
     }
+    // Continue with the next segment if `::` follows.
     match tokens {
         [_, first, second, rest @ ..] if is_punct(first, ':') && is_punct(second, ':') => resolve(rest, base),
         _ => vec![base],
@@ -54,31 +62,37 @@ fn tokenize(file: &Path) -> TokenStream {
     text.parse().expect("valid Rust")
 }
 
-/// Collects the imports of a module and its children. Unlike a syntax tree, tokens include the contents of macros.
-fn scan(src: &Path, module: &[String], tokens: TokenStream, imports: &mut Vec<Import>) {
+/// Collects the imports of a module and its children. Unlike a syntax tree, tokens include the contents of
+/// macros.
+fn collect_imports(src: &Path, module: &[String], tokens: TokenStream, imports: &mut Vec<Import>) {
     let tokens = Vec::from_iter(tokens);
     let mut index = 0;
     while index < tokens.len() {
         let rest = &tokens[index..];
         let mut items = Vec::new();
         match rest {
+            // Skip an item that only tests compile.
             [hash, attribute, ..] if is_punct(hash, '#') && is_test_attribute(attribute) => {
                 index += rest.iter().position(ends_item).unwrap_or(0);
             }
+            // `mod name;` or `mod name { ... }`.
             [TokenTree::Ident(keyword), TokenTree::Ident(name), body, ..] if keyword == "mod" => {
                 let child = [module, &[name.to_string()]].concat();
                 if name != "compat" {
-                    scan(src, &child, module_body(src, &child, body), imports);
+                    collect_imports(src, &child, module_body(src, &child, body), imports);
                 }
+                // Skip the name and the body.
                 index += 2;
             }
+            // A `use` in the crate root is a re-export.
             [TokenTree::Ident(keyword), tree @ ..] if module.is_empty() && keyword == "use" => {
                 items = resolve(tree, Vec::new());
             }
+            // A path in any other module, whether in a `use` or in code.
             [TokenTree::Ident(start), ..] if !module.is_empty() && (start == "crate" || start == "super") => {
                 items = resolve(rest, module.to_vec());
             }
-            [TokenTree::Group(group), ..] => scan(src, module, group.stream(), imports),
+            [TokenTree::Group(group), ..] => collect_imports(src, module, group.stream(), imports),
             _ => {}
         }
         items.retain(|item| !item.is_empty());
@@ -87,6 +101,7 @@ fn scan(src: &Path, module: &[String], tokens: TokenStream, imports: &mut Vec<Im
     }
 }
 
+/// The tokens of a module, whether it is inline or in its own file.
 fn module_body(src: &Path, module: &[String], body: &TokenTree) -> TokenStream {
     if let TokenTree::Group(inline) = body {
         return inline.stream();
@@ -96,12 +111,14 @@ fn module_body(src: &Path, module: &[String], body: &TokenTree) -> TokenStream {
     tokenize(&if file.exists() { file } else { folder.join("mod.rs") })
 }
 
-fn graph(src: &Path, root: TokenStream) -> Graph {
+/// The import graph of the crate whose `lib.rs` has the tokens `root`.
+fn build_graph(src: &Path, root: TokenStream) -> Graph {
     let mut imports = Vec::new();
-    scan(src, &[], root, &mut imports);
+    collect_imports(src, &[], root, &mut imports);
     let (reexports, imports): (Vec<_>, Vec<_>) = imports.iter().partition(|import| import.module.is_empty());
     let mut graph = Graph::new();
     for Import { module, item } in imports {
+        // An item that the crate root re-exports counts as an import of the module that defines it.
         let reexport = reexports.iter().find(|reexport| reexport.item.last() == item.first());
         let from = &module[0];
         let to = reexport.map_or(&item[0], |reexport| &reexport.item[0]);
@@ -114,25 +131,25 @@ fn graph(src: &Path, root: TokenStream) -> Graph {
     graph
 }
 
-fn graph_of(name: &str) -> Graph {
+fn crate_graph(name: &str) -> Graph {
     let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name).join("src");
-    let graph = graph(&src, tokenize(&src.join("lib.rs")));
+    let graph = build_graph(&src, tokenize(&src.join("lib.rs")));
     assert!(!graph.is_empty(), "found no imports in {name}");
     graph
 }
 
-/// The shortest chain of imports from one module to another.
-fn chain<'a>(graph: &'a Graph, from: &'a str, to: &str) -> Option<Vec<&'a str>> {
+/// The shortest chain of imports from one module to another, by breadth-first search.
+fn import_chain<'a>(graph: &'a Graph, from: &'a str, to: &str) -> Option<Vec<&'a str>> {
     let mut visited = BTreeSet::new();
     let mut queue = VecDeque::from([(from, Vec::new())]);
     while let Some((module, chain)) = queue.pop_front() {
         for (next, example) in graph.get(module).into_iter().flatten() {
-            let longer = [&chain[..], &[example.as_str()]].concat();
+            let extended_chain = [&chain[..], &[example.as_str()]].concat();
             if next == to {
-                return Some(longer);
+                return Some(extended_chain);
             }
             if visited.insert(next) {
-                queue.push_back((next, longer));
+                queue.push_back((next, extended_chain));
             }
         }
     }
@@ -140,14 +157,14 @@ fn chain<'a>(graph: &'a Graph, from: &'a str, to: &str) -> Option<Vec<&'a str>> 
 }
 
 fn shortest_cycle(graph: &Graph) -> Option<Vec<&str>> {
-    graph.keys().filter_map(|module| chain(graph, module, module)).min_by_key(Vec::len)
+    graph.keys().filter_map(|module| import_chain(graph, module, module)).min_by_key(Vec::len)
 }
 
 #[test]
 fn no_crate_has_an_import_cycle() {
     let mut cycles = Vec::new();
     for name in ["engine", "sim", "reports", "scenarios"] {
-        if let Some(cycle) = shortest_cycle(&graph_of(name)) {
+        if let Some(cycle) = shortest_cycle(&crate_graph(name)) {
             cycles.push(format!("{name}: {}", cycle.join(", ")));
         }
     }
@@ -156,10 +173,10 @@ fn no_crate_has_an_import_cycle() {
 
 #[test]
 fn the_core_of_the_simulator_imports_no_built_in_protection() {
-    let graph = graph_of("sim");
-    assert!(chain(&graph, "protections", "world").is_some());
+    let graph = crate_graph("sim");
+    assert!(import_chain(&graph, "protections", "world").is_some());
     for module in ["plan", "ledger", "world", "explore", "program"] {
-        assert_eq!(chain(&graph, module, "protections"), None);
+        assert_eq!(import_chain(&graph, module, "protections"), None);
     }
 }
 
@@ -167,7 +184,7 @@ fn the_core_of_the_simulator_imports_no_built_in_protection() {
 fn plans_use_compat_only_for_old_names_and_the_old_format() {
     let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/src");
     let mut imports = Vec::new();
-    scan(&src, &[], tokenize(&src.join("lib.rs")), &mut imports);
+    collect_imports(&src, &[], tokenize(&src.join("lib.rs")), &mut imports);
     imports.retain(|import| {
         import.module.first().is_some_and(|top| top == "plan") && import.item[0] == "compat"
     });
@@ -179,7 +196,7 @@ fn plans_use_compat_only_for_old_names_and_the_old_format() {
 fn the_model_of_streams_imports_no_invariant() {
     let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../sim/src");
     let mut imports = Vec::new();
-    scan(&src, &[], tokenize(&src.join("lib.rs")), &mut imports);
+    collect_imports(&src, &[], tokenize(&src.join("lib.rs")), &mut imports);
     imports.retain(|import| import.module.join("::").starts_with("protections::streams::model"));
     assert!(!imports.is_empty());
     for Import { module, item } in imports {
@@ -196,7 +213,7 @@ fn the_model_of_streams_imports_no_invariant() {
 fn every_form_of_import_can_close_a_cycle() {
     let has_cycle = |code: &str| {
         let root = format!("pub use a::Exported; mod a {{ use crate::b::B; }} mod b {{ {code} }}");
-        shortest_cycle(&graph(Path::new(""), root.parse().expect("valid Rust"))).is_some()
+        shortest_cycle(&build_graph(Path::new(""), root.parse().expect("valid Rust"))).is_some()
     };
     for code in [
         "use crate::a;",

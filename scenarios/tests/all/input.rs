@@ -1,15 +1,16 @@
-//! File encodings, units and size limits, through the command.
+//! Input files may be compressed or UTF-16, numbers may have units, and oversized input is rejected cleanly.
 
-use crate::common::{assert_exit, groundhog, groundhog_in, json, out};
+use crate::common::{assert_exit, exit, groundhog, groundhog_in, stdout, stdout_json};
 use flate2::{Compression, write::GzEncoder};
 use std::fs;
 use std::io::Write;
 use std::path::Path;
 
-fn read(file: &str) -> String {
+fn read_crate_file(file: &str) -> String {
     fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).unwrap()
 }
 
+/// Encodes text as a Windows tool might: UTF-16 with a byte order mark and CRLF line ends, and then gzip.
 fn compressed_utf16(text: &str) -> Vec<u8> {
     let text = format!("\u{feff}{}", text.replace('\n', "\r\n"));
     let bytes: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
@@ -20,26 +21,27 @@ fn compressed_utf16(text: &str) -> Vec<u8> {
 
 #[test]
 fn each_kind_of_file_can_be_compressed_utf16_with_an_upper_case_extension() {
-    for (call, stem, extension, text) in [
-        ("plan FILE", "a", "toml", read("catalogue/registry-full.toml")),
-        ("plan FILE", "a", "json", read("plans/restart-outage.json")),
-        ("plan registry-full --profile FILE", "a", "toml", read("profiles/nfs.toml")),
-        ("corpus list --corpus .", "a", "json", read("corpus/partial-undo.json")),
-        ("compare . .", "a", "json", read("baselines/registry-full.json")),
-        ("compare . .", "summary", "json", read("tests/released/90409bd/run/summary.json")),
-        ("history FILE", "a", "jsonl", read("tests/released/90409bd/history.jsonl")),
+    for (command_line, stem, extension, text) in [
+        ("plan FILE", "a", "toml", read_crate_file("catalogue/registry-full.toml")),
+        ("plan FILE", "a", "json", read_crate_file("plans/restart-outage.json")),
+        ("plan registry-full --profile FILE", "a", "toml", read_crate_file("profiles/nfs.toml")),
+        ("corpus list --corpus .", "a", "json", read_crate_file("corpus/partial-undo.json")),
+        ("compare . .", "a", "json", read_crate_file("baselines/registry-full.json")),
+        ("compare . .", "summary", "json", read_crate_file("tests/released/90409bd/run/summary.json")),
+        ("history FILE", "a", "jsonl", read_crate_file("tests/released/90409bd/history.jsonl")),
         ("judge guard FILE", "a", "jsonl", r#"{"at_ms": 0, "do": "restart"}"#.to_owned()),
     ] {
+        // Runs the command on a file with this name and content, and returns the output without the name.
         let run = |name: String, bytes: &[u8]| {
             let folder = tempfile::tempdir().unwrap();
             fs::write(folder.path().join(&name), bytes).unwrap();
-            let call = call.replace("FILE", &name);
-            let output = groundhog_in(folder.path(), &call.split(' ').collect::<Vec<_>>());
-            assert!(output.status.success(), "{call}: {output:?}");
-            out(&output).replace(&name, "FILE")
+            let command_line = command_line.replace("FILE", &name);
+            let output = groundhog_in(folder.path(), &command_line.split(' ').collect::<Vec<_>>());
+            assert!(output.status.success(), "{command_line}: {output:?}");
+            stdout(&output).replace(&name, "FILE")
         };
         let encoded = run(format!("{stem}.{}.gz", extension.to_uppercase()), &compressed_utf16(&text));
-        assert_eq!(encoded, run(format!("{stem}.{extension}"), text.as_bytes()), "{call}");
+        assert_eq!(encoded, run(format!("{stem}.{extension}"), text.as_bytes()), "{command_line}");
     }
 }
 
@@ -54,7 +56,7 @@ fn a_value_with_a_unit_gives_the_same_plan_as_the_plain_number() {
         ("--set=machines.disk_capacity_bytes=", "2G", "2147483648"),
         ("--set=traffic.rate_per_s=", "0.0055k/s", "5.5"),
     ] {
-        let plan = |value| json(&groundhog(&["plan", "steady-guard", &format!("{flag}{value}")]));
+        let plan = |value| stdout_json(&groundhog(&["plan", "steady-guard", &format!("{flag}{value}")]));
         assert_eq!(plan(with_unit), plan(plain), "{flag}{with_unit}");
     }
 }
@@ -71,7 +73,7 @@ fn units_and_ranges_are_checked() {
         ("--set=links.latency_us=1ns", "rounded"),
         ("--set=links.loss_per_mille=101%", "which is 1010"),
     ] {
-        assert_exit(&groundhog(&["run", "steady-guard", flag]), 2, cause);
+        assert_exit(&groundhog(&["run", "steady-guard", flag]), exit::ERROR, cause);
     }
 }
 
@@ -80,19 +82,19 @@ fn oversized_messages_and_counts_are_rejected_by_name() {
     let folder = tempfile::tempdir().unwrap();
     for file in ["plans/restart-outage.json", "plans/group-commit.json"] {
         for field in ["count", "bytes"] {
-            let mut plan: serde_json::Value = read(file).parse().unwrap();
+            let mut plan: serde_json::Value = read_crate_file(file).parse().unwrap();
             plan["actions"][0][field] = u32::MAX.into();
             fs::write(folder.path().join("plan.json"), plan.to_string()).unwrap();
             assert_exit(
                 &groundhog_in(folder.path(), &["plan", "plan.json"]),
-                2,
+                exit::ERROR,
                 &format!("action 0: `{field}`"),
             );
         }
     }
 }
 
-/// Runs the command under `ulimit -v 2097152`.
+/// Runs the command with at most 2 GiB of virtual memory.
 #[cfg(target_os = "linux")]
 fn within_2_gib(folder: &Path, arguments: &str) -> std::process::Output {
     let script = format!("ulimit -v 2097152; exec \"$0\" {arguments}");
@@ -104,22 +106,29 @@ fn within_2_gib(folder: &Path, arguments: &str) -> std::process::Output {
 #[cfg(target_os = "linux")]
 fn plans_that_are_too_large_end_with_an_exit_code_instead_of_an_abort() {
     let folder = tempfile::tempdir().unwrap();
-    let mut plan = json(&groundhog(&["plan", "restart-rejoin"]));
+    // A burst of 100 million messages must stop at the memory limit.
+    let mut plan = stdout_json(&groundhog(&["plan", "restart-rejoin"]));
     plan["faults"] = serde_json::json!([]);
     plan["actions"] = serde_json::json!([
         {"id": 0, "at_us": 1_000_000, "node": 0, "do": "send", "to": 1, "count": 100_000_000, "every_us": 0, "bytes": 1}
     ]);
     fs::write(folder.path().join("burst.json"), plan.to_string()).unwrap();
-    for call in ["run burst.json --jobs 1 --max-memory 100", "replay burst.json --max-memory 100"] {
-        let output = within_2_gib(folder.path(), call);
-        assert!(output.status.code() == Some(3) && out(&output).contains("memory"), "{call}: {output:?}");
+    for command_line in ["run burst.json --jobs 1 --max-memory 100", "replay burst.json --max-memory 100"] {
+        let output = within_2_gib(folder.path(), command_line);
+        assert!(
+            output.status.code() == Some(exit::INCOMPLETE) && stdout(&output).contains("memory"),
+            "{command_line}: {output:?}"
+        );
     }
 
     // The actions are counted before they are read, so their content does not matter.
-    let long =
-        plan.to_string().replacen(r#""actions":["#, &format!(r#""actions":[{}"#, "{},".repeat(1_000_000)), 1);
+    let empty_actions = "{},".repeat(1_000_000);
+    let long = plan.to_string().replacen(r#""actions":["#, &format!(r#""actions":[{empty_actions}"#), 1);
     fs::write(folder.path().join("long.json"), long).unwrap();
     let output = within_2_gib(folder.path(), "run long.json");
     let error = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.code() == Some(2) && error.contains("more than 1000000 actions"), "{output:?}");
+    assert!(
+        output.status.code() == Some(exit::ERROR) && error.contains("more than 1000000 actions"),
+        "{output:?}"
+    );
 }

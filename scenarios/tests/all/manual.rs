@@ -1,33 +1,34 @@
 //! The repository is self-contained: its links resolve, and it cites no document that it does not include.
 
-use crate::common::{assert_exit, groundhog, json};
+use crate::common::{assert_exit, exit, groundhog, stdout_json};
 use regex_lite::Regex;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
-/// Numbered source documents, design decisions, catalogue entries and issues.
+/// Matches references to documents outside the repository: numbered source documents, design decisions,
+/// catalogue entries and issues. [`no_file_cites_an_absent_document`] has examples.
 const CITATION: &str = concat!(
     r"(?i:\b(seed 00\d|(decisions?|facts|issue) #?\d|design,? section|design\.md))",
     r"|\(000[,;)]|\b[BGIN]-[A-Z]\d+\b",
 );
 
 /// The files below `folder` with one of the extensions, except build output and run results.
-fn files(folder: &Path, extensions: &[&str]) -> Vec<PathBuf> {
-    let mut found = Vec::new();
+fn files_below(folder: &Path, extensions: &[&str]) -> Vec<PathBuf> {
+    let mut paths = Vec::new();
     for entry in fs::read_dir(folder).expect("the folder is readable") {
         let path = entry.expect("the entry is readable").path();
         if ["target", "out", ".git"].iter().any(|name| path.ends_with(name)) {
             continue;
         }
         if path.is_dir() {
-            found.extend(files(&path, extensions));
+            paths.extend(files_below(&path, extensions));
         } else if extensions.iter().any(|extension| path.extension() == Some(extension.as_ref())) {
-            found.push(path);
+            paths.push(path);
         }
     }
-    found
+    paths
 }
 
 fn read(path: &Path) -> String {
@@ -37,7 +38,7 @@ fn read(path: &Path) -> String {
 /// The text of the README and the pages for users, except for the page that lists deprecated spellings.
 pub fn user_pages() -> Vec<String> {
     let root = Path::new(ROOT);
-    let mut pages = files(&root.join("docs"), &["md"]);
+    let mut pages = files_below(&root.join("docs"), &["md"]);
     pages.retain(|page| {
         !page.starts_with(root.join("docs/development")) && !page.ends_with("compatibility.md")
     });
@@ -60,33 +61,42 @@ fn no_file_cites_an_absent_document() {
     for example in ["(seed 000, Bounds)", "Decision 15", "design section 5", "B-R12", "(N-S1)", "issue #27"] {
         assert!(citation.is_match(example), "{example}");
     }
-    let page = Regex::new(r"\bdocs/[\w/-]+\.md").expect("the pattern is valid");
+    let page_path = Regex::new(r"\bdocs/[\w/-]+\.md").expect("the pattern is valid");
     let root = Path::new(ROOT);
-    let mut found = Vec::new();
-    for path in files(root, &["rs", "md", "toml", "py", "sh", "yml", "yaml"]) {
+    let mut offending_lines = Vec::new();
+    for path in files_below(root, &["rs", "md", "toml", "py", "sh", "yml", "yaml"]) {
+        // This file has the examples above.
         if path.ends_with(file!()) {
             continue;
         }
+        // A `released_id` looks like a catalogue entry, but must stay for compatibility.
         for line in read(&path).lines().filter(|line| !line.starts_with("released_id = ")) {
-            let names_absent_page = page.find_iter(line).any(|page| !root.join(page.as_str()).exists());
+            let names_absent_page = page_path.find_iter(line).any(|page| !root.join(page.as_str()).exists());
             if names_absent_page || citation.is_match(line) {
-                found.push(format!("{}: {line}", path.display()));
+                offending_lines.push(format!("{}: {line}", path.display()));
             }
         }
     }
-    assert!(found.is_empty(), "state the rule, or name an existing page of docs/:\n{}", found.join("\n"));
+    assert!(
+        offending_lines.is_empty(),
+        "state the rule, or name an existing page of docs/:\n{}",
+        offending_lines.join("\n")
+    );
 }
 
 #[test]
 fn relative_links_resolve() {
-    let link = Regex::new(r"\]\(([^):#]*)(?:#([^)]+))?\)").expect("the pattern is valid");
+    // `](PATH#ANCHOR)`, where either part may be missing. URLs do not match, because they have a colon.
+    let link_pattern = Regex::new(r"\]\(([^):#]*)(?:#([^)]+))?\)").expect("the pattern is valid");
     let mut broken = Vec::new();
-    for page in files(Path::new(ROOT), &["md"]) {
-        for link in link.captures_iter(&read(&page)) {
-            let target = if link[1].is_empty() { page.clone() } else { page.with_file_name(&link[1]) };
-            if !target.exists()
-                || link.get(2).is_some_and(|anchor| !has_anchor(&read(&target), anchor.as_str()))
-            {
+    for page in files_below(Path::new(ROOT), &["md"]) {
+        for link in link_pattern.captures_iter(&read(&page)) {
+            let path = &link[1];
+            let anchor = link.get(2);
+            let target = if path.is_empty() { page.clone() } else { page.with_file_name(path) };
+            let resolves =
+                target.exists() && anchor.is_none_or(|anchor| has_anchor(&read(&target), anchor.as_str()));
+            if !resolves {
                 broken.push(format!("{}: {}", page.display(), &link[0]));
             }
         }
@@ -98,25 +108,26 @@ fn relative_links_resolve() {
 fn the_readme_links_every_page() {
     let root = Path::new(ROOT);
     let readme = read(&root.join("README.md"));
-    for page in files(&root.join("docs"), &["md"]) {
+    for page in files_below(&root.join("docs"), &["md"]) {
         let page = page.strip_prefix(root).expect("the page is in the repository").display();
         assert!(readme.contains(&format!("]({page}")), "README.md does not link {page}");
     }
 }
 
+/// A documented behaviour has a descriptive name, and a short id that earlier releases used.
 #[test]
 fn released_ids_of_behaviours_still_work() {
     let name = "streams/lost-mail-blocks-custody";
     for word in [name, "B-R11", "b-r11"] {
-        assert_exit(&groundhog(&["explain", word]), 0, name);
+        assert_exit(&groundhog(&["explain", word]), exit::SUCCESS, name);
     }
-    let listed = json(&groundhog(&["list", "behaviours", "--json"]));
+    let listed = stdout_json(&groundhog(&["list", "behaviours", "--json"]));
     assert_eq!(listed["behaviours"][0]["name"], "B-R11");
     assert_eq!(listed["behaviours"][0]["alias"], name);
 }
 
 #[test]
 fn explain_gives_the_default_of_each_protection() {
-    let explained = assert_exit(&groundhog(&["explain", "load.messages"]), 0, "default 4\n");
+    let explained = assert_exit(&groundhog(&["explain", "load.messages"]), exit::SUCCESS, "default 4\n");
     assert!(explained.contains("default 50\n"), "{explained}");
 }

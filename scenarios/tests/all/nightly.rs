@@ -1,7 +1,13 @@
 //! `groundhog nightly` finds and shrinks injected bugs and reports skipped work. However it ends, the exit
 //! code, terminal output, JSON summary and HTML report agree.
+//!
+//! A running command keeps its `summary.json` up to date, so the tests watch that file to decide when to stop
+//! it. The summary's `parts` are the run's phases, of which the first is the regression cases.
 
-use crate::common::{TERMINATE, command, err, groundhog_in, json, out, pasted_in, repeat, send};
+use crate::common::{
+    TERMINATE, command, exit, groundhog_in, repeat_command, run_in_shell_at, send_signal, stderr, stdout,
+    stdout_json,
+};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,25 +17,26 @@ use std::time::Duration;
 const NIGHTLY: &[&str] = &["nightly", "--from", "5", "--jobs", "2"];
 
 /// Reads `summary.json` in `folder`.
-fn summary(folder: &Path) -> Value {
+fn read_summary(folder: &Path) -> Value {
     let text = std::fs::read(folder.join("summary.json")).expect("a summary");
     serde_json::from_slice(&text).expect("JSON")
 }
 
 /// Asserts that the exit code, terminal output, summary and HTML report all give this verdict.
 fn assert_verdict(folder: &Path, output: &Output, code: i32, verdict: &str) {
-    let (text, out_dir) = (out(output), folder.join("out/nightly"));
-    assert_eq!(output.status.code(), Some(code), "{text}{}", err(output));
+    let text = stdout(output);
+    let out_dir = folder.join("out/nightly");
+    assert_eq!(output.status.code(), Some(code), "{text}{}", stderr(output));
     assert!(text.contains(&format!("\n{verdict}   ")), "{text}");
-    let summary = summary(&out_dir);
+    let summary = read_summary(&out_dir);
     assert_eq!((&summary["verdict"], &summary["exit_code"]), (&verdict.into(), &code.into()));
-    let page = std::fs::read_to_string(out_dir.join("report.html")).expect("an HTML report");
-    assert!(page.contains(&format!("<b>{verdict}</b>")), "{verdict}");
+    let html = std::fs::read_to_string(out_dir.join("report.html")).expect("an HTML report");
+    assert!(html.contains(&format!("<b>{verdict}</b>")), "{verdict}");
 }
 
 /// Waits until the running command's summary satisfies `condition`.
-fn wait_for(process: &mut Child, out_dir: &Path, condition: impl Fn(&Value) -> bool) {
-    while !out_dir.join("summary.json").exists() || !condition(&summary(out_dir)) {
+fn wait_for_summary(process: &mut Child, out_dir: &Path, condition: impl Fn(&Value) -> bool) {
+    while !out_dir.join("summary.json").exists() || !condition(&read_summary(out_dir)) {
         assert!(
             process.try_wait().expect("the process status is available").is_none(),
             "the process exited early"
@@ -40,13 +47,18 @@ fn wait_for(process: &mut Child, out_dir: &Path, condition: impl Fn(&Value) -> b
 
 /// Starts a nightly run and sends SIGTERM once its summary satisfies `condition`, so that the test does not
 /// depend on the machine's speed.
-fn nightly_until(at: &Path, out_dir: &str, arguments: &[&str], condition: impl Fn(&Value) -> bool) -> Output {
-    let mut night = command(&[NIGHTLY, &["--for", "1h", "--out", out_dir], arguments].concat());
-    let night = night.current_dir(at).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut night = night.spawn().expect("the command runs");
-    wait_for(&mut night, &at.join(out_dir), condition);
-    send(&night, TERMINATE);
-    night.wait_with_output().expect("the process exits")
+fn nightly_until(
+    folder: &Path,
+    out_dir: &str,
+    arguments: &[&str],
+    condition: impl Fn(&Value) -> bool,
+) -> Output {
+    let mut nightly = command(&[NIGHTLY, &["--for", "1h", "--out", out_dir], arguments].concat());
+    nightly.current_dir(folder).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut process = nightly.spawn().expect("the command runs");
+    wait_for_summary(&mut process, &folder.join(out_dir), condition);
+    send_signal(&process, TERMINATE);
+    process.wait_with_output().expect("the process exits")
 }
 
 #[test]
@@ -56,19 +68,19 @@ fn an_injected_bug_is_found_and_shrunk_but_not_offered_for_the_corpus() {
     let output = nightly_until(folder.path(), "out/nightly", &options, |summary| {
         summary["failures"][0]["details"]["smallest_case"].is_string()
     });
-    assert_verdict(folder.path(), &output, 1, "FAILED");
-    let text = out(&output);
+    assert_verdict(folder.path(), &output, exit::FAILED, "FAILED");
+    let text = stdout(&output);
     assert!(text.contains("\n  minimal case    "), "{text}");
     assert!(text.contains("\nreport   out/nightly/report.html\n"), "{text}");
     assert!(!text.contains("corpus add"), "an injected bug must not be offered for the corpus: {text}");
-    let line = repeat(&text);
+    let line = repeat_command(&text);
     assert!(line.contains(" replay out/nightly/"), "{line}");
-    let again = pasted_in(folder.path(), line);
-    assert_eq!(again.status.code(), Some(1), "{line}: {}", err(&again));
+    let again = run_in_shell_at(folder.path(), line);
+    assert_eq!(again.status.code(), Some(exit::FAILED), "{line}: {}", stderr(&again));
 }
 
 /// Creates `corpus/` with a regression case that names an invariant that it does not violate.
-fn failing_corpus(folder: &Path) {
+fn write_failing_corpus(folder: &Path) {
     let corpus = folder.join("corpus");
     std::fs::create_dir(&corpus).expect("a folder");
     let case = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus/partial-undo.json");
@@ -79,22 +91,24 @@ fn failing_corpus(folder: &Path) {
 #[test]
 fn a_failing_regression_case_fails_and_running_out_of_time_is_incomplete() {
     let folder = tempfile::tempdir().expect("a folder");
-    failing_corpus(folder.path());
+    write_failing_corpus(folder.path());
     // The regression cases are built in, so a nightly job can run from any directory.
-    let at = |below: &str| folder.path().join(below).display().to_string();
-    let (out_folder, corpus) = (at("out/nightly"), at("corpus"));
+    let out_folder = folder.path().join("out/nightly").display().to_string();
+    let corpus = folder.path().join("corpus").display().to_string();
     let failed = nightly_until(Path::new("/"), &out_folder, &["--corpus", &corpus], |summary| {
         summary["parts"][0]["verdict"].is_string()
     });
-    assert_verdict(folder.path(), &failed, 1, "FAILED");
-    let summary = summary(&folder.path().join("out/nightly"));
+    assert_verdict(folder.path(), &failed, exit::FAILED, "FAILED");
+    let summary = read_summary(&folder.path().join("out/nightly"));
     assert_eq!(summary["parts"][0]["verdict"], "FAILED", "{summary:#}");
     let built_in = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus")).expect("a folder");
+    // `of` is the number of cases: the built-in ones and the failing one.
     assert_eq!(summary["parts"][0]["of"], built_in.count() + 1);
 
+    // A second run in the same folder has no time to check anything.
     let short = groundhog_in(folder.path(), &[NIGHTLY, &["--for", "1ms"]].concat());
-    assert_verdict(folder.path(), &short, 3, "INCOMPLETE");
-    let text = out(&short);
+    assert_verdict(folder.path(), &short, exit::INCOMPLETE, "INCOMPLETE");
+    let text = stdout(&short);
     assert!(
         !text.contains("FAILED") && text.contains("INCOMPLETE   self-test   time ran out before"),
         "{text}"
@@ -104,8 +118,8 @@ fn a_failing_regression_case_fails_and_running_out_of_time_is_incomplete() {
         std::fs::read_dir(folder.path().join("out/nightly/earlier")).expect("the first run was archived");
     assert_eq!(earlier.count(), 1, "the first run must be archived in one folder");
     // A run that fails to start must not leave the previous run's summary in place.
-    let wrong = groundhog_in(folder.path(), &[NIGHTLY, &["--corpus", "mistyped"]].concat());
-    assert_eq!(wrong.status.code(), Some(2), "{}", out(&wrong));
+    let rejected = groundhog_in(folder.path(), &[NIGHTLY, &["--corpus", "mistyped"]].concat());
+    assert_eq!(rejected.status.code(), Some(exit::ERROR), "{}", stdout(&rejected));
     assert!(!folder.path().join("out/nightly/summary.json").exists());
 }
 
@@ -114,42 +128,47 @@ fn kill_after_failure(folder: &Path, arguments: &[&str], out_dir: &str) -> Value
     let mut process = command(arguments);
     let mut process = process.current_dir(folder).stdout(Stdio::null()).spawn().expect("the command runs");
     let out_dir = folder.join(out_dir);
-    wait_for(&mut process, &out_dir, |summary| !summary["failures"][0].is_null());
+    wait_for_summary(&mut process, &out_dir, |summary| !summary["failures"][0].is_null());
     process.kill().expect("the process is running");
     process.wait().expect("the process exits");
-    let page = std::fs::read_to_string(out_dir.join("report.html")).expect("an HTML report");
-    assert!(page.contains("<b>INCOMPLETE</b>"));
-    summary(&out_dir)
+    let html = std::fs::read_to_string(out_dir.join("report.html")).expect("an HTML report");
+    assert!(html.contains("<b>INCOMPLETE</b>"));
+    read_summary(&out_dir)
 }
 
 #[test]
 fn a_killed_run_leaves_its_failures_in_an_incomplete_summary() {
     let folder = tempfile::tempdir().expect("a folder");
-    failing_corpus(folder.path());
-    let night = [NIGHTLY, &["--for", "1h", "--corpus", "corpus"]].concat();
-    let series = ["run", "crash-mid-batch", "--seeds", "1000000", "--bug", "early-release", "--out", "many"];
-    for (arguments, out_dir) in [(&night[..], "out/nightly"), (&series, "many")] {
+    write_failing_corpus(folder.path());
+    let nightly = [NIGHTLY, &["--for", "1h", "--corpus", "corpus"]].concat();
+    let campaign =
+        ["run", "crash-mid-batch", "--seeds", "1000000", "--bug", "early-release", "--out", "many"];
+    for (arguments, out_dir) in [(&nightly[..], "out/nightly"), (&campaign, "many")] {
         let summary = kill_after_failure(folder.path(), arguments, out_dir);
-        assert_eq!((&summary["verdict"], &summary["exit_code"]), (&"INCOMPLETE".into(), &3.into()));
+        assert_eq!(
+            (&summary["verdict"], &summary["exit_code"]),
+            (&"INCOMPLETE".into(), &exit::INCOMPLETE.into())
+        );
         assert_eq!(summary["failures"][0]["exit"], "FAILED", "{summary:#}");
     }
     assert!(folder.path().join("many/crash-mid-batch-0/plan.json").exists(), "the failing plan");
-    let resumed = groundhog_in(
-        folder.path(),
-        &[&night[..1], &["--for", "1h", "--corpus", "corpus", "--from", "5", "--max-memory", "1"]].concat(),
-    );
-    assert!(err(&resumed).contains("resuming an interrupted nightly run"), "{}", err(&resumed));
+    // The same nightly command resumes the killed run. The memory limit only ends it quickly.
+    let resume = ["nightly", "--for", "1h", "--corpus", "corpus", "--from", "5", "--max-memory", "1"];
+    let resumed = groundhog_in(folder.path(), &resume);
+    assert!(stderr(&resumed).contains("resuming an interrupted nightly run"), "{}", stderr(&resumed));
 }
 
-/// The contents of the files below `folder`, with wall-clock durations removed.
-fn files(folder: &Path) -> BTreeMap<String, String> {
+/// The contents of the files below `folder`, by relative path, with wall-clock durations removed. The lock
+/// file, the saved state and the history report are left out.
+fn comparable_files(folder: &Path) -> BTreeMap<String, String> {
     let mut files = BTreeMap::new();
     for entry in std::fs::read_dir(folder).expect("a folder").flatten() {
-        let (name, path) = (entry.file_name().into_string().expect("a name"), entry.path());
+        let name = entry.file_name().into_string().expect("a name");
+        let path = entry.path();
         if path.is_dir() {
-            files.extend(
-                self::files(&path).into_iter().map(|(below, text)| (format!("{name}/{below}"), text)),
-            );
+            for (relative_path, text) in comparable_files(&path) {
+                files.insert(format!("{name}/{relative_path}"), text);
+            }
         } else if ![".groundhog", "night.msgpack", "nightly.html"].contains(&name.as_str()) {
             files.insert(name, without_times(&std::fs::read_to_string(path).expect("a text")));
         }
@@ -159,7 +178,8 @@ fn files(folder: &Path) -> BTreeMap<String, String> {
 
 /// Removes wall-clock durations from `text`.
 fn without_times(text: &str) -> String {
-    let before = [
+    // Each of these is followed by a duration.
+    let markers = [
         "shrunk in ",
         "\"real_ms\": ",
         " time=\"",
@@ -168,93 +188,114 @@ fn without_times(text: &str) -> String {
         "scenarios passed, in ",
         "nightly run, in ",
     ];
-    before.iter().fold(text.to_owned(), |text, marker| {
-        let mut parts = text.split(marker);
-        let first = parts.next().unwrap_or_default().to_owned();
-        parts.fold(first, |text, part| {
-            let part =
-                part.trim_start_matches(|letter: char| letter.is_ascii_digit() || ".,".contains(letter));
-            let unit = [" ms", " s", ""].into_iter().find_map(|unit| part.strip_prefix(unit));
-            text + marker + unit.unwrap_or_default()
-        })
-    })
+    let mut text = text.to_owned();
+    for marker in markers {
+        let mut parts: Vec<&str> = text.split(marker).collect();
+        for part in &mut parts[1..] {
+            *part = strip_leading_duration(part);
+        }
+        text = parts.join(marker);
+    }
+    text
+}
+
+/// Removes a number such as `1,234.5`, and its unit if it has one, from the start of `text`.
+fn strip_leading_duration(text: &str) -> &str {
+    let rest = text.trim_start_matches(|letter: char| letter.is_ascii_digit() || ".,".contains(letter));
+    rest.strip_prefix(" ms").or_else(|| rest.strip_prefix(" s")).unwrap_or(rest)
 }
 
 #[test]
 fn four_merged_shards_equal_one_unsharded_run() {
-    let (whole, shards) = (tempfile::tempdir().expect("a folder"), tempfile::tempdir().expect("a folder"));
-    let night = |folder: &Path, more: &[&str]| {
+    let unsharded_folder = tempfile::tempdir().expect("a folder");
+    let unsharded_folder = unsharded_folder.path();
+    let sharded_folder = tempfile::tempdir().expect("a folder");
+    let sharded_folder = sharded_folder.path();
+    let nightly = |folder: &Path, more_options: &[&str]| {
         let scenarios = ["nightly", "same-id-everywhere", "handler-rejects", "registry-flood"];
         let options = ["--from", "5", "--seeds", "4", "--bug", "no-registry"];
-        groundhog_in(folder, &[&scenarios, &options[..], more].concat())
+        groundhog_in(folder, &[&scenarios, &options[..], more_options].concat())
     };
-    let one = night(whole.path(), &["--history", "history"]);
-    assert_verdict(whole.path(), &one, 1, "FAILED");
-    let folders = ["1/4", "2/4", "3/4", "4/4"].map(|shard| {
-        let out = shard.replace('/', "-of-");
-        let done = night(shards.path(), &["--shard", shard, "--out", &out]);
-        assert!(matches!(done.status.code(), Some(0 | 1)), "{shard}: {}{}", self::out(&done), err(&done));
-        out
+    let unsharded = nightly(unsharded_folder, &["--history", "history"]);
+    assert_verdict(unsharded_folder, &unsharded, exit::FAILED, "FAILED");
+
+    let shard_folders = ["1/4", "2/4", "3/4", "4/4"].map(|shard| {
+        let out_folder = shard.replace('/', "-of-");
+        let output = nightly(sharded_folder, &["--shard", shard, "--out", &out_folder]);
+        let has_verdict = matches!(output.status.code(), Some(exit::SUCCESS | exit::FAILED));
+        assert!(has_verdict, "{shard}: {}{}", stdout(&output), stderr(&output));
+        out_folder
     });
     // The order of the shards must not matter.
     let mut merge = vec!["merge", "--out", "out/nightly", "--history", "history"];
-    merge.extend(folders.iter().rev().map(String::as_str));
-    let merged = groundhog_in(shards.path(), &merge);
-    assert_verdict(shards.path(), &merged, 1, "FAILED");
-    assert_eq!(without_times(&out(&merged)), without_times(&out(&one)));
-    let (one, merged) = (files(&whole.path().join("out/nightly")), files(&shards.path().join("out/nightly")));
-    assert!(
-        one.keys().any(|name| name.ends_with(".hlog"))
-            && one.keys().any(|name| name.ends_with("/handled-once.json"))
-    );
-    assert_eq!(one.keys().collect::<Vec<_>>(), merged.keys().collect::<Vec<_>>());
-    for (name, text) in &one {
-        let first_difference = text.lines().zip(merged[name].lines()).find(|(one, merged)| one != merged);
+    merge.extend(shard_folders.iter().rev().map(String::as_str));
+    let merged = groundhog_in(sharded_folder, &merge);
+    assert_verdict(sharded_folder, &merged, exit::FAILED, "FAILED");
+
+    assert_eq!(without_times(&stdout(&merged)), without_times(&stdout(&unsharded)));
+    assert_same_files(&unsharded_folder.join("out/nightly"), &sharded_folder.join("out/nightly"));
+    assert_eq!(history_entry(unsharded_folder), history_entry(sharded_folder));
+    // These checks reuse the results above, which are expensive to produce.
+    assert_history_command_shows_the_failure(unsharded_folder);
+    assert_bad_merges_are_reported(sharded_folder, &shard_folders[0], &shard_folders[2]);
+}
+
+/// Asserts that two output folders have the same files, which include histograms and a minimal case.
+fn assert_same_files(unsharded_folder: &Path, merged_folder: &Path) {
+    let unsharded = comparable_files(unsharded_folder);
+    let merged = comparable_files(merged_folder);
+    assert!(unsharded.keys().any(|name| name.ends_with(".hlog")));
+    assert!(unsharded.keys().any(|name| name.ends_with("/handled-once.json")));
+    assert_eq!(unsharded.keys().collect::<Vec<_>>(), merged.keys().collect::<Vec<_>>());
+    for (name, text) in &unsharded {
+        let first_difference = text.lines().zip(merged[name].lines()).find(|(left, right)| left != right);
         assert!(*text == merged[name], "{name}: {first_difference:#?}");
     }
+}
 
-    let history_entry = |folder: &Path| {
-        assert!(folder.join("out/nightly/nightly.html").exists());
-        let line = std::fs::read_to_string(folder.join("history")).expect("a history");
-        let mut night: Value = serde_json::from_str(&line).expect("one line of JSON");
-        let fields = night.as_object_mut().expect("an object");
-        assert!(fields.remove("at").is_some() && fields.remove("real_ms").is_some());
-        assert_eq!(fields["next_seed"], 9);
-        night
-    };
-    assert_eq!(history_entry(whole.path()), history_entry(shards.path()));
+/// The only entry of the file `history`, without its wall-clock fields.
+fn history_entry(folder: &Path) -> Value {
+    assert!(folder.join("out/nightly/nightly.html").exists());
+    let line = std::fs::read_to_string(folder.join("history")).expect("a history");
+    let mut entry: Value = serde_json::from_str(&line).expect("one line of JSON");
+    let fields = entry.as_object_mut().expect("an object");
+    assert!(fields.remove("at").is_some() && fields.remove("real_ms").is_some());
+    assert_eq!(fields["next_seed"], 9, "the run used seeds 5 to 8");
+    entry
+}
+
+fn assert_history_command_shows_the_failure(folder: &Path) {
+    // A failure can be selected with or without the name of its injected bug.
     let printed =
-        out(&groundhog_in(whole.path(), &["history", "history", "registry/handled-once with no-registry"]));
-    assert_eq!(out(&groundhog_in(whole.path(), &["history", "history", "registry/handled-once"])), printed);
+        stdout(&groundhog_in(folder, &["history", "history", "registry/handled-once with no-registry"]));
+    assert_eq!(stdout(&groundhog_in(folder, &["history", "history", "registry/handled-once"])), printed);
     assert!(printed.contains("first bad commit") && printed.contains("\n  repeat  "), "{printed}");
-    let history = std::fs::read_to_string(whole.path().join("history")).expect("a history");
-    std::fs::write(whole.path().join("history"), format!("{history}{}", &history[..50])).expect("a file");
-    let printed = out(&groundhog_in(whole.path(), &["history", "history"]));
-    assert!(
-        printed.starts_with("1 nightly run\n")
-            && printed.contains("\nThe last entry of the file is incomplete"),
-        "{printed}"
-    );
 
-    // A missing shard must not count as a shard that passed.
-    let missing = groundhog_in(shards.path(), &["merge", &folders[0], &folders[2], "--json"]);
-    let result = json(&missing);
-    let all = result["failures"].as_array().expect("failures");
+    // Append the start of a second entry, as an interrupted write would.
+    let history = std::fs::read_to_string(folder.join("history")).expect("a history");
+    std::fs::write(folder.join("history"), format!("{history}{}", &history[..50])).expect("a file");
+    let printed = stdout(&groundhog_in(folder, &["history", "history"]));
+    assert!(printed.starts_with("1 nightly run\n"), "{printed}");
+    assert!(printed.contains("\nThe last entry of the file is incomplete"), "{printed}");
+}
+
+/// `shard_1` and `shard_3` are the output folders of two out of four shards.
+fn assert_bad_merges_are_reported(folder: &Path, shard_1: &str, shard_3: &str) {
+    // A missing shard must not count as a shard that passed. A failure's description is in `saw`.
+    let summary = stdout_json(&groundhog_in(folder, &["merge", shard_1, shard_3, "--json"]));
+    let failures = summary["failures"].as_array().expect("failures");
     for shard in [2, 4] {
         let is_missing = |failure: &&Value| failure["saw"] == format!("shard {shard} of 4 is missing");
-        let repeat = all.iter().find(is_missing).and_then(|failure| failure["repeat"].as_str());
-        assert!(repeat.is_some_and(|repeat| repeat.ends_with(&format!(" --shard {shard}/4"))), "{result:#}");
+        let repeat = failures.iter().find(is_missing).and_then(|failure| failure["repeat"].as_str());
+        assert!(repeat.is_some_and(|repeat| repeat.ends_with(&format!(" --shard {shard}/4"))), "{summary:#}");
     }
-    for (call, expected) in [
-        (&["merge", &folders[0], &folders[0]][..], "duplicates shard 1"),
+    for (arguments, expected) in [
+        (&["merge", shard_1, shard_1][..], "duplicates shard 1"),
         (&["merge", "nowhere"], "nowhere"),
-        (&["merge", &folders[0], "--out", "."], "use a different folder"),
+        (&["merge", shard_1, "--out", "."], "use a different folder"),
     ] {
-        let wrong = groundhog_in(shards.path(), call);
-        assert!(
-            wrong.status.code() == Some(2) && err(&wrong).contains(expected),
-            "{call:?}: {}",
-            err(&wrong)
-        );
+        let rejected = groundhog_in(folder, arguments);
+        assert_eq!(rejected.status.code(), Some(exit::ERROR), "{arguments:?}: {}", stderr(&rejected));
+        assert!(stderr(&rejected).contains(expected), "{arguments:?}: {}", stderr(&rejected));
     }
 }

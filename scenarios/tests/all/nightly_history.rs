@@ -1,6 +1,7 @@
-//! The history file loses no entry, and no stored verdict contradicts the exit code.
+//! The history file of `groundhog nightly`, which has one JSON line per run, loses no entry, and no stored
+//! verdict contradicts the exit code.
 
-use crate::common::{assert_exit, groundhog_in, history_verdicts, saved_verdict};
+use crate::common::{assert_exit, exit, groundhog_in, history_verdicts, saved_verdict};
 use std::fs;
 use std::process::Command;
 
@@ -11,11 +12,15 @@ const NIGHTLY: &[&str] =
 fn a_last_entry_without_a_newline_is_read_and_kept() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    assert_exit(&groundhog_in(folder, &[NIGHTLY, &["--bug", "no-registry"]].concat()), 1, "FAILED");
+    assert_exit(
+        &groundhog_in(folder, &[NIGHTLY, &["--bug", "no-registry"]].concat()),
+        exit::FAILED,
+        "FAILED",
+    );
     let history = folder.join("history.jsonl");
     fs::write(&history, fs::read_to_string(&history).unwrap().trim_end()).unwrap();
-    assert_exit(&groundhog_in(folder, &["history", "history.jsonl"]), 0, "FAILED on");
-    assert_exit(&groundhog_in(folder, NIGHTLY), 0, "PASSED");
+    assert_exit(&groundhog_in(folder, &["history", "history.jsonl"]), exit::SUCCESS, "FAILED on");
+    assert_exit(&groundhog_in(folder, NIGHTLY), exit::SUCCESS, "PASSED");
     assert_eq!(history_verdicts(folder), ["FAILED", "PASSED"]);
 }
 
@@ -23,11 +28,11 @@ fn a_last_entry_without_a_newline_is_read_and_kept() {
 fn another_kind_of_file_is_left_untouched_and_the_previous_verdict_is_archived() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    assert_exit(&groundhog_in(folder, NIGHTLY), 0, "PASSED");
+    assert_exit(&groundhog_in(folder, NIGHTLY), exit::SUCCESS, "PASSED");
     let history = folder.join("history.jsonl");
     for content in [r#"{"format": 2}"#, r#"{"format": 2"#, r#"{"at":"home"}"#, "{\n}\n", "notes", "\0\0"] {
         fs::write(&history, content).unwrap();
-        assert_exit(&groundhog_in(folder, NIGHTLY), 2, "not a history entry");
+        assert_exit(&groundhog_in(folder, NIGHTLY), exit::ERROR, "not a history entry");
         assert_eq!(fs::read_to_string(&history).unwrap(), content);
         assert_eq!(saved_verdict(&folder.join("out/nightly")), None);
     }
@@ -38,37 +43,45 @@ fn concurrent_runs_each_add_an_entry() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     std::thread::scope(|scope| {
-        for out in ["a", "b", "c"] {
+        for out_folder in ["a", "b", "c"] {
             scope.spawn(move || {
-                assert_exit(&groundhog_in(folder, &[NIGHTLY, &["--out", out]].concat()), 0, "PASSED")
+                assert_exit(
+                    &groundhog_in(folder, &[NIGHTLY, &["--out", out_folder]].concat()),
+                    exit::SUCCESS,
+                    "PASSED",
+                )
             });
         }
     });
     assert_eq!(history_verdicts(folder), ["PASSED"; 3]);
 }
 
-/// Runs with a limit on the size of each file, which fails writes as a full disk does and needs no privileges.
+/// Runs with a limit on the size of each file, which fails writes as a full disk does and needs no
+/// privileges.
 fn assert_write_fails(folder: &std::path::Path, limit_bytes: usize) {
+    // `ulimit -f` counts blocks. With SIGXFSZ ignored, a write fails instead of killing the process.
     const BLOCK_BYTES: usize = 1_024;
     let script = format!("trap '' XFSZ; ulimit -f {}; exec \"$0\" \"$@\"", limit_bytes / BLOCK_BYTES);
     let mut shell = Command::new("bash");
     shell.args(["-c", &script, env!("CARGO_BIN_EXE_groundhog")]).args(NIGHTLY).current_dir(folder);
-    assert_exit(&shell.output().unwrap(), 2, "not written");
+    assert_exit(&shell.output().unwrap(), exit::ERROR, "not written");
 }
 
 #[test]
-fn the_history_does_not_say_passed_if_the_report_could_not_be_written() {
+fn the_history_records_no_pass_if_the_report_could_not_be_written() {
     let folder = tempfile::tempdir().unwrap();
+    // The limit leaves room for a history entry, but not for the reports.
     assert_write_fails(folder.path(), 2_048);
     assert_eq!(history_verdicts(folder.path()), ["INCOMPLETE"]);
     assert_eq!(saved_verdict(&folder.path().join("out/nightly")), None);
 }
 
 #[test]
-fn the_report_does_not_say_passed_if_the_history_could_not_be_written() {
+fn the_report_shows_no_pass_if_the_history_could_not_be_written() {
     const LIMIT_BYTES: usize = 1 << 20;
     let folder = tempfile::tempdir().unwrap();
     let history = folder.path().join("history.jsonl");
+    // The reports fit within the limit, but only the first 100 bytes of a new history entry do.
     let almost_full = " ".repeat(LIMIT_BYTES - 100);
     fs::write(&history, &almost_full).unwrap();
     assert_write_fails(folder.path(), LIMIT_BYTES);
@@ -81,7 +94,12 @@ fn the_report_does_not_say_passed_if_the_history_could_not_be_written() {
 #[test]
 fn the_next_run_starts_after_the_seeds_of_the_random_settings() {
     let folder = tempfile::tempdir().unwrap();
-    assert_exit(&groundhog_in(folder.path(), &[NIGHTLY, &["--random-runs", "6"]].concat()), 0, "PASSED");
+    assert_exit(
+        &groundhog_in(folder.path(), &[NIGHTLY, &["--random-runs", "6"]].concat()),
+        exit::SUCCESS,
+        "PASSED",
+    );
+    // The run starts at seed 5, and its six random runs use more seeds than its two ordinary ones.
     let entry = fs::read_to_string(folder.path().join("history.jsonl")).unwrap();
     assert_eq!(serde_json::from_str::<serde_json::Value>(&entry).unwrap()["next_seed"], 5 + 6);
 }

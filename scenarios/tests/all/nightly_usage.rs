@@ -1,12 +1,15 @@
 //! What a nightly run accepts and prints, how it continues skipped work, and how it reports slowdowns.
 
-use crate::common::{assert_exit, groundhog_in, json, out, pasted_in, repeat};
+use crate::common::{assert_exit, exit, groundhog_in, repeat_command, run_in_shell_at, stdout, stdout_json};
 use serde_json::Value;
 use std::fs;
 use std::path::Path;
 use std::process::Output;
 
-fn call(folder: &Path, line: &str) -> Output {
+const FAST_FLUSH_US: u64 = 500;
+
+/// Runs `groundhog` in `folder` with the arguments in `line`.
+fn run_line(folder: &Path, line: &str) -> Output {
     groundhog_in(folder, &line.split_whitespace().collect::<Vec<_>>())
 }
 
@@ -24,19 +27,19 @@ fn write_scenario(folder: &Path, name: &str, flush_us: u64) {
 fn named_scenarios_and_folders_run_every_seed_and_pass_in_a_few_lines() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    write_scenario(folder, "a", 500);
-    write_scenario(folder, "b", 500);
-    let night = call(folder, "nightly mine mine/a.toml --seeds 3 --from 0");
-    assert_exit(&night, 0, "6 of 6 seeds, 2 scenarios");
-    assert_exit(&night, 0, "note: no baseline for a, b");
-    assert!(out(&night).lines().count() <= 8, "{}", out(&night));
+    write_scenario(folder, "a", FAST_FLUSH_US);
+    write_scenario(folder, "b", FAST_FLUSH_US);
+    let output = run_line(folder, "nightly mine mine/a.toml --seeds 3 --from 0");
+    assert_exit(&output, exit::SUCCESS, "6 of 6 seeds, 2 scenarios");
+    assert_exit(&output, exit::SUCCESS, "note: no baseline for a, b");
+    assert!(stdout(&output).lines().count() <= 8, "{}", stdout(&output));
 
     fs::copy(folder.join("mine/a.toml"), folder.join("copy.toml")).unwrap();
-    assert_exit(&call(folder, "nightly mine copy.toml"), 2, "have the same name");
-    assert_exit(&call(folder, "nightly out"), 2, "contains no scenario file");
+    assert_exit(&run_line(folder, "nightly mine copy.toml"), exit::ERROR, "have the same name");
+    assert_exit(&run_line(folder, "nightly out"), exit::ERROR, "contains no scenario file");
     assert_exit(
-        &call(folder, "nightly --seeds 20 --write-list list.json"),
-        0,
+        &run_line(folder, "nightly --seeds 20 --write-list list.json"),
+        exit::SUCCESS,
         "only a fraction of the 20 seeds",
     );
 }
@@ -45,24 +48,26 @@ fn named_scenarios_and_folders_run_every_seed_and_pass_in_a_few_lines() {
 fn a_slowdown_fails_until_the_printed_command_accepts_it() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    write_scenario(folder, "a", 500);
+    write_scenario(folder, "a", FAST_FLUSH_US);
     assert_exit(
-        &call(folder, "baseline update --scenario mine --baselines kept --reason first"),
-        0,
+        &run_line(folder, "baseline update --scenario mine --baselines kept --reason first"),
+        exit::SUCCESS,
         "wrote 1 baseline",
     );
     let nightly = "nightly mine --seeds 1 --from 0 --baselines kept";
-    assert_exit(&call(folder, nightly), 0, "baselines               PASSED           1 of 1");
+    assert_exit(&run_line(folder, nightly), exit::SUCCESS, "baselines               PASSED           1 of 1");
 
-    write_scenario(folder, "a", 5_000);
-    let text = assert_exit(&call(folder, nightly), 5, "FAILED   slowdown");
-    assert_exit(&pasted_in(folder, repeat(&text)), 5, "a latency ");
+    // Flushes become ten times as slow. The output's `keep` line is a command that updates the baseline.
+    write_scenario(folder, "a", 10 * FAST_FLUSH_US);
+    let text = assert_exit(&run_line(folder, nightly), exit::METRIC_MISSED, "FAILED   slowdown");
+    assert_exit(&run_in_shell_at(folder, repeat_command(&text)), exit::METRIC_MISSED, "a latency ");
     let accept = text.lines().find_map(|line| line.trim().strip_prefix("keep")).unwrap();
-    assert_exit(&pasted_in(folder, accept), 0, "wrote 1 baseline");
-    assert_exit(&call(folder, nightly), 0, "PASSED");
+    assert_exit(&run_in_shell_at(folder, accept), exit::SUCCESS, "wrote 1 baseline");
+    assert_exit(&run_line(folder, nightly), exit::SUCCESS, "PASSED");
 
-    write_scenario(folder, "b", 500);
-    assert_exit(&call(folder, nightly), 3, "no baseline for b");
+    // With `--baselines`, a new scenario without a baseline leaves the run incomplete.
+    write_scenario(folder, "b", FAST_FLUSH_US);
+    assert_exit(&run_line(folder, nightly), exit::INCOMPLETE, "no baseline for b");
 }
 
 #[test]
@@ -70,18 +75,22 @@ fn a_run_that_times_out_leaves_its_work_to_the_next_and_blames_no_commit() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let nightly = "nightly handler-rejects registry-flood --for 1ns --from 0";
-    let skipped_first = |options: &str| {
-        let summary = json(&call(folder, &format!("{nightly} --json {options}")));
+    let first_skipped_scenario = |options: &str| {
+        let summary = stdout_json(&run_line(folder, &format!("{nightly} --json {options}")));
         let failures = summary["failures"].as_array().unwrap();
         let failure = failures.iter().find(|failure| failure["what"] == "baselines").unwrap();
-        failure["saw"].as_str().unwrap().split([':', ',']).nth(1).unwrap().trim().to_owned()
+        // The description has the form `...: SCENARIO, SCENARIO`.
+        let description = failure["saw"].as_str().unwrap();
+        description.split([':', ',']).nth(1).unwrap().trim().to_owned()
     };
-    // The cheap scenario gets the first turn and the other one the next, through the output folder or through the history.
-    assert_eq!(skipped_first("--history history.jsonl"), "registry-flood");
-    assert_eq!(skipped_first(""), "handler-rejects");
-    assert_eq!(skipped_first("--history history.jsonl --out other"), "handler-rejects");
+    // The first run starts with the cheap scenario, and a later run with the other one. A run learns what was
+    // skipped from the same output folder, or else from the history.
+    assert_eq!(first_skipped_scenario("--history history.jsonl"), "registry-flood");
+    assert_eq!(first_skipped_scenario(""), "handler-rejects");
+    assert_eq!(first_skipped_scenario("--history history.jsonl --out other"), "handler-rejects");
 
-    let overview = assert_exit(&call(folder, "history history.jsonl"), 0, "timed out or stopped early");
+    let overview =
+        assert_exit(&run_line(folder, "history history.jsonl"), exit::SUCCESS, "timed out or stopped early");
     assert!(!overview.contains("first bad commit"), "{overview}");
 }
 
@@ -90,9 +99,9 @@ fn a_run_reports_that_it_continues_one_that_timed_out() {
     let folder = tempfile::tempdir().unwrap();
     let nightly = "nightly registry-flood --for 1ns --from 0";
     let note = "note: continuing the previous run";
-    let first = assert_exit(&call(folder.path(), nightly), 3, "time ran out");
+    let first = assert_exit(&run_line(folder.path(), nightly), exit::INCOMPLETE, "time ran out");
     assert!(!first.contains(note), "{first}");
-    assert_exit(&call(folder.path(), nightly), 3, note);
+    assert_exit(&run_line(folder.path(), nightly), exit::INCOMPLETE, note);
 }
 
 #[test]
@@ -111,7 +120,8 @@ fn a_minimal_case_with_only_attacker_traffic_passes() {
     let mut plan: Value = serde_json::from_slice(&case).unwrap();
     plan["bugs"] = Value::Array(Vec::new());
     fs::write(folder.path().join("plan.json"), plan.to_string()).unwrap();
-    let output = call(folder.path(), "run plan.json --json");
-    assert_exit(&output, 0, "PASSED");
-    assert_eq!(json(&output)["intended"], 0);
+    let output = run_line(folder.path(), "run plan.json --json");
+    assert_exit(&output, exit::SUCCESS, "PASSED");
+    // The workload itself sends no message.
+    assert_eq!(stdout_json(&output)["intended"], 0);
 }

@@ -1,14 +1,16 @@
 //! `groundhog self-test` detects every injected bug with the expected invariants, and `crash-mid-batch`
 //! reaches its coverage points.
 
-use crate::common::{err, groundhog, json, out, pasted, repeat};
+use crate::common::{
+    exit, failure_block, groundhog, repeat_command, run_in_shell, stderr, stdout, stdout_json,
+};
 use groundhog_sim::protection;
 use serde_json::Value;
 use std::path::Path;
 
 /// Injected bugs that the first seed of a long flood detects, but that take a minute to shrink in a debug
 /// build. Their minimal cases are checked in the regression corpus instead.
-const FLOODS: [&str; 5] = [
+const FLOOD_BUGS: [&str; 5] = [
     "bound-per-table-only",
     "inbox-and-self-share-merged",
     "pool-total-not-enforced",
@@ -16,16 +18,28 @@ const FLOODS: [&str; 5] = [
     "zero-is-unlimited",
 ];
 
-/// Runs the self-test and returns its result for each bug. Asserts that each expected invariant detected the
-/// bug within 200 seeds of every starting seed.
-fn assert_detected(bugs: &[&str], starts: usize, more: &[&str]) -> Vec<Value> {
+/// The most actions and faults that a small case has.
+const SMALL_CASE_SIZE: u64 = 10;
+
+/// The number of actions and faults in the minimal case of one bug's result.
+fn shrunk_size(case: &Value) -> u64 {
+    let count = |list: &str| case["shrunk"][list].as_u64().expect("the case was shrunk");
+    count("actions") + count("faults")
+}
+
+/// Runs the self-test from `starts` starting seeds, and returns its result for each bug.
+///
+/// A bug has an `outcome` invariant, which checks the harm that it does, and may have a `mechanism`
+/// invariant, which checks its cause. Asserts that each detected the bug within 200 seeds of every start, and
+/// that nothing was violated without the bug.
+fn assert_detected(bugs: &[&str], starts: usize, options: &[&str]) -> Vec<Value> {
     let start_count = starts.to_string();
-    let output = groundhog(&[&["self-test", "--json", "--starts", &start_count], bugs, more].concat());
-    let cases = json(&output)["injected_bugs"].as_array().expect("a list of cases").clone();
+    let output = groundhog(&[&["self-test", "--json", "--starts", &start_count], bugs, options].concat());
+    let cases = stdout_json(&output)["injected_bugs"].as_array().expect("a list of cases").clone();
     assert_eq!(cases.len(), bugs.len());
     for case in &cases {
-        let detects = |trial: &Value| {
-            let seeds = trial["seeds"].as_array().expect("seeds of each start");
+        let detects = |invariant_result: &Value| {
+            let seeds = invariant_result["seeds"].as_array().expect("seeds of each start");
             let is_within_limit = |seeds: &Value| (1..=200).contains(&seeds.as_u64().unwrap_or(0));
             seeds.len() == starts && seeds.iter().all(is_within_limit)
         };
@@ -33,7 +47,7 @@ fn assert_detected(bugs: &[&str], starts: usize, more: &[&str]) -> Vec<Value> {
             detects(&case["outcome"]) && (case["mechanism"].is_null() || detects(&case["mechanism"]));
         assert!(detected && case["broken_without"].is_null(), "{case:#}");
     }
-    assert_eq!(output.status.code(), Some(0), "{}", err(&output));
+    assert_eq!(output.status.code(), Some(exit::SUCCESS), "{}", stderr(&output));
     cases
 }
 
@@ -42,28 +56,29 @@ fn a_sample_of_bugs_is_detected_and_shrinks_to_small_cases() {
     let sample =
         ["no-directory-flush", "failed-write-accepted", "forgotten-at-expiry", "seen-without-sender"];
     for case in assert_detected(&sample, 2, &[]) {
-        let size = |what: &str| case["shrunk"][what].as_u64().expect("the case was shrunk");
-        assert!(size("actions") + size("faults") <= 10, "{case:#}");
+        assert!(shrunk_size(&case) <= SMALL_CASE_SIZE, "{case:#}");
     }
 }
 
 #[test]
 #[ignore = "exhaustive: takes several minutes"]
 fn every_bug_is_detected_from_every_starting_seed_and_shrinks_to_a_small_case() {
-    let every = protection::bugs();
-    let bugs: Vec<&str> = every.iter().map(|bug| bug.id()).filter(|id| !FLOODS.contains(id)).collect();
-    assert_eq!(bugs.len() + FLOODS.len(), every.len());
+    let all_bugs = protection::bugs();
+    let bugs: Vec<&str> = all_bugs.iter().map(|bug| bug.id()).filter(|id| !FLOOD_BUGS.contains(id)).collect();
+    assert_eq!(bugs.len() + FLOOD_BUGS.len(), all_bugs.len());
     let cases = assert_detected(&bugs, 5, &[]);
-    let size = |case: &Value, what: &str| case["shrunk"][what].as_u64().expect("the case was shrunk");
-    let small = cases.iter().filter(|case| size(case, "actions") + size(case, "faults") <= 10).count();
+    // At least 95 % of the cases must be small.
+    let small = cases.iter().filter(|case| shrunk_size(case) <= SMALL_CASE_SIZE).count();
     assert!(small * 100 >= cases.len() * 95, "{small} of {} shrink to 10 actions and faults", cases.len());
-    assert_detected(&FLOODS, 2, &["--no-shrink"]);
-    for bug in FLOODS {
-        let kept = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("corpus/{bug}.json"));
-        let kept: Value =
-            serde_json::from_slice(&std::fs::read(kept).expect("the corpus has the case")).expect("a plan");
-        let size = ["actions", "faults"].map(|list| kept[list].as_array().map_or(0, Vec::len));
-        assert!(size.iter().sum::<usize>() <= 10 && kept["bugs"] == serde_json::json!([bug]), "{bug}");
+    assert_detected(&FLOOD_BUGS, 2, &["--no-shrink"]);
+    for bug in FLOOD_BUGS {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("corpus/{bug}.json"));
+        let regression_case: Value =
+            serde_json::from_slice(&std::fs::read(path).expect("the corpus has the case")).expect("a plan");
+        let [actions, faults] =
+            ["actions", "faults"].map(|list| regression_case[list].as_array().map_or(0, Vec::len));
+        assert!((actions + faults) as u64 <= SMALL_CASE_SIZE, "{bug}");
+        assert_eq!(regression_case["bugs"], serde_json::json!([bug]));
     }
 }
 
@@ -71,31 +86,28 @@ fn every_bug_is_detected_from_every_starting_seed_and_shrinks_to_a_small_case() 
 fn an_undetected_bug_fails_the_self_test() {
     // One seed is not enough for a marker to be lost.
     let output = groundhog(&["self-test", "mark-before-flush-at-open", "--seeds", "1", "--from", "1"]);
-    let text = out(&output);
-    assert_eq!(output.status.code(), Some(6), "{text}");
-    assert!(
-        crate::common::block(&text)[0].starts_with("FAILED   injected bug mark-before-flush-at-open"),
-        "{text}"
-    );
-    let line = repeat(&text);
-    assert_eq!(pasted(line).status.code(), Some(6), "{line}");
+    let text = stdout(&output);
+    assert_eq!(output.status.code(), Some(exit::COVERAGE_MISSED), "{text}");
+    assert!(failure_block(&text)[0].starts_with("FAILED   injected bug mark-before-flush-at-open"), "{text}");
+    let line = repeat_command(&text);
+    assert_eq!(run_in_shell(line).status.code(), Some(exit::COVERAGE_MISSED), "{line}");
 }
 
 #[test]
 fn crash_mid_batch_covers_every_commit_phase_and_overlapping_batch_failures() {
     const SEEDS: u64 = 200;
-    const PER_THOUSAND_SEEDS: u64 = 50;
+    const REQUIRED_PER_THOUSAND_SEEDS: u64 = 50;
     let seeds = SEEDS.to_string();
     let output =
         groundhog(&["run", "crash-mid-batch", "--seeds", &seeds, "--set", "crypto=keyed-hash", "--json"]);
-    let summary = json(&output);
+    let summary = stdout_json(&output);
     let coverage = &summary["scenarios"][0]["coverage"];
     let reached = |id: &str| coverage[id].as_u64().unwrap_or(0);
-    let minimum = PER_THOUSAND_SEEDS * SEEDS / 1_000;
-    for death in ["process", "power"] {
+    let minimum = REQUIRED_PER_THOUSAND_SEEDS * SEEDS / 1_000;
+    for crash_kind in ["process", "power"] {
         for role in ["sender", "receiver"] {
             for phase in ["gathering", "temporaries", "renames", "directory-flush", "before-release"] {
-                let id = format!("death/{death}/{role}/{phase}");
+                let id = format!("death/{crash_kind}/{role}/{phase}");
                 assert!(
                     reached(&id) >= minimum,
                     "{id} was reached {} times, expected at least {minimum}",
@@ -106,5 +118,5 @@ fn crash_mid_batch_covers_every_commit_phase_and_overlapping_batch_failures() {
     }
     let id = "batch/failed-with-another-gathering";
     assert!(reached(id) >= minimum, "{id} was reached {} times, expected at least {minimum}", reached(id));
-    assert_eq!(output.status.code(), Some(0), "{summary:#}");
+    assert_eq!(output.status.code(), Some(exit::SUCCESS), "{summary:#}");
 }

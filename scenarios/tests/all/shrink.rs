@@ -1,8 +1,8 @@
 //! Shrinking through the command: the minimal case, the invariant that it preserves, and the files written.
 
 use crate::common::{
-    INTERRUPT, assert_exit, block, command, err, groundhog_in, json, labelled, out, pasted_in, repeat, send,
-    wait_for_signal_handler,
+    INTERRUPT, assert_exit, command, exit, failure_block, groundhog_in, labelled_value, repeat_command,
+    run_in_shell_at, send_signal, stderr, stdout, stdout_json, wait_for_signal_handler,
 };
 use serde_json::Value;
 use std::path::Path;
@@ -21,19 +21,20 @@ const FAILING: &[&str] = &[
     "crypto=keyed-hash",
 ];
 
-fn plan_of(path: &Path) -> Value {
+fn read_plan(path: &Path) -> Value {
     let text = std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     serde_json::from_str(&text).expect("a plan is JSON")
 }
 
-fn items(plan: &Value) -> usize {
+/// The number of actions and faults in a plan.
+fn plan_size(plan: &Value) -> usize {
     ["actions", "faults"].iter().map(|list| plan[list].as_array().map_or(0, Vec::len)).sum()
 }
 
-/// Writes the failing plan into a folder, changed by `more` settings.
-fn failing_plan(folder: &Path, more: &[&str]) {
-    let output = groundhog_in(folder, &[&["plan"], FAILING, more].concat());
-    assert_eq!(output.status.code(), Some(0), "{}", err(&output));
+/// Writes the plan of [`FAILING`], changed by `options`, to `plan.json` in `folder`.
+fn write_failing_plan(folder: &Path, options: &[&str]) {
+    let output = groundhog_in(folder, &[&["plan"], FAILING, options].concat());
+    assert_eq!(output.status.code(), Some(exit::SUCCESS), "{}", stderr(&output));
     std::fs::write(folder.join("plan.json"), output.stdout).expect("a file");
 }
 
@@ -41,99 +42,113 @@ fn failing_plan(folder: &Path, more: &[&str]) {
 fn a_failure_shrinks_to_a_small_plan_that_the_repeat_command_reproduces() {
     let folder = tempfile::tempdir().expect("a folder");
     let output = groundhog_in(folder.path(), &[&["run"], FAILING, &["--invariants", "outcome"]].concat());
-    assert_eq!(output.status.code(), Some(1), "{}", err(&output));
-    let text = out(&output);
-    let block = block(&text);
+    assert_eq!(output.status.code(), Some(exit::FAILED), "{}", stderr(&output));
+    let text = stdout(&output);
+    let block = failure_block(&text);
     assert_eq!(block.iter().filter(|line| line.starts_with("FAILED")).count(), 1, "one cause: {text}");
     let invariant = block[0].split_whitespace().nth(1).expect("an invariant");
-    assert!(labelled(&block, "minimal case").contains(" (from "), "{text}");
+    assert!(labelled_value(&block, "minimal case").contains(" (from "), "{text}");
     assert_eq!(output.stderr, b"", "no progress without a terminal");
-    let written = folder.path().join("out/crash-mid-batch-0");
-    assert!(items(&plan_of(&written.join("plan.json"))) > 20, "the original plan must be saved too");
-    assert!(written.join("report.html").exists());
-    let name = invariant.rsplit('/').next().expect("a name");
-    let small = plan_of(&written.join(name).with_extension("json"));
-    assert!(items(&small) <= 5 && small["nodes"].as_array().is_some_and(|nodes| nodes.len() <= 3));
-    assert_eq!(small["shows"], invariant);
+
+    // The run's folder has the original plan, and the minimal case and its diagram under the invariant's
+    // name.
+    let run_folder = folder.path().join("out/crash-mid-batch-0");
+    assert!(plan_size(&read_plan(&run_folder.join("plan.json"))) > 20, "the original plan must be saved too");
+    assert!(run_folder.join("report.html").exists());
+    let file_stem = invariant.rsplit('/').next().expect("a name");
+    let minimal = read_plan(&run_folder.join(file_stem).with_extension("json"));
+    assert!(plan_size(&minimal) <= 5 && minimal["nodes"].as_array().is_some_and(|nodes| nodes.len() <= 3));
+    // `shows` records the invariant that a minimal case violates.
+    assert_eq!(minimal["shows"], invariant);
     let diagram =
-        std::fs::read_to_string(written.join(name).with_extension("txt")).expect("the diagram file");
+        std::fs::read_to_string(run_folder.join(file_stem).with_extension("txt")).expect("the diagram file");
     assert!(diagram.starts_with(&format!("{invariant}\n")) && diagram.contains("Shrunk from"), "{diagram}");
-    let last = repeat(&text);
-    assert!(last.ends_with(&format!("replay out/crash-mid-batch-0/{name}.json")), "{last}");
-    let again = pasted_in(folder.path(), last);
-    assert_eq!(again.status.code(), Some(1));
-    let again = out(&again);
+
+    let repeat_line = repeat_command(&text);
+    assert!(
+        repeat_line.ends_with(&format!("replay out/crash-mid-batch-0/{file_stem}.json")),
+        "{repeat_line}"
+    );
+    let again = run_in_shell_at(folder.path(), repeat_line);
+    assert_eq!(again.status.code(), Some(exit::FAILED));
+    let again = stdout(&again);
     // The timeline ends at the violation, and the failure block has the same first line.
     assert!(again.contains(&format!("!!! {invariant}: ")), "{again}");
-    let head = |text: &str| crate::common::block(text)[0].to_owned();
-    assert_eq!(head(&again), head(&text));
+    let headline = |text: &str| failure_block(text)[0].to_owned();
+    assert_eq!(headline(&again), headline(&text));
     // Running a minimal case neither shrinks it again nor archives its folder.
-    let run = groundhog_in(folder.path(), &["run", last.split_whitespace().next_back().expect("a path")]);
-    assert_eq!((run.status.code(), out(&run).contains("minimal case")), (Some(1), false), "{}", out(&run));
-    assert!(!written.join("earlier").exists());
+    let run =
+        groundhog_in(folder.path(), &["run", repeat_line.split_whitespace().next_back().expect("a path")]);
+    assert_eq!(run.status.code(), Some(exit::FAILED), "{}", stdout(&run));
+    assert!(!stdout(&run).contains("minimal case"), "{}", stdout(&run));
+    assert!(!run_folder.join("earlier").exists());
 }
 
 #[test]
 fn no_shrink_disables_shrinking() {
     let folder = tempfile::tempdir().expect("a folder");
     let output = groundhog_in(folder.path(), &[&["run"], FAILING, &["--no-shrink"]].concat());
-    assert_eq!(output.status.code(), Some(1));
-    let text = out(&output);
-    assert!(!text.contains("minimal case") && repeat(&text).ends_with("--no-shrink"), "{text}");
+    assert_eq!(output.status.code(), Some(exit::FAILED));
+    let text = stdout(&output);
+    assert!(!text.contains("minimal case") && repeat_command(&text).ends_with("--no-shrink"), "{text}");
 }
 
 #[test]
 fn the_shrunk_plan_is_written_next_to_its_input_and_is_the_same_for_any_job_count() {
     let folder = tempfile::tempdir().expect("a folder");
-    failing_plan(folder.path(), &[]);
+    write_failing_plan(folder.path(), &[]);
     let invariant = "streams/old-or-new";
-    let shrink = |more: &[&str]| {
-        groundhog_in(folder.path(), &[&["shrink", "plan.json", "--invariant", invariant], more].concat())
+    let shrink = |options: &[&str]| {
+        groundhog_in(folder.path(), &[&["shrink", "plan.json", "--invariant", invariant], options].concat())
     };
     let output = shrink(&["--jobs", "1"]);
-    assert_eq!(output.status.code(), Some(1), "{}", err(&output));
-    let text = out(&output);
+    assert_eq!(output.status.code(), Some(exit::FAILED), "{}", stderr(&output));
+    let text = stdout(&output);
     assert!(text.contains("The plan is minimal"), "{text}");
     assert!(text.contains("The same plan without early-release does not violate"), "{text}");
-    assert!(labelled(&block(&text), "plan").contains("at "), "{text}");
-    assert!(block(&text)[0].starts_with(&format!("FAILED   {invariant} ")), "{text}");
-    let line = repeat(&text);
+    assert!(labelled_value(&failure_block(&text), "plan").contains("at "), "{text}");
+    assert!(failure_block(&text)[0].starts_with(&format!("FAILED   {invariant} ")), "{text}");
+    let line = repeat_command(&text);
     assert!(line.ends_with("replay plan-shrunk.json"), "{line}");
-    let again = pasted_in(folder.path(), line);
-    assert_eq!(again.status.code(), Some(1), "{line}: {}", err(&again));
-    assert!(out(&again).contains(&format!("FAILED   {invariant} ")), "{}", out(&again));
+    let again = run_in_shell_at(folder.path(), line);
+    assert_eq!(again.status.code(), Some(exit::FAILED), "{line}: {}", stderr(&again));
+    assert!(stdout(&again).contains(&format!("FAILED   {invariant} ")), "{}", stdout(&again));
 
+    // Three jobs give the same plan and diagram as one.
     let as_json = shrink(&["--jobs", "3", "--out", "other/small.json", "--json"]);
-    assert_eq!(as_json.status.code(), Some(1), "{}", err(&as_json));
+    assert_eq!(as_json.status.code(), Some(exit::FAILED), "{}", stderr(&as_json));
     let read = |name: &str| std::fs::read_to_string(folder.path().join(name)).expect("a file");
     assert_eq!(read("plan-shrunk.json"), read("other/small.json"));
     assert_eq!(read("plan-shrunk.txt"), read("other/small.txt"));
-    let result = json(&as_json);
+    let result = stdout_json(&as_json);
     assert_eq!((&result["invariant"], &result["plan"]), (&invariant.into(), &"other/small.json".into()));
+    // `one_minimal` means that no single item can be removed. `words` describes each item of the plan.
     assert_eq!((&result["one_minimal"], &result["holds_without_bugs"]), (&true.into(), &true.into()));
     assert!(result["from"]["actions"].as_u64() > result["to"]["actions"].as_u64(), "{result}");
     assert_eq!(
         result["words"].as_array().map(Vec::len),
-        Some(items(&plan_of(&folder.path().join("other/small.json"))))
+        Some(plan_size(&read_plan(&folder.path().join("other/small.json"))))
     );
 
+    // A minimal case cannot be shrunk further.
     let again = groundhog_in(folder.path(), &["shrink", "plan-shrunk.json", "--invariant", invariant]);
-    assert_eq!(again.status.code(), Some(1));
-    assert!(out(&again).contains("The plan is minimal"), "{}", out(&again));
+    assert_eq!(again.status.code(), Some(exit::FAILED));
+    assert!(stdout(&again).contains("The plan is minimal"), "{}", stdout(&again));
 }
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn a_deadline_and_an_interrupt_leave_a_plan_that_still_fails() {
     let folder = tempfile::tempdir().expect("a folder");
-    failing_plan(folder.path(), &[]);
+    write_failing_plan(folder.path(), &[]);
     let invariant = ["--invariant", "streams/old-or-new"];
     let timed_out =
         groundhog_in(folder.path(), &[&["shrink", "plan.json", "--for", "1ms"], &invariant[..]].concat());
-    assert_eq!(timed_out.status.code(), Some(1), "{}", err(&timed_out));
-    assert!(out(&timed_out).contains("Time ran out"), "{}", out(&timed_out));
+    assert_eq!(timed_out.status.code(), Some(exit::FAILED), "{}", stderr(&timed_out));
+    assert!(stdout(&timed_out).contains("Time ran out"), "{}", stdout(&timed_out));
 
-    failing_plan(folder.path(), &["--set", "nodes=400"]);
+    // This plan takes long enough to shrink that the signal arrives first.
+    write_failing_plan(folder.path(), &["--set", "nodes=400"]);
     let arguments =
         [&["shrink", "plan.json", "--for", "1h", "--out", "interrupted.json"], &invariant[..]].concat();
     let interrupt_after = |delay_ms: u64| {
@@ -144,23 +159,24 @@ fn a_deadline_and_an_interrupt_leave_a_plan_that_still_fails() {
             .expect("the command runs");
         wait_for_signal_handler(&mut shrink, INTERRUPT);
         std::thread::sleep(std::time::Duration::from_millis(delay_ms));
-        send(&shrink, INTERRUPT);
+        send_signal(&shrink, INTERRUPT);
         shrink.wait_with_output().expect("the process exits")
     };
-    // A signal that arrives before the failure is reproduced gives exit code 3 and no plan. Then wait longer.
+    // A signal that arrives before the failure is reproduced leaves no plan, so retry with twice the delay.
     let mut attempts = (0..12).map(|attempt| interrupt_after(500 << attempt));
-    let output = attempts.find(|output| output.status.code() != Some(3)).expect("shrinking starts");
-    assert_eq!(output.status.code(), Some(1), "{}", out(&output));
+    let output =
+        attempts.find(|output| output.status.code() != Some(exit::INCOMPLETE)).expect("shrinking starts");
+    assert_eq!(output.status.code(), Some(exit::FAILED), "{}", stdout(&output));
     let again = groundhog_in(folder.path(), &["run", "interrupted.json", "--no-shrink"]);
-    assert!(out(&again).contains("FAILED   streams/old-or-new "), "{}", out(&again));
+    assert!(stdout(&again).contains("FAILED   streams/old-or-new "), "{}", stdout(&again));
 }
 
 #[test]
 fn the_environment_sets_the_default_time_limit() {
     let folder = tempfile::tempdir().expect("a folder");
-    failing_plan(folder.path(), &[]);
+    write_failing_plan(folder.path(), &[]);
     for (limit, code, expected) in
-        [("1ns", 1, "Time ran out"), ("soon", 2, "GROUNDHOG_SHRINK_TIME: expected")]
+        [("1ns", exit::FAILED, "Time ran out"), ("soon", exit::ERROR, "GROUNDHOG_SHRINK_TIME: expected")]
     {
         let mut shrink = command(&["shrink", "plan.json"]);
         shrink.current_dir(folder.path()).env("GROUNDHOG_SHRINK_TIME", limit);
@@ -171,8 +187,8 @@ fn the_environment_sets_the_default_time_limit() {
 #[test]
 fn invalid_input_exits_with_2_and_gives_the_reason() {
     let folder = tempfile::tempdir().expect("a folder");
-    failing_plan(folder.path(), &[]);
-    let mut passing = plan_of(&folder.path().join("plan.json"));
+    write_failing_plan(folder.path(), &[]);
+    let mut passing = read_plan(&folder.path().join("plan.json"));
     passing["bugs"] = Value::Array(Vec::new());
     std::fs::write(folder.path().join("holding.json"), passing.to_string()).expect("a file");
     for (arguments, expected) in [
@@ -188,13 +204,13 @@ fn invalid_input_exits_with_2_and_gives_the_reason() {
         (vec!["plan.json", "--for", "0s"], "such as 10m"),
     ] {
         let output = groundhog_in(folder.path(), &[&["shrink"], &arguments[..]].concat());
-        assert_eq!(output.status.code(), Some(2), "{arguments:?}: {}", err(&output));
-        assert!(err(&output).contains(expected), "{arguments:?}: {}", err(&output));
-        assert_eq!(out(&output), "", "{arguments:?}");
+        assert_eq!(output.status.code(), Some(exit::ERROR), "{arguments:?}: {}", stderr(&output));
+        assert!(stderr(&output).contains(expected), "{arguments:?}: {}", stderr(&output));
+        assert_eq!(stdout(&output), "", "{arguments:?}");
     }
     let entries: Vec<_> = std::fs::read_dir(folder.path()).expect("a folder").collect();
     assert_eq!(entries.len(), 2, "nothing was written");
-    let polls = groundhog_in(folder.path(), &["shrink", "plan.json", "--max-polls", "50"]);
-    assert_eq!(polls.status.code(), Some(3), "{}", err(&polls));
-    assert!(out(&polls).starts_with("\nINCOMPLETE   plan.json"), "{}", out(&polls));
+    let poll_limited = groundhog_in(folder.path(), &["shrink", "plan.json", "--max-polls", "50"]);
+    assert_eq!(poll_limited.status.code(), Some(exit::INCOMPLETE), "{}", stderr(&poll_limited));
+    assert!(stdout(&poll_limited).starts_with("\nINCOMPLETE   plan.json"), "{}", stdout(&poll_limited));
 }

@@ -1,6 +1,11 @@
-//! `size SCENARIO` and `run --require` as processes, on a registry whose capacity is known exactly.
+//! `groundhog size SCENARIO` and `run --require`, on a registry whose capacity is known exactly.
+//!
+//! A *search* varies one key, and runs a *trial* for each value that it tries. Its answer is `last_good`, the
+//! value nearest to the limit that meets the requirement; `first_bad` is the nearest that fails.
 
-use crate::common::{err, groundhog_in, json, out, pasted_in, repeat};
+use crate::common::{
+    exit, groundhog_in, repeat_command, run_in_shell_at, single_spaced, stderr, stdout, stdout_json,
+};
 use serde_json::Value;
 use std::process::Output;
 use tempfile::TempDir;
@@ -18,30 +23,34 @@ links = { hubs = 1, spokes = 1, chords = 0 }
 load = { bursts = 0, after_quiesce_bursts = 0, replays = 0 }
 "#;
 
+/// A temporary folder that has `scenario` in the file `small.toml`.
 fn folder_with(scenario: &str) -> TempDir {
     let folder = tempfile::tempdir().expect("a folder");
     std::fs::write(folder.path().join("small.toml"), scenario).expect("it is written");
     folder
 }
 
+/// Runs `groundhog` with the arguments in `line`, and asserts its exit code.
 #[track_caller]
-fn call_in(folder: &TempDir, line: &str, code: i32) -> Output {
+fn run_in(folder: &TempDir, line: &str, code: i32) -> Output {
     let output = groundhog_in(folder.path(), &Vec::from_iter(line.split_whitespace()));
-    assert_eq!(output.status.code(), Some(code), "{line}: {}{}", out(&output), err(&output));
+    assert_eq!(output.status.code(), Some(code), "{line}: {}{}", stdout(&output), stderr(&output));
     output
 }
 
+/// Like [`run_in`], in a new folder with [`SCENARIO`].
 #[track_caller]
-fn call(line: &str, code: i32) -> Output {
-    call_in(&folder_with(SCENARIO), line, code)
+fn run_with_scenario(line: &str, code: i32) -> Output {
+    run_in(&folder_with(SCENARIO), line, code)
 }
 
+/// Sizes [`SCENARIO`] and returns the JSON result of the first search.
 #[track_caller]
-fn search(options: &str, code: i32) -> Value {
-    json(&call(&format!("size small.toml --json {options}"), code))["searches"][0].take()
+fn run_search(options: &str, code: i32) -> Value {
+    stdout_json(&run_with_scenario(&format!("size small.toml --json {options}"), code))["searches"][0].take()
 }
 
-fn warnings(search: &Value) -> Vec<&str> {
+fn warning_kinds(search: &Value) -> Vec<&str> {
     search["warnings"]
         .as_array()
         .expect("warnings")
@@ -53,8 +62,8 @@ fn warnings(search: &Value) -> Vec<&str> {
 #[test]
 fn a_file_answers_its_own_question_and_the_repeat_command_repeats_it() {
     let folder = folder_with(SCENARIO);
-    let text = out(&call_in(&folder, "size small.toml --require undelivered<=0.1%", 0));
-    let words = Vec::from_iter(text.split_whitespace()).join(" ");
+    let text = stdout(&run_in(&folder, "size small.toml --require undelivered<=0.1%", exit::SUCCESS));
+    let words = single_spaced(&text);
     assert!(
         words.starts_with("The lowest registry.max_entries that meets undelivered<=0.1% is 30; 29 fails."),
         "{text}"
@@ -62,51 +71,61 @@ fn a_file_answers_its_own_question_and_the_repeat_command_repeats_it() {
     assert!(words.contains("Full: held-ids (29 of 29). Most refusals: full."), "{text}");
     assert!(words.contains("with 2 seeds and traffic.duration_ms=12000"), "{text}");
     assert!(!text.contains("warning"), "{text}");
-    assert_eq!(out(&pasted_in(folder.path(), repeat(&text))), text);
+    assert_eq!(stdout(&run_in_shell_at(folder.path(), repeat_command(&text))), text);
 }
 
 #[test]
 fn json_csv_and_the_report_agree_and_each_trial_can_be_repeated() {
     let folder = folder_with(SCENARIO);
-    let csv = out(&call_in(&folder, "size small.toml --set traffic.rate_per_s=20 --csv --out sized", 0));
+    let csv = stdout(&run_in(
+        &folder,
+        "size small.toml --set traffic.rate_per_s=20 --csv --out sized",
+        exit::SUCCESS,
+    ));
     let read =
         |name: &str| std::fs::read_to_string(folder.path().join("sized").join(name)).expect("it is written");
     let summary: Value = serde_json::from_str(&read("summary.json")).expect("JSON");
+    // 20 messages a second, each held for 3 s.
     assert_eq!(summary["last_good"], 60);
     assert_eq!(summary["first_bad"], 59);
     assert_eq!(read("trials.csv"), csv);
     assert!(read("report.html").contains("is 60; 59 fails"));
-    assert!(err(&call_in(&folder, "compare sized sized", 2)).contains("found that of `size`"));
+    assert!(stderr(&run_in(&folder, "compare sized sized", exit::ERROR)).contains("found that of `size`"));
     let trials = summary["searches"][0]["trials"].as_array().expect("trials");
     assert_eq!(csv.lines().count(), trials.len() + 1);
     for trial in trials {
         let line = format!("{} --require refused==0", trial["repeat"].as_str().expect("a command"));
-        let code = if trial["passed"] == true { 0 } else { 5 };
-        assert_eq!(pasted_in(folder.path(), &line).status.code(), Some(code), "{line}");
+        let code = if trial["passed"] == true { exit::SUCCESS } else { exit::METRIC_MISSED };
+        assert_eq!(run_in_shell_at(folder.path(), &line).status.code(), Some(code), "{line}");
     }
 }
 
 #[test]
 fn the_answer_does_not_depend_on_the_number_of_jobs() {
     let options = "--set traffic.arrivals=poisson --seeds 3 --jobs";
-    assert_eq!(search(&format!("{options} 1"), 0), search(&format!("{options} 3"), 0));
+    assert_eq!(
+        run_search(&format!("{options} 1"), exit::SUCCESS),
+        run_search(&format!("{options} 3"), exit::SUCCESS)
+    );
 }
 
 #[test]
 fn undelivered_messages_fail_a_latency_requirement() {
-    let found = search("--require p99<1h", 0);
-    assert_eq!(found["last_good"], 30);
-    assert_eq!(found["trials"][0]["metrics"]["p99"], "infinite");
-    assert_eq!(warnings(&found), ["few-samples"]);
+    let result = run_search("--require p99<1h", exit::SUCCESS);
+    assert_eq!(result["last_good"], 30);
+    assert_eq!(result["trials"][0]["metrics"]["p99"], "infinite");
+    assert_eq!(warning_kinds(&result), ["few-samples"]);
 }
 
 #[test]
 fn a_range_that_does_not_bracket_the_answer_gives_none() {
-    for (range, code, status) in [("40..90", 0, "all-pass"), ("1..20", 5, "none-pass")] {
-        let found = search(&format!("--vary registry.max_entries={range}"), code);
-        assert_eq!(found["status"], status);
-        assert_eq!(found["last_good"], Value::Null);
-        assert!(found["answer"].as_str().is_some_and(|answer| answer.contains("does not bracket")));
+    for (range, code, status) in
+        [("40..90", exit::SUCCESS, "all-pass"), ("1..20", exit::METRIC_MISSED, "none-pass")]
+    {
+        let result = run_search(&format!("--vary registry.max_entries={range}"), code);
+        assert_eq!(result["status"], status);
+        assert_eq!(result["last_good"], Value::Null);
+        assert!(result["answer"].as_str().is_some_and(|answer| answer.contains("does not bracket")));
     }
 }
 
@@ -119,30 +138,36 @@ fn doubtful_answers_carry_a_warning() {
         ("--set registry.tries=1 --set registry.again_ms=7", "adjusted"),
         ("--set traffic.arrivals=poisson --seeds 1 --confirm-seeds 0", "few-samples"),
     ] {
-        assert_eq!(warnings(&search(options, 0)), [kind], "{options}");
+        assert_eq!(warning_kinds(&run_search(options, exit::SUCCESS)), [kind], "{options}");
     }
 }
 
 #[test]
 fn a_bound_on_a_total_is_confirmed_without_a_longer_run() {
-    // Two lifetimes, each of which refuses 30 - 25 messages.
-    assert_eq!(search("--require refused<=10", 0)["last_good"], 25);
+    // The run lasts two lifetimes of 3 s. With 25 entries, each refuses 5 of its 30 messages.
+    assert_eq!(run_search("--require refused<=10", exit::SUCCESS)["last_good"], 25);
 }
 
 #[test]
 fn a_violated_invariant_or_an_unfinished_run_is_never_a_pass() {
-    let violated = search("--bug evicts-oldest", 1);
+    let violated = run_search("--bug evicts-oldest", exit::FAILED);
     assert_eq!(violated["trials"][0]["passed"], false);
-    assert_eq!(search("--max-polls 10", 3)["status"], "stopped");
+    assert_eq!(run_search("--max-polls 10", exit::INCOMPLETE)["status"], "stopped");
 }
 
 #[test]
 fn run_checks_requirements() {
-    let met = out(&call("run small.toml --require held-ids<=30 --require goodput>9/s", 0));
+    let met = stdout(&run_with_scenario(
+        "run small.toml --require held-ids<=30 --require goodput>9/s",
+        exit::SUCCESS,
+    ));
     assert!(met.contains("met held-ids<=30: held-ids is 30"), "{met}");
-    let missed = json(&call("run small.toml --seeds 2 --require held-ids<30 --json", 5));
+    let missed = stdout_json(&run_with_scenario(
+        "run small.toml --seeds 2 --require held-ids<30 --json",
+        exit::METRIC_MISSED,
+    ));
     assert_eq!(missed["failures"][0]["what"], "held-ids<30");
-    let unknown = out(&call("run small.toml --require held-id<30", 2));
+    let unknown = stdout(&run_with_scenario("run small.toml --require held-id<30", exit::ERROR));
     assert!(unknown.contains("`held-ids`") && !unknown.contains("PASSED"), "{unknown}");
 }
 
@@ -161,10 +186,13 @@ fn an_invalid_question_exits_with_2_and_names_the_cause() {
         ("--vary traffic.arrivals=constant,poisson", "numeric key"),
         ("--set registry.max_entries=5", "only one of"),
     ] {
-        let output = call(&format!("size small.toml {options}"), 2);
-        assert!(err(&output).contains(cause), "{options}: {}", err(&output));
+        let output = run_with_scenario(&format!("size small.toml {options}"), exit::ERROR);
+        assert!(stderr(&output).contains(cause), "{options}: {}", stderr(&output));
     }
-    assert!(err(&call("size steady-guard", 2)).contains("add --vary"));
+    assert!(stderr(&run_with_scenario("size steady-guard", exit::ERROR)).contains("add --vary"));
     let malformed = folder_with(&SCENARIO.replace("refused==0", "refused"));
-    assert!(err(&call_in(&malformed, "size small.toml", 2)).contains("small.toml:6: question.require"));
+    assert!(
+        stderr(&run_in(&malformed, "size small.toml", exit::ERROR))
+            .contains("small.toml:6: question.require")
+    );
 }

@@ -1,7 +1,7 @@
 //! Slow links, disks and processors must not cause false violations by leaving work unfinished when the run
 //! ends.
 
-use crate::common::{groundhog, out};
+use crate::common::{exit, groundhog, stdout};
 
 #[test]
 fn a_run_waits_for_slow_links_disks_processors_and_handlers() {
@@ -16,7 +16,11 @@ fn a_run_waits_for_slow_links_disks_processors_and_handlers() {
         ("slow-handler", "receipts.handler_ms=3600000"),
     ] {
         let output = groundhog(&["run", scenario, "--seeds", "3", "--set", "nodes=8", "--set", slow]);
-        assert_eq!(output.status.code(), Some(0), "{slow}: {}", out(&output));
-        assert!(out(&output).contains("\nPASSED   3 of 3 seeds of 1 scenario, "), "{slow}: {}", out(&output));
+        assert_eq!(output.status.code(), Some(exit::SUCCESS), "{slow}: {}", stdout(&output));
+        assert!(
+            stdout(&output).contains("\nPASSED   3 of 3 seeds of 1 scenario, "),
+            "{slow}: {}",
+            stdout(&output)
+        );
     }
 }

@@ -1,12 +1,14 @@
 //! The scenarios with tight limits reach the refusals that `streams/tables` checks.
 
-use crate::common::{groundhog, json};
+use crate::common::{groundhog, stdout_json};
 
+/// Asserts that ten seeds of a scenario pass and refuse messages for each of `reasons`, and that the
+/// invariant `streams/tables` checked every case that it met.
 fn assert_refusals(scenario: &str, reasons: &[&str]) {
-    let summary = json(&groundhog(&["run", scenario, "--seeds", "10", "--no-shrink", "--json"]));
+    let summary = stdout_json(&groundhog(&["run", scenario, "--seeds", "10", "--no-shrink", "--json"]));
     assert_eq!(summary["verdict"], "PASSED");
-    let figures = &summary["scenarios"][0]["figures"];
-    let count = |figure: &str, name: &str| figures[figure]["counts"][name].as_u64();
+    let metrics = &summary["scenarios"][0]["figures"];
+    let count = |metric: &str, name: &str| metrics[metric]["counts"][name].as_u64();
     for reason in reasons {
         assert!(count("refusals", reason) > Some(0), "{scenario} never refuses with {reason}");
     }

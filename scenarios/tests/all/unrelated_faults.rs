@@ -1,4 +1,14 @@
-//! A fault that never strikes, or that strikes only an unrelated node or record, must not hide an injected bug.
+//! A fault that never strikes, or that strikes only an unrelated node or record, must not hide an injected
+//! bug.
+//!
+//! Invariants excuse some violations that a fault explains, and an excuse that is too broad would hide real
+//! bugs. So each test takes plans that violate an invariant, and checks that three variants still violate it:
+//!
+//! 1. with faults that are armed but never strike,
+//! 2. with faults at two added nodes that talk only to each other,
+//! 3. with faults at the plan's own nodes, while they hold only the records of an added sender.
+//!
+//! For the last two, the plan is postponed, and the faults strike one at a time during the prelude before it.
 
 use crate::common::groundhog;
 use groundhog_engine::host::disk::{DiskError, DiskPath};
@@ -15,7 +25,8 @@ use groundhog_sim::units::FaultId;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
-/// A case is postponed by this much to make room for the unrelated faults. A whole minute keeps periodic work in phase.
+/// A case is postponed by this much to make room for the unrelated faults. A whole minute keeps periodic work
+/// in phase.
 const PRELUDE_US: u64 = 60_000_000;
 
 /// Each unrelated fault has a slot of this length to itself, and lasts for half of it.
@@ -29,7 +40,7 @@ struct Case {
 }
 
 impl Case {
-    fn is_shown_by(&self, outcome: &Outcome) -> bool {
+    fn is_violated_in(&self, outcome: &Outcome) -> bool {
         outcome.violations.iter().any(|violation| violation.invariant == self.invariant)
     }
 }
@@ -83,15 +94,17 @@ fn local_faults(plan: &Plan, node: u16, sender: u16) -> Vec<Value> {
         |fault| json!({ "kind": "link", "from": sender, "to": node, "one_way": false, "fault": fault }),
     ));
     if is_streams(plan) {
-        let of = json!({ "origin": sender, "destination": node, "class": "control", "table": "receiver" });
+        // An operator damages or removes the record of the sender's stream.
+        let stream =
+            json!({ "origin": sender, "destination": node, "class": "control", "table": "receiver" });
         let acts = [
-            json!({ "remove-marker": { "of": of } }),
-            json!({ "without-charge": { "of": of } }),
-            json!({ "flip-bit": { "of": of, "bit": 9 } }),
-            json!({ "truncate": { "of": of, "to_bytes": 3 } }),
-            json!({ "unreadable": { "of": of, "sector": 0 } }),
-            json!({ "remove-record": { "of": of } }),
-            json!({ "clear": { "of": of } }),
+            json!({ "remove-marker": { "of": stream } }),
+            json!({ "without-charge": { "of": stream } }),
+            json!({ "flip-bit": { "of": stream, "bit": 9 } }),
+            json!({ "truncate": { "of": stream, "to_bytes": 3 } }),
+            json!({ "unreadable": { "of": stream, "sector": 0 } }),
+            json!({ "remove-record": { "of": stream } }),
+            json!({ "clear": { "of": stream } }),
         ];
         faults.extend(acts.map(|act| operator_act(node, &act)));
     }
@@ -107,7 +120,7 @@ fn all_faults(plan: &Plan, node: u16, sender: u16) -> Vec<Value> {
     faults.push(disk_fault(node, &json!({ "failed-directory-flush": { "read_only": true } })));
     faults.extend(
         ["process", "power"]
-            .map(|death| json!({ "kind": "crash", "node": node, "death": death, "down_us": 0 })),
+            .map(|crash_kind| json!({ "kind": "crash", "node": node, "death": crash_kind, "down_us": 0 })),
     );
     if is_streams(plan) {
         let acts =
@@ -117,19 +130,23 @@ fn all_faults(plan: &Plan, node: u16, sender: u16) -> Vec<Value> {
     faults
 }
 
+/// A disk fault that strikes the next operation at `node` that it applies to.
 fn disk_fault(node: u16, fault: &Value) -> Value {
     json!({ "kind": "disk", "node": node, "fault": fault, "operations": [], "skip": 0, "count": 1 })
 }
 
+/// A change that an operator makes to the store of `node`.
 fn operator_act(node: u16, act: &Value) -> Value {
     json!({ "kind": "store", "node": node, "act": act, "stopped_us": 0 })
 }
 
+/// Appends a fault with the next free id. `kind` is a `FaultKind` as JSON.
 fn add_fault(plan: &mut Plan, at: When, until_us: Option<u64>, kind: Value) {
     let id = FaultId(plan.faults.last().map_or(0, |last| last.id.0 + 1));
     plan.faults.push(Fault { id, at, until_us, kind: serde_json::from_value(kind).expect("a fault") });
 }
 
+/// Appends an action of `node` with the next free id.
 fn add_action(plan: &mut Plan, at_us: u64, node: u16, mut action: Value) {
     action["id"] = plan.actions.last().map_or(0, |last| last.id.0 + 1).into();
     action["at_us"] = at_us.into();
@@ -137,11 +154,13 @@ fn add_action(plan: &mut Plan, at_us: u64, node: u16, mut action: Value) {
     plan.actions.push(serde_json::from_value(action).expect("an action"));
 }
 
-/// Arms every disk fault for the whole run but lets all operations pass, and gives other faults an unreachable trigger.
-fn with_idle_faults(plan: &Plan) -> Plan {
+/// Arms every disk fault for the whole run but lets all operations pass, and gives other faults an
+/// unreachable trigger.
+fn with_faults_that_never_strike(plan: &Plan) -> Plan {
     let mut armed = plan.clone();
     for (node, sender) in plan.links.iter().flat_map(|link| [(link.a, link.b), (link.b, link.a)]) {
         for mut fault in all_faults(plan, node.0, sender.0) {
+            // No node ever reaches this boot number.
             let mut at = When::Poll { node, life: Life(1_000_000), poll: 0 };
             if fault["kind"] == "disk" {
                 fault["skip"] = u32::MAX.into();
@@ -153,6 +172,7 @@ fn with_idle_faults(plan: &Plan) -> Plan {
     armed
 }
 
+/// The plan with all of its times moved later by [`PRELUDE_US`].
 fn postponed(plan: &Plan) -> Plan {
     let mut plan = plan.clone();
     plan.quiesce_us += PRELUDE_US;
@@ -160,6 +180,7 @@ fn postponed(plan: &Plan) -> Plan {
     for Action { at_us, act, .. } in &mut plan.actions {
         *at_us += PRELUDE_US;
         let mut fields = act.fields();
+        // An action that restores a backup also has the time at which the backup is taken.
         if let Some(taken_us) = fields.get_mut("taken_us") {
             *taken_us = (taken_us.as_u64().expect("a time") + PRELUDE_US).into();
         }
@@ -180,15 +201,16 @@ fn add_node(plan: &mut Plan) -> u16 {
     id
 }
 
-fn add_link(plan: &mut Plan, one: u16, other: u16) {
+/// Links two nodes reliably, with a latency of 1 ms.
+fn add_link(plan: &mut Plan, first: u16, second: u16) {
     let link = json!({
-        "a": one.min(other), "b": one.max(other), "latency_us": 1_000, "jitter_us": 0, "bandwidth_bytes_per_s": 0,
+        "a": first.min(second), "b": first.max(second), "latency_us": 1_000, "jitter_us": 0, "bandwidth_bytes_per_s": 0,
         "channels": 1, "ordered": true, "loss_per_mille": 0, "duplicate_per_mille": 0,
     });
     plan.links.push(serde_json::from_value(link).expect("a link"));
 }
 
-/// Sends one message in each of the first `slots` slots.
+/// Links two nodes, and sends one message in each of the first `slots` slots, just after its fault begins.
 fn add_traffic(plan: &mut Plan, from: u16, to: u16, slots: usize) {
     let mut send = json!({ "do": "send", "to": to, "count": slots, "every_us": SLOT_US, "bytes": 1 });
     if is_streams(plan) {
@@ -202,22 +224,32 @@ fn add_traffic(plan: &mut Plan, from: u16, to: u16, slots: usize) {
     add_action(plan, SLOT_US + SLOT_US / 10, from, send);
 }
 
-fn add_in_slots(plan: &mut Plan, faults: Vec<Value>) {
+/// Gives each fault the first half of its own slot, in order.
+fn add_faults_in_slots(plan: &mut Plan, faults: Vec<Value>) {
     for (slot, fault) in (1..).zip(faults) {
         let us = slot * SLOT_US;
         add_fault(plan, When::Time { us }, Some(us + SLOT_US / 2), fault);
     }
 }
 
+/// Two plans with the same added nodes and traffic.
+struct PlanPair {
+    /// Without unrelated faults.
+    control: Plan,
+    /// With unrelated faults, which follow those of `control` in its list.
+    faulty: Plan,
+}
+
 /// Adds two nodes that talk only to each other. Returns the plan without and with faults at their receiver.
-fn with_unrelated_node(plan: &Plan) -> (Plan, Plan) {
+fn with_unrelated_node(plan: &Plan) -> PlanPair {
     let mut control = postponed(plan);
     let sender = add_node(&mut control);
     let receiver = add_node(&mut control);
     let faults = all_faults(plan, receiver, sender);
     add_traffic(&mut control, sender, receiver, faults.len());
     let mut faulty = control.clone();
-    add_in_slots(&mut faulty, faults);
+    add_faults_in_slots(&mut faulty, faults);
+    // Near the end of the prelude, restore the receiver's disk from a backup.
     let late_us = PRELUDE_US - 2 * SLOT_US;
     add_action(
         &mut faulty,
@@ -225,19 +257,20 @@ fn with_unrelated_node(plan: &Plan) -> (Plan, Plan) {
         receiver,
         json!({ "do": "put-back", "taken_us": SLOT_US, "down_us": 0 }),
     );
+    // If the plan has no mail, also start a second process under the sender's identity.
     let has_mail = plan.own.fields().contains_key("ring")
         || plan.config.fields().get("mail").is_some_and(Value::is_object);
     if is_streams(plan) && !has_mail {
-        let second = add_node(&mut faulty);
-        add_action(&mut faulty, SLOT_US / 2, second, json!({ "do": "second-runtime", "of": sender }));
-        add_traffic(&mut faulty, second, receiver, 1);
+        let second_runtime = add_node(&mut faulty);
+        add_action(&mut faulty, SLOT_US / 2, second_runtime, json!({ "do": "second-runtime", "of": sender }));
+        add_traffic(&mut faulty, second_runtime, receiver, 1);
     }
-    (control, faulty)
+    PlanPair { control, faulty }
 }
 
-/// Adds a node that sends to all others before the case begins. Returns the plan without and with faults at the
-/// receivers, which at that time hold no records but those of the new node.
-fn with_unrelated_record(plan: &Plan) -> (Plan, Plan) {
+/// Adds a node that sends to all others before the case begins. Returns the plan without and with faults at
+/// the receivers, which at that time hold no records but those of the new node.
+fn with_unrelated_record(plan: &Plan) -> PlanPair {
     let mut control = postponed(plan);
     let sender = add_node(&mut control);
     for receiver in 0..sender {
@@ -245,24 +278,30 @@ fn with_unrelated_record(plan: &Plan) -> (Plan, Plan) {
     }
     let mut faulty = control.clone();
     for receiver in 0..sender {
-        add_in_slots(&mut faulty, local_faults(plan, receiver, sender));
+        add_faults_in_slots(&mut faulty, local_faults(plan, receiver, sender));
     }
-    (control, faulty)
+    PlanPair { control, faulty }
 }
 
 /// Runs the plan, and returns its outcome with the faults that struck.
 fn outcome_and_strikes(plan: &Plan) -> (Outcome, BTreeSet<FaultId>) {
-    let (strikes, struck) = std::sync::mpsc::channel();
+    let (strike_sender, strike_receiver) = std::sync::mpsc::channel();
     let faults: BTreeMap<FaultId, Fault> =
         plan.faults.iter().map(|fault| (fault.id, fault.clone())).collect();
+    // The node and time of the latest disk operation that completed.
     let mut last_answer = None;
     let mut options = RunOptions::default();
     options.ledger.sink = Some(Box::new(move |line: &Line<'_>| {
         let (id, has_struck) = match *line.event {
-            Event::DiskAnswered { node, .. } => return last_answer = Some((node, line.at)),
+            Event::DiskAnswered { node, .. } => {
+                last_answer = Some((node, line.at));
+                return;
+            }
+            // A disk fault must wait for an operation. Any other fault strikes as it begins.
             Event::FaultBegan { fault } => (fault, !matches!(faults[&fault].kind, FaultKind::Disk { .. })),
             Event::FaultEnded { fault } => match faults[&fault].kind {
-                // A stuck disk answers when the fault ends. Any other disk fault ends early once it has struck.
+                // A stuck disk answers when the fault ends. Any other disk fault ends early once it has
+                // struck.
                 FaultKind::Disk { node, fault: DiskFault::Stuck { .. }, .. } => {
                     (fault, last_answer == Some((node, line.at)))
                 }
@@ -271,41 +310,50 @@ fn outcome_and_strikes(plan: &Plan) -> (Outcome, BTreeSet<FaultId>) {
             _ => return,
         };
         if has_struck {
-            strikes.send(id).expect("the receiver outlives the run");
+            strike_sender.send(id).expect("the receiver outlives the run");
         }
     }));
     let outcome = run(plan, options).expect("the plan is valid");
-    (outcome, struck.try_iter().collect())
+    (outcome, strike_receiver.try_iter().collect())
 }
 
-/// Checks all three variants of each case. `uses_disk` is false for a protection that no disk fault can strike.
-fn assert_nothing_is_hidden(cases: &[Case], uses_disk: bool) {
+/// Whether a protection uses its disk. If it does not, no disk fault can strike it.
+#[derive(Clone, Copy, PartialEq)]
+enum Disk {
+    Used,
+    Unused,
+}
+
+/// Asserts that all three variants of each case still violate its invariant, and that the added faults
+/// strike.
+fn assert_nothing_is_hidden(cases: &[Case], disk: Disk) {
     let mut hidden = Vec::new();
     for case in cases {
         let expected = outcome(&case.plan);
-        assert!(case.is_shown_by(&expected), "{}", case.name);
-        let actual = outcome(&with_idle_faults(&case.plan));
+        assert!(case.is_violated_in(&expected), "{}", case.name);
+        let actual = outcome(&with_faults_that_never_strike(&case.plan));
         if !expected.violations.iter().all(|violation| actual.violations.contains(violation)) {
             hidden.push(format!("{}: faults that never strike", case.name));
         }
     }
-    type Variant = fn(&Plan) -> (Plan, Plan);
+    type Variant = fn(&Plan) -> PlanPair;
     for (subject, variant) in [("node", with_unrelated_node as Variant), ("record", with_unrelated_record)] {
-        let mut has_struck = BTreeMap::new();
+        // For each kind of added fault, whether it struck in any case.
+        let mut has_struck: BTreeMap<_, bool> = BTreeMap::new();
         let mut compared = 0;
         for case in cases {
-            let (control, faulty) = variant(&case.plan);
+            let PlanPair { control, faulty } = variant(&case.plan);
             // The added nodes alone can change a case, for example by filling a table.
-            if !case.is_shown_by(&outcome(&control)) {
+            if !case.is_violated_in(&outcome(&control)) {
                 continue;
             }
             compared += 1;
             let (actual, struck) = outcome_and_strikes(&faulty);
-            if !case.is_shown_by(&actual) {
+            if !case.is_violated_in(&actual) {
                 hidden.push(format!("{}: faults at an unrelated {subject}", case.name));
             }
             for fault in &faulty.faults[control.faults.len()..] {
-                if uses_disk || !matches!(fault.kind, FaultKind::Disk { .. }) {
+                if disk == Disk::Used || !matches!(fault.kind, FaultKind::Disk { .. }) {
                     *has_struck.entry(faulty.describe_fault(fault).kind).or_default() |=
                         struck.contains(&fault.id);
                 }
@@ -313,40 +361,44 @@ fn assert_nothing_is_hidden(cases: &[Case], uses_disk: bool) {
         }
         println!("unrelated {subject}: {compared} of {} cases compared", cases.len());
         assert!(2 * compared > cases.len(), "only {compared} of {} cases survive the new nodes", cases.len());
-        has_struck.retain(|_, has_struck: &mut bool| !*has_struck);
-        assert!(has_struck.is_empty(), "these never struck an unrelated {subject}: {:?}", has_struck.keys());
+        let never_struck: Vec<_> =
+            has_struck.iter().filter(|(_, struck)| !**struck).map(|(kind, _)| kind).collect();
+        assert!(never_struck.is_empty(), "these never struck an unrelated {subject}: {never_struck:?}");
     }
     assert!(hidden.is_empty(), "{} variants of {} cases pass: {hidden:#?}", hidden.len(), cases.len());
 }
 
-/// The first of the plans that violates the invariant.
-fn first_failure(name: &str, invariant: &str, plan_of_seed: impl Fn(u64) -> Plan) -> Case {
+/// The case of the first seed whose plan violates the invariant.
+fn first_failing_case(name: &str, invariant: &str, plan_of_seed: impl Fn(u64) -> Plan) -> Case {
     let case =
         |seed| Case { name: name.to_owned(), plan: plan_of_seed(seed), invariant: invariant.to_owned() };
-    let found = (0..200).map(case).find(|case| case.is_shown_by(&outcome(&case.plan)));
+    let found = (0..200).map(case).find(|case| case.is_violated_in(&outcome(&case.plan)));
     found.unwrap_or_else(|| panic!("{name} is not detected"))
 }
 
-/// The files in a folder of this crate.
-fn files(folder: &str) -> BTreeMap<String, String> {
-    let files = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).read_dir().expect("a folder");
+/// The text of each file in a folder of this crate, by its name without the extension.
+fn read_folder(folder: &str) -> BTreeMap<String, String> {
+    let entries = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).read_dir().expect("a folder");
     let read = |path: PathBuf| {
         let name = path.file_stem().expect("a name").display().to_string();
         (name, std::fs::read_to_string(path).expect("a file"))
     };
-    files.map(|file| read(file.expect("a file").path())).collect()
+    entries.map(|file| read(file.expect("a file").path())).collect()
 }
 
 /// A failing seed for each injected bug of a protection that `is_wanted` selects.
 fn injected_bugs(protection: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<Case> {
-    let all = protection::all();
-    let protection = all.iter().find(|one| one.id() == protection).expect("the protection is built in");
-    let scenarios = files("catalogue");
+    let built_in = protection::all();
+    let protection =
+        built_in.iter().find(|candidate| candidate.id() == protection).expect("the protection is built in");
+    let scenarios = read_folder("catalogue");
     let case = |bug: &Bug| {
         let name = bug.id();
+        // The scenario for a bug has the bug's quoted name in its `detects` list.
         let detects = |(_, text): &(&String, &String)| text.contains(&format!("\"{name}\""));
         let (scenario, _) = scenarios.iter().find(detects).expect("a scenario detects the bug");
-        first_failure(name, detected_by(*bug).0, |seed| {
+        let (outcome_invariant, _mechanism_invariant) = detected_by(*bug);
+        first_failing_case(name, outcome_invariant, |seed| {
             let plan = groundhog(&["plan", scenario, "--seed", &seed.to_string(), "--bug", name]);
             Plan { crypto: Crypto::KeyedHash, ..serde_json::from_slice(&plan.stdout).expect("a plan") }
         })
@@ -354,6 +406,7 @@ fn injected_bugs(protection: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<Case
     protection.vocabulary().bugs.iter().filter(|bug| is_wanted(bug.id())).map(case).collect()
 }
 
+/// A failing seed for each of these injected bugs.
 fn named_bugs(protection: &str, names: &[&str]) -> Vec<Case> {
     let cases = injected_bugs(protection, |name| names.contains(&name));
     assert_eq!(cases.len(), names.len());
@@ -363,30 +416,31 @@ fn named_bugs(protection: &str, names: &[&str]) -> Vec<Case> {
 #[test]
 fn no_streams_bug_is_hidden() {
     let mut cases = Vec::new();
-    for (name, text) in files("corpus") {
+    for (name, text) in read_folder("corpus") {
         let plan: Plan = serde_json::from_str(&text).expect("a plan");
         if is_streams(&plan) && !plan.bugs.is_empty() {
+            // A regression case has the invariant that it violates in `shows`.
             cases.push(Case { name, invariant: plan.shows.clone().expect("an invariant"), plan });
         }
     }
-    assert_nothing_is_hidden(&cases, true);
+    assert_nothing_is_hidden(&cases, Disk::Used);
 }
 
 #[test]
 fn no_guard_bug_is_hidden() {
     let bugs =
         ["accepted-from-buffer", "counter-in-memory", "one-sided-horizon", "damaged-for-ever", "restart-gap"];
-    assert_nothing_is_hidden(&named_bugs("guard", &bugs), true);
+    assert_nothing_is_hidden(&named_bugs("guard", &bugs), Disk::Used);
 }
 
 #[test]
 fn no_registry_bug_is_hidden() {
-    assert_nothing_is_hidden(&named_bugs("registry", &["no-registry", "panic-keeps-id"]), false);
+    assert_nothing_is_hidden(&named_bugs("registry", &["no-registry", "panic-keeps-id"]), Disk::Unused);
 }
 
 #[test]
 fn no_receipts_bug_is_hidden() {
-    assert_nothing_is_hidden(&named_bugs("receipts", &["no-jitter", "unbounded-retries"]), false);
+    assert_nothing_is_hidden(&named_bugs("receipts", &["no-jitter", "unbounded-retries"]), Disk::Unused);
 }
 
 #[test]
@@ -395,18 +449,18 @@ fn no_quickly_found_bug_of_a_built_in_program_is_hidden() {
     // The search for a seed that shows this bug would take almost as long as all the rest.
     let is_wanted = |bug: &str| bug != "wait-ends-at-restart";
     let cases = ["guard", "registry", "receipts"].map(|protection| injected_bugs(protection, is_wanted));
-    assert_nothing_is_hidden(&cases.into_iter().flatten().collect::<Vec<_>>(), true);
+    assert_nothing_is_hidden(&cases.into_iter().flatten().collect::<Vec<_>>(), Disk::Used);
 }
 
 /// A third-party program that writes a file for each packet, and has one defect.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Defective {
+enum DefectiveProgram {
     ForgetsAtRestart,
     FailsToReopen,
     SilentAfterRestart,
 }
 
-impl Program for Defective {
+impl Program for DefectiveProgram {
     const ID: &'static str = "defective";
 
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
@@ -435,6 +489,7 @@ impl Program for Defective {
     }
 }
 
+/// Durably writes a file for the message, so that disk faults have operations to strike. It is never read.
 async fn save(peer: &Peer, message: MessageId) -> Result<(), DiskError> {
     let host = peer.host();
     let directory = DiskPath::new("data");
@@ -447,16 +502,16 @@ async fn save(peer: &Peer, message: MessageId) -> Result<(), DiskError> {
 
 #[test]
 fn no_bug_of_a_third_party_program_is_hidden() {
-    let case = |(defect, invariant): (Defective, &str)| {
+    let case = |(defect, invariant): (DefectiveProgram, &str)| {
         let mut scenario = Scenario::new("defective", protected(defect), 3);
         scenario.draws.insert("crashes.at_time", Draw::Fixed(4));
         scenario.draws.insert("load.messages", Draw::Fixed(5));
-        first_failure(&format!("{defect:?}"), invariant, |seed| generate(&scenario, seed))
+        first_failing_case(&format!("{defect:?}"), invariant, |seed| generate(&scenario, seed))
     };
     let cases = [
-        (Defective::ForgetsAtRestart, "program/acted-once"),
-        (Defective::FailsToReopen, "recovery/ready"),
-        (Defective::SilentAfterRestart, "recovery/delivers"),
+        (DefectiveProgram::ForgetsAtRestart, "program/acted-once"),
+        (DefectiveProgram::FailsToReopen, "recovery/ready"),
+        (DefectiveProgram::SilentAfterRestart, "recovery/delivers"),
     ];
-    assert_nothing_is_hidden(&cases.map(case), true);
+    assert_nothing_is_hidden(&cases.map(case), Disk::Used);
 }

@@ -1,18 +1,24 @@
-//! Legal settings under which the unmodified engines must pass.
+//! Legal but extreme settings under which the unmodified engines must pass, and how such settings are
+//! reported.
+//!
+//! Most tests guard against a false alarm of an invariant. Each pins a scenario, a seed and settings that
+//! reach a rare situation, and its name states the legitimate behaviour that the invariants must allow there.
+//! Many values come from `groundhog random-settings`, and have no meaning beyond reproducing that run.
 
-use crate::common::{groundhog_in, json};
+use crate::common::{groundhog_in, stdout_json};
 
 /// Asserts that a run passes, and returns its summary. `settings` are separated by spaces.
 fn assert_passes(scenario: &str, seed: &str, settings: &str) -> serde_json::Value {
     assert_verdict("PASSED", scenario, seed, settings)
 }
 
+/// Asserts the verdict of one run, and returns its summary.
 fn assert_verdict(verdict: &str, scenario: &str, seed: &str, settings: &str) -> serde_json::Value {
     let mut arguments = vec!["run", scenario, "--seed", seed, "--no-shrink", "--json"];
-    // These runs were found with their long faults cut short.
+    // Cut long faults short instead of lengthening the run, because the pinned seeds depend on that.
     arguments.extend(["--set", "time.fit_faults=0"]);
     arguments.extend(settings.split(' ').flat_map(|setting| ["--set", setting]));
-    let summary = json(&groundhog_in(tempfile::tempdir().unwrap().path(), &arguments));
+    let summary = stdout_json(&groundhog_in(tempfile::tempdir().unwrap().path(), &arguments));
     assert_eq!(summary["verdict"], verdict, "{}", summary["failures"]);
     summary
 }
@@ -114,7 +120,8 @@ fn a_false_positive_can_be_released_before_the_message_that_overtook_it() {
     let settings = "nodes=2 crypto=keyed-hash clocks.drifts_ppm=-146439 clocks.corrected_after_us=604800000000 \
         network.loss_per_mille=566 network.losses=256 network.stalled_channels=0 crashes.in_commit=256 \
         crashes.in_open_per_mille=1 disks.misdirected=16 disks.read_only=16 deviations.taken-for-copy=11";
-    // The other ten are lost messages that are replayed after the filter has rotated past them.
+    // One of the 11 tolerated deviations is that false positive. The other ten are lost messages that are
+    // replayed after the filter has rotated past them.
     assert_passes("filter-rotation", "2081200000632", settings);
 }
 
@@ -179,13 +186,15 @@ fn a_lowered_budget_also_ends_for_a_second_runtime() {
 #[test]
 fn a_point_that_swarm_testing_makes_rarer_has_its_own_target() {
     let arguments = ["run", "custody-stall-reset", "--seeds", "200", "--swarm", "--json"];
-    let summary = json(&groundhog_in(tempfile::tempdir().unwrap().path(), &arguments));
+    let summary = stdout_json(&groundhog_in(tempfile::tempdir().unwrap().path(), &arguments));
     assert_eq!(summary["verdict"], "PASSED", "{}", summary["failures"]);
 }
 
 #[test]
 fn the_list_of_coverage_points_gives_their_swarm_targets() {
-    let list = json(&groundhog_in(tempfile::tempdir().unwrap().path(), &["list", "coverage", "--json"]));
+    let list =
+        stdout_json(&groundhog_in(tempfile::tempdir().unwrap().path(), &["list", "coverage", "--json"]));
+    // The runs per 1,000 seeds that must reach a point, without and with swarm testing.
     let targets = |name: &str| {
         let point = list["coverage"].as_array().unwrap().iter().find(|point| point["name"] == name).unwrap();
         (point["due_in_1000_seeds"].as_u64(), point["due_in_1000_swarm_seeds"].as_u64())
@@ -199,8 +208,10 @@ fn no_two_lines_of_a_verbose_summary_share_a_label() {
     let output =
         groundhog_in(tempfile::tempdir().unwrap().path(), &["run", "corrupt-row", "--seed", "0", "-v"]);
     let text = String::from_utf8(output.stdout).unwrap();
-    let lines = |label: &str| text.lines().filter(|line| line.starts_with(&format!("  {label:<16}"))).count();
-    assert_eq!((lines("refused"), lines("refused packets"), lines("crashes")), (1, 1, 1), "{text}");
+    for label in ["refused", "refused packets", "crashes"] {
+        let prefix = format!("  {label:<16}");
+        assert_eq!(text.lines().filter(|line| line.starts_with(&prefix)).count(), 1, "{label}: {text}");
+    }
 }
 
 #[test]
@@ -282,6 +293,7 @@ fn an_injected_snapshot_does_not_overfill_a_store() {
 
 #[test]
 fn a_program_reports_its_own_keys_that_have_no_effect() {
+    // `key` has no effect with the `disabling` setting, so the summary must list it as adjusted only then.
     for (scenario, disabling, enabling, key) in [
         ("slow-handler", "receipts.handlers=1", "receipts.handlers=0", "receipts.hanging_per_mille"),
         (
@@ -294,8 +306,8 @@ fn a_program_reports_its_own_keys_that_have_no_effect() {
         ("short-leases", "guard.copies=1", "guard.copies=2", "guard.again_ms"),
         ("short-leases", "load.replays=0", "load.replays=1", "guard.tampered_every"),
     ] {
-        let is_reported = |other: &str| {
-            let summary = assert_passes(scenario, "0", &format!("{other} {key}=7"));
+        let is_reported = |setting: &str| {
+            let summary = assert_passes(scenario, "0", &format!("{setting} {key}=7"));
             summary["adjusted"].to_string().contains(key)
         };
         assert_eq!((is_reported(disabling), is_reported(enabling)), (true, false), "{key}");
@@ -305,6 +317,7 @@ fn a_program_reports_its_own_keys_that_have_no_effect() {
 #[test]
 fn the_advised_ceiling_is_enough_for_the_whole_run() {
     let folder = tempfile::tempdir().unwrap();
+    // A crash empties the registry, so the run fails and advises a ceiling for that tolerated deviation.
     let output = groundhog_in(folder.path(), &["run", "handler-rejects", "--set", "crashes.at_time=1"]);
     let text = String::from_utf8(output.stdout).unwrap();
     let advice = text.lines().find_map(|line| line.strip_prefix("  to accept")).expect(&text).trim();

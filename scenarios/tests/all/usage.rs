@@ -1,15 +1,21 @@
 //! Command-line usage: rejecting impossible or empty requests, the scope of `run all`, and `explain`.
 
-use crate::common::{err, groundhog_in as groundhog, out};
+use crate::common::{exit, groundhog_in, stderr, stdout};
 use std::path::Path;
 use std::process::Command;
 
 /// Asserts exit code 2, an error that contains `expected`, and an empty standard output.
 fn assert_rejected(folder: &Path, arguments: &[&str], expected: &str) {
-    let output = groundhog(folder, arguments);
-    assert_eq!(output.status.code(), Some(2), "{arguments:?}: {}{}", out(&output), err(&output));
-    assert!(err(&output).contains(expected), "{arguments:?}: {}", err(&output));
-    assert_eq!(out(&output), "", "{arguments:?}");
+    let output = groundhog_in(folder, arguments);
+    assert_eq!(
+        output.status.code(),
+        Some(exit::ERROR),
+        "{arguments:?}: {}{}",
+        stdout(&output),
+        stderr(&output)
+    );
+    assert!(stderr(&output).contains(expected), "{arguments:?}: {}", stderr(&output));
+    assert_eq!(stdout(&output), "", "{arguments:?}");
 }
 
 #[test]
@@ -36,6 +42,7 @@ fn a_request_that_would_check_nothing_is_rejected() {
     for (arguments, expected) in [
         (vec!["sweep", "group-commit", "--depth", "0", "--from", "100"], "has no crash point from 100"),
         (vec!["sweep", "group-commit", "--from", "1", "--until", "0"], "has no crash point"),
+        // The first seed is `u64::MAX - 1`.
         (vec!["run", "crash-mid-batch", "--from", "18446744073709551614", "--seeds", "5"], "only 2 remain"),
         (vec!["self-test", "early-release", "--from", "18446744073709551614"], "but only 2 remain"),
         (vec!["nightly", "--corpus", "/proc/zz"], "/proc/zz: No such file"),
@@ -64,30 +71,37 @@ fn a_pipe_or_a_device_is_rejected_as_input() {
 fn run_all_runs_every_scenario_and_regression_case_from_any_directory() {
     let folder = tempfile::tempdir().expect("a folder");
     // The poll limit cuts every run short. This test checks only which runs are started.
-    let output = groundhog(folder.path(), &["run", "all", "--seeds", "1", "--max-polls", "2000", "--json"]);
+    let output =
+        groundhog_in(folder.path(), &["run", "all", "--seeds", "1", "--max-polls", "2000", "--json"]);
     let summary: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
     let scenarios = summary["scenarios"].as_array().expect("scenarios");
     assert!(scenarios.len() > 20 && scenarios.iter().all(|scenario| scenario["seeds"] == 1), "{summary:#}");
     // The regression cases are built in, so they run from any working directory.
+    // They are the summary's first part, in which `of` is their number.
     let cases = &summary["parts"][0];
     assert_eq!((&cases["what"], &cases["passed"]), (&"regression cases".into(), &cases["of"]), "{summary:#}");
     assert!(cases["of"].as_u64() > Some(50), "{summary:#}");
-    assert_eq!((&summary["verdict"], output.status.code()), (&"INCOMPLETE".into(), Some(3)));
+    assert_eq!((&summary["verdict"], output.status.code()), (&"INCOMPLETE".into(), Some(exit::INCOMPLETE)));
 }
 
 #[test]
 fn explain_and_a_passing_run_suggest_the_command_that_detects_a_bug() {
     let folder = tempfile::tempdir().expect("a folder");
-    let explained = groundhog(folder.path(), &["explain", "keyed-by-delegatee"]);
+    let explained = groundhog_in(folder.path(), &["explain", "keyed-by-delegatee"]);
     let command = "groundhog run skewed-clocks --bug keyed-by-delegatee --seeds 200";
     for expected in ["streams/one-digest", "skewed-clocks", command] {
-        assert!(out(&explained).contains(expected), "{}", out(&explained));
+        assert!(stdout(&explained).contains(expected), "{}", stdout(&explained));
     }
+    // This scenario does not detect the bug, so its pass points to the one that does.
     let small = ["--set", "nodes=4", "--set", "load.bursts=4", "--seed", "0"];
-    let other = [&["run", "lane-interleaving", "--bug", "never-retired"], &small[..]].concat();
-    let passed = groundhog(folder.path(), &other);
-    assert_eq!(passed.status.code(), Some(0), "{}", out(&passed));
-    assert!(out(&passed).contains("run retirement --bug never-retired --seeds 200"), "{}", out(&passed));
+    let arguments = [&["run", "lane-interleaving", "--bug", "never-retired"], &small[..]].concat();
+    let passed = groundhog_in(folder.path(), &arguments);
+    assert_eq!(passed.status.code(), Some(exit::SUCCESS), "{}", stdout(&passed));
+    assert!(
+        stdout(&passed).contains("run retirement --bug never-retired --seeds 200"),
+        "{}",
+        stdout(&passed)
+    );
 }
 
 #[test]
@@ -101,11 +115,11 @@ fn explain_defines_summary_terms_and_suggests_names_for_partial_ones() {
         ("partition", "partition   fault"),
         ("no-space", "Periods in which a disk is full."),
     ] {
-        let output = groundhog(folder.path(), &["explain", word]);
-        assert_eq!(output.status.code(), Some(0), "{word}: {}", err(&output));
-        assert!(out(&output).contains(expected), "{word}: {}", out(&output));
+        let output = groundhog_in(folder.path(), &["explain", word]);
+        assert_eq!(output.status.code(), Some(exit::SUCCESS), "{word}: {}", stderr(&output));
+        assert!(stdout(&output).contains(expected), "{word}: {}", stdout(&output));
     }
-    let partial = groundhog(folder.path(), &["explain", "conservation"]);
-    assert_eq!(partial.status.code(), Some(2));
-    assert!(err(&partial).contains("`streams/conservation`"), "{}", err(&partial));
+    let partial = groundhog_in(folder.path(), &["explain", "conservation"]);
+    assert_eq!(partial.status.code(), Some(exit::ERROR));
+    assert!(stderr(&partial).contains("`streams/conservation`"), "{}", stderr(&partial));
 }

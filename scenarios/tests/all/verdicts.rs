@@ -1,13 +1,17 @@
 //! Verdicts outside the shipped settings, and the evidence that reports give for them.
+//!
+//! This covers `groundhog random-settings`, runs that exceed a protection's guarantee, and the number of
+//! cases that each invariant checked or skipped. In JSON, a failure's description is in `saw`.
 
-use crate::common::{err, groundhog_in, json, out, pasted_in};
+use crate::common::{exit, groundhog_in, run_in_shell_at, single_spaced, stderr, stdout, stdout_json};
 use std::path::Path;
 use std::process::Output;
 use tempfile::tempdir;
 
-fn call(folder: &Path, line: &str, exit_code: i32) -> Output {
+/// Runs `groundhog` with the arguments in `line`, and asserts its exit code.
+fn run_expecting(folder: &Path, line: &str, exit_code: i32) -> Output {
     let output = groundhog_in(folder, &line.split_whitespace().collect::<Vec<_>>());
-    assert_eq!(output.status.code(), Some(exit_code), "{line}\n{}{}", out(&output), err(&output));
+    assert_eq!(output.status.code(), Some(exit_code), "{line}\n{}{}", stdout(&output), stderr(&output));
     output
 }
 
@@ -15,12 +19,13 @@ fn call(folder: &Path, line: &str, exit_code: i32) -> Output {
 fn random_settings_find_an_injected_bug_and_the_repeat_command_shows_it() {
     let folder = tempdir().expect("a folder");
     let line = "random-settings same-id-everywhere --runs 4 --json";
-    assert_eq!(json(&call(folder.path(), line, 0))["runs"], 4);
-    let tally = json(&call(folder.path(), &format!("{line} --bug no-registry"), 1));
+    assert_eq!(stdout_json(&run_expecting(folder.path(), line, exit::SUCCESS))["runs"], 4);
+    let tally =
+        stdout_json(&run_expecting(folder.path(), &format!("{line} --bug no-registry"), exit::FAILED));
     let failures = tally["failed"]["registry/handled-once"].as_object().expect("failures by seed");
     let failure = failures.values().next().expect("a failure");
     let repeat = failure["repeat"].as_str().expect("a command");
-    let again = json(&pasted_in(folder.path(), &format!("{repeat} --no-shrink --json")));
+    let again = stdout_json(&run_in_shell_at(folder.path(), &format!("{repeat} --no-shrink --json")));
     assert_eq!(again["failures"][0]["saw"], failure["saw"]);
 }
 
@@ -29,12 +34,13 @@ fn shards_of_the_random_phase_add_up_to_the_whole() {
     let folder = tempdir().expect("a folder");
     let nightly = "nightly handler-rejects --from 0 --seeds 2 --random-runs 5";
     for shard in 1..=2 {
-        call(folder.path(), &format!("{nightly} --shard {shard}/2 --out {shard}"), 0);
+        run_expecting(folder.path(), &format!("{nightly} --shard {shard}/2 --out {shard}"), exit::SUCCESS);
     }
-    call(folder.path(), "merge 1 2 --out merged", 0);
+    run_expecting(folder.path(), "merge 1 2 --out merged", exit::SUCCESS);
     let merged = std::fs::read_to_string(folder.path().join("merged/random-settings.json"));
-    let whole = call(folder.path(), "random-settings handler-rejects --runs 5 --json", 0);
-    assert_eq!(merged.expect("the tally is written"), out(&whole));
+    let unsharded =
+        run_expecting(folder.path(), "random-settings handler-rejects --runs 5 --json", exit::SUCCESS);
+    assert_eq!(merged.expect("the tally is written"), stdout(&unsharded));
 }
 
 #[test]
@@ -45,18 +51,27 @@ fn a_failure_beyond_a_guarantee_names_the_key_that_accepts_it() {
         ("two-allocators --set deviations.forks-by-two-allocators=0", "deviations.forks-by-two-allocators"),
     ] {
         let line = format!("run {settings} --seeds 2 --no-shrink --json");
-        let saw = json(&call(folder.path(), &line, 1))["failures"][0]["saw"].to_string();
-        assert!(saw.contains("exceeds what the protection guarantees") && saw.contains(key), "{saw}");
-        call(folder.path(), &format!("{line} --set {key}=1000000"), 0);
+        let description =
+            stdout_json(&run_expecting(folder.path(), &line, exit::FAILED))["failures"][0]["saw"].to_string();
+        assert!(
+            description.contains("exceeds what the protection guarantees") && description.contains(key),
+            "{description}"
+        );
+        run_expecting(folder.path(), &format!("{line} --set {key}=1000000"), exit::SUCCESS);
     }
 }
 
 #[test]
 fn every_built_in_invariant_counts_its_cases() {
     let folder = tempdir().expect("a folder");
+    // One scenario for each built-in protection, in the order of `protection::all`.
     let scenarios = ["two-allocators", "restart-rejoin", "handler-rejects", "lost-receipts"];
     for (protection, scenario) in groundhog_sim::protection::all().iter().zip(scenarios) {
-        let summary = json(&call(folder.path(), &format!("run {scenario} --seed 0 --json"), 0));
+        let summary = stdout_json(&run_expecting(
+            folder.path(),
+            &format!("run {scenario} --seed 0 --json"),
+            exit::SUCCESS,
+        ));
         let checked = &summary["figures"]["cases-checked"]["counts"];
         let invariants = &protection.vocabulary().invariants;
         for invariant in invariants {
@@ -70,12 +85,12 @@ fn every_built_in_invariant_counts_its_cases() {
 #[test]
 fn an_invariant_that_skips_every_case_is_named() {
     let folder = tempdir().expect("a folder");
-    let printed = out(&call(
+    let printed = stdout(&run_expecting(
         folder.path(),
         "run lost-receipts --seed 0 --set receipts.receipt_after_handler=1 --out run",
-        0,
+        exit::SUCCESS,
     ));
-    let words = printed.split_whitespace().collect::<Vec<_>>().join(" ");
+    let words = single_spaced(&printed);
     assert!(words.contains("receipts/load-falls skipped every case"), "{printed}");
     let report = std::fs::read_to_string(folder.path().join("run/report.html")).expect("a report");
     assert!(report.contains("Cases by invariant"));
@@ -84,5 +99,5 @@ fn an_invariant_that_skips_every_case_is_named() {
 #[test]
 fn honest_streams_above_a_small_floor_may_take_part_of_the_pool() {
     let folder = tempdir().expect("a folder");
-    call(folder.path(), "size slot-floor --floor 1 --slots 64 --rotations 0", 0);
+    run_expecting(folder.path(), "size slot-floor --floor 1 --slots 64 --rotations 0", exit::SUCCESS);
 }

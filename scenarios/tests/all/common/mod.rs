@@ -1,5 +1,7 @@
 //! Helpers that run the `groundhog` command as a process and parse its output.
 
+pub mod exit;
+
 use serde_json::Value;
 use std::path::Path;
 use std::process::{Child, Command, Output};
@@ -29,60 +31,70 @@ pub fn groundhog_in(folder: &Path, arguments: &[&str]) -> Output {
     command(arguments).current_dir(folder).env_remove("COLUMNS").output().expect("the command runs")
 }
 
-pub fn out(output: &Output) -> String {
+/// Standard output as text.
+pub fn stdout(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-pub fn err(output: &Output) -> String {
+/// Standard error as text.
+pub fn stderr(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
+/// Replaces each run of white space by one space, so that a check does not depend on how lines are wrapped.
+pub fn single_spaced(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 /// Parses standard output as one JSON document.
-pub fn json(output: &Output) -> Value {
+pub fn stdout_json(output: &Output) -> Value {
     serde_json::from_slice(&output.stdout)
-        .unwrap_or_else(|error| panic!("{error}: {}{}", out(output), err(output)))
+        .unwrap_or_else(|error| panic!("{error}: {}{}", stdout(output), stderr(output)))
 }
 
 /// The run fingerprint printed on standard output.
 pub fn fingerprint(output: &Output) -> String {
-    let text = out(output);
+    let text = stdout(output);
     let line = text.lines().find_map(|line| line.strip_prefix("fingerprint "));
-    let line = line.unwrap_or_else(|| panic!("no fingerprint: {text}{}", err(output)));
+    let line = line.unwrap_or_else(|| panic!("no fingerprint: {text}{}", stderr(output)));
     assert!(line.len() == 64 && line.bytes().all(|digit| digit.is_ascii_hexdigit()), "{line}");
     line.to_owned()
 }
 
-/// The block of the worst violation, which starts the output, or else the last block.
-pub fn block(text: &str) -> Vec<&str> {
-    let first: Vec<&str> = text.lines().take_while(|line| !line.is_empty()).collect();
-    if text.starts_with("FAILED   ") && first.iter().any(|line| line.starts_with("  repeat ")) {
-        return first;
+/// The lines of the paragraph that describes a failure. A violated invariant is the first paragraph of the
+/// output, and any other failure is the last.
+pub fn failure_block(text: &str) -> Vec<&str> {
+    let first_paragraph: Vec<&str> = text.lines().take_while(|line| !line.is_empty()).collect();
+    if text.starts_with("FAILED   ") && first_paragraph.iter().any(|line| line.starts_with("  repeat ")) {
+        return first_paragraph;
     }
-    let mut block: Vec<&str> = text.lines().rev().take_while(|line| !line.is_empty()).collect();
-    block.reverse();
-    block
+    let mut last_paragraph: Vec<&str> = text.lines().rev().take_while(|line| !line.is_empty()).collect();
+    last_paragraph.reverse();
+    last_paragraph
 }
 
-/// The text that follows `label` in a failure block.
-pub fn labelled<'t>(block: &[&'t str], label: &str) -> &'t str {
-    let start = format!("  {label:<16}");
-    let found = block.iter().find_map(|line| line.strip_prefix(&start));
-    found.unwrap_or_else(|| panic!("no {label} in {block:#?}"))
+/// The text that follows `label` in a failure block, whose labels are indented and padded to 16 columns.
+pub fn labelled_value<'t>(block: &[&'t str], label: &str) -> &'t str {
+    let prefix = format!("  {label:<16}");
+    let value = block.iter().find_map(|line| line.strip_prefix(&prefix));
+    value.unwrap_or_else(|| panic!("no {label} in {block:#?}"))
 }
 
-/// The command that repeats the failure in [`block`], or else the last such command.
-pub fn repeat(text: &str) -> &str {
-    let last = text.lines().chain(block(text)).rev().find_map(|line| line.strip_prefix("  repeat          "));
-    last.unwrap_or_else(|| panic!("no command to repeat it in {text}"))
+/// The command that repeats the failure in the [`failure_block`], or else the last such command.
+pub fn repeat_command(text: &str) -> &str {
+    // The search runs backwards, so it tries the failure block first.
+    let lines = text.lines().chain(failure_block(text));
+    let command = lines.rev().find_map(|line| line.strip_prefix("  repeat          "));
+    command.unwrap_or_else(|| panic!("no command to repeat it in {text}"))
 }
 
 /// Runs `line` in a shell, as if a user had pasted it.
-pub fn pasted(line: &str) -> Output {
+pub fn run_in_shell(line: &str) -> Output {
     Command::new("sh").args(["-c", line]).env_remove("CARGO_PKG_NAME").output().expect("the shell runs")
 }
 
-/// Like [`pasted`], with `folder` as the working directory.
-pub fn pasted_in(folder: &Path, line: &str) -> Output {
+/// Like [`run_in_shell`], with `folder` as the working directory.
+pub fn run_in_shell_at(folder: &Path, line: &str) -> Output {
     Command::new("sh")
         .args(["-c", line])
         .env_remove("CARGO_PKG_NAME")
@@ -91,17 +103,19 @@ pub fn pasted_in(folder: &Path, line: &str) -> Output {
         .expect("the shell runs")
 }
 
-/// Signal numbers.
+// The numbers of SIGHUP, SIGINT and SIGTERM.
 pub const HANG_UP: u32 = 1;
 pub const INTERRUPT: u32 = 2;
 pub const TERMINATE: u32 = 15;
 
 /// Whether a process has a handler for a signal.
-fn has_handler(process: u32, signal: u32) -> bool {
-    let status = std::fs::read_to_string(format!("/proc/{process}/status")).expect("this test needs /proc");
-    let found = status.lines().find_map(|line| line.strip_prefix("SigCgt:"));
-    let found = found.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-    found.is_some_and(|mask| mask & (1 << (signal - 1)) != 0)
+fn has_handler(process_id: u32, signal: u32) -> bool {
+    let status =
+        std::fs::read_to_string(format!("/proc/{process_id}/status")).expect("this test needs /proc");
+    // `SigCgt` is the hex mask of caught signals, whose lowest bit is signal 1.
+    let hex_mask = status.lines().find_map(|line| line.strip_prefix("SigCgt:"));
+    let caught_signals = hex_mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
+    caught_signals.is_some_and(|mask| mask & (1 << (signal - 1)) != 0)
 }
 
 /// Waits until the process has installed a handler for `signal`.
@@ -116,7 +130,7 @@ pub fn wait_for_signal_handler(process: &mut Child, signal: u32) {
 }
 
 /// Sends a signal.
-pub fn send(process: &Child, signal: u32) {
+pub fn send_signal(process: &Child, signal: u32) {
     let sent = Command::new("kill").args([format!("-{signal}"), process.id().to_string()]).status();
     assert!(sent.is_ok_and(|status| status.success()));
 }
@@ -124,7 +138,7 @@ pub fn send(process: &Child, signal: u32) {
 /// Asserts the exit code and a part of the output. Returns standard output followed by standard error.
 #[track_caller]
 pub fn assert_exit(output: &Output, code: i32, expected: &str) -> String {
-    let text = out(output) + &err(output);
+    let text = stdout(output) + &stderr(output);
     assert_eq!(output.status.code(), Some(code), "{text}");
     assert!(text.contains(expected), "no `{expected}` in: {text}");
     text

@@ -1,7 +1,10 @@
-//! The default scenarios attack without options, and a pass lists what it did not test.
+//! `groundhog exec` finds protocol defects with its default attacks, and a pass lists what it did not test.
+//!
+//! Most tests run `window.py`, whose argument selects a defect. The others run `markers.sh`, which stores
+//! each packet id as a file, with (`sync`, `bind`) or without (`nosync`) an fsync.
 
 use super::Project;
-use crate::common::{assert_exit, groundhog, json, out};
+use crate::common::{assert_exit, exit, groundhog, stdout, stdout_json};
 use groundhog_sim::plan::Entry;
 use groundhog_sim::units::NodeId;
 
@@ -14,9 +17,9 @@ fn project() -> Project {
     project
 }
 
-/// The ids of what a passing command did not test.
-fn untested(project: &Project, line: &str) -> Vec<String> {
-    let summary = json(&project.run(&line.replacen(" -- ", " --json -- ", 1)));
+/// Runs a command that must pass, and returns the ids of the topics that it lists as not tested.
+fn untested_topics(project: &Project, line: &str) -> Vec<String> {
+    let summary = stdout_json(&project.run(&line.replacen(" -- ", " --json -- ", 1)));
     assert_eq!(summary["verdict"], "PASSED", "{summary}");
     let topics = summary["scenarios"][0]["not_tested"].as_array().unwrap();
     topics.iter().map(|topic| topic["id"].as_str().unwrap().to_owned()).collect()
@@ -39,12 +42,22 @@ fn each_defect_is_found_and_described_in_the_terms_of_the_protocol() {
         ("bounded", "--seed 5", "program/acted-once"),
         ("spent", "--seeds 1", r#"add "expected_refusals":["spent"] to the answer to open"#),
     ] {
-        let text = project.expect(&format!("{IN_MEMORY} {seeds} -- python3 window.py {mode}"), 1, expected);
+        let text = project.assert_run(
+            &format!("{IN_MEMORY} {seeds} -- python3 window.py {mode}"),
+            exit::FAILED,
+            expected,
+        );
+        // A failure mentions neither the Rust API nor untested topics, and its headline has no `#` notation.
         assert!(!text.contains("Program::") && !text.contains("not tested  "), "{text}");
-        assert!(!text.lines().next().unwrap().contains('#'), "{text}");
+        let headline = text.lines().next().unwrap();
+        assert!(!headline.contains('#'), "{text}");
     }
     for mode in ["withholds", "spent-declared"] {
-        project.expect(&format!("{IN_MEMORY} --seeds 3 -- python3 window.py {mode}"), 0, "PASSED");
+        project.assert_run(
+            &format!("{IN_MEMORY} --seeds 3 -- python3 window.py {mode}"),
+            exit::SUCCESS,
+            "PASSED",
+        );
     }
 }
 
@@ -65,7 +78,7 @@ fn only_what_never_reached_the_program_is_listed_as_not_tested() {
         "cpu-time",
     ];
     assert_eq!(
-        untested(&project(), &format!("{IN_MEMORY} --seeds 6 -- python3 window.py correct")),
+        untested_topics(&project(), &format!("{IN_MEMORY} --seeds 6 -- python3 window.py correct")),
         expected
     );
 }
@@ -75,9 +88,9 @@ fn only_what_never_reached_the_program_is_listed_as_not_tested() {
 fn a_forgery_that_blocks_a_packet_is_named_and_cannot_be_excused_silently() {
     let project = project();
     let line = |mode| format!("{IN_MEMORY} --seeds 2 -- python3 window.py {mode}");
-    let text = project.expect(&line("records-forgeries"), 1, "with a forgery that had");
+    let text = project.assert_run(&line("records-forgeries"), exit::FAILED, "with a forgery that had");
     assert!(!text.contains("expected_refusals"), "{text}");
-    project.expect(&line("excuses-forgeries"), 0, "refusals after forgeries were excused");
+    project.assert_run(&line("excuses-forgeries"), exit::SUCCESS, "refusals after forgeries were excused");
 }
 
 #[test]
@@ -85,17 +98,22 @@ fn a_forgery_that_blocks_a_packet_is_named_and_cannot_be_excused_silently() {
 fn the_distance_of_replays_is_reported_in_a_pass_and_in_a_failure() {
     let project = project();
     let line = |mode| format!("{IN_MEMORY} --seed 5 -- python3 window.py {mode}");
-    let text = project.expect(&line("correct"), 0, "newer messages (--set attacks.long_run_messages=3000)");
+    let text = project.assert_run(
+        &line("correct"),
+        exit::SUCCESS,
+        "newer messages (--set attacks.long_run_messages=3000)",
+    );
+    // Only the leading digits of the distances are checked: about 1,100 here, and at least 1,000 below.
     assert!(text.contains("replays after more than 1,1"), "{text}");
-    let text = project.expect(&line("bounded"), 1, "the second acceptance was of a replay");
+    let text = project.assert_run(&line("bounded"), exit::FAILED, "the second acceptance was of a replay");
     assert!(text.contains("had accepted 1,"), "{text}");
 }
 
 #[test]
 #[ignore = "needs python3"]
-fn a_program_that_does_not_number_packets_is_not_said_to_withhold_them() {
+fn a_program_that_does_not_number_packets_is_not_reported_to_withhold_them() {
     let line = format!("{IN_MEMORY} --seed 2 -v -- python3 window.py receives");
-    let text = project().expect(&line, 0, "numbers-used-up");
+    let text = project().assert_run(&line, exit::SUCCESS, "numbers-used-up");
     assert!(!text.contains("withheld") && !text.contains("right after skip_to"), "{text}");
 }
 
@@ -106,8 +124,9 @@ fn attacks_that_need_a_declaration_are_described_as_conditional() {
         (serde_json::json!({ "do": "forge", "to": 1, "ahead": 0 }), "authenticates"),
         (serde_json::json!({ "do": "retry", "to": 1, "after_us": 5 }), "retries"),
     ] {
-        let text = protection.told(NodeId(0), &Entry::of(&action));
-        assert!(text.starts_with(&format!("only if the program declares {declaration}: ")), "{text}");
+        let description = protection.told(NodeId(0), &Entry::of(&action));
+        let condition = format!("only if the program declares {declaration}: ");
+        assert!(description.starts_with(&condition), "{description}");
     }
 }
 
@@ -116,18 +135,19 @@ fn attacks_that_need_a_declaration_are_described_as_conditional() {
 fn a_pass_ends_with_what_it_did_not_test() {
     let project = Project::new();
     let output = project.run("exec --seeds 2 --set crashes.power_per_mille=0 -- sh markers.sh nosync");
-    assert_exit(&output, 0, "PASSED");
-    let text = out(&output);
-    let last = text.lines().last().unwrap();
+    assert_exit(&output, exit::SUCCESS, "PASSED");
+    let text = stdout(&output);
+    let last_line = text.lines().last().unwrap();
     assert!(
-        last.starts_with("not tested   durability, because no power failure was followed by a replay"),
+        last_line.starts_with("not tested   durability, because no power failure was followed by a replay"),
         "{text}"
     );
     for remedy in ["sweep exec-sweep", "--set disk=strict", r#"declare "retries":true"#] {
-        assert!(last.contains(remedy), "{last}");
+        assert!(last_line.contains(remedy), "{last_line}");
     }
+    // With the matching settings, those topics are no longer listed.
     let options = "--set disk=strict --set guarantee.scope=group --set exec.cpu_us=100";
-    let topics = untested(&project, &format!("exec --seeds 2 {options} -- sh markers.sh bind"));
+    let topics = untested_topics(&project, &format!("exec --seeds 2 {options} -- sh markers.sh bind"));
     for tested in ["durability", "strict-disk", "other-receivers", "cpu-time"] {
         assert!(!topics.iter().any(|topic| topic == tested), "{topics:?}");
     }
@@ -137,11 +157,15 @@ fn a_pass_ends_with_what_it_did_not_test() {
 #[ignore = "needs strace"]
 fn a_sweep_and_the_html_report_also_list_what_was_not_tested() {
     let project = Project::new();
-    let text = project.expect("sweep exec-sweep --allow-sampling -- sh markers.sh bind", 0, "PASSED");
-    let last = text.lines().last().unwrap();
-    assert!(last.starts_with("not tested   ") && last.contains("--set disk=strict"), "{text}");
-    assert!(!last.contains("durability") && !last.contains("every file operation"), "{last}");
-    project.expect("exec --seed 0 --out report -- sh markers.sh bind", 0, "PASSED");
+    let text = project.assert_run(
+        "sweep exec-sweep --allow-sampling -- sh markers.sh bind",
+        exit::SUCCESS,
+        "PASSED",
+    );
+    let last_line = text.lines().last().unwrap();
+    assert!(last_line.starts_with("not tested   ") && last_line.contains("--set disk=strict"), "{text}");
+    assert!(!last_line.contains("durability") && !last_line.contains("every file operation"), "{last_line}");
+    project.assert_run("exec --seed 0 --out report -- sh markers.sh bind", exit::SUCCESS, "PASSED");
     let html = std::fs::read_to_string(project.path("report/report.html")).unwrap();
     assert!(html.contains("Not tested") && html.contains("--set disk=strict"));
 }
@@ -150,12 +174,13 @@ fn a_sweep_and_the_html_report_also_list_what_was_not_tested() {
 #[ignore = "needs strace"]
 fn a_slow_start_does_not_hide_a_missing_fsync() {
     let project = Project::new();
+    // Ten flushes delay the program's first answer in every boot.
     let slow_start =
         format!("for _ in 1 2 3 4 5 6 7 8 9 10; do sync .; done\n{}", include_str!("markers.sh"));
     std::fs::write(project.path("slow.sh"), slow_start).unwrap();
-    project.expect(
+    project.assert_run(
         "exec --seeds 2 --profile laptop-ssd --no-shrink -- sh slow.sh nosync",
-        1,
+        exit::FAILED,
         "program/acted-once",
     );
 }
@@ -164,16 +189,17 @@ fn a_slow_start_does_not_hide_a_missing_fsync() {
 #[ignore = "needs strace"]
 fn the_cpu_time_of_a_request_limits_the_rate() {
     let project = Project::new();
-    let size = |cpu_us: u32| {
+    let size_command = |cpu_us: u32| {
         format!(
             "size steady-exec --vary traffic.rate_per_s=20..40 --require p90<=20ms --precision 50 --seeds 1 \
              --confirm-seeds 0 --set traffic.duration_ms=1000 --set exec.cpu_us={cpu_us} --json -- sh markers.sh nosync"
         )
     };
-    let free = project.run(&size(0));
-    assert_exit(&free, 0, "CPU time counts as exec.cpu_us");
-    assert_eq!(json(&free)["searches"][0]["status"], "all-pass");
-    assert_eq!(json(&project.run(&size(30_000)))["searches"][0]["status"], "none-pass");
+    let without_cpu_time = project.run(&size_command(0));
+    assert_exit(&without_cpu_time, exit::SUCCESS, "CPU time counts as exec.cpu_us");
+    assert_eq!(stdout_json(&without_cpu_time)["searches"][0]["status"], "all-pass");
+    // 30 ms for each request exceeds the required 20 ms at any rate.
+    assert_eq!(stdout_json(&project.run(&size_command(30_000)))["searches"][0]["status"], "none-pass");
 }
 
 #[test]
@@ -185,7 +211,11 @@ fn the_wrappers_in_the_manual_pass() {
         ("node", "wrapper.js", include_str!("../../../own/exec/wrappers/wrapper.js")),
     ] {
         std::fs::write(project.path(name), source).unwrap();
-        project.expect(&format!("exec --seeds 2 --set disk=strict -- {interpreter} {name}"), 0, "PASSED");
+        project.assert_run(
+            &format!("exec --seeds 2 --set disk=strict -- {interpreter} {name}"),
+            exit::SUCCESS,
+            "PASSED",
+        );
     }
 }
 
@@ -203,8 +233,8 @@ fn the_manual_shows_the_wrappers_as_they_are_shipped() {
 
 #[test]
 fn explain_covers_exec_without_a_command() {
-    assert_exit(&groundhog(&["explain", "program/acted-once"]), 0, "at most once");
-    assert_exit(&groundhog(&["explain", "refused-new"]), 0, "never acted on");
-    assert_exit(&groundhog(&["explain", "exec.cpu_us"]), 0, "CPU time");
-    assert_exit(&groundhog(&["explain", "guarantee.new_packets"]), 0, "always-challenge");
+    assert_exit(&groundhog(&["explain", "program/acted-once"]), exit::SUCCESS, "at most once");
+    assert_exit(&groundhog(&["explain", "refused-new"]), exit::SUCCESS, "never acted on");
+    assert_exit(&groundhog(&["explain", "exec.cpu_us"]), exit::SUCCESS, "CPU time");
+    assert_exit(&groundhog(&["explain", "guarantee.new_packets"]), exit::SUCCESS, "always-challenge");
 }

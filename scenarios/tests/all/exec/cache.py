@@ -1,4 +1,12 @@
-"""An in-memory replay cache. Its arguments select the design, and exec.parameter is its window (0 is unlimited)."""
+"""An in-memory replay cache for `groundhog exec`. Usage: cache.py [expires] [renews] [challenges].
+
+expires     An id is forgotten after 60 s.
+renews      A duplicate restarts those 60 s.
+challenges  After each boot, a sender must echo a token before its packets are accepted.
+
+The setting exec.parameter is the window: packets that far behind a sender's highest number are refused.
+0 is unlimited.
+"""
 
 import json
 import sys
@@ -6,25 +14,28 @@ from typing import Any
 
 TTL_MS = 60_000 if "expires" in sys.argv else float("inf")
 
+# The first request describes this boot. Its seed serves as the token.
 boot: dict[str, Any] = json.loads(sys.stdin.readline())
 seen_at_ms: dict[str, int] = {}
-highest: dict[int, int] = {}
-# The number of each sender's first packet that echoed this boot's token.
+highest_numbers: dict[int, int] = {}
+# The number of each sender's first packet that echoed this boot's token. Older packets may be replays.
 floors: dict[int, int] = {}
 
 
 def decide(packet: dict[str, Any]) -> dict[str, Any]:
     sender = packet["from"]
     number = packet["number"]
-    key = packet["id"]
-    highest[sender] = max(highest.get(sender, 0), number)
-    if 0 < boot["parameter"] <= highest[sender] - number or number < floors.get(sender, 0):
+    packet_id = packet["id"]
+    highest_numbers[sender] = max(highest_numbers.get(sender, 0), number)
+    window = boot["parameter"]
+    is_behind_window = window > 0 and highest_numbers[sender] - number >= window
+    if is_behind_window or number < floors.get(sender, 0):
         return {"verdict": "refuse", "reason": "too-old"}
-    if key in seen_at_ms and packet["at_ms"] < seen_at_ms[key] + TTL_MS:
+    if packet_id in seen_at_ms and packet["at_ms"] < seen_at_ms[packet_id] + TTL_MS:
         if "renews" in sys.argv:
-            seen_at_ms[key] = packet["at_ms"]
+            seen_at_ms[packet_id] = packet["at_ms"]
         return {"verdict": "refuse", "reason": "replay"}
-    seen_at_ms[key] = packet["at_ms"]
+    seen_at_ms[packet_id] = packet["at_ms"]
     if "challenges" in sys.argv and sender not in floors:
         if packet.get("token") != boot["seed"]:
             return {"verdict": "challenge", "token": boot["seed"]}

@@ -1,24 +1,29 @@
-//! Programs that read the system's clocks see those of their node.
+//! Under `groundhog exec`, a program that reads the system's clocks sees the simulated clocks of its node.
+//!
+//! `expiring.py CLOCK TTL_SECONDS` forgets an id after its TTL. The scenario replays packets within a
+//! guaranteed horizon of 300 s, so a TTL of 60 s must fail and one of 310 s must pass.
 
 use super::Project;
+use crate::common::exit;
 use std::process::Command;
 
-const SCENARIO: &str = "format = 1\nname = 'ttl'\nnodes = 2\nguarantee.horizon_ms = 300_000\ncrashes.power_per_mille = 0\n\
+/// Replays within a horizon of 300 s, while clocks step back by a second.
+const TTL_SCENARIO: &str = "format = 1\nname = 'ttl'\nnodes = 2\nguarantee.horizon_ms = 300_000\ncrashes.power_per_mille = 0\n\
     load = { bursts = 2, messages = 2, replays = 6 }\nclocks = { steps = 2, step_ms = -1_000 }\n";
 
 const RUN: &str = "exec --scenario ttl.toml --seed 0 --no-shrink";
 
-/// One packet, which a program that accepts everything passes.
+/// Runs a scenario with one packet and no replay, which even a program that accepts everything passes.
 const ONE_PACKET: &str = "exec --scenario one.toml --seed 0";
 
 fn project() -> Project {
-    let one = "format = 1\nname = 'one'\nnodes = 2\nexec.recent_replays = 0\ncrashes.power_per_mille = 0\n\
+    let one_packet_scenario = "format = 1\nname = 'one'\nnodes = 2\nexec.recent_replays = 0\ncrashes.power_per_mille = 0\n\
         load = { bursts = 0, after_quiesce_bursts = 1, messages = 1, replays = 0 }\n";
     Project::new()
-        .with("ttl.toml", SCENARIO)
-        .with("one.toml", one)
-        .with("expiring.py", include_str!("expiring.py"))
-        .with("deadlines.c", include_str!("deadlines.c"))
+        .with_file("ttl.toml", TTL_SCENARIO)
+        .with_file("one.toml", one_packet_scenario)
+        .with_file("expiring.py", include_str!("expiring.py"))
+        .with_file("deadlines.c", include_str!("deadlines.c"))
 }
 
 fn compile(project: &Project, arguments: &[&str]) {
@@ -30,23 +35,39 @@ fn compile(project: &Project, arguments: &[&str]) {
 fn a_ttl_on_either_clock_must_cover_the_horizon() {
     let project = project();
     for clock in ["time", "monotonic"] {
-        project.expect(&format!("{RUN} -- python3 expiring.py {clock} 60"), 1, "within the horizon of 300 s");
-        project.expect(&format!("{RUN} -- python3 expiring.py {clock} 310"), 0, "only a timed wait");
+        project.assert_run(
+            &format!("{RUN} -- python3 expiring.py {clock} 60"),
+            exit::FAILED,
+            "within the horizon of 300 s",
+        );
+        // The pass lists expiry by a timed wait as not tested.
+        project.assert_run(
+            &format!("{RUN} -- python3 expiring.py {clock} 310"),
+            exit::SUCCESS,
+            "only a timed wait",
+        );
     }
-    project.expect(
+    // Clearing the whole cache once per TTL also forgets recent ids.
+    project.assert_run(
         &format!("{RUN} -- python3 expiring.py time 310 clears"),
-        1,
+        exit::FAILED,
         "within the horizon of 300 s",
     );
-    project.expect(
+    // The clocks are simulated without strace too, and a program that sleeps stays deterministic.
+    project.assert_run(
         &format!("{RUN} --no-trace -- python3 expiring.py time 60"),
-        1,
+        exit::FAILED,
         "within the horizon of 300 s",
     );
-    project.expect(&format!("{RUN} --check -- python3 expiring.py monotonic 310 sleeps"), 0, "deterministic");
-    project.expect(
+    project.assert_run(
+        &format!("{RUN} --check -- python3 expiring.py monotonic 310 sleeps"),
+        exit::SUCCESS,
+        "deterministic",
+    );
+    // With the real clock nothing expires during the run, so a short TTL passes with a warning.
+    project.assert_run(
         &format!("{RUN} --real-clock -- python3 expiring.py time 200 sleeps"),
-        0,
+        exit::SUCCESS,
         "(remove --real-clock",
     );
 }
@@ -54,6 +75,7 @@ fn a_ttl_on_either_clock_must_cover_the_horizon() {
 #[test]
 #[ignore = "needs strace and node"]
 fn an_event_loop_sees_the_simulated_clock_and_its_timers_still_fire() {
+    // A cache like `expiring.py` that answers from a 2 ms timer. Its argument is the TTL in seconds.
     let script = r#"const seen = new Map();
         require("node:readline").createInterface({ input: process.stdin }).on("line", (line) => setTimeout(() => {
           const request = JSON.parse(line);
@@ -62,9 +84,9 @@ fn an_event_loop_sees_the_simulated_clock_and_its_timers_still_fire() {
           if (isNew) seen.set(request.id, Date.now() + 1000 * process.argv[2]);
           console.log(JSON.stringify({ verdict: isNew ? "accept" : "refuse" }));
         }, 2));"#;
-    let project = project().with("ttl.js", script);
-    project.expect(&format!("{RUN} -- node ttl.js 60"), 1, "within the horizon of 300 s");
-    project.expect(&format!("{RUN} -- node ttl.js 310"), 0, "PASSED");
+    let project = project().with_file("ttl.js", script);
+    project.assert_run(&format!("{RUN} -- node ttl.js 60"), exit::FAILED, "within the horizon of 300 s");
+    project.assert_run(&format!("{RUN} -- node ttl.js 310"), exit::SUCCESS, "PASSED");
 }
 
 #[test]
@@ -73,9 +95,14 @@ fn deadlines_are_translated_and_a_static_executable_is_reported() {
     let project = project();
     compile(&project, &["deadlines.c", "-pthread", "-o", "dynamic"]);
     compile(&project, &["deadlines.c", "-pthread", "-static", "-o", "static"]);
-    let text = project.expect(&format!("{ONE_PACKET} -- ./dynamic"), 0, "PASSED");
+    let text = project.assert_run(&format!("{ONE_PACKET} -- ./dynamic"), exit::SUCCESS, "PASSED");
     assert!(!text.contains("simulated clocks"), "{text}");
+    // The clock library cannot be preloaded into a static executable.
     for options in ["", "--no-trace"] {
-        project.expect(&format!("{ONE_PACKET} {options} -- ./static"), 0, "ignores the simulated clocks");
+        project.assert_run(
+            &format!("{ONE_PACKET} {options} -- ./static"),
+            exit::SUCCESS,
+            "ignores the simulated clocks",
+        );
     }
 }

@@ -1,18 +1,22 @@
-//! The default scenario finds storage bugs that need a crash at a specific point, or the loss of a specific
-//! write.
+//! The default scenario of `groundhog exec` finds storage bugs that need a crash at a specific point, or the
+//! loss of a specific write.
+//!
+//! `table.py` rewrites its table of packet ids for each new one. It never flushes (`unflushed`), empties the
+//! file first (`truncate`), flushes the wrong file after a rename (`fsync-other`), or is correct (`rename`).
 
 use super::Project;
+use crate::common::exit;
 
 #[test]
 #[ignore = "needs strace and python3"]
 fn unsafe_ways_to_rewrite_a_table_fail_and_the_safe_one_passes() {
     let project = Project::new();
     for mode in ["unflushed", "truncate", "fsync-other"] {
-        project.expect(
+        project.assert_run(
             &format!("exec --seeds 6 --no-shrink -- python3 table.py {mode}"),
-            1,
+            exit::FAILED,
             "program/acted-once",
         );
     }
-    project.expect("exec --seeds 4 -- python3 table.py rename", 0, "PASSED");
+    project.assert_run("exec --seeds 4 -- python3 table.py rename", exit::SUCCESS, "PASSED");
 }

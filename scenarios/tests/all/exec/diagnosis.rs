@@ -1,7 +1,10 @@
-//! How failures are shrunk and explained, and what is left when Groundhog is killed.
+//! How `groundhog exec` shrinks and explains failures, and that no process is left when it is killed.
+//!
+//! The program is `diagnosed.sh`, whose first argument selects its behaviour. In a failure's JSON details,
+//! `lost` lists the writes that a fault undid.
 
 use super::Project;
-use crate::common::{json, send};
+use crate::common::{exit, send_signal, stdout_json};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -11,10 +14,11 @@ fn project() -> Project {
     project
 }
 
+/// The program accepts every packet, and also has a log that it never flushes.
 #[test]
 #[ignore = "needs strace"]
 fn a_bug_that_needs_no_crash_is_not_blamed_on_an_fsync() {
-    let summary = json(&project().run("exec --seed 0 --json -- sh diagnosed.sh forgetful"));
+    let summary = stdout_json(&project().run("exec --seed 0 --json -- sh diagnosed.sh forgetful"));
     let details = &summary["failures"][0]["details"];
     assert!(details["cause"].as_str().unwrap().contains("did not crash between"), "{details}");
     assert!(details["lost"].is_null(), "{details}");
@@ -23,51 +27,63 @@ fn a_bug_that_needs_no_crash_is_not_blamed_on_an_fsync() {
 #[test]
 #[ignore = "needs strace"]
 fn a_request_that_wrote_nothing_is_named() {
-    project().expect(
+    project().assert_run(
         "exec --seed 0 --no-shrink -- sh diagnosed.sh memory",
-        1,
+        exit::FAILED,
         "wrote nothing before its answer",
     );
 }
 
+/// The file's name has a terminal escape, a byte that is not UTF-8, and a line break followed by `PASSED`.
 #[test]
 #[ignore = "needs strace"]
 fn the_cause_names_the_lost_file_once_and_escapes_its_name() {
     let project = project();
     let line = "exec --seed 0 --no-shrink -- sh diagnosed.sh hostile";
-    let text = project.expect(line, 1, "before the answer (in the request that first accepted the message)");
+    let text = project.assert_run(
+        line,
+        exit::FAILED,
+        "before the answer (in the request that first accepted the message)",
+    );
     assert!(text.contains(r"creation of a\x0a\x1b[31m\xff\x0aPASSED-"), "{text}");
     assert!(!text.lines().any(|line| line.trim_start_matches([' ', '-']).starts_with("PASSED")), "{text}");
     assert!(text.contains("\n  cause ") && !text.contains("\n  lost  "), "{text}");
-    let summary = json(&project.run(&line.replace("exec", "exec --json")));
+    let summary = stdout_json(&project.run(&line.replace("exec", "exec --json")));
     let lost = summary["failures"][0]["details"]["lost"].as_str().unwrap();
     assert!(lost.split("; ").next().unwrap().ends_with("first accepted the message)"), "{lost}");
 }
 
+/// The program is correct, but `stores.put_backs` restores its disk from a backup.
 #[test]
 #[ignore = "needs strace"]
 fn a_restored_backup_is_blamed_before_the_writes_of_unanswered_requests() {
     let line = "exec --seed 0 --no-shrink --json --set stores.put_backs=2 -- sh diagnosed.sh durable";
-    let summary = json(&project().run(line));
+    let summary = stdout_json(&project().run(line));
     let lost = summary["failures"][0]["details"]["lost"].as_str().unwrap();
     assert!(lost.starts_with("a restored backup") && !lost.contains("not fsynced"), "{lost}");
 }
 
+/// The program prints a two-line traceback and the numbers from 1 to 100, and exits.
 #[test]
 #[ignore = "needs strace"]
 fn both_ends_of_stderr_are_quoted_line_by_line() {
-    let text = project().expect("exec --seed 0 --no-shrink -- sh diagnosed.sh trace", 1, "exec/no-exit");
+    let text = project().assert_run(
+        "exec --seed 0 --no-shrink -- sh diagnosed.sh trace",
+        exit::FAILED,
+        "exec/no-exit",
+    );
     for line in ["| Traceback:\n", "|     indented   line\n", "| [... 82 more]\n", "| 100\n"] {
         assert!(text.contains(line), "{text}");
     }
 }
 
+/// The program lacks an fsync, and writes a different amount to the file `noise` in each run.
 #[test]
 #[ignore = "needs strace"]
 fn a_failure_whose_runs_differ_is_shrunk_and_measured() {
     let line = "exec --seed 1 --shrink-for 10m -- sh diagnosed.sh unrepeatable";
     let project = project();
-    let text = project.expect(line, 1, "runs, which first differ at an operation on noise");
+    let text = project.assert_run(line, exit::FAILED, "runs, which first differ at an operation on noise");
     assert!(!text.contains("not deterministic"), "{text}");
     assert!(project.path("out/exec-1/acted-once.json").exists());
 }
@@ -76,8 +92,9 @@ fn a_failure_whose_runs_differ_is_shrunk_and_measured() {
 #[ignore = "needs strace"]
 fn a_seed_runs_once_before_it_is_shrunk_or_passes() {
     let project = project();
-    let runs = |options: &str, code, expected| {
-        project.expect(
+    // The program appends a line to the file `runs` in each run.
+    let count_runs = |options: &str, code, expected| {
+        project.assert_run(
             &format!("exec {options} --allow runs -- sh diagnosed.sh counted ./runs"),
             code,
             expected,
@@ -85,10 +102,11 @@ fn a_seed_runs_once_before_it_is_shrunk_or_passes() {
         std::fs::read_to_string(project.path("runs")).unwrap().lines().count()
     };
     std::fs::write(project.path("runs"), "").unwrap();
-    assert_eq!(runs("--seeds 2 --set crashes.power_per_mille=0", 0, "PASSED"), 2);
-    // The time ends before the first candidate. Two runs follow, for the explanation and for the report.
+    assert_eq!(count_runs("--seeds 2 --set crashes.power_per_mille=0", exit::SUCCESS, "PASSED"), 2);
+    // The time for shrinking ends before the first candidate. So the failing run is followed by only two
+    // more, for the explanation and for the report.
     std::fs::write(project.path("runs"), "").unwrap();
-    assert_eq!(runs("--seeds 1 --shrink-for 1ns", 1, "time ran out"), 1 + 2);
+    assert_eq!(count_runs("--seeds 1 --shrink-for 1ns", exit::FAILED, "time ran out"), 1 + 2);
 }
 
 #[test]
@@ -98,6 +116,7 @@ fn no_process_outlives_a_kill() {
     const KILL: u32 = 9;
     for signal in [QUIT, KILL] {
         let project = project();
+        // The program creates this file once it hangs.
         let hanging = project.path("hanging");
         let mut command = project.command("exec --seed 0 --allow hanging -- sh diagnosed.sh hang");
         let mut groundhog = command.arg(&hanging).stdout(Stdio::null()).spawn().unwrap();
@@ -105,15 +124,16 @@ fn no_process_outlives_a_kill() {
             assert_eq!(groundhog.try_wait().unwrap(), None);
             std::thread::sleep(Duration::from_millis(10));
         }
+        // The program's processes are those whose working directory is in the project's `TMPDIR`.
         let is_running = || {
             let processes = std::fs::read_dir("/proc").unwrap().flatten();
             let mut directories = processes.flat_map(|process| process.path().join("cwd").read_link());
             directories.any(|directory| directory.starts_with(project.path("tmp")))
         };
         assert!(is_running());
-        send(&groundhog, signal);
+        send_signal(&groundhog, signal);
         groundhog.wait().unwrap();
-        // The program sleeps ten times as long as this waits.
+        // Wait up to 60 s. The program sleeps for 600 s, so it cannot end by itself in that time.
         let has_ended = (0..6_000).any(|_| {
             std::thread::sleep(Duration::from_millis(10));
             !is_running()

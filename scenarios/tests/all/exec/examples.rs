@@ -1,10 +1,15 @@
-//! The verdicts that `docs/exec.md` lists for the examples.
+//! The example programs in `own/exec/` get the verdicts that `docs/exec.md` lists for them.
+//!
+//! `nonces.py` uses SQLite, and takes its journal mode and `synchronous` setting. `files.js` takes what to
+//! fsync, and the redb example takes its durability level.
 
 use super::Project;
+use crate::common::exit;
 use std::path::Path;
 use std::process::Command;
 
-const TWICE: Option<&str> = Some("program/acted-once");
+/// The invariant that a program violates if it accepts a message twice.
+const ACTED_ONCE: &str = "program/acted-once";
 
 /// Builds the redb example and links it into the project.
 fn add_redb(project: &Project) {
@@ -28,28 +33,32 @@ fn every_setting_gets_its_documented_verdict() {
     let project = Project::new();
     add_redb(&project);
     // The safe settings pass the same seeds that expose the unsafe ones.
-    for (program, violated) in [
-        ("python3 nonces.py DELETE OFF", TWICE),
-        ("python3 nonces.py DELETE NORMAL", TWICE),
-        ("python3 nonces.py DELETE FULL", TWICE),
+    for (program, violated_invariant) in [
+        ("python3 nonces.py DELETE OFF", Some(ACTED_ONCE)),
+        ("python3 nonces.py DELETE NORMAL", Some(ACTED_ONCE)),
+        ("python3 nonces.py DELETE FULL", Some(ACTED_ONCE)),
         ("python3 nonces.py DELETE EXTRA", None),
-        ("python3 nonces.py WAL OFF", TWICE),
-        ("python3 nonces.py WAL NORMAL", TWICE),
+        ("python3 nonces.py WAL OFF", Some(ACTED_ONCE)),
+        ("python3 nonces.py WAL NORMAL", Some(ACTED_ONCE)),
         ("python3 nonces.py WAL FULL", None),
         ("python3 nonces.py WAL EXTRA", None),
-        ("node files.js nothing", TWICE),
-        ("node files.js file", TWICE),
+        ("node files.js nothing", Some(ACTED_ONCE)),
+        ("node files.js file", Some(ACTED_ONCE)),
         ("node files.js directory", Some("recovery/ready")),
         ("node files.js both", None),
-        ("./redb none", TWICE),
+        ("./redb none", Some(ACTED_ONCE)),
         ("./redb immediate", None),
     ] {
         let line = format!("exec --seeds 3 --set disk=strict --no-shrink -- {program}");
-        project.expect(&line, violated.is_some().into(), violated.unwrap_or("PASSED"));
+        match violated_invariant {
+            Some(invariant) => project.assert_run(&line, exit::FAILED, invariant),
+            None => project.assert_run(&line, exit::SUCCESS, "PASSED"),
+        };
     }
-    project.expect(
+    // Without power failures, even the least durable setting is safe.
+    project.assert_run(
         "exec --seeds 2 --set crashes.power_per_mille=0 -- python3 nonces.py WAL OFF",
-        0,
+        exit::SUCCESS,
         "PASSED",
     );
 }
@@ -59,8 +68,11 @@ fn every_setting_gets_its_documented_verdict() {
 fn a_sqlite_failure_names_the_lost_write_and_repeats_despite_random_salts() {
     let project = Project::new();
     let lost = "write to nonces.db-wal was not fsynced before the answer";
-    project.expect("exec --seed 0 --check --no-shrink -- python3 nonces.py WAL NORMAL", 1, lost);
-    assert!(
-        std::fs::read(project.path("out/exec-0/acted-once-files/nonces.db")).unwrap().starts_with(b"SQLite")
+    project.assert_run(
+        "exec --seed 0 --check --no-shrink -- python3 nonces.py WAL NORMAL",
+        exit::FAILED,
+        lost,
     );
+    let saved_database = std::fs::read(project.path("out/exec-0/acted-once-files/nonces.db")).unwrap();
+    assert!(saved_database.starts_with(b"SQLite"));
 }

@@ -1,13 +1,19 @@
-"""An in-memory cache that reads the system's clocks. Usage: expiring.py time|monotonic TTL_SECONDS [sleeps|clears]."""
+"""An in-memory replay cache for `groundhog exec` that expires ids by the system's clocks.
+
+Usage: expiring.py time|monotonic TTL_SECONDS [sleeps|clears]
+
+sleeps  Sleeps before each answer. Without it, the program checks that the wall clock equals `at_ms`.
+clears  Also forgets all ids once per TTL, however recent they are.
+"""
 
 import json
 import sys
 import time
 
 now = time.time if sys.argv[1] == "time" else time.monotonic
-ttl = int(sys.argv[2])
+ttl_seconds = int(sys.argv[2])
 sleeps = "sleeps" in sys.argv
-seen: dict[str, float] = {}
+accepted_at: dict[str, float] = {}
 cleared_at = now()
 
 for request in map(json.loads, sys.stdin):
@@ -15,13 +21,13 @@ for request in map(json.loads, sys.stdin):
         time.sleep(0.002)
     elif round(time.time() * 1000) != request["at_ms"]:
         sys.exit("the wall clock differs from at_ms")
-    if "clears" in sys.argv and now() >= cleared_at + ttl:
-        seen.clear()
+    if "clears" in sys.argv and now() >= cleared_at + ttl_seconds:
+        accepted_at.clear()
         cleared_at = now()
     if request["do"] == "open":
         print(json.dumps({"ready": True}), flush=True)
-    elif request["id"] in seen and now() < seen[request["id"]] + ttl:
+    elif request["id"] in accepted_at and now() < accepted_at[request["id"]] + ttl_seconds:
         print(json.dumps({"verdict": "refuse"}), flush=True)
     else:
-        seen[request["id"]] = now()
+        accepted_at[request["id"]] = now()
         print(json.dumps({"verdict": "accept"}), flush=True)

@@ -1,4 +1,13 @@
-"""Asks id_server.py whether each id is new. Usage: id_client.py PORT|SOCKET [MODE...]."""
+"""A replica for `groundhog exec` that accepts a packet if id_server.py replies that its id is new.
+
+Usage: id_client.py PORT|SOCKET [MODE...]
+
+greeted           Reads a greeting from the server after connecting.
+per-call          Opens a connection for each call.
+retries           Repeats a failed call until it gets a reply, instead of refusing the packet.
+never-reconnects  Keeps a broken connection, so all later packets are refused.
+starts-server     Starts the server itself, and passes it the later modes. It must be the first mode.
+"""
 
 import json
 import os
@@ -26,23 +35,24 @@ def connect() -> TextIO:
     return lines
 
 
-def ask(key: str) -> str:
+def ask(packet_id: str) -> str:
     """Returns the server's reply, or an empty string after an error."""
     global connection
     try:
         connection = connection or connect()
-        connection.write(key + "\n")
+        connection.write(packet_id + "\n")
         connection.flush()
         reply = connection.readline().strip()
     except OSError:
         reply = ""
-    if "per-call" in modes or (not reply and "never-reconnects" not in modes):
+    must_reconnect = not reply and "never-reconnects" not in modes
+    if "per-call" in modes or must_reconnect:
         connection = None
     return reply
 
 
-def is_new(key: str) -> bool:
-    while not (reply := ask(key)) and "retries" in modes:
+def is_new(packet_id: str) -> bool:
+    while not (reply := ask(packet_id)) and "retries" in modes:
         time.sleep(0.05)
     return reply == "new"
 
@@ -50,6 +60,7 @@ def is_new(key: str) -> bool:
 if "starts-server" in modes:
     script = os.path.join(os.path.dirname(__file__), "id_server.py")
     subprocess.Popen([sys.executable, "-S", script, address, *modes[1:]])
+    # Wait until the server answers.
     while not ask("probe"):
         time.sleep(0.01)
 

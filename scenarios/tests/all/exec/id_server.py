@@ -1,6 +1,13 @@
-"""A server that remembers ids in files. Usage: id_server.py PORT|SOCKET [MODE].
+"""A server for `groundhog exec` that remembers each id as a directory.
 
-Each line is an id, and the reply is `new` or `old`.
+Usage: id_server.py PORT|SOCKET [MODE]
+
+Each line from a client is an id, and the reply is `new` or `old`. The modes are:
+
+greets         Sends a line to each new connection.
+hangs          Never replies.
+replies-early  Replies before the fsync, so a power failure can lose an id.
+random         Writes random amounts of data at its start, so its runs repeat only if Groundhog seeds them.
 """
 
 import os
@@ -46,10 +53,9 @@ def serve(connection: socket.socket) -> None:
 
 
 if mode == "random":
-    # The sizes of writes are part of the fingerprint.
+    # The sizes of writes are part of the fingerprint. The file is unbuffered, so each item is one write.
     with open("noise", "wb", buffering=0) as noise:
-        for size in random_bytes():
-            noise.write(bytes(1 + size))
+        noise.writelines(bytes(1 + size) for size in random_bytes())
 if address.isdigit():
     listener = socket.create_server(("127.0.0.1", int(address)))
 else:

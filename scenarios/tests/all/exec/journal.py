@@ -1,4 +1,11 @@
-"""Appends packet ids to a file. The first argument selects a variation or a defect."""
+"""A program for `groundhog exec` that appends packet ids to a journal file. Usage: journal.py MODE [FILE].
+
+dsync  Correct: opens the journal with O_DSYNC instead of flushing it.
+late   Flushes the journal only after it has answered.
+reuse  Also numbers outgoing packets, but starts from 0 in every boot.
+
+The other modes, in `misbehave`, break the protocol or do something that Groundhog cannot model.
+"""
 
 import json
 import mmap
@@ -12,10 +19,11 @@ flags = os.O_RDWR | os.O_CREAT | os.O_APPEND
 journal = os.open("journal", flags | (os.O_DSYNC if mode == "dsync" else 0))
 os.fsync(os.open(".", os.O_RDONLY))
 seen = set(Path("journal").read_bytes().split(b"\n"))
+outgoing_numbers = iter(range(2**32))
 
 
 def write_without_trace() -> None:
-    """Changes a file through a mapping that was not writable when it was made."""
+    """Changes a file through a mapping that is made writable later, so that the trace shows no write."""
     import ctypes
 
     Path("hidden").write_bytes(b"0")
@@ -28,8 +36,10 @@ def write_without_trace() -> None:
 
 
 def misbehave() -> None:
+    """Misbehaves as the mode specifies. It first writes to stderr, which Groundhog's report must quote."""
     print("handling a packet", file=sys.stderr, flush=True)
     if mode == "hang":
+        # The child leaves the process group, so it is harder to kill. FILE signals that the hang has begun.
         if os.fork() == 0:
             os.setsid()
         Path(sys.argv[2]).touch()
@@ -43,10 +53,12 @@ def misbehave() -> None:
     elif mode == "oversized":
         print("x" * 100_000)
     elif mode == "log":
+        # FILE is outside the working directory.
         Path(sys.argv[2]).write_text("a packet arrived")
     elif mode == "symlink":
         os.symlink("journal", "backup")
     elif mode == "random":
+        # The size of this write differs between runs.
         Path("noise").write_bytes(bytes(1 + os.urandom(1)[0]))
     elif mode == "mmap":
         with mmap.mmap(journal, 1) as mapping:
@@ -60,19 +72,18 @@ def answer(request: dict[str, object]) -> dict[str, object]:
     if request["do"] == "open":
         return {"ready": True, "sends": mode == "reuse"}
     if request["do"] == "send":
-        return {"number": next(numbers)}
-    packet = f"{request['id']};".encode()
-    if packet in seen:
+        return {"number": next(outgoing_numbers)}
+    packet_id = f"{request['id']};".encode()
+    if packet_id in seen:
         return {"verdict": "refuse"}
-    seen.add(packet)
-    os.write(journal, b"\n" + packet + b"\n")
+    seen.add(packet_id)
+    os.write(journal, b"\n" + packet_id + b"\n")
     if mode not in ("dsync", "late"):
         os.fdatasync(journal)
     misbehave()
     return {"verdict": "accept"}
 
 
-numbers = iter(range(2**32))
 for line in sys.stdin:
     print(json.dumps(answer(json.loads(line))), flush=True)
     if mode == "late":

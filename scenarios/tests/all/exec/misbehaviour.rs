@@ -1,44 +1,69 @@
-//! Programs and arguments that `exec` cannot test, and programs with defects other than a missing fsync.
+//! Programs and arguments that `groundhog exec` cannot test, and programs with defects other than a missing
+//! fsync.
+//!
+//! The argument of `journal.py` selects its misbehaviour. `markers.sh` stores each packet id as a file:
+//! `nosync` omits the fsync, which only a power failure exposes, and `forget` deletes the files at each boot.
 
 use super::Project;
-use crate::common::{INTERRUPT, assert_exit, send};
+use crate::common::{INTERRUPT, assert_exit, exit, groundhog, send_signal};
 use std::process::Stdio;
 use std::time::Duration;
 
 #[test]
 fn without_strace_only_process_crashes_are_tested() {
     let project = Project::new();
+    // `PATH` is an empty folder, so strace is not found.
     let without_strace = |line| project.command(line).env("PATH", project.path("tmp")).output().unwrap();
-    assert_exit(&without_strace("exec -- /bin/sh markers.sh nosync"), 2, "--no-trace");
+    assert_exit(&without_strace("exec -- /bin/sh markers.sh nosync"), exit::ERROR, "--no-trace");
     let untraced = without_strace("exec --seeds 3 --no-trace -- /bin/sh markers.sh nosync");
-    assert_exit(&untraced, 0, "Not tested without tracing: power failures");
-    project.expect("exec --seeds 3 --no-trace --no-shrink -- sh markers.sh forget", 1, "program/acted-once");
+    assert_exit(&untraced, exit::SUCCESS, "Not tested without tracing: power failures");
+    project.assert_run(
+        "exec --seeds 3 --no-trace --no-shrink -- sh markers.sh forget",
+        exit::FAILED,
+        "program/acted-once",
+    );
 }
 
 #[test]
 fn invalid_arguments_and_unresponsive_programs_are_reported() {
     let project = Project::new();
-    project.expect("exec --no-trace -- ./missing", 2, "is not an executable file");
-    project.expect("exec --no-trace --set disks.errors=1 -- sh", 2, "disk errors cannot be injected");
-    project.expect("exec --no-trace --set crashes.power_per_mille=1 -- sh", 2, "only process crashes");
-    project.expect("exec --no-trace -- sh missing.sh", 3, "exited before its first answer");
-    project.expect("exec --no-trace --answer-timeout 50ms -- sleep 600", 3, "did not answer");
+    project.assert_run("exec --no-trace -- ./missing", exit::ERROR, "is not an executable file");
+    project.assert_run(
+        "exec --no-trace --set disks.errors=1 -- sh",
+        exit::ERROR,
+        "disk errors cannot be injected",
+    );
+    project.assert_run(
+        "exec --no-trace --set crashes.power_per_mille=1 -- sh",
+        exit::ERROR,
+        "only process crashes",
+    );
+    project.assert_run(
+        "exec --no-trace -- sh missing.sh",
+        exit::INCOMPLETE,
+        "exited before its first answer",
+    );
+    project.assert_run(
+        "exec --no-trace --answer-timeout 50ms -- sleep 600",
+        exit::INCOMPLETE,
+        "did not answer",
+    );
 }
 
 #[test]
 fn a_plan_holds_no_command() {
     let project = Project::new();
-    project.expect("exec --seed 0 --no-trace --out one -- sh markers.sh nosync", 0, "PASSED");
+    project.assert_run("exec --seed 0 --no-trace --out one -- sh markers.sh nosync", exit::SUCCESS, "PASSED");
     assert!(!std::fs::read_to_string(project.path("one/plan.json")).unwrap().contains("markers"));
-    project.expect("replay one/plan.json", 2, "-- COMMAND");
-    assert_exit(&crate::common::groundhog(&["plan", "--", "crash-mid-batch"]), 0, "crash-mid-batch");
+    project.assert_run("replay one/plan.json", exit::ERROR, "-- COMMAND");
+    assert_exit(&groundhog(&["plan", "--", "crash-mid-batch"]), exit::SUCCESS, "crash-mid-batch");
 }
 
 #[test]
 #[ignore = "needs strace and python3"]
 fn protocol_errors_and_unobservable_writes_are_incomplete() {
     let project = Project::new();
-    let log = format!("log {}", project.path("log.txt").display());
+    let log_mode = format!("log {}", project.path("log.txt").display());
     for (mode, cause) in [
         ("chatter", "malformed answer `hello`"),
         ("twice", "more than one line"),
@@ -46,12 +71,21 @@ fn protocol_errors_and_unobservable_writes_are_incomplete() {
         ("symlink", "(backup), which is not modelled"),
         ("mmap", "changes journal through mmap and also flushes it"),
         ("untraced", "hidden changed in a way that the trace does not show"),
-        (&log, "outside its working directory"),
+        (&log_mode, "outside its working directory"),
     ] {
-        let text = project.expect(&format!("exec --seed 0 -- python3 journal.py {mode}"), 3, cause);
+        let text = project.assert_run(
+            &format!("exec --seed 0 -- python3 journal.py {mode}"),
+            exit::INCOMPLETE,
+            cause,
+        );
+        // The report quotes the program's stderr, which is "handling a packet".
         assert!(text.contains("INCOMPLETE") && text.contains("handling"), "{text}");
     }
-    project.expect(&format!("exec --seed 0 --allow log.txt -- python3 journal.py {log}"), 0, "PASSED");
+    project.assert_run(
+        &format!("exec --seed 0 --allow log.txt -- python3 journal.py {log_mode}"),
+        exit::SUCCESS,
+        "PASSED",
+    );
 }
 
 #[test]
@@ -59,20 +93,29 @@ fn protocol_errors_and_unobservable_writes_are_incomplete() {
 fn variations_of_a_journal_get_their_verdicts() {
     let project = Project::new();
     for (mode, code, expected) in [
-        ("dsync", 0, "PASSED"),
-        ("late", 1, "write to journal was not fsynced before the answer"),
-        ("reuse", 1, "exec/number-once"),
-        ("exit", 1, "out of cheese"),
+        ("dsync", exit::SUCCESS, "PASSED"),
+        ("late", exit::FAILED, "write to journal was not fsynced before the answer"),
+        ("reuse", exit::FAILED, "exec/number-once"),
+        ("exit", exit::FAILED, "out of cheese"),
     ] {
-        project.expect(&format!("exec --seeds 3 --no-shrink -- python3 journal.py {mode}"), code, expected);
+        project.assert_run(
+            &format!("exec --seeds 3 --no-shrink -- python3 journal.py {mode}"),
+            code,
+            expected,
+        );
     }
-    project.expect("exec --seed 0 --check -- python3 journal.py random", 4, "not deterministic");
+    project.assert_run(
+        "exec --seed 0 --check -- python3 journal.py random",
+        exit::NOT_DETERMINISTIC,
+        "not deterministic",
+    );
 }
 
 #[test]
 #[ignore = "needs strace and python3"]
 fn an_interrupt_leaves_no_process_or_directory() {
     let project = Project::new();
+    // The program creates this file once it hangs.
     let hanging = project.path("hanging");
     let mut command = project.command("exec --allow hanging -- python3 journal.py hang");
     let mut groundhog = command.arg(&hanging).stdout(Stdio::piped()).spawn().unwrap();
@@ -80,7 +123,7 @@ fn an_interrupt_leaves_no_process_or_directory() {
         assert_eq!(groundhog.try_wait().unwrap(), None);
         std::thread::sleep(Duration::from_millis(10));
     }
-    send(&groundhog, INTERRUPT);
-    assert_exit(&groundhog.wait_with_output().unwrap(), 3, "interrupted");
+    send_signal(&groundhog, INTERRUPT);
+    assert_exit(&groundhog.wait_with_output().unwrap(), exit::INCOMPLETE, "interrupted");
     project.assert_clean();
 }

@@ -1,4 +1,7 @@
-//! `groundhog exec` with real programs.
+//! Tests `groundhog exec` with real programs, and provides the [`Project`] folder in which they run.
+//!
+//! The programs are the scripts beside this file and the examples in `own/exec/`. Each script's header lists
+//! its modes. Tests that need strace or an interpreter are ignored by default.
 
 mod attacks;
 mod clocks;
@@ -6,18 +9,19 @@ mod commands;
 mod crashes;
 mod diagnosis;
 mod examples;
-mod gate;
 mod guarantees;
 mod misbehaviour;
 mod own_server;
 mod real_servers;
+mod shared_server;
 mod system_calls;
 
-use crate::common::{self, assert_exit};
+use crate::common::{self, assert_exit, single_spaced};
 use std::path::PathBuf;
 use std::process::{Command, Output};
 use tempfile::TempDir;
 
+/// The file name and source of the programs that every project contains.
 const PROGRAMS: [(&str, &str); 5] = [
     ("nonces.py", include_str!("../../../own/exec/nonces.py")),
     ("files.js", include_str!("../../../own/exec/files.js")),
@@ -39,7 +43,8 @@ impl Project {
         project
     }
 
-    fn with(self, name: &str, source: &str) -> Self {
+    /// Adds a file to the project.
+    fn with_file(self, name: &str, source: &str) -> Self {
         std::fs::write(self.path(name), source).unwrap();
         self
     }
@@ -48,7 +53,7 @@ impl Project {
         self.0.path().join(name)
     }
 
-    /// The words of `line` are separated by spaces, except between single quotes.
+    /// Builds a `groundhog` command that runs in the project. `line` is split into words as a shell would.
     fn command(&self, line: &str) -> Command {
         let words = shlex::split(line).unwrap();
         let words = words.iter().map(String::as_str).flat_map(|word| match word {
@@ -63,24 +68,28 @@ impl Project {
         command
     }
 
+    /// Runs `groundhog` with the arguments in `line`, and asserts that it cleans up.
     fn run(&self, line: &str) -> Output {
         let output = self.command(line).output().unwrap();
         self.assert_clean();
         output
     }
 
+    /// Runs `line`, and asserts its exit code and that its output, ignoring line breaks, contains `expected`.
+    /// Returns standard output followed by standard error.
     #[track_caller]
-    fn expect(&self, line: &str, code: i32, expected: &str) -> String {
+    fn assert_run(&self, line: &str, code: i32, expected: &str) -> String {
         let text = assert_exit(&self.run(line), code, "");
-        let unwrapped = text.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(unwrapped.contains(expected), "no `{expected}` in: {text}");
+        assert!(single_spaced(&text).contains(expected), "no `{expected}` in: {text}");
         text
     }
 
     /// Asserts that no temporary directory is left, and no process that was started in one.
     fn assert_clean(&self) {
         assert_eq!(self.path("tmp").read_dir().unwrap().count(), 0);
-        for process in std::fs::read_dir("/proc").into_iter().flatten().flatten() {
+        // Without `/proc`, there are no processes to check.
+        let entries = std::fs::read_dir("/proc").into_iter().flatten();
+        for process in entries.flatten() {
             let directory = process.path().join("cwd").read_link().unwrap_or_default();
             assert!(!directory.starts_with(self.path("tmp")), "{process:?} is still running");
         }

@@ -1,6 +1,10 @@
-//! Real programs that store and flush their state with less common system calls.
+//! `groundhog exec` models the durability of less common system calls.
+//!
+//! Each mode of `calls.py` stores packet ids with other calls. A mode that makes them durable must pass, and
+//! any other must fail with a cause that names the mistake.
 
 use super::Project;
+use crate::common::exit;
 
 fn project() -> Project {
     let project = Project::new();
@@ -13,7 +17,11 @@ fn project() -> Project {
 fn safe_uses_pass() {
     let project = project();
     for mode in ["syncfs", "msync", "link", "unnamed", "copy"] {
-        project.expect(&format!("exec --seeds 2 --set disk=strict -- python3 calls.py {mode}"), 0, "PASSED");
+        project.assert_run(
+            &format!("exec --seeds 2 --set disk=strict -- python3 calls.py {mode}"),
+            exit::SUCCESS,
+            "PASSED",
+        );
     }
 }
 
@@ -28,6 +36,10 @@ fn unsafe_uses_fail_and_name_the_call() {
         ("link-unflushed", "rename of link to ids: its directory was not fsynced before the answer"),
         ("copy-unflushed", "write to ids was not fsynced before the answer"),
     ] {
-        project.expect(&format!("exec --seeds 2 --no-shrink -- python3 calls.py {mode}"), 1, cause);
+        project.assert_run(
+            &format!("exec --seeds 2 --no-shrink -- python3 calls.py {mode}"),
+            exit::FAILED,
+            cause,
+        );
     }
 }

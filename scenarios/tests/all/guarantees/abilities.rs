@@ -1,4 +1,9 @@
-//! Each attack that a `Program` enables finds its class of bug, and a correct program passes all of them together.
+//! Each attack that a `Program` enables finds its class of bug, and a correct program passes all of them
+//! together.
+//!
+//! A program's `Abilities` enable forgeries, retries and gaps in its packet numbers. The program here is a
+//! replay filter whose JSON packets have a sender, a number and a `tag`, which stands for a valid signature.
+//! A [`Quirk`] gives it one bug or variation.
 
 use super::{ACTED_ONCE, assert_violates};
 use groundhog_reports::tested;
@@ -11,15 +16,25 @@ use std::time::Duration;
 
 const ACCEPTED: &str = "program/accepted";
 
+/// The width of a packet number.
+const NUMBER_BITS: u32 = 24;
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Quirk {
     None,
+    /// Accepts forged packets.
     IgnoresTag,
+    /// Remembers a forgery's number, which blocks the genuine packet.
     RecordsBeforeTag,
+    /// Gives each retry a new number.
     RenumbersRetries,
+    /// Replies to each accepted packet, and gives a retry after that reply a new number.
     RenumbersAfterReply,
+    /// Compares only the low 16 bits of a number.
     TruncatesNumbers,
+    /// Remembers only the last 300 packets.
     KeepsOnly300,
+    /// Challenges every packet that has no token.
     ChallengesEverything,
     /// Keeps only its open challenges, and accepts one packet for each.
     SingleUseTokens,
@@ -30,22 +45,24 @@ enum Quirk {
 }
 
 /// Remembers the sender and the number of each packet in memory.
-struct Numbers(Quirk);
+struct NumberFilter(Quirk);
 
 fn parse(bytes: &[u8]) -> Value {
     serde_json::from_slice(bytes).unwrap()
 }
 
-impl Program for Numbers {
+impl Program for NumberFilter {
     const ID: &'static str = "numbers";
 
     fn abilities(&self) -> Abilities {
-        let abilities = Abilities::new().retries().number_bits(24).authenticates(|genuine, ahead| {
-            let mut packet = parse(genuine);
-            packet["number"] = (packet["number"].as_u64().unwrap() + ahead).into();
-            packet["tag"] = false.into();
-            packet.to_string().into()
-        });
+        // A forgery copies a genuine packet, with a number that is `ahead` higher and an invalid tag.
+        let abilities =
+            Abilities::new().retries().number_bits(NUMBER_BITS).authenticates(|genuine, ahead| {
+                let mut packet = parse(genuine);
+                packet["number"] = (packet["number"].as_u64().unwrap() + ahead).into();
+                packet["tag"] = false.into();
+                packet.to_string().into()
+            });
         match self.0 {
             Quirk::SingleUseTokens => Abilities::new(),
             Quirk::RefusesHalf { is_declared: true } => abilities.expected_refusals(&["spent"]),
@@ -57,11 +74,11 @@ impl Program for Numbers {
         let mut node = Node {
             quirk: self.0,
             peer,
-            last: 0,
-            sent: BTreeMap::new(),
+            last_number: 0,
+            number_of_message: BTreeMap::new(),
             seen: Vec::new(),
-            tokens: BTreeSet::new(),
-            issued: 0,
+            open_tokens: BTreeSet::new(),
+            last_token: 0,
         };
         Box::pin(async move {
             node.peer.ready();
@@ -75,28 +92,33 @@ impl Program for Numbers {
     }
 }
 
+/// The state of one node during one boot.
 struct Node {
     quirk: Quirk,
     peer: Peer,
-    last: u64,
-    sent: BTreeMap<MessageId, u64>,
+    last_number: u64,
+    number_of_message: BTreeMap<MessageId, u64>,
+    /// The sender and number of each remembered packet, oldest first.
     seen: Vec<(u64, u64)>,
-    tokens: BTreeSet<u64>,
-    issued: u64,
+    /// The tokens of challenges that have not been answered yet.
+    open_tokens: BTreeSet<u64>,
+    last_token: u64,
 }
 
 impl Node {
     fn send(&mut self, message: &groundhog_sim::program::Message) {
         let has_reply = self.peer.take_reply(message).is_some_and(|reply| reply == "again");
         if self.quirk == Quirk::RenumbersRetries || has_reply {
-            self.sent.remove(&message.id);
+            self.number_of_message.remove(&message.id);
         }
-        if !self.sent.contains_key(&message.id) {
-            self.last = (self.last + 1).max(message.skip_to().unwrap_or(0));
-            self.sent.insert(message.id, self.last);
+        if !self.number_of_message.contains_key(&message.id) {
+            // The simulator creates a gap by asking for a higher number.
+            self.last_number = (self.last_number + 1).max(message.skip_to().unwrap_or(0));
+            self.number_of_message.insert(message.id, self.last_number);
         }
-        let number = self.sent[&message.id];
-        if number >> 24 > 0 {
+        let number = self.number_of_message[&message.id];
+        // The numbers are used up.
+        if number >= 1 << NUMBER_BITS {
             return self.peer.withhold(message);
         }
         let packet =
@@ -107,15 +129,17 @@ impl Node {
     fn receive(&mut self, packet: groundhog_sim::program::Packet) {
         let fields = parse(&packet.bytes);
         if self.quirk == Quirk::SingleUseTokens {
-            if fields["token"].as_u64().is_some_and(|token| self.tokens.remove(&token)) {
+            if fields["token"].as_u64().is_some_and(|token| self.open_tokens.remove(&token)) {
                 return self.peer.act(packet);
             }
-            self.issued += 1;
-            self.tokens.insert(self.issued);
-            return self.peer.challenge(packet, self.issued);
+            self.last_token += 1;
+            self.open_tokens.insert(self.last_token);
+            return self.peer.challenge(packet, self.last_token);
         }
         let mask = if self.quirk == Quirk::TruncatesNumbers { 0xffff } else { u64::MAX };
-        let key = (fields["from"].as_u64().unwrap(), fields["number"].as_u64().unwrap() & mask);
+        let sender = fields["from"].as_u64().unwrap();
+        let number = fields["number"].as_u64().unwrap() & mask;
+        let key = (sender, number);
         if self.seen.contains(&key) {
             return self.peer.refuse(packet, "replay");
         }
@@ -126,7 +150,9 @@ impl Node {
             return self.peer.refuse(packet, "bad-tag");
         }
         match self.quirk {
-            Quirk::RefusesHalf { .. } if key.1.is_multiple_of(2) => return self.peer.refuse(packet, "spent"),
+            Quirk::RefusesHalf { .. } if number.is_multiple_of(2) => {
+                return self.peer.refuse(packet, "spent");
+            }
             Quirk::ChallengesEverything if fields["token"].is_null() => {
                 return self.peer.challenge(packet, 1);
             }
@@ -139,69 +165,71 @@ impl Node {
     }
 }
 
-fn test(quirk: Quirk) -> SimTest {
-    SimTest::new(Numbers(quirk)).seeds(8).set("crashes.at_time", 0).shrink_time(Duration::ZERO)
+/// A test without crashes, which an in-memory filter cannot survive, and without shrinking.
+fn sim_test(quirk: Quirk) -> SimTest {
+    SimTest::new(NumberFilter(quirk)).seeds(8).set("crashes.at_time", 0).shrink_time(Duration::ZERO)
 }
 
+/// Adds a long run of messages to every fourth seed, and replays at the end.
 fn with_long_runs(test: SimTest) -> SimTest {
     test.set("attacks.long_run_every", 4).set("attacks.final_replays", 1)
 }
 
 #[test]
 fn a_correct_program_passes_every_attack() {
-    with_long_runs(test(Quirk::None)).run();
+    with_long_runs(sim_test(Quirk::None)).run();
 }
 
 #[test]
 fn a_forgery_must_neither_be_accepted_nor_block_the_genuine_packet() {
-    assert_violates(&test(Quirk::IgnoresTag), "program/authentic", "forged in the name of node");
-    assert_violates(&test(Quirk::RecordsBeforeTag), ACCEPTED, "but after a forged packet: replay");
-    test(Quirk::RecordsBeforeTag).set("attacks.forgeries", 0).run();
+    assert_violates(&sim_test(Quirk::IgnoresTag), "program/authentic", "forged in the name of node");
+    assert_violates(&sim_test(Quirk::RecordsBeforeTag), ACCEPTED, "but after a forged packet: replay");
+    sim_test(Quirk::RecordsBeforeTag).set("attacks.forgeries", 0).run();
 }
 
 #[test]
 fn a_retry_must_be_recognised_as_the_same_message() {
-    assert_violates(&test(Quirk::RenumbersRetries), ACTED_ONCE, "twice");
-    test(Quirk::RenumbersRetries).set("attacks.retries", 0).run();
-    assert_violates(&test(Quirk::RenumbersAfterReply).set("attacks.retries", 0), ACTED_ONCE, "twice");
+    assert_violates(&sim_test(Quirk::RenumbersRetries), ACTED_ONCE, "twice");
+    sim_test(Quirk::RenumbersRetries).set("attacks.retries", 0).run();
+    assert_violates(&sim_test(Quirk::RenumbersAfterReply).set("attacks.retries", 0), ACTED_ONCE, "twice");
 }
 
 #[test]
 fn a_retry_shrinks_to_one_message_and_its_retry() {
-    let shrunk = test(Quirk::RenumbersRetries).shrink_time(Duration::from_secs(600));
+    let shrunk = sim_test(Quirk::RenumbersRetries).shrink_time(Duration::from_secs(600));
     assert_violates(&shrunk, ACTED_ONCE, "minimal: 2 actions");
 }
 
 #[test]
 fn gaps_find_a_truncated_number() {
-    assert_violates(&test(Quirk::TruncatesNumbers), ACCEPTED, "in order");
-    test(Quirk::TruncatesNumbers).set("attacks.number_gaps_every", 0).run();
+    assert_violates(&sim_test(Quirk::TruncatesNumbers), ACCEPTED, "in order");
+    sim_test(Quirk::TruncatesNumbers).set("attacks.number_gaps_every", 0).run();
 }
 
 #[test]
 fn a_long_run_overflows_a_bounded_cache() {
-    let bounded = test(Quirk::KeepsOnly300).set("load.replays", 0);
+    let bounded = sim_test(Quirk::KeepsOnly300).set("load.replays", 0);
     bounded.run();
     assert_violates(&with_long_runs(bounded), ACTED_ONCE, "twice");
 }
 
 #[test]
 fn declared_refusals_are_not_blamed() {
-    assert_violates(&test(Quirk::RefusesHalf { is_declared: false }), ACCEPTED, "spent");
-    test(Quirk::RefusesHalf { is_declared: true }).run();
+    assert_violates(&sim_test(Quirk::RefusesHalf { is_declared: false }), ACCEPTED, "spent");
+    sim_test(Quirk::RefusesHalf { is_declared: true }).run();
 }
 
 #[test]
 fn a_guarantee_can_permit_a_challenge_for_every_message() {
-    let with = |rule| test(Quirk::ChallengesEverything).set("guarantee.new_packets", rule);
-    assert_violates(&with("challenge"), ACCEPTED, "set guarantee.new_packets=always-challenge");
-    with("always-challenge").run();
+    let with_rule = |rule| sim_test(Quirk::ChallengesEverything).set("guarantee.new_packets", rule);
+    assert_violates(&with_rule("challenge"), ACCEPTED, "set guarantee.new_packets=always-challenge");
+    with_rule("always-challenge").run();
 }
 
 #[test]
 fn a_challenge_causes_no_undeclared_retry_of_an_accepted_message() {
     // With this much jitter, copies often overtake the retry that carries the token.
-    test(Quirk::SingleUseTokens)
+    sim_test(Quirk::SingleUseTokens)
         .set("guarantee.new_packets", "always-challenge")
         .set("links.ordered_per_mille", 0)
         .set("links.jitter_us", "20ms")
@@ -212,8 +240,9 @@ fn a_challenge_causes_no_undeclared_retry_of_an_accepted_message() {
 
 #[test]
 fn following_a_remedy_tests_what_a_pass_had_left_out() {
+    // A pass lists each topic that it did not test, with a remedy of the form `--set KEY=VALUE`.
     let untested = |test: &SimTest| tested(&test.try_run().unwrap()).untested(Caller::Command);
-    let quiet = test(Quirk::None)
+    let without_attacks = sim_test(Quirk::None)
         .seeds(2)
         .set("load.replays", 0)
         .set("links.jitter_us", 0)
@@ -221,18 +250,19 @@ fn following_a_remedy_tests_what_a_pass_had_left_out() {
         .set("attacks.forgeries", 0)
         .set("attacks.retries", 0)
         .set("attacks.number_gaps_every", 0);
-    let before = untested(&quiet);
+    let topics = untested(&without_attacks);
     for id in ["replays", "long-runs", "reordering", "clock-steps", "forgeries", "retries", "number-gaps"] {
-        let topic = before.iter().find(|topic| topic.id == id).unwrap_or_else(|| panic!("{id} was tried"));
+        let topic = topics.iter().find(|topic| topic.id == id).unwrap_or_else(|| panic!("{id} was tried"));
         let settings = topic.remedy.split(' ').filter_map(|word| word.split_once('='));
-        let followed = settings.fold(quiet.clone(), |test, (key, value)| test.set(key, value));
-        assert!(untested(&followed).iter().all(|topic| topic.id != id), "{}", topic.remedy);
+        let with_remedy = settings.fold(without_attacks.clone(), |test, (key, value)| test.set(key, value));
+        assert!(untested(&with_remedy).iter().all(|topic| topic.id != id), "{}", topic.remedy);
     }
 }
 
 #[test]
 fn remedies_for_a_rust_program_use_the_rust_api() {
     let totals = super::without_crashes().seeds(1).try_run().unwrap();
+    // The "not tested" line, worded for a `SimTest`.
     let line = sentence(&tested(&totals).untested(Caller::Test));
     assert!(line.starts_with("durability, because no power failure was followed by a replay"), "{line}");
     for remedy in [r#".set("disk", "strict")"#, "declare Abilities::retries", "implement Program::altered"] {

@@ -1,4 +1,7 @@
-//! An in-memory replay cache whose settings select four common designs, each with a known bug and its fix.
+//! An in-memory replay cache, as a `Program` for the tests of `[guarantee]` settings.
+//!
+//! Its `[cache]` settings select four common designs, each with a known bug and its fix: replicas that may
+//! not check a packet's receiver, a sliding window, entries that expire, and a challenge after each boot.
 
 use groundhog_sim::program::Packet;
 use groundhog_sim::program::prelude::*;
@@ -20,6 +23,7 @@ groundhog_sim::section! {
     }
 }
 
+/// The values of the `[cache]` section in one run.
 #[derive(Deserialize)]
 struct Config {
     checks_receiver: u8,
@@ -29,19 +33,23 @@ struct Config {
     challenges: u8,
 }
 
+/// The whole content of a packet, as JSON.
 #[derive(Serialize, Deserialize)]
 struct Header {
     from: NodeId,
     to: NodeId,
     number: u64,
+    /// The token of the receiver's challenge, if this packet answers one.
     token: Option<u64>,
 }
 
 /// What a node remembers about one sender.
 #[derive(Default)]
 struct Sender {
+    /// When each packet number was seen, by the wall clock.
     seen_at_ms: BTreeMap<u64, u64>,
-    /// The number of the first packet that echoed this boot's token.
+    /// The number of the first packet that echoed this boot's token. Older packets may be replays from an
+    /// earlier boot.
     floor: Option<u64>,
 }
 
@@ -55,7 +63,9 @@ impl Program for Cache {
         Box::pin(async move {
             let config = peer.config();
             let mut senders = BTreeMap::new();
-            let mut number = u64::from(peer.life().0) << 32;
+            // The boot number in the high bits keeps packet numbers unique across restarts.
+            let boot_number = peer.life().0;
+            let mut number = u64::from(boot_number) << 32;
             tracing::info!("cache is empty");
             peer.ready();
             loop {
@@ -73,6 +83,7 @@ impl Program for Cache {
     }
 }
 
+/// Accepts, refuses or challenges an arriving packet.
 fn decide(peer: &Peer, config: &Config, senders: &mut BTreeMap<NodeId, Sender>, packet: Packet) {
     let Header { from, to, number, token } = serde_json::from_slice(&packet.bytes).unwrap();
     if config.checks_receiver == 1 && to != peer.id() {
@@ -80,7 +91,9 @@ fn decide(peer: &Peer, config: &Config, senders: &mut BTreeMap<NodeId, Sender>, 
     }
     let sender = senders.entry(from).or_default();
     let highest = sender.seen_at_ms.keys().next_back().copied().unwrap_or(0);
-    if (config.window > 0 && number + config.window <= highest) || Some(number) < sender.floor {
+    let is_behind_window = config.window > 0 && number + config.window <= highest;
+    let is_below_floor = sender.floor.is_some_and(|floor| number < floor);
+    if is_behind_window || is_below_floor {
         return peer.refuse(packet, "too-old");
     }
     let now_ms = peer.host().wall_now().0;
@@ -94,9 +107,11 @@ fn decide(peer: &Peer, config: &Config, senders: &mut BTreeMap<NodeId, Sender>, 
     }
     sender.seen_at_ms.insert(number, now_ms);
     if config.challenges > 0 && sender.floor.is_none() {
-        let expected = if config.challenges == 1 { peer.random(0) } else { 0 };
-        if token != Some(expected) {
-            return peer.challenge(packet, expected);
+        // `random(0)` is constant within a boot and differs between boots. A fixed token lets an attacker
+        // replay the answer from an earlier boot.
+        let expected_token = if config.challenges == 1 { peer.random(0) } else { 0 };
+        if token != Some(expected_token) {
+            return peer.challenge(packet, expected_token);
         }
         sender.floor = Some(number);
     }

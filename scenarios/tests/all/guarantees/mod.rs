@@ -1,14 +1,19 @@
 //! Under the guarantee that a design makes, its known bug fails and the fix passes.
+//!
+//! The program under test is the in-memory [`Cache`], whose `cache.*` settings select the design.
+//! `docs/guarantees.md` describes the `guarantee.*` settings.
 
 mod abilities;
 mod designs;
 
+use crate::common::single_spaced;
 use designs::Cache;
 use groundhog_scenarios::SimTest;
 use std::time::Duration;
 
 const ACTED_ONCE: &str = "program/acted-once";
 
+/// A test of the cache with ten seeds and no shrinking.
 fn cache() -> SimTest {
     SimTest::new(Cache).seeds(10).shrink_time(Duration::ZERO)
 }
@@ -17,11 +22,12 @@ fn without_crashes() -> SimTest {
     cache().set("crashes.at_time", 0)
 }
 
+/// Asserts that the test violates `invariant`, with a report that contains `text`.
 #[track_caller]
 fn assert_violates(test: &SimTest, invariant: &str, text: &str) {
     let error = test.try_run().map(drop).expect_err("the bug was missed");
     assert_eq!(error.invariant(), Some(invariant), "{error}");
-    let report = error.to_string().split_whitespace().collect::<Vec<_>>().join(" ");
+    let report = single_spaced(&error.to_string());
     assert!(report.contains(text), "{error}");
 }
 
@@ -39,18 +45,19 @@ fn replicas_must_bind_a_packet_to_its_receiver() {
 
 #[test]
 fn a_window_must_cover_the_reordering_of_its_link() {
-    let bounded = cache().scenario(include_str!("reordering.toml")).seeds(2);
-    let small = bounded.clone().set("cache.window", 129);
-    assert_violates(&small, "program/refusal-bound", "(too-old); the guarantee allows 1 %");
-    small.set("guarantee.max_refused_percent", 100).run();
-    bounded.set("cache.window", 512).run();
+    // In this scenario a packet can be overtaken by up to 500 others, and at most 1 % may be refused.
+    let reordering = cache().scenario(include_str!("reordering.toml")).seeds(2);
+    let small_window = reordering.clone().set("cache.window", 129);
+    assert_violates(&small_window, "program/refusal-bound", "(too-old); the guarantee allows 1 %");
+    small_window.set("guarantee.max_refused_percent", 100).run();
+    reordering.set("cache.window", 512).run();
 }
 
 #[test]
 fn a_ttl_must_cover_the_horizon_and_no_more() {
-    let short = without_crashes().set("cache.ttl_ms", 100);
-    assert_violates(&short, ACTED_ONCE, "twice");
-    short.set("guarantee.horizon_ms", 100).run();
+    let short_ttl = without_crashes().set("cache.ttl_ms", 100);
+    assert_violates(&short_ttl, ACTED_ONCE, "twice");
+    short_ttl.set("guarantee.horizon_ms", 100).run();
     let five_minutes = without_crashes().set("guarantee.horizon_ms", 300_000);
     assert_violates(&five_minutes.clone().set("cache.ttl_ms", 299_000), ACTED_ONCE, "horizon of 300 s");
     five_minutes.set("cache.ttl_ms", 300_000).run();
@@ -68,17 +75,25 @@ fn a_duplicate_must_renew_its_entry() {
 
 #[test]
 fn a_window_that_is_lost_at_reboot_needs_a_fresh_challenge() {
+    const FRESH_TOKEN: u8 = 1;
+    const FIXED_TOKEN: u8 = 2;
+
+    // A challenge counts as a refusal unless the guarantee permits it.
     assert_violates(
-        &cache().set("cache.challenges", 1),
+        &cache().set("cache.challenges", FRESH_TOKEN),
         "program/accepted",
         "guarantee.new_packets=challenge",
     );
+
+    // Without a challenge, or with the same token in every boot, a replay after a reboot is accepted.
     let test = cache().set("guarantee.new_packets", "challenge");
     assert_violates(&test, ACTED_ONCE, "twice");
-    assert_violates(&test.clone().set("cache.challenges", 2), ACTED_ONCE, "twice");
-    let fixed = test.set("cache.challenges", 1);
-    fixed.clone().set("links.loss_per_mille", 100).swarm().run();
-    let totals = fixed
+    assert_violates(&test.clone().set("cache.challenges", FIXED_TOKEN), ACTED_ONCE, "twice");
+
+    // A fresh token is safe, and without faults it delays messages but loses none.
+    let correct = test.set("cache.challenges", FRESH_TOKEN);
+    correct.clone().set("links.loss_per_mille", 100).swarm().run();
+    let totals = correct
         .set("crashes.at_time", 0)
         .set("links.ordered_per_mille", 1_000)
         .set("load.replays", 0)

@@ -1,16 +1,21 @@
-//! Runs the GitHub workflow: `run` steps in a shell, and the cache and artifact actions as local copies.
+//! Runs the nightly workflow `ci/github.yml` on a mock of GitHub Actions: `run` steps in a shell, and the
+//! cache and artifact actions as local copies.
+//!
+//! The workflow has a matrix job `shard`, and a job `night` that merges the shards and keeps the history in
+//! the cache.
 
-use super::{FAILING, PASSING, mocked, read_yaml, recipe_path};
-use crate::common::{err, history_verdicts, out};
+use super::{FAILING, PASSING, mocked_command, read_yaml, recipe_path};
+use crate::common::{history_verdicts, stderr, stdout};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use yaml_rust2::Yaml;
 
-/// What GitHub keeps between jobs. Each value is a path in the workspace of a finished job.
+/// What GitHub keeps between jobs. Caches and artifacts are paths in the workspaces of finished jobs.
 #[derive(Default)]
 struct MockGitHub {
+    /// Kept so that those paths stay valid.
     workspaces: Vec<tempfile::TempDir>,
     /// By key, oldest first. An entry cannot be replaced.
     caches: Vec<(String, PathBuf)>,
@@ -18,15 +23,18 @@ struct MockGitHub {
     artifacts: BTreeMap<(u32, String), PathBuf>,
 }
 
+/// The values that differ between executions of a job.
 #[derive(Clone, Copy)]
 struct JobContext {
     run: u32,
     attempt: u32,
     shard: i64,
+    /// The environment variable, as name and value, that makes the nightly run pass or fail.
     workload: (&'static str, &'static str),
 }
 
 impl JobContext {
+    /// The text of a YAML value, with its `${{ ... }}` expressions replaced.
     fn expand(self, value: &Yaml) -> String {
         value
             .as_str()
@@ -57,6 +65,7 @@ impl MockGitHub {
         succeeded
     }
 
+    /// Runs a job's steps in a new workspace. Returns whether all succeeded.
     fn run_job(&mut self, job: &Yaml, context: JobContext) -> bool {
         let workspace = tempfile::tempdir().unwrap();
         let mut succeeded = true;
@@ -69,12 +78,12 @@ impl MockGitHub {
                 continue;
             }
             let script = context.expand(&step["run"]);
-            let output = mocked("bash", workspace.path())
+            let output = mocked_command("bash", workspace.path())
                 .args(["-ec", &script])
                 .envs([context.workload])
                 .output()
                 .unwrap();
-            println!("$ {script}\n{}{}", out(&output), err(&output));
+            println!("$ {script}\n{}{}", stdout(&output), stderr(&output));
             succeeded &= output.status.success();
         }
         self.workspaces.push(workspace);
@@ -87,9 +96,9 @@ impl MockGitHub {
         match action.split_once('@').unwrap().0 {
             "actions/checkout" => {}
             "actions/cache/restore" => {
-                if let Some((_, saved)) =
-                    self.caches.iter().rfind(|(key, _)| key.starts_with(&input("restore-keys")))
-                {
+                let newest_match =
+                    self.caches.iter().rfind(|(key, _)| key.starts_with(&input("restore-keys")));
+                if let Some((_, saved)) = newest_match {
                     fs::copy(saved, path).unwrap();
                 }
             }
@@ -106,15 +115,8 @@ impl MockGitHub {
             "actions/download-artifact" => {
                 for ((run, name), saved) in &self.artifacts {
                     if *run == context.run && name.starts_with(input("pattern").trim_end_matches('*')) {
-                        assert!(
-                            Command::new("cp")
-                                .arg("-R")
-                                .arg(saved.join("."))
-                                .arg(&path)
-                                .status()
-                                .unwrap()
-                                .success()
-                        );
+                        let copied = Command::new("cp").arg("-R").arg(saved.join(".")).arg(&path).status();
+                        assert!(copied.unwrap().success());
                     }
                 }
             }
@@ -126,8 +128,10 @@ impl MockGitHub {
 #[test]
 fn the_history_keeps_failing_runs_and_reruns() {
     let mut github = MockGitHub::default();
+    // Run 1 fails and is rerun, and run 2 follows.
     for (run, attempt, workload) in [(1, 1, FAILING), (1, 2, PASSING), (2, 1, PASSING)] {
-        assert_eq!(github.run_workflow(JobContext { run, attempt, shard: 0, workload }), workload == PASSING);
+        let succeeded = github.run_workflow(JobContext { run, attempt, shard: 0, workload });
+        assert_eq!(succeeded, workload == PASSING);
     }
     let (_, newest) = github.caches.last().unwrap();
     assert_eq!(history_verdicts(newest.parent().unwrap()), ["FAILED", "PASSED", "PASSED"]);

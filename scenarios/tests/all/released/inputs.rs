@@ -1,41 +1,44 @@
-//! Plans, scenarios, questions, profiles, stored cases and `exec` programs.
+//! Input files of earlier releases still work: plans, scenarios, sizing questions, machine profiles,
+//! regression and minimal cases, and `exec` programs.
 
 use super::{Fixtures, LATER_RELEASES, SECOND_RELEASE, THIRD_RELEASE, assert_keeps};
-use crate::common::{json, out};
+use crate::common::{exit, stdout, stdout_json};
 use groundhog_sim::plan::Plan;
 
 #[test]
 fn plans_of_every_protection_keep_their_values_and_pass() {
-    for fixtures in LATER_RELEASES.map(Fixtures::of) {
+    for fixtures in LATER_RELEASES.map(Fixtures::copy_of) {
         for file in fixtures.files("plans").into_iter().chain(["run/plan.json".to_owned()]) {
             let plan = Plan::from_json(&fixtures.text(&file)).expect("the plan loads");
             assert_keeps(&plan.to_json().parse().expect("JSON"), &fixtures.json(&file), &file);
-            fixtures.run(&format!("run {file} --no-shrink"), 0);
+            fixtures.run(&format!("run {file} --no-shrink"), exit::SUCCESS);
         }
     }
 }
 
 #[test]
 fn scenarios_of_every_protection_generate_plans() {
-    let fixtures = Fixtures::of(SECOND_RELEASE);
-    let protection = |file| json(&fixtures.run(&format!("plan {file}"), 0))["protection"].clone();
+    let fixtures = Fixtures::copy_of(SECOND_RELEASE);
+    let protection =
+        |file| stdout_json(&fixtures.run(&format!("plan {file}"), exit::SUCCESS))["protection"].clone();
     let protections: Vec<_> = fixtures.files("scenarios").into_iter().map(protection).collect();
     assert_eq!(protections, ["guard", "registry", "receipts", "streams"]);
 }
 
 #[test]
 fn a_regression_case_and_a_minimal_case_still_show_their_bugs() {
-    let fixtures = Fixtures::of(SECOND_RELEASE);
-    fixtures.run("corpus run released-case --corpus corpus", 0);
-    let replay = out(&fixtures.run("replay failed-shard/registry-full-5/handled-once.json", 1));
+    let fixtures = Fixtures::copy_of(SECOND_RELEASE);
+    fixtures.run("corpus run released-case --corpus corpus", exit::SUCCESS);
+    let replay = stdout(&fixtures.run("replay failed-shard/registry-full-5/handled-once.json", exit::FAILED));
     assert!(replay.contains("registry/handled-once"), "{replay}");
 }
 
 #[test]
 fn minimal_cases_of_every_protection_still_show_their_bugs() {
-    let fixtures = Fixtures::of(THIRD_RELEASE);
+    let fixtures = Fixtures::copy_of(THIRD_RELEASE);
     for file in fixtures.files("cases") {
-        let result = json(&fixtures.run(&format!("run {file} --no-shrink --json"), 1));
+        let result = stdout_json(&fixtures.run(&format!("run {file} --no-shrink --json"), exit::FAILED));
+        // `shows` is the invariant that a minimal case violates.
         let invariant = fixtures.json(&file)["shows"].to_string();
         assert!(result["invariants_broken"].to_string().contains(&invariant), "{file}: {result}");
     }
@@ -43,26 +46,32 @@ fn minimal_cases_of_every_protection_still_show_their_bugs() {
 
 #[test]
 fn a_profile_sets_the_machines_of_a_plan() {
-    let fixtures = Fixtures::of(THIRD_RELEASE);
-    let plan = json(&fixtures.run("plan scenarios/registry-full.toml --profile profile.toml", 0));
+    let fixtures = Fixtures::copy_of(THIRD_RELEASE);
+    let plan =
+        stdout_json(&fixtures.run("plan scenarios/registry-full.toml --profile profile.toml", exit::SUCCESS));
+    // These are the latencies in the released profile.
     assert_eq!(plan["profile"]["disk_latency"]["flush_ns"], 278_000);
     assert_eq!(plan["groundhog_disk_model"]["flush"]["p99_ns"], 1_063_000);
 }
 
 #[test]
 fn a_sizing_question_is_answered() {
-    let fixtures = Fixtures::of(THIRD_RELEASE);
-    let answer = out(&fixtures.run("size questions/lease-length.toml --csv", 0));
+    let fixtures = Fixtures::copy_of(THIRD_RELEASE);
+    let answer = stdout(&fixtures.run("size questions/lease-length.toml --csv", exit::SUCCESS));
     assert!(answer.contains("leases.skipped") && answer.lines().count() > 12, "{answer}");
-    assert_eq!(json(&fixtures.run("plan questions/registry-entries.toml", 0))["protection"], "registry");
+    assert_eq!(
+        stdout_json(&fixtures.run("plan questions/registry-entries.toml", exit::SUCCESS))["protection"],
+        "registry"
+    );
 }
 
 #[test]
 #[ignore = "needs strace and python3"]
 fn a_client_of_exec_protocol_1_passes_and_its_minimal_case_still_fails() {
-    let fixtures = Fixtures::of(THIRD_RELEASE);
+    let fixtures = Fixtures::copy_of(THIRD_RELEASE);
     let client = "--answer-timeout 2m -- python3 -S exec/client.py";
-    fixtures.run(&format!("exec --scenario scenarios/exec.toml --seeds 2 {client} fsync"), 0);
-    let replay = out(&fixtures.run(&format!("replay exec/acted-once.json {client} no-fsync"), 1));
+    fixtures.run(&format!("exec --scenario scenarios/exec.toml --seeds 2 {client} fsync"), exit::SUCCESS);
+    let replay =
+        stdout(&fixtures.run(&format!("replay exec/acted-once.json {client} no-fsync"), exit::FAILED));
     assert!(replay.contains("program/acted-once"), "{replay}");
 }

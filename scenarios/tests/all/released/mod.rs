@@ -1,4 +1,6 @@
-//! Files written by earlier releases open without loss. The files are in `tests/released/`.
+//! Compatibility tests: files that earlier releases wrote open without loss, and their commands still work.
+//!
+//! `tests/released/` has a folder of such files for each release, named after the release's commit.
 
 mod command_line;
 mod format_1;
@@ -6,7 +8,7 @@ mod inputs;
 mod results;
 mod stores;
 
-use crate::common::{err, groundhog_in, out};
+use crate::common::{groundhog_in, stderr, stdout};
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -24,12 +26,11 @@ const LATER_RELEASES: [&str; 2] = [SECOND_RELEASE, THIRD_RELEASE];
 struct Fixtures(TempDir);
 
 impl Fixtures {
-    fn of(release: &str) -> Self {
+    fn copy_of(release: &str) -> Self {
         let copy = tempfile::tempdir().expect("a temporary directory");
         let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released").join(release).join(".");
-        assert!(
-            Command::new("cp").arg("-R").arg(source).arg(copy.path()).status().expect("cp runs").success()
-        );
+        let cp = Command::new("cp").arg("-R").arg(source).arg(copy.path()).status();
+        assert!(cp.expect("cp runs").success());
         if copy.path().join("files.tar.gz").exists() {
             let tar = Command::new("tar").args(["-xzf", "files.tar.gz"]).current_dir(copy.path()).status();
             assert!(tar.expect("tar runs").success());
@@ -63,7 +64,13 @@ impl Fixtures {
     #[track_caller]
     fn run(&self, arguments: &str, exit_code: i32) -> Output {
         let output = groundhog_in(self.0.path(), &arguments.split(' ').collect::<Vec<_>>());
-        assert_eq!(output.status.code(), Some(exit_code), "{arguments}\n{}{}", out(&output), err(&output));
+        assert_eq!(
+            output.status.code(),
+            Some(exit_code),
+            "{arguments}\n{}{}",
+            stdout(&output),
+            stderr(&output)
+        );
         output
     }
 }

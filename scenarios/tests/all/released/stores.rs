@@ -1,10 +1,10 @@
-//! Stores that the released engines wrote.
+//! Stores that the released engines wrote still open, and still refuse what they had accepted.
 //!
-//! The streams store has one sender lease, and sequences 39 and 41 of three incoming streams. The guard store has the
-//! node's own lease and the highest sequences of two peers.
+//! The streams store has one sender lease, and sequences 39 and 41 of three incoming streams. The guard store
+//! has the node's own lease and the highest sequences of two peers.
 
-use super::{FIRST_RELEASE, Fixtures, LATER_RELEASES, assert_keeps};
-use crate::common::json;
+use super::{FIRST_RELEASE, Fixtures, LATER_RELEASES, SECOND_RELEASE, assert_keeps};
+use crate::common::{exit, stdout_json};
 use crate::store::{CRYPTO, NETWORK, signer};
 use futures_util::FutureExt;
 use groundhog_engine::bugs::Bugs;
@@ -25,6 +25,14 @@ use std::num::NonZeroU64;
 
 const WRITTEN_AT: WallMs = WallMs(1_798_164_987_000);
 
+// The key seeds of the node that wrote the stores, and of its peer.
+const NODE_SEED: u8 = 1;
+const PEER_SEED: u8 = 2;
+
+// The peers in the guard store.
+const FIRST_GUARD_PEER: Did = Did([0xaa; 20]);
+const SECOND_GUARD_PEER: Did = Did([0xbb; 20]);
+
 /// Runs `test` on an in-memory copy of a store, with the clock set so that no record has expired.
 fn with_store<F>(fixtures: &Fixtures, folder: &str, test: impl FnOnce(Host, DiskPath) -> F)
 where
@@ -43,15 +51,18 @@ where
     let (finished, mut has_finished) = tokio::sync::oneshot::channel();
     let test = test(host.clone(), DiskPath::new(folder));
     host.spawn("test", test.map(|()| finished.send(()).expect("the receiver exists"))).expect("spawned");
+    // Runs the machine's tasks until none can continue.
     machine.settle();
     assert!(has_finished.try_recv().is_ok(), "the test did not finish");
 }
 
+/// A verified transaction from the peer to the node, identical to the stored one with this class and
+/// sequence.
 fn transaction(class: Class, sequence: u64) -> Verified {
-    let peer = signer(2);
+    let peer = signer(PEER_SEED);
     let draft = Draft {
         data: &[MessageKind::plain(class) as u8, 1],
-        destination: signer(1).account(),
+        destination: signer(NODE_SEED).account(),
         id: TransactionId([3; 16]),
         issued: WRITTEN_AT,
         lifetime_ms: 600_000,
@@ -64,14 +75,16 @@ fn transaction(class: Class, sequence: u64) -> Verified {
 }
 
 fn assert_streams_are_restored(release: &str) {
-    let fixtures = Fixtures::of(release);
-    let listed = json(&fixtures.run("store list node/transaction-replay --json", 0));
+    let fixtures = Fixtures::copy_of(release);
+    let listed = stdout_json(&fixtures.run("store list node/transaction-replay --json", exit::SUCCESS));
     assert_keeps(&listed, &fixtures.json("store-list.json"), release);
 
     with_store(&fixtures, "node/transaction-replay", |host, root| async move {
-        let node = signer(1);
+        let node = signer(NODE_SEED);
         let streams =
             Streams::open(&host, root, StreamsConfig::new(NETWORK, node.account())).await.expect("it opens");
+        // Stored sequences are replays, and the gap at 40 is still open. Mail from the inbox is still in
+        // custody, so it is delivered again.
         for (class, sequence, introducer, expected) in [
             (Class::Control, 39, Introducer::Own, "replay"),
             (Class::Control, 40, Introducer::Own, "late"),
@@ -87,7 +100,9 @@ fn assert_streams_are_restored(release: &str) {
                 "{class} {sequence}"
             );
         }
-        let reserved = streams.reserve(&node, signer(2).account(), Class::Application, NonZeroU64::MIN).await;
+        // The stored lease covers sequences 0 to 63.
+        let reserved =
+            streams.reserve(&node, signer(PEER_SEED).account(), Class::Application, NonZeroU64::MIN).await;
         assert_eq!(reserved.expect("reserved").first, Sequence(64));
     });
 }
@@ -104,15 +119,17 @@ fn a_guard_keeps_its_floors_and_lease() {
 }
 
 fn assert_guard_is_restored(release: &str) {
-    with_store(&Fixtures::of(release), "node/guard", |host, root| async move {
-        let guard =
-            Guard::open(&host, root, GuardConfig::new(NETWORK, signer(1).account())).await.expect("it opens");
-        for (from, highest) in [(Did([0xaa; 20]), 41), (Did([0xbb; 20]), 300)] {
+    with_store(&Fixtures::copy_of(release), "node/guard", |host, root| async move {
+        let guard = Guard::open(&host, root, GuardConfig::new(NETWORK, signer(NODE_SEED).account()))
+            .await
+            .expect("it opens");
+        for (from, highest) in [(FIRST_GUARD_PEER, 41), (SECOND_GUARD_PEER, 300)] {
             let message =
                 |sequence| Message { from, sequence: Sequence(sequence), stamped: WRITTEN_AT, shown: None };
             assert_eq!(guard.judge(message(highest)).await.expect_err("a replay").reason.id(), "floor");
             guard.judge(message(highest + 1)).await.expect("a new message");
         }
+        // The stored lease ends at 1,000.
         assert_eq!(guard.issue(NonZeroU64::MIN).await.expect("issued").first, Sequence(1_001));
     });
 }
@@ -120,41 +137,53 @@ fn assert_guard_is_restored(release: &str) {
 #[test]
 fn a_guard_store_is_listed_checked_and_cleared() {
     for release in LATER_RELEASES {
-        let fixtures = Fixtures::of(release);
-        let list =
-            || json(&fixtures.run("store list node/guard --json", 0))["records"].as_array().unwrap().clone();
-        let peer = Did([0xaa; 20]).to_string();
+        let fixtures = Fixtures::copy_of(release);
+        let list = || {
+            stdout_json(&fixtures.run("store list node/guard --json", exit::SUCCESS))["records"]
+                .as_array()
+                .unwrap()
+                .clone()
+        };
+        let peer = FIRST_GUARD_PEER.to_string();
         let records = list();
         let record = records.iter().find(|record| record["peer"] == peer).expect("the peer is listed");
         assert_eq!(record["high"], 41);
         assert!(records.iter().any(|record| record["leased"] == 1_000), "{records:?}");
-        fixtures.run("store check node/guard", 0);
+        fixtures.run("store check node/guard", exit::SUCCESS);
 
+        // Damage the peer's record. `check` finds it, and `clear` removes it only with `--yes`.
         let name = record["record"].as_str().unwrap();
         std::fs::write(fixtures.path(&format!("node/guard/{name}")), "damaged").unwrap();
-        assert_eq!(json(&fixtures.run("store check node/guard --json", 1))["bad"][0]["record"], name);
-        fixtures.run(&format!("store clear node/guard {peer}"), 2);
+        assert_eq!(
+            stdout_json(&fixtures.run("store check node/guard --json", exit::FAILED))["bad"][0]["record"],
+            name
+        );
+        fixtures.run(&format!("store clear node/guard {peer}"), exit::ERROR);
         assert_eq!(list().len(), 3);
-        fixtures.run(&format!("store clear node/guard {peer} --yes"), 0);
+        fixtures.run(&format!("store clear node/guard {peer} --yes"), exit::SUCCESS);
         assert_eq!(list().len(), 2);
-        fixtures.run("store check node/guard", 0);
+        fixtures.run("store check node/guard", exit::SUCCESS);
     }
 }
 
 #[test]
 fn a_guard_store_without_an_intact_record_gets_the_advice_for_a_guard() {
-    let fixtures = Fixtures::of(LATER_RELEASES[0]);
-    let listed = json(&fixtures.run("store list node/guard --json", 0));
+    let fixtures = Fixtures::copy_of(SECOND_RELEASE);
+    let listed = stdout_json(&fixtures.run("store list node/guard --json", exit::SUCCESS));
+    // Remove the node's own record, and damage those of its peers.
     for record in listed["records"].as_array().unwrap() {
         let path = fixtures.path(&format!("node/guard/{}", record["record"].as_str().unwrap()));
         if record["table"] == "sender" {
-            fixtures.run(&format!("store clear node/guard {} --yes", record["record"].as_str().unwrap()), 0);
+            fixtures.run(
+                &format!("store clear node/guard {} --yes", record["record"].as_str().unwrap()),
+                exit::SUCCESS,
+            );
         } else {
             std::fs::write(path, "damaged").unwrap();
         }
     }
-    let checked = fixtures.run("store check node/guard", 1);
+    let checked = fixtures.run("store check node/guard", exit::FAILED);
     assert!(String::from_utf8_lossy(&checked.stderr).contains("no record shows whose store this is"));
-    let cleared = fixtures.run(&format!("store clear node/guard {} --yes", Did([0xaa; 20])), 0);
+    let cleared = fixtures.run(&format!("store clear node/guard {FIRST_GUARD_PEER} --yes"), exit::SUCCESS);
     assert!(String::from_utf8_lossy(&cleared.stdout).contains("The guard forgets this peer"));
 }

@@ -1,4 +1,8 @@
-//! `SimTest`, as a user's test binary calls it. These tests run in parallel, with different programs under the same id.
+//! `SimTest`, as a user's test binary calls it.
+//!
+//! Most tests use the program of the tutorial in `docs/own-code.md`, which `tutorial.rs` repeats verbatim.
+//! They run in parallel, with different programs under the same id, which shows that tests do not affect each
+//! other.
 
 mod tutorial;
 
@@ -14,26 +18,29 @@ use tutorial::NonceFiles;
 
 const TUTORIAL: &str = include_str!("../../../../docs/own-code.md");
 
+/// The tutorial's program with its bug, a missing directory fsync, and without shrinking.
 fn without_fsync() -> SimTest {
     SimTest::new(NonceFiles { fsync: false }).shrink_time(Duration::ZERO)
 }
 
 #[test]
 fn a_violation_is_shrunk_saved_and_reported_as_in_the_tutorial() {
-    let out = tempfile::tempdir().unwrap();
-    let error = without_fsync().shrink_time(Duration::MAX).out(out.path()).try_run().unwrap_err();
+    let out_folder = tempfile::tempdir().unwrap();
+    let error = without_fsync().shrink_time(Duration::MAX).out(out_folder.path()).try_run().unwrap_err();
     assert_eq!(error.invariant(), Some("program/acted-once"));
     let plan = error.plan().unwrap();
     assert_eq!((plan.actions.len(), plan.nodes.len()), (1, 2), "{error}");
-    let file = out.path().read_dir().unwrap().next().unwrap().unwrap().path();
-    assert_eq!(std::fs::read_to_string(file).unwrap(), plan.to_json());
+    let saved_plan = out_folder.path().read_dir().unwrap().next().unwrap().unwrap().path();
+    assert_eq!(std::fs::read_to_string(saved_plan).unwrap(), plan.to_json());
 
+    // The manual shows this program and the first paragraph of its report.
     assert!(TUTORIAL.contains(include_str!("tutorial.rs")), "{error}");
     let report = error.to_string();
     assert!(TUTORIAL.contains(report.split("\n\n").next().unwrap()), "{report}");
     assert!(report.contains("log INFO all::sim_test::tutorial: loaded"), "{report}");
 }
 
+/// The panic message has the command that repeats the failing test.
 #[test]
 #[should_panic(expected = "cargo test sim_test::run_panics")]
 fn run_panics() {
@@ -45,6 +52,7 @@ fn the_environment_selects_the_seed() {
     for (value, expected) in
         [("0x12", "GROUNDHOG_SEED=18 cargo test"), ("-1", "GROUNDHOG_SEED: expected an integer")]
     {
+        // Run `run_panics` in a child process, so that the variable does not affect other tests.
         let output = Command::new(std::env::current_exe().unwrap())
             .args(["--exact", "sim_test::run_panics", "--nocapture"])
             .env("GROUNDHOG_SEED", value)
@@ -117,6 +125,7 @@ impl Program for Sleeper {
 
 #[test]
 fn logs_have_their_node_time_and_span_and_do_not_change_the_run() {
+    // `Sleeper` sends no message, so its test fails. The error supplies a plan to run.
     let error =
         SimTest::new(Sleeper).set("crashes.at_time", 0).shrink_time(Duration::ZERO).try_run().unwrap_err();
     let plan = error.plan().unwrap();
@@ -128,6 +137,7 @@ fn logs_have_their_node_time_and_span_and_do_not_change_the_run() {
         }
     }));
     assert!(run_with_logs(plan, options) == run(plan, RunOptions::default()));
+    // Node N logs after N seconds, in its boot 0, and the line break is escaped.
     let expected =
         [0, 1, 2].map(|id| format!("{id}.000000 s n{id}.0 log DEBUG nap{{id={id}}}: app: woke\\nup"));
     assert_eq!(logs.try_iter().collect::<Vec<_>>(), expected);

@@ -1,0 +1,148 @@
+//! `groundhog exec --server` with a small test server, for the behaviour that real servers do not show.
+//!
+//! Each replica runs `id_client.py`, which asks the shared `id_server.py` whether a packet's id is new. The
+//! headers of those files list their modes.
+
+use super::Project;
+use crate::common::exit;
+
+const RUN: &str = "exec --seed 0 --no-shrink";
+
+/// A project that contains the test server and its client.
+pub(super) fn project() -> Project {
+    Project::new()
+        .with_file("id_server.py", include_str!("id_server.py"))
+        .with_file("id_client.py", include_str!("id_client.py"))
+}
+
+/// Runs the server or the client without any variation.
+const NO_MODE: &str = "";
+
+/// The end of a command line that runs the server and its clients in these modes.
+fn with_server(server_mode: &str, client_modes: &str) -> String {
+    format!(
+        "--server 'python3 -S id_server.py {{port}} {server_mode}' -- python3 id_client.py {{port}} {client_modes}"
+    )
+}
+
+#[test]
+fn wrong_options_are_rejected() {
+    let project = Project::new();
+    std::os::unix::fs::symlink("/", project.path("link")).unwrap();
+    for (options, cause) in [
+        ("--server redis-server -- sh", "must contain {port}"),
+        ("--server '' -- sh {port}", "the command is empty"),
+        (r#"--server 'redis "a' -- sh {port}"#, "ends inside quotes"),
+        ("--server redis-server --no-trace -- sh {port}", "cannot be used with"),
+        ("--image missing -- sh", "--image: cannot read missing"),
+        ("--image . -- sh", "link is neither an ordinary file nor a directory"),
+        ("--user no-such-user -- sh", "there is no user called"),
+    ] {
+        project.assert_run(&format!("exec {options}"), exit::ERROR, cause);
+    }
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_server_that_does_not_work_is_incomplete_and_leaves_no_process() {
+    let project = project();
+    let client = "-- python3 id_client.py {port}";
+    project.assert_run(
+        &format!("{RUN} --server ./missing {client}"),
+        exit::INCOMPLETE,
+        "`./missing` is not an executable",
+    );
+    project.assert_run(
+        &format!("{RUN} --server false {client}"),
+        exit::INCOMPLETE,
+        "the server exited before it listened",
+    );
+    project.assert_run(
+        &format!("{RUN} --answer-timeout 300ms --server 'sleep 600' {client}"),
+        exit::INCOMPLETE,
+        "nothing listened on {port}",
+    );
+    let hung = with_server("hangs", NO_MODE);
+    project.assert_run(
+        &format!("{RUN} --answer-timeout 8s {hung}"),
+        exit::INCOMPLETE,
+        "the server never replied to its call",
+    );
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn clients_may_connect_for_each_call_and_may_retry() {
+    let project = project();
+    for (server, client) in [("greets", "greeted per-call"), (NO_MODE, "retries")] {
+        let text = project.assert_run(
+            &format!("{RUN} --check {}", with_server(server, client)),
+            exit::SUCCESS,
+            "PASSED",
+        );
+        let (_, untested) = text.split_once("not tested").unwrap();
+        for tried in ["two replicas", "an outage", "lost replies"] {
+            assert!(!untested.contains(tried), "{text}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_server_that_uses_random_bytes_is_deterministic_unless_the_preloaded_library_is_off() {
+    let project = project();
+    let server = with_server("random", NO_MODE);
+    project.assert_run(&format!("{RUN} --check {server}"), exit::SUCCESS, "PASSED");
+    // `--real-clock` removes the library that simulates the clocks and also seeds the random bytes.
+    project.assert_run(
+        &format!("{RUN} --check --real-clock {server}"),
+        exit::NOT_DETERMINISTIC,
+        "not deterministic",
+    );
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_refusal_is_excused_only_in_the_request_that_met_the_fault() {
+    project().assert_run(
+        &format!("{RUN} {}", with_server(NO_MODE, "never-reconnects")),
+        exit::FAILED,
+        "program/accepted",
+    );
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_reply_before_the_fsync_is_not_durable() {
+    let line = format!(
+        "exec --seed 2 --no-shrink --set crashes.at_operation=8 {}",
+        with_server("replies-early", NO_MODE)
+    );
+    project().assert_run(&line, exit::FAILED, "its directory was not fsynced before the answer");
+}
+
+#[test]
+#[ignore = "needs strace and python3"]
+fn a_plan_needs_its_server_but_does_not_name_it() {
+    let project = project();
+    // The plan holds only the server's node id, and not its command.
+    let plan = project.assert_run(
+        &format!("plan exec-server {}", with_server(NO_MODE, NO_MODE)),
+        exit::SUCCESS,
+        r#""server": 3"#,
+    );
+    assert!(!plan.contains("id_server"), "{plan}");
+    let project = project.with_file("plan.json", &plan);
+    project.assert_run(
+        "replay plan.json -- python3 id_client.py {port}",
+        exit::ERROR,
+        "add --server COMMAND",
+    );
+    // Node 0 has links to other nodes, so it cannot be the server.
+    let project = project.with_file("plan.json", &plan.replace(r#""server": 3"#, r#""server": 0"#));
+    project.assert_run(
+        &format!("replay plan.json {}", with_server(NO_MODE, NO_MODE)),
+        exit::ERROR,
+        "must have no links",
+    );
+}
