@@ -33,14 +33,14 @@ impl Bug {
         while index < N {
             let [id, summary] = ids_and_summaries[index];
             let no_manual_page = "";
-            bugs[index] = Self::listed(THIRD_PARTY, index as u8, [id, no_manual_page, summary]);
+            bugs[index] = Self::in_list(THIRD_PARTY, index as u8, [id, no_manual_page, summary]);
             index += 1;
         }
         bugs
     }
 
     /// Creates the bug at `index` of a list that owns the range `bits`.
-    pub(crate) const fn listed(
+    pub(crate) const fn in_list(
         bits: Range<u8>,
         index: u8,
         [id, manual_page, summary]: [&'static str; 3],
@@ -54,7 +54,7 @@ impl Bug {
 pub(crate) const SHARED: Range<u8> = 0..32;
 
 /// Bits for a built-in protection's bugs. A run has only one protection, so all of them reuse this range.
-pub(crate) const OWN: Range<u8> = 32..96;
+pub(crate) const BUILT_IN_PROTECTION: Range<u8> = 32..96;
 
 /// Bits for a third-party protection's bugs. They are separate because it may use a built-in engine and its
 /// bugs.
@@ -75,7 +75,7 @@ macro_rules! list {
         impl $crate::bugs::Bug {
             $(#[doc = $summary]
             pub const $name: Self =
-                Self::listed($crate::bugs::$bits, IndexInList::$name as u8, [$id, $page, $summary]);)*
+                Self::in_list($crate::bugs::$bits, IndexInList::$name as u8, [$id, $page, $summary]);)*
         }
 
         /// Every injected bug of this list, in declaration order.

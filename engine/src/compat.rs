@@ -15,8 +15,17 @@ pub mod flaws {
     pub type Flaws = crate::bugs::Bugs;
 }
 
+/// Re-exported from `identity`.
+pub mod identity {
+    /// The former name of [`crate::identity::NodeLookup`].
+    #[doc(hidden)]
+    pub type Whose<'a> = crate::identity::NodeLookup<'a>;
+}
+
 /// Re-exported from `host::observe`.
 pub mod observe {
+    #[doc(hidden)]
+    pub use super::identity::Whose;
     #[doc(hidden)]
     pub use crate::streams::events::{CustodyChange, CustodyStall, Decision};
 }

@@ -131,7 +131,7 @@ impl<S: State> Core<S> {
             failed_batches: 0,
             gathering: PendingBatch::new(host, first_batch),
             in_flight: None,
-            already_durable: Batch::settled(host),
+            already_durable: Batch::already_durable(host),
             generations,
             suspect_records: Vec::new(),
             next_transition: TransitionNumber(0),
@@ -220,7 +220,7 @@ impl<S: State> Core<S> {
     }
 
     /// Marks the batch in flight as durable. Returns it and the names that it removed.
-    pub(super) fn settle(&mut self) -> (Arc<Batch>, Vec<RecordName>) {
+    pub(super) fn mark_durable(&mut self) -> (Arc<Batch>, Vec<RecordName>) {
         let durable = self.in_flight.take().expect("a batch is in flight");
         // A removed record has no generation, unless a later transition has recreated it.
         for DirtyRecord { key, .. } in &durable.dirty {

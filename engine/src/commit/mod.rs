@@ -109,7 +109,7 @@ pub struct Staging<'a, S: State> {
     memory_only_undo: SmallVec<[S::Undo; 2]>,
     /// Set by [`Self::release_early`], for injected bugs.
     releases_early: bool,
-    /// Set by [`Self::buffer`], for injected bugs.
+    /// Set by [`Self::write_behind`], for injected bugs.
     is_buffered: bool,
 }
 
@@ -140,7 +140,7 @@ impl<S: State> Staging<'_, S> {
     }
 
     /// Like [`Self::release_early`], and also delays the batch's write by [`WRITE_BEHIND_DELAY`].
-    pub(crate) fn buffer(&mut self) {
+    pub(crate) fn write_behind(&mut self) {
         self.releases_early = true;
         self.is_buffered = true;
     }

@@ -59,7 +59,7 @@ impl Batch {
     }
 
     /// A batch that is already durable.
-    pub(super) fn settled(host: &Host) -> Arc<Self> {
+    pub(super) fn already_durable(host: &Host) -> Arc<Self> {
         let batch = Self::new(host, BatchNumber(0));
         batch.resolve(Outcome::Durable { removed: Vec::new() });
         batch
@@ -76,7 +76,7 @@ impl Batch {
 
     /// Waits until a caller drops its ticket, and returns all transitions cancelled so far.
     #[cfg(feature = "bugs")]
-    pub(super) async fn caller_gone(&self) -> Vec<TransitionNumber> {
+    pub(super) async fn wait_for_cancellation(&self) -> Vec<TransitionNumber> {
         loop {
             let gone = std::mem::take(&mut *locked(&self.cancelled));
             if !gone.is_empty() {
@@ -138,13 +138,13 @@ impl<T> Future for Ticket<T> {
             return Poll::Pending;
         }
         let resolved = self.0.take().expect("a ticket is not polled after it gave its result");
-        Poll::Ready(resolved.and_then(PendingResult::end))
+        Poll::Ready(resolved.and_then(PendingResult::into_result))
     }
 }
 
 impl<T> PendingResult<T> {
     /// Converts the outcome of the resolved batch into the caller's result, and reports a successful release.
-    fn end(mut self) -> Result<T, CommitError> {
+    fn into_result(mut self) -> Result<T, CommitError> {
         match self.batch.outcome.get().expect("polled ready") {
             Outcome::Durable { removed } => {
                 if !removed.is_empty() {

@@ -10,7 +10,7 @@ use super::State;
 use super::core::ClosedBatch;
 use super::ticket::Outcome;
 use super::writer::Writer;
-use crate::store::roles;
+use crate::store::count_records_by_table;
 use futures_util::FutureExt;
 use std::pin::pin;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ impl<S: State> Writer<S> {
     /// Writes a batch on a separate task. If one of its callers cancels, the writer undoes the cancelled
     /// transitions in memory and moves on, so the write may land after those of later batches.
     pub(super) async fn write_unserialised(&mut self, closed: ClosedBatch) {
-        let record_counts = roles(&closed.puts, &closed.removals);
+        let record_counts = count_records_by_table(&closed.puts, &closed.removals);
         let batch = Arc::clone(&closed.batch);
         let mut store_copy = self.store.clone();
         let (result_sender, result_receiver) = oneshot::channel();
@@ -42,11 +42,11 @@ impl<S: State> Writer<S> {
             return;
         }
         let mut write_finished = result_receiver.fuse();
-        let mut caller_gone = pin!(batch.caller_gone().fuse());
+        let mut caller_gone = pin!(batch.wait_for_cancellation().fuse());
         futures_util::select_biased! {
             received = write_finished => if let Ok((store_copy, result)) = received {
                 self.store = store_copy;
-                self.end(&batch, record_counts, result).await;
+                self.release_or_undo(&batch, record_counts, result).await;
             },
             cancelled = caller_gone => {
                 if let Ok(mut core) = self.shared.lock() {

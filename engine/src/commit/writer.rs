@@ -13,7 +13,7 @@ use super::{Shared, State, WRITE_BEHIND_DELAY};
 use crate::bugs::Bug;
 use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
 use crate::locked;
-use crate::store::{BatchError, FileStore, roles};
+use crate::store::{BatchError, FileStore, count_records_by_table};
 use std::sync::Arc;
 
 /// The writer task's state. Dropping it fails all waiting callers and unlocks the directory.
@@ -53,13 +53,13 @@ impl<S: State> Writer<S> {
             return self.write_unserialised(closed).await;
         }
         let write_result = self.store.write_batch(closed.batch.number, &closed.puts, &closed.removals).await;
-        let record_counts = roles(&closed.puts, &closed.removals);
-        self.end(&closed.batch, record_counts, write_result).await;
+        let record_counts = count_records_by_table(&closed.puts, &closed.removals);
+        self.release_or_undo(&closed.batch, record_counts, write_result).await;
     }
 
     /// Releases a durable batch, or undoes a failed one. `record_counts` is the number of its records in each
     /// table, for observers.
-    pub(super) async fn end(
+    pub(super) async fn release_or_undo(
         &mut self,
         batch: &Batch,
         record_counts: Roles,
@@ -88,7 +88,7 @@ impl<S: State> Writer<S> {
     fn release(&self, batch: BatchNumber, record_counts: Roles) {
         let host = &self.shared.host;
         let Ok(mut core) = self.shared.lock() else { return };
-        let (durable_batch, removed) = core.settle();
+        let (durable_batch, removed) = core.mark_durable();
         drop(core);
         host.observe(CommitEvent::BatchDurable { batch });
         host.observe(CommitEvent::Step { step: Step::BeforeRelease, batch, roles: record_counts });

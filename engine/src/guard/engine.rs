@@ -193,14 +193,14 @@ impl Guard {
     /// If the message must not be acted on.
     pub async fn receive(&self, envelope: &Envelope, over: Connection) -> Result<Place, Refused> {
         let Envelope { sequence, stamped, .. } = *envelope;
-        if self.is_own(&over.peer) {
-            return Err(self.dropped(over.peer, sequence, Refusal::Own));
+        if self.is_this_node(&over.peer) {
+            return Err(self.report_and_refuse(over.peer, sequence, Refusal::Own));
         }
         // In a simulation, this takes the processor time that the verification would cost.
         self.host.charge(envelope.verifying_work()).await;
         let from = envelope
             .verify(self.config.network_id, self.config.crypto)
-            .map_err(|invalid| self.dropped(over.peer, sequence, invalid.into()))?;
+            .map_err(|invalid| self.report_and_refuse(over.peer, sequence, invalid.into()))?;
         // A relay's connection declares the relay's counter, not the sender's.
         let shown = over.shown.map(|shown| if over.peer == from { shown } else { Shown::Unproven });
         let message = Message { from, sequence, stamped, shown };
@@ -220,14 +220,14 @@ impl Guard {
     /// Judges a message against the peer state stored under `storage_key`.
     async fn judge_with_key(&self, message: Message, storage_key: Arc<str>) -> Result<Place, Refused> {
         let Message { from, sequence, stamped, .. } = message;
-        if self.is_own(&from) {
-            return Err(self.dropped(from, sequence, Refusal::Own));
+        if self.is_this_node(&from) {
+            return Err(self.report_and_refuse(from, sequence, Refusal::Own));
         }
         let bugs = self.config.bugs;
         let _serial_guard =
             if bugs.has(Bug::OneFlushAtATime) { Some(self.serial_lock.lock().await) } else { None };
         if let Err(not_fresh) = self.config.limits.freshness(stamped, self.host.wall_now()) {
-            return Err(self.dropped(from, sequence, not_fresh.into()));
+            return Err(self.report_and_refuse(from, sequence, not_fresh.into()));
         }
         let arriving = Arriving { message, storage_key, now: self.host.monotonic_now() };
         // `Unscheduled` means that the machine is shutting down.
@@ -238,7 +238,7 @@ impl Guard {
         let place = match committed {
             Ok(verdict) => verdict.map_err(|refusal| self.refuse(from, sequence, refusal))?,
             Err(CommitError::Failed(_)) if bugs.has(Bug::FailedWriteAccepted) => Place::Advance,
-            Err(error) => return Err(self.dropped(from, sequence, error.into())),
+            Err(error) => return Err(self.report_and_refuse(from, sequence, error.into())),
         };
         locked(&self.counters).accepted += 1;
         Ok(place)
@@ -306,12 +306,12 @@ impl Guard {
 
     /// Whether `peer` is this node. A node keeps no window or score for itself, even if its messages are
     /// echoed back.
-    fn is_own(&self, peer: &Did) -> bool {
+    fn is_this_node(&self, peer: &Did) -> bool {
         *peer == self.config.account && !self.config.bugs.has(Bug::OwnNameAdmitted)
     }
 
     /// Reports and returns a refusal that did not come from the sender's window.
-    fn dropped(&self, peer: Did, sequence: Sequence, reason: Refusal) -> Refused {
+    fn report_and_refuse(&self, peer: Did, sequence: Sequence, reason: Refusal) -> Refused {
         self.host.report(&GuardEvent::Dropped { peer, sequence, reason: reason.id() });
         self.refuse(peer, sequence, reason)
     }

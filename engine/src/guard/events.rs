@@ -11,7 +11,7 @@
 use super::conduct::{Standing, Violation};
 use super::regime::Regime;
 use super::window::Place;
-use crate::host::observe::{Alert, BatchNumber, Encode, RecordName, Reported, TransitionNumber, Whose};
+use crate::host::observe::{Alert, BatchNumber, Encode, NodeLookup, RecordName, Reported, TransitionNumber};
 use crate::identity::Did;
 use crate::units::Sequence;
 use std::fmt;
@@ -124,15 +124,15 @@ impl Reported for GuardEvent {
         }
     }
 
-    /// Writes the event's line in a timeline. `node_of_did` lets a peer be shown as its node, such as `n1`.
-    fn say(&self, out: &mut dyn fmt::Write, node_of_did: Whose<'_>) -> fmt::Result {
+    /// Writes the event's line in a timeline. `node_of` lets a peer be shown as its node, such as `n1`.
+    fn say(&self, out: &mut dyn fmt::Write, node_of: NodeLookup<'_>) -> fmt::Result {
         match *self {
             Self::Judged { transition, from, sequence, decision, staged } => {
-                write!(out, "{}#{sequence}: {decision}", from.named(node_of_did))?;
+                write!(out, "{}#{sequence}: {decision}", from.named(node_of))?;
                 write_transition_and_batch(out, transition, staged)
             }
             Self::Dropped { peer, sequence, reason } => {
-                write!(out, "{}#{sequence}: {reason}", peer.named(node_of_did))
+                write!(out, "{}#{sequence}: {reason}", peer.named(node_of))
             }
             Self::Reserved { transition, first, last, lease, staged } => {
                 write!(out, "#{first}")?;
@@ -144,7 +144,7 @@ impl Reported for GuardEvent {
             }
             Self::Restored { record, peer, floor, hold, .. } => {
                 let peer =
-                    peer.map_or_else(|| format!("record {}", record.short()), |peer| peer.named(node_of_did));
+                    peer.map_or_else(|| format!("record {}", record.short()), |peer| peer.named(node_of));
                 write!(out, "{peer} with floor #{floor}")?;
                 match hold {
                     Hold::None => Ok(()),
@@ -153,13 +153,13 @@ impl Reported for GuardEvent {
                 }
             }
             Self::Migrates { peer, highest, .. } => {
-                write!(out, "{} to a durable counter, #{highest} is given up", peer.named(node_of_did))
+                write!(out, "{} to a durable counter, #{highest} is given up", peer.named(node_of))
             }
             Self::Forgotten { record, highest, .. } => {
                 write!(out, "the silent peer of record {}, highest #{highest}", record.short())
             }
             Self::Scored { peer, violation, standing } => {
-                write!(out, "{} for {}: {}", peer.named(node_of_did), violation.id(), standing.id())
+                write!(out, "{} for {}: {}", peer.named(node_of), violation.id(), standing.id())
             }
         }
     }

@@ -214,7 +214,7 @@ impl Peers {
     ) {
         let (bugs, config) = (self.config.bugs, self.config);
         if bugs.has(Bug::AcceptedFromBuffer) {
-            staging.buffer();
+            staging.write_behind();
         }
         if bugs.has(Bug::WaitEndsAtFloorZero) {
             self.peers.update(name, |peer| peer.reset_window_after_quarantine(arriving.now, &config));
@@ -279,7 +279,7 @@ impl Peers {
         let own = self.own_counter.as_mut().ok_or(IssueError::Unreadable)?;
         let before = *own;
         if self.config.bugs.has(Bug::IssuedFromBuffer) {
-            staging.buffer();
+            staging.write_behind();
         }
         let exhausted = IssueError::Exhausted { count: count.get() };
         let reserved = own.reserve(count, lease_length).ok_or(exhausted)?;

@@ -36,12 +36,12 @@ impl DiskPath {
             !name.is_empty() && !name.as_bytes().contains(&b'/') && !matches!(name, "." | ".."),
             "not a name: {name:?}"
         );
-        Self(Arc::from(self.text_of(name)))
+        Self(Arc::from(self.joined_text(name)))
     }
 
     /// Returns the text of this path joined with `name`. It avoids `format!` because it runs for every record
     /// of every batch.
-    pub(crate) fn text_of(&self, name: &str) -> String {
+    pub(crate) fn joined_text(&self, name: &str) -> String {
         let mut text = String::with_capacity(self.0.len() + 1 + name.len());
         if !self.0.is_empty() {
             text.push_str(&self.0);

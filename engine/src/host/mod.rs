@@ -127,7 +127,7 @@ impl Host {
     /// # Errors
     /// If the disk operation fails.
     pub async fn create(&self, path: &DiskPath) -> Result<FileHandle, DiskError> {
-        self.file(DiskRequest::Create { path: path.clone() }).await
+        self.request_handle(DiskRequest::Create { path: path.clone() }).await
     }
 
     /// Opens an existing file for reading.
@@ -135,7 +135,7 @@ impl Host {
     /// # Errors
     /// `NotFound` if there is no such file, or another disk error.
     pub async fn open(&self, path: &DiskPath) -> Result<FileHandle, DiskError> {
-        self.file(DiskRequest::Open { path: path.clone() }).await
+        self.request_handle(DiskRequest::Open { path: path.clone() }).await
     }
 
     /// Writes all of `bytes` at `offset`.
@@ -143,7 +143,7 @@ impl Host {
     /// # Errors
     /// If the disk operation fails. A prefix may have been written.
     pub async fn write(&self, file: FileHandle, offset: u64, bytes: bytes::Bytes) -> Result<(), DiskError> {
-        self.done(DiskRequest::Write { file, offset, bytes }).await
+        self.request_without_value(DiskRequest::Write { file, offset, bytes }).await
     }
 
     /// Makes the file's content and size durable (fsync). Its name needs [`Host::flush_directory`].
@@ -151,7 +151,7 @@ impl Host {
     /// # Errors
     /// If the disk operation fails. Retrying does not make the same data durable; write it again.
     pub async fn flush(&self, file: FileHandle) -> Result<(), DiskError> {
-        self.done(DiskRequest::Flush { file }).await
+        self.request_without_value(DiskRequest::Flush { file }).await
     }
 
     /// Reads the whole file.
@@ -181,7 +181,7 @@ impl Host {
     /// # Errors
     /// If the disk operation fails.
     pub async fn rename(&self, from: &DiskPath, to: &DiskPath) -> Result<(), DiskError> {
-        self.done(DiskRequest::Rename { from: from.clone(), to: to.clone() }).await
+        self.request_without_value(DiskRequest::Rename { from: from.clone(), to: to.clone() }).await
     }
 
     /// Removes a file.
@@ -189,7 +189,7 @@ impl Host {
     /// # Errors
     /// If the disk operation fails.
     pub async fn remove(&self, path: &DiskPath) -> Result<(), DiskError> {
-        self.done(DiskRequest::Remove { path: path.clone() }).await
+        self.request_without_value(DiskRequest::Remove { path: path.clone() }).await
     }
 
     /// Creates a directory whose parent exists.
@@ -197,7 +197,7 @@ impl Host {
     /// # Errors
     /// `AlreadyExists` if the name is taken, or another disk error.
     pub async fn create_directory(&self, path: &DiskPath) -> Result<(), DiskError> {
-        self.done(DiskRequest::CreateDirectory { path: path.clone() }).await
+        self.request_without_value(DiskRequest::CreateDirectory { path: path.clone() }).await
     }
 
     /// Removes an empty directory and releases its lock.
@@ -206,7 +206,7 @@ impl Host {
     /// `WrongKind` for a non-empty directory, a file or the root, and `Locked` if another process holds the
     /// lock.
     pub async fn remove_directory(&self, path: &DiskPath) -> Result<(), DiskError> {
-        self.done(DiskRequest::RemoveDirectory { path: path.clone() }).await
+        self.request_without_value(DiskRequest::RemoveDirectory { path: path.clone() }).await
     }
 
     /// Lists a directory, sorted by name.
@@ -225,7 +225,7 @@ impl Host {
     /// # Errors
     /// If the disk operation fails. It is then unknown which changes are durable.
     pub async fn flush_directory(&self, path: &DiskPath) -> Result<(), DiskError> {
-        self.done(DiskRequest::FlushDirectory { path: path.clone() }).await
+        self.request_without_value(DiskRequest::FlushDirectory { path: path.clone() }).await
     }
 
     /// Locks a directory exclusively until the handle is closed or the process exits.
@@ -233,11 +233,11 @@ impl Host {
     /// # Errors
     /// `Locked` if another process holds the lock, or another disk error.
     pub async fn lock_directory(&self, path: &DiskPath) -> Result<FileHandle, DiskError> {
-        self.file(DiskRequest::LockDirectory { path: path.clone() }).await
+        self.request_handle(DiskRequest::LockDirectory { path: path.clone() }).await
     }
 
     /// Performs a request that returns a handle.
-    async fn file(&self, request: DiskRequest) -> Result<FileHandle, DiskError> {
+    async fn request_handle(&self, request: DiskRequest) -> Result<FileHandle, DiskError> {
         match self.0.disk(request).await? {
             DiskAnswer::File(file) => Ok(file),
             other => unreachable!("the operation was answered with {other:?}"),
@@ -245,7 +245,7 @@ impl Host {
     }
 
     /// Performs a request that returns no value.
-    async fn done(&self, request: DiskRequest) -> Result<(), DiskError> {
+    async fn request_without_value(&self, request: DiskRequest) -> Result<(), DiskError> {
         match self.0.disk(request).await? {
             DiskAnswer::Done => Ok(()),
             other => unreachable!("the operation was answered with {other:?}"),

@@ -20,39 +20,34 @@ use tokio::sync::watch;
 /// An owned copy of a [`CommitEvent`] that the machine has observed. A *transition* is one atomic operation
 /// on an engine's in-memory tables.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Seen {
+pub(crate) enum RecordedCommitEvent {
     /// A transition's result was returned. It depends on these records, each as written by the given batch.
-    Released(TransitionNumber, Vec<(RecordName, BatchNumber)>),
+    Released { transition: TransitionNumber, dependencies: Vec<(RecordName, BatchNumber)> },
     /// The write of a batch began.
-    Closed(BatchNumber, Vec<(RecordName, ValueBytes)>, TransitionCount),
+    Closed { batch: BatchNumber, records: Vec<(RecordName, ValueBytes)>, transition_count: u32 },
     /// A step in writing a batch, or in opening the store, was reached.
-    Step(Step, BatchNumber),
+    Step { step: Step, batch: BatchNumber },
     /// A batch became durable.
-    Durable(BatchNumber),
-    /// A batch failed and was rolled back.
-    Failed { batch: BatchNumber, undone: TransitionCount, state_digest: [u8; 32] },
+    Durable { batch: BatchNumber },
+    /// A batch failed, and `undone` transitions were rolled back.
+    Failed { batch: BatchNumber, undone: u32, state_digest: [u8; 32] },
     /// A caller stopped waiting for its transition.
-    CallerGone(TransitionNumber),
-    /// The store was opened.
-    Opened(RestoredCount, UnrestorableCount),
+    CallerGone { transition: TransitionNumber },
+    /// The store was opened. The fields count its records.
+    Opened { restored: u32, unrestorable: u32 },
     /// The store could not be opened, for the reason with this id.
-    LoadFailed(&'static str),
+    LoadFailed { reason: &'static str },
 }
 
 /// The length of a written record's value, or `None` for a removed record.
 type ValueBytes = Option<u32>;
-type TransitionCount = u32;
-/// The number of records that an open restored.
-type RestoredCount = u32;
-/// The number of records that an open could not restore.
-type UnrestorableCount = u32;
 
 #[derive(Default)]
 struct State {
     disk: Disk,
     /// One line for each disk operation: its name and its path.
     operation_log: Vec<String>,
-    events: Vec<Seen>,
+    events: Vec<RecordedCommitEvent>,
     tasks: Vec<tokio::task::AbortHandle>,
     /// The number of disk operations left before the disk hangs, or `None` for no limit.
     operations_until_hang: Option<u32>,
@@ -81,11 +76,11 @@ pub(crate) struct TestMachine {
 
 impl TestMachine {
     pub(crate) fn new() -> Arc<Self> {
-        Self::listening(|_| {})
+        Self::with_listener(|_| {})
     }
 
     /// Creates a machine that passes protection-specific events to `listener`.
-    pub(crate) fn listening(listener: impl Fn(&dyn Reported) + Send + Sync + 'static) -> Arc<Self> {
+    pub(crate) fn with_listener(listener: impl Fn(&dyn Reported) + Send + Sync + 'static) -> Arc<Self> {
         let (blocked_operation, _) = watch::channel(None);
         Arc::new(Self {
             state: Mutex::default(),
@@ -116,13 +111,13 @@ impl TestMachine {
     }
 
     /// Blocks every disk `operation` with this name: it takes effect, but does not complete until
-    /// [`Self::release_held`].
-    pub(crate) fn hold(&self, operation: &'static str) {
+    /// [`Self::unblock`].
+    pub(crate) fn block_operation(&self, operation: &'static str) {
         self.blocked_operation.send_replace(Some(operation));
     }
 
     /// Lets the blocked operations complete.
-    pub(crate) fn release_held(&self) {
+    pub(crate) fn unblock(&self) {
         self.blocked_operation.send_replace(None);
     }
 
@@ -194,17 +189,17 @@ impl TestMachine {
     }
 
     /// Removes and returns the log of disk operations.
-    pub(crate) fn take_log(&self) -> Vec<String> {
+    pub(crate) fn take_disk_log(&self) -> Vec<String> {
         std::mem::take(&mut self.locked().operation_log)
     }
 
     /// Removes and returns the commit events reported so far.
-    pub(crate) fn take_seen(&self) -> Vec<Seen> {
+    pub(crate) fn take_commit_events(&self) -> Vec<RecordedCommitEvent> {
         std::mem::take(&mut self.locked().events)
     }
 
     /// The names of the files in a directory.
-    pub(crate) fn names(&self, directory: &DiskPath) -> Vec<String> {
+    pub(crate) fn file_names(&self, directory: &DiskPath) -> Vec<String> {
         self.locked().disk.files(directory)
     }
 
@@ -225,7 +220,7 @@ impl TestMachine {
 
     /// Removes a directory and its files.
     pub(crate) fn delete_directory(&self, directory: &DiskPath) {
-        for name in self.names(directory) {
+        for name in self.file_names(directory) {
             self.delete(&directory.join(&name));
         }
         self.locked().disk.put(directory, None);
@@ -290,18 +285,24 @@ impl Machine for TestMachine {
 
     fn observe(&self, event: CommitEvent<'_>) {
         let owned_event = match event {
-            CommitEvent::Released { transition, depends } => Seen::Released(transition, depends.to_vec()),
-            CommitEvent::BatchClosed { batch, records, transitions } => {
-                Seen::Closed(batch, records.to_vec(), transitions)
+            CommitEvent::Released { transition, depends } => {
+                RecordedCommitEvent::Released { transition, dependencies: depends.to_vec() }
             }
-            CommitEvent::Step { step, batch, .. } => Seen::Step(step, batch),
-            CommitEvent::BatchDurable { batch } => Seen::Durable(batch),
+            CommitEvent::BatchClosed { batch, records, transitions } => RecordedCommitEvent::Closed {
+                batch,
+                records: records.to_vec(),
+                transition_count: transitions,
+            },
+            CommitEvent::Step { step, batch, .. } => RecordedCommitEvent::Step { step, batch },
+            CommitEvent::BatchDurable { batch } => RecordedCommitEvent::Durable { batch },
             CommitEvent::BatchFailed { batch, undone, state_digest } => {
-                Seen::Failed { batch, undone, state_digest }
+                RecordedCommitEvent::Failed { batch, undone, state_digest }
             }
-            CommitEvent::CallerGone { transition } => Seen::CallerGone(transition),
-            CommitEvent::Opened { restored, unrestorable, .. } => Seen::Opened(restored, unrestorable),
-            CommitEvent::LoadFailed { reason } => Seen::LoadFailed(reason),
+            CommitEvent::CallerGone { transition } => RecordedCommitEvent::CallerGone { transition },
+            CommitEvent::Opened { restored, unrestorable, .. } => {
+                RecordedCommitEvent::Opened { restored, unrestorable }
+            }
+            CommitEvent::LoadFailed { reason } => RecordedCommitEvent::LoadFailed { reason },
         };
         self.locked().events.push(owned_event);
     }

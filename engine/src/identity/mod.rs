@@ -6,12 +6,13 @@ pub mod delegation;
 pub mod memo;
 pub mod signing;
 
+pub use crate::compat::identity::*;
+
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// Maps a DID to the number of the node that owns it, for display.
-#[doc(hidden)]
-pub type Whose<'a> = &'a dyn Fn(&Did) -> Option<u16>;
+pub type NodeLookup<'a> = &'a dyn Fn(&Did) -> Option<u16>;
 
 /// Identifies a network. Every signature is bound to one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -30,10 +31,10 @@ impl Did {
         self.0[..4].iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// A name for display: `n` and the node's number if `node_of_did` knows it, or else the short hex form.
+    /// A name for display: `n` and the node's number if `node_of` knows it, or else the short hex form.
     #[doc(hidden)]
-    pub fn named(&self, node_of_did: Whose<'_>) -> String {
-        node_of_did(self).map_or_else(|| self.short(), |node| format!("n{node}"))
+    pub fn named(&self, node_of: NodeLookup<'_>) -> String {
+        node_of(self).map_or_else(|| self.short(), |node| format!("n{node}"))
     }
 
     /// Parses `0x` followed by 40 hex digits in either case.

@@ -1,10 +1,10 @@
 //! The injected bugs of the receipt protocol.
 //!
 //! Each line declares a `Bug` constant: its name, its id for `--bug`, and a summary. The engine tests for it
-//! with `bugs.has(Bug::Name)`. `OWN` is the range of bits in `Bugs` that a built-in protection may use, and
-//! the path is the manual page that describes the correct behaviour.
+//! with `bugs.has(Bug::Name)`. `BUILT_IN_PROTECTION` is the range of bits in `Bugs` that a built-in
+//! protection may use, and the path is the manual page that describes the correct behaviour.
 
-crate::bugs::list! { OWN "docs/receipts.md";
+crate::bugs::list! { BUILT_IN_PROTECTION "docs/receipts.md";
     ReceiptAfterHandler "receipt-after-handler" "The receipt is sent after the handler finishes, so a slow handler looks like a lost message and causes retries.";
     ReceiptBeforeRecord "receipt-before-record" "The receipt is sent before the message is recorded, so a duplicate that arrives in between is also handled.";
     SeenWithoutAttempt "seen-without-attempt" "The seen table's key omits the attempt number, so a retry is acknowledged but never handled.";

@@ -182,9 +182,9 @@ impl Receipts {
         let peer = from.identity();
         let received = match Frame::decode(frame) {
             Err(malformed) => Err(malformed.into()),
-            Ok(Frame::Message { message, attempt }) => self.message(from, message, attempt),
+            Ok(Frame::Message { message, attempt }) => self.receive_message(from, message, attempt),
             Ok(Frame::Receipt { id, attempt: number }) => {
-                self.0.receipt(Attempt { peer, message: id, number })
+                self.0.complete_send(Attempt { peer, message: id, number })
             }
             Ok(Frame::OpeningArrived { id }) => {
                 self.0.device.opening_arrived(peer, id);
@@ -206,7 +206,7 @@ impl Receipts {
     }
 
     /// Checks and records attempt `number` of a message, and spawns the task that answers and handles it.
-    fn message(&self, from: Sender, message: Message, number: u32) -> Result<Received, Dropped> {
+    fn receive_message(&self, from: Sender, message: Message, number: u32) -> Result<Received, Dropped> {
         let Inner { host, config, .. } = &*self.0;
         let attempt = Attempt { peer: from.identity(), message: message.id, number };
         let kind = message.kind;

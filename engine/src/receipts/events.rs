@@ -8,7 +8,7 @@
 
 use super::device::Handled;
 use super::frame::{Attempt, Kind, MessageId};
-use crate::host::observe::{Alert, Encode, Reported, Whose};
+use crate::host::observe::{Alert, Encode, NodeLookup, Reported};
 use crate::identity::Did;
 use std::fmt;
 
@@ -101,10 +101,10 @@ impl Reported for ReceiptEvent {
         }
     }
 
-    /// Writes the event's line in a timeline. `node_of_did` lets a peer be shown as its node, such as `n1`.
-    fn say(&self, out: &mut dyn fmt::Write, node_of_did: Whose<'_>) -> fmt::Result {
+    /// Writes the event's line in a timeline. `node_of` lets a peer be shown as its node, such as `n1`.
+    fn say(&self, out: &mut dyn fmt::Write, node_of: NodeLookup<'_>) -> fmt::Result {
         let describe = |Attempt { peer, message, number }: &Attempt, direction: &str| {
-            format!("message {message} {direction} {}, attempt {number}", peer.named(node_of_did))
+            format!("message {message} {direction} {}, attempt {number}", peer.named(node_of))
         };
         let incoming = |attempt| describe(attempt, "from");
         let outgoing = |attempt| describe(attempt, "to");
@@ -112,7 +112,7 @@ impl Reported for ReceiptEvent {
             Self::Recorded { attempt, is_new: true, .. } => write!(out, "{}, as new", incoming(attempt)),
             Self::Recorded { attempt, .. } => write!(out, "{}, as seen before", incoming(attempt)),
             Self::Dropped { peer, reason } => {
-                write!(out, "a frame from {}: {reason}", peer.named(node_of_did))
+                write!(out, "a frame from {}: {reason}", peer.named(node_of))
             }
             Self::Answered { attempt, is_sent: true } => write!(out, "{}, with a receipt", incoming(attempt)),
             Self::Acknowledged { attempt } => write!(out, "{}: its receipt ends the wait", outgoing(attempt)),
@@ -127,7 +127,7 @@ impl Reported for ReceiptEvent {
             }
             Self::AuditLost { attempt } => write!(out, "{}", incoming(attempt)),
             Self::SendRefused { peer, message, reason } => {
-                write!(out, "message {message} to {}: {reason}", peer.named(node_of_did))
+                write!(out, "message {message} to {}: {reason}", peer.named(node_of))
             }
             Self::AttemptBegan { attempt, waits } => {
                 write!(out, "{}; sends waiting: {waits}", outgoing(attempt))
@@ -135,7 +135,7 @@ impl Reported for ReceiptEvent {
             Self::TimedOut { attempt, is_last: false } => write!(out, "{}", outgoing(attempt)),
             Self::TimedOut { attempt, .. } => write!(out, "{}, the last", outgoing(attempt)),
             Self::SentUnproven { peer, message } | Self::Abandoned { peer, message } => {
-                write!(out, "message {message} to {}", peer.named(node_of_did))
+                write!(out, "message {message} to {}", peer.named(node_of))
             }
         }
     }

@@ -27,12 +27,12 @@ impl Seen {
 
     /// Whether this attempt is remembered.
     pub fn remembers(&self, attempt: Attempt) -> bool {
-        self.last_seen.contains_key(&self.key(attempt))
+        self.last_seen.contains_key(&self.key_for(attempt))
     }
 
     /// Records an attempt; `true` if it is new.
     pub fn record(&mut self, attempt: Attempt) -> bool {
-        let attempt = self.key(attempt);
+        let attempt = self.key_for(attempt);
         if self.bugs.has(Bug::SeenForgetsByFirstSight) && self.last_seen.contains_key(&attempt) {
             return false;
         }
@@ -55,7 +55,7 @@ impl Seen {
     }
 
     /// The attempt itself, unless an injected bug leaves out a part of it.
-    fn key(&self, mut attempt: Attempt) -> Attempt {
+    fn key_for(&self, mut attempt: Attempt) -> Attempt {
         if self.bugs.has(Bug::SeenWithoutAttempt) {
             attempt.number = 0;
         }

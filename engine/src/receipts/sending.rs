@@ -102,7 +102,7 @@ impl Drop for CancelOnDrop<'_> {
 
 impl Inner {
     /// Completes the send that waits for this receipt.
-    pub(super) fn receipt(&self, attempt: Attempt) -> Result<Received, Dropped> {
+    pub(super) fn complete_send(&self, attempt: Attempt) -> Result<Received, Dropped> {
         let mut tables = self.locked();
         let notify = tables.waits.receipt(attempt, self.host.monotonic_now());
         let notify = notify.ok_or(Dropped::NobodyWaits(attempt))?;

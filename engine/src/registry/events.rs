@@ -6,7 +6,7 @@
 //! The `Encode` implementations give the bytes that enter a run's fingerprint.
 
 use super::MessageId;
-use crate::host::observe::{Alert, Encode, Reported, Whose};
+use crate::host::observe::{Alert, Encode, NodeLookup, Reported};
 use std::fmt;
 
 crate::named! {
@@ -66,7 +66,7 @@ impl Reported for RegistryEvent {
     }
 
     /// Writes the event's line in a timeline. It names no peer, so the lookup of node names is unused.
-    fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
+    fn say(&self, out: &mut dyn fmt::Write, _node_of: NodeLookup<'_>) -> fmt::Result {
         match *self {
             Self::Reserved { id, expires_at_s, held } => {
                 write!(out, "{id} until second {expires_at_s}; ids held: {held}")

@@ -12,7 +12,7 @@ use std::num::NonZero;
 /// Jobs that have started are always awaited, even after an error: a disk operation continues if its future
 /// is dropped, and cleanup must not race with it. Jobs finish in any order, so a result must identify its
 /// job.
-pub(super) async fn each<F: Future>(
+pub(super) async fn run_each<F: Future>(
     host: &Host,
     mut jobs: impl Iterator<Item = F>,
     mut on_result: impl FnMut(F::Output) -> bool,
@@ -34,8 +34,8 @@ pub(super) async fn each<F: Future>(
     }
 }
 
-/// Like [`each`], but starts no job after the first error, and returns that error.
-pub(super) async fn all<E>(
+/// Like [`run_each`], but starts no job after the first error, and returns that error.
+pub(super) async fn try_run_all<E>(
     host: &Host,
     jobs: impl Iterator<Item = impl Future<Output = Result<(), E>>>,
 ) -> Result<(), E> {
@@ -46,6 +46,6 @@ pub(super) async fn all<E>(
         }
         first_error.is_ok()
     };
-    each(host, jobs, on_result).await;
+    run_each(host, jobs, on_result).await;
     first_error
 }

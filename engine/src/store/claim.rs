@@ -58,7 +58,7 @@ impl Listing {
     }
 
     /// Total length of the record files.
-    pub(super) fn bytes(&self) -> u64 {
+    pub(super) fn record_bytes(&self) -> u64 {
         self.records.values().map(|entry| entry.length).sum()
     }
 

@@ -59,14 +59,14 @@ pub async fn clear(host: &Host, root: &DiskPath, name: RecordName) -> Result<Cle
     let (lock, listing) = lock_and_list(host, root, Bugs::NONE).await?;
     let existing_files =
         Cleared { record: listing.records.contains_key(&name), marker: listing.markers.contains(&name) };
-    let removed = remove_both(host, root, name).await;
+    let removed = remove_marker_and_record(host, root, name).await;
     host.close(lock);
     removed?;
     Ok(existing_files)
 }
 
 /// Durably removes a record's marker, and then the record. Either may already be missing.
-async fn remove_both(host: &Host, root: &DiskPath, name: RecordName) -> Result<(), DiskError> {
+async fn remove_marker_and_record(host: &Host, root: &DiskPath, name: RecordName) -> Result<(), DiskError> {
     for path in [marker_path(root, name), record_path(root, name)] {
         match ignore_not_found(host.remove(&path).await) {
             // The entry may be a directory, which is removed if it is empty.

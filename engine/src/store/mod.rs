@@ -23,7 +23,7 @@ mod write;
 pub use crate::compat::look;
 
 pub use error::{BatchError, OpenError, StoreError};
-pub(crate) use write::roles;
+pub(crate) use write::count_records_by_table;
 
 use crate::bugs::Bugs;
 use crate::host::Host;

@@ -65,7 +65,7 @@ impl FileName {
 
 /// Calls `use_text` with `name` in hex, followed by `suffix`. The text is built on the stack, because a path
 /// is built for every record of every batch.
-fn with_digits<T>(name: RecordName, suffix: &str, use_text: impl FnOnce(&str) -> T) -> T {
+fn with_hex_name<T>(name: RecordName, suffix: &str, use_text: impl FnOnce(&str) -> T) -> T {
     let mut text = [0u8; NAME_DIGITS + SUFFIX_MAX_BYTES];
     text[..NAME_DIGITS].copy_from_slice(&to_hex(&name.0));
     let length = NAME_DIGITS + suffix.len();
@@ -75,28 +75,28 @@ fn with_digits<T>(name: RecordName, suffix: &str, use_text: impl FnOnce(&str) ->
 
 /// Calls `use_path` with the record's path as text. This saves two allocations compared with [`record_path`].
 pub fn with_record_path<T>(root: &DiskPath, name: RecordName, use_path: impl FnOnce(&str) -> T) -> T {
-    with_digits(name, "", |digits| use_path(&root.text_of(digits)))
+    with_hex_name(name, "", |digits| use_path(&root.joined_text(digits)))
 }
 
 /// The record's file.
 pub fn record_path(root: &DiskPath, name: RecordName) -> DiskPath {
-    with_digits(name, "", |text| root.join(text))
+    with_hex_name(name, "", |text| root.join(text))
 }
 
 /// The record's presence marker.
 pub fn marker_path(root: &DiskPath, name: RecordName) -> DiskPath {
-    with_digits(name, ".p", |text| root.join(text))
+    with_hex_name(name, ".p", |text| root.join(text))
 }
 
 /// The temporary file that is renamed over a marker to renew it.
 pub fn marker_temporary_path(root: &DiskPath, name: RecordName) -> DiskPath {
-    with_digits(name, ".p.tmp", |text| root.join(text))
+    with_hex_name(name, ".p.tmp", |text| root.join(text))
 }
 
 /// The temporary file for a record in `batch`. Each batch has its own, so that a write that outlives its
 /// batch cannot corrupt the file of a later one.
 pub fn temporary_path(root: &DiskPath, name: RecordName, batch: BatchNumber) -> DiskPath {
-    with_digits(name, &format!(".{}.tmp", batch.0), |text| root.join(text))
+    with_hex_name(name, &format!(".{}.tmp", batch.0), |text| root.join(text))
 }
 
 #[cfg(test)]

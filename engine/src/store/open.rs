@@ -6,7 +6,7 @@
 //!
 //! A record's *generation* is the batch that wrote it.
 
-use super::bounded::{all, each};
+use super::bounded::{run_each, try_run_all};
 use super::claim::{Listing, RecordEntry, claim};
 use super::name::{marker_path, record_name, record_path, temporary_path};
 use super::{BadReason, BadRecord, FileStore, OpenError, Scan, StoreConfig, StoredRecord, frame};
@@ -87,7 +87,7 @@ impl FileStore {
     /// Reports progress to observers, so that the simulator can inject a crash at this point.
     fn report_open_step(&self, step: Step) {
         let no_record_counts = Roles::default();
-        self.step(step, self.next_batch, no_record_counts);
+        self.report_step(step, self.next_batch, no_record_counts);
     }
 
     /// Recovers the store. `listing` must have been read under the lock, so that the flush makes the listed
@@ -102,7 +102,7 @@ impl FileStore {
             self.host.remove(&path).await?;
             self.report_open_step(Step::OpenTemporaryRemoved);
         }
-        let used = listing.bytes();
+        let used = listing.record_bytes();
         let capacity = self.capacity_bytes;
         if used > capacity {
             return Err(OpenError::BudgetLowered { root: self.root.clone(), used, capacity });
@@ -145,7 +145,7 @@ impl FileStore {
         let mut outcomes = BTreeMap::new();
         let mut restored = Restored::default();
         let jobs = names_and_kinds.iter().map(|(name, kind)| self.read(*name, *kind));
-        each(&self.host, jobs, |(name, outcome)| {
+        run_each(&self.host, jobs, |(name, outcome)| {
             let keep_going = outcome.is_ok();
             outcomes.insert(name, outcome);
             keep_going
@@ -162,7 +162,7 @@ impl FileStore {
             self.next_batch = BatchNumber(next.ok_or(OpenError::BatchesExhausted { record: newest.name })?);
             self.last_durable_batch = newest.generation;
         }
-        self.used_bytes = listing.bytes();
+        self.used_bytes = listing.record_bytes();
         Ok(restored)
     }
 
@@ -249,7 +249,7 @@ impl FileStore {
             let bytes = frame::encode(record.generation, restored.known_durable, &record.record);
             self.write_temporary(temporary(record.name), bytes)
         });
-        all(&self.host, write_jobs).await?;
+        try_run_all(&self.host, write_jobs).await?;
         for record in &uncertain {
             self.host.rename(&temporary(record.name), &record_path(&self.root, record.name)).await?;
             self.report_open_step(Step::OpenRewritten);

@@ -7,7 +7,7 @@
 //! Each record has a *marker*, an empty file that reveals if the record is lost. A crash must never leave a
 //! marker without its record, so a marker is created after its record is durable, and removed before it.
 
-use super::bounded::{all, each};
+use super::bounded::{run_each, try_run_all};
 use super::claim::create_directories;
 use super::name::{marker_path, marker_temporary_path, record_name, record_path, temporary_path};
 use super::{BatchError, FileStore, Put, Removal, StoreError, frame};
@@ -17,7 +17,7 @@ use crate::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 
-/// What a result callback of [`each`] returns to let the remaining jobs run.
+/// What a result callback of [`run_each`] returns to let the remaining jobs run.
 const KEEP_GOING: bool = true;
 
 impl FileStore {
@@ -56,7 +56,7 @@ impl FileStore {
         if !matches!(source, StoreError::StorageRootMissing { .. }) {
             // Remove the temporary files that were not renamed. The next open removes any that remain.
             let leftovers = &temporaries[renamed_count.unwrap_or(0)..];
-            each(&self.host, leftovers.iter().map(|path| self.host.remove(path)), |_| KEEP_GOING).await;
+            run_each(&self.host, leftovers.iter().map(|path| self.host.remove(path)), |_| KEEP_GOING).await;
         }
         Err(BatchError { batch, landed: may_be_on_disk, source })
     }
@@ -68,26 +68,26 @@ impl FileStore {
         self.create_markers().await;
         let to_unlink = std::mem::take(&mut self.pending_unlinks);
         let mut failed_unlinks = BTreeSet::new();
-        let unlink = async |name: RecordName| (name, self.host.remove(&self.removed_last(name)).await);
+        let unlink = async |name: RecordName| (name, self.host.remove(&self.path_to_unlink_last(name)).await);
         let on_result = |(name, removed)| {
             if ignore_not_found(removed).is_err() {
                 failed_unlinks.insert(name);
             }
             KEEP_GOING
         };
-        each(&self.host, to_unlink.into_iter().map(unlink), on_result).await;
+        run_each(&self.host, to_unlink.into_iter().map(unlink), on_result).await;
         self.pending_unlinks = failed_unlinks;
     }
 
     /// The file to unlink before the flush when a record is removed. The marker goes first and the record
     /// after the flush, so that a power failure never leaves a marker without its record.
-    fn removed_first(&self, name: RecordName) -> DiskPath {
+    fn path_to_unlink_first(&self, name: RecordName) -> DiskPath {
         let record_first = self.bugs.has(Bug::RecordRemovedBeforeMarker);
         if record_first { record_path(&self.root, name) } else { marker_path(&self.root, name) }
     }
 
     /// The file to unlink after the flush when a record is removed.
-    fn removed_last(&self, name: RecordName) -> DiskPath {
+    fn path_to_unlink_last(&self, name: RecordName) -> DiskPath {
         let record_first = self.bugs.has(Bug::RecordRemovedBeforeMarker);
         if record_first { marker_path(&self.root, name) } else { record_path(&self.root, name) }
     }
@@ -114,18 +114,18 @@ impl FileStore {
 
         // Write and flush the temporary files concurrently. A failure here leaves the records unchanged.
         let written = puts.iter().zip(temporaries).map(|(put, path)| self.write_put(batch, put, path));
-        all(&self.host, written).await.map_err(|error| self.to_store_error(error))?;
+        try_run_all(&self.host, written).await.map_err(|error| self.to_store_error(error))?;
 
         // Change the markers and the records, then make all of it durable with one directory flush.
         *renamed_count = Some(0);
         let rewritten = self.rewrite_unknown_markers(&removed).await?;
         for name in &removed {
-            ignore_not_found(self.host.remove(&self.removed_first(*name)).await)?;
+            ignore_not_found(self.host.remove(&self.path_to_unlink_first(*name)).await)?;
         }
         for (index, (put, temporary)) in puts.iter().zip(temporaries).enumerate() {
             self.host.rename(temporary, &record_path(&self.root, put.name)).await?;
             *renamed_count = Some(index + 1);
-            self.step(Step::Renamed, batch, Roles::of([put.table]));
+            self.report_step(Step::Renamed, batch, Roles::of([put.table]));
         }
         if self.bugs.has(Bug::OneFlushForMarkerAndRecord) {
             self.unmarked.extend(self.new_records(puts));
@@ -137,7 +137,7 @@ impl FileStore {
         for name in rewritten {
             self.unknown_markers.remove(&name);
         }
-        self.step(Step::DirectoryFlushed, batch, roles(puts, removals));
+        self.report_step(Step::DirectoryFlushed, batch, count_records_by_table(puts, removals));
         Ok(())
     }
 
@@ -166,7 +166,7 @@ impl FileStore {
     async fn write_put(&self, batch: BatchNumber, put: &Put, path: &DiskPath) -> Result<(), DiskError> {
         let bytes = frame::encode(batch, self.last_durable_batch, &put.record);
         self.write_temporary(path.clone(), bytes).await?;
-        self.step(Step::TemporaryFlushed, batch, Roles::of([put.table]));
+        self.report_step(Step::TemporaryFlushed, batch, Roles::of([put.table]));
         Ok(())
     }
 
@@ -219,18 +219,24 @@ impl FileStore {
             }
             KEEP_GOING
         };
-        let jobs = unmarked.into_iter().map(|(name, record_counts)| self.mark(name, record_counts));
-        each(&self.host, jobs, on_result).await;
+        let jobs = unmarked
+            .into_iter()
+            .map(|(name, record_counts)| self.create_and_report_marker(name, record_counts));
+        run_each(&self.host, jobs, on_result).await;
         self.unflushed_markers.extend(succeeded);
         self.unknown_markers.extend(failed);
     }
 
     /// Creates a record's marker and reports that step. Returns the name too, because jobs finish in any
     /// order.
-    async fn mark(&self, name: RecordName, record_counts: Roles) -> (RecordName, Result<(), DiskError>) {
+    async fn create_and_report_marker(
+        &self,
+        name: RecordName,
+        record_counts: Roles,
+    ) -> (RecordName, Result<(), DiskError>) {
         let created = self.create_marker(&marker_path(&self.root, name)).await;
         if created.is_ok() {
-            self.step(Step::Marked, self.last_durable_batch, record_counts);
+            self.report_step(Step::Marked, self.last_durable_batch, record_counts);
         }
         (name, created)
     }
@@ -315,7 +321,7 @@ impl FileStore {
 
     /// Reports progress to observers, so that the simulator can inject a crash at this point. `roles` counts
     /// the sender and receiver records that the step touches.
-    pub(super) fn step(&self, step: Step, batch: BatchNumber, roles: Roles) {
+    pub(super) fn report_step(&self, step: Step, batch: BatchNumber, roles: Roles) {
         self.host.observe(CommitEvent::Step { step, batch, roles });
     }
 }
@@ -325,6 +331,6 @@ pub(super) fn ignore_not_found(removed: Result<(), DiskError>) -> Result<(), Dis
 }
 
 /// Counts the sender and receiver records that a batch changes.
-pub(crate) fn roles(puts: &[Put], removals: &[Removal]) -> Roles {
+pub(crate) fn count_records_by_table(puts: &[Put], removals: &[Removal]) -> Roles {
     Roles::of(puts.iter().map(|put| put.table).chain(removals.iter().map(|removal| removal.table)))
 }

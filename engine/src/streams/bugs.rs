@@ -3,7 +3,7 @@
 //! The list begins with the range of bits that it uses in `Bugs`, and the manual page that describes the
 //! correct behaviour. Each line then has a bug's constant in `Bug`, its id for `--bug`, and its summary.
 
-crate::bugs::list! { OWN "docs/streams.md";
+crate::bugs::list! { BUILT_IN_PROTECTION "docs/streams.md";
     OneStreamForAllClasses "one-stream-for-all-classes" "All message classes share one stream, because the class is missing from the stream key.";
     ClassSpreadOverChannels "class-spread-over-channels" "Frames of one class are spread over several channels, so they can overtake each other.";
     LaneWindow64 "lane-window-64" "A lane may have 64 transfers in flight instead of 8, with as much receive credit.";

@@ -401,7 +401,7 @@ impl Streams {
 
     /// How many streams a table holds, staged ones included.
     pub fn streams(&self, table: Table) -> usize {
-        self.read(|tables| tables.streams(table)).unwrap_or(0)
+        self.read(|tables| tables.stream_count(table)).unwrap_or(0)
     }
 
     /// Calls `read` with the tables locked. Returns `None` if the node has no store.

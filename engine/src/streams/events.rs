@@ -13,7 +13,7 @@ use super::quota::{MessageLimit, QuotaCharge};
 use super::record::Introducer;
 use super::slots::{CapacityLimit, SlotIndex};
 use super::window::VerdictKind;
-use crate::host::observe::{Alert, BatchNumber, Encode, RecordName, Reported, TransitionNumber, Whose};
+use crate::host::observe::{Alert, BatchNumber, Encode, NodeLookup, RecordName, Reported, TransitionNumber};
 use crate::identity::NetworkId;
 use crate::units::{MonotonicNs, Sequence, WallMs};
 use std::fmt;
@@ -210,7 +210,7 @@ impl Reported for EngineEvent {
     }
 
     /// Writes the event's timeline line. `node_of` finds the node that owns an account, to print its name.
-    fn say(&self, out: &mut dyn fmt::Write, node_of: Whose<'_>) -> fmt::Result {
+    fn say(&self, out: &mut dyn fmt::Write, node_of: NodeLookup<'_>) -> fmt::Result {
         match *self {
             Self::Transition { transition, stream, table, decision, staged, .. } => {
                 let side = if table == Table::Sender { "reserves" } else { "admits" };

@@ -118,7 +118,7 @@ impl ForkEvidence {
         }
         let statement =
             witness_statement(&self.accepted, &self.incoming, &incoming_digest, self.witnessed, network_id);
-        if !self.seal.signs(crypto, &statement) {
+        if !self.seal.is_signature_over(crypto, &statement) {
             return Err(EvidenceError::BadSignature);
         }
         let Transaction { destination, sequence, .. } = self.incoming;
@@ -142,7 +142,7 @@ impl ForkEvidence {
         let statement = accepted.statement(Purpose::Transaction, network_id);
         let is_authentic = accepted.digest() == self.accepted
             && seal.delegation.is_signed(network_id, crypto)
-            && seal.signs(crypto, &statement);
+            && seal.is_signature_over(crypto, &statement);
         if !is_authentic {
             return Err(EvidenceError::NotAccepted);
         }

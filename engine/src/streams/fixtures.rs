@@ -21,11 +21,11 @@ pub(super) const CRYPTO: Crypto = Crypto::KeyedHash;
 /// A signer whose keys are derived from the `account` and `delegatee` seeds, and whose delegation never
 /// expires.
 pub(super) fn signer(account: u8, delegatee: u8) -> Signer {
-    signer_until(account, delegatee, WallMs(u64::MAX), NETWORK, CRYPTO)
+    signer_expiring_at(account, delegatee, WallMs(u64::MAX), NETWORK, CRYPTO)
 }
 
 /// Like [`signer`], with a delegation that is valid from time zero until `until`.
-pub(super) fn signer_until(
+pub(super) fn signer_expiring_at(
     account: u8,
     delegatee: u8,
     until: WallMs,

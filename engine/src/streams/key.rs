@@ -3,8 +3,8 @@
 //! Sender and receiver both derive the key from signed data, so a relay cannot move a transaction to another
 //! stream.
 
+use crate::host::observe::NodeLookup;
 pub use crate::host::observe::Table;
-use crate::host::observe::Whose;
 use crate::identity::Did;
 pub use crate::identity::NetworkId;
 use serde::{Deserialize, Serialize};
@@ -61,7 +61,7 @@ impl StreamKey {
     /// Formats the key with node names for the accounts that belong to nodes, as in `n1->n3/control`.
     /// `node_of` finds the node that owns an account.
     #[doc(hidden)]
-    pub fn named(&self, node_of: Whose<'_>) -> String {
+    pub fn named(&self, node_of: NodeLookup<'_>) -> String {
         format!("{}->{}/{}", self.origin.named(node_of), self.destination.named(node_of), self.class)
     }
 }

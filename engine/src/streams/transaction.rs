@@ -273,7 +273,7 @@ impl Seal {
     }
 
     /// Whether the delegatee signed `statement`. Does not validate the delegation.
-    pub(super) fn signs(&self, crypto: Crypto, statement: &Statement) -> bool {
+    pub(super) fn is_signature_over(&self, crypto: Crypto, statement: &Statement) -> bool {
         self.delegation.delegatee.verifies(crypto, statement, &self.signature)
     }
 

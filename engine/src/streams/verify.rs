@@ -144,8 +144,8 @@ impl Verifier {
         let statement = |purpose| Statement::new(purpose, self.network_id, &hash, issued_and_lifetime);
         let (of_origin, of_hop) = (statement(Purpose::Transaction), statement(Purpose::Payload));
         self.work.hashed_bytes += count(transaction.data().len());
-        let origin = self.check(Proof::Transaction, &transaction.seal, &of_origin, now)?;
-        self.check(Proof::Payload, &payload.seal, &of_hop, now)?;
+        let origin = self.check_proof(Proof::Transaction, &transaction.seal, &of_origin, now)?;
+        self.check_proof(Proof::Payload, &payload.seal, &of_hop, now)?;
         let digest = transaction.digest();
         self.work.hashed_bytes += count(transaction.encoded().len());
         let (destination, class) = (transaction.destination, transaction.class());
@@ -162,11 +162,11 @@ impl Verifier {
     ) -> Result<Did, VerifyError> {
         check_lifetime(transaction, now)?;
         let statement = transaction.statement(Purpose::Transaction, self.network_id);
-        self.check(Proof::Transaction, &transaction.seal, &statement, now)
+        self.check_proof(Proof::Transaction, &transaction.seal, &statement, now)
     }
 
     /// Verifies one proof over a statement, and returns the account that the signing key acts for.
-    fn check(
+    fn check_proof(
         &mut self,
         proof: Proof,
         seal: &Seal,
@@ -179,7 +179,7 @@ impl Verifier {
         self.work.verifications += u32::from(cache_missed);
         let delegator = delegator.map_err(|error| VerifyError::Delegation { proof, error })?;
         self.work.verifications += 1;
-        let is_valid = seal.signs(self.crypto, statement);
+        let is_valid = seal.is_signature_over(self.crypto, statement);
         if is_valid { Ok(delegator) } else { Err(VerifyError::BadSignature { proof }) }
     }
 
@@ -191,7 +191,11 @@ impl Verifier {
         self.work.hashed_bytes += count(mail.encoded().len());
         holder.map_err(WitnessError::Delegation)?;
         let statement = mail.statement(self.network_id);
-        if mail.seal.signs(self.crypto, &statement) { Ok(()) } else { Err(WitnessError::BadSignature) }
+        if mail.seal.is_signature_over(self.crypto, &statement) {
+            Ok(())
+        } else {
+            Err(WitnessError::BadSignature)
+        }
     }
 
     /// Returns the work done since the last call, for the caller to charge.

@@ -6,7 +6,7 @@
 use super::*;
 use crate::identity::delegation::Signer;
 use crate::identity::signing::KeyPair;
-use crate::streams::fixtures::{CRYPTO, NETWORK, NOW, hop_signer, origin_signer, signer, signer_until};
+use crate::streams::fixtures::{CRYPTO, NETWORK, NOW, hop_signer, origin_signer, signer, signer_expiring_at};
 use crate::streams::message::MessageKind;
 use crate::streams::transaction::{DEFAULT_LIFETIME_MS, Draft, TransactionId};
 use crate::units::Sequence;
@@ -45,7 +45,7 @@ fn verify(payload: Payload, now: WallMs) -> Result<Verified, VerifyError> {
 fn a_payload_verifies_for_its_own_network_only() {
     for crypto in [Crypto::Ed25519, Crypto::KeyedHash] {
         let never = WallMs(u64::MAX);
-        let signer = |account, key| signer_until(account, key, never, NETWORK, crypto);
+        let signer = |account, key| signer_expiring_at(account, key, never, NETWORK, crypto);
         let origin = signer(1, 2);
         let hop = signer(3, 4);
         let payload = signed_payload(&draft(), &origin, &hop, NETWORK, crypto);
@@ -87,7 +87,7 @@ fn a_transaction_is_valid_from_the_tolerance_before_its_issue_until_its_expiry()
 
 #[test]
 fn both_delegations_must_be_unexpired() {
-    let expiring_at = |expires_ms| signer_until(1, 2, WallMs(expires_ms), NETWORK, CRYPTO);
+    let expiring_at = |expires_ms| signer_expiring_at(1, 2, WallMs(expires_ms), NETWORK, CRYPTO);
     let lasting = hop_signer();
     // Each case has a payload, and the proof whose delegation has expired, if any.
     let cases = [

@@ -209,7 +209,7 @@ impl Window {
             previous_digest: stored_digest,
         };
         if sequence > self.high {
-            self.leave_behind(sequence.0 - self.high.0);
+            self.clear_lowest_slots(sequence.0 - self.high.0);
             self.high = sequence;
         }
         self.set(sequence, *digest);
@@ -224,7 +224,7 @@ impl Window {
     }
 
     /// Clears the lowest `gap` slots before the window advances by `gap`.
-    fn leave_behind(&mut self, gap: u64) {
+    fn clear_lowest_slots(&mut self, gap: u64) {
         assert!(gap > 0, "an advance moves upwards");
         if gap >= WINDOW_SLOTS {
             self.occupied = 0;

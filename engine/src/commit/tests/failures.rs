@@ -3,7 +3,7 @@
 //! A [`Node`] runs a group commit over a map from keys to numbers. `set`, `remove` and `read_key` each run
 //! one *transition* (an atomic step on the map) immediately, and return a *ticket*: a future that yields the
 //! result once it is durable. While one batch is *in flight* to the disk, the next one is *gathering*.
-//! Batches are numbered from 1 and transitions from 0. `take_seen` drains the commit events so far.
+//! Batches are numbered from 1 and transitions from 0. `take_commit_events` drains the commit events so far.
 
 use super::*;
 
@@ -25,8 +25,8 @@ async fn a_failed_batch_undoes_itself_and_the_gathering_batch() {
         node.remove(KEY_A).boxed(),
         node.read_key(absent_key).map(discard_value).boxed(),
     ];
-    node.machine.take_seen();
-    node.machine.release_held();
+    node.machine.take_commit_events();
+    node.machine.unblock();
     for ticket in failing.into_iter().chain(gathering) {
         let error = ticket.await.expect_err("undone");
         let CommitError::Failed(source) = error else { panic!("{error}") };
@@ -46,9 +46,16 @@ async fn a_failed_batch_undoes_itself_and_the_gathering_batch() {
         "newest first"
     );
     assert_eq!(node.commit.persistence_failures(), 1);
-    let failures: Vec<_> =
-        node.machine.take_seen().into_iter().filter(|event| matches!(event, Seen::Failed { .. })).collect();
-    assert_eq!(failures, [Seen::Failed { batch: BatchNumber(2), undone: 5, state_digest: digest_before }]);
+    let failures: Vec<_> = node
+        .machine
+        .take_commit_events()
+        .into_iter()
+        .filter(|event| matches!(event, RecordedCommitEvent::Failed { .. }))
+        .collect();
+    assert_eq!(
+        failures,
+        [RecordedCommitEvent::Failed { batch: BatchNumber(2), undone: 5, state_digest: digest_before }]
+    );
 }
 
 #[tokio::test]
@@ -64,16 +71,26 @@ async fn uncertain_records_are_rewritten_before_a_result_depends_on_them() {
     insert.await.expect_err("undone");
     assert_eq!(node.on_disk(KEY_A), Some((11, BatchNumber(2))), "the failed value is on disk");
     assert_eq!(node.on_disk(KEY_B), Some((20, BatchNumber(2))), "and the failed new record");
-    node.machine.take_seen();
+    node.machine.take_commit_events();
 
     // A mere read now waits for batch 3, which restores the first key and removes the second.
     assert_eq!(node.read_key(KEY_A).await, Ok(Some(10)));
     assert_eq!(node.on_disk(KEY_A), Some((10, BatchNumber(3))));
-    let events = node.machine.take_seen();
+    let events = node.machine.take_commit_events();
     let rewritten = vec![(name_of_key(KEY_A), Some(VALUE_BYTES)), (name_of_key(KEY_B), None)];
     let transition_count = 1;
-    assert!(events.contains(&Seen::Closed(BatchNumber(3), rewritten, transition_count)), "{events:?}");
-    let released = Seen::Released(TransitionNumber(3), vec![(name_of_key(KEY_A), BatchNumber(3))]);
+    assert!(
+        events.contains(&RecordedCommitEvent::Closed {
+            batch: BatchNumber(3),
+            records: rewritten,
+            transition_count
+        }),
+        "{events:?}"
+    );
+    let released = RecordedCommitEvent::Released {
+        transition: TransitionNumber(3),
+        dependencies: vec![(name_of_key(KEY_A), BatchNumber(3))],
+    };
     assert_eq!(events.last(), Some(&released));
     run_until_idle().await;
     assert_eq!(node.on_disk(KEY_B), None, "the orphaned new record is removed");
@@ -96,7 +113,7 @@ async fn a_failure_before_the_renames_leaves_nothing_unknown() {
         }
         run_until_idle().await;
         assert_eq!(node.on_disk(KEY_A), Some((10, BatchNumber(1))));
-        assert_eq!(node.machine.names(&root()).len(), 2, "the record and its marker");
+        assert_eq!(node.machine.file_names(&root()).len(), 2, "the record and its marker");
         assert_eq!(node.read_key(KEY_A).now_or_never(), Some(Ok(Some(10))));
         node.set(KEY_A, 12).await.expect("the next batch has a fresh temporary");
     }
@@ -157,7 +174,7 @@ async fn a_batch_takes_no_more_than_its_limit() {
     let mut refused = node.set(KEY_C, 1);
     assert_eq!((&mut refused).now_or_never(), Some(Err(CommitError::Overloaded { limit: BATCH_LIMIT })));
     assert_eq!(node.values().get(&KEY_C), None, "nothing was applied");
-    node.machine.release_held();
+    node.machine.unblock();
     tickets.pop().expect("the last one").await.expect("durable");
     assert_eq!(node.value_on_disk(KEY_B), Some(BATCH_LIMIT as u64 - 1));
     node.set(KEY_C, 1).await.expect("there is room again");
@@ -187,7 +204,7 @@ async fn a_vanished_directory_fails_every_batch_and_is_not_created_again() {
         };
         assert_eq!(error.source, StoreError::StorageRootMissing { root: root() });
     }
-    assert_eq!(node.machine.names(&root()), Vec::<String>::new());
+    assert_eq!(node.machine.file_names(&root()), Vec::<String>::new());
     assert_eq!(node.commit.persistence_failures(), 2);
 }
 

@@ -35,7 +35,7 @@ async fn partial_undo_keeps_the_gathering_batch() {
     let failing = node.set(KEY_A, 10);
     run_until_idle().await;
     let gathering = node.set(KEY_B, 20);
-    node.machine.release_held();
+    node.machine.unblock();
     failing.await.expect_err("undone");
     gathering.await.expect("kept");
     assert_eq!(node.values(), BTreeMap::from([(KEY_B, 20)]));
@@ -48,7 +48,7 @@ async fn a_cancelled_caller_lets_a_stale_write_land_last() {
     run_until_idle().await;
 
     // Block the next write at the flush of its temporary file, and cancel its caller.
-    node.machine.hold("flush");
+    node.machine.block_operation("flush");
     let cancelled = node.set(KEY_A, 10);
     run_until_idle().await;
     drop(cancelled);
@@ -58,7 +58,7 @@ async fn a_cancelled_caller_lets_a_stale_write_land_last() {
     // Once unblocked, the cancelled write reaches the disk although it was undone in memory.
     let later = node.set(KEY_B, 20);
     run_until_idle().await;
-    node.machine.release_held();
+    node.machine.unblock();
     later.await.expect("durable");
     run_until_idle().await;
     assert_eq!(node.value_on_disk(KEY_A), Some(10), "the disk holds what memory does not");

@@ -12,7 +12,7 @@ mod release;
 
 use super::*;
 use crate::host::disk::{DiskErrorKind, DiskPath};
-use crate::host::test_machine::{Seen, TestMachine};
+use crate::host::test_machine::{RecordedCommitEvent, TestMachine};
 use crate::store::name::{record_name, record_path};
 use crate::store::{FileStore, Scan, StoreConfig, StoreError, frame};
 use bytes::Bytes;
@@ -123,8 +123,8 @@ impl Node {
             restored.push((key, stored.generation));
         }
         let commit = GroupCommit::open(&machine.host(), store, numbers, restored, bugs).expect("running");
-        machine.take_seen();
-        machine.take_log();
+        machine.take_commit_events();
+        machine.take_disk_log();
         Self { machine: Arc::clone(machine), commit }
     }
 
@@ -160,9 +160,9 @@ impl Node {
         self.commit.read(|numbers| numbers.values.clone())
     }
 
-    /// Blocks the last step of writing a batch until `release_held`, which keeps that batch in flight.
+    /// Blocks the last step of writing a batch until `unblock`, which keeps that batch in flight.
     fn block_directory_flush(&self) {
-        self.machine.hold("flush directory");
+        self.machine.block_operation("flush directory");
     }
 
     fn value_on_disk(&self, key: u8) -> Option<u64> {

@@ -4,12 +4,12 @@
 //! A [`Node`] runs a group commit over a map from keys to numbers. `set`, `remove` and `read_key` each run
 //! one *transition* (an atomic step on the map) immediately, and return a *ticket*: a future that yields the
 //! result once it is durable. While one batch is *in flight* to the disk, the next one is *gathering*.
-//! Batches are numbered from 1 and transitions from 0. `take_seen` drains the commit events so far.
+//! Batches are numbered from 1 and transitions from 0. `take_commit_events` drains the commit events so far.
 
 use super::*;
 
 /// The position of `wanted` among the reported events.
-fn index_of(events: &[Seen], wanted: &Seen) -> usize {
+fn index_of(events: &[RecordedCommitEvent], wanted: &RecordedCommitEvent) -> usize {
     events.iter().position(|event| event == wanted).expect("the event was reported")
 }
 
@@ -21,18 +21,20 @@ async fn no_result_is_returned_before_its_batch_is_durable() {
     run_until_idle().await;
     assert_eq!(node.on_disk(KEY_A), Some((10, BatchNumber(1))), "renamed, and not yet durable");
     assert!(is_pending(&mut ticket));
-    node.machine.release_held();
+    node.machine.unblock();
     assert_eq!(ticket.await, Ok(BatchNumber(1)));
-    let events = node.machine.take_seen();
+    let events = node.machine.take_commit_events();
     let batch = BatchNumber(1);
     let transition_count = 1;
     let records = vec![(name_of_key(KEY_A), Some(VALUE_BYTES))];
     let dependencies = vec![(name_of_key(KEY_A), batch)];
-    let closed = index_of(&events, &Seen::Closed(batch, records, transition_count));
-    let directory_flushed = index_of(&events, &Seen::Step(Step::DirectoryFlushed, batch));
-    let durable = index_of(&events, &Seen::Durable(batch));
-    let before_release = index_of(&events, &Seen::Step(Step::BeforeRelease, batch));
-    let released = index_of(&events, &Seen::Released(TransitionNumber(0), dependencies));
+    let closed = index_of(&events, &RecordedCommitEvent::Closed { batch, records, transition_count });
+    let directory_flushed =
+        index_of(&events, &RecordedCommitEvent::Step { step: Step::DirectoryFlushed, batch });
+    let durable = index_of(&events, &RecordedCommitEvent::Durable { batch });
+    let before_release = index_of(&events, &RecordedCommitEvent::Step { step: Step::BeforeRelease, batch });
+    let released =
+        index_of(&events, &RecordedCommitEvent::Released { transition: TransitionNumber(0), dependencies });
     assert!(closed < durable);
     assert!(directory_flushed < durable);
     assert!(durable < before_release);
@@ -53,15 +55,15 @@ async fn a_read_only_result_waits_for_the_latest_pending_batch() {
     let mut read_behind_second = node.read_key(KEY_A);
     run_until_idle().await;
     assert!(is_pending(&mut read_behind_first) && is_pending(&mut read_behind_second));
-    node.machine.take_seen();
-    node.machine.release_held();
+    node.machine.take_commit_events();
+    node.machine.unblock();
     assert_eq!(read_behind_first.await, Ok(Some(10)));
     assert_eq!(read_behind_second.await, Ok(Some(10)));
-    let events = node.machine.take_seen();
-    let durable_at = |batch| index_of(&events, &Seen::Durable(batch));
+    let events = node.machine.take_commit_events();
+    let durable_at = |batch| index_of(&events, &RecordedCommitEvent::Durable { batch });
     let read_released_at = |transition| {
         let dependencies = vec![(name_of_key(KEY_A), BatchNumber(1))];
-        index_of(&events, &Seen::Released(transition, dependencies))
+        index_of(&events, &RecordedCommitEvent::Released { transition, dependencies })
     };
     assert!(durable_at(BatchNumber(1)) < read_released_at(TransitionNumber(2)));
     assert!(durable_at(BatchNumber(2)) < read_released_at(TransitionNumber(4)));
@@ -76,11 +78,20 @@ async fn a_batch_writes_each_record_once_with_its_last_value() {
         assert_eq!(ticket.await, Ok(BatchNumber(1)));
     }
     assert_eq!(node.on_disk(KEY_A), Some((12, BatchNumber(1))));
-    let events = node.machine.take_seen();
+    let events = node.machine.take_commit_events();
     let records = vec![(name_of_key(KEY_A), Some(VALUE_BYTES))];
     let transition_count = 3;
-    assert!(events.contains(&Seen::Closed(BatchNumber(1), records, transition_count)), "{events:?}");
-    assert_eq!(events.iter().filter(|event| matches!(event, Seen::Step(Step::Gathering, _))).count(), 3);
+    assert!(
+        events.contains(&RecordedCommitEvent::Closed { batch: BatchNumber(1), records, transition_count }),
+        "{events:?}"
+    );
+    assert_eq!(
+        events
+            .iter()
+            .filter(|event| matches!(event, RecordedCommitEvent::Step { step: Step::Gathering, .. }))
+            .count(),
+        3
+    );
 }
 
 #[tokio::test]
@@ -93,22 +104,26 @@ async fn at_most_one_batch_is_written_and_one_gathers() {
     let others: Vec<_> = (2..=100).map(|key| node.set(key, 20)).collect();
     run_until_idle().await;
     assert_eq!(node.on_disk(KEY_B), None, "the second batch is not begun");
-    node.machine.release_held();
+    node.machine.unblock();
     assert_eq!(first.await, Ok(BatchNumber(1)));
     for other in others {
         assert_eq!(other.await, Ok(BatchNumber(2)));
     }
-    let events = node.machine.take_seen();
-    let batches: Vec<_> =
-        events.iter().filter(|event| matches!(event, Seen::Closed(..) | Seen::Durable(_))).collect();
+    let events = node.machine.take_commit_events();
+    let batches: Vec<_> = events
+        .iter()
+        .filter(|event| {
+            matches!(event, RecordedCommitEvent::Closed { .. } | RecordedCommitEvent::Durable { .. })
+        })
+        .collect();
     assert!(
         matches!(
             batches[..],
             [
-                Seen::Closed(BatchNumber(1), ..),
-                Seen::Durable(BatchNumber(1)),
-                Seen::Closed(BatchNumber(2), _, 99),
-                Seen::Durable(BatchNumber(2))
+                RecordedCommitEvent::Closed { batch: BatchNumber(1), .. },
+                RecordedCommitEvent::Durable { batch: BatchNumber(1) },
+                RecordedCommitEvent::Closed { batch: BatchNumber(2), transition_count: 99, .. },
+                RecordedCommitEvent::Durable { batch: BatchNumber(2) }
             ]
         ),
         "{batches:?}"
@@ -141,14 +156,18 @@ async fn a_cancelled_caller_abandons_only_the_wait() {
     let awaited = node.set(KEY_B, 20);
     drop(cancelled_in_flight);
     drop(cancelled_gathering);
-    node.machine.release_held();
+    node.machine.unblock();
     awaited.await.expect("durable");
     assert_eq!(node.on_disk(KEY_A), Some((11, BatchNumber(2))));
-    let events = node.machine.take_seen();
-    let cancellations: Vec<_> = events.iter().filter(|event| matches!(event, Seen::CallerGone(_))).collect();
+    let events = node.machine.take_commit_events();
+    let cancellations: Vec<_> =
+        events.iter().filter(|event| matches!(event, RecordedCommitEvent::CallerGone { .. })).collect();
     assert_eq!(
         cancellations,
-        [&Seen::CallerGone(TransitionNumber(0)), &Seen::CallerGone(TransitionNumber(1))]
+        [
+            &RecordedCommitEvent::CallerGone { transition: TransitionNumber(0) },
+            &RecordedCommitEvent::CallerGone { transition: TransitionNumber(1) }
+        ]
     );
 }
 
@@ -156,8 +175,11 @@ async fn a_cancelled_caller_abandons_only_the_wait() {
 async fn a_completed_ticket_is_not_reported_as_cancelled() {
     let node = Node::start().await;
     node.set(KEY_A, 10).await.expect("durable");
-    let events = node.machine.take_seen();
-    assert!(!events.iter().any(|event| matches!(event, Seen::CallerGone(_))), "{events:?}");
+    let events = node.machine.take_commit_events();
+    assert!(
+        !events.iter().any(|event| matches!(event, RecordedCommitEvent::CallerGone { .. })),
+        "{events:?}"
+    );
 }
 
 #[tokio::test]
@@ -177,15 +199,19 @@ async fn batch_numbers_increase_across_restarts() {
 async fn a_removed_record_is_deleted_and_can_be_recreated() {
     let node = Node::start().await;
     node.set(KEY_A, 10).await.expect("durable");
-    node.machine.take_seen();
+    node.machine.take_commit_events();
     node.remove(KEY_A).await.expect("durable");
-    let events = node.machine.take_seen();
-    assert_eq!(events.last(), Some(&Seen::Released(TransitionNumber(1), vec![])), "no record to depend on");
+    let events = node.machine.take_commit_events();
+    assert_eq!(
+        events.last(),
+        Some(&RecordedCommitEvent::Released { transition: TransitionNumber(1), dependencies: vec![] }),
+        "no record to depend on"
+    );
     run_until_idle().await;
-    assert_eq!(node.machine.names(&root()), Vec::<String>::new());
+    assert_eq!(node.machine.file_names(&root()), Vec::<String>::new());
     node.set(KEY_A, 11).await.expect("durable");
     run_until_idle().await;
-    assert_eq!(node.machine.names(&root()).len(), 2, "the record and its marker");
+    assert_eq!(node.machine.file_names(&root()).len(), 2, "the record and its marker");
 
     // A record that is set and removed in one batch never reaches the disk.
     let set = node.set(KEY_B, 20);

@@ -613,11 +613,11 @@ async fn own_name_admitted_accepts_the_nodes_own_message() {
 async fn one_flush_at_a_time_makes_every_peer_wait_for_all_others() {
     let scenario = async |bugs| {
         let node = start(bugs).await;
-        node.machine.take_log();
+        node.machine.take_disk_log();
         let judgements = (0..50).map(|peer| node.guard.judge(node.message(Did([peer; 20]), 1)));
         futures_util::future::join_all(judgements).await;
         run_until_idle().await;
-        let log = node.machine.take_log();
+        let log = node.machine.take_disk_log();
         log.iter().filter(|operation| operation.starts_with("flush directory")).count() > 2
     };
     assert_symptom(Bug::OneFlushAtATime, scenario, Expected { with_bug: true, without_bug: false }).await;

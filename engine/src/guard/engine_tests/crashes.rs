@@ -43,13 +43,13 @@ async fn a_message_is_accepted_only_after_its_record_is_durable() {
         node.receive(ALICE, 1).await;
         run_until_idle().await;
         // The operation takes effect but does not complete, so the verdict must stay pending.
-        node.machine.hold(operation);
+        node.machine.block_operation(operation);
         let mut accepting = Box::pin(node.guard.judge(node.message(ALICE, 5)));
         assert!((&mut accepting).now_or_never().is_none(), "{operation}");
         run_until_idle().await;
         assert!((&mut accepting).now_or_never().is_none(), "{operation}");
         drop(accepting);
-        node.machine.release_held();
+        node.machine.unblock();
         node.restart().await;
         assert_eq!(node.receive(ALICE, 5).await, verdict_after_restart, "{operation}");
         assert_eq!(node.receive(ALICE, 6).await, "accept", "{operation}");
@@ -149,14 +149,14 @@ async fn a_failed_disk_operation_accepts_nothing_and_allows_a_retry() {
 #[tokio::test]
 async fn verdicts_that_depend_on_a_failed_write_fail_with_it() {
     let node = Node::start().await;
-    node.machine.hold("flush directory");
+    node.machine.block_operation("flush directory");
     node.machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
     let judge = |sequence| Box::pin(node.guard.judge(node.message(ALICE, sequence)));
     // The first message is written. The verdicts on its copy and on a late message depend on that write.
     let mut waiting = [judge(5), judge(5), judge(3)];
     assert!(waiting.iter_mut().all(|judgement| judgement.now_or_never().is_none()));
     run_until_idle().await;
-    node.machine.release_held();
+    node.machine.unblock();
     for result in futures_util::future::join_all(waiting).await {
         assert_eq!(verdict(&result), "not-durable");
     }

@@ -29,9 +29,9 @@ async fn leased_sequences_are_issued_without_waiting_for_the_disk() {
     let node = Node::start().await;
     node.issue(1).await;
     run_until_idle().await;
-    node.machine.take_log();
+    node.machine.take_disk_log();
     // Block the disk in the middle of a received message's commit.
-    node.machine.hold("flush directory");
+    node.machine.block_operation("flush directory");
     let mut accepting = Box::pin(node.guard.judge(node.message(ALICE, 1)));
     assert!((&mut accepting).now_or_never().is_none());
     for sequence in 2..=1_000 {
@@ -39,7 +39,7 @@ async fn leased_sequences_are_issued_without_waiting_for_the_disk() {
         assert_eq!(issued.unwrap().first, Sequence(sequence));
     }
     assert!(node.guard.issue(ONE_SEQUENCE).now_or_never().is_none(), "a new block must be durable");
-    node.machine.release_held();
+    node.machine.unblock();
     assert_eq!(verdict(&accepting.await), "accept");
 }
 

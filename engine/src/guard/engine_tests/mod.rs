@@ -83,7 +83,7 @@ impl Node {
     async fn start_with(config: GuardConfig) -> Self {
         let reports = Arc::new(Mutex::new(Vec::new()));
         let listener_reports = Arc::clone(&reports);
-        let machine = TestMachine::listening(move |event: &dyn Reported| {
+        let machine = TestMachine::with_listener(move |event: &dyn Reported| {
             let event: &dyn Any = event;
             listener_reports
                 .lock()

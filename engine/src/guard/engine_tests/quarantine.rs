@@ -125,5 +125,5 @@ async fn open_rejects_a_peer_age_within_the_horizon() {
     let opened =
         Guard::open(&machine.host(), store_root(), GuardConfig { limits, ..config(Bugs::NONE) }).await;
     assert!(matches!(opened, Err(OpenError::Limits(_))));
-    assert_eq!(machine.take_log(), Vec::<String>::new());
+    assert_eq!(machine.take_disk_log(), Vec::<String>::new());
 }

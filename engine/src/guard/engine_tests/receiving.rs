@@ -111,13 +111,13 @@ async fn a_full_peer_table_refuses_new_peers_and_evicts_none() {
 #[tokio::test]
 async fn concurrent_messages_share_a_flush() {
     let node = Node::start().await;
-    node.machine.take_log();
+    node.machine.take_disk_log();
     let judgements = (0..50).map(|peer| node.guard.judge(node.message(Did([peer; 20]), 1)));
     for result in futures_util::future::join_all(judgements).await {
         assert_eq!(verdict(&result), "accept");
     }
     run_until_idle().await;
-    let log = node.machine.take_log();
+    let log = node.machine.take_disk_log();
     let flushes = log.iter().filter(|operation| operation.starts_with("flush directory")).count();
     assert!(flushes <= 2, "{flushes}");
 }

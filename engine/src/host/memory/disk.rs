@@ -73,13 +73,13 @@ impl Disk {
     /// Performs an operation, unless an injected failure matches it.
     pub fn perform(&mut self, request: DiskRequest) -> Result<DiskAnswer, DiskError> {
         let (operation, path) = self.describe(&request);
-        self.attempt(operation, path, |disk| disk.effect(request))
+        self.apply_unless_failing(operation, path, |disk| disk.execute(request))
     }
 
     /// Like [`Self::perform`], for a [`FileRequest`].
     pub fn perform_file(&mut self, request: FileRequest) -> Result<DiskAnswer, DiskError> {
         let path = request.path(|file| self.path_of(file));
-        self.attempt(request.id(), path, |disk| disk.file_effect(request))
+        self.apply_unless_failing(request.id(), path, |disk| disk.execute_file_request(request))
     }
 
     fn path_of(&self, file: FileHandle) -> Option<DiskPath> {
@@ -87,7 +87,7 @@ impl Disk {
     }
 
     /// Applies `effect` unless an injected failure prevents it.
-    fn attempt(
+    fn apply_unless_failing(
         &mut self,
         operation: &'static str,
         path: DiskPath,
@@ -190,12 +190,12 @@ impl Disk {
     }
 
     /// Fails with `NotFound` unless `path` is a directory.
-    fn directory(&self, path: &DiskPath) -> Result<(), DiskErrorKind> {
+    fn require_directory(&self, path: &DiskPath) -> Result<(), DiskErrorKind> {
         if self.is_directory(path) { Ok(()) } else { Err(DiskErrorKind::NotFound) }
     }
 
     /// Opens a new handle to `target`, and returns it as the answer to a request.
-    fn handle(&mut self, path: DiskPath, target: Inode, dsync: bool) -> DiskAnswer {
+    fn open_handle(&mut self, path: DiskPath, target: Inode, dsync: bool) -> DiskAnswer {
         self.last_handle += 1;
         self.handles.insert(self.last_handle, OpenHandle { path, target, dsync });
         DiskAnswer::File(FileHandle(self.last_handle))
@@ -227,13 +227,13 @@ impl Disk {
             _ if self.is_directory(&path) => return Err(DiskErrorKind::WrongKind),
             _ if !options.may_create() => return Err(DiskErrorKind::NotFound),
             _ => {
-                self.directory(&path.parent().expect("a file has a directory"))?;
+                self.require_directory(&path.parent().expect("a file has a directory"))?;
                 let file = Inode::file(Bytes::new());
                 self.change_entry(path.clone(), Some(file.clone()));
                 file
             }
         };
-        Ok(self.handle(path, file, options.dsync))
+        Ok(self.open_handle(path, file, options.dsync))
     }
 
     fn write(&self, file: FileHandle, offset: u64, bytes: Bytes) -> Result<(), DiskErrorKind> {
@@ -242,13 +242,13 @@ impl Disk {
     }
 
     /// Executes a [`FileRequest`], ignoring injected failures.
-    fn file_effect(&mut self, request: FileRequest) -> OperationResult {
+    fn execute_file_request(&mut self, request: FileRequest) -> OperationResult {
         match request {
             FileRequest::OpenWith { path, options } => self.open_with(path, options),
             FileRequest::Append { file, bytes } => {
                 let end = self.with_content(file, |content| content.len())?;
                 self.write(file, end, bytes)?;
-                self.effect(DiskRequest::Length { file })
+                self.execute(DiskRequest::Length { file })
             }
             FileRequest::ReadAt { file, offset, length } => {
                 self.with_content(file, |content| DiskAnswer::Bytes(content.read_at(offset, length)))
@@ -256,18 +256,18 @@ impl Disk {
             FileRequest::SetLen { file, length } => {
                 self.with_content(file, |content| content.set_len(length))?.map(|()| DiskAnswer::Done)
             }
-            FileRequest::FlushData { file } => self.effect(DiskRequest::Flush { file }),
+            FileRequest::FlushData { file } => self.execute(DiskRequest::Flush { file }),
         }
     }
 
     /// Executes a [`DiskRequest`], ignoring injected failures.
-    fn effect(&mut self, request: DiskRequest) -> OperationResult {
+    fn execute(&mut self, request: DiskRequest) -> OperationResult {
         match request {
             DiskRequest::Create { path } => {
                 return self.open_with(path, OpenOptions::new().create(true).truncate(true));
             }
             DiskRequest::Open { path } => match self.entries.get(&path).cloned() {
-                Some(file @ Inode::File(_)) => return Ok(self.handle(path, file, NO_DSYNC)),
+                Some(file @ Inode::File(_)) => return Ok(self.open_handle(path, file, NO_DSYNC)),
                 _ => return Err(DiskErrorKind::NotFound),
             },
             DiskRequest::Write { file, offset, bytes } => self.write(file, offset, bytes)?,
@@ -292,24 +292,24 @@ impl Disk {
             }
             DiskRequest::CreateDirectory { path } => self.change_entry(path, Some(Inode::Directory)),
             DiskRequest::List { path } => {
-                self.directory(&path)?;
-                return Ok(DiskAnswer::Entries(self.children(&path).map(entry).collect()));
+                self.require_directory(&path)?;
+                return Ok(DiskAnswer::Entries(self.children(&path).map(directory_entry).collect()));
             }
             DiskRequest::FlushDirectory { path } => {
-                self.directory(&path)?;
+                self.require_directory(&path)?;
                 self.unflushed.retain(|changed, _| changed.parent().as_ref() != Some(&path));
             }
             DiskRequest::LockDirectory { path } => {
-                self.directory(&path)?;
+                self.require_directory(&path)?;
                 if self.lock_holders.contains_key(&path) {
                     return Err(DiskErrorKind::Locked);
                 }
-                let answer = self.handle(path.clone(), Inode::Directory, NO_DSYNC);
+                let answer = self.open_handle(path.clone(), Inode::Directory, NO_DSYNC);
                 self.lock_holders.insert(path, self.last_handle);
                 return Ok(answer);
             }
             DiskRequest::RemoveDirectory { path } => {
-                self.directory(&path)?;
+                self.require_directory(&path)?;
                 if path == DiskPath::root() || self.children(&path).next().is_some() {
                     return Err(DiskErrorKind::WrongKind);
                 }
@@ -322,7 +322,7 @@ impl Disk {
 }
 
 /// Describes a file or directory for a listing.
-fn entry((path, inode): (&DiskPath, &Inode)) -> DirectoryEntry {
+fn directory_entry((path, inode): (&DiskPath, &Inode)) -> DirectoryEntry {
     let (kind, length) = match inode {
         Inode::File(content) => (EntryKind::File, Some(locked(content).len())),
         Inode::Directory => (EntryKind::Directory, None),

@@ -94,12 +94,12 @@ impl Files {
     pub(super) fn perform(&self, request: DiskRequest) -> Result<DiskAnswer, DiskError> {
         let operation = request.id();
         let path = request.path(|file| self.path_of(file));
-        self.answer(request).map_err(|kind| DiskError { kind, operation, path })
+        self.execute(request).map_err(|kind| DiskError { kind, operation, path })
     }
 
     pub(super) fn perform_file(&self, request: &FileRequest) -> Result<DiskAnswer, DiskError> {
         let path = request.path(|file| self.path_of(file));
-        self.answer_file(request).map_err(|kind| DiskError { kind, operation: request.id(), path })
+        self.execute_file_request(request).map_err(|kind| DiskError { kind, operation: request.id(), path })
     }
 
     fn path_of(&self, file: FileHandle) -> Option<DiskPath> {
@@ -107,22 +107,22 @@ impl Files {
     }
 
     /// Executes a [`FileRequest`].
-    fn answer_file(&self, request: &FileRequest) -> Result<DiskAnswer, DiskErrorKind> {
+    fn execute_file_request(&self, request: &FileRequest) -> Result<DiskAnswer, DiskErrorKind> {
         let answer = match request {
             FileRequest::OpenWith { .. } if self.read_only => return Err(DiskErrorKind::ReadOnly),
             FileRequest::OpenWith { path, options } => {
-                open_with(&self.real_path(path), *options).map(|file| self.opened(file, path.clone()))
+                open_with(&self.real_path(path), *options).map(|file| self.register_file(file, path.clone()))
             }
             FileRequest::Append { file, bytes } => {
-                self.append(&*self.file(*file)?, bytes).map(DiskAnswer::Length)
+                self.append(&*self.file_of(*file)?, bytes).map(DiskAnswer::Length)
             }
             FileRequest::ReadAt { file, offset, length } => {
-                read_at(&*self.file(*file)?, *offset, *length).map(DiskAnswer::Bytes)
+                read_at(&*self.file_of(*file)?, *offset, *length).map(DiskAnswer::Bytes)
             }
             FileRequest::SetLen { file, length } => {
-                self.file(*file)?.set_len(*length).map(|()| DiskAnswer::Done)
+                self.file_of(*file)?.set_len(*length).map(|()| DiskAnswer::Done)
             }
-            FileRequest::FlushData { file } => self.file(*file)?.sync_data().map(|()| DiskAnswer::Done),
+            FileRequest::FlushData { file } => self.file_of(*file)?.sync_data().map(|()| DiskAnswer::Done),
         };
         Ok(answer?)
     }
@@ -137,17 +137,19 @@ impl Files {
     }
 
     /// Executes a [`DiskRequest`].
-    fn answer(&self, request: DiskRequest) -> Result<DiskAnswer, DiskErrorKind> {
+    fn execute(&self, request: DiskRequest) -> Result<DiskAnswer, DiskErrorKind> {
         match request {
             DiskRequest::Create { path } => {
-                return Ok(self.opened(File::create(self.real_path(&path))?, path));
+                return Ok(self.register_file(File::create(self.real_path(&path))?, path));
             }
-            DiskRequest::Open { path } => return Ok(self.opened(open_file(&self.real_path(&path))?, path)),
-            DiskRequest::Write { file, offset, bytes } => self.file(file)?.write_all_at(&bytes, offset)?,
-            DiskRequest::Flush { file } => self.file(file)?.sync_all()?,
-            DiskRequest::Read { file } => return Ok(DiskAnswer::Bytes(read(self.file(file)?.as_ref())?)),
+            DiskRequest::Open { path } => {
+                return Ok(self.register_file(open_file(&self.real_path(&path))?, path));
+            }
+            DiskRequest::Write { file, offset, bytes } => self.file_of(file)?.write_all_at(&bytes, offset)?,
+            DiskRequest::Flush { file } => self.file_of(file)?.sync_all()?,
+            DiskRequest::Read { file } => return Ok(DiskAnswer::Bytes(read(self.file_of(file)?.as_ref())?)),
             DiskRequest::Length { file } => {
-                return Ok(DiskAnswer::Length(self.file(file)?.metadata()?.len()));
+                return Ok(DiskAnswer::Length(self.file_of(file)?.metadata()?.len()));
             }
             DiskRequest::Rename { from, to } => fs::rename(self.real_path(&from), self.real_path(&to))?,
             DiskRequest::Remove { path } => fs::remove_file(self.real_path(&path))?,
@@ -213,7 +215,7 @@ impl Files {
     fn lock(&self, path: DiskPath) -> Result<DiskAnswer, DiskErrorKind> {
         let directory = self.real_path(&path);
         let file = if self.read_only { lock::shared(&directory)? } else { lock::exclusive(&directory)? };
-        Ok(self.opened(file, path))
+        Ok(self.register_file(file, path))
     }
 
     fn real_path(&self, path: &DiskPath) -> PathBuf {
@@ -221,7 +223,7 @@ impl Files {
     }
 
     /// Registers an open file, and returns its new handle as the answer to a request.
-    fn opened(&self, file: File, path: DiskPath) -> DiskAnswer {
+    fn register_file(&self, file: File, path: DiskPath) -> DiskAnswer {
         let mut handles = locked(&self.handles);
         handles.last_number += 1;
         let handle = handles.last_number;
@@ -230,7 +232,7 @@ impl Files {
     }
 
     /// Looks up the open file of a handle.
-    fn file(&self, handle: FileHandle) -> Result<Arc<File>, DiskErrorKind> {
+    fn file_of(&self, handle: FileHandle) -> Result<Arc<File>, DiskErrorKind> {
         let handles = locked(&self.handles);
         handles.files.get(&handle.0).map(|open| Arc::clone(&open.file)).ok_or(DiskErrorKind::BadHandle)
     }

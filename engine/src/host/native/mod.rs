@@ -54,7 +54,7 @@ impl NativeMachine {
     /// [`NativeError`].
     pub fn new(base: &Path) -> Result<Arc<Self>, NativeError> {
         let read_only = false;
-        Self::over(base, read_only)
+        Self::create(base, read_only)
     }
 
     /// Creates a machine for inspecting a store. It creates nothing below `base`, not even a lock file, so it
@@ -64,11 +64,11 @@ impl NativeMachine {
     /// [`NativeError::NoRuntime`] outside a tokio runtime.
     pub fn read_only(base: &Path) -> Result<Arc<Self>, NativeError> {
         let read_only = true;
-        Self::over(base, read_only)
+        Self::create(base, read_only)
     }
 
     /// Creates a machine whose disk is the tree below `base`.
-    fn over(base: &Path, read_only: bool) -> Result<Arc<Self>, NativeError> {
+    fn create(base: &Path, read_only: bool) -> Result<Arc<Self>, NativeError> {
         let runtime = Handle::try_current().map_err(|_| NativeError::NoRuntime)?;
         if !read_only {
             disk::prepare_base(base).map_err(|(path, source)| NativeError::Base { path, source })?;

@@ -58,7 +58,7 @@ impl CommitEvent<'_> {
         match *self {
             Self::Opened { restored, unrestorable, next_batch } => {
                 let bad = if unrestorable > 0 { format!(", {unrestorable} bad") } else { String::new() };
-                write!(out, "{}{bad}, next batch {}", counted(restored, "record"), next_batch.0)
+                write!(out, "{}{bad}, next batch {}", pluralize(restored, "record"), next_batch.0)
             }
             Self::Released { transition, depends } => {
                 write!(out, "{}", transition.0)?;
@@ -72,7 +72,7 @@ impl CommitEvent<'_> {
             }
             Self::BatchClosed { batch, records, transitions } => {
                 let bytes: u64 = records.iter().filter_map(|(_, bytes)| bytes.map(u64::from)).sum();
-                let records = counted(records.len() as u32, "record");
+                let records = pluralize(records.len() as u32, "record");
                 write!(out, "batch {}: {records}, {bytes} B, {transitions} waiting", batch.0)
             }
             Self::Step { step, batch, roles } => write!(out, "{} of batch {}{roles}", step.id(), batch.0),
@@ -99,7 +99,7 @@ impl fmt::Display for Roles {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (number, noun) in [(self.leases, "sender record"), (self.windows, "receiver record")] {
             if number > 0 {
-                write!(f, ", {}", counted(number, noun))?;
+                write!(f, ", {}", pluralize(number, noun))?;
             }
         }
         Ok(())
@@ -107,6 +107,6 @@ impl fmt::Display for Roles {
 }
 
 /// Formats a number with a singular or plural noun: `1 record`, `2 records`.
-fn counted(number: u32, noun: &str) -> String {
+fn pluralize(number: u32, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }

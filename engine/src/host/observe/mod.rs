@@ -16,7 +16,7 @@ pub use alert::Alert;
 pub use commit::{CommitEvent, CommitKind};
 pub use encode::{Encode, Event, number};
 
-pub use crate::identity::Whose;
+pub use crate::identity::NodeLookup;
 use serde::{Deserialize, Serialize};
 use std::any::Any;
 use std::fmt;
@@ -24,12 +24,12 @@ use std::fmt;
 /// A type-erased event of a protection, which can be compared, hashed and displayed. Code that knows the
 /// protection can downcast it.
 pub trait Reported: Event + Any + fmt::Debug {
-    /// Writes the rest of the event's timeline line, after its first word. `node_of_did` maps a DID to the
+    /// Writes the rest of the event's timeline line, after its first word. `node_of` maps a DID to the
     /// number of its node, if that is known.
     ///
     /// # Errors
     /// If writing to `out` fails.
-    fn say(&self, out: &mut dyn fmt::Write, node_of_did: Whose<'_>) -> fmt::Result;
+    fn say(&self, out: &mut dyn fmt::Write, node_of: NodeLookup<'_>) -> fmt::Result;
 
     /// How a real node logs the event. By default it does not.
     fn alert(&self) -> Option<Alert> {

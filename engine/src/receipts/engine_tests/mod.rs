@@ -125,7 +125,7 @@ impl World {
         let reports = Arc::new(Mutex::new(Vec::new()));
         let listener_reports = Arc::clone(&reports);
         let start = Instant::now();
-        let machine = TestMachine::listening(move |event: &dyn Reported| {
+        let machine = TestMachine::with_listener(move |event: &dyn Reported| {
             let event: &dyn Any = event;
             let event: &ReceiptEvent = event.downcast_ref().expect("receipts report their own events");
             listener_reports.lock().unwrap().push((start.elapsed().as_millis() as u64, *event));

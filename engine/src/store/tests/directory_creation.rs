@@ -27,7 +27,7 @@ async fn fail_open(
             if *actual_kind == kind && actual_path == path),
         "{failed:?}"
     );
-    machine.take_log();
+    machine.take_disk_log();
 }
 
 /// Opens an empty store and returns the log of disk operations.
@@ -35,7 +35,7 @@ async fn open_empty(machine: &Arc<TestMachine>) -> Vec<String> {
     let (store, scan) = try_open(machine).await.expect("the store opens");
     assert!(scan.records.is_empty() && scan.bad.is_empty());
     store.close();
-    machine.take_log().into_iter().map(|line| line.replace(root().as_str(), "root")).collect()
+    machine.take_disk_log().into_iter().map(|line| line.replace(root().as_str(), "root")).collect()
 }
 
 fn parent_directory() -> DiskPath {
@@ -106,7 +106,7 @@ async fn a_directory_with_any_store_file_is_not_recreated() {
         open_empty(&machine).await;
         machine.put(&store_file, b"left");
         let (_, scan) = try_open(&machine).await.expect("the store opens");
-        let log = machine.take_log();
+        let log = machine.take_disk_log();
         assert!(!log.iter().any(|line| line.contains("remove directory")), "{store_file}: {log:?}");
         // A temporary file is removed. The garbage record and the lone marker are each a bad record.
         let expected_bad = if store_file.name().ends_with("tmp") { 0 } else { 1 };
@@ -127,7 +127,7 @@ async fn a_foreign_file_is_never_removed() {
     machine.put(&parent_directory().join("readme"), b"mine");
     let expected = [LOCK_AND_LIST, REMOVE_BOTH, CREATE_BOTH, LOCK_AND_LIST, FLUSH_PATH].concat();
     assert_eq!(open_empty(&machine).await, expected, "the store's own directory holds nothing");
-    assert_eq!(machine.names(&parent_directory()), ["readme"]);
+    assert_eq!(machine.file_names(&parent_directory()), ["readme"]);
 }
 
 #[tokio::test]

@@ -23,7 +23,7 @@ async fn open(machine: &Arc<TestMachine>, bugs: Bugs) -> (FileStore, Scan) {
 
 /// Drains the machine's log, and replaces the hashed file name of each of `keys` with the key.
 fn take_log_by_key(machine: &TestMachine, keys: &[&str]) -> Vec<String> {
-    let mut lines = machine.take_log();
+    let mut lines = machine.take_disk_log();
     for line in &mut lines {
         *line = line.replace(&format!("{ROOT}/"), "").replace(ROOT, "root");
         for key in keys {
@@ -43,7 +43,7 @@ async fn store_with_a_and_b(bugs: Bugs) -> (Arc<TestMachine>, FileStore) {
     let machine = TestMachine::new();
     let (mut store, _) = open(&machine, bugs).await;
     write_and_finish(&mut store, BatchNumber(1), &[put("a", b"one"), put("b", b"two")], &[]).await;
-    machine.take_log();
+    machine.take_disk_log();
     (machine, store)
 }
 
@@ -70,7 +70,7 @@ async fn a_batch_flushes_temporaries_then_renames_then_flushes_the_directory() {
     store.finish_batch().await;
     assert_eq!(take_log_by_key(&machine, &["a", "b", "c"]), ["create c.p", "remove b"]);
     write_and_finish(&mut store, BatchNumber(3), &[], &[removal("never there")]).await;
-    assert_eq!(machine.take_log(), Vec::<String>::new(), "nothing to write, nothing to flush");
+    assert_eq!(machine.take_disk_log(), Vec::<String>::new(), "nothing to write, nothing to flush");
 }
 
 #[tokio::test]
@@ -82,7 +82,7 @@ async fn an_open_flushes_first_and_reads_each_record_once() {
     // Leave the open something to repair: a missing marker and a stale temporary file.
     machine.delete(&marker_path(&root(), record_name("b")));
     machine.put(&root().join(&format!("{}.9.tmp", record_name("c"))), b"stale");
-    machine.take_log();
+    machine.take_disk_log();
     let (mut store, scan) = open(&machine, Bugs::NONE).await;
     assert_eq!(restored_values(&scan), value_map(&[("a", b"three"), ("b", b"two"), ("c", b"four")]));
     let mut log_of_open = take_log_by_key(&machine, &["a", "b", "c"]);
@@ -114,7 +114,7 @@ async fn an_open_flushes_first_and_reads_each_record_once() {
 
     // After the open, the store never reads again.
     write_and_finish(&mut store, BatchNumber(4), &[put("a", b"five")], &[removal("b")]).await;
-    let log = machine.take_log();
+    let log = machine.take_disk_log();
     assert!(log.iter().all(|line| !line.starts_with("read") && !line.starts_with("list")), "{log:?}");
 }
 
@@ -149,7 +149,7 @@ async fn after_a_failed_directory_flush_new_markers_are_rewritten() {
     machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
     let failed = store.write_batch(BatchNumber(2), &[put("a", b"three")], &[]).await.expect_err("it fails");
     assert!(failed.landed, "the record was already renamed into place");
-    machine.take_log();
+    machine.take_disk_log();
 
     // The failed flush was the first since the markers of batch 1 were created, so the next batch renews
     // them.
@@ -177,7 +177,7 @@ async fn a_marker_in_an_unknown_state_is_durably_removed_before_its_record() {
     write_and_finish(&mut store, BatchNumber(2), &[put("a", b"three")], &[]).await;
     machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
     store.write_batch(BatchNumber(3), &[], &[removal("b")]).await.expect_err("it fails");
-    machine.take_log();
+    machine.take_disk_log();
     // The failed batch left the marker unknown. It is created and removed to force a change of the directory,
     // and then the ordinary removal follows.
     write_and_finish(&mut store, BatchNumber(4), &[], &[removal("b")]).await;
@@ -220,7 +220,7 @@ async fn an_open_after_failed_flushes_rewrites_the_uncertain_records() {
         store.write_batch(batch, &[put(key, b"failed")], &[]).await.expect_err("it fails");
     }
     store.close();
-    machine.take_log();
+    machine.take_disk_log();
     let (store, scan) = open(&machine, Bugs::NONE).await;
     assert_eq!(restored_values(&scan), value_map(&[("a", b"failed"), ("b", b"two"), ("c", b"failed")]));
     assert_eq!(store.next_batch(), BatchNumber(5));
@@ -247,7 +247,7 @@ mod injected_bugs {
         let (machine, store) = store_with_a_and_b(Bugs::NONE).await;
         store.close();
         machine.delete(&marker_path(&root(), record_name("b")));
-        machine.take_log();
+        machine.take_disk_log();
         let (_, scan) = open(&machine, Bugs::NONE.with(bug)).await;
         (take_log_by_key(&machine, &["a", "b"]), scan)
     }
@@ -299,7 +299,7 @@ mod injected_bugs {
             store_with_a_and_b(Bugs::NONE.with(Bug::MarkerTrustedAfterFailedFlush)).await;
         machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
         store.write_batch(BatchNumber(2), &[put("a", b"three")], &[]).await.expect_err("it fails");
-        machine.take_log();
+        machine.take_disk_log();
         write_and_finish(&mut store, BatchNumber(3), &[put("a", b"four")], &[]).await;
         assert!(!take_log_by_key(&machine, &["a", "b"]).iter().any(|line| line.contains(".p")));
     }

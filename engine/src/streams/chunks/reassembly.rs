@@ -142,7 +142,7 @@ pub(super) struct Pending {
 
 impl Pending {
     /// An empty buffer for the message of `envelope`.
-    fn begun_by(envelope: &Envelope) -> Self {
+    fn for_envelope(envelope: &Envelope) -> Self {
         let Envelope { sequence, issued, lifetime_ms, ref chunk, .. } = *envelope;
         Self { sequence, total: chunk.total, issued, lifetime_ms, chunks: BTreeMap::new(), buffered_bytes: 0 }
     }
@@ -163,7 +163,7 @@ impl Pending {
     }
 
     /// Concatenates the chunks in order of position.
-    fn message(self) -> Bytes {
+    fn into_message(self) -> Bytes {
         let mut message = Vec::with_capacity(self.buffered_bytes);
         self.chunks.values().for_each(|chunk| message.extend_from_slice(chunk));
         message.into()
@@ -221,7 +221,7 @@ impl Reassembly {
     /// [`Rejected`].
     pub fn take(&mut self, peer: Did, envelope: &Envelope, now: WallMs) -> Result<Reassembled, Rejected> {
         let result =
-            self.well_formed(envelope, now).and_then(|()| self.take_well_formed(peer, envelope, now));
+            self.check_well_formed(envelope, now).and_then(|()| self.take_well_formed(peer, envelope, now));
         match &result {
             Ok(Reassembled::Waits) => {}
             Ok(Reassembled::Duplicate) => self.counters.duplicates += 1,
@@ -233,7 +233,7 @@ impl Reassembly {
     }
 
     /// The checks that depend only on the envelope and the time, not on what is buffered.
-    fn well_formed(&self, envelope: &Envelope, now: WallMs) -> Result<(), Rejected> {
+    fn check_well_formed(&self, envelope: &Envelope, now: WallMs) -> Result<(), Rejected> {
         let Envelope { issued, lifetime_ms, chunk: Chunk { position, total, ref data }, .. } = *envelope;
         let expires = issued.plus_ms(lifetime_ms);
         let bytes = data.len();
@@ -262,7 +262,7 @@ impl Reassembly {
         envelope: &Envelope,
         now: WallMs,
     ) -> Result<Reassembled, Rejected> {
-        self.expire_of(peer, now);
+        self.expire_peer(peer, now);
         let limits = self.limits;
         let key = envelope.key();
         let chunk = &envelope.chunk;
@@ -296,13 +296,13 @@ impl Reassembly {
         } else if self.cost_bytes + cost > limits.cost_bytes {
             Err(Rejected::Full { limit: limits.cost_bytes })
         } else {
-            Ok(self.buffer(peer, envelope, cost, now))
+            Ok(self.store_chunk(peer, envelope, cost, now))
         }
     }
 
     /// Stores a chunk that has passed all checks. If it completes its message, replaces the message's
     /// buffers with a tombstone and returns the message.
-    fn buffer(&mut self, peer: Did, envelope: &Envelope, cost: usize, now: WallMs) -> Reassembled {
+    fn store_chunk(&mut self, peer: Did, envelope: &Envelope, cost: usize, now: WallMs) -> Reassembled {
         let limits = self.limits;
         if !self.peers.contains_key(&peer) {
             // Tombstones have no cost, so those of departed peers would never trigger a sweep. Remove them
@@ -310,7 +310,7 @@ impl Reassembly {
             self.peers.retain(|_, other| !other.has_only_expired_tombstones(now));
         }
         let peer = self.peers.entry(peer).or_default();
-        let pending = peer.pending.entry(envelope.key()).or_insert_with(|| Pending::begun_by(envelope));
+        let pending = peer.pending.entry(envelope.key()).or_insert_with(|| Pending::for_envelope(envelope));
         // Copy the data, because a slice would keep the whole received frame alive.
         let data = Bytes::copy_from_slice(&envelope.chunk.data);
         pending.buffered_bytes += data.len();
@@ -329,7 +329,7 @@ impl Reassembly {
             peer.tombstones.pop_front();
             self.counters.tombstones_overflowed += 1;
         }
-        Reassembled::Complete(complete.message())
+        Reassembled::Complete(complete.into_message())
     }
 
     /// Drops all expired messages and tombstones. A peer's entries are also checked whenever it sends a
@@ -338,12 +338,12 @@ impl Reassembly {
         // In reverse, because removing a peer moves the last one to its index.
         for index in (0..self.peers.len()).rev() {
             let (peer, _) = self.peers.get_index(index).expect("an index below the length");
-            self.expire_of(*peer, now);
+            self.expire_peer(*peer, now);
         }
     }
 
     /// Drops the expired messages and tombstones of `peer`, and the peer's entry if that leaves it empty.
-    fn expire_of(&mut self, peer: Did, now: WallMs) {
+    fn expire_peer(&mut self, peer: Did, now: WallMs) {
         let Some(peer_state) = self.peers.get_mut(&peer) else { return };
         for (_, expired) in peer_state.pending.extract_if(.., |_, pending| now > pending.expires()) {
             let freed = expired.cost(self.limits.slot_cost_bytes);

@@ -23,8 +23,7 @@ async fn an_admitted_transaction_stays_a_replay_across_restarts() {
     assert_eq!(node.verdict(conflicting_from(ALICE, 41)).await, "fork");
     assert_eq!(node.verdict(conflicting_from(ALICE, 10)).await, "stale");
     node.restart().await;
-    let (restored_records, bad_records) = (1, 0);
-    let opened = Seen::Opened(restored_records, bad_records);
+    let opened = RecordedCommitEvent::Opened { restored: 1, unrestorable: 0 };
     assert_eq!(node.take_commit_events().iter().filter(|event| **event == opened).count(), 1);
     for sequence in [40, 41, 42] {
         assert_eq!(node.verdict(transaction_from(ALICE, sequence)).await, "replay");

@@ -24,10 +24,10 @@ async fn resumed_at_last_used_signs_a_sequence_twice() {
 async fn a_lease_written_after_its_first_use_is_lost_by_a_crash() {
     let mut node = start_with_bug(Bug::LeaseWrittenAfterExposure).await;
     // Block the write of the lease. The reservation should wait for it, but does not.
-    node.machine.hold("rename");
+    node.machine.block_operation("rename");
     let reservation = node.reserve(1).now_or_never().expect("returned at once").unwrap();
     assert_eq!(reservation.first, Sequence(0));
-    node.machine.release_held();
+    node.machine.unblock();
     // The crash comes before the lease is durable, so sequence 0 is reserved again.
     node.restart().await;
     assert_eq!(node.reserve_range(1).await, 0..=0);

@@ -433,7 +433,7 @@ async fn a_record_with_full_custody_is_within_the_size_limit() {
     run_until_idle().await;
     // Each closed batch lists its records with their sizes.
     let largest_per_batch = node.take_commit_events().into_iter().filter_map(|event| match event {
-        Seen::Closed(_, records, _) => records.iter().filter_map(|(_, bytes)| *bytes).max(),
+        RecordedCommitEvent::Closed { records, .. } => records.iter().filter_map(|(_, bytes)| *bytes).max(),
         _ => None,
     });
     let largest_bytes = largest_per_batch.max().unwrap() as usize;

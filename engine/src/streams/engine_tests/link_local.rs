@@ -238,7 +238,8 @@ async fn a_stream_with_a_bad_record_is_refused_on_its_link_too() {
     assert_eq!(node.verdict(transaction_from(ALICE, 1)).await, "first");
     run_until_idle().await;
     // Damage the only record, which is Alice's.
-    for name in node.machine.names(&store_root()).into_iter().filter(|name| name.len() == RECORD_NAME_LENGTH)
+    for name in
+        node.machine.file_names(&store_root()).into_iter().filter(|name| name.len() == RECORD_NAME_LENGTH)
     {
         node.machine.put(&store_root().join(&name), b"torn");
     }

@@ -22,7 +22,7 @@ mod slots;
 use super::*;
 use crate::host::disk::DiskErrorKind;
 use crate::host::observe::{RecordName, Reported};
-use crate::host::test_machine::{Seen, TestMachine};
+use crate::host::test_machine::{RecordedCommitEvent, TestMachine};
 use crate::streams::error::ReserveError;
 use crate::streams::events::{Decision, EngineEvent};
 use crate::streams::fixtures::{self, receiver, signer, transaction};
@@ -104,7 +104,7 @@ impl Streams {
 
     /// The spent time of a retained stream.
     fn spent_time(&self, stream: &StreamKey) -> Option<WallMs> {
-        self.read(|tables| tables.spent(stream)).flatten()
+        self.read(|tables| tables.spent_time(stream)).flatten()
     }
 
     /// Every quota record, encoded and in order.
@@ -140,7 +140,7 @@ impl TestNode {
     async fn start_with(config: StreamsConfig) -> Self {
         let events = Arc::new(Mutex::new(Vec::new()));
         let listener_events = Arc::clone(&events);
-        let machine = TestMachine::listening(move |event: &dyn Reported| {
+        let machine = TestMachine::with_listener(move |event: &dyn Reported| {
             let event: &dyn Any = event;
             listener_events
                 .lock()
@@ -177,23 +177,23 @@ impl TestNode {
     }
 
     /// Takes the events that the group commit has reported so far.
-    fn take_commit_events(&self) -> Vec<Seen> {
-        self.machine.take_seen()
+    fn take_commit_events(&self) -> Vec<RecordedCommitEvent> {
+        self.machine.take_commit_events()
     }
 
     /// Takes the log of disk operations, with one `OPERATION PATH` line for each.
     fn take_disk_log(&self) -> Vec<String> {
-        self.machine.take_log()
+        self.machine.take_disk_log()
     }
 
     /// Blocks each batch at its directory flush, so that none becomes durable until
     /// [`Self::unblock_commits`].
     fn block_commits(&self) {
-        self.machine.hold("flush directory");
+        self.machine.block_operation("flush directory");
     }
 
     fn unblock_commits(&self) {
-        self.machine.release_held();
+        self.machine.unblock();
     }
 
     /// Makes the next disk operation of this kind, such as `rename`, fail with an I/O error.

@@ -13,7 +13,11 @@ async fn a_sender_writes_once_for_64_sequences_and_resumes_after_its_lease() {
         assert_eq!(node.reserve_range(1).await, sequence..=sequence);
     }
     // The three leases cover 0 to 191.
-    let batches = node.take_commit_events().iter().filter(|event| matches!(event, Seen::Closed(..))).count();
+    let batches = node
+        .take_commit_events()
+        .iter()
+        .filter(|event| matches!(event, RecordedCommitEvent::Closed { .. }))
+        .count();
     assert_eq!(batches, 3);
     node.restart().await;
     assert_eq!(node.reserve_range(1).await, 192..=192);
@@ -49,7 +53,7 @@ async fn a_reservation_inside_a_lease_that_is_not_durable_waits_and_depends_on_i
         .take_commit_events()
         .into_iter()
         .filter_map(|event| match event {
-            Seen::Released(_, dependencies) => Some(dependencies),
+            RecordedCommitEvent::Released { dependencies, .. } => Some(dependencies),
             _ => None,
         })
         .collect();
@@ -73,7 +77,9 @@ async fn a_reservation_that_would_wrap_fails_closed_and_writes_nothing() {
     }
     tokio::task::yield_now().await;
     // No batch was closed, and no file was created.
-    assert!(!node.take_commit_events().iter().any(|event| matches!(event, Seen::Closed(..))));
+    assert!(
+        !node.take_commit_events().iter().any(|event| matches!(event, RecordedCommitEvent::Closed { .. }))
+    );
     assert!(!node.take_disk_log().iter().any(|operation| operation.starts_with("create")));
     assert_eq!(node.streams.counters().sequence_exhausted, 3);
     node.restart().await;

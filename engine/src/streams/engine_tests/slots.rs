@@ -198,7 +198,7 @@ async fn a_stream_whose_slot_no_longer_exists_counts_only_against_the_table() {
     node.config.slots = SlotLimits { slots: 2, ..SMALL_LIMITS };
     node.restart().await;
     let charges = node.streams.charges();
-    assert_eq!(charges.no_slot(), 4, "streams whose slot does not exist");
+    assert_eq!(charges.streams_without_slot(), 4, "streams whose slot does not exist");
     assert_eq!(charges.pooled(), 0);
     assert_eq!(charges.slots(), [0, 0]);
     assert_eq!(node.verdict(later_from(1, 2)).await, "advance", "it is still served");

@@ -5,7 +5,9 @@
 
 use super::*;
 use crate::bugs::Bugs;
-use crate::streams::fixtures::{CRYPTO, NETWORK, NOW, receiver, sign, signer, signer_until, transaction};
+use crate::streams::fixtures::{
+    CRYPTO, NETWORK, NOW, receiver, sign, signer, signer_expiring_at, transaction,
+};
 use crate::streams::key::Class;
 use crate::streams::transaction::DEFAULT_LIFETIME_MS;
 
@@ -33,8 +35,8 @@ fn other_holder() -> Signer {
 }
 
 /// Like [`holder`], with a delegation that is valid up to and including `last_valid`.
-fn holder_until(last_valid: WallMs) -> Signer {
-    signer_until(7, 8, last_valid, NETWORK, CRYPTO)
+fn holder_expiring_at(last_valid: WallMs) -> Signer {
+    signer_expiring_at(7, 8, last_valid, NETWORK, CRYPTO)
 }
 
 /// A message from [`origin`] to the receiver, as `last_hop` has sent it to the holder.
@@ -74,7 +76,7 @@ fn mail_is_verified_as_of_its_hold_time() {
     assert!(expired.is_final(), "the mail can never be delivered");
 
     // Delegations, too, need to be valid only at the hold time.
-    let expiring_signer = holder_until(EXPIRY);
+    let expiring_signer = holder_expiring_at(EXPIRY);
     assert!(
         witness(held_by(&expiring_signer, EXPIRY), week_later).is_ok(),
         "the holder's delegation was valid then"
@@ -82,7 +84,7 @@ fn mail_is_verified_as_of_its_hold_time() {
     let payload = payload_via(&expiring_signer, SEQUENCE);
     let mail = HeldMail::sign(payload, EXPIRY, &holder(), NETWORK, CRYPTO);
     assert!(witness(mail, week_later).is_ok(), "the last hop's delegation was valid then");
-    let expired_holder = holder_until(WallMs(EXPIRY.0 - 1));
+    let expired_holder = holder_expiring_at(WallMs(EXPIRY.0 - 1));
     assert_eq!(witness(held_by(&expired_holder, EXPIRY), week_later).unwrap_err().id(), "holder-delegation");
 }
 

@@ -110,7 +110,7 @@ impl<T> Lane<T> {
     }
 
     /// Records that the receiver has all of transfer `number`.
-    pub(super) fn delivered(&mut self, number: u64) -> Result<(), LaneError> {
+    pub(super) fn record_delivery(&mut self, number: u64) -> Result<(), LaneError> {
         // The current transfer cannot have been delivered while some of its frames are unsent.
         let fully_sent_below = self.next_started - u64::from(self.current_frames.len() > 0);
         let in_flight = number >= self.delivered_below
@@ -129,7 +129,7 @@ impl<T> Lane<T> {
     }
 
     /// Adds the credit that the receiver has returned for `frames` frames.
-    pub(super) fn credit(&mut self, frames: u32) -> Result<(), LaneError> {
+    pub(super) fn add_credit(&mut self, frames: u32) -> Result<(), LaneError> {
         if frames > self.credit_max - self.credit {
             return Err(LaneError::CreditOverrun { class: self.class, frames });
         }

@@ -200,7 +200,7 @@ impl<T> Outbound<T> {
     /// [`LaneError::NotInFlight`] if it has not been fully sent or was already delivered. Nothing was
     /// changed.
     pub fn delivered(&mut self, transfer: TransferId) -> Result<(), LaneError> {
-        self.lanes[transfer.class.index()].delivered(transfer.number)
+        self.lanes[transfer.class.index()].record_delivery(transfer.number)
     }
 
     /// Returns credit for `frames` frames that the receiver has handled.
@@ -208,7 +208,7 @@ impl<T> Outbound<T> {
     /// # Errors
     /// [`LaneError::CreditOverrun`] if that is more than is outstanding. Nothing was changed.
     pub fn credit(&mut self, class: Class, frames: u32) -> Result<(), LaneError> {
-        self.lanes[class.index()].credit(frames)
+        self.lanes[class.index()].add_credit(frames)
     }
 
     /// The number of a lane's transfers that have started and are not yet delivered.

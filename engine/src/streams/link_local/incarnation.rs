@@ -23,13 +23,14 @@ pub async fn next_incarnation(host: &Host, directory: &DiskPath, bugs: Bugs) -> 
     if bugs.has(Bug::NamespaceForgetsAtRestart) {
         return Ok(1);
     }
-    tolerate(DiskErrorKind::AlreadyExists, host.create_directory(directory).await)?;
+    ignore_error_kind(DiskErrorKind::AlreadyExists, host.create_directory(directory).await)?;
     // Also if the directory existed: an earlier boot may have crashed before making it durable.
     if let Some(parent) = directory.parent() {
         host.flush_directory(&parent).await?;
     }
     let path = directory.join("epoch");
-    let incarnation = read_counter(host, &path).await?.checked_add(1).ok_or_else(|| damaged(&path))?;
+    let incarnation =
+        read_counter(host, &path).await?.checked_add(1).ok_or_else(|| damaged_counter_error(&path))?;
     let temporary = directory.join("epoch.new");
     write_counter(host, &temporary, incarnation).await?;
     host.rename(&temporary, &path).await?;
@@ -39,14 +40,14 @@ pub async fn next_incarnation(host: &Host, directory: &DiskPath, bugs: Bugs) -> 
 
 /// Returns 0 if the file does not exist yet.
 async fn read_counter(host: &Host, path: &DiskPath) -> Result<u64, DiskError> {
-    let Some(file) = tolerate(DiskErrorKind::NotFound, host.open(path).await)? else { return Ok(0) };
+    let Some(file) = ignore_error_kind(DiskErrorKind::NotFound, host.open(path).await)? else { return Ok(0) };
     let content = host.read(file).await;
     host.close(file);
-    decode(&content?).ok_or_else(|| damaged(path))
+    decode(&content?).ok_or_else(|| damaged_counter_error(path))
 }
 
 /// The error for an unusable counter. `operation` is worded to complete the error's message.
-fn damaged(path: &DiskPath) -> DiskError {
+fn damaged_counter_error(path: &DiskPath) -> DiskError {
     DiskError { kind: DiskErrorKind::Io, operation: "trust the damaged boot counter in", path: path.clone() }
 }
 
@@ -67,7 +68,7 @@ fn decode(content: &[u8]) -> Option<u64> {
 
 /// Writes and flushes a new file at `path`, replacing any that an interrupted boot has left.
 async fn write_counter(host: &Host, path: &DiskPath, value: u64) -> Result<(), DiskError> {
-    tolerate(DiskErrorKind::NotFound, host.remove(path).await)?;
+    ignore_error_kind(DiskErrorKind::NotFound, host.remove(path).await)?;
     let file = host.create(path).await?;
     let mut result = host.write(file, 0, encode(value)).await;
     if result.is_ok() {
@@ -78,7 +79,10 @@ async fn write_counter(host: &Host, path: &DiskPath, value: u64) -> Result<(), D
 }
 
 /// Turns an error of the expected kind into `None`.
-fn tolerate<T>(expected: DiskErrorKind, result: Result<T, DiskError>) -> Result<Option<T>, DiskError> {
+fn ignore_error_kind<T>(
+    expected: DiskErrorKind,
+    result: Result<T, DiskError>,
+) -> Result<Option<T>, DiskError> {
     match result {
         Err(error) if error.kind == expected => Ok(None),
         result => result.map(Some),

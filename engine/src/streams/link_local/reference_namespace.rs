@@ -122,7 +122,7 @@ impl ReferenceNamespace {
             Some(window) if incarnation < window.incarnation => {
                 return Err(NotActed::EarlierLife { life: incarnation, newest: window.incarnation });
             }
-            Some(window) => window.act(number)?,
+            Some(window) => window.record_acted(number)?,
         }
         Ok(content)
     }
@@ -130,7 +130,7 @@ impl ReferenceNamespace {
 
 impl OriginWindow {
     /// Records `number` as acted on, unless it already is or is below the window.
-    fn act(&mut self, number: u64) -> Result<(), NotActed> {
+    fn record_acted(&mut self, number: u64) -> Result<(), NotActed> {
         if number > self.highest {
             // Slide the window up to `number`, forgetting the numbers that fall out of it.
             let advance = number - self.highest;

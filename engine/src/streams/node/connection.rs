@@ -60,7 +60,7 @@ impl Node {
     /// Returns the link of the source's connection, or `None` if it has closed or there was none.
     pub(super) fn open_link(&self, peer: Did, source: &Source) -> Option<Arc<Link>> {
         let link = Arc::clone(source.lease.upgrade()?.link());
-        if self.has(Bug::VolatileWindowOutlivesLink) {
+        if self.is_injected(Bug::VolatileWindowOutlivesLink) {
             // Reuse the link, and thus the window, of the peer's first connection.
             return Some(Arc::clone(locked(&self.first_links).entry(peer).or_insert(link)));
         }

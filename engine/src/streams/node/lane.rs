@@ -126,7 +126,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
                 self.forward(&message, tag).await;
                 return Ok(None);
             }
-            if self.node.has(Bug::RelayHeaderTrusted) {
+            if self.node.is_injected(Bug::RelayHeaderTrusted) {
                 return Ok(Some(Candidate { message, skips_admission: true }));
             }
             return Err(ReceiveError::OtherDestination(destination));
@@ -138,7 +138,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         // Held mail and lookups may be signed for another node. Each has an injected bug that skips
         // admission.
         let bug = if route == Route::Hold { Bug::MailHeldUnadmitted } else { Bug::RequestRunsUnadmitted };
-        let skips_admission = !is_signed_for_us && self.node.has(bug);
+        let skips_admission = !is_signed_for_us && self.node.is_injected(bug);
         Ok(Some(Candidate { message, skips_admission }))
     }
 
@@ -151,7 +151,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
         tag: &mut T::Tag,
     ) -> Result<Option<Candidate>, ReceiveError> {
         let node = self.node;
-        if node.has(Bug::ChunkEnvelopesAdmitted) {
+        if node.is_injected(Bug::ChunkEnvelopesAdmitted) {
             let arrival = Arrival { introducer: Introducer::Inbox, link: None, witness: &(node.signer)() };
             // An admission takes effect even if it is not awaited.
             drop(node.streams.admit(chunk, arrival));
@@ -169,7 +169,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
             self.forward(&message, tag).await;
             return Ok(None);
         }
-        Ok(Some(Candidate { message, skips_admission: node.has(Bug::TombstonesInsteadOfWindow) }))
+        Ok(Some(Candidate { message, skips_admission: node.is_injected(Bug::TombstonesInsteadOfWindow) }))
     }
 
     /// Buffers a chunk and reports the step. Returns the unverified payload if the chunk completes it.
@@ -203,7 +203,7 @@ impl<T: Transport, A: Application<T::Tag>> Lane<'_, T, A> {
     async fn forward(&self, message: &Verified, tag: &mut T::Tag) {
         let node = self.node;
         let signer = (node.signer)();
-        if node.has(Bug::HopAdmits) {
+        if node.is_injected(Bug::HopAdmits) {
             let source = self.transport.source(tag);
             let link = node.open_link(self.peer, &source);
             let arrival = Arrival { introducer: source.introducer, link: link.as_deref(), witness: &signer };

@@ -115,7 +115,7 @@ impl Node {
             Ok(verdict) => {
                 // `drain_inbox` checked for untaken mail by the carrier's digest, which may be wrong, so
                 // check again by the verified one.
-                if self.note_untaken(&message) {
+                if self.record_untaken(&message) {
                     application.dispatch(tag, &message, verdict).await;
                 }
                 Disposition::Keep
@@ -138,7 +138,7 @@ impl Node {
     ///
     /// Also forgets other mail that is spent, which admission refuses anyway. What remains is in custody, so
     /// the limit on custody also bounds this table.
-    fn note_untaken(&self, message: &Verified) -> bool {
+    fn record_untaken(&self, message: &Verified) -> bool {
         let now = self.streams.host.wall_now();
         let mut untaken = locked(&self.untaken_mail);
         let is_new = untaken.insert(*message.digest(), spent(message.transaction())).is_none();

@@ -91,7 +91,7 @@ impl Node {
     }
 
     /// Whether `bug` is injected.
-    const fn has(&self, bug: Bug) -> bool {
+    const fn is_injected(&self, bug: Bug) -> bool {
         self.streams.config.bugs.has(bug)
     }
 

@@ -246,11 +246,11 @@ async fn a_timeout_does_not_undo_the_admission() {
     let frames = application_frames(receiver().account(), SHORT_BYTES).await;
     let machine = TestMachine::new();
     let node = boot(&machine, receiver()).await;
-    // Blocks the commit until `release_held`.
-    machine.hold("flush");
+    // Blocks the commit until `unblock`.
+    machine.block_operation("flush");
     let impatient = Script { timeout: Some(Duration::from_secs(1)), ..Script::default() };
     assert_eq!(impatient.run(&node, Route::Local, &frames).await, ["timed-out"]);
-    machine.release_held();
+    machine.unblock();
     assert_eq!(receive(&node, Route::Local, &frames).await, ["replay"]);
 }
 

@@ -57,7 +57,7 @@ impl Charges {
 
     /// Streams whose slot does not exist.
     #[cfg(test)]
-    pub(in crate::streams) fn no_slot(&self) -> u32 {
+    pub(in crate::streams) fn streams_without_slot(&self) -> u32 {
         self.streams[self.slots().len()]
     }
 

@@ -152,11 +152,11 @@ fn a_slot_that_does_not_exist_keeps_its_charges_and_gets_no_more() {
     // Slots are numbered from 0, so neither of these exists. A restart with fewer slots leaves such streams.
     add_streams(&mut charges, slot(SLOTS), 100);
     charges.add(slot(SLOTS + 12));
-    assert_eq!((charges.no_slot(), charges.pooled(), charges.over_floor()), (101, 0, 0));
+    assert_eq!((charges.streams_without_slot(), charges.pooled(), charges.over_floor()), (101, 0, 0));
     assert_eq!(charges.room_for(slot(SLOTS)), Err(CapacityLimit::Floor { floor: 0 }));
     assert!(charges.slots().iter().all(|charged| *charged == 0));
     remove_streams(&mut charges, slot(SLOTS), 100);
-    assert_eq!(charges.no_slot(), 1);
+    assert_eq!(charges.streams_without_slot(), 1);
 }
 
 #[test]

@@ -80,13 +80,13 @@ impl Tables {
         }
         match arriving.treatment.link_local {
             Some(link) => self.admit_link_local(link, arriving, staging),
-            None if self.receivers.contains_key(stream) => self.admit_next(arriving, staging),
-            None => self.admit_first(arriving, staging),
+            None if self.receivers.contains_key(stream) => self.admit_to_existing_stream(arriving, staging),
+            None => self.admit_to_new_stream(arriving, staging),
         }
     }
 
     /// Admission to an existing stream.
-    fn admit_next(
+    fn admit_to_existing_stream(
         &mut self,
         arriving: &ArrivingTransaction<'_>,
         staging: &mut Staging<'_, Self>,
@@ -109,10 +109,10 @@ impl Tables {
             staging.depend_on(key);
             self.count_verdict(verdict, staging);
             let bug_charges_refusals = self.config.bugs.has(Bug::RejectionChargesQuota);
-            let charge = if bug_charges_refusals { self.charge(arriving, staging).0 } else { None };
+            let charge = if bug_charges_refusals { self.charge_quota(arriving, staging).0 } else { None };
             return TransitionOutcome { charge, ..verdict_outcome(Some(key.name), arriving, verdict) };
         };
-        let (charge, result) = self.charge(arriving, staging);
+        let (charge, result) = self.charge_quota(arriving, staging);
         let receiver = self.receivers.get_mut(arriving.stream).expect("the stream is in the table");
         if let Err(error) = result {
             // The quota refused what the window had accepted, and a refusal must leave the window unchanged.
@@ -138,7 +138,7 @@ impl Tables {
     }
 
     /// Admission that creates a stream.
-    fn admit_first(
+    fn admit_to_new_stream(
         &mut self,
         arriving: &ArrivingTransaction<'_>,
         staging: &mut Staging<'_, Self>,
@@ -155,7 +155,7 @@ impl Tables {
         if let Err(refusal) = self.check_custody_room(arriving, staging) {
             return refusal_outcome(Some(key.name), refusal);
         }
-        let (charge, result) = self.charge(arriving, staging);
+        let (charge, result) = self.charge_quota(arriving, staging);
         if let Err(error) = result {
             return TransitionOutcome { charge, ..refusal_outcome(Some(key.name), error.into()) };
         }
@@ -165,7 +165,7 @@ impl Tables {
             custody: Vec::new(),
             introducer,
             spent,
-            indexed: spent,
+            indexed_time: spent,
         }));
         self.stage_new_stream(key, staging);
         self.take_into_custody(key, arriving, staging);
@@ -188,7 +188,7 @@ impl Tables {
             self.count_verdict(verdict, staging);
             return verdict_outcome(None, arriving, verdict);
         };
-        let (charge, result) = self.charge(arriving, staging);
+        let (charge, result) = self.charge_quota(arriving, staging);
         if let Err(error) = result {
             window_undo.undo();
             return TransitionOutcome { charge, ..refusal_outcome(None, error.into()) };
@@ -200,7 +200,7 @@ impl Tables {
     /// Charges the origin's quota. The charge is undone if the batch fails.
     ///
     /// Returns the attempt to report (`None` if the node has no quota), and whether the quota allowed it.
-    fn charge(
+    fn charge_quota(
         &mut self,
         arriving: &ArrivingTransaction<'_>,
         staging: &mut Staging<'_, Self>,

@@ -93,7 +93,7 @@ pub(super) struct ReceiverStream {
     /// The time after which all its transactions are spent, so that it can be retired.
     spent: WallMs,
     /// The time under which the lazily updated [`SpentIndex`] lists it. It is never later than `spent`.
-    indexed: WallMs,
+    indexed_time: WallMs,
 }
 
 /// A transition's result for its caller, and the details for its events.
@@ -127,7 +127,7 @@ pub(super) struct Tables {
     unrestorable: BTreeMap<RecordName, Unrestorable>,
     /// The newest stream of each table, indexed by [`Table`]. The table's size is durable once that stream's
     /// record is.
-    newest: [Option<RecordKey>; 2],
+    newest_streams: [Option<RecordKey>; 2],
     counters: Counters,
     /// Changes in table use that have not been reported yet. It starts at 1, so that the restored state is
     /// reported.
@@ -148,7 +148,7 @@ impl Tables {
             custody: CustodyIndex::default(),
             quota: config.quota.as_ref().map(OriginQuota::new),
             unrestorable: BTreeMap::new(),
-            newest: [None; 2],
+            newest_streams: [None; 2],
             counters: Counters::default(),
             pending_changes: 1,
             reported_custody_len: 0,
@@ -185,29 +185,29 @@ impl Tables {
 
     /// Whether a table has room for another stream. Each bad record counts against both tables.
     fn has_room(&self, table: Table) -> bool {
-        self.streams(table) + self.unrestorable.len() < self.config.capacity
+        self.stream_count(table) + self.unrestorable.len() < self.config.capacity
     }
 
     /// Makes the result depend on the table's size, as the refusal of a new stream does.
     fn depend_on_stream_count(&self, table: Table, staging: &mut Staging<'_, Self>) {
-        if let Some(newest) = self.newest[table as usize] {
+        if let Some(newest) = self.newest_streams[table as usize] {
             staging.depend_on(newest);
         }
     }
 
     /// Stages the record of a stream that was just added to its table.
     fn stage_new_stream(&mut self, key: RecordKey, staging: &mut Staging<'_, Self>) {
-        let newest = &mut self.newest[key.table as usize];
+        let newest = &mut self.newest_streams[key.table as usize];
         let newest_before = newest.replace(key);
         staging.stage(key, Undo::Created { key, newest_before });
-        assert!(self.streams(key.table) <= self.config.capacity, "a table stays within its limit");
+        assert!(self.stream_count(key.table) <= self.config.capacity, "a table stays within its limit");
     }
 
     /// Inserts a receiver stream, and adds it to the charges, the spent index and the custody index.
     fn insert_receiver(&mut self, mut receiver: Box<ReceiverStream>) {
         let stream = receiver.record_id.key.stream;
         let introducer = receiver.introducer;
-        receiver.indexed = receiver.spent;
+        receiver.indexed_time = receiver.spent;
         self.pending_changes += 1;
         self.charges.add(introducer);
         self.spent_index.insert(introducer, receiver.spent, stream);
@@ -221,7 +221,7 @@ impl Tables {
         let receiver = self.receivers.swap_remove(stream)?;
         self.pending_changes += 1;
         self.charges.remove(receiver.introducer);
-        self.spent_index.remove(receiver.introducer, receiver.indexed, *stream);
+        self.spent_index.remove(receiver.introducer, receiver.indexed_time, *stream);
         for entry in &receiver.custody {
             self.custody.remove(HeldDelivery { stream: *stream, entry: *entry });
         }
@@ -229,7 +229,7 @@ impl Tables {
     }
 
     /// How many streams a table holds, bad records not counted.
-    pub(super) fn streams(&self, table: Table) -> usize {
+    pub(super) fn stream_count(&self, table: Table) -> usize {
         match table {
             Table::Sender => self.senders.len(),
             Table::Receiver => self.receivers.len(),
@@ -263,7 +263,7 @@ impl Tables {
 
     /// When nothing that a stream admitted can be delivered any more.
     #[cfg(test)]
-    pub(super) fn spent(&self, stream: &StreamKey) -> Option<WallMs> {
+    pub(super) fn spent_time(&self, stream: &StreamKey) -> Option<WallMs> {
         self.receivers.get(stream).map(|receiver| receiver.spent)
     }
 
@@ -286,7 +286,7 @@ impl Tables {
 impl ReceiverStream {
     /// Encodes the value of the stream's record.
     fn encode_value(&self) -> bytes::Bytes {
-        let ReceiverStream { record_id, window, custody, introducer, spent, indexed: _ } = self;
+        let ReceiverStream { record_id, window, custody, introducer, spent, indexed_time: _ } = self;
         record::encode_receiver(&record_id.key.stream, window, custody, *introducer, *spent)
     }
 }

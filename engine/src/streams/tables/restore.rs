@@ -124,7 +124,7 @@ impl Tables {
                     custody,
                     introducer,
                     spent,
-                    indexed: spent,
+                    indexed_time: spent,
                 }));
             }
         }

@@ -97,7 +97,7 @@ impl State for Tables {
                     Table::Receiver => self.remove_receiver(&key.stream).is_some(),
                 };
                 assert!(was_there, "{IN_ORDER}");
-                self.newest[key.table as usize] = newest_before;
+                self.newest_streams[key.table as usize] = newest_before;
             }
             Undo::Reserved { stream, counter_before } => {
                 self.senders.get_mut(&stream).expect(IN_ORDER).counter = counter_before;
@@ -107,9 +107,9 @@ impl State for Tables {
                 receiver.window.undo(&window_undo);
                 receiver.spent = spent;
                 // The spent index must never list a stream later than its spent time, which just moved back.
-                if receiver.indexed > spent {
-                    self.spent_index.move_stream(receiver.introducer, receiver.indexed, spent, stream);
-                    receiver.indexed = spent;
+                if receiver.indexed_time > spent {
+                    self.spent_index.move_stream(receiver.introducer, receiver.indexed_time, spent, stream);
+                    receiver.indexed_time = spent;
                 }
             }
             Undo::TakenIntoCustody { .. } if self.config.bugs.has(Bug::CustodyNotUndone) => {}
@@ -154,7 +154,7 @@ impl State for Tables {
         for (stream, receiver) in &self.receivers {
             digest.add(&receiver.encode_value());
             charges.add(receiver.introducer);
-            spent_index.insert(receiver.introducer, receiver.indexed, *stream);
+            spent_index.insert(receiver.introducer, receiver.indexed_time, *stream);
             for entry in &receiver.custody {
                 custody.insert(HeldDelivery { stream: *stream, entry: *entry });
             }
@@ -165,7 +165,7 @@ impl State for Tables {
             digest.add(format!("{:?}", self.charges).as_bytes());
         }
         // Whether the spent index lists any stream later than its spent time.
-        let too_late = self.receivers.values().any(|receiver| receiver.indexed > receiver.spent);
+        let too_late = self.receivers.values().any(|receiver| receiver.indexed_time > receiver.spent);
         if spent_index != self.spent_index || too_late {
             digest.add(b"the index of spent instants");
         }

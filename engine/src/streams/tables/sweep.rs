@@ -57,7 +57,7 @@ impl Tables {
         let receivers = &mut self.receivers;
         let mut reindex = |stream: &StreamKey| {
             let receiver = receivers.get_mut(stream).expect("an indexed stream is in the table");
-            receiver.indexed = receiver.spent;
+            receiver.indexed_time = receiver.spent;
             receiver.spent
         };
         let index = &mut self.spent_index;
