@@ -15,7 +15,7 @@ use crate::support::Result;
 use crate::support::file_names::{hashed_stem, stem_among};
 use crate::support::invocation::command;
 use crate::support::print::text::{self, wrapped};
-use crate::support::registration::own_folder;
+use crate::support::registration::repository_folder;
 use crate::support::simulate::RunSettings;
 use crate::support::target::Target;
 use clap::builder::NonEmptyStringValueParser;
@@ -88,7 +88,7 @@ fn check(arguments: &Check) -> Result<Exit> {
     let targets = seed_list::select(&arguments.scenarios)?;
     let baselines = Baselines::load(arguments.baselines.as_deref())?;
     let all_indices = Vec::from_iter(0..targets.len());
-    let (seeds_by_target, missing_baselines) = slowdowns::work(&targets, &all_indices, &baselines);
+    let (seeds_by_target, missing_baselines) = slowdowns::baseline_seeds(&targets, &all_indices, &baselines);
     let Measurements { finished, mut failures } = measure(&targets, &seeds_by_target, arguments.jobs)?;
     let before = slowdowns::baselines_of(&finished, &targets, &baselines);
     print_changes(&before, &finished, arguments.verbose);
@@ -131,7 +131,7 @@ fn print_changes(before: &[Measured], after: &[Measured], verbose: bool) {
 }
 
 fn update(arguments: &Update) -> Result<Exit> {
-    let folder = arguments.baselines.clone().or_else(|| own_folder(FOLDER));
+    let folder = arguments.baselines.clone().or_else(|| repository_folder(FOLDER));
     let folder = folder.ok_or("specify the baseline folder with --baselines")?;
     if let Some(run_folder) = &arguments.run {
         return save(&folder, &measured(run_folder)?, arguments);
@@ -140,7 +140,7 @@ fn update(arguments: &Update) -> Result<Exit> {
     // The folder may be new or empty. Then only the built-in baselines are loaded.
     let has_files = folder.read_dir().is_ok_and(|mut files| files.next().is_some());
     let baselines = Baselines::load(has_files.then_some(&*folder))?;
-    let seeds_of = |target: &Target| match baselines.of(target) {
+    let seeds_of = |target: &Target| match baselines.for_target(target) {
         // Fingerprints are keyed by seed.
         Some(baseline) => baseline.fingerprints.keys().copied().collect(),
         None => FIRST_SEEDS.runs(vec![target.seeds_per_thousand()]).map(|(seed, _)| seed).collect(),

@@ -2,7 +2,7 @@
 
 use crate::runner::calibration::{DEFAULT_ROUNDS, calibrate, warn_of_debug_build};
 use crate::runner::campaign::monitor::{Limits, Monitor};
-use crate::runner::exit::{interrupted, now, print_answer, print_failures};
+use crate::runner::exit::{folder_timestamp, interrupted, print_answer, print_failures};
 use crate::runner::scratch_directory;
 use crate::support::Result;
 use clap::Args;
@@ -24,8 +24,12 @@ pub struct Arguments {
 
 /// Runs the command.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    let scratch = scratch_directory::fresh(arguments.dir.as_deref())?;
-    let comment = format!("Calibrated on {} at {}.", scratch_directory::described(&scratch), now());
+    let scratch = scratch_directory::create(arguments.dir.as_deref())?;
+    let comment = format!(
+        "Calibrated on {} at {}.",
+        scratch_directory::describe_location(&scratch),
+        folder_timestamp()
+    );
     let monitor = Monitor::listen(Limits::NONE)?;
     let on_forced_exit =
         || print_failures(&[interrupted("the calibration was stopped")], /* json */ false);

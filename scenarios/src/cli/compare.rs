@@ -5,7 +5,7 @@
 
 use crate::runner::campaign::check;
 use crate::runner::exit::{exit_on_interrupt, print_failures};
-use crate::support::invocation::this_call;
+use crate::support::invocation::current_command_line;
 use crate::support::print::text;
 use crate::support::simulate::RunSettings;
 use crate::support::{Result, target};
@@ -50,7 +50,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let mut failures =
         if arguments.verbose || arguments.json { failures } else { first_of_each_severity(&failures) };
     if let Some(last) = failures.last_mut() {
-        last.repeat = Some(this_call());
+        last.repeat = Some(current_command_line());
     }
     if arguments.json {
         let mut json = comparison.json(exit(&failures));
@@ -110,8 +110,9 @@ fn find_divergence(comparison: &Comparison<'_>, after: &[Measured], program: &Pa
         Some(plan) => Plan::from_json(plan)?,
         None => target::find(scenario, &[])?.remove(0).plan(seed, &[]),
     };
-    let compared =
-        exit_on_interrupt(&this_call(), || check::event_by_event(program, &plan, &RunSettings::default()))?;
+    let compared = exit_on_interrupt(&current_command_line(), || {
+        check::event_by_event(program, &plan, &RunSettings::default())
+    })?;
     let run_name = format!("{scenario} seed {seed}");
     match compared.map_err(program_error)? {
         None => {

@@ -9,11 +9,11 @@ use crate::runner::exit::{exit_on_interrupt, print_answer, print_failures, print
 use crate::runner::options::Jobs;
 use crate::support::Result;
 use crate::support::external::{self, with_program};
-use crate::support::invocation::{command, this_call};
+use crate::support::invocation::{command, current_command_line};
 use crate::support::print::text;
 use crate::support::registration::REGISTERED;
 use crate::support::simulate::{self, RunSettings};
-use crate::support::target::{self, unknown_in};
+use crate::support::target::{self, unknown_name_error_in};
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use groundhog_reports::{Exit, count, counted, file_stem, labelled};
@@ -75,11 +75,12 @@ fn run(arguments: &Run) -> Result<Exit> {
     let mut corpus = corpus::all(&arguments.folders.corpus)?;
     let names = || corpus.cases.iter().map(|case| case.name.as_str());
     if let Some(name) = arguments.names.iter().find(|name| !names().any(|known| known == *name)) {
-        return Err(unknown_in("corpus list", "regression case", name, names()).into());
+        return Err(unknown_name_error_in("corpus list", "regression case", name, names()).into());
     }
     corpus.cases.retain(|case| arguments.names.is_empty() || arguments.names.contains(&case.name));
     let monitor = Monitor::listen(Limits::NONE)?;
-    let skipped_failure = |case_count| corpus::left(case_count, "interrupted before").repeat(this_call());
+    let skipped_failure =
+        |case_count| corpus::skipped_failure(case_count, "interrupted before").repeat(current_command_line());
     let on_forced_exit =
         || print_failures(&[skipped_failure(corpus.cases.len() as u64)], /* json */ false);
     let run_settings = RunSettings::stopped_by(&monitor.stop);
@@ -90,7 +91,7 @@ fn run(arguments: &Run) -> Result<Exit> {
     let verdict = totals.verdict.coloured(text::colour());
     let runs = counted(results.runs, "run");
     let line = format!("{verdict}   {cases}, {runs} under {SCHEDULE_SEEDS} schedule seeds\n");
-    let skipped_count = results.left.len() as u64;
+    let skipped_count = results.skipped.len() as u64;
     if skipped_count > 0 {
         results.failures.push(skipped_failure(skipped_count));
     }
@@ -99,7 +100,7 @@ fn run(arguments: &Run) -> Result<Exit> {
 
 /// The output of `corpus list`.
 fn describe_cases(corpus: &Corpus) -> String {
-    let describe = |RegressionCase { name, plan, shows: invariant, regression, .. }: &RegressionCase| {
+    let describe = |RegressionCase { name, plan, invariant, regression, .. }: &RegressionCase| {
         let with = if plan.bugs.is_empty() { "" } else { ", with " };
         let summary = format!("{invariant} since {}{with}{}", regression.added, plan.bugs.join(", "));
         let [summary, reason] =
@@ -117,7 +118,7 @@ pub struct Add {
     #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
     reason: String,
     /// The invariant to check [default: the one that the plan was shrunk for, or the only one that it violates]
-    #[arg(long, value_name = "ID", value_parser = target::invariant)]
+    #[arg(long, value_name = "ID", value_parser = target::parse_invariant)]
     invariant: Option<String>,
     /// The name of the case. Characters other than letters, digits, - and _ are replaced with -.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
@@ -134,11 +135,11 @@ fn add(arguments: &Add) -> Result<Exit> {
     let repository_folder = corpus::repository_folder();
     let folder = arguments.corpus.clone().or_else(|| repository_folder.clone());
     let folder = folder.ok_or("specify a folder for regression cases, such as --corpus corpus")?;
-    let plan = target::plan(&arguments.plan)?;
+    let plan = target::read_plan(&arguments.plan)?;
     if plan.actions.is_empty() {
         return Err(format!("{} has no action, so it would check nothing", arguments.plan).into());
     }
-    let invariant = exit_on_interrupt(&this_call(), || choose_invariant(&plan, arguments))??;
+    let invariant = exit_on_interrupt(&current_command_line(), || choose_invariant(&plan, arguments))??;
     let name = arguments.name.as_deref().map_or_else(|| corpus::name_of(&plan, &invariant), file_stem);
     let added = jiff::Timestamp::now().strftime("%Y-%m-%d").to_string();
     let regression = Some(Regression { added, reason: arguments.reason.clone() });

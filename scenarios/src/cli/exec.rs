@@ -6,7 +6,7 @@
 //! from the parsed options.
 
 use super::run;
-use crate::support::durations::time;
+use crate::support::durations::parse_real_time;
 use crate::support::print::text;
 use crate::support::registration::Own;
 use crate::support::{Result, external};
@@ -104,7 +104,7 @@ struct ProgramOptions {
     #[arg(long, value_name = "PATH")]
     allow: Vec<PathBuf>,
     /// Real time that the program may take for one answer [default: 10s]
-    #[arg(long, value_name = "TIME", value_parser = time)]
+    #[arg(long, value_name = "TIME", value_parser = parse_real_time)]
     answer_timeout: Option<Duration>,
     /// Run without strace. This tests only process crashes between requests
     #[arg(long)]

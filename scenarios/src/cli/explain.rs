@@ -4,13 +4,13 @@
 //! incident, the published and the simulated metrics are printed too.
 
 use crate::runner::exit::print_answer;
-use crate::runner::incidents::{self, Compared, Incident};
+use crate::runner::incidents::{self, Comparison, Incident};
 use crate::support::Result;
 use crate::support::behaviours;
 use crate::support::names::{self, Term};
 use crate::support::print::text::{self, wrapped};
 use crate::support::registration::REGISTERED;
-use crate::support::target::unknown;
+use crate::support::target::unknown_name_error;
 use clap::Args;
 use groundhog_reports::{Exit, table};
 
@@ -26,7 +26,7 @@ pub struct Arguments {
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let query = arguments.word.join(" ");
-    let terms = names::everything();
+    let terms = names::all_terms();
     let look_up = |query: &str| -> Vec<&Term> {
         let matches = |name: &str| normalised(name) == normalised(query);
         // Some terms were released under another id, which is still accepted.
@@ -58,14 +58,14 @@ fn normalised(name: &str) -> String {
 }
 
 fn unknown_term_error(query: &str, terms: &[Term]) -> String {
-    let error = unknown("term", query, terms.iter().map(|term| term.name));
+    let error = unknown_name_error("term", query, terms.iter().map(|term| term.name));
     let hint = "for the refusal reasons of a third-party protection, see its source";
     let has_third_party_protection = REGISTERED.get().is_some();
     if has_third_party_protection { format!("{error}; {hint}") } else { error }
 }
 
 /// Formats a term's name and category, its definition, and its labelled details.
-fn describe_term(Term { category, name, about: definition, more: details }: &Term) -> String {
+fn describe_term(Term { category, name, about: definition, details }: &Term) -> String {
     let width = text::width();
     let detail_lines = details.iter().map(|(label, value)| {
         // Commands are not wrapped, so that they can be pasted.
@@ -83,9 +83,9 @@ fn describe_incident(incident: &Incident) -> Result<String> {
     let Incident { source, about, tolerance_percent, .. } = incident;
     let command = incident.command()?;
     let width = text::width();
-    let row = |(metric, with_and_without_bug): (&str, [Compared; 2])| {
+    let row = |(metric, with_and_without_bug): (&str, [Comparison; 2])| {
         std::iter::once(metric.to_owned())
-            .chain(with_and_without_bug.iter().flat_map(Compared::words))
+            .chain(with_and_without_bug.iter().flat_map(Comparison::formatted))
             .collect()
     };
     let rows: Vec<Vec<String>> = incident.compare()?.into_iter().map(row).collect();

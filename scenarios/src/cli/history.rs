@@ -35,7 +35,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let history = History::read(&arguments.file)?;
     let is_truncated = history.ends_truncated;
     let notes = truncation_notes(&history);
-    let runs = history.into_nights();
+    let runs = history.into_runs();
     let Some(last_run) = runs.last() else {
         let file = arguments.file.display();
         let complete = if is_truncated { "complete " } else { "" };
@@ -87,7 +87,7 @@ fn describe_failures(runs: &[NightlyRun], name: &str) -> Result<String> {
     if !descriptions.is_empty() {
         return Ok(descriptions.join("\n"));
     }
-    if crate::support::target::invariant(name).is_err() {
+    if crate::support::target::parse_invariant(name).is_err() {
         return Err(format!("the history has no scenario or failure named `{name}`").into());
     }
     let run_count = counted(runs.len() as u64, "nightly run");

@@ -23,7 +23,7 @@ pub struct Arguments {
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let mut kinds = match arguments.kind {
-        None => Kind::shown(),
+        None => Kind::visible(),
         // Recorded behaviours are listed together with the injected bugs.
         Some(Kind::Bugs) => vec![Kind::Bugs, Kind::Behaviours],
         Some(kind) => vec![kind],
@@ -49,7 +49,7 @@ fn overview(kinds: &[Kind], width: usize) -> String {
     for kind in kinds {
         let terms = names::all(*kind);
         let list_command = command(["list", &text::id(kind)]);
-        let singular = kind.one();
+        let singular = kind.singular_noun();
         let noun = if terms.len() == 1 { singular.to_owned() } else { plural(*kind) };
         lines += &format!("{:<26}{list_command}\n", format!("{} {noun}", terms.len()));
         if *kind == Kind::Scenarios {
@@ -64,7 +64,7 @@ fn overview(kinds: &[Kind], width: usize) -> String {
 }
 
 fn plural(kind: Kind) -> String {
-    if kind == Kind::Faults { "kinds of fault".to_owned() } else { format!("{}s", kind.one()) }
+    if kind == Kind::Faults { "kinds of fault".to_owned() } else { format!("{}s", kind.singular_noun()) }
 }
 
 /// Every entry of each topic, with its definition.
@@ -79,7 +79,7 @@ fn topic_listing(kind: Kind, width: usize) -> String {
         listing += &format!("  {}\n", wrapped(note, width - 2, 2));
     }
     let indented = |line: &str| format!("      {}\n", wrapped(line, width - 6, 6));
-    for Term { name, about: definition, more: details, .. } in names::all(kind) {
+    for Term { name, about: definition, details, .. } in names::all(kind) {
         listing += &format!("  {name}\n");
         listing += &indented(&definition);
         for (label, value) in details {
@@ -147,12 +147,12 @@ mod tests {
 
     #[test]
     fn lists_fit_80_columns_and_include_every_name() {
-        let listed = full_listing(&Kind::shown(), 80);
-        let overview = overview(&Kind::shown(), 80);
+        let listed = full_listing(&Kind::visible(), 80);
+        let overview = overview(&Kind::visible(), 80);
         assert!(overview.lines().count() <= 60, "{overview}");
         assert!((listed.lines().chain(overview.lines())).all(|line| line.chars().count() <= 80), "{listed}");
-        let as_json = topics_json(&Kind::shown());
-        for term in Kind::shown().into_iter().flat_map(names::all) {
+        let as_json = topics_json(&Kind::visible());
+        for term in Kind::visible().into_iter().flat_map(names::all) {
             assert!(listed.contains(term.name) && as_json.contains(term.name), "{}", term.name);
         }
     }

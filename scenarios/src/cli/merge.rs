@@ -70,14 +70,14 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     shard_sets.iter().try_for_each(|(shard_set, folder)| check_program(shard_set, folder))?;
 
     let targets = shard_set.spec.targets()?;
-    let bugs = shard_set.spec.bugs.iter().map(|id| target::bug(id)).collect::<Result<Vec<_>, _>>()?;
+    let bugs = shard_set.spec.bugs.iter().map(|id| target::parse_bug(id)).collect::<Result<Vec<_>, _>>()?;
     let monitor = Monitor::listen(arguments.limits)?;
     let repeat_command = |target: usize, seed: u64| nightly::repeat_command(&targets[target], seed, &bugs);
     let shard_count = shard_set.shard_count;
     let missing_shards: Vec<u32> =
         (1..=shard_count).filter(|number| !shard_set.shards.contains(number)).collect();
     let results = Results {
-        whole: shard_set.whole_command.clone(),
+        repeat_all_command: shard_set.whole_command.clone(),
         out: Some(out),
         summary_options: arguments.summary_options,
         shard_set: Some(shard_set),

@@ -121,7 +121,7 @@ enum Command {
     /// Inspect a real node's store, or clear one stream or peer.
     #[command(subcommand)]
     #[cfg(feature = "builtin")]
-    Store(store::What),
+    Store(store::StoreCommand),
     /// List scenarios, invariants, injected bugs, keys and more.
     List(list::Arguments),
     /// Explain a name or a term from the output.
@@ -151,7 +151,7 @@ fn parse_arguments() -> clap::ArgMatches {
     let cli = exec::add_program_options(Cli::command())
         .mut_subcommands(|command| command.allow_negative_numbers(true));
     let cli = numeric_flags::with_units(cli);
-    command_line::parse(help::grouped(cli, text::width().min(MAX_HELP_WIDTH)))
+    command_line::parse(help::with_grouped_commands(cli, text::width().min(MAX_HELP_WIDTH)))
 }
 
 pub fn main() -> ExitCode {
@@ -205,10 +205,10 @@ pub fn main() -> ExitCode {
     });
     let exit = match result {
         // A failure to write to standard output makes the verdict at least incomplete.
-        Ok(Ok(exit)) => text::ending(exit),
+        Ok(Ok(exit)) => text::final_exit(exit),
         Ok(Err(ref error)) if let Some(error @ RunError::Simulator(_)) = error.downcast_ref() => {
-            let is_json = !invocation::given(&["json"]).is_empty();
-            print_failures(&[diagnosis::aborted(error)], is_json)
+            let is_json = !invocation::passed_options(&["json"]).is_empty();
+            print_failures(&[diagnosis::abort_failure(error)], is_json)
         }
         Ok(Err(error)) => {
             text::err(format_args!("error: {error}\n"));

@@ -41,7 +41,7 @@ pub struct Arguments {
     #[arg(long, value_name = "N", default_value_t = 0)]
     from: u64,
     /// Enable an injected bug.
-    #[arg(long, value_name = "ID", value_parser = target::bug)]
+    #[arg(long, value_name = "ID", value_parser = target::parse_bug)]
     bug: Vec<Bug>,
     /// Print the result and the repeat command of every run.
     #[arg(long, short, conflicts_with = "json")]
@@ -77,7 +77,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     monitor.enforce_limits(&finish, || {
         runs.run(seeds, |seed, repeat, verdict| {
             if arguments.verbose {
-                progress.aside(|| text::out(&format!("{verdict}\n  {repeat}\n")));
+                progress.suspend(|| text::out(&format!("{verdict}\n  {repeat}\n")));
             }
             lock_tally().record(seed, verdict);
             progress.step(|| lock_tally().failed_runs());
@@ -148,8 +148,8 @@ impl NightlyPhase {
     pub fn run(self, results: &Results<'_>, monitor: &Monitor) {
         let Self { requested, first_seed, shard, jobs, deadline } = self;
         let finished_runs = results.with_random(|tally| tally.runs);
-        let indices =
-            (0..requested.unwrap_or(DEFAULT_NIGHTLY_RUNS)).filter(|index| shard.has(*index as usize));
+        let indices = (0..requested.unwrap_or(DEFAULT_NIGHTLY_RUNS))
+            .filter(|index| shard.contains_index(*index as usize));
         let seeds = indices.skip(finished_runs as usize).map(|index| first_seed.wrapping_add(index));
         // Only a requested number of runs can be left incomplete.
         let remaining = requested.map(|_| seeds.clone().count() as u64);

@@ -19,9 +19,9 @@ use crate::runner::results::{Results, SummaryOptions, causes, failures};
 use crate::runner::shrinking::Budget;
 use crate::support::Result;
 use crate::support::catalogue::{SEEDS, scenario_of};
-use crate::support::durations::{YEAR, time};
+use crate::support::durations::{YEAR, parse_real_time};
 use crate::support::external::with_program;
-use crate::support::invocation::{command, given};
+use crate::support::invocation::{command, passed_options};
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
 use crate::support::simulate::{Invariants, RunSettings};
@@ -53,7 +53,7 @@ pub struct Arguments {
     #[arg(long, value_name = "N")]
     from: Option<u64>,
     /// Run seeds until this time limit, such as 90s, 10m or 1h. With `all`, the limit includes the regression cases.
-    #[arg(long = "for", value_name = "TIME", value_parser = time)]
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_real_time)]
     for_time: Option<Duration>,
     #[command(flatten)]
     pub jobs: Jobs,
@@ -84,7 +84,7 @@ pub struct Arguments {
     #[command(flatten)]
     pub limits: Limits,
     /// Inject nondeterminism or a hang, to test Groundhog's own checks (see `groundhog list nondeterminism`).
-    #[arg(long, value_name = "ID", value_parser = target::nondeterminism, hide = true)]
+    #[arg(long, value_name = "ID", value_parser = target::parse_nondeterminism, hide = true)]
     pub plant: Option<Nondeterminism>,
 }
 
@@ -139,7 +139,7 @@ impl Arguments {
         if self.plan_options.bug.is_empty() && is_minimal_case(target) {
             return with_program(command(["replay", &target.argument]));
         }
-        let options = given(&REPEATED_OPTIONS.split(' ').collect::<Vec<_>>());
+        let options = passed_options(&REPEATED_OPTIONS.split(' ').collect::<Vec<_>>());
         with_program(command(["run", &target.argument]) + &target.seed_option(seed) + &options)
     }
 }
@@ -182,7 +182,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     results.write_so_far();
     let progress = if is_single_run {
         let end_us = campaign.targets[0].plan(seeds.first, &campaign.bugs).end_us;
-        Progress::of_run(Arc::clone(&campaign.run_settings.reached_us), end_us)
+        Progress::for_single_run(Arc::clone(&campaign.run_settings.reached_us), end_us)
     } else {
         Progress::new(seeds.run_count(&campaign.shares()), "runs")
     };
@@ -191,7 +191,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         results.finish_early(&monitor)
     };
 
-    let deadline = results.began + arguments.for_time.unwrap_or(YEAR);
+    let deadline = results.started + arguments.for_time.unwrap_or(YEAR);
     let stop = &campaign.run_settings.stop;
     // Returns the reason if the monitor cut the runs short.
     let run_all = || {
@@ -202,7 +202,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         }
         let runs = seeds.runs(campaign.shares());
         let cut_short = campaign.run(runs, &results.tally, &monitor, || {
-            progress.step(|| results.tally().failed());
+            progress.step(|| results.tally().failed_runs());
             results.write_so_far();
         });
         progress.finish();
@@ -244,14 +244,14 @@ pub fn failures_of_run(
     // The tally has one target, with index 0. The run was not checked for determinism.
     let determinism_failure = None;
     tally.add(0, plan.clone(), Ok((outcome.clone(), determinism_failure)));
-    let causes = causes::of(&tally.by_target, plan.shows.as_deref());
+    let causes = causes::group_by_cause(&tally.by_target, plan.shows.as_deref());
     let violations =
-        causes.iter().map(|cause| describe(failures::of_violation(&cause.violation, repeat), cause));
+        causes.iter().map(|cause| describe(failures::violation_failure(&cause.violation, repeat), cause));
     let other_failures =
-        failures::of_target(&tally.by_target[0], /* stopped */ false, &|_seed| repeat.to_owned());
+        failures::target_failures(&tally.by_target[0], /* stopped */ false, &|_seed| repeat.to_owned());
     let mut failures: Vec<Failure> = violations.chain(other_failures).collect();
     if failures.is_empty() {
-        failures.extend(failures::unchecked(&tally.by_target[0].totals));
+        failures.extend(failures::nothing_checked_failure(&tally.by_target[0].totals));
     }
     failures
 }

@@ -11,7 +11,7 @@ use crate::runner::exit::{claim_folder, interrupted, print_failures};
 use crate::runner::options::{Jobs, enough_seeds};
 use crate::runner::self_test::{Case, Controls, SEARCH_SPACING, SelfTestConfig, test_bug};
 use crate::support::catalogue::{SEEDS, scenario_of};
-use crate::support::invocation::{command, given};
+use crate::support::invocation::{command, passed_options};
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
 use crate::support::{Result, target};
@@ -29,7 +29,7 @@ use std::time::{Duration, Instant};
 #[command(arg = crate::runner::options::shrink_for())]
 pub struct Arguments {
     /// Injected bugs to test [default: all]
-    #[arg(value_parser = target::bug)]
+    #[arg(value_parser = target::parse_bug)]
     bugs: Vec<Bug>,
     /// Number of seeds within which each search must detect the bug.
     #[arg(long, value_name = "N", default_value_t = SEEDS, value_parser = clap::value_parser!(u64).range(1..=SEARCH_SPACING))]
@@ -75,9 +75,9 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { seeds, from, swarm, json, .. } = *arguments;
     let all_bugs = protection::bugs();
     let bugs = if arguments.bugs.is_empty() { &all_bugs } else { &arguments.bugs };
-    let starts = if arguments.quick { 1 } else { arguments.starts };
+    let searches = if arguments.quick { 1 } else { arguments.starts };
     let shrinks = !arguments.quick && !arguments.no_shrink;
-    let last_search_offset = (starts - 1) * SEARCH_SPACING;
+    let last_search_offset = (searches - 1) * SEARCH_SPACING;
     enough_seeds(from, last_search_offset + seeds)?;
     signals::listen()?;
     let began = Instant::now();
@@ -89,7 +89,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let config = SelfTestConfig {
         seeds,
         from,
-        starts,
+        searches,
         swarm,
         shrinks,
         out,
@@ -103,7 +103,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             text::out(&describe_case(case, width));
         }
     })?;
-    let options = given(&["seeds", "from", "starts", "quick", "no-shrink", "swarm"]);
+    let options = passed_options(&["seeds", "from", "starts", "quick", "no-shrink", "swarm"]);
     let mut failures = failures(&cases, &|case| command(["self-test", case.bug]) + &options);
     if cases.len() < bugs.len() {
         failures.push(interrupted(format!("{} injected bugs were not tested", bugs.len() - cases.len())));
@@ -156,7 +156,7 @@ pub fn check_all(
             // The test was interrupted.
             Ok(None) => {}
             Ok(Some(case)) => {
-                progress.aside(|| on_result(&case));
+                progress.suspend(|| on_result(&case));
                 progress.step(/* failed */ || 0);
                 cases.push(case);
             }
@@ -167,7 +167,7 @@ pub fn check_all(
 }
 
 fn describe_case(case: &Case, width: usize) -> String {
-    let other_invariants = case.also();
+    let other_invariants = case.other_invariants();
     let label = if case.is_passed() {
         "detected"
     } else if case.is_detected() {
@@ -231,7 +231,7 @@ fn failure_reason(case: &Case) -> String {
     let missing = case.trials().filter(|trial| !trial.detects()).map(|trial| trial.invariant);
     let missing = missing.collect::<Vec<_>>().join(" and ");
     let scenario = case.scenario;
-    let others = case.also().join(", ");
+    let others = case.other_invariants().join(", ");
     if !case.is_detected() {
         return if others.is_empty() {
             format!("was not detected by {missing}")

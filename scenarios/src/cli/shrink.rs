@@ -11,9 +11,9 @@ use crate::runner::diagnosis;
 use crate::runner::exit::{WriteErrors, print_failures, print_with_statistics};
 use crate::runner::explanation::Explanation;
 use crate::runner::options::{Jobs, Polls};
-use crate::runner::results::failures::of_violation;
+use crate::runner::results::failures::violation_failure;
 use crate::runner::shrinking::{self, Budget, FirstRun, ShrunkPlan, folder_of};
-use crate::support::durations::time;
+use crate::support::durations::parse_real_time;
 use crate::support::external::with_program;
 use crate::support::invocation::command;
 use crate::support::print::text;
@@ -38,10 +38,10 @@ pub struct Arguments {
     /// The failing plan file (.json).
     plan: String,
     /// The invariant that must stay violated [default: the one recorded in the plan, or the first one violated]
-    #[arg(long, value_name = "ID", value_parser = target::invariant)]
+    #[arg(long, value_name = "ID", value_parser = target::parse_invariant)]
     invariant: Option<String>,
     /// Real-time limit, after which the best result so far is written [default: GROUNDHOG_SHRINK_TIME, or 60s]
-    #[arg(long = "for", value_name = "TIME", value_parser = time)]
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_real_time)]
     for_time: Option<Duration>,
     /// The output file. Its timeline is written next to it as .txt [default: PLAN-shrunk.json]
     #[arg(long, value_name = "FILE")]
@@ -57,7 +57,7 @@ pub struct Arguments {
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let Arguments { plan: path, json, polls: Polls { max_polls }, .. } = arguments;
-    let plan = target::plan(path)?;
+    let plan = target::read_plan(path)?;
     let file = output_file(arguments)?;
     // Check the output path before spending time on shrinking.
     let folder = folder_of(&file);
@@ -93,7 +93,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         Err(ShrinkError::Run(error)) => return Err(error.into()),
         // The first run, above, did violate the invariant, so a run that does not shows nondeterminism.
         Err(error @ (ShrinkError::Flaky(_) | ShrinkError::NotBroken { .. })) => {
-            let failure = shrinking::flaky(&error).repeat(with_program(command(["run", path, "--check"])));
+            let failure =
+                shrinking::flaky_failure(&error).repeat(with_program(command(["run", path, "--check"])));
             return Ok(print_failures(&[failure], *json));
         }
     };
@@ -103,7 +104,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let write_result = minimal_case.write(&file, explanation.as_ref());
     let written_path = write_errors.record(write_result).map(|()| file.display().to_string());
     let repeat = with_program(command(["replay", written_path.as_deref().unwrap_or(path)]));
-    let mut failure = of_violation(&minimal_case.shrunk.violation, repeat);
+    let mut failure = violation_failure(&minimal_case.shrunk.violation, repeat);
     let known_diagnosis = explanation.as_ref().and_then(Explanation::diagnosis);
     failure.details.extend(diagnosis::details(
         &minimal_case.shrunk.plan,
@@ -170,7 +171,7 @@ fn print_result(minimal_case: &ShrunkPlan, written_path: &str) {
     } else {
         "Time ran out: the plan may not be minimal. Increase --for to shrink it further."
     };
-    let size_summary = minimal_case.line();
+    let size_summary = minimal_case.summary();
     let runs = count(shrunk.runs);
     let minimality = text::wrapped(minimality, width, 0);
     text::out(&format!("{size_summary}, {runs} runs\n{minimality}\n"));
@@ -202,6 +203,6 @@ fn print_json(minimal_case: &ShrunkPlan, explanation: Option<&Explanation>, file
         "one_minimal": shrunk.one_minimal,
         "holds_without_bugs": shrunk.holds_without_bugs,
         "fingerprint": hex(&shrunk.fingerprint),
-        "real_time_ms": u64::try_from(minimal_case.took.as_millis()).unwrap_or(u64::MAX),
+        "real_time_ms": u64::try_from(minimal_case.elapsed.as_millis()).unwrap_or(u64::MAX),
     }));
 }

@@ -37,7 +37,7 @@ pub fn parse_plan(path: &Path, text: &str) -> Result<Plan, String> {
     let sibling = |extension| locate(&without_gz(path).with_extension(extension));
     if let Ok(description) = read_text(&sibling("txt")) {
         let first_line = description.lines().next().unwrap_or_default();
-        plan.shows = plan.shows.or_else(|| target::invariant(first_line).ok());
+        plan.shows = plan.shows.or_else(|| target::parse_invariant(first_line).ok());
     }
     let side_file = sibling("toml");
     if side_file.exists() {
@@ -58,7 +58,7 @@ fn apply_corpus_side_file(side_file: &str, plan: &mut Plan) -> Result<(), Box<dy
     if format != 1 {
         return Err(format!("expected format 1, found {format}").into());
     }
-    plan.shows = Some(target::invariant(&law)?);
+    plan.shows = Some(target::parse_invariant(&law)?);
     plan.regression = Some(Regression { added: kept, reason });
     Ok(())
 }

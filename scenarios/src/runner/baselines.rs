@@ -44,13 +44,13 @@ impl Baselines {
     }
 
     /// Whether the user named a folder, and so expects every scenario to be checked.
-    pub const fn is_named(&self) -> bool {
+    pub const fn has_named_folder(&self) -> bool {
         self.named.is_some()
     }
 
     /// The baseline of `target`, preferring the named folder. Built-in baselines apply only to unmodified
     /// (`pristine`) catalogue scenarios, not to a file that shares the name of one.
-    pub fn of(&self, target: &Target) -> Option<&Measured> {
+    pub fn for_target(&self, target: &Target) -> Option<&Measured> {
         let built_in = if target.pristine { &self.built_in[..] } else { &[] };
         self.named
             .iter()
@@ -61,7 +61,7 @@ impl Baselines {
 
     /// The mean number of events in one seed, as an estimate of its real time.
     pub fn events_per_seed(&self, target: &Target) -> Option<u64> {
-        let baseline = self.of(target)?;
+        let baseline = self.for_target(target)?;
         baseline.number("events")?.checked_div(baseline.number("seeds")?)
     }
 }

@@ -13,7 +13,7 @@ use crate::runner::explanation::explained;
 use crate::support::Result;
 use crate::support::external::with_program;
 use crate::support::invocation::command;
-use crate::support::registration::{REGISTERED, own_folder};
+use crate::support::registration::{self, REGISTERED};
 use crate::support::simulate::{self, RunSettings};
 use crate::support::target::error_with_path;
 use groundhog_reports::input::{has_extension, read_text, without_gz};
@@ -55,7 +55,7 @@ pub struct RegressionCase {
     pub name: String,
     pub plan: Plan,
     /// The invariant that the bug violated.
-    pub shows: String,
+    pub invariant: String,
     /// When it was added, and why.
     pub regression: Regression,
     /// The folder that it was read from, or `None` for a built-in case.
@@ -64,7 +64,7 @@ pub struct RegressionCase {
 
 /// The folder of the built-in cases, if the command runs at the root of Groundhog's repository.
 pub fn repository_folder() -> Option<PathBuf> {
-    own_folder(FOLDER)
+    registration::repository_folder(FOLDER)
 }
 
 /// The default name of a case whose plan violates `invariant`.
@@ -113,16 +113,16 @@ fn parse_case(path: &Path, text: &str, folder: Option<PathBuf>) -> Result<Regres
     let invalid = |problem: &str| {
         Err(format!("{}: {problem}; `groundhog corpus add` writes regression cases", path.display()).into())
     };
-    let Some(shows) = plan.shows.clone() else { return invalid("the field `shows` is missing") };
-    if protection::invariants().iter().all(|invariant| invariant.id != shows) {
-        return invalid(&format!("`shows` has the unknown invariant {shows:?}"));
+    let Some(invariant) = plan.shows.clone() else { return invalid("the field `shows` is missing") };
+    if protection::invariants().iter().all(|known| known.id != invariant) {
+        return invalid(&format!("`shows` has the unknown invariant {invariant:?}"));
     }
     if plan.actions.is_empty() {
         return invalid("the plan has no action, so it checks nothing");
     }
     let Some(regression) = &plan.regression else { return invalid("the field `regression` is missing") };
     let name = without_gz(path).file_stem().unwrap_or_default().to_string_lossy().into_owned();
-    Ok(RegressionCase { regression: regression.clone(), name, plan, shows, folder })
+    Ok(RegressionCase { regression: regression.clone(), name, plan, invariant, folder })
 }
 
 /// Adds a regression case to a folder, and returns its path. Adding the same plan with the same reason again
@@ -161,7 +161,7 @@ pub struct CorpusResults {
     total: u64,
     failed: u64,
     /// The names of the cases that were skipped because the command had to stop.
-    pub left: Vec<String>,
+    pub skipped: Vec<String>,
     pub runs: u64,
     pub failures: Vec<Failure>,
 }
@@ -177,7 +177,7 @@ pub fn check_all(
     let work = |_, case: &&RegressionCase| check_case(case, run_settings);
     pool::run(jobs, corpus.cases.iter(), work, |case, checked| {
         match checked {
-            None => results.left.push(case.name.clone()),
+            None => results.skipped.push(case.name.clone()),
             Some((runs, failure)) => {
                 results.runs += runs;
                 results.failed += u64::from(failure.is_some());
@@ -209,7 +209,7 @@ enum Expectation {
 /// Checks one case with and without its injected bugs. Returns the number of runs and any failure, or `None`
 /// if stopped.
 fn check_case(case: &RegressionCase, run_settings: &RunSettings) -> Option<(u64, Option<Failure>)> {
-    let RegressionCase { name, plan, shows: invariant, folder, .. } = case;
+    let RegressionCase { name, plan, invariant, folder, .. } = case;
     let corpus_option =
         folder.iter().flat_map(|folder| ["--corpus".to_owned(), folder.display().to_string()]);
     let arguments = ["corpus", "run", name].map(str::to_owned).into_iter().chain(corpus_option);
@@ -282,15 +282,15 @@ fn check_case(case: &RegressionCase, run_settings: &RunSettings) -> Option<(u64,
 impl CorpusResults {
     /// The row of this phase in a report.
     pub fn part(&self) -> Part {
-        let verdict_of_skipped = if self.left.is_empty() { Exit::Passed } else { Exit::Incomplete };
+        let verdict_of_skipped = if self.skipped.is_empty() { Exit::Passed } else { Exit::Incomplete };
         let verdict = exit(&self.failures).max(verdict_of_skipped);
-        let passed = self.total - self.failed - self.left.len() as u64;
+        let passed = self.total - self.failed - self.skipped.len() as u64;
         Part { what: PART, passed, of: self.total, verdict }
     }
 }
 
 /// The failure for cases that were skipped. `why` distinguishes an interrupt from a timeout.
-pub fn left(cases: u64, why: &str) -> Failure {
+pub fn skipped_failure(cases: u64, why: &str) -> Failure {
     Failure::new(Exit::Incomplete, PART, format!("{why} {}", counted(cases, "case")))
 }
 
@@ -343,7 +343,7 @@ mod tests {
             .iter()
             .filter(|case| reason(case).as_deref() == Some("a \"quoted\" reason"))
             .collect();
-        assert_eq!(added.iter().map(|case| case.shows.as_str()).collect::<Vec<_>>(), [invariant; 2]);
+        assert_eq!(added.iter().map(|case| case.invariant.as_str()).collect::<Vec<_>>(), [invariant; 2]);
     }
 
     #[test]

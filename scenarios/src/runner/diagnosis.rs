@@ -26,7 +26,7 @@ pub fn abort_subject() -> &'static str {
 }
 
 /// The failure of a run without an outcome.
-pub fn aborted(error: &RunError) -> Failure {
+pub fn abort_failure(error: &RunError) -> Failure {
     let reason = if let RunError::Simulator(reason) = error { reason.clone() } else { error.to_string() };
     let (cause, stderr) = split_abort_reason(&reason);
     let failure = Failure::new(Exit::Incomplete, abort_subject(), cause);

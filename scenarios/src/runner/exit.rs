@@ -5,7 +5,7 @@
 
 use crate::runner::campaign::monitor::{Limits, Monitor, Reason, run_with_watcher};
 use crate::support::Result;
-use crate::support::invocation::{given, this_call};
+use crate::support::invocation::{current_command_line, passed_options};
 use crate::support::print::text;
 use groundhog_reports::timeline::{fits, picture};
 use groundhog_reports::{Exit, FORMAT, Failure, RunFolder, block, counted, exit};
@@ -21,7 +21,7 @@ const MAX_LISTED: usize = 3;
 /// JSON, or if a write to standard output has failed.
 pub fn print_failures(failures: &[Failure], json: bool) -> Exit {
     let block = block(failures, text::width(), text::colour());
-    if json || text::is_lost() {
+    if json || text::stdout_failed() {
         text::err(block);
     } else if !block.is_empty() {
         text::out(&format!("\n{block}"));
@@ -50,7 +50,7 @@ pub fn print_with_statistics(failures: &[Failure], json: bool, print_statistics:
     }
     print_statistics();
     // The violations are still due unless they have just reached standard output.
-    let unprinted = if json || text::is_lost() { failures } else { &others };
+    let unprinted = if json || text::stdout_failed() { failures } else { &others };
     print_failures(unprinted, json);
     exit(failures)
 }
@@ -74,7 +74,7 @@ pub fn print_answer(answer: &str) -> Result<Exit> {
 
 /// The failure of an interrupted command, with the command line that repeats it.
 pub fn interrupted(description: impl Into<String>) -> Failure {
-    Failure::new(Exit::Incomplete, "interrupted", description).repeat(this_call())
+    Failure::new(Exit::Incomplete, "interrupted", description).repeat(current_command_line())
 }
 
 /// Runs `work` that has no partial results. An interrupt prints the command `repeat` and exits immediately.
@@ -95,7 +95,7 @@ pub fn exit_on_interrupt_within<T>(memory_bytes: u64, repeat: &str, work: impl F
         };
         // Keep other threads from printing after the failure block.
         std::mem::forget(std::io::stdout().lock());
-        let has_json_option = !given(&["json"]).is_empty();
+        let has_json_option = !passed_options(&["json"]).is_empty();
         print_failures(&[failure.repeat(repeat)], has_json_option)
     };
     Ok(run_with_watcher(Duration::ZERO, || monitor.poll_stop(), &on_forced_exit, work))
@@ -109,11 +109,12 @@ pub fn is_within(folder: &Path, out: &Path) -> bool {
 
 /// Locks an output folder and archives its contents, unless it contains `resume_file`.
 pub fn claim_folder(folder: &Path, resume_file: Option<&str>) -> Result<RunFolder> {
-    RunFolder::begin(folder, &now(), resume_file).map_err(|error| format!("--out: {error}").into())
+    RunFolder::begin(folder, &folder_timestamp(), resume_file)
+        .map_err(|error| format!("--out: {error}").into())
 }
 
 /// The current time, in a form that is valid as a folder name.
-pub fn now() -> String {
+pub fn folder_timestamp() -> String {
     jiff::Timestamp::now().strftime("%Y-%m-%dT%H-%M-%SZ").to_string()
 }
 
@@ -127,7 +128,7 @@ impl WriteErrors {
         written.map_err(|error| self.0.push(error.to_string())).ok()
     }
 
-    /// Prints the errors, then calls [`Self::amend`].
+    /// Prints the errors, then calls [`Self::add_failure_if_passing`].
     pub fn append_to(&self, failures: &mut Vec<Failure>) {
         for error in self.0.iter().take(MAX_LISTED) {
             text::err(format_args!("error: not written: {error}\n"));
@@ -138,11 +139,11 @@ impl WriteErrors {
                 self.0.len() - MAX_LISTED
             ));
         }
-        self.amend(failures);
+        self.add_failure_if_passing(failures);
     }
 
     /// Adds a failure for the missing files if the command would otherwise pass.
-    pub fn amend(&self, failures: &mut Vec<Failure>) {
+    pub fn add_failure_if_passing(&self, failures: &mut Vec<Failure>) {
         if failures.is_empty() && !self.0.is_empty() {
             let files = format!("{} could not be written", counted(self.0.len() as u64, "report"));
             failures.push(Failure::new(Exit::Wrong, "files", files));

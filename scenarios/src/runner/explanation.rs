@@ -59,7 +59,7 @@ impl Gathered {
 #[derive(Clone, Debug)]
 pub struct Explanation {
     /// The description of the violation, with the message names that the diagram uses.
-    pub saw: String,
+    pub description: String,
     /// The plan, one action or fault per sentence. Empty for a long plan that was not shrunk.
     pub plan: Vec<String>,
     /// The settings of a minimal case that differ from the defaults. Shrinking keeps only those that the
@@ -76,7 +76,11 @@ pub struct Explanation {
 
 impl Explanation {
     /// Runs `plan` again. Returns `None` if it does not violate `invariant` this time.
-    pub fn of(plan: &Plan, invariant: &str, run_settings: &RunSettings) -> Result<Option<Self>, RunError> {
+    pub fn from_rerun(
+        plan: &Plan,
+        invariant: &str,
+        run_settings: &RunSettings,
+    ) -> Result<Option<Self>, RunError> {
         let diagram = timeline::diagram(plan, Until::Invariant(invariant.to_owned()), BTreeSet::new());
         let investigation = plan.protection.is_external().then(|| Investigation::new(invariant));
         let gathered = Gathered { diagram, unplanned: BTreeMap::new(), investigation };
@@ -90,7 +94,7 @@ impl Explanation {
 
         // All text refers to messages by the names that the diagram gives them.
         let names = diagram.names();
-        let describe = |violation: &Violation| saw(&names.violation(violation));
+        let describe = |violation: &Violation| describe_violation(&names.violation(violation));
         let first = outcome.violations.first().filter(|first| first.invariant != invariant);
         let first_violation = first.map(|first| (first.invariant, describe(first)));
 
@@ -98,7 +102,7 @@ impl Explanation {
         let diagnosis = investigation.map(|investigation| investigation.conclude(violation));
         let cause = diagnosis::cause(diagnosis.as_ref(), record, general_cause);
         let cause = cause.iter().map(|sentence| names.sentence(violation.node, sentence)).collect();
-        let saw = describe(violation);
+        let description = describe(violation);
 
         let timeline = diagram.timeline(&outcome, TEXT_COLUMNS);
         let is_minimal_case = plan.shows.is_some();
@@ -108,7 +112,7 @@ impl Explanation {
             sentences = plan.sentences();
         }
         let settings = if is_minimal_case { changed_settings(plan) } else { Vec::new() };
-        Ok(Some(Self { saw, plan: sentences, settings, cause, first_violation, timeline, diagnosis }))
+        Ok(Some(Self { description, plan: sentences, settings, cause, first_violation, timeline, diagnosis }))
     }
 
     /// What the run shows about an external program.
@@ -116,9 +120,9 @@ impl Explanation {
         self.diagnosis.clone()
     }
 
-    /// Like [`of`](Self::of), for callers that report the violation even if it cannot be explained.
-    pub fn attempt(plan: &Plan, invariant: &str, run_settings: &RunSettings) -> Option<Self> {
-        Self::of(plan, invariant, run_settings).ok().flatten()
+    /// Like [`Self::from_rerun`], for callers that report the violation even if it cannot be explained.
+    pub fn best_effort(plan: &Plan, invariant: &str, run_settings: &RunSettings) -> Option<Self> {
+        Self::from_rerun(plan, invariant, run_settings).ok().flatten()
     }
 
     /// The invariant that [`add_to`](Self::add_to) names as violated first.
@@ -136,11 +140,16 @@ impl Explanation {
             details.push(("settings", self.settings.join(", ")));
         }
         details.push((Failure::CAUSE, truncated_lines(&self.cause)));
-        if let Some((invariant, saw)) = &self.first_violation {
-            details.push(("first violated", format!("{invariant}: {saw}")));
+        if let Some((invariant, description)) = &self.first_violation {
+            details.push(("first violated", format!("{invariant}: {description}")));
         }
         details.extend(failure.details);
-        Failure { saw: self.saw.clone(), details, story: Some(self.timeline.story().clone()), ..failure }
+        Failure {
+            saw: self.description.clone(),
+            details,
+            story: Some(self.timeline.story().clone()),
+            ..failure
+        }
     }
 }
 
@@ -152,7 +161,7 @@ pub fn explained(
     run_settings: &RunSettings,
     folder: Option<&Path>,
 ) -> Failure {
-    let explanation = Explanation::attempt(plan, &failure.what, run_settings);
+    let explanation = Explanation::best_effort(plan, &failure.what, run_settings);
     let known = explanation.as_ref().and_then(Explanation::diagnosis);
     failure.details.extend(diagnosis::details(plan, &failure.what, known, folder));
     match explanation {
@@ -167,7 +176,7 @@ pub fn severity(invariant: &str) -> Option<usize> {
 }
 
 /// The violation's message, with its node and time unless it already mentions them.
-pub fn saw(violation: &Violation) -> String {
+pub fn describe_violation(violation: &Violation) -> String {
     let message = &violation.saw;
     let mut context = Vec::new();
     if let Some(node) = violation.node

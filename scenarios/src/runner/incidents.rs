@@ -61,15 +61,15 @@ enum Unit {
 
 /// A published number and the simulated one. Times are in nanoseconds.
 #[derive(Clone, Copy, Debug)]
-pub struct Compared {
+pub struct Comparison {
     published: Option<u64>,
     simulated: u64,
     is_time: bool,
 }
 
-impl Compared {
+impl Comparison {
     /// Formats the published and the simulated number.
-    pub fn words(&self) -> [String; 2] {
+    pub fn formatted(&self) -> [String; 2] {
         [self.published, Some(self.simulated)].map(|number| match (number, self.is_time) {
             (None, _) => "-".to_owned(),
             (Some(0), true) => "never".to_owned(),
@@ -103,13 +103,13 @@ impl Incident {
     ///
     /// # Errors
     /// If it cannot be run.
-    pub fn compare(&self) -> Result<Vec<(&str, [Compared; 2])>> {
+    pub fn compare(&self) -> Result<Vec<(&str, [Comparison; 2])>> {
         let target = self.target()?;
-        let bug = target::bug(&self.bug)?;
+        let bug = target::parse_bug(&self.bug)?;
         let run = |bugs: &[_]| run(&target.plan(self.seed, bugs), RunOptions::default());
         let with_bug = run(&[bug])?;
         let without_bug = run(&[])?;
-        let compared = |figure: &PublishedMetric, outcome: &Outcome, published: Option<u64>| Compared {
+        let compared = |figure: &PublishedMetric, outcome: &Outcome, published: Option<u64>| Comparison {
             published: published.map(|number| number * figure.unit.map_or(1, |unit| unit as u64)),
             simulated: outcome.counted_in(&figure.figure, figure.row, &figure.name),
             is_time: figure.unit.is_some(),
@@ -133,7 +133,7 @@ mod tests {
                     with_and_without.iter().any(|value| value.published.is_some()),
                     "{about}: nothing was published"
                 );
-                for Compared { published, simulated, .. } in with_and_without {
+                for Comparison { published, simulated, .. } in with_and_without {
                     let Some(published) = published else { continue };
                     let percent = incident.tolerance_percent;
                     let is_near = published.abs_diff(simulated) * 100 <= published * percent;

@@ -6,7 +6,7 @@
 use crate::runner::shrinking::{self, Budget};
 use crate::support::Result;
 use crate::support::catalogue::scenario_of;
-use crate::support::durations::time;
+use crate::support::durations::parse_real_time;
 use crate::support::scenario_file::{Setting, profile};
 use crate::support::target::{self, Target};
 use clap::{Arg, ArgMatches, Args};
@@ -43,7 +43,7 @@ const SHRINK_FOR: &str = "shrink-for";
 /// every command.
 pub fn shrink_for() -> Arg {
     let help = "Real-time limit for shrinking one failure [default: GROUNDHOG_SHRINK_TIME, or 60s]";
-    Arg::new(SHRINK_FOR).long(SHRINK_FOR).value_name("TIME").value_parser(time).help(help)
+    Arg::new(SHRINK_FOR).long(SHRINK_FOR).value_name("TIME").value_parser(parse_real_time).help(help)
 }
 
 /// Sets the time limit for shrinking from `--shrink-for`, or else from the environment.
@@ -56,7 +56,8 @@ pub fn apply_shrink_time(matches: &ArgMatches) -> Result<()> {
     }
     // Only the first limit that is set takes effect, so the option overrides the variable.
     if let Some(value) = std::env::var_os(SHRINK_TIME) {
-        let limit = time(&value.to_string_lossy()).map_err(|error| format!("{SHRINK_TIME}: {error}"))?;
+        let limit =
+            parse_real_time(&value.to_string_lossy()).map_err(|error| format!("{SHRINK_TIME}: {error}"))?;
         shrinking::set_time_limit(limit);
     }
     Ok(())
@@ -74,13 +75,13 @@ pub struct Polls {
 #[derive(Args, Clone)]
 pub struct PlanOptions {
     /// Override a scenario key, such as nodes=1000 (see `groundhog list keys`); repeatable
-    #[arg(long, value_name = "KEY=VALUE", value_parser = target::setting)]
+    #[arg(long, value_name = "KEY=VALUE", value_parser = target::parse_setting)]
     pub set: Vec<Setting>,
     /// Simulate this machine: nfs, laptop-ssd, or a file written by `groundhog calibrate`. --set overrides its keys.
     #[arg(long, value_name = "NAME|FILE")]
     pub profile: Option<String>,
     /// Enable an injected bug (see `groundhog list bugs`); repeatable
-    #[arg(long, value_name = "ID", value_parser = target::bug)]
+    #[arg(long, value_name = "ID", value_parser = target::parse_bug)]
     pub bug: Vec<Bug>,
     /// Swarm testing: each seed sets each fault kind to off, light or heavy (see `groundhog list faults`).
     #[arg(long)]
@@ -96,7 +97,7 @@ impl PlanOptions {
     /// Resolves `name` and applies the settings. Keeps only scenarios whose protection has the requested
     /// bugs.
     pub fn targets(&self, name: &str) -> Result<Vec<Target>> {
-        let mut targets = target::swarmed(target::find(name, &self.settings())?, self.swarm)?;
+        let mut targets = target::with_swarm(target::find(name, &self.settings())?, self.swarm)?;
         let unsupported_bug = |target: &Target| {
             self.bug.iter().find(|bug| !target.protection().vocabulary().bugs.contains(bug)).copied()
         };
@@ -185,7 +186,8 @@ mod tests {
 
     /// The error for seed 0 of `scenario` with these `--set` values, or `None` if its plan is valid.
     fn rejection(scenario: &str, settings: &[&str]) -> Option<String> {
-        let set = settings.iter().map(|setting| target::setting(setting).expect("it is a setting")).collect();
+        let set =
+            settings.iter().map(|setting| target::parse_setting(setting).expect("it is a setting")).collect();
         let plan_options = PlanOptions { set, profile: None, bug: Vec::new(), swarm: false };
         plan_options.target(scenario, 0).err().map(|error| error.to_string())
     }

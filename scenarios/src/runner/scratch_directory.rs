@@ -9,7 +9,7 @@ use tempfile::TempDir;
 const REMOVERS: usize = 16;
 
 /// Creates a directory inside `parent`, or else inside the system's temporary directory.
-pub fn fresh(parent: Option<&Path>) -> std::io::Result<TempDir> {
+pub fn create(parent: Option<&Path>) -> std::io::Result<TempDir> {
     let path = parent.map_or_else(std::env::temp_dir, Path::to_path_buf);
     let created = tempfile::Builder::new().prefix("groundhog-bench-").tempdir_in(&path);
     created.map_err(|why| std::io::Error::other(format!("--dir: cannot write to {}: {why}", path.display())))
@@ -32,7 +32,7 @@ fn files_below(directory: &Path) -> Vec<PathBuf> {
 }
 
 /// The parent directory and its file system type, if known, such as `/tmp (ext4)`.
-pub fn described(directory: &TempDir) -> String {
+pub fn describe_location(directory: &TempDir) -> String {
     let parent = directory.path().parent().unwrap_or(directory.path());
     let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap_or_default();
     let fs_type = parent.canonicalize().ok().and_then(|path| file_system_type(&mounts, &path));
@@ -74,12 +74,12 @@ mod tests {
     #[test]
     fn a_directory_is_removed_and_a_creation_error_names_the_path() {
         let outer = tempfile::tempdir().expect("a directory");
-        let directory = fresh(Some(outer.path())).expect("it can be written");
+        let directory = create(Some(outer.path())).expect("it can be written");
         std::fs::create_dir(directory.path().join("store")).expect("it can be written");
         std::fs::write(directory.path().join("store/record"), "x").expect("it can be written");
         remove(directory);
         assert_eq!(std::fs::read_dir(outer.path()).expect("it is there").count(), 0);
-        let refused = fresh(Some(&outer.path().join("nowhere"))).expect_err("it is not there").to_string();
+        let refused = create(Some(&outer.path().join("nowhere"))).expect_err("it is not there").to_string();
         assert!(refused.contains("nowhere"), "{refused}");
     }
 }

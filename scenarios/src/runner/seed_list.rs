@@ -166,7 +166,7 @@ impl NightlySpec {
                 target.ed25519_one_in = self.ed25519_one_in;
             }
         }
-        target::swarmed(targets, true)
+        target::with_swarm(targets, true)
     }
 
     /// The runs of one shard, each as a seed and a scenario index.
@@ -179,7 +179,7 @@ impl NightlySpec {
         first_runs
             .chain(later_runs)
             .enumerate()
-            .filter(move |(index, _)| shard.has(*index))
+            .filter(move |(index, _)| shard.contains_index(*index))
             .map(|(_, run)| run)
     }
 }
@@ -190,24 +190,28 @@ pub struct Shard {
     /// The shard number, from 1.
     pub number: u32,
     /// The number of shards.
-    pub of: u32,
+    pub count: u32,
 }
 
 impl Shard {
     /// Whether the item at this index, from 0, belongs to this shard.
-    pub const fn has(self, index: usize) -> bool {
-        index % self.of as usize == self.number as usize - 1
+    pub const fn contains_index(self, index: usize) -> bool {
+        index % self.count as usize == self.number as usize - 1
     }
 
     /// The items of a list that belong to this shard.
-    pub fn part<T: Clone>(self, all: &[T]) -> Vec<T> {
-        all.iter().enumerate().filter(|(index, _)| self.has(*index)).map(|(_, item)| item.clone()).collect()
+    pub fn select<T: Clone>(self, all: &[T]) -> Vec<T> {
+        all.iter()
+            .enumerate()
+            .filter(|(index, _)| self.contains_index(*index))
+            .map(|(_, item)| item.clone())
+            .collect()
     }
 }
 
 /// Parses `K/N`, `auto` or `auto/N`. For `auto`, the shard comes from the scheduler's variables in
 /// `environment`.
-pub fn shard(text: &str, environment: impl Fn(&str) -> Option<String>) -> Result<Shard, String> {
+pub fn parse_shard(text: &str, environment: impl Fn(&str) -> Option<String>) -> Result<Shard, String> {
     let (number_text, count_text) = match text.split_once('/') {
         Some((number, count)) => (number, Some(count)),
         None => (text, None),
@@ -221,7 +225,7 @@ pub fn shard(text: &str, environment: impl Fn(&str) -> Option<String>) -> Result
         (number_text.parse().ok(), given_count)
     };
     match (number, count) {
-        (Some(number), Some(count)) if (1..=count).contains(&number) => Ok(Shard { number, of: count }),
+        (Some(number), Some(count)) if (1..=count).contains(&number) => Ok(Shard { number, count }),
         (Some(number), None) if text == "auto" => Err(format!(
             "this is shard {number}, but the shard count is unknown; pass auto/N, such as auto/4"
         )),
@@ -270,7 +274,7 @@ fn is_partial_array(variable: impl Fn(&str) -> Option<u32>, shards: Option<u32>)
 mod tests {
     use super::*;
 
-    const ONLY_SHARD: Shard = Shard { number: 1, of: 1 };
+    const ONLY_SHARD: Shard = Shard { number: 1, count: 1 };
 
     fn spec(seeds: Option<u64>) -> NightlySpec {
         let shares = [("a", 1_000), ("b", 100), ("c", 999)];
@@ -291,8 +295,8 @@ mod tests {
         let spec = NightlySpec { shares: vec![("crash-mid-batch".to_owned(), 1_000)], ..spec(None) };
         let nightly = spec.targets().unwrap().remove(0);
         let with = |setting| {
-            let found = target::find("crash-mid-batch", &[target::setting(setting).unwrap()]).unwrap();
-            target::swarmed(found, true).unwrap().remove(0)
+            let found = target::find("crash-mid-batch", &[target::parse_setting(setting).unwrap()]).unwrap();
+            target::with_swarm(found, true).unwrap().remove(0)
         };
         let hashed = with("crypto=keyed-hash");
         let signed = with("crypto=ed25519");
@@ -361,8 +365,8 @@ mod tests {
         assert_eq!(whole[..6], [(5, 0), (5, 1), (5, 2), (6, 0), (6, 2), (7, 0)]);
         assert_eq!(whole.iter().filter(|(_, scenario)| *scenario == 0).count(), 40);
         assert_eq!(whole.iter().filter(|(_, scenario)| *scenario == 1).count(), 5);
-        for of in 1..=5 {
-            let shards = (1..=of).flat_map(|number| spec(Some(40)).runs(Shard { number, of }));
+        for count in 1..=5 {
+            let shards = (1..=count).flat_map(|number| spec(Some(40)).runs(Shard { number, count }));
             let mut shards: Vec<_> = shards.collect();
             shards.sort_unstable();
             let mut sorted = whole.clone();
@@ -402,8 +406,8 @@ mod tests {
                     .find(|(existing, _)| *existing == name)
                     .map(|(_, value)| (*value).to_owned())
             };
-            let expected = expected.map(|(number, of)| Shard { number, of });
-            assert_eq!(shard(text, variable).ok(), expected, "{text} {environment:?}");
+            let expected = expected.map(|(number, count)| Shard { number, count });
+            assert_eq!(parse_shard(text, variable).ok(), expected, "{text} {environment:?}");
         }
     }
 
@@ -422,7 +426,9 @@ mod tests {
                     .split(' ')
                     .find_map(|pair| Some(pair.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
             };
-            shard(flag, variable).inspect(|shard| assert!((1..=shard.of).contains(&shard.number))).is_ok()
+            parse_shard(flag, variable)
+                .inspect(|shard| assert!((1..=shard.count).contains(&shard.number)))
+                .is_ok()
         });
     }
 }

@@ -96,7 +96,7 @@ impl Case {
     }
 
     /// The violated invariants other than the expected ones.
-    pub fn also(&self) -> Vec<&'static str> {
+    pub fn other_invariants(&self) -> Vec<&'static str> {
         let is_other = |invariant: &&str| self.trials().all(|trial| trial.invariant != *invariant);
         self.broken.iter().copied().filter(is_other).collect()
     }
@@ -112,7 +112,7 @@ pub struct SelfTestConfig<'a> {
     /// The first seed of the first search. Each further search starts [`SEARCH_SPACING`] seeds later.
     pub from: u64,
     /// The number of searches.
-    pub starts: u64,
+    pub searches: u64,
     /// Whether to shrink the first failing plan of each bug.
     pub shrinks: bool,
     /// The folder to write minimal cases to, if any.
@@ -159,7 +159,7 @@ impl Controls {
 pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> Result<Option<Case>> {
     let started = Instant::now();
     let scenario = scenario_of(bug)?;
-    let target = target::swarmed(target::find(scenario, &[])?, config.swarm)?.remove(0);
+    let target = target::with_swarm(target::find(scenario, &[])?, config.swarm)?.remove(0);
     let run = |seed, bugs: &[Bug], needs_fingerprint: bool| -> Result<(Plan, Outcome), RunError> {
         // The keyed hash is faster than signatures, and skipping the fingerprint saves more time.
         let plan = Plan { crypto: Crypto::KeyedHash, ..target.plan(seed, bugs) };
@@ -179,7 +179,7 @@ pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> R
     };
     // The first plan that violated the outcome invariant, and its fingerprint.
     let mut first_failing = None;
-    for first_seed in (0..config.starts).map(|search| config.from.saturating_add(search * SEARCH_SPACING)) {
+    for first_seed in (0..config.searches).map(|search| config.from.saturating_add(search * SEARCH_SPACING)) {
         case.trials_mut().for_each(|trial| trial.seeds.push(None));
         let mut last_seed = first_seed;
         // Run seeds until every expected invariant is violated, then repeat them without the bug.
@@ -238,7 +238,7 @@ pub fn test_bug(bug: Bug, config: &SelfTestConfig<'_>, controls: &Controls) -> R
                     seed: plan.seed,
                     size: minimal.shrunk.to,
                     one_minimal: minimal.shrunk.one_minimal,
-                    words: minimal.line(),
+                    words: minimal.summary(),
                 });
             }
             Err(ShrinkError::Run(error)) => return Err(error.into()),
@@ -277,11 +277,11 @@ mod tests {
             (case(trial("outcome", &[]), None, &[]), false, true),
         ] {
             assert_eq!((case.is_detected(), case.is_passed()), (is_detected, is_detected), "{case:?}");
-            assert_eq!(case.also().is_empty(), has_no_other_violation, "{case:?}");
+            assert_eq!(case.other_invariants().is_empty(), has_no_other_violation, "{case:?}");
         }
         let mut unsound = case(always(), None, &["outcome"]);
         unsound.broken_without = Some(3);
         assert!(!unsound.is_passed(), "an invariant that breaks without the injected bug proves nothing");
-        assert_eq!(case(always(), None, &["other", "outcome"]).also(), ["other"]);
+        assert_eq!(case(always(), None, &["other", "outcome"]).other_invariants(), ["other"]);
     }
 }

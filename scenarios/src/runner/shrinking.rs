@@ -9,7 +9,7 @@
 
 use crate::runner::campaign::monitor::{OnForcedExit, run_with_watcher};
 use crate::runner::campaign::{check, pool, signals};
-use crate::runner::explanation::{Explanation, TEXT_COLUMNS, saw};
+use crate::runner::explanation::{Explanation, TEXT_COLUMNS, describe_violation};
 use crate::runner::external_shrinking::{self, Reproduction, SAMPLE_RUNS};
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
@@ -67,7 +67,7 @@ pub struct ShrunkPlan {
     /// The seed of the original plan.
     seed: u64,
     /// The real time that shrinking took.
-    pub took: Duration,
+    pub elapsed: Duration,
     /// An internal error in a candidate run. It does not end the search.
     defect: Option<String>,
     /// How often the plan fails. Present only for an external program whose runs are not deterministic.
@@ -106,7 +106,10 @@ pub fn shrink_from(
     let bar = budget.shows_progress.then(|| Progress::new(None, "runs"));
     let progress = |current_size: Size, runs: u64| {
         if let Some(bar) = &bar {
-            bar.at(runs, &format!("shrinking {invariant}: {}", sizes(original_size, current_size)));
+            bar.set_position(
+                runs,
+                &format!("shrinking {invariant}: {}", describe_sizes(original_size, current_size)),
+            );
         }
     };
     let deadline = started + budget.time;
@@ -139,11 +142,17 @@ pub fn shrink_from(
         }
     })?;
     let reproduction = reproduction.filter(|reproduction| !reproduction.is_exact());
-    Ok(ShrunkPlan { shrunk, seed: plan.seed, took: started.elapsed(), defect: runner.defect, reproduction })
+    Ok(ShrunkPlan {
+        shrunk,
+        seed: plan.seed,
+        elapsed: started.elapsed(),
+        defect: runner.defect,
+        reproduction,
+    })
 }
 
 /// The failure for a plan that did not repeat its violation or its fingerprint when it was run again.
-pub fn flaky(error: &ShrinkError) -> Failure {
+pub fn flaky_failure(error: &ShrinkError) -> Failure {
     check::with_usual_causes(check::nondeterminism_failure(match error {
         ShrinkError::Flaky(runs) => runs.to_string(),
         error => error.to_string(),
@@ -151,7 +160,7 @@ pub fn flaky(error: &ShrinkError) -> Failure {
 }
 
 /// Describes a shrunk plan's size, such as `1 action, 2 faults, 2 nodes (from 214 actions)`.
-pub fn sizes(from: Size, to: Size) -> String {
+pub fn describe_sizes(from: Size, to: Size) -> String {
     let parts = [(to.actions, "action"), (to.faults, "fault"), (to.nodes, "node")];
     let final_size = parts.map(|(number, noun)| counted(number as u64, noun)).join(", ");
     let original_size = format!(" (from {})", counted(from.actions as u64, "action"));
@@ -160,13 +169,13 @@ pub fn sizes(from: Size, to: Size) -> String {
 
 impl ShrunkPlan {
     /// A one-line summary of the size and the time taken.
-    pub fn line(&self) -> String {
+    pub fn summary(&self) -> String {
         let stopped = if self.shrunk.one_minimal { "" } else { ", stopped early" };
-        let sizes = sizes(self.shrunk.from, self.shrunk.to);
+        let sizes = describe_sizes(self.shrunk.from, self.shrunk.to);
         let reproduction = self.reproduction.as_ref().map(|reproduction| format!("; {reproduction}"));
         format!(
             "{sizes}, shrunk in {:.1} s{stopped}{}",
-            self.took.as_secs_f64(),
+            self.elapsed.as_secs_f64(),
             reproduction.unwrap_or_default()
         )
     }
@@ -181,7 +190,8 @@ impl ShrunkPlan {
         let Shrunk { plan, violation, .. } = &self.shrunk;
         // A program that is not deterministic may need several runs to fail again.
         let attempts = if self.reproduction.is_some() { SAMPLE_RUNS } else { 1 };
-        (0..attempts).find_map(|_| Explanation::attempt(plan, violation.invariant, &RunSettings::default()))
+        (0..attempts)
+            .find_map(|_| Explanation::best_effort(plan, violation.invariant, &RunSettings::default()))
     }
 
     /// The text file next to the plan: the violation, the plan in words, the cause and the diagram.
@@ -198,16 +208,16 @@ impl ShrunkPlan {
             bugs => format!(", injected bug {}", bugs.join(", ")),
         };
         let (violation_text, plan_text, cause_text) = match explanation {
-            Some(Explanation { saw, plan, settings, cause, timeline, .. }) => {
+            Some(Explanation { description, plan, settings, cause, timeline, .. }) => {
                 let mut plan = plan.clone();
                 if !settings.is_empty() {
                     plan.push(format!("settings: {}", settings.join(", ")));
                 }
                 let picture = picture(timeline.story(), TEXT_COLUMNS);
-                (saw.clone(), indented(&plan), format!("Cause:\n\n{}\n{picture}", indented(cause)))
+                (description.clone(), indented(&plan), format!("Cause:\n\n{}\n{picture}", indented(cause)))
             }
             None => (
-                saw(violation),
+                describe_violation(violation),
                 indented(&plan.sentences()),
                 "Another run of this plan did not show the violation.\n".to_owned(),
             ),

@@ -1,8 +1,8 @@
 //! Repeats the seeds of baselines and reports metrics that exceed their thresholds.
 //!
-//! A baseline ([`Measured`]) holds the approved metrics of a scenario's first seeds. [`work`] lists those
-//! seeds, [`measure`] runs them, and [`judge`] compares the results with the baselines. A *target* is a
-//! scenario with its settings; it is `pristine` if it is an unmodified catalogue scenario.
+//! A baseline ([`Measured`]) holds the approved metrics of a scenario's first seeds. [`baseline_seeds`]
+//! lists those seeds, [`measure`] runs them, and [`judge`] compares the results with the baselines. A
+//! *target* is a scenario with its settings; it is `pristine` if it is an unmodified catalogue scenario.
 
 use crate::runner::baselines::Baselines;
 use crate::runner::campaign::Campaign;
@@ -10,7 +10,7 @@ use crate::runner::campaign::monitor::Monitor;
 use crate::runner::campaign::tally::Tally;
 use crate::runner::results::{causes, failures};
 use crate::support::external::with_program;
-use crate::support::invocation::{command, given};
+use crate::support::invocation::{command, passed_options};
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
 use crate::support::simulate::RunSettings;
@@ -72,16 +72,20 @@ pub fn measure(
         with_program(command(["run", &targets[target].argument, "--seed", &seed.to_string()]))
     };
     let mut measurements = Measurements { finished: Vec::new(), failures: Vec::new() };
-    for cause in causes::of(&by_target, None) {
+    for cause in causes::group_by_cause(&by_target, None) {
         measurements
             .failures
-            .push(failures::of_violation(&cause.violation, repeat(cause.target, cause.seed)));
+            .push(failures::violation_failure(&cause.violation, repeat(cause.target, cause.seed)));
     }
     for (index, seeds) in work {
         let target_results = &by_target[*index];
         let omit_stopped_runs = true;
         let repeat_seed = |seed: u64| repeat(*index, seed);
-        measurements.failures.extend(failures::of_target(target_results, omit_stopped_runs, &repeat_seed));
+        measurements.failures.extend(failures::target_failures(
+            target_results,
+            omit_stopped_runs,
+            &repeat_seed,
+        ));
         let all_seeds_finished =
             target_results.totals.seeds == seeds.len() as u64 && target_results.totals.cuts.is_empty();
         if all_seeds_finished {
@@ -98,7 +102,7 @@ pub fn measure(
 
 /// The seeds of each selected target that has a baseline, the cheapest first. A missing baseline is a failure
 /// if the user named a folder, and otherwise a note.
-pub fn work(
+pub fn baseline_seeds(
     targets: &[Target],
     selected: &[usize],
     baselines: &Baselines,
@@ -108,7 +112,7 @@ pub fn work(
     let mut without_costs = Vec::new();
     for index in selected {
         let target = &targets[*index];
-        let Some(baseline) = baselines.of(target) else {
+        let Some(baseline) = baselines.for_target(target) else {
             missing.push(target);
             continue;
         };
@@ -132,7 +136,7 @@ pub fn work(
     }
     let names: Vec<&str> = missing.iter().map(|target| target.scenario_name()).collect();
     let description = format!("no baseline for {}", first_of(&names, MAX_LISTED));
-    if !baselines.is_named() {
+    if !baselines.has_named_folder() {
         text::err(format_args!("note: {description}, so slowdowns there go unnoticed; see --baselines\n"));
         return (work, None);
     }
@@ -148,7 +152,7 @@ pub fn work(
 pub fn baselines_of(finished: &[Measured], targets: &[Target], baselines: &Baselines) -> Vec<Measured> {
     let is_measured =
         |target: &&Target| finished.iter().any(|measured| measured.scenario == target.scenario_name());
-    targets.iter().filter(is_measured).filter_map(|target| baselines.of(target)).cloned().collect()
+    targets.iter().filter(is_measured).filter_map(|target| baselines.for_target(target)).cloned().collect()
 }
 
 /// Returns the number of scenarios that are within their thresholds, and the failures. All slowdowns form one
@@ -172,8 +176,8 @@ pub fn judge(baselines: &[Measured], current: &[Measured], targets: &[Target]) -
             failure = failure.detail(label, format!("{} {}", slowdown.what, slowdown.saw));
         }
         let names = targets_to_name(&slower).map(|target| target.argument.as_str());
-        // `given` repeats the `--baselines` option of this process, if it had one.
-        let repeat = command(["baseline", "check"].into_iter().chain(names)) + &given(&["baselines"]);
+        let repeat =
+            command(["baseline", "check"].into_iter().chain(names)) + &passed_options(&["baselines"]);
         failures
             .push(Failure { keep: Some(update_command(&slower)), ..failure.repeat(with_program(repeat)) });
     }
@@ -192,5 +196,5 @@ fn targets_to_name<'t>(targets: &'t [&'t Target]) -> impl Iterator<Item = &'t Ta
 fn update_command(targets: &[&Target]) -> String {
     let scenarios = targets_to_name(targets).flat_map(|target| ["--scenario", &target.argument]);
     let words = ["baseline", "update"].into_iter().chain(scenarios).chain(["--reason", "Intended change"]);
-    with_program(command(words) + &given(&["baselines"]))
+    with_program(command(words) + &passed_options(&["baselines"]))
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 pub const YEAR: Duration = Duration::from_secs(31_536_000);
 
 /// Parses a span of real time, such as a time limit. The unit is required.
-pub fn time(text: &str) -> Result<Duration, String> {
+pub fn parse_real_time(text: &str) -> Result<Duration, String> {
     let is_bare_number = Number::split(text).is_ok_and(|(_, suffix)| suffix.is_empty());
     match parse_duration(text) {
         Some(time) if !is_bare_number && !time.is_zero() && time <= YEAR => Ok(time),
@@ -17,7 +17,7 @@ pub fn time(text: &str) -> Result<Duration, String> {
 }
 
 /// Parses a simulated time, by default in seconds. Returns microseconds.
-pub fn seconds(text: &str) -> Result<u64, String> {
+pub fn parse_simulated_us(text: &str) -> Result<u64, String> {
     // Retry with a unit appended, so that `1m30` means `1m30s`.
     let time = parse_duration(text).or_else(|| parse_duration(&format!("{text}s")));
     let time = time.filter(|time| time.subsec_nanos() % 1_000 == 0);
@@ -57,7 +57,7 @@ mod tests {
             ("-1s", None),
             ("99999999999h", None),
         ] {
-            assert_eq!(time(text).ok(), ms.map(Duration::from_millis), "{text}");
+            assert_eq!(parse_real_time(text).ok(), ms.map(Duration::from_millis), "{text}");
         }
     }
 
@@ -75,7 +75,7 @@ mod tests {
             ("2m", Some(120_000_000)),
             ("1m30", Some(90_000_000)),
         ] {
-            assert_eq!(seconds(text).ok(), us, "{text}");
+            assert_eq!(parse_simulated_us(text).ok(), us, "{text}");
         }
     }
 
@@ -83,10 +83,10 @@ mod tests {
     #[test]
     fn fuzz_durations() {
         crate::support::fuzz::check_text(&["8.214", "1_500ms", "1h 30m", "2d"], |text| {
-            if let (Ok(time), Ok(us)) = (time(text), seconds(text)) {
+            if let (Ok(time), Ok(us)) = (parse_real_time(text), parse_simulated_us(text)) {
                 assert_eq!(time, Duration::from_micros(us));
             }
-            seconds(text).is_ok()
+            parse_simulated_us(text).is_ok()
         });
     }
 }

@@ -53,12 +53,12 @@ pub fn command<W: AsRef<str>>(words: impl IntoIterator<Item = W>) -> String {
 }
 
 /// The command line of this process.
-pub fn this_call() -> String {
+pub fn current_command_line() -> String {
     command(std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()))
 }
 
 /// The named options as they were passed to this process, each preceded by a space.
-pub fn given(options: &[&str]) -> String {
+pub fn passed_options(options: &[&str]) -> String {
     let Some((mut command, mut matches)) = INVOCATION.get().cloned() else { return String::new() };
     // Descend to the innermost subcommand, which owns the options.
     while let Some((name, inner)) = matches.remove_subcommand() {

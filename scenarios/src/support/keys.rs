@@ -1,6 +1,6 @@
 //! The scenario keys of all protections, for `groundhog list keys` and the manual.
 
-use crate::support::registration::documented;
+use crate::support::registration::documented_protections;
 use groundhog_sim::plan::{Key, Notation};
 
 /// A key and the protections that define it identically.
@@ -14,7 +14,7 @@ pub fn all() -> Vec<SharedKey> {
     // Two keys are the same if these fields are equal.
     let definition = |key: &'static Key| (key.path, key.about, key.default, &key.range);
     let mut keys: Vec<SharedKey> = Vec::new();
-    for protection in documented() {
+    for protection in documented_protections() {
         for key in protection.vocabulary().keys() {
             match keys.iter_mut().find(|shared| definition(shared.key) == definition(key)) {
                 Some(shared) => shared.protections.push(protection.id()),
@@ -26,7 +26,7 @@ pub fn all() -> Vec<SharedKey> {
 }
 
 /// Describes the legal values of a key.
-pub fn range(key: &Key) -> String {
+pub fn describe_range(key: &Key) -> String {
     let min = key.format(*key.range.start());
     match key.notation() {
         Notation::Words(words) => words.join(" or "),

@@ -1,12 +1,12 @@
 //! The names that `groundhog list` and `groundhog explain` describe.
 //!
 //! Scenarios, invariants, bugs, keys and the rest are each converted to a [`Term`]: a name, a description and
-//! labelled details. [`all`] returns the terms of one topic of `list`. [`everything`] adds the glossary, the
+//! labelled details. [`all`] returns the terms of one topic of `list`. [`all_terms`] adds the glossary, the
 //! percentiles and the commands, which only `explain` knows.
 
 use crate::support::catalogue::{CATALOGUE, Entry, SEEDS, plans, questions, scenario_of};
 use crate::support::invocation::{command, subcommands};
-use crate::support::registration::{REGISTERED, documented};
+use crate::support::registration::{REGISTERED, documented_protections};
 use crate::support::{behaviours, keys, scenario_file};
 use clap::ValueEnum;
 use groundhog_engine::bugs::Bug;
@@ -46,12 +46,12 @@ pub enum Kind {
 
 impl Kind {
     /// The topics that are not hidden, in display order.
-    pub fn shown() -> Vec<Kind> {
+    pub fn visible() -> Vec<Kind> {
         Self::value_variants().iter().copied().filter(|kind| *kind != Kind::Plants).collect()
     }
 
     /// The singular noun for the topic.
-    pub const fn one(self) -> &'static str {
+    pub const fn singular_noun(self) -> &'static str {
         match self {
             Self::Scenarios => "scenario",
             Self::Questions => "sizing question",
@@ -76,7 +76,7 @@ pub struct Term {
     /// The description.
     pub about: String,
     /// Further lines for `explain`, as label and text.
-    pub more: Vec<(&'static str, String)>,
+    pub details: Vec<(&'static str, String)>,
 }
 
 /// Definitions by category and term. A term may be in several categories.
@@ -96,7 +96,7 @@ const BUILT_IN_CATEGORIES: [&str; 8] = [
 ];
 
 /// Everything that `groundhog explain` knows.
-pub fn everything() -> Vec<Term> {
+pub fn all_terms() -> Vec<Term> {
     let listed = Kind::value_variants().iter().copied().flat_map(all);
     listed
         .chain(unlisted_invariants())
@@ -110,7 +110,7 @@ pub fn everything() -> Vec<Term> {
 fn glossary_terms() -> impl Iterator<Item = Term> {
     let applies = |category: &str| REGISTERED.get().is_none() || !BUILT_IN_CATEGORIES.contains(&category);
     GLOSSARY.iter().filter(move |(category, _)| applies(category)).flat_map(|(category, words)| {
-        words.iter().map(|(name, about)| Term { category, name, about: about.clone(), more: Vec::new() })
+        words.iter().map(|(name, about)| Term { category, name, about: about.clone(), details: Vec::new() })
     })
 }
 
@@ -118,28 +118,28 @@ fn third_party_protections() -> impl Iterator<Item = Term> {
     REGISTERED.get().into_iter().flat_map(|registered| &registered.protections).map(|protection| {
         let ids: Vec<_> = protection.vocabulary().invariants.iter().map(|invariant| invariant.id).collect();
         let about = "A third-party protection that is registered with this command.".to_owned();
-        let more = vec![("invariants", ids.join(", "))];
-        Term { category: "replay protection", name: protection.id(), about, more }
+        let details = vec![("invariants", ids.join(", "))];
+        Term { category: "replay protection", name: protection.id(), about, details }
     })
 }
 
 fn command_terms() -> impl Iterator<Item = Term> {
     subcommands().map(|subcommand| {
         let about = subcommand.get_about().expect("every command has a description").to_string();
-        let more = vec![("options", command([subcommand.get_name(), "--help"]))];
-        Term { category: "command", name: subcommand.get_name(), about, more }
+        let details = vec![("options", command([subcommand.get_name(), "--help"]))];
+        Term { category: "command", name: subcommand.get_name(), about, details }
     })
 }
 
 /// The invariants of `exec`, if this invocation has no external program.
 fn unlisted_invariants() -> Vec<Term> {
     let listed = protection::invariants();
-    let all = documented().iter().flat_map(|protection| protection.vocabulary().all_invariants());
+    let all = documented_protections().iter().flat_map(|protection| protection.vocabulary().all_invariants());
     let new_term = |about: About| Term {
-        category: Kind::Invariants.one(),
+        category: Kind::Invariants.singular_noun(),
         name: about.id,
         about: about.states.to_owned(),
-        more: invariant_details(&about),
+        details: invariant_details(&about),
     };
     all.filter(|about| !listed.contains(about)).map(new_term).collect()
 }
@@ -157,13 +157,14 @@ fn percentile_term(step: &Percentile) -> Term {
         count(numerator.into()),
         count(denominator)
     );
-    Term { category: "line of output", name: step.label, about, more: Vec::new() }
+    Term { category: "line of output", name: step.label, about, details: Vec::new() }
 }
 
 /// All names of one topic, in declaration order.
 pub fn all(kind: Kind) -> Vec<Term> {
-    let category = kind.one();
-    let new_term = |name, about: &str, more| Term { category, name, about: about.trim().to_owned(), more };
+    let category = kind.singular_noun();
+    let new_term =
+        |name, about: &str, details| Term { category, name, about: about.trim().to_owned(), details };
     match kind {
         Kind::Scenarios => {
             let scenario =
@@ -213,11 +214,11 @@ pub fn all(kind: Kind) -> Vec<Term> {
 /// How often a coverage point must be reached, and in which scenarios.
 fn coverage_details(point: &Point) -> Vec<(&'static str, String)> {
     let times = counted(point.per_thousand_seeds, "time");
-    let mut more = vec![("due", format!("{times} in 1,000 seeds of {}", point.scenarios.join(", ")))];
+    let mut details = vec![("due", format!("{times} in 1,000 seeds of {}", point.scenarios.join(", ")))];
     if let Some(times) = swarm_target(point.id) {
-        more.push(("with --swarm", counted(times, "time")));
+        details.push(("with --swarm", counted(times, "time")));
     }
-    more
+    details
 }
 
 /// The kinds of fault that `--swarm` varies. Protections can share a kind, with the same key or with
@@ -228,13 +229,13 @@ fn fault_terms() -> Vec<Term> {
         let Some(kind) = key.kind.as_ref() else { continue };
         let key_detail = ("key", key.path.to_owned());
         match terms.iter_mut().find(|term| term.name == kind.id) {
-            Some(term) if term.more.contains(&key_detail) => {}
-            Some(term) => term.more.insert(0, key_detail),
+            Some(term) if term.details.contains(&key_detail) => {}
+            Some(term) => term.details.insert(0, key_detail),
             None => terms.push(Term {
-                category: Kind::Faults.one(),
+                category: Kind::Faults.singular_noun(),
                 name: kind.id,
                 about: kind.about.trim().to_owned(),
-                more: vec![key_detail, ("heavy", format!("{} times the scenario's amount", kind.heavy))],
+                details: vec![key_detail, ("heavy", format!("{} times the scenario's amount", kind.heavy))],
             }),
         }
     }
@@ -243,25 +244,25 @@ fn fault_terms() -> Vec<Term> {
 
 /// The top-level keys and those of every protection. All definitions of one path share an entry.
 fn key_terms() -> Vec<Term> {
-    let category = Kind::Keys.one();
+    let category = Kind::Keys.singular_noun();
     let top_level_term = |(name, about, values): (_, &str, _)| Term {
         category,
         name,
         about: about.to_owned(),
-        more: vec![("values", values)],
+        details: vec![("values", values)],
     };
     let mut keys: Vec<Term> = scenario_file::top_level_keys().into_iter().map(top_level_term).collect();
     for keys::SharedKey { key, protections } in keys::all() {
-        let values = format!("{}, default {}", keys::range(key), key.format(key.default));
-        let mut more = vec![("for", protections.join(", ")), ("values", values)];
+        let values = format!("{}, default {}", keys::describe_range(key), key.format(key.default));
+        let mut details = vec![("for", protections.join(", ")), ("values", values)];
         match keys.iter_mut().find(|term| term.name == key.path) {
             Some(term) => {
                 if term.about != key.about {
-                    more.push(("meaning", key.about.to_owned()));
+                    details.push(("meaning", key.about.to_owned()));
                 }
-                term.more.extend(more);
+                term.details.extend(details);
             }
-            None => keys.push(Term { category, name: key.path, about: key.about.to_owned(), more }),
+            None => keys.push(Term { category, name: key.path, about: key.about.to_owned(), details }),
         }
     }
     keys
@@ -270,22 +271,22 @@ fn key_terms() -> Vec<Term> {
 /// The invariants and scenario that detect an injected bug, and the command that shows it.
 fn bug_details(bug: Bug) -> Vec<(&'static str, String)> {
     let (outcome, mechanism) = detected_by(bug);
-    let mut more = vec![("invariant", outcome.to_owned())];
+    let mut details = vec![("invariant", outcome.to_owned())];
     if let Some(mechanism) = mechanism {
-        more.push(("and invariant", mechanism.to_owned()));
+        details.push(("and invariant", mechanism.to_owned()));
     }
     match scenario_of(bug) {
         Ok(scenario) => {
             let shown = command(["run", scenario, "--bug", bug.id(), "--seeds", &SEEDS.to_string()]);
-            more.extend([("scenario", scenario.to_owned()), ("shown by", shown)]);
+            details.extend([("scenario", scenario.to_owned()), ("shown by", shown)]);
         }
-        Err(error) => more.push(("scenario", error)),
+        Err(error) => details.push(("scenario", error)),
     }
     // `entry` is the manual page that describes the correct behaviour. A third-party command has no manual.
     if !bug.entry.is_empty() && REGISTERED.get().is_none() {
-        more.push(("see", bug.entry.to_owned()));
+        details.push(("see", bug.entry.to_owned()));
     }
-    more
+    details
 }
 
 /// The events that an invariant reads, and the injected bugs that it must detect.
@@ -299,11 +300,11 @@ fn invariant_details(invariant: &About) -> Vec<(&'static str, String)> {
         outcome == invariant.id || mechanism == Some(invariant.id)
     };
     let bugs: Vec<&str> = protection::bugs().iter().filter(is_detected).map(|bug| bug.id()).collect();
-    let mut more = vec![("reads", reads.to_owned())];
+    let mut details = vec![("reads", reads.to_owned())];
     if !bugs.is_empty() {
-        more.push(("detects", bugs.join(", ")));
+        details.push(("detects", bugs.join(", ")));
     }
-    more
+    details
 }
 
 fn scenario_coverage(scenario: &str) -> Vec<(&'static str, String)> {
@@ -342,7 +343,7 @@ mod tests {
 
     #[test]
     fn every_kind_of_fault_that_a_scenario_can_ask_for_is_explained() {
-        let known = everything();
+        let known = all_terms();
         let mut generated = BTreeSet::new();
         // Enable up to 10 faults of every kind, and collect the kinds that appear in the plans.
         for protection in protection::all() {

@@ -1,6 +1,6 @@
 //! Generates the manual's reference pages, and checks that the committed copies are current.
 
-use crate::support::registration::documented;
+use crate::support::registration::documented_protections;
 use crate::support::{keys, scenario_file};
 use groundhog_sim::invariants::InvariantKind;
 use std::collections::BTreeMap;
@@ -46,10 +46,11 @@ fn keys_page() -> String {
     let mut sections: BTreeMap<&str, BTreeMap<String, String>> = BTreeMap::new();
     for keys::SharedKey { key, protections } in keys::all() {
         let (section, name) = key.path.split_once('.').expect("a path starts with its section");
-        let is_universal = protections.len() == documented().len();
+        let is_universal = protections.len() == documented_protections().len();
         let applies_to = if is_universal { "all protections".to_owned() } else { protections.join(", ") };
         let rows = sections.entry(section).or_default().entry(applies_to).or_default();
-        *rows += &row(&[&format!("`{name}`"), &key.format(key.default), &keys::range(key), key.about]);
+        *rows +=
+            &row(&[&format!("`{name}`"), &key.format(key.default), &keys::describe_range(key), key.about]);
     }
     for (section, tables) in sections {
         page += &format!("\n## `[{section}]`\n");
@@ -63,7 +64,7 @@ fn keys_page() -> String {
 
 fn invariants_page() -> String {
     let mut page = INVARIANTS_INTRODUCTION.to_owned();
-    for protection in documented() {
+    for protection in documented_protections() {
         let vocabulary = protection.vocabulary();
         page += &format!("\n## `{}`\n", protection.id());
         page += &header(&["Invariant", "Kind", "Statement"]);

@@ -22,7 +22,7 @@ pub struct Own {
 
 /// The protections that the manual and `explain` describe. They include `exec`, which is registered only with
 /// `-- COMMAND`.
-pub fn documented() -> &'static [Protected] {
+pub fn documented_protections() -> &'static [Protected] {
     static WITH_EXEC: LazyLock<Vec<Protected>> =
         LazyLock::new(|| [protection::all(), &[external::protection()]].concat());
     if REGISTERED.get().is_some() { protection::all() } else { &WITH_EXEC }
@@ -30,7 +30,7 @@ pub fn documented() -> &'static [Protected] {
 
 /// The path of a folder of Groundhog's repository, if it exists relative to the working directory. It is
 /// `None` in a third-party command, which must never write there.
-pub fn own_folder(folder: &str) -> Option<PathBuf> {
+pub fn repository_folder(folder: &str) -> Option<PathBuf> {
     let path = PathBuf::from(folder);
     let is_usable = REGISTERED.get().is_none() && path.is_dir();
     is_usable.then_some(path)

@@ -120,12 +120,17 @@ impl Target {
 }
 
 /// An error message for an unknown name, with a suggestion.
-pub fn unknown<'n>(kind: &str, name: &str, names: impl Iterator<Item = &'n str>) -> String {
-    unknown_in("list", kind, name, names)
+pub fn unknown_name_error<'n>(kind: &str, name: &str, names: impl Iterator<Item = &'n str>) -> String {
+    unknown_name_error_in("list", kind, name, names)
 }
 
-/// Like [`unknown`], but refers the user to `groundhog {list}` if no name is near.
-pub fn unknown_in<'n>(list: &str, kind: &str, name: &str, names: impl Iterator<Item = &'n str>) -> String {
+/// Like [`unknown_name_error`], but refers the user to `groundhog {list}` if no name is near.
+pub fn unknown_name_error_in<'n>(
+    list: &str,
+    kind: &str,
+    name: &str,
+    names: impl Iterator<Item = &'n str>,
+) -> String {
     let near = nearest(name, names).map(|near| format!("the nearest is `{near}`"));
     let near = near.unwrap_or_else(|| format!("see `groundhog {list}`"));
     format!("unknown {kind} `{name}`; {near}")
@@ -137,25 +142,29 @@ pub fn error_with_path(path: &Path) -> impl Fn(std::io::Error) -> String {
 }
 
 /// Parses the id of an invariant.
-pub fn invariant(id: &str) -> Result<String, String> {
+pub fn parse_invariant(id: &str) -> Result<String, String> {
     let id = compat::invariant(id);
     let ids = || protection::invariants().into_iter().map(|invariant| invariant.id);
-    ids().find(|known| *known == id).map(str::to_owned).ok_or_else(|| unknown("invariant", id, ids()))
+    ids()
+        .find(|known| *known == id)
+        .map(str::to_owned)
+        .ok_or_else(|| unknown_name_error("invariant", id, ids()))
 }
 
 /// Parses the id of an injected bug.
-pub fn bug(id: &str) -> Result<Bug, String> {
-    protection::bug(id).ok_or_else(|| unknown("bug", id, protection::bugs().iter().map(|bug| bug.id())))
+pub fn parse_bug(id: &str) -> Result<Bug, String> {
+    protection::bug(id)
+        .ok_or_else(|| unknown_name_error("bug", id, protection::bugs().iter().map(|bug| bug.id())))
 }
 
 /// Parses the value of `--plant`: a kind of nondeterminism to inject, to test the determinism check.
-pub fn nondeterminism(id: &str) -> Result<Nondeterminism, String> {
+pub fn parse_nondeterminism(id: &str) -> Result<Nondeterminism, String> {
     Nondeterminism::from_id(id)
-        .ok_or_else(|| unknown("plant", id, Nondeterminism::ALL.iter().map(|kind| kind.id())))
+        .ok_or_else(|| unknown_name_error("plant", id, Nondeterminism::ALL.iter().map(|kind| kind.id())))
 }
 
 /// Parses `key=value`.
-pub fn setting(text: &str) -> Result<Setting, String> {
+pub fn parse_setting(text: &str) -> Result<Setting, String> {
     match text.split_once('=') {
         Some((key, value)) if !key.trim().is_empty() => {
             Ok(Setting { key: key.trim().to_owned(), value: value.trim().to_owned() })
@@ -168,7 +177,7 @@ pub fn setting(text: &str) -> Result<Setting, String> {
 ///
 /// # Errors
 /// If `name` is not a valid plan.
-pub fn plan(name: &str) -> Result<Plan, String> {
+pub fn read_plan(name: &str) -> Result<Plan, String> {
     match find(name, &[])?.pop().map(|target| target.source) {
         Some(Source::Plan(plan)) => Ok(*plan),
         _ => Err(format!("{name} is not a plan; create one with `groundhog plan` or `groundhog run --out`")),
@@ -191,12 +200,12 @@ pub fn find(name: &str, settings: &[Setting]) -> Result<Vec<Target>, String> {
     let target = if let Some(entry) = plans().iter().find(|entry| entry.name == name) {
         plan_target(name, entry.text, settings)?
     } else if has_extension(path, "toml") {
-        Target::new(name, scenario_source(name, &text_of(path)?, settings)?)
+        Target::new(name, scenario_source(name, &read_current_or_archived(path)?, settings)?)
     } else if has_extension(path, "json") {
-        plan_target(name, &text_of(path)?, settings)?
+        plan_target(name, &read_current_or_archived(path)?, settings)?
     } else if path.extension().is_none() && !path.exists() {
         let names = CATALOGUE.iter().chain(plans()).chain(questions()).map(|entry| entry.name).chain(["all"]);
-        return Err(unknown("scenario or file", name, names));
+        return Err(unknown_name_error("scenario or file", name, names));
     } else {
         return Err(format!("{name} is neither a scenario (.toml) nor a plan (.json)"));
     };
@@ -220,7 +229,7 @@ fn plan_target(name: &str, text: &str, settings: &[Setting]) -> Result<Target, S
 }
 
 /// Sets swarm testing on every target. Enabling it for a fixed plan is an error.
-pub fn swarmed(mut targets: Vec<Target>, swarm: bool) -> Result<Vec<Target>, String> {
+pub fn with_swarm(mut targets: Vec<Target>, swarm: bool) -> Result<Vec<Target>, String> {
     for target in &mut targets {
         target.check_scenario_option("--swarm", swarm)?;
         target.swarm = swarm;
@@ -229,7 +238,7 @@ pub fn swarmed(mut targets: Vec<Target>, swarm: bool) -> Result<Vec<Target>, Str
 }
 
 /// Reads a file, or its archived copy if a later run moved it.
-pub fn text_of(path: &Path) -> Result<String, String> {
+pub fn read_current_or_archived(path: &Path) -> Result<String, String> {
     let text = read_text(path).or_else(|error| {
         let moved = groundhog_reports::moved(path).ok_or(error)?;
         text::err(format_args!(

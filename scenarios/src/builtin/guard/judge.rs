@@ -114,15 +114,15 @@ impl Judge for Guard {
             Line::Corrupt { from } => {
                 let path = record_path(&store_directory(), record_name(&peer_key(&account_id(&from))));
                 if self.machine.content(&path).is_none() {
-                    return Answer::refused("no-record").at_once();
+                    return Answer::refused("no-record").into_ready();
                 }
                 self.machine.put(&path, Some("damaged".into()));
-                Answer::done().at_once()
+                Answer::done().into_ready()
             }
             Line::FailFlush {} => {
                 let any_path = "";
                 self.machine.fail("flush", any_path, DiskErrorKind::Io);
-                Answer::done().at_once()
+                Answer::done().into_ready()
             }
         }
     }

@@ -3,7 +3,7 @@
 //! Each log record is parsed as a [`Line`] and gets one [`Answer`]. Retries and timeouts happen between
 //! records, so [`RecordingDevice`] collects them, and they are attached to the answer of the next record.
 
-use crate::runner::judge::{Answer, Answering, Judge, Opening, hashed};
+use crate::runner::judge::{Answer, Answering, Judge, Opening, id_from_name};
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
@@ -61,18 +61,18 @@ impl Judge for Receipts {
         let answer = match line {
             Line::Receive { from, message, attempt } => {
                 let frame = Frame::Message { message: message_named(Kind::Ordinary, message), attempt };
-                self.receive(Did(hashed(&from)), &frame)
+                self.receive(Did(id_from_name(&from)), &frame)
             }
             Line::Send { to, message } => self.send(&to, message),
             Line::Receipt { message, attempt } => {
-                let id = MessageId(hashed(&message));
+                let id = MessageId(id_from_name(&message));
                 // If the message was never sent, the receipt is refused regardless of its sender.
-                let from = self.recipients.get(&id).copied().unwrap_or(Did(hashed("")));
+                let from = self.recipients.get(&id).copied().unwrap_or(Did(id_from_name("")));
                 self.receive(from, &Frame::Receipt { id, attempt })
             }
             Line::Tick {} => timer_events.next().unwrap_or_else(Answer::done),
         };
-        Answer { also: timer_events.collect(), ..answer }.at_once()
+        Answer { also: timer_events.collect(), ..answer }.into_ready()
     }
 }
 
@@ -93,7 +93,7 @@ impl Receipts {
 
     /// Sends a reply, the kind of message that waits for a receipt.
     fn send(&mut self, to: &str, text: String) -> Answer {
-        let to = Did(hashed(to));
+        let to = Did(id_from_name(to));
         let message = message_named(Kind::Reply, text.clone());
         self.recipients.insert(message.id, to);
         let receipts = self.receipts.clone();
@@ -159,5 +159,5 @@ impl Device for RecordingDevice {
 
 /// A message whose body is its name in the log.
 fn message_named(kind: Kind, text: String) -> Message {
-    Message { kind, id: MessageId(hashed(&text)), body: text.into() }
+    Message { kind, id: MessageId(id_from_name(&text)), body: text.into() }
 }

@@ -3,7 +3,7 @@
 //! Each log record is parsed as a [`Line`]. The record also specifies how authentication and the handler
 //! end, so both are replaced by stubs. The engine's verdict becomes the record's [`Answer`].
 
-use crate::runner::judge::{Answer, Answering, Judge, Opening, hashed};
+use crate::runner::judge::{Answer, Answering, Judge, Opening, id_from_name};
 use futures_util::future::ready;
 use groundhog_engine::host::Host;
 use groundhog_engine::host::memory::MemoryMachine;
@@ -70,7 +70,7 @@ impl Judge for Registry {
 
     fn judge(&mut self, line: Line) -> Answering {
         let Line::Submit { id, expires_at: expires_at_s, handler, handler_ms, authentic, .. } = line;
-        let message = Message { id: MessageId(hashed(&id)), expires_at_s };
+        let message = Message { id: MessageId(id_from_name(&id)), expires_at_s };
         let registry = self.registry.clone();
         let host = self.host.clone();
         Box::pin(async move {

@@ -7,7 +7,7 @@
 use super::{describe, directory};
 use crate::runner::exit::{print_answer, print_failures};
 use crate::support::Result;
-use crate::support::invocation::this_call;
+use crate::support::invocation::current_command_line;
 use crate::support::print::text::{self, width, wrapped};
 use groundhog_engine::guard::inspect::{Content, Defect, Inspected, inspect};
 use groundhog_engine::guard::record::peer_key;
@@ -69,7 +69,7 @@ pub fn check(files: &StoreContents, foreign: &[String], is_json: bool) -> Exit {
             count(bad.len() as u64),
             counted(records.len() as u64, "record")
         );
-        failures.push(Failure::new(Exit::Broken, "store check", message).repeat(this_call()));
+        failures.push(Failure::new(Exit::Broken, "store check", message).repeat(current_command_line()));
     }
     if is_json {
         text::json(&json!({

@@ -13,7 +13,7 @@ pub use describe::introducer_name;
 
 use crate::runner::exit::{print_answer, print_failures};
 use crate::support::Result;
-use crate::support::invocation::this_call;
+use crate::support::invocation::current_command_line;
 use crate::support::print::text::{self, width, wrapped};
 use clap::{Args, Subcommand};
 use groundhog_engine::guard::inspect::is_guard_store;
@@ -31,7 +31,7 @@ use std::path::{Path, PathBuf};
 
 /// The subcommands of `store`.
 #[derive(Subcommand)]
-pub enum What {
+pub enum StoreCommand {
     /// List every record with its stream or peer, state and size.
     List(Inspect),
     /// Check that every record can be restored; exit with 1 if not.
@@ -50,14 +50,14 @@ pub struct Inspect {
     json: bool,
 }
 
-pub fn main(action: &What) -> Result<Exit> {
-    let (What::List(Inspect { directory, .. })
-    | What::Check(Inspect { directory, .. })
-    | What::Clear(Clear { directory, .. })) = action;
+pub fn main(action: &StoreCommand) -> Result<Exit> {
+    let (StoreCommand::List(Inspect { directory, .. })
+    | StoreCommand::Check(Inspect { directory, .. })
+    | StoreCommand::Clear(Clear { directory, .. })) = action;
     let files = directory::contents(directory)?;
     // If all records are damaged, a `clear` argument that matches a peer's file still identifies a guard.
     let clears_guard_peer = match action {
-        What::Clear(Clear { first, destination: None, .. }) => guard::has_peer(&files, first),
+        StoreCommand::Clear(Clear { first, destination: None, .. }) => guard::has_peer(&files, first),
         _ => false,
     };
     let is_guard = clears_guard_peer || is_guard_store(&files);
@@ -66,20 +66,22 @@ pub fn main(action: &What) -> Result<Exit> {
     }
     if is_guard {
         match action {
-            What::List(arguments) => Ok(guard::list(&files, arguments.json)),
-            What::Check(arguments) => {
+            StoreCommand::List(arguments) => Ok(guard::list(&files, arguments.json)),
+            StoreCommand::Check(arguments) => {
                 Ok(guard::check(&files, &directory::foreign_files(directory), arguments.json))
             }
-            What::Clear(Clear { destination: Some(_), .. }) => {
+            StoreCommand::Clear(Clear { destination: Some(_), .. }) => {
                 Err("this is a guard's store, which has no streams; name a record or one peer".into())
             }
-            What::Clear(arguments) => guard::clear(&files, directory, &arguments.first, arguments.yes),
+            StoreCommand::Clear(arguments) => {
+                guard::clear(&files, directory, &arguments.first, arguments.yes)
+            }
         }
     } else {
         match action {
-            What::List(arguments) => list(arguments),
-            What::Check(arguments) => check(arguments),
-            What::Clear(arguments) => clear(arguments),
+            StoreCommand::List(arguments) => list(arguments),
+            StoreCommand::Check(arguments) => check(arguments),
+            StoreCommand::Clear(arguments) => clear(arguments),
         }
     }
 }
@@ -119,8 +121,8 @@ fn check(arguments: &Inspect) -> Result<Exit> {
     };
     let message = format!("{bad_count} of {total} records cannot be restored: {effect}");
     let has_bad_record = bad().next().is_some();
-    let failure =
-        has_bad_record.then(|| Failure::new(Exit::Broken, "store check", message).repeat(this_call()));
+    let failure = has_bad_record
+        .then(|| Failure::new(Exit::Broken, "store check", message).repeat(current_command_line()));
     if arguments.json {
         text::json(&json!({
             "healthy": failure.is_none(),

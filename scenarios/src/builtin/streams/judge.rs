@@ -5,7 +5,7 @@
 //! so [`Signers`] derives a key from each name and signs on its behalf.
 
 use crate::builtin::store::introducer_name;
-use crate::runner::judge::{Answer, Answering, Judge, Opening, hashed};
+use crate::runner::judge::{Answer, Answering, Judge, Opening, id_from_name};
 use groundhog_engine::host::disk::{DiskErrorKind, DiskPath};
 use groundhog_engine::host::memory::MemoryMachine;
 use groundhog_engine::host::observe::RecordName;
@@ -144,13 +144,13 @@ impl Judge for Streams {
 
     fn judge(&mut self, line: Line) -> Answering {
         match line {
-            Line::Connect { peer } => self.connect(peer).at_once(),
+            Line::Connect { peer } => self.connect(peer).into_ready(),
             Line::Disconnect { peer } => {
                 self.connections.remove(&peer);
-                Answer::done().at_once()
+                Answer::done().into_ready()
             }
             Line::Admit(arriving) => {
-                self.admit(&arriving).unwrap_or_else(|reason| Answer::refused(reason).at_once())
+                self.admit(&arriving).unwrap_or_else(|reason| Answer::refused(reason).into_ready())
             }
             Line::Taken { origin, destination, class, sequence } => {
                 let stream = self.stream_key(&origin, &destination, class);
@@ -172,7 +172,7 @@ impl Judge for Streams {
             Line::FailFlush {} => {
                 let any_path = "";
                 self.machine.fail("flush", any_path, DiskErrorKind::Io);
-                Answer::done().at_once()
+                Answer::done().into_ready()
             }
             Line::Corrupt(key) => self.rewrite_record(&key, |mut record| {
                 // One flipped bit makes the checksum fail.
@@ -212,7 +212,7 @@ impl Streams {
         let payload = self.signers.sign_payload(arriving, prefix)?;
         let verified = self.verifier.verify(payload, now).map_err(|error| error.id())?;
         // Only the logged digest may distinguish a replay from a fork, so it replaces the computed one.
-        let verified = verified.with_recorded_digest(hashed(&arriving.digest));
+        let verified = verified.with_recorded_digest(id_from_name(&arriving.digest));
         // Keywords ignore case, unless that would hide a connected peer with a name such as `Inbox` or
         // `Self`.
         let is_keyword = |via: &str, keyword: &str| {
@@ -264,9 +264,11 @@ impl Streams {
     /// Replaces a record's file with the result of `rewrite`, or deletes it if that is `None`.
     fn rewrite_record(&mut self, key: &RecordKey, rewrite: fn(Vec<u8>) -> Option<Vec<u8>>) -> Answering {
         let path = record_path(&store_directory(), self.record_file_name(key));
-        let Some(record) = self.machine.content(&path) else { return Answer::refused("no-record").at_once() };
+        let Some(record) = self.machine.content(&path) else {
+            return Answer::refused("no-record").into_ready();
+        };
         self.machine.put(&path, rewrite(record.to_vec()).map(Into::into));
-        Answer::done().at_once()
+        Answer::done().into_ready()
     }
 }
 
@@ -358,7 +360,7 @@ impl Signers {
         if let Some(signer) = self.by_name.get(name) {
             return Arc::clone(signer);
         }
-        let key = |role: &str| KeyPair::from_seed(&hashed(&format!("{role} {name}")));
+        let key = |role: &str| KeyPair::from_seed(&id_from_name(&format!("{role} {name}")));
         let account = key("account");
         let delegated = key("delegated");
         let always_valid = (WallMs(0), WallMs(u64::MAX));
@@ -381,7 +383,7 @@ impl Signers {
         data.resize(data.len().max(padded_length), 0);
         let draft = Draft {
             destination: self.signer(&arriving.destination).account(),
-            id: TransactionId(hashed(&arriving.digest)),
+            id: TransactionId(id_from_name(&arriving.digest)),
             sequence: Sequence(arriving.sequence),
             reply_via: None,
             data: &data,

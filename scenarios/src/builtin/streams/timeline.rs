@@ -122,8 +122,9 @@ mod tests {
     /// A plan with few nodes and messages, and with these injected bugs.
     fn plan(bugs: &[&str]) -> Plan {
         let settings = ["nodes=3", "load.bursts=3", "crypto=keyed-hash"];
-        let settings = settings.map(|setting| target::setting(setting).expect("it is a setting"));
-        let bugs: Vec<_> = bugs.iter().map(|bug| target::bug(bug).expect("it is an injected bug")).collect();
+        let settings = settings.map(|setting| target::parse_setting(setting).expect("it is a setting"));
+        let bugs: Vec<_> =
+            bugs.iter().map(|bug| target::parse_bug(bug).expect("it is an injected bug")).collect();
         target::find("crash-mid-batch", &settings).expect("it is in the catalogue")[0].plan(0, &bugs)
     }
 

@@ -8,7 +8,7 @@ use crate::runner::exit::{exit_on_interrupt, print_answer};
 use crate::runner::options::{Jobs, enough_seeds};
 use crate::support::Result;
 use crate::support::catalogue::scenario_of;
-use crate::support::invocation::this_call;
+use crate::support::invocation::current_command_line;
 use crate::support::print::text;
 use crate::support::target::{self, Target};
 use clap::Args;
@@ -24,7 +24,7 @@ use std::time::{Duration, Instant};
 #[derive(Args)]
 pub struct Arguments {
     /// Injected bugs to measure [default: all]
-    #[arg(value_parser = target::bug)]
+    #[arg(value_parser = target::parse_bug)]
     bugs: Vec<Bug>,
     /// Number of seeds for each bug.
     #[arg(long, value_name = "N", default_value_t = 300, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
@@ -61,7 +61,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         let with_swarm = arguments.count_detections(*bug, /* swarm */ true)?;
         Ok([without_swarm, with_swarm])
     };
-    let results = exit_on_interrupt(&this_call(), || bugs.iter().map(measure).collect::<Result<Vec<_>>>())??;
+    let results =
+        exit_on_interrupt(&current_command_line(), || bugs.iter().map(measure).collect::<Result<Vec<_>>>())??;
     if !arguments.json {
         let row = |(bug, [plain, swarm]): (&Bug, &BothModes)| {
             vec![bug.id().to_owned(), count(seeds), count(plain.seeds), count(swarm.seeds)]

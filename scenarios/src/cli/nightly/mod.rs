@@ -31,9 +31,9 @@ use crate::runner::results::{Results, SummaryOptions};
 use crate::runner::seed_list::{self, NightlySpec, SEEDS_PER_DAY, Shard};
 use crate::support::Result;
 use crate::support::catalogue::{CATALOGUE, scenario_of};
-use crate::support::durations::{YEAR, time};
+use crate::support::durations::{YEAR, parse_real_time};
 use crate::support::external::with_program;
-use crate::support::invocation::{command, given};
+use crate::support::invocation::{command, passed_options};
 use crate::support::print::text;
 use crate::support::target::{self, Target, error_with_path};
 use clap::Args;
@@ -58,7 +58,7 @@ pub struct Arguments {
     #[arg(value_name = "SCENARIO")]
     scenarios: Vec<String>,
     /// Time limit, such as 5m or 1h [default: that of --list, or 1h]
-    #[arg(long = "for", value_name = "TIME", value_parser = time)]
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_real_time)]
     time: Option<Duration>,
     /// Number of seeds to run, with no time limit. If no scenario is named, expensive ones run a fraction of them.
     #[arg(long, value_name = "N", conflicts_with = "time", value_parser = clap::value_parser!(u64).range(1..=SEEDS_PER_DAY))]
@@ -74,7 +74,7 @@ pub struct Arguments {
     #[arg(long, value_name = "N")]
     from: Option<u64>,
     /// Enable an injected bug in all new seeds, to test failure reporting; repeatable
-    #[arg(long, value_name = "ID", value_parser = target::bug)]
+    #[arg(long, value_name = "ID", value_parser = target::parse_bug)]
     bug: Vec<Bug>,
     /// Append the results to this history file and write a trend report. Recent failures and costs in the history
     /// determine each scenario's share of the seeds.
@@ -117,7 +117,7 @@ struct List {
 }
 
 fn parse_shard(text: &str) -> Result<Shard, String> {
-    seed_list::shard(text, |name| std::env::var(name).ok())
+    seed_list::parse_shard(text, |name| std::env::var(name).ok())
 }
 
 /// The command that repeats one seed of a nightly run.
@@ -128,7 +128,7 @@ pub fn repeat_command(target: &Target, seed: u64, bugs: &[Bug]) -> String {
     let seed = seed.to_string();
     let run: [&str; 5] = ["run", &target.argument, "--seed", &seed, "--swarm"];
     let run = command(run.iter().chain(&bug_options).chain(crypto_options));
-    with_program(run + &given(&["max-memory", "watchdog"]))
+    with_program(run + &passed_options(&["max-memory", "watchdog"]))
 }
 
 /// Rejects an injected bug that none of the scenarios can have.
@@ -171,7 +171,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
     let spec = shard_set.spec.clone();
     let targets = spec.targets()?;
-    let bugs = spec.bugs.iter().map(|id| target::bug(id)).collect::<Result<Vec<_>, _>>()?;
+    let bugs = spec.bugs.iter().map(|id| target::parse_bug(id)).collect::<Result<Vec<_>, _>>()?;
     check_bugs_apply(&bugs, &targets)?;
     let baselines = Baselines::load(arguments.baselines.as_deref())?;
     let mut backlog = spec.backlog.clone();
@@ -184,7 +184,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let runs_whole_catalogue = CATALOGUE.iter().all(|entry| is_selected(entry.name));
     let is_in_scope = |scenario: &str| runs_whole_catalogue || is_selected(scenario);
     corpus.cases.retain(|case| is_in_scope(&case.plan.scenario));
-    corpus.cases = shard.part(&corpus.cases);
+    corpus.cases = shard.select(&corpus.cases);
     let mut self_test_bugs = protection::bugs();
     // Keep bugs without a scenario, so that the self-test reports them.
     self_test_bugs.retain(|bug| scenario_of(*bug).ok().is_none_or(is_in_scope));
@@ -192,7 +192,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let monitor = Monitor::listen(arguments.limits)?;
     let repeat = |target: usize, seed: u64| repeat_command(&targets[target], seed, &bugs);
     let results = Results {
-        whole: shard_set.whole_command.clone(),
+        repeat_all_command: shard_set.whole_command.clone(),
         out: Some(out),
         summary_options: arguments.summary_options,
         shard_set: Some(shard_set),
@@ -217,14 +217,14 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         monitor: &monitor,
     };
     let on_forced_exit = || results.finish_early(&monitor);
-    monitor.enforce_limits(&on_forced_exit, || worker.run(corpus, shard.part(&self_test_bugs)));
+    monitor.enforce_limits(&on_forced_exit, || worker.run(corpus, shard.select(&self_test_bugs)));
     Ok(results.finish(monitor.reason().as_ref()))
 }
 
 /// The work that this call does if it starts from the beginning.
 fn requested_shard_set(arguments: &Arguments, spec: NightlySpec, time: Duration, now_s: u64) -> ShardSet {
     let whole_command = whole_run_command(arguments, &spec, time);
-    let Shard { number, of: shard_count } = arguments.shard;
+    let Shard { number, count: shard_count } = arguments.shard;
     let warn = |error: &_| text::err(format_args!("warning: cannot identify this build: {error}\n"));
     let build = executable::build_id().inspect_err(warn).ok();
     // The `-- COMMAND` part of this call, which is empty without an external program.
@@ -292,7 +292,7 @@ fn load_seed_list(arguments: &Arguments, now_s: u64) -> Result<List> {
     let mut shares = unweighted_shares(arguments)?;
     let history = arguments.history.as_deref().map(History::read).transpose()?.unwrap_or_default();
     let backlog = if arguments.seeds.is_some() { Backlog::default() } else { history.backlog() };
-    let past_runs = history.into_nights();
+    let past_runs = history.into_runs();
     if !runs_every_seed(arguments) {
         shares = seed_list::weighted_by_history(shares, &past_runs);
     }
@@ -364,7 +364,8 @@ fn whole_run_command(arguments: &Arguments, spec: &NightlySpec, time: Duration) 
     let time = if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") };
     if arguments.list.is_some() {
         return with_program(
-            command(["nightly", "--for", &time]) + &given(&["list", "corpus", "baselines", "random-runs"]),
+            command(["nightly", "--for", &time])
+                + &passed_options(&["list", "corpus", "baselines", "random-runs"]),
         );
     }
     let (option, value) = spec.seeds.map_or(("--for", time), |seeds| ("--seeds", seeds.to_string()));
@@ -375,5 +376,5 @@ fn whole_run_command(arguments: &Arguments, spec: &NightlySpec, time: Duration) 
     // An empty history does not affect the shares.
     let is_weighted = unweighted_shares(arguments).is_ok_and(|shares| shares != spec.shares);
     let options: &[&str] = if is_weighted { &["bug", "corpus", "history"] } else { &["bug", "corpus"] };
-    with_program(base_command + &given(options) + &given(&["baselines", "random-runs"]))
+    with_program(base_command + &passed_options(options) + &passed_options(&["baselines", "random-runs"]))
 }

@@ -85,7 +85,7 @@ impl Worker<'_> {
     fn deadline(&self, per_mille: u32) -> Instant {
         // A run with a fixed number of seeds has no time limit.
         let time = if self.spec.seeds.is_some() { YEAR } else { self.time_limit };
-        self.results.began + time * per_mille / 1_000
+        self.results.started + time * per_mille / 1_000
     }
 
     /// Runs `work`, and sets `stop` at `deadline` or when the whole run must stop.
@@ -115,8 +115,9 @@ impl Worker<'_> {
             return;
         }
         let targets = self.results.targets;
-        let selected = self.arguments.shard.part(&Vec::from_iter(0..targets.len()));
-        let (seeds_by_target, missing_baselines) = slowdowns::work(targets, &selected, &self.baselines);
+        let selected = self.arguments.shard.select(&Vec::from_iter(0..targets.len()));
+        let (seeds_by_target, missing_baselines) =
+            slowdowns::baseline_seeds(targets, &selected, &self.baselines);
         if seeds_by_target.is_empty() && missing_baselines.is_none() {
             return;
         }
@@ -125,7 +126,10 @@ impl Worker<'_> {
         let item = |(target, _): &FixedSeeds| Item {
             target: *target,
             name: targets[*target].scenario_name().to_owned(),
-            events: self.baselines.of(&targets[*target]).and_then(|baseline| baseline.number("events")),
+            events: self
+                .baselines
+                .for_target(&targets[*target])
+                .and_then(|baseline| baseline.number("events")),
         };
         let mut items: Vec<Item> = seeds_by_target.iter().map(item).collect();
         costs::order(&mut items, &self.backlog, slowdowns::PART);
@@ -163,7 +167,7 @@ impl Worker<'_> {
         let config = SelfTestConfig {
             seeds: SELF_TEST_SEEDS,
             from,
-            starts: 1,
+            searches: 1,
             swarm: false,
             shrinks: false,
             out: None,
@@ -207,7 +211,7 @@ impl Worker<'_> {
     ) -> Option<Failure> {
         let why = if self.monitor.is_stopped() { "interrupted before" } else { "time ran out before" };
         let message = format!("{why} {} of {total} {plural_noun}: {}", skipped.len(), first_of(&skipped, 3));
-        let whole_run_command = &self.results.whole;
+        let whole_run_command = &self.results.repeat_all_command;
         let failure = Failure::new(Exit::Incomplete, phase, message).repeat(whole_run_command);
         let is_complete = skipped.is_empty();
         self.results.set_skipped(phase, skipped, total);

@@ -41,7 +41,7 @@ impl Worker<'_> {
             events: self.baselines.events_per_seed(scenario),
         };
         let mut items: Vec<Item> = self.results.targets.iter().enumerate().map(item).collect();
-        items.retain(|item| self.arguments.shard.has(item.target));
+        items.retain(|item| self.arguments.shard.contains_index(item.target));
         // Without a time limit nothing is skipped, and the order of the seed list keeps the output
         // independent of earlier runs.
         if self.spec.seeds.is_none() {
@@ -99,7 +99,7 @@ impl Worker<'_> {
         self.run_until(deadline, &campaign.run_settings.stop, || {
             // The monitor reports why a run was cut short.
             campaign.run(runs, &results.tally, self.monitor, || {
-                progress.step(|| results.tally().failed());
+                progress.step(|| results.tally().failed_runs());
                 results.write_so_far();
             })
         });

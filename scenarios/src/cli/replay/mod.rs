@@ -12,17 +12,17 @@ mod printer;
 pub use filter::plan_node;
 
 use crate::cli::run::failures_of_run;
-use crate::runner::campaign::monitor::{DEFAULT_MEMORY_MIB, mebibytes};
+use crate::runner::campaign::monitor::{DEFAULT_MEMORY_MIB, mebibytes_parser};
 use crate::runner::diagnosis;
 use crate::runner::exit::{exit_on_interrupt_within, print_failures};
 use crate::runner::explanation::Explanation;
 use crate::runner::options::Polls;
 use crate::runner::results::causes::Cause;
-use crate::runner::results::failures::also_broke;
+use crate::runner::results::failures::add_other_violations;
 use crate::runner::timeline;
-use crate::support::durations::seconds;
+use crate::support::durations::parse_simulated_us;
 use crate::support::external::with_program;
-use crate::support::invocation::{command, given};
+use crate::support::invocation::{command, passed_options};
 use crate::support::print::text::{self, wrapped};
 use crate::support::quantity::Unit;
 use crate::support::simulate::{self, RunSettings};
@@ -51,10 +51,10 @@ pub struct Arguments {
     #[arg(long, value_name = "STREAM", value_parser = filter::parse_stream_pattern)]
     pub stream: Vec<StreamPattern>,
     /// Show only events around this simulated time.
-    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    #[arg(long, value_name = "SECONDS", value_parser = parse_simulated_us)]
     pub around: Option<u64>,
     /// The time to show on each side of --around.
-    #[arg(long, value_name = "SECONDS", value_parser = seconds, default_value = "0.05", requires = "around")]
+    #[arg(long, value_name = "SECONDS", value_parser = parse_simulated_us, default_value = "0.05", requires = "around")]
     pub within: u64,
     /// List this many events up to the violation [default: 40, or all with --list on a minimal case]
     #[arg(long, value_name = "N", conflicts_with_all = ["all", "around", "columns"],
@@ -64,7 +64,7 @@ pub struct Arguments {
     #[arg(long, conflicts_with = "around")]
     pub all: bool,
     /// Stop at the first violation of this invariant [default: the one in the verdict]
-    #[arg(long, value_name = "ID", conflicts_with_all = ["all", "around"], value_parser = target::invariant)]
+    #[arg(long, value_name = "ID", conflicts_with_all = ["all", "around"], value_parser = target::parse_invariant)]
     pub invariant: Option<String>,
     /// Draw a sequence diagram with a column for each relevant node [default for a minimal case]
     #[arg(long, conflicts_with = "json")]
@@ -78,7 +78,7 @@ pub struct Arguments {
     #[command(flatten)]
     pub polls: Polls,
     /// Memory limit of the process, in MiB.
-    #[arg(long = "max-memory", value_name = "MIB", default_value_t = DEFAULT_MEMORY_MIB, value_parser = mebibytes())]
+    #[arg(long = "max-memory", value_name = "MIB", default_value_t = DEFAULT_MEMORY_MIB, value_parser = mebibytes_parser())]
     pub memory_bytes: u64,
 }
 
@@ -140,13 +140,15 @@ impl Arguments {
         ];
         let streams = streams.iter().map(|stream| format!(" --stream '{stream}'"));
         with_program(
-            command(["replay", &self.plan]) + &given(&REPEATED_OPTIONS) + &streams.collect::<String>(),
+            command(["replay", &self.plan])
+                + &passed_options(&REPEATED_OPTIONS)
+                + &streams.collect::<String>(),
         )
     }
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    let plan = target::plan(&arguments.plan)?;
+    let plan = target::read_plan(&arguments.plan)?;
     let run_settings = RunSettings { max_polls: arguments.polls.max_polls, ..RunSettings::default() };
     let repeat = arguments.repeat_command(&arguments.stream);
     let failures = exit_on_interrupt_within(arguments.memory_bytes, &repeat, || {
@@ -172,7 +174,7 @@ fn replay(arguments: &Arguments, plan: &Plan, run_settings: &RunSettings) -> Res
 
 /// Adds to the failure of a violation its explanation, the other violated invariants and the injected bugs.
 fn with_details(mut failure: Failure, cause: &Cause, plan: &Plan, run_settings: &RunSettings) -> Failure {
-    let explanation = Explanation::attempt(plan, cause.invariant, run_settings);
+    let explanation = Explanation::best_effort(plan, cause.invariant, run_settings);
     let known_diagnosis = explanation.as_ref().and_then(Explanation::diagnosis);
     failure.details.extend(diagnosis::details(
         plan,
@@ -183,7 +185,7 @@ fn with_details(mut failure: Failure, cause: &Cause, plan: &Plan, run_settings: 
     if let Some(explanation) = &explanation {
         failure = explanation.add_to(failure);
     }
-    failure = also_broke(failure, &cause.also, explanation.as_ref());
+    failure = add_other_violations(failure, &cause.other_invariants, explanation.as_ref());
     if !plan.bugs.is_empty() {
         failure.details.push(("injected bugs", plan.bugs.join(", ")));
     }

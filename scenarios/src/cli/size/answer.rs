@@ -73,7 +73,7 @@ impl Answer {
             None => Status::Stopped,
             Some(_) if checks.is_empty() => Status::Measured,
             Some(_) if boundary.is_some() => Status::Bracketed,
-            Some(Verdicts(passed_by_value)) if passed_by_value.values().all(|passed| *passed) => {
+            Some(Verdicts { passed_by_value }) if passed_by_value.values().all(|passed| *passed) => {
                 Status::AllPass
             }
             Some(_) => Status::NonePass,
@@ -374,7 +374,7 @@ impl Analysis<'_> {
     /// Warns if the trial at the answer had no messages, or too few for a required percentile.
     fn few_samples_warning(&self, finding: &Finding) -> Option<String> {
         let verdicts = finding.decisive();
-        let highest_tested = || verdicts.0.keys().max().copied();
+        let highest_tested = || verdicts.passed_by_value.keys().max().copied();
         let value = verdicts.boundary().map(|boundary| boundary.good).or_else(highest_tested)?;
         let metrics = &self.last_trial(value).metrics;
         let value = self.readable(value);

@@ -67,7 +67,7 @@ fn symptoms(trial: &Trial, checks: &[Check]) -> Vec<String> {
         // The measured value may meet the requirement although its confidence bound does not.
         let doubt =
             if check.holds(&trial.metrics) { ", which these samples cannot tell from a miss" } else { "" };
-        symptoms.push(check.observed(&trial.metrics) + doubt);
+        symptoms.push(check.describe_observed(&trial.metrics) + doubt);
     }
     if trial.is_overloaded {
         symptoms.push("the backlog keeps growing".to_owned());

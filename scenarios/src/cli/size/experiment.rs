@@ -212,7 +212,7 @@ fn combined_question(name: &str, arguments: &Arguments) -> Result<Question> {
     let entries = || questions().iter().chain(CATALOGUE.iter());
     let text = match entries().find(|entry| entry.name == name) {
         Some(entry) => entry.text.to_owned(),
-        None if has_extension(Path::new(name), "toml") => target::text_of(Path::new(name))?,
+        None if has_extension(Path::new(name), "toml") => target::read_current_or_archived(Path::new(name))?,
         None if name == "all" || name.contains('.') => {
             return Err(format!("{name}: expected one question, scenario or scenario file (.toml)").into());
         }

@@ -47,7 +47,7 @@ const CATEGORIES: [&str; 3] = ["metric", "limit", "column of a table"];
 
 /// The whole listing: the main metrics, then all others.
 pub fn render(metrics: &Metrics) -> String {
-    let glossary = names::everything();
+    let glossary = names::all_terms();
     let line = |name: &str, description: &str| {
         let value = format_value(metrics, name)?;
         Some(labelled(name, &format!("{value}. {description}"), LABEL_WIDTH, text::width()))

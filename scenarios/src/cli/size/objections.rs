@@ -27,7 +27,7 @@ pub fn find(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Findin
     let answer_values = match verdicts.boundary() {
         Some(boundary) => vec![boundary.good],
         // Every value passed. The verdicts are a map from each tested value to whether it passed.
-        None => verdicts.0.keys().copied().collect(),
+        None => verdicts.passed_by_value.keys().copied().collect(),
     };
     let trials: Vec<&Trial> =
         search.trials.iter().filter(|trial| trial.passed() && answer_values.contains(&trial.value)).collect();
@@ -144,7 +144,7 @@ fn unsteady(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Findin
     let clearly_bad = finding.clearly_bad?;
     let length_setting = search.passing_trial(boundary.good).length_settings.first()?;
     // The answer before the confirmation: the good side of its boundary, or else the last passing value.
-    let verdict_by_value = &finding.searched.0;
+    let verdict_by_value = &finding.searched.passed_by_value;
     let mut passing = verdict_by_value.iter().filter(|(_, passed)| **passed).map(|(value, _)| *value);
     let larger_values_fail = boundary.direction() > 0;
     let range_end = if larger_values_fail { passing.next_back() } else { passing.next() };

@@ -7,7 +7,7 @@ use super::answer::{Answer, Status};
 use super::experiment::{Experiment, assignments};
 use super::summary;
 use super::trials::{Measurements, SearchTrials, Trial};
-use crate::support::invocation::this_call;
+use crate::support::invocation::current_command_line;
 use crate::support::print::text;
 use crate::support::sizing::column::{Column, Unit};
 use crate::support::sizing::requirement::Check;
@@ -94,7 +94,7 @@ impl<'a> Results<'a> {
             out += &self.trials_table(search);
             out.push('\n');
         }
-        format!("{out}{:LABEL_WIDTH$}{}\n", "  repeat", this_call())
+        format!("{out}{:LABEL_WIDTH$}{}\n", "  repeat", current_command_line())
     }
 
     fn trials_table(&self, search: &SearchTrials) -> String {
@@ -183,8 +183,12 @@ impl<'a> Results<'a> {
     fn report(&self) -> SearchReport {
         let Experiment { name, varied, .. } = self.experiment;
         let x_coordinate = |value| varied.number(value).as_f64().unwrap_or_default();
-        let mut report_page =
-            SearchReport::new(&format!("Sizing {name}"), &self.answer(), varied.path(), &this_call());
+        let mut report_page = SearchReport::new(
+            &format!("Sizing {name}"),
+            &self.answer(),
+            varied.path(),
+            &current_command_line(),
+        );
         report_page.by = self.by_keys();
         report_page.metrics = self.columns.iter().map(|column| self.chart_metric(column)).collect();
         for Failure { exit, what: subject, saw: message, .. } in &self.failures {

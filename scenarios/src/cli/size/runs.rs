@@ -8,7 +8,7 @@ use crate::runner::campaign::monitor::{Monitor, Reason};
 use crate::runner::campaign::tally::{Tally, TargetResults};
 use crate::runner::results::{causes, failures};
 use crate::support::external::with_program;
-use crate::support::invocation::{command, given, quote, this_call};
+use crate::support::invocation::{command, current_command_line, passed_options, quote};
 use crate::support::print::progress::Progress;
 use crate::support::scenario_file::Setting;
 use crate::support::simulate::RunSettings;
@@ -70,11 +70,13 @@ impl<'a> Runner<'a> {
     pub fn failures(&self, target_results: &TargetResults, name: &str, settings: &[Setting]) -> Vec<Failure> {
         let repeat = |seed| run_command(name, settings, &format!(" --seed {seed}"));
         let is_stopped = self.monitor.is_stopped();
-        let mut trial_failures = failures::of_target(target_results, is_stopped, &repeat);
-        for cause in causes::of(std::slice::from_ref(target_results), /* preferred invariant */ None) {
-            trial_failures.push(failures::also_broke(
-                failures::of_violation(&cause.violation, repeat(cause.seed)),
-                &cause.also,
+        let mut trial_failures = failures::target_failures(target_results, is_stopped, &repeat);
+        for cause in
+            causes::group_by_cause(std::slice::from_ref(target_results), /* preferred invariant */ None)
+        {
+            trial_failures.push(failures::add_other_violations(
+                failures::violation_failure(&cause.violation, repeat(cause.seed)),
+                &cause.other_invariants,
                 /* explanation */ None,
             ));
         }
@@ -89,12 +91,12 @@ impl<'a> Runner<'a> {
 pub fn stopped_failure(monitor: &Monitor, name: &str) -> Failure {
     let (subject, message) =
         monitor.reason().unwrap_or(Reason::Stuck).describe("part of the trials", |_| name);
-    Failure::new(Exit::Incomplete, subject, message).repeat(this_call())
+    Failure::new(Exit::Incomplete, subject, message).repeat(current_command_line())
 }
 
 /// The `run` command for a trial.
 pub fn run_command(name: &str, settings: &[Setting], seed_options: &str) -> String {
-    let mut line = command(["run", name]) + &given(&RUN_OPTIONS);
+    let mut line = command(["run", name]) + &passed_options(&RUN_OPTIONS);
     for setting in settings {
         line += &format!(" --set {}", quote(&assignment(setting)));
     }

@@ -4,7 +4,7 @@ use super::answer::Answer;
 use super::output::Results;
 use super::trials::{SearchTrials, Trial};
 use crate::runner::exit::with_verdict;
-use crate::support::invocation::this_call;
+use crate::support::invocation::current_command_line;
 use serde_json::{Map, Value, json};
 
 /// The whole summary, with the verdict.
@@ -25,7 +25,7 @@ pub fn to_json(results: &Results<'_>) -> Value {
         "last_good": single_search["last_good"],
         "first_bad": single_search["first_bad"],
         "searches": searches,
-        "repeat": this_call(),
+        "repeat": current_command_line(),
     });
     with_verdict("size", body, &results.failures)
 }

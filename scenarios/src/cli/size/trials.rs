@@ -11,10 +11,10 @@ use super::experiment::{Experiment, Values, scenario_of};
 use super::runs::{Runner, run_command};
 use super::sampling::{Randomness, SeedRange};
 use crate::runner::campaign::tally::TargetResults;
-use crate::support::invocation::given;
+use crate::support::invocation::passed_options;
 use crate::support::scenario_file::Setting;
 use crate::support::sizing::column::{Column, Selector};
-use crate::support::sizing::confidence::{Assessment, Chance, Sample};
+use crate::support::sizing::confidence::{Assessment, NoiseSources, Sample};
 use crate::support::sizing::metrics::Metrics;
 use crate::support::sizing::requirement::Check;
 use crate::support::sizing::search::{self, Boundary, Finding, Oracle, Phase};
@@ -342,7 +342,7 @@ impl Simulation<'_> {
         trial.repeat = run_command(
             self.experiment.name,
             settings,
-            &format!("{} --seeds {}", given(&["from"]), trial.seeds),
+            &format!("{} --seeds {}", passed_options(&["from"]), trial.seeds),
         );
         trial.assessments.clear();
         for (check, samples) in checks.iter().zip(samples) {
@@ -351,9 +351,11 @@ impl Simulation<'_> {
             // A trial that only guides the search is judged by its measured values, without confidence
             // bounds.
             let samples = if self.experiment.is_decisive(trial.phase) { &samples[..] } else { &[] };
-            let chance =
-                Chance { per_message: trial.randomness.per_message, per_fault: trial.randomness.has_faults };
-            trial.assessments.push(Assessment::new(check, &trial.metrics, samples, chance));
+            let noise = NoiseSources {
+                per_message: trial.randomness.per_message,
+                per_fault: trial.randomness.has_faults,
+            };
+            trial.assessments.push(Assessment::new(check, &trial.metrics, samples, noise));
         }
         Ok(())
     }

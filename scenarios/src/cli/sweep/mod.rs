@@ -16,7 +16,7 @@ use crate::runner::campaign::pool;
 use crate::runner::exit::claim_folder;
 use crate::runner::options::{Jobs, PlanOptions};
 use crate::support::Result;
-use crate::support::durations::seconds;
+use crate::support::durations::parse_simulated_us;
 use crate::support::external;
 use crate::support::print::progress::Progress;
 use crate::support::simulate::Invariants;
@@ -68,10 +68,10 @@ pub struct Arguments {
     #[arg(long, value_name = "N", default_value_t = MOST_DEPTH, value_parser = clap::value_parser!(u8).range(0..=i64::from(MOST_DEPTH)))]
     depth: u8,
     /// Test only crash points at or after this simulated time.
-    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    #[arg(long, value_name = "SECONDS", value_parser = parse_simulated_us)]
     from: Option<u64>,
     /// Test only crash points before this simulated time.
-    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    #[arg(long, value_name = "SECONDS", value_parser = parse_simulated_us)]
     until: Option<u64>,
     /// Downtime after each crash, in simulated microseconds.
     #[arg(long, value_name = "US", hide = true, default_value_t = sweep::DOWN_US, value_parser = clap::value_parser!(u64).range(..=3_600_000_000))]
@@ -273,7 +273,7 @@ impl<'a> Sweep<'a> {
         };
         let message =
             format!("{} of {} points{violations}", count(state.finished_points), count(survey.points()));
-        self.progress.at(state.runs, &message);
+        self.progress.set_position(state.runs, &message);
         state.write_error.is_none()
     }
 

@@ -12,12 +12,12 @@ use super::{Sweep, SweepState};
 use crate::runner::campaign::monitor::{OnForcedExit, Reason};
 use crate::runner::diagnosis;
 use crate::runner::exit::{WriteErrors, print_with_statistics};
-use crate::runner::explanation::{Explanation, saw as describe_violation};
-use crate::runner::results::failures::{ShrinkResult, also_broke};
+use crate::runner::explanation::{Explanation, describe_violation};
+use crate::runner::results::failures::{ShrinkResult, add_other_violations};
 use crate::runner::results::overlap;
 use crate::runner::shrinking::shrink;
 use crate::support::external::with_program;
-use crate::support::invocation::{command, given, this_call};
+use crate::support::invocation::{command, current_command_line, passed_options};
 use crate::support::print::text;
 use crate::support::simulate::{RunSettings, simulate};
 use groundhog_reports::{Exit, Failure, count, counted, exit, labelled, real, write_files};
@@ -150,7 +150,7 @@ impl Sweep<'_> {
         with_program(
             command(["run", &self.arguments.target])
                 + &self.target.seed_option(self.plan.seed)
-                + &given(&["set", "bug", "swarm", "invariants"]),
+                + &passed_options(&["set", "bug", "swarm", "invariants"]),
         )
     }
 
@@ -162,7 +162,7 @@ impl Sweep<'_> {
         let mut add_incomplete = |subject: &str, message: String, repeat: &str| {
             failures.push(Failure::new(Exit::Incomplete, subject, message).repeat(repeat));
         };
-        let sweep_command = this_call();
+        let sweep_command = current_command_line();
         if let Some(aborted) = &tally.failed {
             add_incomplete(diagnosis::abort_subject(), describe_point(aborted), &sweep_command);
         }
@@ -225,7 +225,7 @@ impl Sweep<'_> {
                 let written = write_files(folder, &[(format!("sweep-{number}.json"), plan.to_json())]);
                 let repeat = match write_errors.record(written) {
                     Some(paths) => with_program(command(["replay", &paths[0].display().to_string()])),
-                    None => this_call(),
+                    None => current_command_line(),
                 };
                 let first_found = format!("{}; {}", describe_crashes(point), counted(point.runs, "run"));
                 (plan, point.saw.clone(), first_found, repeat)
@@ -246,7 +246,7 @@ impl Sweep<'_> {
         let mut unshrunk_explanation = None;
         if !self.monitor.is_stopped() {
             if !matches!(shrink_result, Some(ShrinkResult::Case { .. })) {
-                unshrunk_explanation = Explanation::attempt(&plan, invariant, &self.run_settings());
+                unshrunk_explanation = Explanation::best_effort(&plan, invariant, &self.run_settings());
             }
             let explanation = unshrunk_explanation.as_ref().or_else(|| shrink_result.as_ref()?.explanation());
             let known_diagnosis = explanation.and_then(Explanation::diagnosis);
@@ -260,7 +260,8 @@ impl Sweep<'_> {
             failure = shrink_result.add_to(failure, is_new_bug);
         }
         let explanation = unshrunk_explanation.as_ref().or_else(|| shrink_result.as_ref()?.explanation());
-        let failure = also_broke(failure.detail("first found", first_found), other_invariants, explanation);
+        let failure =
+            add_other_violations(failure.detail("first found", first_found), other_invariants, explanation);
         match shrink_result {
             // The plan did not fail again, which is a failure of its own.
             Some(ShrinkResult::Flaky(nondeterminism)) => vec![nondeterminism.repeat(repeat), failure],

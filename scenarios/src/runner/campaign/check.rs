@@ -45,7 +45,7 @@ pub struct Arguments {
     max_polls: u64,
     #[arg(long, value_enum)]
     invariants: Invariants,
-    #[arg(long, value_parser = target::nondeterminism)]
+    #[arg(long, value_parser = target::parse_nondeterminism)]
     plant: Option<Nondeterminism>,
 }
 

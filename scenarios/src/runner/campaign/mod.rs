@@ -171,7 +171,7 @@ impl Campaign {
                     format!("the plan of seed {} cannot be run: {why}; change the settings", plan.seed);
                 failed(Exit::Wrong, &plan.scenario, description)
             }
-            error => Box::new(diagnosis::aborted(&error)),
+            error => Box::new(diagnosis::abort_failure(&error)),
         })?;
         // Offset by the target, because all targets of a nightly run start with the same seed.
         let offset_seed = plan.seed.wrapping_add(target as u64);
@@ -205,7 +205,7 @@ mod tests {
     /// Runs two small seeds. Returns whether the campaign was cut short, and the number of finished runs.
     fn run_two_seeds(stop: StopRequest) -> (bool, u64) {
         let settings = ["nodes=2", "load.bursts=2", "crypto=keyed-hash"];
-        let settings = settings.map(|setting| target::setting(setting).expect("it is a setting"));
+        let settings = settings.map(|setting| target::parse_setting(setting).expect("it is a setting"));
         let monitor = Monitor::new(Limits::NONE);
         monitor.stop.store(matches!(stop, StopRequest::BeforeFirstRun), Ordering::Relaxed);
         let campaign = Campaign {

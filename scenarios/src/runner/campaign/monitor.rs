@@ -5,7 +5,7 @@
 //! checks. A *target* is the index of a scenario or plan in the campaign.
 
 use super::signals;
-use crate::support::durations::time;
+use crate::support::durations::parse_real_time;
 use crate::support::print::text;
 use clap::Args;
 use clap::builder::TypedValueParser;
@@ -66,7 +66,7 @@ fn run_boxed_with_watcher(
         // Nothing is ever sent. Dropping the sender signals the end of the work.
         let (working, work_ended) = mpsc::channel();
         scope.spawn(|| {
-            if is_stuck(work_ended, grace, poll_stop, signals::requests) {
+            if is_stuck(work_ended, grace, poll_stop, signals::stop_requests) {
                 let _reporter = REPORTER.lock();
                 let exit = on_forced_exit();
                 groundhog_sim::external::shut_down();
@@ -102,15 +102,15 @@ fn is_stuck(
 #[derive(Args, Clone, Copy, Debug)]
 pub struct Limits {
     /// Memory limit of the process, in MiB.
-    #[arg(long = "max-memory", value_name = "MIB", default_value_t = DEFAULT_MEMORY_MIB, value_parser = mebibytes())]
+    #[arg(long = "max-memory", value_name = "MIB", default_value_t = DEFAULT_MEMORY_MIB, value_parser = mebibytes_parser())]
     pub memory_bytes: u64,
     /// Real-time limit for one run, excluding plan generation.
-    #[arg(long = "watchdog", value_name = "TIME", default_value = "5m", value_parser = time)]
+    #[arg(long = "watchdog", value_name = "TIME", default_value = "5m", value_parser = parse_real_time)]
     pub run_time: Duration,
 }
 
 /// Parses the value of `--max-memory` into bytes.
-pub fn mebibytes() -> impl TypedValueParser<Value = u64> {
+pub fn mebibytes_parser() -> impl TypedValueParser<Value = u64> {
     clap::value_parser!(u64).range(1..=1_048_576).map(|mib| mib * MIB)
 }
 

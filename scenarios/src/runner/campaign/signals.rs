@@ -14,13 +14,13 @@ const DEBOUNCE: Duration = Duration::from_millis(200);
 static REQUESTS: AtomicU8 = AtomicU8::new(0);
 
 /// The number of stop requests. The first stops work gracefully, and the second forces an exit.
-pub fn requests() -> u8 {
+pub fn stop_requests() -> u8 {
     REQUESTS.load(Ordering::Relaxed)
 }
 
 /// Whether a stop has been requested.
 pub fn is_interrupted() -> bool {
-    requests() > 0
+    stop_requests() > 0
 }
 
 /// Starts counting stop requests, on a thread that never ends.

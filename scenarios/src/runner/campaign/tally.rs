@@ -156,7 +156,7 @@ impl Tally {
     }
 
     /// The number of failed runs, excluding those that were only stopped.
-    pub fn failed(&self) -> u64 {
+    pub fn failed_runs(&self) -> u64 {
         let failed_runs = |results: &TargetResults| {
             let violating: u64 = results.totals.causes.values().map(|cause| cause.seeds).sum();
             let nondeterministic = results.totals.differ;

@@ -45,7 +45,7 @@ impl Answer {
     }
 
     /// Wraps this answer in a future that is ready immediately.
-    pub fn at_once(self) -> Answering {
+    pub fn into_ready(self) -> Answering {
         Box::pin(ready(self))
     }
 

@@ -34,7 +34,7 @@ pub struct Diagnostics {
     pub position_noun: &'static str,
     pub records: u64,
     /// The number of lines of other text that were skipped before the first record.
-    pub titles: u64,
+    pub title_lines: u64,
     /// Records that cannot be judged, with the error.
     pub malformed: Occurrences<String>,
     /// Records whose time is before that of the previous one, with the difference in milliseconds.
@@ -142,8 +142,8 @@ impl Diagnostics {
 
     fn notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
-        if self.titles > 0 {
-            notes.push(format!("skipped {}", counted(self.titles, "title line")));
+        if self.title_lines > 0 {
+            notes.push(format!("skipped {}", counted(self.title_lines, "title line")));
         }
         if !self.extra_fields.is_empty() {
             let names: Vec<String> =
@@ -210,7 +210,7 @@ impl Diagnostics {
         }
         if let Some((line, cause)) = &self.fatal {
             errors.push(format!("stopped at {noun} {line}: {cause}"));
-        } else if self.records == 0 && self.titles > 0 {
+        } else if self.records == 0 && self.title_lines > 0 {
             errors.push("the log contains no JSON records, and no CSV, TSV or logfmt".to_owned());
         } else if self.records == 0 {
             errors.push("the log contains no JSON records".to_owned());

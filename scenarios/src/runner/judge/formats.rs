@@ -72,7 +72,7 @@ pub struct LineFormats<'a> {
     /// Present once a table's header has been read.
     table: Option<Table>,
     /// The number of title lines so far.
-    titles: u64,
+    title_lines: u64,
     /// The longest list of field names that any title has if it is read as a header or as logfmt. Errors
     /// quote it, because such a title may be a record with unexpected names.
     names_in_titles: Vec<String>,
@@ -88,7 +88,7 @@ impl<'a> LineFormats<'a> {
         Self {
             mappings,
             table: None,
-            titles: 0,
+            title_lines: 0,
             names_in_titles: Vec::new(),
             has_records: false,
             has_colours: false,
@@ -199,10 +199,10 @@ impl<'a> LineFormats<'a> {
                 self.names_in_titles = names;
             }
         }
-        if self.titles == MAX_TITLE_LINES {
+        if self.title_lines == MAX_TITLE_LINES {
             return self.missing_fields_error().map(Err);
         }
-        self.titles += 1;
+        self.title_lines += 1;
         Some(Ok(Item::Title))
     }
 

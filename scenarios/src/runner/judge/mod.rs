@@ -79,7 +79,7 @@ pub type Opening<J> = BoxFuture<'static, Result<J, String>>;
 pub type Answering = BoxFuture<'static, Answer>;
 
 /// Derives a fixed-size id from a name in the log.
-pub fn hashed<const BYTES: usize>(name: &str) -> [u8; BYTES] {
+pub fn id_from_name<const BYTES: usize>(name: &str) -> [u8; BYTES] {
     let hash: [u8; 32] = Sha256::digest(name).into();
     *hash.first_chunk().expect("ids have at most 32 bytes")
 }

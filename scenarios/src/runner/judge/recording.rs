@@ -56,7 +56,7 @@ impl<J: Judge> Session<'_, J> {
                 Item::Record { record, logged_at } => {
                     self.judge_record(reader.position(), &record, logged_at)?
                 }
-                Item::Title => self.diagnostics.titles += 1,
+                Item::Title => self.diagnostics.title_lines += 1,
                 Item::Blank => {}
             }
             self.writer.drain(&mut self.diagnostics);

@@ -13,7 +13,7 @@ pub use tally::{RandomTally, Verdict};
 
 use crate::runner::campaign::monitor::{Monitor, OnForcedExit};
 use crate::runner::campaign::pool;
-use crate::runner::explanation::{explained, saw, severity};
+use crate::runner::explanation::{describe_violation, explained, severity};
 use crate::support::scenario_file::Setting;
 use crate::support::simulate::{RunSettings, simulate};
 use crate::support::target::{self, Source, Target};
@@ -122,7 +122,7 @@ impl RandomRuns<'_> {
         };
         // The repeat command reports the most severe violation too.
         if let Some(worst) = outcome.violations.iter().min_by_key(|violation| severity(violation.invariant)) {
-            let failure = Failure::new(Exit::Broken, worst.invariant, saw(worst));
+            let failure = Failure::new(Exit::Broken, worst.invariant, describe_violation(worst));
             let run_settings =
                 RunSettings { max_polls: MAX_POLLS, ..RunSettings::stopped_by(&self.monitor.stop) };
             return Verdict::Failed(Box::new(explained(failure, &plan, &run_settings, None)));

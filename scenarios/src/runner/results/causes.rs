@@ -16,23 +16,22 @@ use groundhog_sim::outcome::Violation;
 #[derive(Clone, Debug)]
 pub struct Cause {
     /// The invariant that was violated first in the reported run.
-    pub first: &'static str,
+    pub first_invariant: &'static str,
     /// The most severe invariant violated in these runs, which is reported and shrunk for.
     pub invariant: &'static str,
     /// The target and seed of the reported violation.
     pub target: usize,
     pub seed: u64,
     pub violation: Violation,
-    /// The number of failing runs.
-    pub seeds: u64,
-    /// The other invariants that they violated.
-    pub also: Vec<&'static str>,
+    pub failing_runs: u64,
+    /// The other invariants that these runs violated.
+    pub other_invariants: Vec<&'static str>,
 }
 
 impl Cause {
     /// The key of the minimal case. It changes if a later run has a more severe violation.
     pub const fn key(&self) -> (&'static str, &'static str) {
-        (self.first, self.invariant)
+        (self.first_invariant, self.invariant)
     }
 }
 
@@ -46,7 +45,7 @@ struct RunGroup<'l> {
 
 /// All causes, most severe last. `preferred` ranks above all other invariants; it is the one that a replayed
 /// minimal case was shrunk for.
-pub fn of(by_target: &[TargetResults], preferred: Option<&str>) -> Vec<Cause> {
+pub fn group_by_cause(by_target: &[TargetResults], preferred: Option<&str>) -> Vec<Cause> {
     let mut groups = Vec::new();
     for (target, target_results) in by_target.iter().enumerate() {
         for (first, runs) in &target_results.totals.causes {
@@ -72,17 +71,17 @@ fn merge(groups: &[RunGroup<'_>], preferred: Option<&str>) -> Cause {
     let candidates = groups.iter().filter_map(|group| Some((group, group.runs.broken.get(invariant)?)));
     let reported = candidates.min_by_key(|(group, violations)| (group.target, violations.first_seed));
     let (group, violations) = reported.expect("some run violates the invariant");
-    let mut also: Vec<&str> = violated().filter(|id| *id != invariant).collect();
-    also.sort_by_key(|id| (rank(id, preferred), *id));
-    also.dedup();
+    let mut other_invariants: Vec<&str> = violated().filter(|id| *id != invariant).collect();
+    other_invariants.sort_by_key(|id| (rank(id, preferred), *id));
+    other_invariants.dedup();
     Cause {
-        first: group.first,
+        first_invariant: group.first,
         invariant,
         target: group.target,
         seed: violations.first_seed,
         violation: violations.first.clone(),
-        seeds: groups.iter().map(|group| group.runs.seeds).sum(),
-        also,
+        failing_runs: groups.iter().map(|group| group.runs.seeds).sum(),
+        other_invariants,
     }
 }
 
@@ -113,7 +112,7 @@ mod tests {
             outcome.violations = violated.iter().map(violation).collect();
             tally.add(*target, Plan { seed, ..plan.clone() }, Ok((outcome, None)));
         }
-        of(&tally.by_target, preferred)
+        group_by_cause(&tally.by_target, preferred)
     }
 
     #[test]
@@ -130,10 +129,15 @@ mod tests {
             (0, &["store/markers"]),
         ];
         let merged = causes(&runs, None);
-        let reported: Vec<_> =
-            merged.iter().map(|cause| (cause.invariant, cause.target, cause.seed, cause.seeds)).collect();
+        let reported: Vec<_> = merged
+            .iter()
+            .map(|cause| (cause.invariant, cause.target, cause.seed, cause.failing_runs))
+            .collect();
         assert_eq!(reported, [("store/markers", 0, 4, 1), (at_most_once, 1, 1, 3)]);
-        assert_eq!((merged[1].first, &merged[1].also), (release, &vec![release, lease]));
+        assert_eq!(
+            (merged[1].first_invariant, &merged[1].other_invariants),
+            (release, &vec![release, lease])
+        );
         assert_eq!(merged[1].violation.saw, "streams/at-most-once in seed 1");
         assert_eq!(causes(&runs[1..2], Some(lease))[0].invariant, lease);
     }

@@ -6,7 +6,7 @@
 
 use crate::runner::campaign::tally::TargetResults;
 use crate::runner::corpus::repository_folder;
-use crate::runner::explanation::{Explanation, saw};
+use crate::runner::explanation::{Explanation, describe_violation};
 use crate::runner::shrinking::{self, ShrunkPlan};
 use crate::support::external::with_program;
 use crate::support::invocation::command;
@@ -18,15 +18,24 @@ use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 
 /// The failure for a violated invariant.
-pub fn of_violation(violation: &Violation, repeat: impl Into<String>) -> Failure {
-    Failure::new(Exit::Broken, violation.invariant, saw(violation)).repeat(repeat)
+pub fn violation_failure(violation: &Violation, repeat: impl Into<String>) -> Failure {
+    Failure::new(Exit::Broken, violation.invariant, describe_violation(violation)).repeat(repeat)
 }
 
 /// Adds the other violated invariants, except the one that the failure's `explanation` has already named.
-pub fn also_broke(failure: Failure, also: &[&str], explanation: Option<&Explanation>) -> Failure {
+pub fn add_other_violations(
+    failure: Failure,
+    other_invariants: &[&str],
+    explanation: Option<&Explanation>,
+) -> Failure {
     let named = explanation.and_then(Explanation::first_invariant);
-    let also: Vec<&str> = also.iter().copied().filter(|invariant| Some(*invariant) != named).collect();
-    if also.is_empty() { failure } else { failure.detail("also violated", text::first_of(&also, 2)) }
+    let other_invariants: Vec<&str> =
+        other_invariants.iter().copied().filter(|invariant| Some(*invariant) != named).collect();
+    if other_invariants.is_empty() {
+        failure
+    } else {
+        failure.detail("also violated", text::first_of(&other_invariants, 2))
+    }
 }
 
 /// The failures of one scenario or plan other than violations: plans that cannot be run, nondeterminism, and
@@ -34,7 +43,11 @@ pub fn also_broke(failure: Failure, also: &[&str], explanation: Option<&Explanat
 ///
 /// If the monitor stopped all runs (`all_stopped`), the caller reports that once, so the stopped runs are
 /// omitted.
-pub fn of_target(results: &TargetResults, all_stopped: bool, repeat: &dyn Fn(u64) -> String) -> Vec<Failure> {
+pub fn target_failures(
+    results: &TargetResults,
+    all_stopped: bool,
+    repeat: &dyn Fn(u64) -> String,
+) -> Vec<Failure> {
     let mut failures = Vec::new();
     for (seed, failure) in results.failed.iter().chain(&results.differs) {
         failures.push(failure.clone().repeat(repeat(*seed)));
@@ -42,14 +55,14 @@ pub fn of_target(results: &TargetResults, all_stopped: bool, repeat: &dyn Fn(u64
     for cut in results.totals.cuts.values() {
         let hit_own_limit = matches!(cut.first, Cut::Polls { .. } | Cut::Livelock { .. });
         if hit_own_limit || !all_stopped {
-            failures.push(of_cut(&cut.first, &results.totals).repeat(repeat(cut.first_seed)));
+            failures.push(cut_failure(&cut.first, &results.totals).repeat(repeat(cut.first_seed)));
         }
     }
     failures
 }
 
 /// The failure for a run that did not finish.
-pub fn of_cut(cut: &Cut, Totals { scenario, .. }: &Totals) -> Failure {
+pub fn cut_failure(cut: &Cut, Totals { scenario, .. }: &Totals) -> Failure {
     let (subject, description, last_poll) = match cut {
         Cut::Polls { limit, last } => ("polls", format!("more than {} polls", count(*limit)), last),
         Cut::Livelock { limit, last } => {
@@ -64,7 +77,7 @@ pub fn of_cut(cut: &Cut, Totals { scenario, .. }: &Totals) -> Failure {
 }
 
 /// The failure for runs that violated no invariant but delivered no message.
-pub fn unchecked(totals: &Totals) -> Option<Failure> {
+pub fn nothing_checked_failure(totals: &Totals) -> Option<Failure> {
     let description = if totals.arrived == 0 {
         "no message arrived at any node"
     } else {
@@ -75,7 +88,7 @@ pub fn unchecked(totals: &Totals) -> Option<Failure> {
 }
 
 /// One failure for each coverage point that the seeds of a scenario did not reach often enough.
-pub fn uncovered(scenario: &ScenarioFacts, repeat_command: &str) -> Vec<Failure> {
+pub fn coverage_failures(scenario: &ScenarioFacts, repeat_command: &str) -> Vec<Failure> {
     let failure = |point: &groundhog_reports::PointRate<'_>| {
         let reached = count(point.reached);
         let seeds = counted(point.seeds, "seed");
@@ -115,7 +128,7 @@ impl ShrinkResult {
             Ok(minimal) if minimal.shrunk.from == minimal.shrunk.to && !minimal.shrunk.one_minimal => {
                 Self::No("time ran out before the plan could be shrunk".to_owned())
             }
-            Ok(minimal) if minimal.never_reproduces() => Self::No(minimal.line()),
+            Ok(minimal) if minimal.never_reproduces() => Self::No(minimal.summary()),
             Ok(minimal) => {
                 let name = minimal.shrunk.violation.invariant.rsplit('/').next().unwrap_or_default();
                 let file = folder.join(name).with_extension("json");
@@ -124,10 +137,10 @@ impl ShrinkResult {
                     Ok(()) => (Some(file), String::new()),
                     Err(error) => (None, format!(", not written: {error}")),
                 };
-                let words = format!("{}{write_note}", minimal.line());
+                let words = format!("{}{write_note}", minimal.summary());
                 Self::Case { words, violation: minimal.shrunk.violation, path, explanation }
             }
-            Err(error @ ShrinkError::Flaky(_)) => Self::Flaky(shrinking::flaky(&error)),
+            Err(error @ ShrinkError::Flaky(_)) => Self::Flaky(shrinking::flaky_failure(&error)),
             Err(error) => Self::No(error.to_string()),
         }
     }
@@ -142,7 +155,8 @@ impl ShrinkResult {
     pub fn add_to(&self, failure: Failure, is_new: bool) -> Failure {
         match self {
             Self::Case { words, violation, path, explanation } => {
-                let mut failure = Failure { saw: saw(violation), ..failure }.detail("minimal case", words);
+                let mut failure =
+                    Failure { saw: describe_violation(violation), ..failure }.detail("minimal case", words);
                 if let Some(explanation) = explanation {
                     failure = explanation.add_to(failure);
                 }
@@ -172,10 +186,10 @@ mod tests {
     #[test]
     fn runs_in_which_no_message_was_delivered_checked_nothing() {
         let sent = Totals { seeds: 1, intended: 3, ..Totals::new("x") };
-        assert_eq!(unchecked(&sent).map(|failure| failure.exit), Some(Exit::NothingChecked));
+        assert_eq!(nothing_checked_failure(&sent).map(|failure| failure.exit), Some(Exit::NothingChecked));
         let refused = Totals { arrived: 1, ..sent.clone() };
         let delivered = Totals { dispatched: 1, ..sent };
-        assert_eq!(unchecked(&refused).map(|failure| failure.exit), Some(Exit::NothingChecked));
-        assert_eq!(unchecked(&delivered), None);
+        assert_eq!(nothing_checked_failure(&refused).map(|failure| failure.exit), Some(Exit::NothingChecked));
+        assert_eq!(nothing_checked_failure(&delivered), None);
     }
 }

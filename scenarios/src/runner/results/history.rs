@@ -57,7 +57,7 @@ impl Results<'_> {
         // The entry is built twice, because a failure to write the trend report changes its verdict.
         let new_entry = |write_errors: &WriteErrors| {
             let mut contents = self.contents(state);
-            write_errors.amend(&mut contents.failures);
+            write_errors.add_failure_if_passing(&mut contents.failures);
             let entry = self.history_entry(&contents);
             let is_skipped = target.skips_duplicate && writer.history.contains(&entry.night);
             if is_skipped { None } else { Some(entry) }
@@ -67,7 +67,7 @@ impl Results<'_> {
             if let Some(entry) = new_entry(write_errors) {
                 history.push(entry);
             }
-            write_errors.record(write_nights(folder.path(), &history.into_nights()));
+            write_errors.record(write_nights(folder.path(), &history.into_runs()));
         }
         let Some(entry) = new_entry(write_errors) else { return };
         if write_errors.record(writer.append(&entry)).is_none()

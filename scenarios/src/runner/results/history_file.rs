@@ -120,7 +120,7 @@ impl History {
     }
 
     /// The nightly runs, oldest first.
-    pub fn into_nights(self) -> Vec<NightlyRun> {
+    pub fn into_runs(self) -> Vec<NightlyRun> {
         self.entries.into_iter().map(|entry| entry.night).collect()
     }
 }
@@ -209,7 +209,7 @@ mod tests {
     }
 
     fn next_seeds(history: History) -> Vec<u64> {
-        history.into_nights().iter().map(|night| night.next_seed).collect()
+        history.into_runs().iter().map(|night| night.next_seed).collect()
     }
 
     #[test]

@@ -33,7 +33,7 @@ use crate::runner::diagnosis::Details;
 use crate::runner::exit::WriteErrors;
 use crate::runner::explanation::Explanation;
 use crate::runner::random_settings::RandomTally;
-use crate::support::invocation::this_call;
+use crate::support::invocation::current_command_line;
 use crate::support::simulate::Invariants;
 use crate::support::target::{Source, Target};
 use causes::Cause;
@@ -78,8 +78,7 @@ pub struct Results<'a> {
     pub targets: &'a [Target],
     /// The enabled injected bugs.
     pub bugs: &'a [Bug],
-    /// The command that repeats all runs.
-    pub whole: String,
+    pub repeat_all_command: String,
     /// The command that runs one seed of one target again.
     pub repeat: Repeat<'a>,
     /// The output folder, if there is one.
@@ -92,7 +91,7 @@ pub struct Results<'a> {
     /// The history to which a nightly run is appended at the end.
     pub history: Option<HistoryTarget>,
     /// When the command started.
-    pub began: Instant,
+    pub started: Instant,
     /// The results of the seeds.
     pub tally: Mutex<Tally>,
     pub extra: Mutex<ExtraResults>,
@@ -175,22 +174,22 @@ impl ExtraResults {
 impl<'a> Results<'a> {
     pub fn new(targets: &'a [Target], bugs: &'a [Bug], repeat: Repeat<'a>, is_single_run: bool) -> Self {
         let tally = Mutex::new(Tally::new(targets.iter().map(Target::scenario_name), is_single_run));
-        let whole = this_call();
-        let began = Instant::now();
+        let repeat_all_command = current_command_line();
+        let started = Instant::now();
         let summary_options = SummaryOptions::default();
         let extra = Mutex::default();
         let write_lock = Mutex::new(false);
         Self {
             targets,
             bugs,
-            whole,
+            repeat_all_command,
             repeat,
             out: None,
             is_single_run,
             summary_options,
             shard_set: None,
             history: None,
-            began,
+            started,
             tally,
             extra,
             write_lock,
@@ -218,7 +217,7 @@ impl<'a> Results<'a> {
     }
 
     fn causes(&self) -> Vec<Cause> {
-        causes::of(&self.tally().by_target, self.minimal_case_invariant())
+        causes::group_by_cause(&self.tally().by_target, self.minimal_case_invariant())
     }
 
     /// The plan of a cause's reported run.
@@ -255,10 +254,10 @@ impl<'a> Results<'a> {
     /// Records the phase of the regression cases, including those that were skipped.
     pub fn add_corpus(&self, corpus_results: CorpusResults) {
         let part = corpus_results.part();
-        let CorpusResults { left: skipped, mut failures, .. } = corpus_results;
+        let CorpusResults { skipped, mut failures, .. } = corpus_results;
         if !skipped.is_empty() {
             let why = if signals::is_interrupted() { "interrupted before" } else { "time ran out before" };
-            failures.push(corpus::left(skipped.len() as u64, why));
+            failures.push(corpus::skipped_failure(skipped.len() as u64, why));
         }
         let total_cases = part.of as usize;
         self.set_skipped(corpus::PART, skipped, total_cases);
@@ -267,11 +266,11 @@ impl<'a> Results<'a> {
 
     /// Stops the clock, so that the reported duration excludes shrinking.
     pub fn runs_are_done(&self) {
-        self.extra().run_time = Some(self.began.elapsed());
+        self.extra().run_time = Some(self.started.elapsed());
     }
 
     /// The real time spent on runs so far.
     fn run_time(&self, extra: &ExtraResults) -> Duration {
-        extra.run_time.unwrap_or_else(|| extra.run_time_before_resume + self.began.elapsed())
+        extra.run_time.unwrap_or_else(|| extra.run_time_before_resume + self.started.elapsed())
     }
 }

@@ -7,7 +7,7 @@
 use super::report::ReportContents;
 use super::{LastWrite, Results, State};
 use crate::runner::campaign::monitor::{Monitor, Reason};
-use crate::runner::exit::{now, print_with_statistics};
+use crate::runner::exit::{folder_timestamp, print_with_statistics};
 use crate::support::Result;
 use crate::support::file_names::stem_among;
 use crate::support::print::github;
@@ -41,7 +41,7 @@ impl Results<'_> {
         let path = parent.join(format!("{stem}-{}", plan.seed));
         let locked_folders = &mut self.extra().locked_folders;
         if !locked_folders.contains_key(&path) {
-            locked_folders.insert(path.clone(), RunFolder::begin(&path, &now(), None)?);
+            locked_folders.insert(path.clone(), RunFolder::begin(&path, &folder_timestamp(), None)?);
         }
         Ok(path)
     }
@@ -53,7 +53,7 @@ impl Results<'_> {
             return;
         }
         let causes = self.causes();
-        let failed_seeds = self.tally().failed();
+        let failed_seeds = self.tally().failed_runs();
         let mut extra = self.extra();
         let last_write = extra.last_write;
         let has_new_failures = failed_seeds > last_write.failed_seeds;

@@ -1,8 +1,8 @@
 //! Builds the one `Report` from which all outputs are rendered.
 //!
 //! Most of the work is listing the command's failures. A *target* is the index of a scenario or plan, and a
-//! [`Cause`] is a group of failing runs that probably show the same bug. `self.whole` is the command line
-//! that repeats all runs, and `self.repeat` returns the one for a single seed.
+//! [`Cause`] is a group of failing runs that probably show the same bug. `self.repeat` returns the command
+//! line that repeats a single seed.
 
 use super::causes::Cause;
 use super::failures::{self, ShrinkResult};
@@ -68,7 +68,7 @@ impl Results<'_> {
     /// Whether the first seed of a target belongs to these shards. Always true outside a nightly run.
     fn has_first_seed(&self, target: usize) -> bool {
         let Some(ShardSet { shards, shard_count, .. }) = &self.shard_set else { return true };
-        shards.iter().any(|number| Shard { number: *number, of: *shard_count }.has(target))
+        shards.iter().any(|number| Shard { number: *number, count: *shard_count }.contains_index(target))
     }
 
     /// The `deviations.NAME=N` settings under which the runs of a cause would pass. A *ceiling* limits how
@@ -97,7 +97,7 @@ impl Results<'_> {
         let repeat = (self.repeat)(cause.target, cause.seed);
         // A failure caused by an injected bug is not a new finding.
         let is_new = self.bugs.is_empty() && self.minimal_case_invariant().is_none();
-        let mut failure = failures::of_violation(&cause.violation, repeat);
+        let mut failure = failures::violation_failure(&cause.violation, repeat);
         if let Some(details) = extra.diagnoses.get(&(cause.target, cause.seed, cause.invariant)) {
             failure.details.extend_from_slice(details);
         }
@@ -112,13 +112,17 @@ impl Results<'_> {
             failure = failure.detail("to accept", ceiling);
         }
         if runs > 1 {
-            let seeds = format!("{} of {}; showing seed {}", count(cause.seeds), count(runs), cause.seed);
+            let seeds =
+                format!("{} of {}; showing seed {}", count(cause.failing_runs), count(runs), cause.seed);
             failure = failure.detail("in seeds", seeds);
         }
         let report_path = extra.report_paths.get(&(cause.target, cause.seed));
         let report_path = report_path.map(|path| path.display().to_string());
         let explanation = unshrunk_explanation.or_else(|| extra.minimal(cause)?.explanation());
-        Failure { see: report_path, ..failures::also_broke(failure, &cause.also, explanation) }
+        Failure {
+            see: report_path,
+            ..failures::add_other_violations(failure, &cause.other_invariants, explanation)
+        }
     }
 
     /// All failures of the command.
@@ -137,30 +141,40 @@ impl Results<'_> {
         }
         let is_stopped = matches!(state, State::Stopped(_));
         for (target, target_results) in by_target.iter().enumerate() {
-            failures
-                .extend(failures::of_target(target_results, is_stopped, &|seed| (self.repeat)(target, seed)));
+            failures.extend(failures::target_failures(target_results, is_stopped, &|seed| {
+                (self.repeat)(target, seed)
+            }));
         }
-        failures.extend(scenarios.iter().flat_map(|scenario| failures::uncovered(scenario, &self.whole)));
+        failures.extend(
+            scenarios
+                .iter()
+                .flat_map(|scenario| failures::coverage_failures(scenario, &self.repeat_all_command)),
+        );
         failures.extend(extra.failures.iter().cloned());
         failures.extend(extra.random.failures());
         let not_started = self.scenarios_not_started(&tally);
         if runs > 0 && !not_started.is_empty() && matches!(state, State::Done) {
             let names = first_of(&not_started, 3);
             let description = format!("time ran out before any seed of {names}; increase --for");
-            failures.push(Failure::new(Exit::Incomplete, "seeds", description).repeat(&self.whole));
+            failures
+                .push(Failure::new(Exit::Incomplete, "seeds", description).repeat(&self.repeat_all_command));
         }
         // Print this last, because it explains the other incomplete results.
         if let State::Stopped(reason) = state {
-            failures.push(self.stopped(reason, &tally));
+            failures.push(self.stopped_failure(reason, &tally));
         }
         // A command that found no failure passes only if it has checked something.
         if failures.is_empty() && !matches!(state, State::Running) {
             if runs == 0 {
                 let description = "no seed completed within the time limit";
-                failures.push(Failure::new(Exit::NothingChecked, "seeds", description).repeat(&self.whole));
+                failures.push(
+                    Failure::new(Exit::NothingChecked, "seeds", description).repeat(&self.repeat_all_command),
+                );
             }
             failures.extend(
-                by_target.iter().filter_map(|target_results| failures::unchecked(&target_results.totals)),
+                by_target
+                    .iter()
+                    .filter_map(|target_results| failures::nothing_checked_failure(&target_results.totals)),
             );
         }
         failures
@@ -178,12 +192,12 @@ impl Results<'_> {
     }
 
     /// The failure that reports why all runs were stopped.
-    pub(super) fn stopped(&self, reason: &Reason, tally: &Tally) -> Failure {
+    pub(super) fn stopped_failure(&self, reason: &Reason, tally: &Tally) -> Failure {
         let (subject, description) =
             reason.describe(&counted(tally.runs(), "run"), |target| self.targets[target].scenario_name());
         let repeat = match reason {
             Reason::RunTime { target, seed, .. } => (self.repeat)(*target, *seed),
-            _ => self.whole.clone(),
+            _ => self.repeat_all_command.clone(),
         };
         Failure::new(Exit::Incomplete, subject, description).repeat(repeat)
     }
@@ -200,7 +214,7 @@ impl Results<'_> {
         let ReportContents { scenarios, parts, failures } = contents;
         let real_time = self.run_time(&self.extra());
         Report {
-            command: &self.whole,
+            command: &self.repeat_all_command,
             real: real_time,
             scenarios,
             parts,

@@ -39,7 +39,7 @@ impl Results<'_> {
                 }
             };
             for (scenario, metrics) in &measured {
-                let mut observed = format!("{} in {scenario}", check.observed(metrics));
+                let mut observed = format!("{} in {scenario}", check.describe_observed(metrics));
                 if check.column.is_sparse(metrics) {
                     observed += " (fewer than ten samples are above it)";
                 } else if metrics.get(&check.column.name).is_none() {
@@ -48,7 +48,10 @@ impl Results<'_> {
                 if check.holds(metrics) {
                     met.push(format!("{}: {observed}", requirement.text));
                 } else {
-                    failures.push(Failure::new(Exit::Slow, &requirement.text, observed).repeat(&self.whole));
+                    failures.push(
+                        Failure::new(Exit::Slow, &requirement.text, observed)
+                            .repeat(&self.repeat_all_command),
+                    );
                 }
             }
         }

@@ -39,7 +39,7 @@ impl Results<'_> {
             self.tally().single_run.as_ref().map(|(plan, outcome)| (plan.clone(), outcome.events));
         if let Some((plan, events)) = single_run {
             // The report of a single run is written when the command finishes. Only its trace is needed here.
-            let is_written = self.out.is_some() || (self.writes_failures() && self.tally().failed() > 0);
+            let is_written = self.out.is_some() || (self.writes_failures() && self.tally().failed_runs() > 0);
             if is_written && events <= Trace::MOST_EVENTS && !monitor.is_stopped() {
                 let target = 0;
                 let rerun =
@@ -53,7 +53,7 @@ impl Results<'_> {
             }
             return;
         }
-        let causes = causes::of(&self.tally().by_target, None);
+        let causes = causes::group_by_cause(&self.tally().by_target, None);
         for cause in causes.iter().rev().take(MAX_RUN_REPORTS) {
             let plan = self.plan(cause);
             let outcome =
@@ -79,7 +79,7 @@ impl Results<'_> {
         }
         let plan = self.plan(cause);
         let explanation = monitor.track_run(WORKER, cause.target, cause.seed, || {
-            Explanation::of(&plan, cause.invariant, run_settings)
+            Explanation::from_rerun(&plan, cause.invariant, run_settings)
         });
         if let Ok(Some(explanation)) = explanation {
             self.extra().explanations.insert((cause.target, cause.seed, cause.invariant), explanation);
@@ -94,7 +94,9 @@ impl Results<'_> {
         let plan = self.plan(cause);
         let folder = if self.writes_failures() { self.folder(&plan).ok() } else { None };
         let minimal_plan = match self.extra().minimal(cause) {
-            Some(ShrinkResult::Case { path: Some(path), .. }) => target::plan(&path.to_string_lossy()).ok(),
+            Some(ShrinkResult::Case { path: Some(path), .. }) => {
+                target::read_plan(&path.to_string_lossy()).ok()
+            }
             _ => None,
         };
         let key = (cause.target, cause.seed, cause.invariant);

@@ -93,7 +93,7 @@ impl Results<'_> {
         // finding.
         let is_over = !matches!(state, State::Running | State::Stopped(Reason::Interrupted));
         let stopped = match state {
-            State::Stopped(reason) if is_over => Some(self.stopped(reason, &tally)),
+            State::Stopped(reason) if is_over => Some(self.stopped_failure(reason, &tally)),
             _ => None,
         };
         let saved = Saved {
@@ -182,7 +182,7 @@ impl Results<'_> {
     pub fn add_unfinished(&self, shards: impl Iterator<Item = u32>, shard_count: u32, why: &str) {
         // `--shard` must come before the arguments that name an external program, which end the command line.
         let program = self.shard_set.as_ref().map_or("", |shard_set| &shard_set.program);
-        let options = self.whole.strip_suffix(program).unwrap_or(&self.whole);
+        let options = self.repeat_all_command.strip_suffix(program).unwrap_or(&self.repeat_all_command);
         let failure = |number| {
             let description = format!("shard {number} of {shard_count} {why}");
             let repeat = format!("{options} --shard {number}/{shard_count}{program}");
@@ -214,7 +214,7 @@ impl Results<'_> {
             let minimal_plan = Plan::from_json(plan_json)?;
             // Read the files first: locking the folder archives its contents.
             let path = write_files(&self.folder(plan)?, &files)?.swap_remove(0);
-            Ok((path, Explanation::attempt(&minimal_plan, invariant, &RunSettings::default())))
+            Ok((path, Explanation::best_effort(&minimal_plan, invariant, &RunSettings::default())))
         };
         let (path, explanation, copy_note) = match copy() {
             Ok((path, explanation)) => (Some(path), explanation.map(Box::new), String::new()),

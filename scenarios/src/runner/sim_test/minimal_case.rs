@@ -2,7 +2,7 @@
 
 use super::error::WIDTH;
 use super::{SimTest, SimTestError};
-use crate::runner::explanation::{Explanation, saw};
+use crate::runner::explanation::{Explanation, describe_violation};
 use crate::runner::shrinking::{self, CandidateRunner};
 use crate::support::simulate::{RunSettings, simulate};
 use groundhog_reports::timeline::picture;
@@ -25,12 +25,12 @@ pub fn report(test: &SimTest, plan: &Plan, violation: &Violation) -> Result<SimT
     let (plan, violation, size) = match shrink_within(test.shrink_time, plan, violation.invariant)? {
         Some(Shrunk { plan, violation, from, to, one_minimal, .. }) => {
             let title = if one_minimal { "minimal" } else { "shrunk until the time limit" };
-            (plan, violation, format!("{title}: {}", shrinking::sizes(from, to)))
+            (plan, violation, format!("{title}: {}", shrinking::describe_sizes(from, to)))
         }
         None => (plan.clone(), violation.clone(), "not shrunk".to_owned()),
     };
-    let explanation = Explanation::of(&plan, violation.invariant, &RunSettings::default())?;
-    let mut failure = Failure::new(Exit::Broken, violation.invariant, saw(&violation))
+    let explanation = Explanation::from_rerun(&plan, violation.invariant, &RunSettings::default())?;
+    let mut failure = Failure::new(Exit::Broken, violation.invariant, describe_violation(&violation))
         .detail("case", size)
         .detail("seed", seed.to_string());
     // The shrinker may have reset some of the program's keys to their defaults.
@@ -68,7 +68,7 @@ fn shrink_within(time: Duration, plan: &Plan, invariant: &str) -> Result<Option<
         Err(ShrinkError::Cut(_)) => Ok(None),
         Err(ShrinkError::Run(error)) => Err(error.into()),
         Err(error @ (ShrinkError::Flaky(_) | ShrinkError::NotBroken { .. })) => {
-            Err(SimTestError::from_failure(shrinking::flaky(&error)))
+            Err(SimTestError::from_failure(shrinking::flaky_failure(&error)))
         }
     }
 }

@@ -218,7 +218,7 @@ impl SimTest {
         if let Some(cut) = cut
             && violations.is_empty()
         {
-            return Err(SimTestError::from_failure(failures::of_cut(cut, totals)));
+            return Err(SimTestError::from_failure(failures::cut_failure(cut, totals)));
         }
         let is_first_seed = totals.seeds == 1;
         if is_first_seed || !violations.is_empty() {

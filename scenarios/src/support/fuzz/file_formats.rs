@@ -65,7 +65,7 @@ fn fuzz_settings() {
         "question.require=p99<1.5s",
     ];
     check_text(&samples, |text| {
-        let Ok(setting) = target::setting(text) else { return false };
+        let Ok(setting) = target::parse_setting(text) else { return false };
         scenario_file::read("fuzz.toml", SCENARIO, &[setting]).inspect(assert_in_range).is_ok()
     });
 }

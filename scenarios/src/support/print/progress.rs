@@ -39,7 +39,7 @@ impl Progress {
     }
 
     /// Shows how much simulated time a single run has covered, out of `end_us`. The run updates `reached_us`.
-    pub fn of_run(reached_us: Arc<AtomicU64>, end_us: u64) -> Self {
+    pub fn for_single_run(reached_us: Arc<AtomicU64>, end_us: u64) -> Self {
         let format_us = |us: u64| duration(us.saturating_mul(1_000));
         let reached = move |_: &ProgressState, text: &mut dyn std::fmt::Write| {
             let _ =
@@ -74,7 +74,7 @@ impl Progress {
     }
 
     /// Sets the number of completed steps, and the message beside the bar.
-    pub fn at(&self, done: u64, message: &str) {
+    pub fn set_position(&self, done: u64, message: &str) {
         self.bar.set_position(done);
         self.bar.set_message(message.to_owned());
     }
@@ -86,7 +86,7 @@ impl Progress {
     }
 
     /// Hides the bar while `print` runs, and redraws it below the output.
-    pub fn aside(&self, print: impl FnOnce()) {
+    pub fn suspend(&self, print: impl FnOnce()) {
         self.bar.suspend(print);
     }
 

@@ -31,7 +31,7 @@ pub fn colour() -> bool {
 static STDOUT_FAILED: AtomicBool = AtomicBool::new(false);
 
 /// Writes escaped text to standard output. A closed pipe is ignored. Other errors are reported once, and
-/// change the exit status through [`ending`].
+/// change the exit status through [`final_exit`].
 pub fn out(text: &str) {
     // Asking for the colour setting costs a system call, and most text has no escape sequence.
     let text = escape(text, text.contains('\x1b') && colour());
@@ -81,11 +81,11 @@ pub fn id(value: &impl ValueEnum) -> String {
 }
 
 /// Whether a write to standard output has failed.
-pub fn is_lost() -> bool {
+pub fn stdout_failed() -> bool {
     STDOUT_FAILED.load(Ordering::Relaxed)
 }
 
 /// The final exit status of the command: `exit`, but at least incomplete if standard output failed.
-pub fn ending(exit: Exit) -> Exit {
-    if is_lost() { exit.max(Exit::Incomplete) } else { exit }
+pub fn final_exit(exit: Exit) -> Exit {
+    if stdout_failed() { exit.max(Exit::Incomplete) } else { exit }
 }

@@ -199,7 +199,7 @@ fn check_combinations(
 ) -> Result<(), ScenarioError> {
     if let Some((key, message)) = conflict(scenario) {
         // A key that has its default value has no line to point to.
-        let without_line = ScenarioError { place: format!("{file}: {key}"), what: message.clone() };
+        let without_line = ScenarioError { location: format!("{file}: {key}"), message: message.clone() };
         return Err(reader.error_at(key, message).unwrap_or(without_line));
     }
     // The largest value that a key can take, or 0 if the protection has no such key.

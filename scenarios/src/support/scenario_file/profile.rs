@@ -42,7 +42,8 @@ pub(super) fn apply(
     let is_set = |key: &str| settings.iter().any(|setting| setting.key == key);
     let from_command_line = is_set(KEY);
     let text = if from_command_line {
-        load(&name, Path::new(&name)).map_err(|what| ScenarioError { place: "--profile".to_owned(), what })?
+        load(&name, Path::new(&name))
+            .map_err(|message| ScenarioError { location: "--profile".to_owned(), message })?
     } else {
         // A path in a scenario file is relative to that file.
         let path = Path::new(file).with_file_name(&name);
@@ -90,8 +91,8 @@ fn parse(name: &str, text: &str, keys: &[&Key]) -> Result<Vec<(&'static str, Dra
         }
     }
     if distributions.is_empty() {
-        let what = "a profile must set at least one key in [machines]".to_owned();
-        return Err(ScenarioError { place: name.to_owned(), what });
+        let message = "a profile must set at least one key in [machines]".to_owned();
+        return Err(ScenarioError { location: name.to_owned(), message });
     }
     Ok(distributions)
 }

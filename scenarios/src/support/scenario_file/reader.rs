@@ -19,12 +19,12 @@ pub struct Setting {
 
 /// An error in a scenario file or in `--set`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{place}: {what}")]
+#[error("{location}: {message}")]
 pub struct ScenarioError {
     /// The file and line, or `--set`, followed by the key if it is known.
-    pub place: String,
+    pub location: String,
     /// The cause, and a suggested correction if there is one.
-    pub what: String,
+    pub message: String,
 }
 
 /// A value of the file or of a setting.
@@ -67,7 +67,7 @@ impl<'a> Reader<'a> {
         let mut reader = Self { file, text, known, assignments: Vec::new() };
         let table = DeTable::parse(text).map_err(|error| {
             let offset = error.span().map_or(0, |span| span.start);
-            ScenarioError { place: reader.file_and_line(offset), what: error.message().to_owned() }
+            ScenarioError { location: reader.file_and_line(offset), message: error.message().to_owned() }
         })?;
         for (name, value) in table.into_inner() {
             let offset = name.span().start;
@@ -140,8 +140,8 @@ impl<'a> Reader<'a> {
             .iter()
             .any(|other| other.vocabulary().keys().any(|key| key.path == assignment.key))
         {
-            let what = "no such key for the protection of this scenario; another protection has it";
-            return Err(self.error(assignment, assignment.key_offset, what.to_owned()));
+            let message = "no such key for the protection of this scenario; another protection has it";
+            return Err(self.error(assignment, assignment.key_offset, message.to_owned()));
         }
         let (kind, near) = match assignment.key.strip_prefix("deviations.") {
             Some(id) => {
@@ -159,9 +159,9 @@ impl<'a> Reader<'a> {
         format!("{}:{}", self.file, lines_before + 1)
     }
 
-    fn error(&self, assignment: &Assignment<'_>, offset: usize, what: String) -> ScenarioError {
-        let place = if assignment.is_setting { "--set".to_owned() } else { self.file_and_line(offset) };
-        ScenarioError { place: format!("{place}: {}", assignment.key), what }
+    fn error(&self, assignment: &Assignment<'_>, offset: usize, message: String) -> ScenarioError {
+        let location = if assignment.is_setting { "--set".to_owned() } else { self.file_and_line(offset) };
+        ScenarioError { location: format!("{location}: {}", assignment.key), message }
     }
 
     fn find(&self, key: &str) -> Option<&Assignment<'a>> {
@@ -169,8 +169,8 @@ impl<'a> Reader<'a> {
     }
 
     /// An error located at the value of `key`, or `None` if the key is not set.
-    pub fn error_at(&self, key: &str, what: String) -> Option<ScenarioError> {
-        self.find(key).map(|assignment| self.error(assignment, assignment.value.span().start, what))
+    pub fn error_at(&self, key: &str, message: String) -> Option<ScenarioError> {
+        self.find(key).map(|assignment| self.error(assignment, assignment.value.span().start, message))
     }
 
     /// The converted value of a key, or `None` if the key is not set.
@@ -183,9 +183,9 @@ impl<'a> Reader<'a> {
 
     /// The value of a required key.
     pub fn required<T>(&self, key: &str, convert: impl Fn(&Value<'_>) -> ValueResult<T>) -> Result<T> {
-        let place = format!("{}: {key}", self.file);
-        let what = "this key is required".to_owned();
-        self.read(key, convert)?.ok_or(ScenarioError { place, what })
+        let location = format!("{}: {key}", self.file);
+        let message = "this key is required".to_owned();
+        self.read(key, convert)?.ok_or(ScenarioError { location, message })
     }
 }
 

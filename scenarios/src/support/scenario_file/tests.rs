@@ -141,7 +141,7 @@ fn every_value_can_be_a_distribution_that_a_setting_gives() {
             value: format!("{{ min = {min}, max = {} }}", i128::from(*max) + 1),
         };
         let error = read("test.toml", &text, &[too_large]).expect_err(&name);
-        assert_eq!(error.place, format!("--set: {name}"));
+        assert_eq!(error.location, format!("--set: {name}"));
     }
     for (name, first, second) in [("crypto", "keyed-hash", "ed25519"), ("disk", "ordered", "strict")] {
         let value = format!("{{ choices = [\"{first}\", \"{second}\"], weights = [2, 1] }}");

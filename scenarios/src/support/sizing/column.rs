@@ -104,7 +104,7 @@ impl Selector {
 fn zero_counter_or_error(name: &str, samples: &[&Metrics]) -> Result<Metric, String> {
     let counters: BTreeSet<&str> = samples.iter().flat_map(|metrics| metrics.counters()).collect();
     // Runs omit the names that a counter never counted, so take the possible ones from the glossary.
-    let terms = names::everything();
+    let terms = names::all_terms();
     let mut possible_names = Vec::new();
     for counter in &counters {
         let possible = terms.iter().filter(|term| glossary_categories(counter).contains(&term.category));

@@ -38,7 +38,7 @@ const MAX_UNOBSERVED_EVENTS: f64 = 4.61;
 
 /// The kinds of randomness that make results differ between seeds.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Chance {
+pub struct NoiseSources {
     /// Messages fail by chance, so that a few observed failures may be luck.
     pub per_message: bool,
     /// Faults have a random phase, so that some seeds lose one message more than most.
@@ -104,7 +104,7 @@ pub struct Assessment {
 
 impl Assessment {
     /// Judges the `pooled` metrics of the seeds that gave `samples`.
-    pub fn new(check: &Check, pooled: &Metrics, samples: &[Sample], chance: Chance) -> Self {
+    pub fn new(check: &Check, pooled: &Metrics, samples: &[Sample], noise: NoiseSources) -> Self {
         let holds = check.holds(pooled);
         let certain = Self { holds, fails_clearly: !holds, is_settled: true };
         let (Some(estimate), Some(deviation)) = (Estimate::new(check, pooled), standard_deviation(samples))
@@ -134,10 +134,10 @@ impl Assessment {
         if let Some(messages) = estimate.messages {
             let percent = as_bounded_share(estimate.value);
             let percent_per_event = 100.0 / (messages * seeds);
-            if chance.per_message {
+            if noise.per_message {
                 half_width = half_width.max(poisson_margin(percent / percent_per_event) * percent_per_event);
             }
-            if chance.per_fault && percent > 0.0 {
+            if noise.per_fault && percent > 0.0 {
                 half_width = half_width.max(MAX_UNOBSERVED_EVENTS * percent_per_event);
             }
         }
@@ -184,11 +184,11 @@ mod tests {
     use crate::support::sizing::requirement::Requirement;
     use groundhog_reports::Totals;
 
-    const NO_CHANCE: Chance = Chance { per_message: false, per_fault: false };
-    const RANDOM_LOSS: Chance = Chance { per_message: true, per_fault: false };
+    const NO_NOISE: NoiseSources = NoiseSources { per_message: false, per_fault: false };
+    const RANDOM_LOSS: NoiseSources = NoiseSources { per_message: true, per_fault: false };
 
     /// Assesses one seed for each element of `lost`. It offers 1,000 messages and loses that number.
-    fn assess(requirement: &str, lost: &[u64], chance: Chance) -> Assessment {
+    fn assess(requirement: &str, lost: &[u64], noise: NoiseSources) -> Assessment {
         let metrics = |lost: &[u64]| {
             let seeds = lost.len() as u64;
             let dispatched = 1_000 * seeds - lost.iter().sum::<u64>();
@@ -198,26 +198,26 @@ mod tests {
         let check = Requirement::parse(requirement).unwrap().resolve(&[&pooled]).unwrap();
         let samples: Vec<Sample> =
             lost.chunks(1).filter_map(|seed| Sample::of(&check, &metrics(seed))).collect();
-        Assessment::new(&check, &pooled, &samples, chance)
+        Assessment::new(&check, &pooled, &samples, noise)
     }
 
     #[test]
     fn a_mean_holds_only_if_its_confidence_bound_does() {
         // The mean is 4.5 %, and the bounds are 4.541 x 0.577 / 2 = 1.31 points away.
         let lost = [40, 50, 40, 50];
-        assert!(assess("undelivered<=5.9%", &lost, NO_CHANCE).holds);
-        assert!(assess("delivered>=94.1%", &lost, NO_CHANCE).holds);
+        assert!(assess("undelivered<=5.9%", &lost, NO_NOISE).holds);
+        assert!(assess("delivered>=94.1%", &lost, NO_NOISE).holds);
         let unclear = Assessment { holds: false, fails_clearly: false, is_settled: false };
         for requirement in ["undelivered<=5.7%", "delivered>=94.3%", "undelivered<=3.3%"] {
-            assert_eq!(assess(requirement, &lost, NO_CHANCE), unclear, "{requirement}");
+            assert_eq!(assess(requirement, &lost, NO_NOISE), unclear, "{requirement}");
         }
-        assert!(assess("undelivered<=3.1%", &lost, NO_CHANCE).fails_clearly);
-        assert!(assess("undelivered<=5%", &[50, 50], NO_CHANCE).holds);
+        assert!(assess("undelivered<=3.1%", &lost, NO_NOISE).fails_clearly);
+        assert!(assess("undelivered<=5%", &[50, 50], NO_NOISE).holds);
     }
 
     #[test]
     fn seeing_no_random_failure_does_not_prove_a_small_share() {
-        assert!(assess("undelivered<=0.1%", &[0; 4], NO_CHANCE).holds);
+        assert!(assess("undelivered<=0.1%", &[0; 4], NO_NOISE).holds);
         // With no loss observed, up to 4.78 may be expected. That is over 0.1 % of 4,000, but not of 8,000.
         assert!(!assess("undelivered<=0.1%", &[0; 4], RANDOM_LOSS).holds);
         assert!(assess("undelivered<=0.1%", &[0; 8], RANDOM_LOSS).holds);
@@ -225,7 +225,7 @@ mod tests {
 
     #[test]
     fn equal_losses_under_faults_do_not_prove_a_share_that_they_just_meet() {
-        let faults = Chance { per_message: false, per_fault: true };
+        let faults = NoiseSources { per_message: false, per_fault: true };
         assert!(!assess("undelivered<=2%", &[20; 8], faults).holds);
         assert!(assess("undelivered<=2%", &[19; 8], faults).holds);
         assert!(assess("undelivered<=0.01%", &[0; 8], faults).holds);

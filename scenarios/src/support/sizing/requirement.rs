@@ -117,7 +117,7 @@ impl Check {
     }
 
     /// The measured value as a clause, such as `p99 is 120 ms`.
-    pub fn observed(&self, metrics: &Metrics) -> String {
+    pub fn describe_observed(&self, metrics: &Metrics) -> String {
         let name = &self.column.name;
         match self.column.value(metrics) {
             None => format!("{name} has no samples"),

@@ -73,17 +73,19 @@ impl Boundary {
 
 /// Whether each tested value passed.
 #[derive(Clone, Debug, Default)]
-pub struct Verdicts(pub BTreeMap<i64, bool>);
+pub struct Verdicts {
+    pub passed_by_value: BTreeMap<i64, bool>,
+}
 
 impl Verdicts {
     /// Whether `value` passed. It must have been tested.
     fn passed(&self, value: i64) -> bool {
-        self.0[&value]
+        self.passed_by_value[&value]
     }
 
     /// Every change of verdict, in ascending order. A monotonic result has at most one.
     pub fn boundaries(&self) -> Vec<Boundary> {
-        let Self(passed_by_value) = self;
+        let Self { passed_by_value } = self;
         let neighbours = passed_by_value.iter().zip(passed_by_value.iter().skip(1));
         let mut boundaries = Vec::new();
         for ((&low, &low_passed), (&high, &high_passed)) in neighbours {
@@ -99,7 +101,7 @@ impl Verdicts {
     /// The boundary nearest to a passing end of the range, which is the cautious choice if there are several.
     pub fn boundary(&self) -> Option<Boundary> {
         let boundaries = self.boundaries();
-        let low_end_passed = *self.0.values().next()?;
+        let low_end_passed = *self.passed_by_value.values().next()?;
         if low_end_passed { boundaries.first().copied() } else { boundaries.last().copied() }
     }
 }
@@ -118,14 +120,14 @@ pub struct Finding {
 impl Finding {
     /// The verdicts that the answer rests on.
     pub fn decisive(&self) -> &Verdicts {
-        if self.confirmed.0.is_empty() { &self.searched } else { &self.confirmed }
+        if self.confirmed.passed_by_value.is_empty() { &self.searched } else { &self.confirmed }
     }
 }
 
 /// Tests exactly these values.
 pub fn tabulate<O: Oracle>(oracle: &mut O, values: &[i64]) -> Result<Finding, O::Error> {
     let passed = oracle.test(values, Phase::Search)?;
-    let searched = Verdicts(values.iter().copied().zip(passed).collect());
+    let searched = Verdicts { passed_by_value: values.iter().copied().zip(passed).collect() };
     Ok(Finding { searched, ..Finding::default() })
 }
 
@@ -169,9 +171,9 @@ impl<O: Oracle> Search<'_, O> {
     fn test(&mut self, values: &[i64]) -> Result<(), O::Error> {
         let mut untested = values.to_vec();
         untested.dedup();
-        untested.retain(|value| !self.verdicts.0.contains_key(value));
+        untested.retain(|value| !self.verdicts.passed_by_value.contains_key(value));
         let passed = self.oracle.test(&untested, self.phase)?;
-        self.verdicts.0.extend(untested.into_iter().zip(passed));
+        self.verdicts.passed_by_value.extend(untested.into_iter().zip(passed));
         Ok(())
     }
 
@@ -205,7 +207,7 @@ impl<O: Oracle> Search<'_, O> {
     fn spot_check(&mut self) -> Result<(), O::Error> {
         let Some(Boundary { good, bad }) = self.verdicts.boundary() else { return Ok(()) };
         let (below, above): (Vec<i64>, Vec<i64>) =
-            self.verdicts.0.keys().partition(|value| **value <= good.min(bad));
+            self.verdicts.passed_by_value.keys().partition(|value| **value <= good.min(bad));
         let widest_gap = |side: Vec<i64>| {
             let gap = side.windows(2).max_by_key(|gap| gap[0].abs_diff(gap[1]))?;
             Some(midpoint(gap[0], gap[1]))
@@ -222,7 +224,7 @@ impl<O: Oracle> Search<'_, O> {
         match searched.boundary() {
             Some(Boundary { good, bad }) => {
                 // A failure is final, because a longer run can dilute what caused it.
-                self.verdicts.0.insert(bad, false);
+                self.verdicts.passed_by_value.insert(bad, false);
                 self.retreat(Boundary { good, bad })
             }
             // Every value passed, so confirm both ends.
@@ -290,7 +292,7 @@ impl<O: Oracle> Search<'_, O> {
         let good = self.step_from(boundary.good, -boundary.direction(), margin);
         // Forget the passes inside the margin, so that the boundary moves to `good`.
         let skipped = good.min(boundary.bad) + 1..good.max(boundary.bad);
-        self.verdicts.0.retain(|value, _| !skipped.contains(value));
+        self.verdicts.passed_by_value.retain(|value, _| !skipped.contains(value));
         self.test(&[good])?;
         if self.verdicts.passed(good) { Ok(()) } else { self.retreat(Boundary { good, ..boundary }) }
     }
@@ -384,7 +386,7 @@ mod tests {
         let finding = find(1..=1_000_000, ONE_PERCENT, |value, _| value <= 45_678);
         let Boundary { good, bad } = finding.confirmed.boundary().expect("it is bracketed");
         assert!((good..bad).contains(&45_678) && (bad - good) * 100 <= good, "{finding:?}");
-        assert!(finding.searched.0.len() <= 16, "{finding:?}");
+        assert!(finding.searched.passed_by_value.len() <= 16, "{finding:?}");
     }
 
     #[test]

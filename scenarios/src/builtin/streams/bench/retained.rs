@@ -5,7 +5,7 @@
 use super::world::timed_run;
 use crate::runner::exit::{exit_on_interrupt, print_failures};
 use crate::support::Result;
-use crate::support::invocation::this_call;
+use crate::support::invocation::current_command_line;
 use crate::support::print::text;
 use clap::Args;
 use groundhog_engine::streams::slots::SlotLimits;
@@ -61,9 +61,9 @@ struct AdmissionCost {
 
 /// Runs the benchmark.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    let costs = match exit_on_interrupt(&this_call(), || arguments.median_costs())? {
+    let costs = match exit_on_interrupt(&current_command_line(), || arguments.median_costs())? {
         Ok(costs) => costs,
-        Err(failure) => return Ok(print_failures(&[failure.repeat(this_call())], arguments.json)),
+        Err(failure) => return Ok(print_failures(&[failure.repeat(current_command_line())], arguments.json)),
     };
     let [with_few, with_many] = costs;
     let ratio_per_mille = with_many.ns_per_admission * 1_000 / with_few.ns_per_admission.max(1);
@@ -84,7 +84,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         return Ok(Exit::Passed);
     }
     Ok(print_failures(
-        &[Failure::new(Exit::Slow, "bench retained", summary).repeat(this_call())],
+        &[Failure::new(Exit::Slow, "bench retained", summary).repeat(current_command_line())],
         arguments.json,
     ))
 }

@@ -5,7 +5,7 @@
 
 use crate::runner::exit::{WriteErrors, claim_folder, exit_on_interrupt, print_failures, with_verdict};
 use crate::support::Result;
-use crate::support::invocation::this_call;
+use crate::support::invocation::current_command_line;
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
 use clap::Args;
@@ -44,7 +44,7 @@ pub fn load_failure(
         (None, Some(cut), _) => (Exit::Incomplete, command, format!("the run was stopped early: {cut:?}")),
         (None, None, mismatch) => (Exit::Slow, command, mismatch?),
     };
-    Some(Failure::new(exit, subject, format!("{load}: {message}")).repeat(this_call()))
+    Some(Failure::new(exit, subject, format!("{load}: {message}")).repeat(current_command_line()))
 }
 
 impl Output {
@@ -76,7 +76,7 @@ impl Output {
             }
             Ok(points)
         };
-        let points = exit_on_interrupt(&this_call(), run_series)??;
+        let points = exit_on_interrupt(&current_command_line(), run_series)??;
         Ok((folder, points))
     }
 
@@ -91,7 +91,7 @@ impl Output {
         let summary = |failures: &[Failure]| with_verdict("size-ramp", data.clone(), failures);
         let mut write_errors = WriteErrors::default();
         if let Some(folder) = &self.out {
-            write_errors.record(write_sizing(folder, sizing, &this_call()));
+            write_errors.record(write_sizing(folder, sizing, &current_command_line()));
             write_errors.record(write_files(
                 folder,
                 &[("summary.json".to_owned(), text::as_json(&summary(&failures)))],

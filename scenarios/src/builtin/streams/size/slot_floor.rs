@@ -163,7 +163,7 @@ fn run_point(seed: u64, limits: &SlotLimits, slots: u64, rotations: u64) -> Resu
          adversaries.party_slots={slots} adversaries.flood_keys={keys} adversaries.rotations={rotations} \
          adversaries.flood_waves={waves} adversaries.flood_wave_ms={wave_ms}"
     );
-    let settings = settings.split(' ').map(target::setting).collect::<Result<Vec<_>, _>>()?;
+    let settings = settings.split(' ').map(target::parse_setting).collect::<Result<Vec<_>, _>>()?;
     let plan = target::find("origin-flood", &settings)?[0].plan(seed, &[]);
     let outcome = run(&plan, RunOptions::default())?;
     let attack_count = |column| outcome.counted("attackers", column);

@@ -9,7 +9,7 @@ use super::node::{Node, sign_payload, signer, verify};
 use crate::builtin::streams::bench::per_second;
 use crate::runner::campaign::monitor::Monitor;
 use crate::runner::campaign::{cores, pool};
-use crate::runner::scratch_directory::described;
+use crate::runner::scratch_directory::describe_location;
 use crate::support::Result;
 use crate::support::print::progress::Progress;
 use crate::support::print::text::{self, wrapped};
@@ -137,7 +137,7 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
     }
     drop(progress);
     let streams = arguments.streams;
-    let location = described(directory);
+    let location = describe_location(directory);
     if arguments.json {
         let rows: Vec<_> = rows.iter().map(Row::to_json).collect();
         let time = "this machine's real time";

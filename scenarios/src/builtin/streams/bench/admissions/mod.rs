@@ -12,8 +12,8 @@ mod predict;
 use crate::runner::campaign::monitor::{Limits, Monitor};
 use crate::runner::exit::{interrupted, print_failures};
 use crate::runner::scratch_directory;
-use crate::support::durations::seconds;
-use crate::support::invocation::this_call;
+use crate::support::durations::parse_simulated_us;
+use crate::support::invocation::current_command_line;
 use crate::support::{CallError, Result, target};
 use clap::Args;
 use groundhog_engine::bugs::Bug;
@@ -73,7 +73,7 @@ pub struct Arguments {
     #[arg(long, value_name = "N", default_value_t = 1, requires = "kill", conflicts_with_all = MEASUREMENT_OPTIONS)]
     seed: u64,
     /// Enable an injected bug (see `groundhog list bugs`); repeatable
-    #[arg(long, value_name = "ID", requires = "kill", conflicts_with_all = MEASUREMENT_OPTIONS, value_parser = target::bug)]
+    #[arg(long, value_name = "ID", requires = "kill", conflicts_with_all = MEASUREMENT_OPTIONS, value_parser = target::parse_bug)]
     bug: Vec<Bug>,
     /// Print JSON.
     #[arg(long)]
@@ -82,7 +82,7 @@ pub struct Arguments {
 
 /// Parses a real duration from 0.01 to 600 seconds.
 fn parse_row_duration(text: &str) -> Result<Duration, String> {
-    let time = Duration::from_micros(seconds(text)?);
+    let time = Duration::from_micros(parse_simulated_us(text)?);
     let allowed = Duration::from_millis(10)..=Duration::from_secs(600);
     if allowed.contains(&time) { Ok(time) } else { Err("expected from 0.01 to 600 seconds".to_owned()) }
 }
@@ -101,7 +101,7 @@ fn engine_failure(error: CallError) -> Result<Failure> {
 
 /// Runs the selected mode in a scratch directory.
 pub fn main(arguments: &Arguments) -> Result<Exit> {
-    let directory = scratch_directory::fresh(arguments.dir.as_deref())?;
+    let directory = scratch_directory::create(arguments.dir.as_deref())?;
     let monitor = Monitor::listen(Limits::NONE)?;
     let interrupted = || interrupted("the benchmark was stopped");
     let on_forced_exit = || print_failures(&[interrupted()], arguments.json);
@@ -129,7 +129,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     }
     for failure in &mut failures {
         failure.see = kept_path.clone();
-        failure.repeat = Some(this_call());
+        failure.repeat = Some(current_command_line());
     }
     if monitor.is_stopped() {
         failures.push(interrupted());

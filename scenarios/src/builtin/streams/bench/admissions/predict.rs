@@ -10,7 +10,7 @@ use crate::runner::calibration::{
     DEFAULT_ROUNDS, SimulatedMachine, calibrate, percentile_of, warn_of_debug_build,
 };
 use crate::runner::campaign::monitor::Monitor;
-use crate::runner::scratch_directory::described;
+use crate::runner::scratch_directory::describe_location;
 use crate::support::Result;
 use crate::support::print::progress::Progress;
 use crate::support::print::text::{self, wrapped};
@@ -41,7 +41,7 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
         }
     };
     let rows = compare(arguments, &SimulatedMachine::new(&settings)?, directory, monitor)?;
-    let location = described(directory);
+    let location = describe_location(directory);
     if arguments.json {
         text::json(&json!({
             "directory": location,

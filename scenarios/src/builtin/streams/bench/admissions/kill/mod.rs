@@ -9,7 +9,7 @@ pub mod worker;
 
 use super::Arguments;
 use crate::runner::campaign::monitor::Monitor;
-use crate::runner::scratch_directory::described;
+use crate::runner::scratch_directory::describe_location;
 use crate::support::Result;
 use crate::support::print::progress::Progress;
 use crate::support::print::text;
@@ -92,7 +92,7 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
     if arguments.json {
         text::json(&json!({
             "does_not_show": NOT_COVERED,
-            "directory": described(directory),
+            "directory": describe_location(directory),
             "seed": arguments.seed,
             "bugs": arguments.bug.iter().map(|bug| bug.id()).collect::<Vec<_>>(),
             "rounds": killed_mid_batch.iter().map(|is_writing| json!({ "in_a_batch": is_writing })).collect::<Vec<_>>(),
@@ -175,7 +175,7 @@ fn print_summary(directory: &TempDir, checker: &KillChecker, killed_mid_batch: &
     let admitted = count(checker.admitted);
     let later = count(checker.admitted_later);
     let facts = [
-        ("directory", described(directory)),
+        ("directory", describe_location(directory)),
         ("kills", format!("{}, {writing} of them in the middle of a batch", killed_mid_batch.len())),
         ("signed", format!("{signed} transactions; {skipped}, {SEQUENCE_LEASE} allowed")),
         ("admitted", format!("{admitted} on first submission, {later} on resubmission after a kill")),

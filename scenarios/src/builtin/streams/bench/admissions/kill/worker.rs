@@ -32,7 +32,7 @@ pub struct Arguments {
     #[arg(long)]
     new: u64,
     /// Enable an injected bug (see `groundhog list bugs`); repeatable
-    #[arg(long, value_parser = target::bug)]
+    #[arg(long, value_parser = target::parse_bug)]
     bug: Vec<Bug>,
 }
 
