@@ -172,12 +172,12 @@ fn describe_case(case: &Case, width: usize) -> String {
         "detected"
     } else if case.is_detected() {
         // The seed also fails without the bug, or could not be shrunk.
-        "UNSOUND  "
+        "UNSOUND "
     } else if other_invariants.is_empty() {
-        "SURVIVES "
+        "SURVIVES"
     } else {
         // An expected invariant missed the bug, but another one was violated.
-        "ANOTHER  "
+        "ANOTHER "
     };
     let real_time_s = Duration::from_millis(case.real_time_ms).as_secs_f64();
     let mut lines = Vec::new();
