@@ -48,7 +48,7 @@ pub fn figures(counts: &[(&'static str, CaseCounts)]) -> [(&'static str, Figure)
 }
 
 /// Adds the counts of one more invariant to an outcome.
-pub(crate) fn add(outcome: &mut Outcome, invariant: &'static str, counts: CaseCounts) {
+pub(crate) fn add_to_outcome(outcome: &mut Outcome, invariant: &'static str, counts: CaseCounts) {
     let [checked, skipped] = figures(&[]);
     for ((id, empty_figure), count) in [(checked, counts.checked), (skipped, counts.skipped)] {
         let figure = outcome.figures.entry(id).or_insert(empty_figure);

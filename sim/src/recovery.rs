@@ -33,7 +33,7 @@ pub(crate) struct NodeRecovery {
     /// Restarts since all faults ended.
     pub restarts: u32,
     /// Why the node last failed to start, unless it has been ready since.
-    pub gave_up: Option<&'static str>,
+    pub open_failure: Option<&'static str>,
     /// Whether its disk has run out of space without a fault. The end of the faults does not repair that.
     pub is_disk_full: bool,
 }
@@ -48,7 +48,7 @@ pub(crate) fn has_read_corruption(view: &dyn View, node: NodeId) -> bool {
 
 /// The subject with which to explain a node's failure to recover. Any of its files can be the cause, so it
 /// covers all effects since the first boot, and the latest crash.
-pub(crate) fn stored_state(view: &dyn View, node: NodeId) -> ViolationSubject {
+pub(crate) fn stored_state_subject(view: &dyn View, node: NodeId) -> ViolationSubject {
     let subject = ViolationSubject::new(node, format!("the stored state of {node}"));
     subject.with_paths(&view.effects(node, Life(0))).with_crash(SimTime(0))
 }
@@ -66,8 +66,7 @@ impl Recovery {
         Self { nodes: vec![NodeRecovery::default(); plan.nodes.len()], quiesced_at: None }
     }
 
-    /// The recovery state of one node.
-    pub fn of(&self, node: NodeId) -> &NodeRecovery {
+    pub fn node(&self, node: NodeId) -> &NodeRecovery {
         &self.nodes[node.index()]
     }
 
@@ -78,9 +77,9 @@ impl Recovery {
             Event::Ready { node, .. } => {
                 let node = &mut self.nodes[node.index()];
                 node.ready_since = Some(at);
-                node.gave_up = None;
+                node.open_failure = None;
             }
-            Event::OpenFailed { node, reason, .. } => self.nodes[node.index()].gave_up = Some(reason),
+            Event::OpenFailed { node, reason, .. } => self.nodes[node.index()].open_failure = Some(reason),
             Event::Died { node, .. } => {
                 let node = &mut self.nodes[node.index()];
                 node.ready_since = None;

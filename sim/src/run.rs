@@ -19,7 +19,7 @@ use crate::world::nondeterminism::InjectedNondeterminism;
 #[doc(hidden)]
 pub use crate::world::nondeterminism::Nondeterminism;
 pub use crate::world::options::{POLL_BUDGET, RunOptions};
-use crate::world::panics::{THREAD_NAME, caught, keep_panics_of_runs};
+use crate::world::panics::{THREAD_NAME, install_panic_hook, last_panic};
 use crate::world::probe::{Probe, Probed};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -102,13 +102,13 @@ fn run_with(
     // Set up injected nondeterminism on the calling thread, before the run's thread starts.
     let nondeterminism = options.plant.map(InjectedNondeterminism::before_the_run);
     let thread = std::thread::Builder::new().name(THREAD_NAME.to_owned());
-    // The panic hook stores the panics of threads with this name, and `caught` returns the stored one.
-    keep_panics_of_runs();
+    // The panic hook stores the panics of threads with this name, for `last_panic`.
+    install_panic_hook();
     let spawned = thread.spawn(move || {
         let result = std::panic::catch_unwind(AssertUnwindSafe(|| {
             simulate(plan, options, nondeterminism, probe, logs)
         }));
-        result.unwrap_or_else(|_| Err(RunError::Simulator(caught().to_string())))
+        result.unwrap_or_else(|_| Err(RunError::Simulator(last_panic().to_string())))
     });
     let handle = spawned.map_err(|error| RunError::Thread(error.to_string()))?;
     handle

@@ -20,7 +20,7 @@ impl ReferenceCustody {
         for (_, delivery) in self.deliveries_mut(change.node) {
             let stream = interner.key(delivery.stream);
             let is_forgotten = change.forgets(change.node, stream, Table::Receiver);
-            let is_damaged = change.changes_records() && change.names(stream, Table::Receiver);
+            let is_damaged = change.changes_records() && change.targets_record(stream, Table::Receiver);
             if is_forgotten && !change.while_it_runs {
                 // The node is stopped, so it restarts without the record.
                 let is_in_custody = false;
@@ -40,8 +40,10 @@ impl ReferenceSlots {
     pub fn touched(&mut self, change: &StoreChange, interner: &Interner) {
         let removes_all_records = change.is_of_all();
         for (record, stream) in interner.receiver_records(change.node) {
-            if removes_all_records || (change.changes_records() && change.names(stream, Table::Receiver)) {
-                self.doubt(record);
+            if removes_all_records
+                || (change.changes_records() && change.targets_record(stream, Table::Receiver))
+            {
+                self.mark_record_uncertain(record);
             }
         }
     }

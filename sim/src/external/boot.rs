@@ -13,7 +13,7 @@ use super::mirror::Mirror;
 use super::process::Process;
 use super::sessions::{self, Session};
 use crate::program::Peer;
-use crate::program::tried::TopicReport;
+use crate::program::tested_topics::TopicReport;
 use crate::tested::Topic;
 use crate::units::Life;
 use crate::world::World;
@@ -25,8 +25,7 @@ pub const SEED_PURPOSE: u64 = 0;
 /// Calls `action` with the simulated world that the node belongs to. `action` must not call back into the
 /// node.
 pub fn with_world<T>(peer: &Peer, action: impl FnOnce(&mut World) -> T) -> T {
-    let Peer(node) = peer;
-    node.shared().with(action)
+    peer.node.shared().with(action)
 }
 
 /// Why a boot ended without a simulated crash.

@@ -8,7 +8,7 @@ use super::losses::{Loss, RequestWork};
 use super::operation::Operation;
 use crate::ledger::event::{DiagramStep, Event, Observation};
 use crate::units::{Life, NodeId};
-use groundhog_engine::host::observe::{self, Encode, Reported, Whose};
+use groundhog_engine::host::observe::{self, Encode, NodeLookup, Reported};
 use std::fmt;
 use std::process::ExitStatus;
 use std::sync::Arc;
@@ -116,7 +116,7 @@ impl observe::Event for ProgramEvent {
 
 impl Reported for ProgramEvent {
     /// Writes the text that follows the event's word in the timeline, such as `the program` after `start`.
-    fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
+    fn say(&self, out: &mut dyn fmt::Write, _node_of: NodeLookup<'_>) -> fmt::Result {
         match &self.step {
             Step::Started(_) => out.write_str("the program"),
             Step::Lost(losses) if losses.is_empty() => out.write_str("nothing"),

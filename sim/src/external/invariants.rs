@@ -3,7 +3,7 @@
 use super::event::{ProgramEvent, Step};
 use super::settings::is_traced;
 use crate::program::prelude::*;
-use crate::recovery::{has_read_corruption, stored_state};
+use crate::recovery::{has_read_corruption, stored_state_subject};
 use crate::sorted::SortedMap;
 
 /// What a run without strace leaves untested.
@@ -39,7 +39,7 @@ impl Judge for NumberOnce {
             effects.retain(|effect| effect.at >= first_at);
             let subject = ViolationSubject::new(node, format!("the counter of {node} for {to}"));
             let description = format!("used number {number} for {to} twice (t={first_at}, t={})", found.at);
-            found.violated(subject.with_paths(&effects).with_crash(first_at), description);
+            found.violation_about(subject.with_paths(&effects).with_crash(first_at), description);
         }
     }
 }
@@ -60,8 +60,8 @@ impl Judge for NoExit {
             Some((node, Step::Exited { status, was_ready: true, .. }))
                 if !has_read_corruption(found.view, node) =>
             {
-                found.violated(
-                    stored_state(found.view, node),
+                found.violation_about(
+                    stored_state_subject(found.view, node),
                     format!("exited instead of answering ({status})"),
                 );
             }

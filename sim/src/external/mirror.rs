@@ -12,7 +12,7 @@ use super::operation::{Operation, UNNAMED};
 use super::trace::Batch;
 use super::{outside_server, sessions};
 use crate::program::Peer;
-use crate::program::tried::TopicReport;
+use crate::program::tested_topics::TopicReport;
 use crate::sorted::{SortedMap, SortedSet};
 use crate::tested::Topic;
 use crate::world::DATA_DIRECTORY;
@@ -155,7 +155,9 @@ impl Mirror {
                 host.rename(&self.disk_path(from), &self.disk_path(to)).await
             }
             // `Host` has no hard links, so this calls the simulated node directly.
-            Operation::Link { from, to } => self.peer.0.link(self.disk_path(from), self.disk_path(to)).await,
+            Operation::Link { from, to } => {
+                self.peer.node.link(self.disk_path(from), self.disk_path(to)).await
+            }
             Operation::Remove(path) => {
                 self.close(path);
                 host.remove(&self.disk_path(path)).await

@@ -17,7 +17,7 @@ use super::protocol::{
 use super::settings::{Config, is_traced};
 use super::wire::{self, Wire};
 use crate::program::peer::NUMBERS_USED_UP;
-use crate::program::tried::TopicReport;
+use crate::program::tested_topics::TopicReport;
 use crate::program::{Abilities, Message, Packet, Peer, Work};
 use crate::tested::Topic;
 use crate::units::MessageId;
@@ -121,7 +121,7 @@ impl Program {
         if let Some(NumberBits(bits)) = declarations.number_bits {
             abilities = abilities.number_bits(bits);
         }
-        self.peer.declare(abilities);
+        self.peer.declare_abilities(abilities);
         if declarations.sends && declarations.number_bits.is_some() {
             self.peer.observe(&TopicReport::Unavailable(Topic::CrashAfterSkip));
         }

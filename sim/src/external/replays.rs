@@ -4,8 +4,8 @@
 use super::settings::{EXEC, sample};
 use crate::plan::check::MAX_RUN_US;
 use crate::plan::{Draft, FaultKind, When};
-use crate::program::attacks::generate::{final_replays, replay_after_faults};
-use crate::program::attacks::{Attack, Selection};
+use crate::program::attacks::generate::{final_replay_count, replay_after_faults};
+use crate::program::attacks::{Attack, ReplaySelection};
 use crate::program::guarantee::GUARANTEE;
 use crate::program::{Act, Burst, add_action};
 
@@ -22,7 +22,7 @@ const HORIZON_MARGIN_DIVISOR: u64 = 32;
 /// horizon.
 pub fn generate(draft: &mut Draft) {
     let recent_count: u32 = sample(draft, &EXEC.recent_replays);
-    let recent = Selection { latest: recent_count, older: false, altered: false };
+    let recent = ReplaySelection { latest: recent_count, older: false, altered: false };
     if recent_count > 0 {
         for fault in draft.faults.clone() {
             // Crashes that wait for a trigger have no time yet, and `crashes.recent_replays` covers them.
@@ -35,10 +35,10 @@ pub fn generate(draft: &mut Draft) {
         }
     }
     // Every plan ends with `attacks.final_replays` replays, so add more only if they reach further back.
-    if recent_count > final_replays(draft) {
+    if recent_count > final_replay_count(draft) {
         replay_after_faults(draft, recent);
     }
-    replay_after_faults(draft, Selection { latest: ALTERED_REPLAYS, older: false, altered: true });
+    replay_after_faults(draft, ReplaySelection { latest: ALTERED_REPLAYS, older: false, altered: true });
     add_horizon_replays(draft);
 }
 
@@ -65,7 +65,7 @@ fn add_horizon_replays(draft: &mut Draft) {
         }
         if round > 0 {
             // Replay the previous round's message.
-            let latest = Selection { latest: 1, older: false, altered: false };
+            let latest = ReplaySelection { latest: 1, older: false, altered: false };
             add_action(draft, at_us, burst.to, &Attack::ReplayAccepted(latest));
         }
         add_action(draft, at_us, from, &Act::Send(Burst { count: 1, ..burst }));

@@ -2,7 +2,7 @@
 
 use super::ExternalProgram;
 use super::gate::faults;
-use crate::plan::check::{ensure, within};
+use crate::plan::check::{ensure, ensure_in_range};
 use crate::plan::crash_model::Point;
 use crate::plan::generator::clocks::TOLERANCE_MS;
 use crate::plan::scenario::WAIT_US;
@@ -133,7 +133,7 @@ pub fn check_server(plan: &Plan) -> Result<Option<Plan>, PlanError> {
         "server",
         format_args!("{server} must have no links, because it exchanges no packets"),
     )?;
-    within("call_latency_us", call_latency_us, 0, WAIT_US.end().unsigned_abs())?;
+    ensure_in_range("call_latency_us", call_latency_us, 0, WAIT_US.end().unsigned_abs())?;
     let mut without_gate_faults = plan.clone();
     without_gate_faults.faults.clear();
     for fault in &plan.faults {

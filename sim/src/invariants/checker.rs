@@ -23,11 +23,11 @@ pub(crate) trait Checker {
     /// A value that reaches checkers without being recorded, so that it does not affect the fingerprint.
     type Observation<'a>;
 
-    /// The number by which [`Checker::reads`] selects an event.
+    /// The number by which [`Checker::event_kinds`] selects an event.
     fn kind(event: &Self::Event<'_>) -> u8;
 
     /// The kinds of events to pass to this checker.
-    fn reads(&self) -> EventMask;
+    fn event_kinds(&self) -> EventMask;
 
     /// Checks one event, and appends any violations.
     fn check(
@@ -85,7 +85,7 @@ impl<C: Checker> Checkers<C> {
         let running: Vec<_> =
             checkers.into_iter().map(|checker| RunningChecker { checker, violation_count: 0 }).collect();
         let readers_by_kind = std::array::from_fn(|kind| {
-            let reads_kind = |index: &usize| running[*index].checker.reads().holds(kind as u8);
+            let reads_kind = |index: &usize| running[*index].checker.event_kinds().holds(kind as u8);
             (0..running.len()).filter(reads_kind).collect()
         });
         Self { running, readers_by_kind }
@@ -183,8 +183,8 @@ impl Checker for Box<dyn Invariant> {
         event.kind() as u8
     }
 
-    fn reads(&self) -> EventMask {
-        self.event_kinds()
+    fn event_kinds(&self) -> EventMask {
+        Invariant::event_kinds(&**self)
     }
 
     fn check(&mut self, event: &Event<'_>, &(at, view): &Self::Context<'_>, violations: &mut Vec<Violation>) {

@@ -8,7 +8,7 @@
 use super::event::{Event, EventKind, Observation};
 use super::observer::Line;
 use crate::units::{Life, MessageId, NodeId};
-use groundhog_engine::host::observe::{self, Encode, Reported, Whose};
+use groundhog_engine::host::observe::{self, Encode, NodeLookup, Reported};
 use std::any::Any;
 use std::fmt;
 
@@ -60,7 +60,7 @@ impl Observation for Alias {
 }
 
 impl Reported for Alias {
-    fn say(&self, out: &mut dyn fmt::Write, _node_of_did: Whose<'_>) -> fmt::Result {
+    fn say(&self, out: &mut dyn fmt::Write, _node_of: NodeLookup<'_>) -> fmt::Result {
         write!(out, "{} is message {}", self.name, self.message)
     }
 }

@@ -22,7 +22,7 @@ use crate::units::REPLAYED;
 use crate::units::{FaultId, FrameNumber, Lane, Life, MessageId, NodeId, SimTime};
 use groundhog_engine::host::disk::DiskErrorKind;
 use groundhog_engine::host::observe::{
-    BatchNumber, CommitEvent, Encode, Reported, Roles, Step, Whose, number,
+    BatchNumber, CommitEvent, Encode, NodeLookup, Reported, Roles, Step, number,
 };
 use groundhog_engine::units::WallMs;
 use std::any::Any;
@@ -228,7 +228,7 @@ impl Event<'_> {
     /// If writing to `out` fails.
     #[doc(hidden)]
     pub fn say(&self, out: &mut String, names: &Names) -> fmt::Result {
-        let node_of_did: Whose<'_> = &|did| (names.account_of)(did).map(|node| node.0);
+        let node_of: NodeLookup<'_> = &|did| (names.account_of)(did).map(|node| node.0);
         match *self {
             Self::Booted { wall, .. } => write!(out, "wall {wall}"),
             Self::Ready { .. } | Self::Quiesced => Ok(()),
@@ -284,8 +284,8 @@ impl Event<'_> {
                 out.write_str("no such frame was recorded, or there is no connection")
             }
             Self::Commit { event, .. } => event.say(out),
-            Self::Engine { event, .. } => event.say(out, node_of_did),
-            Self::Seen { event } => event.say(out, node_of_did),
+            Self::Engine { event, .. } => event.say(out, node_of),
+            Self::Seen { event } => event.say(out, node_of),
         }
     }
 

@@ -158,12 +158,12 @@ impl Ledger {
     ) {
         if self.shows_aliases {
             let alias = make_alias(&self.readers.names);
-            self.show(at, &Event::Seen { event: &alias }, actor);
+            self.emit_log_line(at, &Event::Seen { event: &alias }, actor);
         }
     }
 
     /// Passes a line, such as a log message, to the sink without hashing or checking its event.
-    pub(crate) fn show(&mut self, at: SimTime, event: &Event<'_>, actor: &Actor) {
+    pub(crate) fn emit_log_line(&mut self, at: SimTime, event: &Event<'_>, actor: &Actor) {
         let Some(sink) = &mut self.sink else { return };
         let names = &self.readers.names;
         let (node, _) = event.place();

@@ -9,7 +9,7 @@
 
 use super::series::{MessageSeries, UndeliveredCause};
 use super::slices::Slices;
-use super::{BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, maxima};
+use super::{BACKLOG, PEAK_BACKLOG, REFUSED_MESSAGES, STEADY_LATENCY, THROUGHPUT, row_of_maxima};
 use crate::figures::{Figure, Shape};
 use crate::latency::Latency;
 use crate::units::{MessageId, SimTime};
@@ -164,7 +164,7 @@ impl Messages {
         let mut figures = vec![
             (THROUGHPUT, Figure::new("Throughput", "messages", Shape::Counts(throughput.into()))),
             (BACKLOG, Figure::new("Backlog", "messages", Shape::Counts(backlog.into()))),
-            (PEAK_BACKLOG, Figure::new("Peak backlog", "", maxima(&["peak"], &[self.peak_backlog]))),
+            (PEAK_BACKLOG, Figure::new("Peak backlog", "", row_of_maxima(&["peak"], &[self.peak_backlog]))),
             (
                 REFUSED_MESSAGES,
                 Figure::new("Refused messages, by reason", "messages", Shape::Counts(refusals)),

@@ -171,7 +171,7 @@ pub(crate) struct Meter {
 impl Meter {
     /// `window` is the measurement window, if the plan has steady traffic.
     pub fn new(mut instrument: Box<dyn Instrument>, plan: &Plan, window: Option<Range<SimTime>>) -> Self {
-        let slices = Slices::of(plan);
+        let slices = Slices::for_plan(plan);
         let mut metrics = Metrics {
             now: SimTime(0),
             slices,
@@ -258,7 +258,7 @@ fn remove_time_series(figures: &mut ByName<Figure>) {
 }
 
 /// A table with one row, whose cells keep their maximum when seeds are combined.
-pub(crate) fn maxima(columns: &'static [&'static str], values: &[u64]) -> Shape {
+pub(crate) fn row_of_maxima(columns: &'static [&'static str], values: &[u64]) -> Shape {
     // Of `Limit` cells with equal limits, the one with the highest use is kept.
     let cells = values.iter().map(|value| Cell::Limit(LimitUse { most: *value, limit: 0 }));
     Shape::Table { columns, rows: [(0, cells.collect())].into() }

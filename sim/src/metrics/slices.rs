@@ -36,7 +36,7 @@ impl Default for Slices {
 
 impl Slices {
     /// The slices for a run of `plan`.
-    pub fn of(plan: &Plan) -> Self {
+    pub fn for_plan(plan: &Plan) -> Self {
         Self::covering(SimTime::from_us(plan.quiesce_us), SimTime::from_us(plan.end_us))
     }
 

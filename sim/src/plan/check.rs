@@ -56,7 +56,12 @@ pub(crate) fn ensure(is_valid: bool, location: impl Display, problem: impl Displ
 }
 
 /// Checks that `value` is in `min..=max`.
-pub(crate) fn within(location: impl Display, value: u64, min: u64, max: u64) -> Result<(), PlanError> {
+pub(crate) fn ensure_in_range(
+    location: impl Display,
+    value: u64,
+    min: u64,
+    max: u64,
+) -> Result<(), PlanError> {
     let is_valid = (min..=max).contains(&value);
     ensure(is_valid, location, format_args!("{value} is not between {min} and {max}"))
 }
@@ -180,10 +185,10 @@ impl Plan {
     fn check_ranges(&self) -> Result<(), PlanError> {
         let unique: SortedSet<&String> = self.bugs.iter().collect();
         ensure(unique.len() == self.bugs.len(), "bugs", "one is listed twice")?;
-        within("end_us", self.end_us, 1, MAX_RUN_US)?;
+        ensure_in_range("end_us", self.end_us, 1, MAX_RUN_US)?;
         let latency = &self.profile.disk_latency;
         for ns in [latency.metadata_ns, latency.transfer_ns, latency.flush_ns, latency.flush_directory_ns] {
-            within("profile.disk_latency", ns, 0, MAX_WAIT_NS)?;
+            ensure_in_range("profile.disk_latency", ns, 0, MAX_WAIT_NS)?;
         }
         self.crash_model().check()?;
         if let Some(model) = self.disk_model() {
@@ -191,14 +196,19 @@ impl Plan {
         }
         for link in &self.links {
             let location = format_args!("link {} - {}", link.a, link.b);
-            within(location, link.latency_us, 0, MAX_WAIT_US)?;
-            within(location, link.jitter_us, 0, MAX_WAIT_US)?;
+            ensure_in_range(location, link.latency_us, 0, MAX_WAIT_US)?;
+            ensure_in_range(location, link.jitter_us, 0, MAX_WAIT_US)?;
         }
         for NodePlan { id, clock, .. } in &self.nodes {
             let location = format_args!("the clock of {id}");
-            within(location, clock.drift_ppm.unsigned_abs().into(), 0, MAX_DRIFT_PPM.unsigned_abs())?;
-            within(location, clock.offset_ms.unsigned_abs(), 0, MAX_RUN_US)?;
-            within(location, clock.wrong_at_boot_ms.unsigned_abs(), 0, MAX_RUN_US)?;
+            ensure_in_range(
+                location,
+                clock.drift_ppm.unsigned_abs().into(),
+                0,
+                MAX_DRIFT_PPM.unsigned_abs(),
+            )?;
+            ensure_in_range(location, clock.offset_ms.unsigned_abs(), 0, MAX_RUN_US)?;
+            ensure_in_range(location, clock.wrong_at_boot_ms.unsigned_abs(), 0, MAX_RUN_US)?;
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 //!
 //! Every generated plan has the rules. A plan without them runs as it did before they existed.
 
-use super::check::{ensure, within};
+use super::check::{ensure, ensure_in_range};
 use super::{Fault, FaultKind, Phase, Plan, PlanError, Table, When, is_default};
 use crate::sorted::SortedSet;
 use crate::units::FaultId;
@@ -101,7 +101,7 @@ impl CrashModel {
 
     pub(super) fn check(&self) -> Result<(), PlanError> {
         let location = format_args!("groundhog_crashes, recent_replays");
-        within(location, self.recent_replays.into(), 0, MAX_RECENT_REPLAYS.into())?;
+        ensure_in_range(location, self.recent_replays.into(), 0, MAX_RECENT_REPLAYS.into())?;
         let mut triggered_faults = SortedSet::new();
         for trigger in &self.triggers {
             let location = format_args!("the trigger of fault {}", trigger.fault.0);

@@ -4,7 +4,7 @@
 //! A zero disables a setting. With all of them zero, timing depends on [`DiskLatency`] alone and the plan
 //! omits the model.
 
-use super::check::{MAX_WAIT_NS, ensure, within};
+use super::check::{MAX_WAIT_NS, ensure, ensure_in_range};
 use super::{DiskLatency, Plan, PlanError, is_default};
 use serde::{Deserialize, Serialize};
 use std::num::NonZeroUsize;
@@ -80,7 +80,7 @@ impl DiskModel {
             ("replace_ns", self.replace_ns),
             ("flush_name_ns", self.flush_name_ns),
         ] {
-            within(format_args!("disk model, {field}"), ns, 0, MAX_WAIT_NS)?;
+            ensure_in_range(format_args!("disk model, {field}"), ns, 0, MAX_WAIT_NS)?;
         }
         self.flush.check("flush", latency.flush_ns)?;
         self.flush_directory.check("flush_directory", latency.flush_directory_ns)
@@ -153,7 +153,7 @@ impl Percentiles {
         let mut previous_ns = minimum_ns;
         for Percentile { label, latency_ns: ns, .. } in self.points() {
             let key = format!("machines.{operation}_{label}_us");
-            within(format_args!("disk model, {operation}.{label}_ns"), ns, 0, MAX_WAIT_NS)?;
+            ensure_in_range(format_args!("disk model, {operation}.{label}_ns"), ns, 0, MAX_WAIT_NS)?;
             let problem = format!("{key} ({}) is below {previous_key} ({})", ns / 1_000, previous_ns / 1_000);
             ensure(ns >= previous_ns, "disk model", problem)?;
             previous_key = key;

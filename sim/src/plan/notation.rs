@@ -35,7 +35,7 @@ impl Notation {
     pub const ONE: i64 = 1_000_000;
 
     /// Looks up a key's notation in `extra_tables` and then among the shared keys. The default is an integer.
-    pub(crate) fn of(key: &Key, extra_tables: &[Notations]) -> Self {
+    pub(crate) fn for_key(key: &Key, extra_tables: &[Notations]) -> Self {
         let mut listed = extra_tables.iter().copied().flatten().chain(NOTATIONS);
         // Compare addresses, because a third-party key may have the same path.
         match listed.find(|(candidate, _)| std::ptr::eq(*candidate, key)) {

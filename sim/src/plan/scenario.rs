@@ -50,7 +50,7 @@ pub struct Section {
 
 /// Joins sections of the same name. A released section cannot gain keys, so later keys are declared
 /// separately.
-pub(crate) fn merged(sections: impl IntoIterator<Item = Section>) -> Vec<Section> {
+pub(crate) fn merge_sections(sections: impl IntoIterator<Item = Section>) -> Vec<Section> {
     let mut merged: Vec<Section> = Vec::new();
     for section in sections {
         match merged.iter_mut().find(|earlier| earlier.name == section.name) {

@@ -20,7 +20,7 @@ const FILES_PER_RECORD: u64 = 2;
 impl Profile {
     /// The time that one core needs for `frames` frames of `bytes` bytes in total, with one signature and
     /// `verifications` verifications each.
-    pub(crate) fn work_ns(&self, (frames, verifications): (u64, u64), bytes: u64) -> u64 {
+    pub(crate) fn processor_time_ns(&self, frames: u64, verifications: u64, bytes: u64) -> u64 {
         let costs = &self.costs;
         let verifying_ns = costs.verification_ns.saturating_mul(verifications);
         let per_frame_ns = verifying_ns.saturating_add(costs.signature_ns);
@@ -72,7 +72,7 @@ impl Plan {
 
     /// Bounds the time to make one record and its marker durable on an idle disk. Each file is looked up,
     /// created, written, flushed and renamed, its directory is flushed, and the previous file is removed.
-    pub(crate) fn record_ns(&self) -> u64 {
+    pub(crate) fn record_commit_ns(&self) -> u64 {
         let latency = self.disk_latency_bound();
         let per_file_ns = latency
             .metadata_ns

@@ -63,7 +63,7 @@ impl Abilities {
 
     /// Whether the program may refuse new packets for this reason. A sender whose numbers have a limited
     /// width may also withhold messages, because it can run out of numbers.
-    pub(super) fn expects(&self, reason: &str) -> bool {
+    pub(super) fn expects_refusal(&self, reason: &str) -> bool {
         self.expected_refusals.contains(&reason) || (reason == WITHHELD && self.number_bits.is_some())
     }
 

@@ -5,7 +5,7 @@
 
 use super::attacks::forgeries::{Forgery, ForgeryStage};
 use super::prelude::*;
-use super::tried::{TestedTopics, TopicReport};
+use super::tested_topics::{TestedTopics, TopicReport};
 use crate::invariants::View;
 use crate::invariants::checker::Checkers;
 use crate::latency::Latency;

@@ -9,7 +9,7 @@ use crate::ledger::names::Names;
 use crate::ledger::observer::{Subject, Subjects};
 use crate::sorted::SortedMap;
 use crate::units::{Lane, Life, MessageId, NodeId, SimTime};
-use groundhog_engine::host::observe::{Reported, Whose};
+use groundhog_engine::host::observe::{NodeLookup, Reported};
 use std::fmt;
 
 /// The note that a packet was handed to the program. It is recorded only if the guarantee has a horizon.
@@ -37,14 +37,22 @@ groundhog_engine::events! {
     Noted = 18 "note" { message: MessageId, node: NodeId, life: Life, copy: u32, what: &'static str, };
 }
 
+/// The fields that all variants of [`NodeEvent`] have.
+pub(crate) struct EventContext {
+    pub message: MessageId,
+    /// The node that decided.
+    pub node: NodeId,
+    pub life: Life,
+    pub copy: u32,
+}
+
 impl NodeEvent {
-    /// The message, the deciding node, its boot and the copy number.
-    pub(crate) const fn subjects(&self) -> (MessageId, NodeId, Life, u32) {
+    pub(crate) const fn context(&self) -> EventContext {
         match *self {
             Self::Acted { message, node, life, copy, .. }
             | Self::Refused { message, node, life, copy, .. }
             | Self::Blamed { message, node, life, copy, .. }
-            | Self::Noted { message, node, life, copy, .. } => (message, node, life, copy),
+            | Self::Noted { message, node, life, copy, .. } => EventContext { message, node, life, copy },
         }
     }
 }
@@ -52,7 +60,7 @@ impl NodeEvent {
 impl Observation for NodeEvent {
     /// The node and the boot in which the event occurred.
     fn place(&self) -> (Option<NodeId>, Option<Life>) {
-        let (_, node, life, _) = self.subjects();
+        let EventContext { node, life, .. } = self.context();
         (Some(node), Some(life))
     }
 
@@ -64,8 +72,8 @@ impl Observation for NodeEvent {
 
 impl Reported for NodeEvent {
     /// Writes the text that follows the event's word in a timeline.
-    fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
-        let (message, _, _, copy) = self.subjects();
+    fn say(&self, out: &mut dyn fmt::Write, _node_of: NodeLookup<'_>) -> fmt::Result {
+        let EventContext { message, copy, .. } = self.context();
         let copy = CopyLabel(copy);
         match *self {
             Self::Acted { .. } => write!(out, "on message {message}{copy}"),
@@ -97,10 +105,7 @@ impl Subjects for MessageRoutes {
             Event::FrameSent { message, .. }
             | Event::FrameLost { message, .. }
             | Event::FrameDelivered { message, .. } => message,
-            _ => event.seen::<NodeEvent>().map(|decision| {
-                let (message, ..) = decision.subjects();
-                message
-            }),
+            _ => event.seen::<NodeEvent>().map(|decision| decision.context().message),
         };
         self.latest = message.and_then(|message| self.routes.get(&message).copied());
         self.latest.as_slice()

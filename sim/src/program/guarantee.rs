@@ -141,7 +141,7 @@ impl Guarantee {
             (&GUARANTEE.new_packets, guarantee.new_packets as i64),
             (&GUARANTEE.max_refused_percent, guarantee.max_refused_micropercent),
         ] {
-            let max = Notation::of(key, &[NOTATIONS]).format(*key.range.end());
+            let max = Notation::for_key(key, &[NOTATIONS]).format(*key.range.end());
             ensure(key.range.contains(&value), key.path, format_args!("expected a value from 0 to {max}"))?;
             let is_supported = value == key.default || has_key(section, key);
             ensure(

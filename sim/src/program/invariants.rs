@@ -117,7 +117,7 @@ impl Found<'_> {
 
     /// Whether a node has declared that it is right to refuse new messages for this reason.
     pub(crate) fn is_expected(&self, node: NodeId, reason: &str) -> bool {
-        self.declarations.abilities.get(&node).is_some_and(|abilities| abilities.expects(reason))
+        self.declarations.abilities.get(&node).is_some_and(|abilities| abilities.expects_refusal(reason))
     }
 
     /// Tells the author of an external program how to declare a refusal as expected. Returns `None` for a
@@ -169,22 +169,22 @@ impl Found<'_> {
         subject: String,
         effects: &[Effect],
     ) {
-        self.violated(ViolationSubject::new(node, subject).with_paths(effects), violation_text);
+        self.violation_about(ViolationSubject::new(node, subject).with_paths(effects), violation_text);
     }
 
     /// Reports that the subject's node violated the invariant, and explains the cause from the subject.
-    pub(crate) fn violated(&mut self, subject: ViolationSubject, violation_text: String) {
+    pub(crate) fn violation_about(&mut self, subject: ViolationSubject, violation_text: String) {
         self.did_wrong(subject.node, violation_text);
         self.explain(subject);
     }
 
     /// Explains the violation that was just reported.
     pub(crate) fn explain(&self, subject: ViolationSubject) {
-        self.attach(subject.explain(self.view, self.at));
+        self.attach_explanation(subject.explain(self.view, self.at));
     }
 
     /// Like [`explain`](Self::explain), for a subject that belongs to no single node.
-    pub(crate) fn attach(&self, explanation: Explanation) {
+    pub(crate) fn attach_explanation(&self, explanation: Explanation) {
         self.view.explain(self.violations.last().expect("a violation was reported"), explanation);
     }
 

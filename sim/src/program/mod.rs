@@ -12,15 +12,15 @@ mod abilities;
 pub(crate) mod attacks;
 mod checkers;
 mod checks;
-mod event;
+pub(crate) mod event;
 pub(crate) mod guarantee;
 mod invariants;
 mod metrics;
 pub(crate) mod peer;
 pub(crate) mod plan_fields;
 pub(crate) mod settle_time;
+pub(crate) mod tested_topics;
 mod transport;
-pub(crate) mod tried;
 mod work;
 mod workload;
 
@@ -68,7 +68,7 @@ use crate::ledger::{Readers, mask::EventMask};
 use crate::metrics::Instrument;
 use crate::plan::check::ensure;
 use crate::plan::fault::check_fault_kind;
-use crate::plan::scenario::{Scenario, merged};
+use crate::plan::scenario::{Scenario, merge_sections};
 use crate::plan::series::FIT_SECTION;
 use crate::plan::series::keys::with_series_keys;
 use crate::plan::traffic::{self, Traffic};
@@ -88,8 +88,8 @@ use plan_fields::PlanFields;
 use prelude::*;
 use serde_json::Value;
 use std::sync::Arc;
+use tested_topics::TestedTopics;
 use transport::Transport;
-use tried::TestedTopics;
 
 /// The code that every node runs. One value serves all nodes and runs, so it must hold no mutable state.
 pub trait Program: Send + Sync + 'static {
@@ -247,7 +247,7 @@ pub fn protected<P: Program>(program: P) -> Protected {
     }
     let counts_topics = has_attacks && invariants.iter().any(|about| about.id == ActedOnce::ID);
     let vocabulary = Vocabulary {
-        sections: merged(sections.iter().map(with_effect)),
+        sections: merge_sections(sections.iter().map(with_effect)),
         nodes: &["to", "from", "target", "server"],
         instants: &["taken_us"],
         usual: &[("count", 1)],
@@ -299,8 +299,8 @@ struct ProgramProtection<P> {
     guarantee_keys: Section,
     /// Whether its scenarios have the common `[attacks]` section.
     has_attacks: bool,
-    /// Whether runs count the attacks and faults that reached the program (see [`tried`]). The advice on what
-    /// was not tested needs the keys of `[attacks]` and `[guarantee]`.
+    /// Whether runs count the attacks and faults that reached the program (see [`tested_topics`]). The advice
+    /// on what was not tested needs the keys of `[attacks]` and `[guarantee]`.
     counts_topics: bool,
     vocabulary: Vocabulary,
 }
@@ -322,25 +322,25 @@ impl<P: Program> Protection for ProgramProtection<P> {
         draft.links.iter_mut().for_each(|link| link.channels = 1);
         draft.config = config::<P>(|key| draft.roll(key, &mut draft.dice(key.path, 0)));
         for (key, remedy) in self.program.unused_keys(&draft.scenario) {
-            draft.unused(&[key], remedy);
+            draft.report_unused(&[key], remedy);
         }
         let guarantee = Guarantee::generate(draft, &self.guarantee_keys);
         let abilities = self.program.abilities();
         if self.has_attacks {
-            attacks::generate::long_bursts(draft, &abilities);
+            attacks::generate::add_long_bursts(draft, &abilities);
         }
         let routes = workload::generate_sends(draft, &senders);
         workload::generate_replays(draft, &routes);
         attacks::guarantee::generate(draft, guarantee, &routes);
         if self.has_attacks {
-            attacks::generate::attacks(draft, &abilities, &routes);
+            attacks::generate::add_attacks(draft, &abilities, &routes);
         }
         draft.draw_faults();
         workload::generate_store_faults(draft);
     }
 
     fn at_rest_us(&self, plan: &Plan) -> u64 {
-        settle_time::at_rest_us(plan, |messages| self.program.work_ms(plan, messages))
+        settle_time::estimate_idle_us(plan, |messages| self.program.work_ms(plan, messages))
     }
 
     fn check(&self, plan: &Plan) -> Result<(), PlanError> {
@@ -419,7 +419,7 @@ impl<P: Program> Protection for ProgramProtection<P> {
         // The world is locked here, so a program that used its peer before returning the future would
         // deadlock.
         let program = Arc::clone(&self.program);
-        Box::pin(async move { program.live(Peer(node)).await })
+        Box::pin(async move { program.live(Peer { node }).await })
     }
 
     fn first_due_us(&self, world: &World, index: u32) -> u64 {

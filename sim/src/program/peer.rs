@@ -21,7 +21,7 @@ use crate::world::{Node, World};
 use bytes::Bytes;
 use groundhog_engine::bugs::Bugs;
 use groundhog_engine::host::Host;
-use groundhog_engine::host::observe::Whose;
+use groundhog_engine::host::observe::NodeLookup;
 use groundhog_engine::identity::Did;
 use groundhog_engine::identity::signing::{Crypto, KeyPair};
 use serde::de::DeserializeOwned;
@@ -45,29 +45,31 @@ pub const CHALLENGE: &str = "challenge";
 ///
 /// A crash drops all tasks of the node, and the messages and packets that they held count as lost.
 #[derive(Clone)]
-pub struct Peer(pub(crate) Node);
+pub struct Peer {
+    pub(crate) node: Node,
+}
 
 impl Peer {
     /// The id of this node. Ids start at 0.
     pub const fn id(&self) -> NodeId {
-        self.0.id()
+        self.node.id()
     }
 
     /// The boot number: 0 at first, and one higher after each restart. A real node would have to store such a
     /// counter.
     pub const fn life(&self) -> Life {
-        self.0.life()
+        self.node.life()
     }
 
     /// The node's simulated clocks, disk and processor. The directory `data` exists from the first boot.
     pub const fn host(&self) -> &Host {
-        self.0.host()
+        self.node.host()
     }
 
     /// Inspects the node's disk without an event, a fault or simulated time. `inspect` must not call back
     /// into the node.
     pub fn inspect_disk<T>(&self, inspect: impl FnOnce(&Disk) -> T) -> T {
-        self.0.inspect_disk(inspect)
+        self.node.inspect_disk(inspect)
     }
 
     /// Deserializes the values of the program's own [keys](super::Program::SECTIONS), which are the same on
@@ -76,24 +78,24 @@ impl Peer {
     /// # Panics
     /// If `T` does not match those keys.
     pub fn config<T: DeserializeOwned>(&self) -> T {
-        self.0.shared().with(|world| world.plan.config.clone()).read_validated()
+        self.node.shared().with(|world| world.plan.config.clone()).read_validated()
     }
 
     /// The [injected bugs](super::Program::BUGS) that are enabled in this run.
     pub fn bugs(&self) -> Bugs {
-        let bugs = self.0.shared().with(|world| world.plan.protection.vocabulary().bugs(&world.plan.bugs));
+        let bugs = self.node.shared().with(|world| world.plan.protection.vocabulary().bugs(&world.plan.bugs));
         bugs.expect("the plan was checked before the run")
     }
 
     /// This node's signing key, which is the same in every boot.
     pub fn key_pair(&self) -> KeyPair {
-        let seed = self.0.shared().with(|world| world.plan.seed);
+        let seed = self.node.shared().with(|world| world.plan.seed);
         key_pair(seed, self.id(), 0)
     }
 
     /// The public identity (DID) that belongs to a node's [`key_pair`](Self::key_pair).
     pub fn account_of(&self, node: NodeId) -> Did {
-        self.0.shared().with(|world| {
+        self.node.shared().with(|world| {
             let seed = world.plan.seed;
             let cache = &mut world.protection_state_mut::<Transport>().accounts;
             *cache.entry(node).or_insert_with(|| account(seed, node))
@@ -102,21 +104,21 @@ impl Peer {
 
     /// The signature scheme that the scenario selects: Ed25519, or a faster keyed hash.
     pub fn crypto(&self) -> Crypto {
-        self.0.shared().with(|world| world.plan.crypto)
+        self.node.shared().with(|world| world.plan.crypto)
     }
 
     /// A pseudorandom number determined by the seed, the node, the boot and `purpose`. Repeating a call
     /// returns the same number, so pass a counter or use the result to seed a generator.
     pub fn random(&self, purpose: u64) -> u64 {
         let node_and_boot = u64::from(self.id().0) << 32 | u64::from(self.life().0);
-        let seed = self.0.shared().with(|world| world.plan.seed);
+        let seed = self.node.shared().with(|world| world.plan.seed);
         RandomSource::new(seed).draw(Purpose::Program, [node_and_boot, purpose]).below(u64::MAX)
     }
 
     /// Reports that the node has started, and connects it to its linked nodes. Messages to or from it are
     /// lost until then.
     pub fn ready(&self) {
-        self.0.ready(None);
+        self.node.ready(None);
     }
 
     /// Like [`ready`](Self::ready), and lets invariants inspect the node's state:
@@ -125,18 +127,18 @@ impl Peer {
     /// `snapshot` can run during any call to this peer or its host. It must not call either, or take a lock
     /// that is held across such a call.
     pub fn ready_to_say<T: Any>(&self, snapshot: impl Fn() -> T + Send + 'static) {
-        self.0.ready(Some(Box::new(move || Some(Box::new(snapshot())))));
+        self.node.ready(Some(Box::new(move || Some(Box::new(snapshot())))));
     }
 
     /// Exits the process, for example after a disk error. The node restarts after a short delay. `reason` is
     /// a kebab-case label.
     pub fn gives_up(&self, reason: &'static str) {
-        self.0.open_failed(reason);
+        self.node.open_failed(reason);
     }
 
     /// Spawns a task on this node, which runs until it finishes or the node crashes. Reports call it `name`.
     pub fn start(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        self.0.start(Task::Program { does: name, of: "", peer: None }, Box::pin(task));
+        self.node.start(Task::Program { does: name, of: "", peer: None }, Box::pin(task));
     }
 
     /// Waits for the next message to send or packet to decide, in arrival order. It is cancel safe. Only one
@@ -154,7 +156,7 @@ impl Peer {
     /// Polls `try_take` until it returns an item. After a crash, this never returns.
     async fn wait_for<T>(&self, try_take: impl Fn(&mut World, &Waker) -> Option<T>) -> T {
         std::future::poll_fn(|context| {
-            let item = self.0.alive(|world| try_take(world, context.waker()));
+            let item = self.node.alive(|world| try_take(world, context.waker()));
             item.flatten().map_or(Poll::Pending, Poll::Ready)
         })
         .await
@@ -163,7 +165,7 @@ impl Peer {
     /// Sends `bytes` to [`Message::to`] as the packet for `message`. Attackers can record and replay it. It
     /// is lost if the nodes are not connected.
     pub fn send(&self, message: &Message, bytes: Bytes) {
-        self.0.alive(|world| transport::send_packet(world, self.id(), message, bytes));
+        self.node.alive(|world| transport::send_packet(world, self.id(), message, bytes));
     }
 
     /// Declines to send a message, for example because a counter is exhausted. It counts as refused with the
@@ -174,7 +176,7 @@ impl Peer {
 
     /// Records that a message is not sent.
     pub(crate) fn discard(&self, message: &Message, cause: LossCause) {
-        self.0.alive(|world| {
+        self.node.alive(|world| {
             transport::inbox(world, self.id()).unsent_messages.remove(&message.id);
             world.record(&Event::NotSent { message: message.id, node: self.id(), cause });
         });
@@ -184,13 +186,13 @@ impl Peer {
     /// [`next_told`](Self::next_told). Link faults apply, but attackers do not replay it. It is dropped if
     /// the nodes are not connected.
     pub fn tell(&self, to: NodeId, bytes: Bytes) {
-        self.0.alive(|world| transport::send_control_message(world, self.id(), to, bytes));
+        self.node.alive(|world| transport::send_control_message(world, self.id(), to, bytes));
     }
 
     /// Accepts a packet: the application acts on it now. Whatever prevents a second act after a crash must
     /// already be durable.
     pub fn act(&self, packet: Packet) {
-        self.0.alive(|world| {
+        self.node.alive(|world| {
             self.record_decision(world, &packet, None);
             retries::after_decision(world, &packet, Verdict::Accepted);
             transport::packet_decided(world, self.id(), packet, Verdict::Accepted);
@@ -199,7 +201,7 @@ impl Peer {
 
     /// Refuses a packet. `why` is a kebab-case label, such as `replay`, by which reports count refusals.
     pub fn refuse(&self, packet: Packet, why: &'static str) {
-        self.0.alive(|world| {
+        self.node.alive(|world| {
             self.record_decision(world, &packet, Some(why));
             retries::after_decision(world, &packet, Verdict::Refused);
             transport::packet_decided(world, self.id(), packet, Verdict::Refused);
@@ -212,7 +214,7 @@ impl Peer {
     /// [`Message::challenge`]. A message is retried at most eight times. Challenging a replay or a network
     /// duplicate causes no retry. The scenario must permit challenges with `guarantee.new_packets`.
     pub fn challenge(&self, packet: Packet, token: u64) {
-        self.0.alive(|world| {
+        self.node.alive(|world| {
             self.record_decision(world, &packet, Some(CHALLENGE));
             transport::request_retry(world, self.id(), &packet, token);
             transport::packet_decided(world, self.id(), packet, Verdict::Refused);
@@ -224,12 +226,12 @@ impl Peer {
     /// [read the reply](Self::take_reply). A reply to an attacker's packet or to a network duplicate is
     /// dropped.
     pub fn reply(&self, packet: &Packet, reply: Bytes) {
-        self.0.alive(|world| retries::store_reply(world, packet, reply));
+        self.node.alive(|world| retries::store_reply(world, packet, reply));
     }
 
     /// The receiver's [`reply`](Self::reply) to the previous copy of a message that is being retried.
     pub fn take_reply(&self, message: &Message) -> Option<Bytes> {
-        self.0
+        self.node
             .alive(|world| world.protection_state_mut::<Transport>().retries.take_reply(message.id))
             .flatten()
     }
@@ -256,7 +258,7 @@ impl Peer {
     /// Records a custom event, which invariants read with [`Event::seen`]. Outcome invariants trust it, so
     /// report what the application did, not what the protection believes.
     pub fn see(&self, event: &dyn Observation) {
-        self.0.alive(|world| world.see(event));
+        self.node.alive(|world| world.see(event));
     }
 
     /// Declares the name that this node's engine uses for a message. `name` is called only for a timeline.
@@ -264,14 +266,19 @@ impl Peer {
         not(any(feature = "external", feature = "guard", feature = "registry", feature = "receipts")),
         expect(dead_code, reason = "only the built-in programs declare names")
     )]
-    pub(crate) fn alias(&self, message: MessageId, kind: AliasKind, name: impl FnOnce(Whose<'_>) -> String) {
-        self.0.alive(|world| world.alias(|whose| Alias::new(self.id(), message, name(whose), kind)));
+    pub(crate) fn alias(
+        &self,
+        message: MessageId,
+        kind: AliasKind,
+        name: impl FnOnce(NodeLookup<'_>) -> String,
+    ) {
+        self.node.alive(|world| world.alias(|node_of| Alias::new(self.id(), message, name(node_of), kind)));
     }
 
     /// Never returns. The engine's task that called the application is then not counted as leaked.
     #[cfg(feature = "receipts")]
     pub(crate) async fn hang(&self) {
-        self.0.alive(|world| world.engine_task_hangs(self.id()));
+        self.node.alive(|world| world.engine_task_hangs(self.id()));
         std::future::pending().await
     }
 
@@ -279,7 +286,7 @@ impl Peer {
     /// of a call for a reference model. Unlike an event, it appears in neither the timeline nor the
     /// fingerprint.
     pub fn observe(&self, value: &dyn Any) {
-        self.0.alive(|world| world.observe(self.id(), value));
+        self.node.alive(|world| world.observe(self.id(), value));
     }
 
     /// Records that the node refuses a packet for the reason `refusal`, or acts on it if that is `None`.
@@ -306,8 +313,8 @@ impl Peer {
 impl Peer {
     /// Declares this node's abilities before it becomes ready. Those of an external program are not known
     /// earlier.
-    pub(crate) fn declare(&self, abilities: super::Abilities) {
-        self.0.alive(|world| {
+    pub(crate) fn declare_abilities(&self, abilities: super::Abilities) {
+        self.node.alive(|world| {
             world.protection_state_mut::<Transport>().abilities[self.id().index()] = abilities
         });
     }

@@ -38,7 +38,7 @@ pub(crate) fn packet_bytes(plan: &Plan) -> u64 {
 
 /// When all work is done, in microseconds. `work_ms` bounds the time that one node needs for a number of
 /// messages.
-pub(super) fn at_rest_us(plan: &Plan, work_ms: impl FnOnce(u64) -> u64) -> u64 {
+pub(super) fn estimate_idle_us(plan: &Plan, work_ms: impl FnOnce(u64) -> u64) -> u64 {
     let mut last_due_us = plan.quiesce_us;
     let mut packets_per_node = SortedMap::<_, u64>::new();
     let mut packets_per_link = SortedMap::<_, u64>::new();
@@ -71,7 +71,7 @@ pub(super) fn at_rest_us(plan: &Plan, work_ms: impl FnOnce(u64) -> u64) -> u64 {
 /// Milliseconds that a node needs to sign and verify `messages`, and to save `records` sequentially.
 pub(crate) fn work_ms(plan: &Plan, messages: u64, records: u64) -> u64 {
     let bytes = messages.saturating_mul(packet_bytes(plan));
-    let processor_ns = plan.profile.work_ns((messages, VERIFICATIONS_PER_MESSAGE), bytes);
-    let disk_ns = plan.record_ns().saturating_mul(records);
+    let processor_ns = plan.profile.processor_time_ns(messages, VERIFICATIONS_PER_MESSAGE, bytes);
+    let disk_ns = plan.record_commit_ns().saturating_mul(records);
     processor_ns.saturating_add(disk_ns).div_ceil(1_000_000)
 }

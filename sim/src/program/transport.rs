@@ -15,7 +15,7 @@ use super::attacks::{forgeries, gaps, races};
 use super::event::{NodeEvent, RETRY_REQUESTED, TAKEN};
 use super::guarantee::Guarantee;
 use super::plan_fields::PlanFields;
-use super::tried::TopicReport;
+use super::tested_topics::TopicReport;
 use super::work::{CapturedPacket, ControlMessage, Message, Packet, Sent, Tampering, Work};
 use super::workload::{Burst, DiskRollback, ParsedAction, ReplayMode};
 use crate::ledger::event::Event;
@@ -73,7 +73,7 @@ pub(super) struct Transport {
     server: Option<NodeId>,
     /// Whether the guarantee has a time horizon, for which invariants must know when a packet was taken.
     has_horizon: bool,
-    /// Whether the run counts the [attacks and faults that reached the program](super::tried).
+    /// Whether the run counts the [attacks and faults that reached the program](super::tested_topics).
     counts_topics: bool,
     alter: Alter,
     /// What each node has declared.
@@ -261,7 +261,9 @@ pub(super) fn execute_action(world: &mut World, index: u32, ordinal: u32) {
                 offer_message(world, index, ordinal, &burst, Some(skip_to));
             }
         }
-        ParsedAction::ReplayAccepted(selection) => history::arm(world, action.id, node, selection),
+        ParsedAction::ReplayAccepted(selection) => {
+            history::replay_when_idle(world, action.id, node, selection)
+        }
         ParsedAction::Forge { to, ahead } => {
             let forgery = forgeries::Armed { from: node, to, ahead };
             world.protection_state_mut::<Transport>().forgeries.push(forgery);
@@ -354,7 +356,7 @@ pub(super) fn node_became_ready(world: &mut World, node: NodeId) {
     }
     let salt = RECENT_REPLAY_SALT + u64::from(world.life(node).0);
     let is_server = world.protection_state::<Transport>().server == Some(node);
-    for (from, packet) in world.protection_state::<Transport>().recently_accepted.of(node) {
+    for (from, packet) in world.protection_state::<Transport>().recently_accepted.packets_of(node) {
         if is_server {
             // Both ends of the packet's route are replicas that use the server, so both get the replay.
             let sender = packet.sent.sender;

@@ -7,8 +7,8 @@
 //! `chaos_us`. Each burst, replay or fault has its own random stream ([`Dice`]), and `draft.roll` samples a
 //! key from it.
 
-use super::attacks::{Attack, Selection};
-use crate::plan::check::{MAX_RUN_US, ensure, within};
+use super::attacks::{Attack, ReplaySelection};
+use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
 use crate::plan::generator::adjust::{Dependency, LONGER_CHAOS};
 use crate::plan::message_limits::{MessageTotal, check_message_size};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS, TIME_US};
@@ -174,7 +174,7 @@ pub(super) enum ParsedAction {
     Send(Burst),
     Replay { recorded: RecordedPacket, target: NodeId },
     Restore(DiskRollback),
-    ReplayAccepted(Selection),
+    ReplayAccepted(ReplaySelection),
     Forge { to: NodeId, ahead: u64 },
     Retry { to: NodeId, after_us: u64 },
     NumberGaps { to: NodeId, count: u32, every_us: u64 },
@@ -236,7 +236,12 @@ pub(super) fn parse_actions(plan: &Plan) -> Result<Vec<ParsedAction>, PlanError>
             }
             ParsedAction::Replay { target: to, .. } | ParsedAction::Forge { to, .. } => *to,
             ParsedAction::Retry { to, after_us } => {
-                within(format_args!("after_us of action {}", action.id.0), *after_us, 0, MAX_RUN_US)?;
+                ensure_in_range(
+                    format_args!("after_us of action {}", action.id.0),
+                    *after_us,
+                    0,
+                    MAX_RUN_US,
+                )?;
                 *to
             }
             ParsedAction::Race { to, target } => {
@@ -290,7 +295,7 @@ pub(super) fn generate_sends(draft: &mut Draft, senders: &[Sender]) -> Vec<Route
         draft.actions.push(Action { id: ActionId(0), at_us, node, act });
     }
     for (purpose, key) in [("bursts", &LOAD.bursts), ("after-quiesce", &LOAD.after_quiesce_bursts)] {
-        for mut dice in draft.occurrences(key, draft.count(key, purpose), purpose) {
+        for mut dice in draft.occurrence_streams(key, draft.count(key, purpose), purpose) {
             let (node, to) = draft.busy_link(&mut dice);
             let burst = Burst {
                 to,
@@ -341,9 +346,11 @@ pub(crate) fn has_replays(scenario: &crate::plan::Scenario) -> bool {
 
 /// Generates the replays of `[load]`.
 pub(super) fn generate_replays(draft: &mut Draft, routes: &[RouteBursts]) {
-    for mut dice in draft.occurrences(&LOAD.replays, draft.faults_of(&LOAD.replays, "replays"), "replay") {
+    for mut dice in
+        draft.occurrence_streams(&LOAD.replays, draft.faults_of(&LOAD.replays, "replays"), "replay")
+    {
         let Some(&RouteBursts { from, to, ref bursts }) = dice.pick(routes) else {
-            return draft.unused(&[LOAD.replays.path], "set load.bursts");
+            return draft.report_unused(&[LOAD.replays.path], "set load.bursts");
         };
         // By default, any neighbour of the receiver replays any packet of the route at any time.
         let mut attacker = dice.pick(&draft.neighbours(to)).copied().unwrap_or(from);
@@ -397,7 +404,7 @@ pub(super) fn generate_store_faults(draft: &mut Draft) {
     for (key, purpose, fault, operations, crash_kind) in periods {
         for mut dice in draft.each_fault(key, purpose) {
             let node = draft.busy_node(&mut dice);
-            let span = draft.span_of(&STORES.lasts_ms, &mut dice);
+            let span = draft.sample_span(&STORES.lasts_ms, &mut dice);
             let operations = operations.clone();
             // With a `count` of 0, the fault strikes every such operation in the span.
             draft.fault_within(span, FaultKind::Disk { node, fault, operations, skip: 0, count: 0 });

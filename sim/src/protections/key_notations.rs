@@ -15,7 +15,7 @@ impl Key {
             #[cfg(feature = "streams")]
             super::streams::workload::lost_mail::NOTATIONS,
         ];
-        Notation::of(self, &declared_outside_plan)
+        Notation::for_key(self, &declared_outside_plan)
     }
 
     /// Formats a stored value the way `--set` accepts it, such as `5.55` or `poisson`.

@@ -18,7 +18,7 @@ const WIDTHS: [u32; 11] = [7, 8, 14, 15, 16, 24, 31, 32, 53, 63, 64];
 const RANDOM_SEED_PURPOSE: u64 = u64::MAX;
 
 /// A random number generator that is determined by the seed, the node, its current boot and `purpose`.
-pub(super) fn dice(peer: &Peer, purpose: &str) -> Dice {
+pub(super) fn boot_dice(peer: &Peer, purpose: &str) -> Dice {
     Dice::new(peer.random(RANDOM_SEED_PURPOSE), purpose, 0)
 }
 
@@ -28,7 +28,7 @@ pub(super) fn one_of<T: Copy>(dice: &mut Dice, items: &[T]) -> T {
 }
 
 /// Picks one of the [`WIDTHS`] up to `max_bits`, and returns the largest value of that width minus 0, 1 or 2.
-pub(super) fn near_width(dice: &mut Dice, max_bits: u32) -> u64 {
+pub(super) fn near_integer_limit(dice: &mut Dice, max_bits: u32) -> u64 {
     let widths = &WIDTHS[..WIDTHS.partition_point(|bits| *bits <= max_bits)];
     let width = one_of(dice, widths);
     let largest_value = u64::MAX >> (u64::BITS - width);
@@ -62,7 +62,7 @@ mod tests {
         for (max_bits, expected) in [(32, &WIDTHS[..8]), (64, &WIDTHS[..])] {
             // `ilog2() + 1` is the number of bits in a value. 500 samples are enough to hit every width.
             let widths: BTreeSet<u32> =
-                (0..500).map(|_| near_width(&mut dice, max_bits).ilog2() + 1).collect();
+                (0..500).map(|_| near_integer_limit(&mut dice, max_bits).ilog2() + 1).collect();
             assert_eq!(Vec::from_iter(widths), expected);
         }
     }

@@ -249,8 +249,7 @@ impl Tested {
         }
     }
 
-    /// Records the distance of a replay.
-    pub(crate) fn replayed_after(&mut self, distance: u64) {
+    pub(crate) fn record_replay_distance(&mut self, distance: u64) {
         let distance = u32::try_from(distance).unwrap_or(u32::MAX);
         self.replay_distance = self.replay_distance.max(Some(distance));
     }

@@ -66,14 +66,14 @@ impl World {
         self.nodes[node.index()].fault_ended_by_boot = fault_index;
     }
 
-    /// Marks a fault as idle, which means that it has begun but has had no effect yet. The outcome omits the
-    /// faults that are still idle at the end.
+    /// Sets whether a fault that has begun is still without effect. The outcome omits the faults that are
+    /// without effect at the end.
     #[cfg(feature = "external")]
-    pub(crate) fn set_fault_idle(&mut self, fault: crate::units::FaultId, is_idle: bool) {
-        if is_idle {
-            self.faults.idle.insert(fault);
+    pub(crate) fn set_fault_without_effect(&mut self, fault: crate::units::FaultId, is_without_effect: bool) {
+        if is_without_effect {
+            self.faults.without_effect.insert(fault);
         } else {
-            self.faults.idle.remove(&fault);
+            self.faults.without_effect.remove(&fault);
         }
     }
 

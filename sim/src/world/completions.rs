@@ -65,13 +65,13 @@ impl<M, T> Slots<M, T> {
     }
 
     /// The slot's metadata, or `None` if it has been filled or freed.
-    pub fn waiting(&mut self, key: SlotKey) -> Option<&mut M> {
+    pub fn meta_if_waiting(&mut self, key: SlotKey) -> Option<&mut M> {
         self.slot_mut(key).filter(|slot| slot.value.is_none()).map(|slot| &mut slot.meta)
     }
 
     /// Whether the slot is open and not filled.
-    pub fn waits(&mut self, key: SlotKey) -> bool {
-        self.waiting(key).is_some()
+    pub fn is_waiting(&mut self, key: SlotKey) -> bool {
+        self.meta_if_waiting(key).is_some()
     }
 
     /// Fills a slot and wakes its task. Does nothing if the slot has been freed.

@@ -8,7 +8,7 @@
 use super::World;
 use super::disk_calls::DiskCallMeta;
 use super::survival::Survival;
-use super::timeline::Due;
+use super::timeline::QueueEntry;
 use crate::plan::crash_model::{Point, Trigger};
 use crate::plan::{DiskOperation, Phase, Table};
 use crate::sorted::{SortedMap, SortedSet};
@@ -132,7 +132,7 @@ impl World {
 
     fn schedule_crash(&mut self, at: SimTime, fault_index: usize) {
         let fault_index = u32::try_from(fault_index).expect("a plan holds fewer than 2^32 faults");
-        self.timeline.at(at, Due::FaultBegin(fault_index));
+        self.timeline.schedule(at, QueueEntry::FaultBegin(fault_index));
     }
 
     /// Crashes a node that is up.

@@ -4,7 +4,7 @@
 //! partly or not at all. The plan's list of survivors decides that if there is one, and otherwise random
 //! values keyed by identity do. Neither depends on the task schedule.
 //!
-//! Each operation occupies a slot in `World::disk_answers`. The slot holds its [`DiskCallMeta`], and is
+//! Each operation occupies a slot in `World::disk_calls`. The slot holds its [`DiskCallMeta`], and is
 //! filled with the result when the operation completes. A planned crash can strike at one of three phases of
 //! an operation: `Before` it has any effect, when it has `Partly` taken effect, or `After` it has taken
 //! effect but before it returns.
@@ -14,7 +14,7 @@ use super::completions::SlotKey;
 use super::disk::Request;
 use super::faults::DiskEffect;
 use super::survival::Survival;
-use super::timeline::Due;
+use super::timeline::QueueEntry;
 use crate::ledger::event::Event;
 use crate::ledger::narrator::Annotation;
 use crate::plan::{DiskFault, DiskOperation, Phase};
@@ -41,7 +41,7 @@ pub struct DiskCallMeta {
     /// it.
     pub(super) struck_by: Option<FaultId>,
     /// The plan index of a crash that strikes at this operation, and the phase at which it does.
-    pub(super) strike: Option<(usize, Phase)>,
+    pub(super) planned_crash: Option<(usize, Phase)>,
 }
 
 impl DiskCallMeta {
@@ -59,7 +59,7 @@ impl World {
         }
         let number = self.node(node).next_operation;
         self.node(node).next_operation += 1;
-        let effect = DiskEffect { fault: None, slow_factor: 1, stuck: None };
+        let effect = DiskEffect { fault: None, slow_factor: 1, held_by_fault: None };
         let mut call = DiskCallMeta {
             node,
             life,
@@ -70,22 +70,21 @@ impl World {
             queued: false,
             effect,
             struck_by: None,
-            strike: None,
+            planned_crash: None,
         };
         // Start the faults that wait for this operation, and find any crash that is aimed at it.
-        call.strike = self.strike_at_operation(&call);
+        call.planned_crash = self.begin_faults_at_operation(&call);
         // A fault that this operation triggered may have stopped the node.
         if !self.is_alive(node, life) {
             return None;
         }
-        // Apply the active disk faults, which sets `effect` and `struck_by`.
-        self.strike_disk_call(&mut call);
+        self.apply_disk_faults(&mut call);
         if call.struck_by.is_some() {
-            self.node(node).record.delays.start_operation();
+            self.node(node).fault_record.delays.start_operation();
         }
-        let planned_crash = call.strike;
-        let is_stuck = call.effect.stuck.is_some();
-        let key = self.disk_answers.open(call);
+        let planned_crash = call.planned_crash;
+        let is_stuck = call.effect.held_by_fault.is_some();
+        let key = self.disk_calls.open(call);
         if self.crash_at_phase(key, planned_crash, Phase::Before) {
             return None;
         }
@@ -104,13 +103,13 @@ impl World {
         if crash_phase != phase {
             return false;
         }
-        let DiskCallMeta { node, life, request, .. } = self.disk_answers.free(key).expect("the slot is open");
+        let DiskCallMeta { node, life, request, .. } = self.disk_calls.free(key).expect("the slot is open");
         let mut survival = self.survival(fault_index, node);
         if phase == Phase::Partly {
             survival.interrupt(&mut self.disks[node.index()], &request);
         }
         // No crash strikes after quiescence, when all faults end, or while the same fault is still active.
-        if self.is_alive(node, life) && !self.quiesced && !self.faults.on[fault_index] {
+        if self.is_alive(node, life) && !self.quiesced && !self.faults.is_active[fault_index] {
             self.strike_crash(fault_index, survival);
         }
         true
@@ -118,24 +117,24 @@ impl World {
 
     /// Called when the caller drops the operation's future.
     pub(super) fn abandon_disk(&mut self, key: SlotKey) {
-        match self.disk_answers.waiting(key) {
+        match self.disk_calls.meta_if_waiting(key) {
             Some(call) => call.abandoned = true,
-            None => drop(self.disk_answers.free(key)),
+            None => drop(self.disk_calls.free(key)),
         }
     }
 
     /// Executes an operation that is due, and delivers its result.
     pub(super) fn complete_disk(&mut self, key: SlotKey) {
-        let Some(call) = self.disk_answers.waiting(key) else { return };
-        let DiskCallMeta { node, strike: planned_crash, .. } = *call;
+        let Some(call) = self.disk_calls.meta_if_waiting(key) else { return };
+        let DiskCallMeta { node, planned_crash, .. } = *call;
         let operation = call.request.operation();
-        let queued_as = call.queued_as();
-        self.advance_disk_queue(node, queued_as, key);
+        let queue_class = call.queue_class();
+        self.advance_disk_queue(node, queue_class, key);
         if self.crash_at_phase(key, planned_crash, Phase::Partly) {
             return;
         }
         let answer = self.execute_recorded(key);
-        let meta = self.disk_answers.meta(key).expect("the slot is open");
+        let meta = self.disk_calls.meta(key).expect("the slot is open");
         let DiskCallMeta { life, number, abandoned, .. } = *meta;
         let injected = meta.effect.fault.is_some();
         let bytes = meta.request.payload().map_or(0, |(_, bytes)| bytes.len());
@@ -147,18 +146,18 @@ impl World {
         }
         self.record(&Event::DiskAnswered { node, life, number, operation, bytes, error, injected });
         if abandoned {
-            self.disk_answers.free(key);
+            self.disk_calls.free(key);
         } else {
-            self.disk_answers.fill(key, answer);
+            self.disk_calls.fill(key, answer);
         }
     }
 
     /// Applies none, part or all of each operation that is in flight at a crash, in submission order.
-    pub(super) fn end_disk_calls(&mut self, node: NodeId, life: Life, survival: &mut Survival) {
+    pub(super) fn interrupt_disk_calls(&mut self, node: NodeId, life: Life, survival: &mut Survival) {
         self.disk_queues.remove(&node);
         for (_, key) in self.outstanding_disk_calls(node, life) {
-            let is_in_flight = self.disk_answers.waits(key);
-            let call = self.disk_answers.free(key).expect("the slot is open");
+            let is_in_flight = self.disk_calls.is_waiting(key);
+            let call = self.disk_calls.free(key).expect("the slot is open");
             if is_in_flight {
                 survival.resolve_in_flight(&mut self.disks[node.index()], &call);
             }
@@ -167,7 +166,7 @@ impl World {
 
     /// The numbers and slots of an incarnation's outstanding operations, in submission order.
     pub(super) fn outstanding_disk_calls(&self, node: NodeId, life: Life) -> Vec<(u64, SlotKey)> {
-        let calls = self.disk_answers.open_slots();
+        let calls = self.disk_calls.open_slots();
         let calls = calls.filter(|(_, meta)| meta.node == node && meta.life == life);
         let mut outstanding: Vec<_> = calls.map(|(key, meta)| (meta.number, key)).collect();
         outstanding.sort_unstable();
@@ -175,16 +174,17 @@ impl World {
     }
 
     /// Completes the operations that the fault at `fault_index` held, with an error if `fails`.
-    pub(super) fn release_stuck(&mut self, fault_index: usize, fails: bool) {
-        let held = self.disk_answers.open_slots().filter(|(_, meta)| meta.effect.stuck == Some(fault_index));
+    pub(super) fn release_held_calls(&mut self, fault_index: usize, fails: bool) {
+        let held =
+            self.disk_calls.open_slots().filter(|(_, meta)| meta.effect.held_by_fault == Some(fault_index));
         let mut held: Vec<_> = held.map(|(key, meta)| (meta.node, meta.number, key)).collect();
         held.sort_unstable();
         for (node, _, key) in held {
             // An earlier completion may have crashed the node, which frees its other operations.
-            let Some(meta) = self.disk_answers.meta(key) else { continue };
-            meta.effect.stuck = None;
+            let Some(meta) = self.disk_calls.meta(key) else { continue };
+            meta.effect.held_by_fault = None;
             if fails {
-                let fault = match meta.queued_as() {
+                let fault = match meta.queue_class() {
                     DiskOperation::Flush => DiskFault::FailedFlush,
                     DiskOperation::FlushDirectory => DiskFault::FailedDirectoryFlush { read_only: false },
                     _ => DiskFault::Error,
@@ -192,7 +192,7 @@ impl World {
                 meta.effect.fault = Some(fault.into());
             }
             if self.node(node).clock.is_paused() {
-                self.timeline.at(self.now(), Due::Disk(key));
+                self.timeline.schedule(self.now(), QueueEntry::Disk(key));
             } else {
                 // Complete it immediately, so that at quiescence the failure comes before the end of the
                 // fault.
@@ -204,16 +204,16 @@ impl World {
     /// Removes injected errors and planned crashes from the operations in flight, at quiescence. A slowed
     /// operation takes no longer than if it started now.
     pub(super) fn clear_disk_call_faults(&mut self) {
-        for key in self.disk_answers.keys(|_| true) {
-            let call = self.disk_answers.meta(key).expect("the slot is open");
+        for key in self.disk_calls.keys(|_| true) {
+            let call = self.disk_calls.meta(key).expect("the slot is open");
             call.effect.fault = None;
-            call.strike = None;
+            call.planned_crash = None;
             if call.queued {
                 call.effect.slow_factor = 1;
-            } else if call.effect.slow_factor > 1 && call.effect.stuck.is_none() {
+            } else if call.effect.slow_factor > 1 && call.effect.held_by_fault.is_none() {
                 // The operation is now scheduled twice, and completes at the earlier time.
                 let latency_ns = call.latency_ns(&self.plan, &self.disks[call.node.index()]);
-                self.timeline.at(self.timeline.now().plus_ns(latency_ns), Due::Disk(key));
+                self.timeline.schedule(self.timeline.now().plus_ns(latency_ns), QueueEntry::Disk(key));
             }
         }
     }
@@ -246,7 +246,7 @@ mod tests {
         let write = DiskRequest::Write { file: writer, offset: 0, bytes: vec![1; file_bytes].into() };
         disk.apply(&write, None).expect("there is room");
         for request in [write, DiskRequest::Read { file: reader }] {
-            let effect = DiskEffect { fault: None, slow_factor: 1, stuck: None };
+            let effect = DiskEffect { fault: None, slow_factor: 1, held_by_fault: None };
             let call = DiskCallMeta {
                 node: NodeId(0),
                 life: Life(0),
@@ -257,7 +257,7 @@ mod tests {
                 queued: false,
                 effect,
                 struck_by: None,
-                strike: None,
+                planned_crash: None,
             };
             assert_eq!(call.latency_ns(&plan, &disk), transfer_units * plan.profile.disk_latency.transfer_ns);
         }

@@ -11,7 +11,7 @@ use super::World;
 use super::completions::SlotKey;
 use super::disk::{Disk, Request};
 use super::disk_calls::DiskCallMeta;
-use super::timeline::Due;
+use super::timeline::QueueEntry;
 use crate::plan::disk_model::{DiskModel, QUANTILES};
 use crate::plan::{DiskOperation, Plan};
 use crate::random::Purpose;
@@ -74,8 +74,8 @@ const fn is_flush(operation: DiskOperation) -> bool {
 impl World {
     /// Starts to serve a call, or queues it if the disk is busy.
     pub(super) fn schedule_disk_call(&mut self, key: SlotKey) {
-        let call = self.disk_answers.meta(key).expect("the slot is open");
-        let operation = call.queued_as();
+        let call = self.disk_calls.meta(key).expect("the slot is open");
+        let operation = call.queue_class();
         // A depth of 0 means that the disk serves any number of calls at once.
         let depth = match self.plan.disk_model() {
             Some(model) if is_flush(operation) => model.concurrent_flushes(),
@@ -114,14 +114,14 @@ impl World {
     /// Schedules the completion of calls that are served as one. A fault that slows one of them slows them
     /// all.
     fn serve_disk_calls(&mut self, group: &[SlotKey]) {
-        let factors = group.iter().filter_map(|key| Some(self.disk_answers.meta(*key)?.effect.slow_factor));
+        let factors = group.iter().filter_map(|key| Some(self.disk_calls.meta(*key)?.effect.slow_factor));
         let slow_factor = factors.max().unwrap_or(1);
-        let first = self.disk_answers.meta(group[0]).expect("the slot is open");
+        let first = self.disk_calls.meta(group[0]).expect("the slot is open");
         let node = first.node;
         let first_ns = first.latency_ns(&self.plan, &self.disks[node.index()]);
         let merged_ns = self.plan.disk_model().map_or(0, |model| model.merged_flush_ns);
         let mut latency_ns = first_ns + merged_ns * (group.len() as u64 - 1);
-        if first.queued_as() == DiskOperation::FlushDirectory
+        if first.queue_class() == DiskOperation::FlushDirectory
             && let Some(queues) = self.disk_queues.get_mut(&first.node)
         {
             latency_ns = latency_ns.saturating_add(std::mem::take(&mut queues.unflushed_names_ns));
@@ -134,17 +134,17 @@ impl World {
         let completes_at = self.now().plus_ns(latency_ns.saturating_mul(slow_factor));
         self.capacity.use_disk(node, self.timeline.now()..completes_at);
         for key in group {
-            let call = self.disk_answers.meta(*key).expect("the slot is open");
+            let call = self.disk_calls.meta(*key).expect("the slot is open");
             call.queued = false;
             call.effect.slow_factor = slow_factor;
-            self.timeline.at(completes_at, Due::Disk(*key));
+            self.timeline.schedule(completes_at, QueueEntry::Disk(*key));
         }
     }
 }
 
 impl DiskCallMeta {
     /// The class that selects the queue and the latency. An `O_DSYNC` write waits like a flush.
-    pub(super) fn queued_as(&self) -> DiskOperation {
+    pub(super) fn queue_class(&self) -> DiskOperation {
         if self.dsync { DiskOperation::Flush } else { self.request.operation() }
     }
 
@@ -168,7 +168,7 @@ impl DiskCallMeta {
         let transfer_ns = self
             .transferred_bytes(disk)
             .map(|bytes| latency.transfer_ns * bytes.div_ceil(TRANSFER_UNIT_BYTES).max(1));
-        let operation = self.queued_as();
+        let operation = self.queue_class();
         // A latency of 0 in the model means that it is not set, so the profile applies.
         let fixed_ns = match (operation, &self.request) {
             (DiskOperation::Flush, _) => latency.flush_ns,

@@ -4,7 +4,7 @@
 //! has stopped shrinking are left to the invariants, which report them as lost without a cause.
 
 use super::World;
-use super::timeline::Due;
+use super::timeline::QueueEntry;
 use crate::figures::{Figure, Shape};
 use crate::outcome::Outcome;
 use crate::units::SimTime;
@@ -84,7 +84,7 @@ impl World {
         }
         let now = self.now();
         let idle_from = now.max(self.last_arrival_due);
-        let disk_operations = self.disk_answers.opened_count();
+        let disk_operations = self.disk_calls.opened_count();
         let plan = &self.plan;
         let drain = self.drain.get_or_insert_with(|| {
             // On slow machines one step can take as long as the protection's estimate for all of the work.
@@ -111,7 +111,7 @@ impl World {
             drain.disk_active_at = now;
         }
         let operations_without_progress = disk_operations.wrapping_sub(drain.disk_operations_at_progress);
-        let waits_for_disk = self.disk_answers.any_waiting()
+        let waits_for_disk = self.disk_calls.any_waiting()
             && now < drain.disk_active_at.plus_ns(drain.stuck_after_ns)
             && operations_without_progress < MAX_DISK_OPERATIONS_WITHOUT_PROGRESS;
         let is_stuck = !waits_for_disk && now >= drain.idle_from.plus_ns(drain.stuck_after_ns);
@@ -121,6 +121,6 @@ impl World {
             return;
         }
         let interval_ns = ((now.0 - drain.began_at.0) / INTERVAL_DIVISOR).max(MIN_INTERVAL_NS);
-        self.timeline.at(now.plus_ns(interval_ns), Due::End);
+        self.timeline.schedule(now.plus_ns(interval_ns), QueueEntry::End);
     }
 }

@@ -5,7 +5,7 @@
 //! batch of entries, the loop reports its progress.
 
 use super::clock::{Clock, EPOCH_MS};
-use super::timeline::Due;
+use super::timeline::QueueEntry;
 use super::{Shared, World};
 use crate::executor::{self, StdClocks};
 use crate::ledger::actor::Actor;
@@ -88,8 +88,8 @@ impl World {
     fn process_instant(&mut self, stop: &AtomicBool) -> u64 {
         let mut processed = 0;
         while processed == 0 || (!self.ended && self.timeline.is_due()) {
-            let due = self.timeline.pop().expect("the end is always due");
-            self.process_entry(due);
+            let entry = self.timeline.pop().expect("the end is always due");
+            self.process_entry(entry);
             processed += 1;
             if processed >= ENTRIES_PER_BATCH && stop.load(Ordering::Relaxed) {
                 break;
@@ -99,38 +99,38 @@ impl World {
     }
 
     /// Handles one entry of the queue.
-    fn process_entry(&mut self, due: Due) {
+    fn process_entry(&mut self, entry: QueueEntry) {
         if self.ready_tasks.tracks_task {
-            self.actor = Actor::World(due.description());
+            self.actor = Actor::World(entry.description());
         }
-        if let Some(node) = self.node_whose_pause_delays(due)
+        if let Some(node) = self.node_whose_pause_delays(entry)
             && self.node(node).clock.is_paused()
         {
             // Entries for a paused machine wait until it resumes.
-            self.node(node).held_while_paused.push(due);
+            self.node(node).held_while_paused.push(entry);
             return;
         }
-        match due {
-            Due::Disk(key) => self.complete_disk(key),
-            Due::Timer(key) => self.complete_timer(key),
-            Due::Deliver { frame, .. } => self.deliver(frame),
-            Due::Notice { key, .. } => self.recheck_unnoticed_close(key),
-            Due::Own { number, .. } => self.protection().due(self, number),
+        match entry {
+            QueueEntry::Disk(key) => self.complete_disk(key),
+            QueueEntry::Timer(key) => self.complete_timer(key),
+            QueueEntry::Deliver { frame, .. } => self.deliver(frame),
+            QueueEntry::Notice { key, .. } => self.recheck_unnoticed_close(key),
+            QueueEntry::Own { number, .. } => self.protection().due(self, number),
             // The workload stops at the planned end. Only its backlog is processed after that.
-            Due::Act { .. } if self.drain.is_some() => {}
-            Due::Act { index, ordinal } => {
+            QueueEntry::Act { .. } if self.drain.is_some() => {}
+            QueueEntry::Act { index, ordinal } => {
                 self.pacer.schedule_next(index, &mut self.timeline);
                 self.protection().act(self, index, ordinal);
             }
-            Due::FaultBegin(index) => self.begin_fault(index as usize),
-            Due::FaultEnd(index) => self.end_fault(index as usize),
-            Due::Boot(node) => self.boot(node),
-            Due::CorrectClock(node) => self.change_clock(node, Clock::correct),
-            Due::Quiesce => {
+            QueueEntry::FaultBegin(index) => self.begin_fault(index as usize),
+            QueueEntry::FaultEnd(index) => self.end_fault(index as usize),
+            QueueEntry::Boot(node) => self.boot(node),
+            QueueEntry::CorrectClock(node) => self.change_clock(node, Clock::correct),
+            QueueEntry::Quiesce => {
                 self.audit_resources();
                 self.quiesce();
             }
-            Due::End => self.end_or_drain(),
+            QueueEntry::End => self.end_or_drain(),
         }
     }
 }

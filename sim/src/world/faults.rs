@@ -11,7 +11,7 @@ use super::disk::OpFault;
 use super::disk_calls::DiskCallMeta;
 use super::lifecycle::Status;
 use super::survival::survives;
-use super::timeline::Due;
+use super::timeline::QueueEntry;
 use crate::ledger::event::Event;
 use crate::plan::{Death, DiskFault, Fault, FaultKind, Phase, Plan, Table, When};
 use crate::random::Purpose;
@@ -62,7 +62,7 @@ pub struct DiskEffect {
     /// The factor by which its latency is multiplied.
     pub slow_factor: u64,
     /// The plan index of a fault that holds the operation until the fault ends.
-    pub stuck: Option<usize>,
+    pub held_by_fault: Option<usize>,
 }
 
 /// The state of a run's faults.
@@ -73,9 +73,9 @@ pub struct ActiveFaults {
     /// The active disk faults of each node.
     disks: Vec<Vec<ActiveDiskFault>>,
     /// Whether each fault is active, by index in the plan.
-    pub(super) on: Vec<bool>,
+    pub(super) is_active: Vec<bool>,
     /// Faults that have begun but have had no effect yet, such as a disk fault that no operation has matched.
-    pub(super) idle: SortedSet<FaultId>,
+    pub(super) without_effect: SortedSet<FaultId>,
     pub(super) crashes: WaitingCrashes,
 }
 
@@ -83,7 +83,7 @@ impl ActiveFaults {
     /// Starts with no active fault, and registers those that wait for a trigger point instead of a time.
     pub fn new(plan: &Plan) -> Self {
         let disks = plan.nodes.iter().map(|_| Vec::new()).collect();
-        let mut faults = Self { disks, on: vec![false; plan.faults.len()], ..Self::default() };
+        let mut faults = Self { disks, is_active: vec![false; plan.faults.len()], ..Self::default() };
         for (index, fault) in plan.faults.iter().enumerate() {
             let Some((node, life)) = fault.at.life() else { continue };
             let (point, table, remaining) = match fault.at {
@@ -133,7 +133,7 @@ impl ActiveFaults {
 impl World {
     /// Starts the faults that this operation triggers. A crash is not started: its index is returned, with
     /// the phase of the operation in which it strikes.
-    pub(super) fn strike_at_operation(&mut self, call: &DiskCallMeta) -> Option<(usize, Phase)> {
+    pub(super) fn begin_faults_at_operation(&mut self, call: &DiskCallMeta) -> Option<(usize, Phase)> {
         let mut crash = None;
         let point = (call.node, call.life, TriggerPoint::Operation(call.number));
         for index in self.faults.count_arrival(point, |_| true) {
@@ -149,7 +149,7 @@ impl World {
     }
 
     /// Applies the active disk faults to an operation, and ends those that have used up their count.
-    pub(super) fn strike_disk_call(&mut self, call: &mut DiskCallMeta) {
+    pub(super) fn apply_disk_faults(&mut self, call: &mut DiskCallMeta) {
         let DiskCallMeta { node, life, dsync, .. } = *call;
         let mut writes_back = false;
         let mut used_up = Vec::new();
@@ -173,7 +173,9 @@ impl World {
                 DiskFault::Slow { factor } => {
                     call.effect.slow_factor = call.effect.slow_factor.saturating_mul(factor.into());
                 }
-                DiskFault::Stuck { .. } => call.effect.stuck = call.effect.stuck.or(Some(active.index)),
+                DiskFault::Stuck { .. } => {
+                    call.effect.held_by_fault = call.effect.held_by_fault.or(Some(active.index))
+                }
                 DiskFault::WriteBack => writes_back = true,
                 // An operation gets at most one error.
                 _ if call.effect.fault.is_some() => continue,
@@ -186,7 +188,7 @@ impl World {
                     call.effect.fault = Some(OpFault { kind, sector, place });
                 }
             }
-            self.faults.idle.remove(&id);
+            self.faults.without_effect.remove(&id);
             if let Some(remaining) = &mut active.remaining {
                 *remaining -= 1;
                 // A stuck disk holds its operations until the fault's end time, even after its count is used
@@ -244,7 +246,7 @@ impl World {
 
     /// Starts the fault at `index` in the plan, unless it is active or the run has quiesced.
     pub(super) fn begin_fault(&mut self, index: usize) {
-        if self.quiesced || self.faults.on[index] {
+        if self.quiesced || self.faults.is_active[index] {
             return;
         }
         let plan = Arc::clone(&self.plan);
@@ -252,7 +254,7 @@ impl World {
         if let FaultKind::Crash { node, .. } = fault.kind {
             return self.begin_crash(index, node);
         }
-        self.faults.on[index] = true;
+        self.faults.is_active[index] = true;
         if !matches!(fault.kind, FaultKind::Own(_)) {
             self.record(&Event::FaultBegan { fault: fault.id });
         } else if !self.protection().begin_fault(self, index) {
@@ -260,13 +262,14 @@ impl World {
             return;
         }
         let end_us = fault.until_us.unwrap_or(plan.quiesce_us).min(plan.quiesce_us);
-        let end_entry = Due::FaultEnd(u32::try_from(index).expect("a plan holds fewer than 2^32 faults"));
+        let end_entry =
+            QueueEntry::FaultEnd(u32::try_from(index).expect("a plan holds fewer than 2^32 faults"));
         match &fault.kind {
             FaultKind::Crash { .. } | FaultKind::Own(_) => {}
             FaultKind::Disk { node, skip, count, .. } => {
                 // A count of 0 means no limit.
                 let remaining = (*count > 0).then_some(*count);
-                self.faults.idle.insert(fault.id);
+                self.faults.without_effect.insert(fault.id);
                 self.faults.disks[node.index()].push(ActiveDiskFault { index, skip: *skip, remaining });
             }
             FaultKind::Link { .. } => self.begin_link_fault(fault),
@@ -277,12 +280,12 @@ impl World {
                 self.node(*node).processor.begin_slow(fault.id, *factor)
             }
         }
-        self.timeline.at(SimTime::from_us(end_us), end_entry);
+        self.timeline.schedule(SimTime::from_us(end_us), end_entry);
     }
 
     /// Ends the fault at `index` in the plan, if it is active.
     pub fn end_fault(&mut self, index: usize) {
-        let was_active = std::mem::replace(&mut self.faults.on[index], false);
+        let was_active = std::mem::replace(&mut self.faults.is_active[index], false);
         if !was_active {
             return;
         }
@@ -293,7 +296,7 @@ impl World {
             FaultKind::Disk { node, fault: disk_fault, .. } => {
                 self.faults.disks[node.index()].retain(|active| active.index != index);
                 if let DiskFault::Stuck { fails } = disk_fault {
-                    self.release_stuck(index, *fails);
+                    self.release_held_calls(index, *fails);
                 }
             }
             FaultKind::Link { .. } => self.end_link_fault(fault.id),
@@ -322,19 +325,19 @@ impl World {
     pub(super) fn clock_changed(&mut self, node: NodeId, change: ClockChange) {
         self.clock_changes += 1;
         let state = &mut self.nodes[node.index()];
-        state.record.clocks.push(self.timeline.now(), &state.clock);
+        state.fault_record.clocks.push(self.timeline.now(), &state.clock);
         if let Some((from, to)) = change.set {
             self.record(&Event::ClockSet { node, from, to });
         }
         if let Some(at) = change.correct_at {
-            self.timeline.at(at, Due::CorrectClock(node));
+            self.timeline.schedule(at, QueueEntry::CorrectClock(node));
         }
         if change.monotonic_changed {
             self.reschedule_sleeps(node);
         }
         if !self.node(node).clock.is_paused() {
-            for due in std::mem::take(&mut self.node(node).held_while_paused) {
-                self.timeline.at(self.now(), due);
+            for entry in std::mem::take(&mut self.node(node).held_while_paused) {
+                self.timeline.schedule(self.now(), entry);
             }
         }
     }
@@ -374,8 +377,8 @@ impl World {
         let fails = |index: usize| {
             matches!(faults[index].kind, FaultKind::Disk { fault: DiskFault::Stuck { fails: true }, .. })
         };
-        let calls = self.disk_answers.open_slots().map(|(_, call)| call);
-        let failing_calls = calls.filter(|call| call.effect.stuck.is_some_and(fails));
+        let calls = self.disk_calls.open_slots().map(|(_, call)| call);
+        let failing_calls = calls.filter(|call| call.effect.held_by_fault.is_some_and(fails));
         let nodes: SortedSet<NodeId> = failing_calls.map(|call| call.node).collect();
         nodes.into_iter().filter(|node| self.nodes[node.index()].status == Status::Opening).collect()
     }
@@ -386,8 +389,8 @@ impl World {
         let mut earlier_completions = self.nodes[node.index()].processor.heal_all(self.timeline.now());
         earlier_completions.sort_unstable();
         for (at, timer) in earlier_completions {
-            if self.timers.waits(timer) {
-                self.timeline.at(at, Due::Timer(timer));
+            if self.timers.is_waiting(timer) {
+                self.timeline.schedule(at, QueueEntry::Timer(timer));
             }
         }
         self.disks[node.index()].heal();

@@ -1,7 +1,7 @@
 //! Reports the disk space and memory that the fullest store needs.
 
 use crate::figures::Figure;
-use crate::metrics::maxima;
+use crate::metrics::row_of_maxima;
 use crate::world::disk::Disk;
 use groundhog_engine::host::disk::DiskPath;
 
@@ -21,5 +21,8 @@ pub(super) fn metric(disks: &[Disk], root: &DiskPath, memory_bytes_per_record: u
     let blocks = files().map(|file| (file.len() as u64).div_ceil(BLOCK_BYTES)).sum();
     let inodes = files().count() as u64;
     let values = [records, bytes, blocks, inodes, records * memory_bytes_per_record];
-    Figure { note: NOTE, ..Figure::new("Footprint of the fullest store", "", maxima(COLUMNS, &values)) }
+    Figure {
+        note: NOTE,
+        ..Figure::new("Footprint of the fullest store", "", row_of_maxima(COLUMNS, &values))
+    }
 }

@@ -15,7 +15,7 @@ use super::processor::Processor;
 use super::record::NodeRecord;
 use super::survival::Survival;
 use super::tasks::IncarnationState;
-use super::timeline::Due;
+use super::timeline::QueueEntry;
 use super::{Shared, World};
 use crate::executor;
 use crate::ledger::actor::Task;
@@ -143,7 +143,7 @@ pub struct NodeState {
     pub(crate) processor: Processor,
     /// Queue entries that came due while the machine was paused. They are kept across a crash, because some
     /// may concern the next incarnation.
-    pub(crate) held_while_paused: Vec<Due>,
+    pub(crate) held_while_paused: Vec<QueueEntry>,
     /// How the previous incarnation ended.
     last_crash_kind: Option<Death>,
     /// The first incarnation to see the most recently restored backup.
@@ -162,7 +162,7 @@ pub struct NodeState {
     /// and those that the application has since blocked permanently.
     pub(super) expected_engine_tasks: u64,
     /// What faults have done to the node.
-    pub(super) record: NodeRecord,
+    pub(super) fault_record: NodeRecord,
 }
 
 impl NodeState {
@@ -184,7 +184,7 @@ impl NodeState {
             fault_ended_by_boot: None,
             state_provider: None,
             expected_engine_tasks: 0,
-            record: NodeRecord::new(&Clock::new(plan.clock)),
+            fault_record: NodeRecord::new(&Clock::new(plan.clock)),
         }
     }
 
@@ -225,7 +225,7 @@ impl World {
         state.status = Status::Opening;
         state.incarnation = IncarnationState::new(self.faults.next_fault_poll(node, life, 0));
         state.next_operation = 0;
-        state.record.reads.start_boot();
+        state.fault_record.reads.start_boot();
         let change = state.clock.boot(now, state.last_crash_kind);
         let wall = state.clock.wall_now(now);
         let machine = SimMachine {
@@ -239,7 +239,7 @@ impl World {
         if let Some(index) = state.fault_ended_by_boot.take() {
             self.end_fault(index);
         }
-        self.with_effects(node, self.stamp_without_fault(node), Disk::start_life);
+        self.with_effects(node, self.origin_without_fault(node), Disk::start_life);
         self.record(&Event::Booted { node, life, wall });
         self.clock_changed(node, change);
         let host = Host::new(Arc::new(machine.clone()));
@@ -256,16 +256,16 @@ impl World {
         if self.nodes[node.index()].status == Status::Down {
             return;
         }
-        self.faults.on[index] = true;
+        self.faults.is_active[index] = true;
         self.record(&Event::FaultBegan { fault: id });
         self.node(node).fault_ended_by_boot = Some(index);
-        self.node(node).record.last_crash = Some((self.now(), death));
+        self.node(node).fault_record.last_crash = Some((self.now(), death));
         self.end_incarnation(death, down_us, survival);
     }
 
     /// Crashes a node for a reason other than a fault in the plan. It reboots after `down_us`.
     pub fn crash_and_reboot(&mut self, node: NodeId, death: Death, down_us: u64) {
-        let survival = Survival::seeded(&self.plan, node, self.nodes[node.index()].life);
+        let survival = Survival::without_fault(&self.plan, node, self.nodes[node.index()].life);
         self.end_incarnation(death, down_us, survival);
     }
 
@@ -277,7 +277,7 @@ impl World {
             self.crash_and_reboot(node, Death::Process, down_us);
         }
         copy.process_crash();
-        self.with_effects(node, self.stamp_without_fault(node), |disk| disk.restore(copy));
+        self.with_effects(node, self.origin_without_fault(node), |disk| disk.restore(copy));
         let state = self.node(node);
         state.first_boot_after_restore = Some(state.life);
         self.invalidate_probe_cache();
@@ -286,7 +286,7 @@ impl World {
     /// Ends an incarnation and schedules the next boot. `survival` decides which disk changes survive.
     pub(super) fn end_incarnation(&mut self, death: Death, down_us: u64, mut survival: Survival) {
         let Survival { node, life, fault, .. } = survival;
-        let stamp = self.stamp(node, fault);
+        let origin = self.effect_origin(node, fault);
         let state = self.node(node);
         assert!(state.status != Status::Down && state.life == life, "only a running incarnation can crash");
         let during = state.current_step.take();
@@ -300,15 +300,15 @@ impl World {
         self.close_connections_of_crashed(node);
         self.protection().died(self, node);
         self.end_timers(node, life);
-        self.node(node).record.delays.crash(stamp.at);
+        self.node(node).fault_record.delays.crash(origin.at);
 
         // Decide what remains on the disk.
-        self.disks[node.index()].set_stamp(stamp);
-        self.end_disk_calls(node, life, &mut survival);
-        self.with_effects(node, stamp, Disk::process_crash);
+        self.disks[node.index()].set_effect_origin(origin);
+        self.interrupt_disk_calls(node, life, &mut survival);
+        self.with_effects(node, origin, Disk::process_crash);
         if death == Death::Power {
             let cut_power = |disk: &mut Disk| disk.record_power_failure(|disk| survival.power_failure(disk));
-            let report = self.with_effects(node, stamp, cut_power);
+            let report = self.with_effects(node, origin, cut_power);
             self.record(&Event::PowerLost { node, kept: report.kept, lost: report.lost });
         }
         self.probe_crash(&survival);

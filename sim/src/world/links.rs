@@ -7,7 +7,7 @@
 use super::World;
 use super::completions::SlotKey;
 use super::network::{Connection, Delivery, Frame, FrameHandle, Outgoing, Scheduled, Sent, UnnoticedClose};
-use super::timeline::Due;
+use super::timeline::QueueEntry;
 use crate::ledger::event::Event;
 use crate::ledger::loss::LossCause;
 use crate::plan::{Fault, FaultKind, LinkFault};
@@ -97,7 +97,7 @@ impl World {
         match self.network.notices_later(self.now(), &unnoticed, is_peer_silent) {
             Some(at) => {
                 let key = self.unnoticed_closes.open(unnoticed);
-                self.timeline.at(at, Due::Notice { node, key });
+                self.timeline.schedule(at, QueueEntry::Notice { node, key });
             }
             None => self.protection().closed(self, node, connection),
         }
@@ -121,7 +121,8 @@ impl World {
         match sent {
             Sent::InFlight { scheduled, .. } => {
                 self.last_arrival_due = self.last_arrival_due.max(scheduled.deliver_at);
-                self.timeline.at(scheduled.deliver_at, Due::Deliver { to, frame: scheduled.handle });
+                self.timeline
+                    .schedule(scheduled.deliver_at, QueueEntry::Deliver { to, frame: scheduled.handle });
                 None
             }
             Sent::Lost { cause, given_up_at } => {
@@ -137,7 +138,7 @@ impl World {
             Delivery::Delivered { frame, duplicate, again: second_delivery } => {
                 let to = frame.sent.to;
                 if let Some(Scheduled { handle, deliver_at }) = second_delivery {
-                    self.timeline.at(deliver_at, Due::Deliver { to, frame: handle });
+                    self.timeline.schedule(deliver_at, QueueEntry::Deliver { to, frame: handle });
                 }
                 let message = frame.sent.message;
                 self.record(&Event::FrameDelivered { frame: frame.number, message, to, duplicate });
@@ -146,7 +147,7 @@ impl World {
             Delivery::Held | Delivery::Gone => {}
             Delivery::Postponed(at) => {
                 let to = self.network.receiver(handle).expect("a postponed frame is in flight");
-                self.timeline.at(at, Due::Deliver { to, frame: handle });
+                self.timeline.schedule(at, QueueEntry::Deliver { to, frame: handle });
             }
             Delivery::Lost { frame, cause, given_up_at } => {
                 self.record_loss(&frame, cause);
@@ -223,7 +224,7 @@ impl World {
         self.protection().reachability_changed(self);
         for Scheduled { handle, deliver_at } in scheduled {
             if let Some(to) = self.network.receiver(handle) {
-                self.timeline.at(deliver_at, Due::Deliver { to, frame: handle });
+                self.timeline.schedule(deliver_at, QueueEntry::Deliver { to, frame: handle });
             }
         }
         self.connect_ready();

@@ -10,7 +10,7 @@ use crate::ledger::names::Names;
 use crate::ledger::narrator::Annotation;
 use crate::ledger::observer::Line;
 use crate::units::{Life, NodeId};
-use groundhog_engine::host::observe::{self, Encode, Reported, Whose};
+use groundhog_engine::host::observe::{self, Encode, NodeLookup, Reported};
 use std::any::Any;
 use std::{fmt, io};
 use tracing::subscriber::NoSubscriber;
@@ -57,7 +57,7 @@ impl World {
     ///
     /// `make_alias` is called only if logs are captured. It receives a function that maps an account's DID to
     /// the number of its node.
-    pub(crate) fn alias(&mut self, make_alias: impl FnOnce(Whose<'_>) -> Alias) {
+    pub(crate) fn alias(&mut self, make_alias: impl FnOnce(NodeLookup<'_>) -> Alias) {
         if !self.ended {
             let with_names = |names: &Names| make_alias(&|did| (names.account_of)(did).map(|node| node.0));
             self.ledger.show_alias(self.timeline.now(), &self.actor, with_names);
@@ -87,7 +87,7 @@ impl io::Write for TimelineWriter {
         {
             let text = String::from_utf8_lossy(bytes).trim().replace('\n', "\\n");
             let event = Event::Seen { event: &Log { node, life, text } };
-            world.ledger.show(world.timeline.now(), &event, &world.actor);
+            world.ledger.emit_log_line(world.timeline.now(), &event, &world.actor);
         }
         Ok(bytes.len())
     }
@@ -121,7 +121,7 @@ impl Observation for Log {
 }
 
 impl Reported for Log {
-    fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
+    fn say(&self, out: &mut dyn fmt::Write, _node_of: NodeLookup<'_>) -> fmt::Result {
         out.write_str(&self.text)
     }
 }

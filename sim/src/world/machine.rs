@@ -57,7 +57,7 @@ impl SimMachine {
             shared: self.shared.clone(),
             open_slot: Some(move |world: &mut World| world.submit_disk(node, life, request)),
             key: None,
-            take_value: |world, key, waker| world.disk_answers.take_or_wait(key, waker),
+            take_value: |world, key, waker| world.disk_calls.take_or_wait(key, waker),
             abandon: World::abandon_disk,
         })
     }

@@ -70,7 +70,7 @@ use self::probe::{Probe, Prober};
 use self::record::LinkDelays;
 use self::resources::ResourceAudit;
 use self::tasks::ReadyTasks;
-use self::timeline::{Due, Timeline};
+use self::timeline::{QueueEntry, Timeline};
 use self::timers::Timer;
 use self::view::{DiskView, Explanations};
 use crate::executor;
@@ -159,7 +159,7 @@ pub struct World {
     /// How often a clock was adjusted, which invalidates predictions of wall time.
     clock_changes: u64,
     /// The disk operations in flight, and the results that their tasks have not collected yet.
-    disk_answers: Slots<DiskCallMeta, Result<DiskAnswer, DiskError>>,
+    disk_calls: Slots<DiskCallMeta, Result<DiskAnswer, DiskError>>,
     disk_queues: SortedMap<NodeId, DiskQueues>,
     timers: Slots<Timer, ()>,
     /// Connections that one end has closed without the other end noticing yet.
@@ -233,7 +233,7 @@ impl World {
                 capacity: CapacityMeter::new(&plan, pacer.window.clone()),
                 pacer,
                 clock_changes: 0,
-                disk_answers: Slots::default(),
+                disk_calls: Slots::default(),
                 disk_queues: SortedMap::new(),
                 timers: Slots::default(),
                 unnoticed_closes: Slots::default(),
@@ -263,12 +263,12 @@ impl World {
     /// Schedules the first boots, the plan's timed faults and actions, quiescence and the end.
     fn schedule_plan(&mut self) {
         for node in (0..).map(NodeId).take(self.nodes.len()) {
-            self.timeline.at(SimTime(0), Due::Boot(node));
+            self.timeline.schedule(SimTime(0), QueueEntry::Boot(node));
         }
         let plan = Arc::clone(&self.plan);
         for (index, fault) in (0..).zip(&plan.faults) {
             if let When::Time { us } = fault.at {
-                self.timeline.at(SimTime::from_us(us), Due::FaultBegin(index));
+                self.timeline.schedule(SimTime::from_us(us), QueueEntry::FaultBegin(index));
             }
         }
         for (index, _) in (0..).zip(&plan.actions) {
@@ -277,29 +277,29 @@ impl World {
                 continue;
             }
             let first_us = plan.protection.first_due_us(self, index);
-            self.timeline.at(SimTime::from_us(first_us), Due::Act { index, ordinal: 0 });
+            self.timeline.schedule(SimTime::from_us(first_us), QueueEntry::Act { index, ordinal: 0 });
         }
-        self.timeline.at(SimTime::from_us(self.plan.quiesce_us), Due::Quiesce);
-        self.timeline.at(SimTime::from_us(self.plan.end_us), Due::End);
+        self.timeline.schedule(SimTime::from_us(self.plan.quiesce_us), QueueEntry::Quiesce);
+        self.timeline.schedule(SimTime::from_us(self.plan.end_us), QueueEntry::End);
     }
 
     /// Schedules a boot, which has no effect if the node is up at that time.
     pub fn boot_at(&mut self, at: SimTime, node: NodeId) {
-        self.timeline.at(at, Due::Boot(node));
+        self.timeline.schedule(at, QueueEntry::Boot(node));
     }
 
     /// Schedules repetition `ordinal` of the action at this index of the plan. Has no effect on steady
     /// traffic, which the world schedules itself.
     pub fn act_again(&mut self, at: SimTime, index: u32, ordinal: u32) {
         if !self.pacer.controls(index) {
-            self.timeline.at(at, Due::Act { index, ordinal });
+            self.timeline.schedule(at, QueueEntry::Act { index, ordinal });
         }
     }
 
     /// Schedules a call to [`Protection::due`](crate::protection::Protection::due) with `number`. If `node`
     /// is given, the call waits while that node's machine is paused.
     pub fn due_at(&mut self, at: SimTime, node: Option<NodeId>, number: u32) {
-        self.timeline.at(at, Due::Own { node, number });
+        self.timeline.schedule(at, QueueEntry::Own { node, number });
     }
 
     /// The protection of the plan.
@@ -383,7 +383,7 @@ impl World {
         let is_complete = cut.is_none() && !self.drain.as_ref().is_some_and(Drain::is_abandoned);
         let mut outcome = Outcome { cut, ..self.ledger.finish(self.timeline.now(), &view, is_complete) };
         // Omit the faults that began but never had an effect.
-        outcome.fault_spans.retain(|span| !self.faults.idle.contains(&span.fault));
+        outcome.fault_spans.retain(|span| !self.faults.without_effect.contains(&span.fault));
         if is_complete && self.checks_readiness {
             self.check_readiness(&mut outcome);
         }
@@ -402,7 +402,12 @@ impl World {
                 footprint::metric(&self.disks, &self.store_root, memory_per_record)
             });
         }
-        self.capacity.finish(&self.plan, self.timeline.now(), &self.faults.idle, &mut outcome.figures);
+        self.capacity.finish(
+            &self.plan,
+            self.timeline.now(),
+            &self.faults.without_effect,
+            &mut outcome.figures,
+        );
         outcome
     }
 

@@ -10,7 +10,7 @@ use crate::plan::traffic::schedule::{Arrivals, SendTimes};
 use crate::plan::traffic::schedule_of;
 use crate::sorted::SortedMap;
 use crate::units::{ActionId, SimTime};
-use crate::world::timeline::{Due, Timeline};
+use crate::world::timeline::{QueueEntry, Timeline};
 use std::ops::Range;
 
 /// How long a closed-loop sender waits after a failure. Without a pause it would spin while its node is down.
@@ -35,7 +35,7 @@ impl Flow {
     /// Schedules the flow's next message, unless the flow has ended by then.
     fn schedule(&mut self, at: SimTime, action_index: u32, timeline: &mut Timeline) {
         if at < self.end {
-            timeline.at(at, Due::Act { index: action_index, ordinal: self.scheduled });
+            timeline.schedule(at, QueueEntry::Act { index: action_index, ordinal: self.scheduled });
             self.scheduled += 1;
         }
     }

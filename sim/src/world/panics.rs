@@ -23,12 +23,12 @@ pub(crate) enum Panic {
 pub(crate) const THREAD_NAME: &str = "groundhog-run";
 
 /// The last panic on this thread.
-pub(crate) fn caught() -> Panic {
+pub(crate) fn last_panic() -> Panic {
     LAST_PANIC.with_borrow(Panic::clone)
 }
 
 /// Installs the panic hook, once. Panics on other threads go to the previous hook.
-pub(crate) fn keep_panics_of_runs() {
+pub(crate) fn install_panic_hook() {
     static ONCE: std::sync::Once = std::sync::Once::new();
     ONCE.call_once(|| {
         let previous_hook = std::panic::take_hook();

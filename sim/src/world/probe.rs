@@ -174,7 +174,7 @@ impl Prober {
 }
 
 /// Whether a path is one of the store's temporary files, which `open` deletes without reading.
-pub(super) fn deleted_unread(root: &DiskPath, path: &DiskPath) -> bool {
+pub(super) fn is_temporary_store_file(root: &DiskPath, path: &DiskPath) -> bool {
     let text = path.as_str();
     let is_in_store = text.rfind('/').is_some_and(|slash| text[..slash] == *root.as_str());
     is_in_store && matches!(FileName::parse(path.name()), FileName::Temporary(_))
@@ -190,12 +190,12 @@ impl World {
     #[inline]
     pub(super) fn probe_operation(&mut self, key: SlotKey, phase: Phase) {
         let Some(prober) = self.prober.as_mut().filter(|prober| prober.target.is_some()) else { return };
-        let call = self.disk_answers.meta(key).expect("the slot is open");
+        let call = self.disk_calls.meta(key).expect("the slot is open");
         let (node, life, operation) = (call.node, call.life, call.number);
         if phase == Phase::After && call.request.changes_the_disk() {
             prober.cached_states = None;
         }
-        let planned_crash = call.strike.map(|(index, _)| index);
+        let planned_crash = call.planned_crash.map(|(index, _)| index);
         if self.is_probed(node, life) {
             self.record_point(When::Operation { node, life, operation, phase }, planned_crash.as_slice());
         }
@@ -218,8 +218,8 @@ impl World {
     pub(super) fn probe_crash(&mut self, survival: &Survival) {
         let Some(prober) = &mut self.prober else { return };
         let Some(fault) = survival.fault else { return };
-        let Some(decided_changes) = survival.decided() else { return };
-        let unread: IsDeletedUnread<'_> = &|path| deleted_unread(&self.store_root, path);
+        let Some(decided_changes) = survival.decided_count() else { return };
+        let unread: IsDeletedUnread<'_> = &|path| is_temporary_store_file(&self.store_root, path);
         let decided_changes = u32::try_from(decided_changes).unwrap_or(u32::MAX);
         let state = self.disks[survival.node.index()].state(unread);
         prober.results.deaths.push(ObservedCrash { fault, of: decided_changes, state });
@@ -271,7 +271,7 @@ impl World {
     fn crash_states(&mut self, prober: &mut Prober, target: &ProbedIncarnation, at: When) -> CrashStates {
         let mut interrupted: Vec<(u64, Request)> = Vec::new();
         for (number, key) in self.outstanding_disk_calls(target.node, target.life) {
-            let Some(call) = self.disk_answers.waiting(key) else { continue };
+            let Some(call) = self.disk_calls.meta_if_waiting(key) else { continue };
             let request = call.request.clone();
             match at {
                 // The struck operation is in flight only in the `Partly` phase.
@@ -290,7 +290,7 @@ impl World {
         {
             return states.clone();
         }
-        let unread: IsDeletedUnread<'_> = &|path| deleted_unread(&self.store_root, path);
+        let unread: IsDeletedUnread<'_> = &|path| is_temporary_store_file(&self.store_root, path);
         let disk = &self.disks[target.node.index()];
         // The states of an external program are sampled instead of enumerated.
         let states = if self.protection().is_external() {

@@ -77,7 +77,7 @@ impl Processor {
     /// Queues work on the first core to become free, preferring the lowest index, and returns its completion
     /// time.
     pub fn occupy(&mut self, timer: SlotKey, now: SimTime, cost_ns: u64) -> SimTime {
-        let factor = self.factor();
+        let factor = self.slowdown_factor();
         let cores = self.busy_until.iter_mut().enumerate();
         let (core, first_free) = cores.min_by_key(|(_, free)| **free).expect("a node has at least one core");
         let starts_at = (*first_free).max(now);
@@ -130,11 +130,11 @@ impl Processor {
 
     /// Whether a fault slows down work that starts now.
     pub(super) fn is_slowed(&self) -> bool {
-        self.factor() > 1
+        self.slowdown_factor() > 1
     }
 
     /// The product of the factors of all active slowdowns.
-    pub(super) fn factor(&self) -> u64 {
+    pub(super) fn slowdown_factor(&self) -> u64 {
         self.slowdowns.iter().map(|slowdown| u64::from(slowdown.factor)).fold(1, u64::saturating_mul)
     }
 }

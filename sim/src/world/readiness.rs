@@ -7,7 +7,7 @@ use super::view::DiskView;
 use crate::cases::{self, CaseCounts};
 use crate::invariants::{MOST_VIOLATIONS_PER_INVARIANT, View};
 use crate::outcome::{Outcome, Violation};
-use crate::recovery::{READY, has_read_corruption, stored_state};
+use crate::recovery::{READY, has_read_corruption, stored_state_subject};
 use crate::units::NodeId;
 use crate::words::counted;
 
@@ -24,7 +24,7 @@ impl World {
     /// The number of nodes that are not ready and may only need more time.
     pub(super) fn recovering_nodes(&self) -> u64 {
         let starting = self.expected_nodes().filter(|node| !self.is_ready(*node));
-        starting.filter(|node| self.recovery.of(*node).restarts < MAX_AWAITED_RESTARTS).count() as u64
+        starting.filter(|node| self.recovery.node(*node).restarts < MAX_AWAITED_RESTARTS).count() as u64
     }
 
     /// Adds a violation for each node that is not ready at the end of the run.
@@ -34,10 +34,10 @@ impl World {
         let mut counts = CaseCounts::default();
         let mut violations = Vec::new();
         for node in self.expected_nodes() {
-            let recovery = self.recovery.of(node);
+            let recovery = self.recovery.node(node);
             // The node is down without having failed to open. Either the plan stopped it after the faults had
             // ended, or it panicked, which another invariant reports.
-            let was_stopped = !self.is_up(node) && recovery.gave_up.is_none();
+            let was_stopped = !self.is_up(node) && recovery.open_failure.is_none();
             if self.is_ready(node) {
                 counts.checked += 1;
                 continue;
@@ -48,7 +48,7 @@ impl World {
                 continue;
             }
             counts.checked += 1;
-            let symptom = match recovery.gave_up {
+            let symptom = match recovery.open_failure {
                 Some(reason) if recovery.restarts > 0 => {
                     format!("it failed to start {} ({reason})", counted(recovery.restarts.into(), "time"))
                 }
@@ -58,11 +58,11 @@ impl World {
             let violation =
                 Violation { invariant: READY.id, at: self.now(), node: Some(node), saw: description };
             // Attach the faults that affected the node's files as the possible cause.
-            view.explain(&violation, stored_state(&view, node).explain(&view, self.now()));
+            view.explain(&violation, stored_state_subject(&view, node).explain(&view, self.now()));
             violations.push(violation);
         }
         violations.truncate(MOST_VIOLATIONS_PER_INVARIANT);
         outcome.violations.extend(violations);
-        cases::add(outcome, READY.id, counts);
+        cases::add_to_outcome(outcome, READY.id, counts);
     }
 }

@@ -44,7 +44,7 @@ impl<T: Clone> RecentlyAccepted<T> {
     }
 
     /// A node's packets, oldest first.
-    pub fn of(&self, node: NodeId) -> Vec<T> {
+    pub fn packets_of(&self, node: NodeId) -> Vec<T> {
         self.packets.get(&node).into_iter().flatten().cloned().collect()
     }
 }

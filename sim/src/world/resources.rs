@@ -30,7 +30,7 @@ impl World {
         }
         let nodes = self.plan.nodes.iter().map(|node| node.id);
         let mut idle: SortedSet<NodeId> = nodes.filter(|node| self.is_ready(*node)).collect();
-        for (_, call) in self.disk_answers.open_slots() {
+        for (_, call) in self.disk_calls.open_slots() {
             idle.remove(&call.node);
         }
         for (_, timer) in self.timers.open_slots().filter(|(_, timer)| !timer.is_sleep()) {
@@ -91,6 +91,6 @@ impl World {
         let Some(ResourceAudit { counts, mut violations }) = self.resource_audit.take() else { return };
         violations.truncate(MOST_VIOLATIONS_PER_INVARIANT);
         outcome.violations.extend(violations);
-        cases::add(outcome, RESOURCES.id, counts);
+        cases::add_to_outcome(outcome, RESOURCES.id, counts);
     }
 }

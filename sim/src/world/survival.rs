@@ -25,7 +25,7 @@ impl World {
     pub(super) fn survival(&self, index: usize, node: NodeId) -> Survival {
         let Fault { id, kind, .. } = &self.plan.faults[index];
         let survivors = if let FaultKind::Crash { survivors, .. } = kind { survivors.clone() } else { None };
-        let seeded = Survival::seeded(&self.plan, node, self.nodes[node.index()].life);
+        let seeded = Survival::without_fault(&self.plan, node, self.nodes[node.index()].life);
         Survival { fault: Some(*id), survivors, ..seeded }
     }
 }
@@ -48,13 +48,13 @@ pub(crate) struct Survival {
 
 impl Survival {
     /// For a crash that no fault caused.
-    pub(super) fn seeded(plan: &Plan, node: NodeId, life: Life) -> Self {
+    pub(super) fn without_fault(plan: &Plan, node: NodeId, life: Life) -> Self {
         let sector_versions = plan.crash_model().sector_versions;
         Self { seed: plan.seed, sector_versions, node, life, fault: None, survivors: None, decided: 0 }
     }
 
     /// The number of changes decided so far, if the plan lists the survivors.
-    pub(super) fn decided(&self) -> Option<usize> {
+    pub(super) fn decided_count(&self) -> Option<usize> {
         self.survivors.as_ref().map(|_| self.decided)
     }
 

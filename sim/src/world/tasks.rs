@@ -8,7 +8,7 @@
 
 use super::Shared;
 use super::machine::SimMachine;
-use super::panics::caught;
+use super::panics::last_panic;
 use crate::ledger::actor::{Actor, Task};
 use crate::outcome::{Cut, LastPoll};
 use crate::units::{Life, NodeId};
@@ -214,7 +214,7 @@ impl NodeTask {
     }
 
     fn report_panic(&self) {
-        let panic = caught();
+        let panic = last_panic();
         if self.shared.is_broken() {
             // The simulator itself panicked while the task ran, so abort the run.
             self.shared.with(|world| world.abort(panic.to_string()));

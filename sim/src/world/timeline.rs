@@ -10,9 +10,9 @@ use super::network::FrameHandle;
 use crate::units::{NodeId, SimTime};
 use std::collections::VecDeque;
 
-/// An entry in the event queue.
+/// Something that is scheduled to happen at a simulated time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Due {
+pub enum QueueEntry {
     /// A disk operation completes.
     Disk(SlotKey),
     /// A node-monotonic timer or a charge of processor time ends.
@@ -59,7 +59,7 @@ pub enum Due {
     End,
 }
 
-impl Due {
+impl QueueEntry {
     /// Describes the entry, as the cause of events that occur outside any task.
     pub const fn description(&self) -> &'static str {
         match self {
@@ -80,16 +80,16 @@ impl Due {
 }
 
 /// Entries are moved more often than anything else in a run, so they must stay small.
-const _: () = assert!(size_of::<(SimTime, Due)>() == 24);
+const _: () = assert!(size_of::<(SimTime, QueueEntry)>() == 24);
 
 /// The event queue and the current time.
 #[derive(Debug)]
 pub struct Timeline {
     now: SimTime,
     /// The entries that are due now.
-    due_now: VecDeque<Due>,
+    due_now: VecDeque<QueueEntry>,
     /// Later entries in scheduling order, bucketed by the highest bit in which their time differs from `now`.
-    buckets: [Vec<(SimTime, Due)>; 64],
+    buckets: [Vec<(SimTime, QueueEntry)>; 64],
     /// One bit for each non-empty bucket.
     occupied_buckets: u64,
 }
@@ -112,8 +112,8 @@ impl Timeline {
     }
 
     /// Schedules an entry. A time in the past means now.
-    pub fn at(&mut self, at: SimTime, due: Due) {
-        self.insert(at.max(self.now), due);
+    pub fn schedule(&mut self, at: SimTime, entry: QueueEntry) {
+        self.insert(at.max(self.now), entry);
     }
 
     /// Whether another entry is due now.
@@ -122,7 +122,7 @@ impl Timeline {
     }
 
     /// Removes the next entry and advances time to it.
-    pub fn pop(&mut self) -> Option<Due> {
+    pub fn pop(&mut self) -> Option<QueueEntry> {
         if !self.due_now.is_empty() || self.occupied_buckets == 0 {
             return self.due_now.pop_front();
         }
@@ -130,10 +130,10 @@ impl Timeline {
         let lowest = self.occupied_buckets.trailing_zeros() as usize;
         self.occupied_buckets &= !(1 << lowest);
         // A bucket with a single entry needs no redistribution.
-        if let [(at, due)] = self.buckets[lowest][..] {
+        if let [(at, entry)] = self.buckets[lowest][..] {
             self.buckets[lowest].clear();
             self.set_now(at);
-            return Some(due);
+            return Some(entry);
         }
         self.advance_to_bucket(lowest);
         self.due_now.pop_front()
@@ -143,7 +143,7 @@ impl Timeline {
     fn advance_to_bucket(&mut self, lowest: usize) {
         let mut entries = std::mem::take(&mut self.buckets[lowest]);
         self.set_now(entries.iter().map(|(at, _)| *at).min().expect("the bucket is not empty"));
-        entries.drain(..).for_each(|(at, due)| self.insert(at, due));
+        entries.drain(..).for_each(|(at, entry)| self.insert(at, entry));
         // Reuse the allocation.
         self.buckets[lowest] = entries;
     }
@@ -153,14 +153,14 @@ impl Timeline {
         self.now = at;
     }
 
-    fn insert(&mut self, at: SimTime, due: Due) {
+    fn insert(&mut self, at: SimTime, entry: QueueEntry) {
         let differing_bits = at.0 ^ self.now.0;
         let Some(bucket) = differing_bits.checked_ilog2() else {
-            self.due_now.push_back(due);
+            self.due_now.push_back(entry);
             return;
         };
         self.occupied_buckets |= 1 << bucket;
-        self.buckets[bucket as usize].push((at, due));
+        self.buckets[bucket as usize].push((at, entry));
     }
 }
 
@@ -171,16 +171,16 @@ mod tests {
     #[test]
     fn simultaneous_entries_keep_their_scheduling_order() {
         let mut timeline = Timeline::default();
-        timeline.at(SimTime(5), Due::Quiesce);
-        timeline.at(SimTime(5), Due::End);
-        timeline.at(SimTime(1), Due::Boot(NodeId(1)));
-        assert_eq!(timeline.pop(), Some(Due::Boot(NodeId(1))));
-        assert_eq!(timeline.pop(), Some(Due::Quiesce));
+        timeline.schedule(SimTime(5), QueueEntry::Quiesce);
+        timeline.schedule(SimTime(5), QueueEntry::End);
+        timeline.schedule(SimTime(1), QueueEntry::Boot(NodeId(1)));
+        assert_eq!(timeline.pop(), Some(QueueEntry::Boot(NodeId(1))));
+        assert_eq!(timeline.pop(), Some(QueueEntry::Quiesce));
         // An entry in the past is due now, after the one that is already waiting.
-        timeline.at(SimTime(0), Due::Boot(NodeId(2)));
-        assert_eq!(timeline.pop(), Some(Due::End));
+        timeline.schedule(SimTime(0), QueueEntry::Boot(NodeId(2)));
+        assert_eq!(timeline.pop(), Some(QueueEntry::End));
         assert_eq!(timeline.now(), SimTime(5));
-        assert_eq!(timeline.pop(), Some(Due::Boot(NodeId(2))));
+        assert_eq!(timeline.pop(), Some(QueueEntry::Boot(NodeId(2))));
     }
 
     proptest::proptest! {
@@ -193,11 +193,11 @@ mod tests {
             // Each step schedules one entry and pops some. The shift spreads the delays over many buckets.
             for ((delay_ns, shift, pops), order) in steps.into_iter().zip(0_u32..) {
                 let at = timeline.now().plus_ns(delay_ns << shift);
-                timeline.at(at, Due::FaultEnd(order));
-                expected.insert((at, order), Due::FaultEnd(order));
+                timeline.schedule(at, QueueEntry::FaultEnd(order));
+                expected.insert((at, order), QueueEntry::FaultEnd(order));
                 for _ in 0..pops {
                     let next = expected.pop_first();
-                    proptest::prop_assert_eq!(timeline.pop(), next.map(|(_, due)| due));
+                    proptest::prop_assert_eq!(timeline.pop(), next.map(|(_, entry)| entry));
                     proptest::prop_assert_eq!(timeline.now(), next.map_or(timeline.now(), |((at, _), _)| at));
                 }
             }

@@ -5,7 +5,7 @@
 
 use super::World;
 use super::completions::SlotKey;
-use super::timeline::Due;
+use super::timeline::QueueEntry;
 use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::units::{MonotonicNs, WallMs};
 use std::time::Duration;
@@ -62,7 +62,7 @@ impl World {
     /// Schedules the end of a sleep. On a paused machine this is deferred until it resumes.
     fn schedule_sleep(&mut self, key: SlotKey, node: NodeId, deadline: MonotonicNs) {
         if let Some(at) = self.nodes[node.index()].clock.monotonic_reaches(self.now(), deadline) {
-            self.timeline.at(at, Due::Timer(key));
+            self.timeline.schedule(at, QueueEntry::Timer(key));
         }
     }
 
@@ -76,13 +76,13 @@ impl World {
         }
         let state = &mut self.nodes[node.index()];
         let until = state.processor.occupy(key, self.timeline.now(), cost_ns);
-        let slowed_ns = cost_ns.saturating_mul(state.processor.factor());
+        let slowed_ns = cost_ns.saturating_mul(state.processor.slowdown_factor());
         let starts_at = SimTime(until.0.saturating_sub(slowed_ns));
         self.capacity.use_core(node, starts_at..until);
         if state.processor.is_slowed() {
-            state.record.delays.extend(until);
+            state.fault_record.delays.extend(until);
         }
-        self.timeline.at(until, Due::Timer(key));
+        self.timeline.schedule(until, QueueEntry::Timer(key));
         Some(key)
     }
 
@@ -93,7 +93,7 @@ impl World {
 
     /// Fires a timer that is due.
     pub(super) fn complete_timer(&mut self, key: SlotKey) {
-        let Some(timer) = self.timers.waiting(key) else { return };
+        let Some(timer) = self.timers.meta_if_waiting(key) else { return };
         // The clock may have changed since this was scheduled.
         if let Timer { node, kind: TimerKind::Sleep(deadline), .. } = *timer
             && self.monotonic_now(node) < deadline
@@ -120,22 +120,22 @@ impl World {
             timer.node == node && matches!(timer.kind, TimerKind::Release(awaited) if awaited == tag)
         };
         for key in self.timers.keys(has_tag) {
-            if self.timers.waits(key) {
+            if self.timers.is_waiting(key) {
                 self.timers.fill(key, ());
             }
         }
     }
 
     /// The node whose pause delays a queue entry, if any.
-    pub(super) fn node_whose_pause_delays(&mut self, due: Due) -> Option<NodeId> {
-        match due {
-            Due::Timer(key) => self.timers.meta(key).map(|timer| timer.node),
-            Due::Disk(key) => self.disk_answers.meta(key).map(|meta| meta.node),
-            Due::Deliver { to, .. } => Some(to),
-            Due::Notice { node, .. } => Some(node),
-            Due::Own { node, .. } => node,
-            Due::Boot(node) => Some(node),
-            Due::Act { index, .. } => Some(self.plan.actions[index as usize].node),
+    pub(super) fn node_whose_pause_delays(&mut self, entry: QueueEntry) -> Option<NodeId> {
+        match entry {
+            QueueEntry::Timer(key) => self.timers.meta(key).map(|timer| timer.node),
+            QueueEntry::Disk(key) => self.disk_calls.meta(key).map(|meta| meta.node),
+            QueueEntry::Deliver { to, .. } => Some(to),
+            QueueEntry::Notice { node, .. } => Some(node),
+            QueueEntry::Own { node, .. } => node,
+            QueueEntry::Boot(node) => Some(node),
+            QueueEntry::Act { index, .. } => Some(self.plan.actions[index as usize].node),
             _ => None,
         }
     }

@@ -51,7 +51,7 @@ impl<'a> DiskView<'a> {
     }
 
     fn fault_record(&self, node: NodeId) -> Option<&NodeRecord> {
-        self.nodes.get(node.index()).map(|state| &state.record)
+        self.nodes.get(node.index()).map(|state| &state.fault_record)
     }
 
     fn disk(&self, node: NodeId) -> &Disk {

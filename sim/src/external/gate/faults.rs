@@ -5,7 +5,7 @@
 
 use super::{Gate, with_gate};
 use crate::ledger::event::Event;
-use crate::plan::check::{MAX_RUN_US, ensure, within};
+use crate::plan::check::{MAX_RUN_US, ensure, ensure_in_range};
 use crate::plan::{Entry, Fault, FaultDescription, FaultKind, Plan, PlanError};
 use crate::units::NodeId;
 use crate::words::{nth, time};
@@ -46,7 +46,7 @@ pub fn check(plan: &Plan, fault: &Fault, entry: &Entry) -> Result<(), PlanError>
         format_args!("there is no {}", gate_fault.node()),
     )?;
     match gate_fault {
-        GateFault::SlowCalls { delay_us, .. } => within(subject, delay_us, 0, MAX_RUN_US),
+        GateFault::SlowCalls { delay_us, .. } => ensure_in_range(subject, delay_us, 0, MAX_RUN_US),
         _ => Ok(()),
     }
 }
@@ -81,9 +81,9 @@ pub fn begin(world: &mut World, index: usize) {
     let id = *id;
     let fault: GateFault = entry.read().expect("the plan was checked before the run");
     world.record(&Event::FaultBegan { fault: id });
-    // An idle fault is left out of the outcome. A lost reply is idle until a reply is really lost.
-    let is_idle = matches!(fault, GateFault::LostReply { .. });
-    world.set_fault_idle(id, is_idle);
+    // A fault without effect is left out of the outcome. `LostReply` has none until a reply is really lost.
+    let is_without_effect = matches!(fault, GateFault::LostReply { .. });
+    world.set_fault_without_effect(id, is_without_effect);
     with_gate(world, |gate| {
         gate.faults.insert(index, fault);
         if let GateFault::Outage { .. } = fault {
@@ -101,8 +101,8 @@ pub fn end(world: &World, index: usize) {
 /// Counts a reply to a replica, and returns whether it is lost. That ends the fault.
 pub(super) fn loses_reply(world: &mut World, replica: NodeId) -> bool {
     let Some(index) = with_gate(world, |gate| gate.count_reply(replica)) else { return false };
-    let is_idle = false;
-    world.set_fault_idle(world.plan.faults[index].id, is_idle);
+    let is_without_effect = false;
+    world.set_fault_without_effect(world.plan.faults[index].id, is_without_effect);
     world.end_fault(index);
     true
 }

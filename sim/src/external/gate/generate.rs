@@ -7,7 +7,7 @@ use super::faults::GateFault;
 use crate::external::settings::{can_be_positive, sample};
 use crate::plan::scenario::{COUNT, TIME_MS, TIME_US, WAIT_US};
 use crate::plan::{Dice, Draft, Draw, Entry, FaultKind, Key, When};
-use crate::program::attacks::{Attack, Selection};
+use crate::program::attacks::{Attack, ReplaySelection};
 use crate::program::guarantee::GUARANTEE;
 use crate::program::plan_fields::PlanFields;
 use crate::program::{Act, LOAD, add_action};
@@ -43,7 +43,7 @@ const TOTAL_OUTAGES_PER_MILLE: u64 = 600;
 const REPLIES_AHEAD: u64 = 4;
 
 /// What is replayed to a replica during an outage.
-const REPLAYED_IN_OUTAGE: Selection = Selection { latest: 2, older: false, altered: false };
+const REPLAYED_IN_OUTAGE: ReplaySelection = ReplaySelection { latest: 2, older: false, altered: false };
 
 /// A message of the workload, at which an attack or a fault is aimed.
 #[derive(Clone, Copy)]
@@ -74,7 +74,7 @@ pub fn add_attacks_and_faults(draft: &mut Draft) {
     let Some(server) = draft.server else {
         let keys: Vec<&str> = ServerKeys::SECTION.keys.iter().map(|key| key.path).collect();
         // Warns about each of these keys that the scenario has set.
-        return draft.unused(&keys, "pass --server COMMAND");
+        return draft.report_unused(&keys, "pass --server COMMAND");
     };
     let call_latency_us = sample(draft, &SERVER.latency_us);
     draft.own.change(|fields: &mut PlanFields| {
@@ -82,7 +82,7 @@ pub fn add_attacks_and_faults(draft: &mut Draft) {
         fields.call_latency_us = call_latency_us;
     });
     if !has_group_scope(draft) {
-        draft.unused(&[SERVER.races.path], "set guarantee.scope=group");
+        draft.report_unused(&[SERVER.races.path], "set guarantee.scope=group");
     }
     for (target, mut dice) in pick_targets(draft, &SERVER.races) {
         add_race(draft, target, &mut dice);
@@ -124,7 +124,7 @@ fn pick_targets(draft: &Draft, key: &Key) -> Vec<(Target, Dice)> {
         }
     }
     if bursts.is_empty() {
-        draft.unused(&[key.path], "set load.bursts");
+        draft.report_unused(&[key.path], "set load.bursts");
     }
     let pick = |mut dice: Dice| {
         let (action, burst) = dice.pick(&bursts)?;
@@ -152,7 +152,7 @@ fn add_lasting_fault(draft: &mut Draft, target: Target, fault: GateFault, dice: 
     let lasts_ms = draft.roll(&SERVER.lasts_ms, dice);
     let span = draft.span_from(target.sent_us, lasts_ms);
     // Warns if the span had to be shortened to fit into the period with faults.
-    let span = draft.reported(&SERVER.lasts_ms, lasts_ms, span);
+    let span = draft.report_if_shortened(&SERVER.lasts_ms, lasts_ms, span);
     draft.fault_within(span, FaultKind::Own(Entry::of(&fault)));
     span.from_us
 }

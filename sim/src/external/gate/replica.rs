@@ -15,7 +15,7 @@ use crate::external::port::{self, Port};
 use crate::external::process::{NO_ANSWER_ADVICE, Process, TurnEnd};
 use crate::external::protocol::{Request, extra_output};
 use crate::program::plan_fields::PlanFields;
-use crate::program::tried::TopicReport;
+use crate::program::tested_topics::TopicReport;
 use crate::program::{Peer, ServerAccess, Work};
 use crate::sorted::SortedMap;
 use crate::units::{Life, MessageId};

@@ -12,7 +12,7 @@ use crate::external::event::{Step, printable};
 use crate::external::port::Port;
 use crate::external::process::{Process, Turn, TurnEnd};
 use crate::external::trace::Batch;
-use crate::program::tried::TopicReport;
+use crate::program::tested_topics::TopicReport;
 use crate::program::{Peer, ServerAccess};
 use crate::sorted::SortedMap;
 use crate::tested::Topic;
@@ -98,7 +98,7 @@ impl Server {
             if let Some(message) = message {
                 // Report to the invariants, on the replica's behalf, that the server may now have a record of
                 // this message. `alive` skips this if the server has crashed.
-                peer.0.alive(|world| world.observe(from, &ServerAccess::Reached(message)));
+                peer.node.alive(|world| world.observe(from, &ServerAccess::Reached(message)));
                 if with_peer_gate(peer, |gate| gate.is_racing(from, message)) {
                     peer.observe(&TopicReport::Tried(Topic::Races));
                 }

@@ -41,13 +41,19 @@ impl Draft {
     /// limit.
     pub fn adjusted<T: TryInto<i64>>(&self, key: &Key, requested: T, applied: T, remedy: &str) {
         if self.scenario.draws.contains_key(key.path) {
-            self.changed(key.path, requested, applied, remedy);
+            self.report_change(key.path, requested, applied, remedy);
         }
     }
 
     /// Like [`Draft::adjusted`], but also for a default or for a value that no key sets. `subject` is the
     /// path of the key, or the field of the plan.
-    pub(crate) fn changed<T: TryInto<i64>>(&self, subject: &str, requested: T, applied: T, remedy: &str) {
+    pub(crate) fn report_change<T: TryInto<i64>>(
+        &self,
+        subject: &str,
+        requested: T,
+        applied: T,
+        remedy: &str,
+    ) {
         let [requested, applied] = [requested, applied].map(|value| value.try_into().unwrap_or(i64::MAX));
         if requested != applied {
             self.record(Adjustment::new(subject, requested, Some(applied), remedy));
@@ -59,13 +65,13 @@ impl Draft {
     }
 
     /// Returns `requested` or `limit`, whichever is lower, and reports if the value was lowered.
-    pub(crate) fn at_most(&self, key: &Key, requested: u64, limit: u64, remedy: &str) -> u64 {
+    pub(crate) fn limit_and_report(&self, key: &Key, requested: u64, limit: u64, remedy: &str) -> u64 {
         self.adjusted(key, requested, requested.min(limit), remedy);
         requested.min(limit)
     }
 
     /// Scales a count to the number of nodes, and reports a change.
-    pub(crate) fn scaled(&self, key: &Key, count: u64) -> u64 {
+    pub(crate) fn scale_to_nodes(&self, key: &Key, count: u64) -> u64 {
         let scaled = self.scenario.for_nodes(count);
         self.adjusted(
             key,
@@ -77,19 +83,19 @@ impl Draft {
     }
 
     /// A span whose duration in milliseconds is sampled from `key`.
-    pub(crate) fn span_of(&self, key: &Key, dice: &mut Dice) -> Span {
+    pub(crate) fn sample_span(&self, key: &Key, dice: &mut Dice) -> Span {
         let duration_ms = self.roll(key, dice);
-        self.reported(key, duration_ms, self.span(dice, duration_ms))
+        self.report_if_shortened(key, duration_ms, self.span(dice, duration_ms))
     }
 
     /// Returns `span` unchanged. If it is shorter than the requested `duration_ms`, reports that under `key`.
-    pub(crate) fn reported(&self, key: &Key, duration_ms: u64, span: Span) -> Span {
+    pub(crate) fn report_if_shortened(&self, key: &Key, duration_ms: u64, span: Span) -> Span {
         self.adjusted(key, duration_ms, (span.until_us - span.from_us) / 1_000, LONGER_CHAOS);
         span
     }
 
     /// Reports that these keys have no effect, if the scenario changes them from their defaults.
-    pub(crate) fn unused(&self, keys: &[&str], remedy: &str) {
+    pub(crate) fn report_unused(&self, keys: &[&str], remedy: &str) {
         for key in self.scenario.protection.vocabulary().keys().filter(|key| matches_any(keys, key)) {
             let distribution = self.scenario.draw(key);
             let requested = largest_magnitude(&distribution);
@@ -113,7 +119,7 @@ impl Draft {
         if let Some(first_enabler) = first_enabler
             && enablers.iter().all(is_off)
         {
-            self.unused(keys, &format!("set {first_enabler}"));
+            self.report_unused(keys, &format!("set {first_enabler}"));
         }
     }
 
@@ -142,7 +148,7 @@ impl Draft {
         for key in protection.vocabulary().keys() {
             if let Some(distribution) = requested.draws.get(key.path) {
                 let applied = largest_magnitude(&self.scenario.draw(key));
-                self.changed(
+                self.report_change(
                     key.path,
                     largest_magnitude(distribution),
                     applied,

@@ -96,7 +96,7 @@ impl Allowance {
         let left_ms = &mut self.left_ms[node.index()];
         let granted_ms = wanted_ms.clamp(-*left_ms, *left_ms);
         *left_ms -= granted_ms.abs();
-        draft.changed(key.path, wanted_ms, granted_ms, &self.remedy);
+        draft.report_change(key.path, wanted_ms, granted_ms, &self.remedy);
         granted_ms
     }
 
@@ -117,7 +117,7 @@ impl Allowance {
         let ppm = wanted_ppm.clamp(-max_ppm, max_ppm);
         let used_ms = (ppm.abs() * duration_us).unsigned_abs().div_ceil(u128::from(US_PER_MS_AT_1_PPM));
         *left_ms = left_ms.saturating_sub(i64::try_from(used_ms).unwrap_or(i64::MAX)).max(0);
-        draft.changed(key.path, wanted_ppm, ppm, &self.remedy);
+        draft.report_change(key.path, wanted_ppm, ppm, &self.remedy);
         i32::try_from(ppm).expect("the key's range fits")
     }
 }
@@ -265,7 +265,7 @@ fn add_faults(draft: &mut Draft, allowance: &mut Allowance) {
             };
             if until_us.is_some() {
                 // Reports an adjustment if the span is shorter than requested.
-                draft.reported(&CLOCKS.lasts_ms, lasts_ms, span);
+                draft.report_if_shortened(&CLOCKS.lasts_ms, lasts_ms, span);
             }
             draft.fault(When::Time { us: span.from_us }, until_us, FaultKind::Clock { node, fault });
             if let ClockFault::BehindAtBoot { .. } = fault {

@@ -120,7 +120,7 @@ pub(super) fn recent_replays(draft: &Draft) -> u32 {
 pub(super) fn check_down_time(draft: &Draft) {
     let is_swarm = !draft.levels.is_empty();
     if !draft.uses_down_time && !is_swarm {
-        draft.unused(
+        draft.report_unused(
             &[CRASHES.down_us.path, CRASH_REPLAYS.recent_replays.path],
             "the seed has no crash; set crashes.at_time",
         );
@@ -252,7 +252,8 @@ impl Draft {
             }
         };
         let requested_us = self.roll(&CRASHES.down_us, dice);
-        let down_us = self.at_most(&CRASHES.down_us, requested_us, max_down_us.max(1), remedy).max(1);
+        let down_us =
+            self.limit_and_report(&CRASHES.down_us, requested_us, max_down_us.max(1), remedy).max(1);
         self.uses_down_time = true;
         self.fault(at, None, FaultKind::Crash { node, death: crash_kind, down_us, survivors: None });
     }

@@ -5,8 +5,7 @@
 //! bursts start at a hub, so faults are placed there to hit a disk that has work.
 //!
 //! [`Draft::each_fault`] returns one random stream ([`Dice`]) for each fault of a kind. With steady traffic,
-//! the fault's time and node are chosen in advance, and are in `dice.aim`. [`Draft::roll`] samples a scenario
-//! key, and [`Draft::reported`] returns a span after reporting if it is shorter than requested.
+//! the fault's time and node are chosen in advance, and are in `dice.aim`. [`Draft::roll`] samples a key.
 
 use super::{Draft, Hub, Span};
 use crate::plan::scenario::{COUNT, PER_MILLE, TIME_MS};
@@ -80,11 +79,11 @@ impl Draft {
             && let Some(wave_us) = dice.pick(&hub.waves_us)
         {
             let span = self.span_from(wave_us.saturating_sub(dice.below(MAX_LEAD_US)), lasts_ms);
-            return (hub.node, self.reported(&DISKS.lasts_ms, lasts_ms, span));
+            return (hub.node, self.report_if_shortened(&DISKS.lasts_ms, lasts_ms, span));
         }
         let node = self.busy_node(dice);
         let span = self.span(dice, lasts_ms);
-        (node, self.reported(&DISKS.lasts_ms, lasts_ms, span))
+        (node, self.report_if_shortened(&DISKS.lasts_ms, lasts_ms, span))
     }
 
     /// The times at which work begins at a hub, in order. Without waves, these are the actions of the hub and
@@ -230,7 +229,7 @@ fn add_failing_batches(draft: &mut Draft) {
             None => (hub.node, dice.pick(&draft.busy_times_us(hub)).copied().unwrap_or(0)),
         };
         let lasts_ms = draft.roll(&DISKS.lasts_ms, &mut dice);
-        let span = draft.reported(&DISKS.lasts_ms, lasts_ms, draft.span_from(wave_us, lasts_ms));
+        let span = draft.report_if_shortened(&DISKS.lasts_ms, lasts_ms, draft.span_from(wave_us, lasts_ms));
         draft.add_slow_disk(node, span, &mut dice);
         let (fault, operation) = *dice
             .pick(&[
@@ -263,7 +262,7 @@ fn add_lost_markers(draft: &mut Draft) {
         let waves_us = draft.busy_times_us(hub);
         let wave_count = waves_us.len() as u64;
         if wave_count < 2 {
-            draft.unused(
+            draft.report_unused(
                 &[DISKS.lost_markers.path],
                 "a hub needs two waves of work; raise load.waves or load.bursts",
             );

@@ -91,7 +91,7 @@ impl Draft {
             pairs.extend(hub.spokes.iter().map(|spoke| sorted_ends(hub.node, *spoke)));
         }
         let mut dice = self.dice("chords", 0);
-        let chord_count = self.scaled(&LINKS.chords, self.roll(&LINKS.chords, &mut dice));
+        let chord_count = self.scale_to_nodes(&LINKS.chords, self.roll(&LINKS.chords, &mut dice));
         for _ in 0..chord_count {
             let from = NodeId(dice.below(node_count.into()) as u16);
             let to = NodeId(dice.below(node_count.into()) as u16);
@@ -107,8 +107,9 @@ impl Draft {
         let mut dice = self.dice("hubs", 0);
         let mut nodes: Vec<NodeId> = (0..self.scenario.nodes as u16).map(NodeId).collect();
         dice.shuffle(&mut nodes);
-        let requested_hubs = self.scaled(&LINKS.hubs, self.roll(&LINKS.hubs, &mut dice));
-        let hub_count = self.at_most(&LINKS.hubs, requested_hubs, nodes.len() as u64, MORE_NODES) as usize;
+        let requested_hubs = self.scale_to_nodes(&LINKS.hubs, self.roll(&LINKS.hubs, &mut dice));
+        let hub_count =
+            self.limit_and_report(&LINKS.hubs, requested_hubs, nodes.len() as u64, MORE_NODES) as usize;
         let mut hubs = Vec::with_capacity(hub_count);
         for (index, &node) in nodes.iter().take(hub_count).enumerate() {
             let mut dice = self.dice("hub", index as u64);
@@ -271,7 +272,7 @@ pub(super) fn add_faults(draft: &mut Draft) {
     for LinkFaultKind { count_key, purpose, build } in LINK_FAULT_KINDS {
         for mut dice in draft.each_fault(count_key, purpose) {
             let ends = draft.busy_link(&mut dice);
-            let span = draft.span_of(&NETWORK.lasts_ms, &mut dice);
+            let span = draft.sample_span(&NETWORK.lasts_ms, &mut dice);
             // Steady traffic measures the worse case, a fault in both directions, unless the scenario asks
             // for one-way faults.
             let may_be_one_way =
@@ -293,7 +294,7 @@ fn add_stalled_channels(draft: &mut Draft) {
             && let Some(steady) = &draft.steady
         {
             let ends = draft.busy_link(&mut dice);
-            let span = draft.span_of(&NETWORK.lasts_ms, &mut dice);
+            let span = draft.sample_span(&NETWORK.lasts_ms, &mut dice);
             let channel = steady.lane % draft.channels(ends);
             draft.link_fault(ends, one_way, span, LinkFault::StallChannel { channel });
             continue;
@@ -305,7 +306,7 @@ fn add_stalled_channels(draft: &mut Draft) {
         let wave_us = dice.pick(&hub.waves_us).copied().unwrap_or(0);
         let span = draft.span_from(wave_us.saturating_add(dice.below(MAX_STALL_DELAY_US)), lasts_ms);
         // Reports an adjustment if the span is shorter than requested.
-        let span = draft.reported(&NETWORK.lasts_ms, lasts_ms, span);
+        let span = draft.report_if_shortened(&NETWORK.lasts_ms, lasts_ms, span);
         let ends = if dice.per_mille(500) { (hub.node, spoke) } else { (spoke, hub.node) };
         let channel = dice.below(draft.channels(ends).into()) as u8;
         draft.link_fault(ends, one_way, span, LinkFault::StallChannel { channel });

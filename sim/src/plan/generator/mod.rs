@@ -136,8 +136,8 @@ impl Draft {
     /// Samples a count, scaled to the number of nodes and, for a rate, to the length of the run.
     pub fn count(&self, key: &Key, purpose: &str) -> u64 {
         let sampled = self.roll(key, &mut self.dice(purpose, COUNT_STREAM_INDEX));
-        let scaled_to_nodes = self.scaled(key, sampled);
-        self.per_run(key, scaled_to_nodes)
+        let scaled_to_nodes = self.scale_to_nodes(key, sampled);
+        self.count_per_run(key, scaled_to_nodes)
     }
 
     /// Returns `count` random streams for one purpose.
@@ -157,7 +157,7 @@ impl Draft {
 
     /// One random stream for each of this seed's faults of one kind.
     pub fn each_fault(&self, key: &Key, purpose: &str) -> Vec<Dice> {
-        self.occurrences(key, self.faults_of(key, purpose), purpose)
+        self.occurrence_streams(key, self.faults_of(key, purpose), purpose)
     }
 
     /// Adds a fault. Faults get their final ids at the end, in order of start.
@@ -236,7 +236,7 @@ impl Draft {
     /// first.
     pub fn draw_faults(&mut self) {
         if self.hubs.is_empty() {
-            self.unused(dependencies::AT_HUBS, dependencies::ADD_HUBS);
+            self.report_unused(dependencies::AT_HUBS, dependencies::ADD_HUBS);
         }
         crashes::add_faults(self);
         disks::add_faults(self);
@@ -249,7 +249,7 @@ impl Draft {
 /// # Panics
 /// If a key is out of range, or the scenario has fewer than 2 or more than 10,000 nodes.
 pub fn generate(scenario: &Scenario, seed: u64) -> Plan {
-    with_levels(scenario, seed, |_| Levels::default())
+    generate_with_levels(scenario, seed, |_| Levels::default())
 }
 
 /// Like [`generate`], but first sets each kind of fault to off, light or heavy at random.
@@ -257,12 +257,16 @@ pub fn generate(scenario: &Scenario, seed: u64) -> Plan {
 /// # Panics
 /// As [`generate`].
 pub fn generate_swarm(scenario: &Scenario, seed: u64) -> Plan {
-    with_levels(scenario, seed, |scenario| swarm::levels(scenario, seed))
+    generate_with_levels(scenario, seed, |scenario| swarm::levels(scenario, seed))
 }
 
 /// Generates a plan with the given swarm levels. `levels` receives the scenario after the protection has
 /// adapted it to the seed.
-pub(crate) fn with_levels(scenario: &Scenario, seed: u64, levels: impl FnOnce(&Scenario) -> Levels) -> Plan {
+pub(crate) fn generate_with_levels(
+    scenario: &Scenario,
+    seed: u64,
+    levels: impl FnOnce(&Scenario) -> Levels,
+) -> Plan {
     assert!((2..=super::MAX_NODES as u32).contains(&scenario.nodes), "{} nodes", scenario.nodes);
     let protection = scenario.protection;
     let requested = scenario;

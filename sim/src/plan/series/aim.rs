@@ -106,7 +106,7 @@ impl Steady {
 impl Draft {
     /// Converts a sampled count to a number per run. The count is a rate if its section specifies a period,
     /// and is returned unchanged otherwise.
-    pub(crate) fn per_run(&self, key: &Key, count: u64) -> u64 {
+    pub(crate) fn count_per_run(&self, key: &Key, count: u64) -> u64 {
         let has_period = SeriesKeys::for_path(key.path)
             .is_some_and(|keys| self.scenario.draws.contains_key(keys.period_ms.path));
         if !has_period {
@@ -140,7 +140,7 @@ impl Draft {
 
     /// The random streams of `count` faults or bursts. With steady traffic, there is one for each place that
     /// they strike.
-    pub(crate) fn occurrences(&self, key: &Key, count: u64, purpose: &str) -> Vec<Dice> {
+    pub(crate) fn occurrence_streams(&self, key: &Key, count: u64, purpose: &str) -> Vec<Dice> {
         if count > 0
             && let Some(steady) = &self.steady
             && let Some(series) = Series::for_path(&self.scenario, key.path)
@@ -232,7 +232,7 @@ impl Draft {
             section_series.retain(|series| std::ptr::eq(series.section_keys, keys));
             let remedy = format!("set a count in [{}]", keys.section.name);
             if section_series.is_empty() {
-                self.unused(&[keys.period_ms.path], &remedy);
+                self.report_unused(&[keys.period_ms.path], &remedy);
             }
             let uses_arrivals = section_series.iter().any(Series::is_placed);
             let needs_target =
@@ -242,9 +242,9 @@ impl Draft {
             for (key, is_used) in [(keys.target, uses_target), (keys.arrivals, uses_arrivals)] {
                 let Some(key) = key else { continue };
                 if self.steady.is_none() {
-                    self.unused(&[key.path], "set traffic.rate_per_s");
+                    self.report_unused(&[key.path], "set traffic.rate_per_s");
                 } else if !is_used {
-                    self.unused(&[key.path], &remedy);
+                    self.report_unused(&[key.path], &remedy);
                 }
             }
         }

@@ -185,7 +185,10 @@ impl Draft {
         faults.retain(|series| series.duration_keys().next().is_some());
         let longest_us = faults.iter().map(Series::length_us).max().unwrap_or(0);
         if longest_us == 0 || traffic::is_used(&self.scenario) {
-            self.unused(&[FIT.fit_faults.path], "it needs faults with a duration, and no steady traffic");
+            self.report_unused(
+                &[FIT.fit_faults.path],
+                "it needs faults with a duration, and no steady traffic",
+            );
             return;
         }
         // Keep only the kinds of fault that crash their node.
@@ -198,7 +201,7 @@ impl Draft {
             // The crashes of one node strike one after the other, so their downtimes may add up.
             let added_us = longest_us.max(down_us.saturating_mul(crash_count)).min(MAX_FITTED_US);
             let remedy = "the run was lengthened to fit its faults";
-            self.changed(
+            self.report_change(
                 TIME.chaos_ms.path,
                 self.chaos_us / 1_000,
                 (self.chaos_us + added_us) / 1_000,

@@ -5,7 +5,7 @@
 
 use super::TRAFFIC;
 use super::schedule::{Arrivals, Schedule};
-use crate::plan::check::{ensure, within};
+use crate::plan::check::{ensure, ensure_in_range};
 use crate::plan::{Action, Plan, PlanError};
 
 /// The action's schedule, or `None` if it has no options or they are not a schedule.
@@ -40,7 +40,7 @@ pub(crate) fn check(plan: &Plan) -> Result<(), PlanError> {
         if schedule.arrivals == Arrivals::ClosedLoop {
             // In a closed loop, `count` is the number of messages in flight.
             let max_in_flight = TRAFFIC.in_flight.range.end().unsigned_abs();
-            within(format_args!("count of action {}", action.id.0), count, 1, max_in_flight)?;
+            ensure_in_range(format_args!("count of action {}", action.id.0), count, 1, max_in_flight)?;
         }
     }
     Ok(())

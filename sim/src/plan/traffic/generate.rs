@@ -89,7 +89,7 @@ impl Traffic {
         let requested_ms = sample_key(&TRAFFIC.duration_ms);
         let duration_us = series::fitted_duration_us(&draft.scenario, requested_ms * 1_000);
         let remedy = "the measured time was lengthened to fit its faults and bursts";
-        draft.changed(TRAFFIC.duration_ms.path, requested_ms, duration_us / 1_000, remedy);
+        draft.report_change(TRAFFIC.duration_ms.path, requested_ms, duration_us / 1_000, remedy);
         let schedule = Schedule {
             arrivals,
             interval_ns: u64::try_from(interval_ns).unwrap_or(u64::MAX),
@@ -229,7 +229,7 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
     // A closed loop conflicts only with the keys that shape a rate.
     if max_value(&TRAFFIC.in_flight) > 0 {
         let rate_key = [&TRAFFIC.arrivals, &TRAFFIC.jitter_us].into_iter().find(|key| max_value(key) > 0)?;
-        let default = Notation::of(rate_key, &[]).format(0);
+        let default = Notation::for_key(rate_key, &[]).format(0);
         return Some((
             rate_key.path,
             format!("applies to a rate, not to {amount_path}: set it to {default}"),

@@ -12,7 +12,7 @@ use crate::units::{Life, NodeId};
 use crate::words::count;
 use crate::world::World;
 use bytes::Bytes;
-use groundhog_engine::host::observe::{self, Encode, Reported, Whose};
+use groundhog_engine::host::observe::{self, Encode, NodeLookup, Reported};
 use std::fmt;
 use std::sync::Arc;
 
@@ -85,7 +85,7 @@ impl Observation for Forgery {
 
 impl Reported for Forgery {
     /// Writes the text that follows the word `forgery` in a timeline.
-    fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
+    fn say(&self, out: &mut dyn fmt::Write, _node_of: NodeLookup<'_>) -> fmt::Result {
         match self.stage {
             ForgeryStage::Sent { ahead } => {
                 write!(out, "of the next packet to n{}, with {}", self.to.0, describe_number(ahead))

@@ -4,7 +4,7 @@
 //! `chaos_us`. `draft.dice(purpose, index)` is an independent random stream, and `draft.roll` samples a key
 //! from one. To *arm* an attack is to add an action that makes it wait for the next packet between two nodes.
 
-use super::{Attack, Selection, gaps};
+use super::{Attack, ReplaySelection, gaps};
 use crate::plan::generator::machines::MACHINES;
 use crate::plan::scenario::COUNT;
 use crate::plan::{Dice, Draft, Key};
@@ -55,7 +55,7 @@ fn sample_key(draft: &Draft, key: &Key) -> u64 {
 
 /// Generates the long run and the number gaps. They extend the period with faults, so call this before the
 /// rest of the workload.
-pub(in crate::program) fn long_bursts(draft: &mut Draft, abilities: &Abilities) {
+pub(in crate::program) fn add_long_bursts(draft: &mut Draft, abilities: &Abilities) {
     let max_value = |key| {
         let (_, max) = draft.scenario.draw(key).bounds();
         max.unsigned_abs()
@@ -106,7 +106,7 @@ fn make_room(draft: &mut Draft, length_us: u64, dice: &mut Dice) -> BurstSlot {
 }
 
 /// Generates the attacks on the packets of the workload.
-pub(in crate::program) fn attacks(draft: &mut Draft, abilities: &Abilities, routes: &[RouteBursts]) {
+pub(in crate::program) fn add_attacks(draft: &mut Draft, abilities: &Abilities, routes: &[RouteBursts]) {
     report_unused_keys(draft, abilities);
     if abilities.forge.is_some() {
         let forge = |to, dice: &mut Dice| Attack::Forge { to, ahead: dice.weighted(&FORGED_AHEAD) };
@@ -119,9 +119,9 @@ pub(in crate::program) fn attacks(draft: &mut Draft, abilities: &Abilities, rout
         };
         arm_at_packets(draft, &ATTACKS.retries, routes, retry);
     }
-    let latest = final_replays(draft);
+    let latest = final_replay_count(draft);
     if latest > 0 {
-        replay_after_faults(draft, Selection { latest, older: true, altered: false });
+        replay_after_faults(draft, ReplaySelection { latest, older: true, altered: false });
     }
 }
 
@@ -138,7 +138,7 @@ fn report_unused_keys(draft: &Draft, abilities: &Abilities) {
         ),
     ] {
         if !is_used {
-            draft.unused(&[key.path], remedy);
+            draft.report_unused(&[key.path], remedy);
         }
     }
 }
@@ -152,7 +152,7 @@ fn arm_at_packets(
 ) {
     for mut dice in draft.each(draft.count(key, key.path), key.path) {
         let Some(&RouteBursts { from, to, ref bursts }) = dice.pick(routes) else {
-            return draft.unused(&[key.path], "set load.bursts");
+            return draft.report_unused(&[key.path], "set load.bursts");
         };
         let sent_us = sample_packet(bursts, &mut dice).sent_us;
         let at_us = sent_us.min(draft.chaos_us);
@@ -161,12 +161,12 @@ fn arm_at_packets(
 }
 
 /// The value of `attacks.final_replays`.
-pub(crate) fn final_replays(draft: &Draft) -> u32 {
+pub(crate) fn final_replay_count(draft: &Draft) -> u32 {
     draft.roll(&ATTACKS.final_replays, &mut draft.dice(ATTACKS.final_replays.path, 0))
 }
 
 /// Replays accepted packets to every receiver, once the faults have ended.
-pub(crate) fn replay_after_faults(draft: &mut Draft, selection: Selection) {
+pub(crate) fn replay_after_faults(draft: &mut Draft, selection: ReplaySelection) {
     let at_us = draft.chaos_us + (draft.end_us - draft.chaos_us) / SETTLE_DIVISOR;
     let mut receivers = SortedSet::new();
     for action in draft.actions.iter().filter(|action| action.at_us < at_us) {

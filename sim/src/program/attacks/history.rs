@@ -1,7 +1,8 @@
 //! Replays the packets that a node has accepted, as soon as the node is idle.
 //!
 //! [`History`] keeps each sender's first and latest accepted packets. An action of the plan *arms* a replay
-//! of a [`Selection`] of them, which then waits until the node has no work and is connected to those senders.
+//! of a [`ReplaySelection`] of them, which then waits until the node has no work and is connected to those
+//! senders.
 
 use crate::program::transport::{self, Transport};
 use crate::program::work::{CapturedPacket, Packet};
@@ -23,7 +24,7 @@ const SALT: u64 = 1 << 62;
 /// Which of each sender's accepted packets are replayed.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Selection {
+pub(crate) struct ReplaySelection {
     /// The number of most recent packets to replay.
     pub latest: u32,
     /// Whether to add the oldest packets, and those at the edge of each window whose size is a power of two.
@@ -34,7 +35,7 @@ pub(crate) struct Selection {
     pub altered: bool,
 }
 
-impl Selection {
+impl ReplaySelection {
     /// Indices into a history of `length` packets, oldest first.
     fn indices(self, length: usize) -> SortedSet<usize> {
         let mut indices: SortedSet<usize> = (length.saturating_sub(self.latest as usize)..length).collect();
@@ -53,7 +54,7 @@ impl Selection {
 struct ArmedReplay {
     action: ActionId,
     target: NodeId,
-    selection: Selection,
+    selection: ReplaySelection,
 }
 
 /// The packets that each node has accepted, and the replays that wait for them.
@@ -88,7 +89,12 @@ impl History {
 }
 
 /// Replays a selection of the packets that `target` has accepted, now or as soon as it is idle.
-pub(in crate::program) fn arm(world: &mut World, action: ActionId, target: NodeId, selection: Selection) {
+pub(in crate::program) fn replay_when_idle(
+    world: &mut World,
+    action: ActionId,
+    target: NodeId,
+    selection: ReplaySelection,
+) {
     world.protection_state_mut::<Transport>().history.armed.push(ArmedReplay { action, target, selection });
     replay_to_idle_nodes(world);
 }
@@ -132,12 +138,12 @@ mod tests {
 
     #[test]
     fn older_packets_are_the_first_ones_and_those_at_the_edges_of_windows() {
-        let latest = Selection { latest: 2, older: false, altered: false };
+        let latest = ReplaySelection { latest: 2, older: false, altered: false };
         assert_eq!(latest.indices(1_000), [998, 999].into());
 
         // The latest packet, the edges of windows of 64 and 512, and the first four packets, but few in
         // total.
-        let older = Selection { older: true, ..latest };
+        let older = ReplaySelection { older: true, ..latest };
         let ages: SortedSet<usize> = older.indices(1_000).iter().map(|index| 999 - index).collect();
         assert!(SortedSet::from([0, 63, 64, 65, 511, 512, 513, 996, 999]).is_subset(&ages), "{ages:?}");
         assert!(ages.len() < 40, "{ages:?}");

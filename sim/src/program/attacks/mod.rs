@@ -17,7 +17,7 @@ use crate::units::NodeId;
 use crate::words::{apart, counted, nth, time};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use history::Selection;
+pub(crate) use history::ReplaySelection;
 
 /// Actions that the public [`Act`](super::Act) has no variant for. "The node" is the one that performs the
 /// action.
@@ -28,7 +28,7 @@ pub(crate) enum Attack {
     /// its receiver.
     Redirect { from: NodeId, to: NodeId, number: u64, target: NodeId },
     /// Replays packets that the node has accepted, as soon as it is ready and idle.
-    ReplayAccepted(Selection),
+    ReplayAccepted(ReplaySelection),
     /// Precedes the node's next packet to `to` with a forgery whose number is higher by `ahead`.
     Forge { to: NodeId, ahead: u64 },
     /// Makes the node retry the next message that `to` accepts from it.
@@ -57,7 +57,7 @@ impl Attack {
                     "an attacker at {node} sends {target} a copy of the {nth} message from {from} to {to}"
                 )
             }
-            Self::ReplayAccepted(Selection { latest, older, altered }) => {
+            Self::ReplayAccepted(ReplaySelection { latest, older, altered }) => {
                 let latest = counted(latest.into(), "message");
                 let older = if older { " and some older ones" } else { "" };
                 let altered = if altered { ", with their unsigned parts altered" } else { "" };

@@ -64,7 +64,7 @@ fn report_refusal(found: &mut Found<'_>, refusal: Refusal, forgeries: &ForgeryLo
     }
     // The causes are the node's latest crash, however long ago, and any forgeries.
     let subject = ViolationSubject::message(node, message).with_crash(SimTime(0));
-    found.violated(forgeries.add_as_causes(subject), text);
+    found.violation_about(forgeries.add_as_causes(subject), text);
 }
 
 /// Replaces [`Accepted`] in a run with a guarantee or abilities. The exceptions need state, which that unit
@@ -139,7 +139,7 @@ impl AcceptedAsGuaranteed {
         } else {
             return;
         };
-        found.violated(ViolationSubject::message(node, message), text);
+        found.violation_about(ViolationSubject::message(node, message), text);
     }
 }
 

@@ -20,7 +20,10 @@ impl Judge for Authentic {
             ForgeryStage::Accepted => {
                 found.checked();
                 let subject = ViolationSubject::new(to, "the forged packet".to_owned());
-                found.violated(subject, format!("acted on a packet that was forged in the name of {from}"));
+                found.violation_about(
+                    subject,
+                    format!("acted on a packet that was forged in the name of {from}"),
+                );
             }
         }
     }

@@ -97,7 +97,7 @@ impl Delivers {
 
     /// Whether the node is ready, or has restarted too often to be still recovering.
     fn should_have_recovered(&self, node: NodeId) -> bool {
-        let node = self.recovery.of(node);
+        let node = self.recovery.node(node);
         node.ready_since.is_some() || node.restarts > TOLERATED_RESTARTS
     }
 
@@ -173,7 +173,7 @@ impl Judge for Delivers {
 
     fn begin(&mut self, plan: &Plan) {
         self.recovery = Recovery::new(plan);
-        self.settling_ns = plan.record_ns().saturating_mul(FAILING_BATCHES);
+        self.settling_ns = plan.record_commit_ns().saturating_mul(FAILING_BATCHES);
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
@@ -202,7 +202,7 @@ impl Judge for Delivers {
                     .insert(message, NewMessage { route: Route { from: node, to }, sent_at: found.at, fate });
             }
             // A restart that still belongs to the recovery excuses the node's messages so far.
-            Event::Died { node, .. } if self.recovery.of(node).restarts <= TOLERATED_RESTARTS => {
+            Event::Died { node, .. } if self.recovery.node(node).restarts <= TOLERATED_RESTARTS => {
                 for message in
                     self.messages.values_mut().filter(|message| message.route.ends().contains(&node))
                 {
@@ -254,7 +254,7 @@ impl Delivers {
     fn is_explained_by_fault(&self, message: &NewMessage, quiesced_at: SimTime, view: &dyn View) -> bool {
         let Route { from, to } = message.route;
         // `recovery/ready` reports a node that is still not running.
-        let are_ready = [from, to].iter().all(|node| self.recovery.of(*node).ready_since.is_some());
+        let are_ready = [from, to].iter().all(|node| self.recovery.node(*node).ready_since.is_some());
         let is_skewed =
             matches!(message.fate, Fate::Refused { .. }) && message.may_be_skewed(view, quiesced_at);
         // Only the sender's state can make it withhold a message.
@@ -266,7 +266,7 @@ impl Delivers {
             }
             _ => suspects.iter().any(|node| recovery::has_read_corruption(view, *node)),
         };
-        let is_disk_full = suspects.iter().any(|node| self.recovery.of(*node).is_disk_full);
+        let is_disk_full = suspects.iter().any(|node| self.recovery.node(*node).is_disk_full);
         !are_ready || is_damaged || is_disk_full || is_skewed
     }
 
@@ -291,7 +291,7 @@ impl Delivers {
         let text =
             format!("acted on none of {sent} from {from} after all faults had ended: the last was {cause}");
         found.did_wrong(to, text);
-        let subject = recovery::stored_state(found.view, if is_withheld { from } else { to });
+        let subject = recovery::stored_state_subject(found.view, if is_withheld { from } else { to });
         found.explain(if is_withheld { subject } else { self.forgeries.add_as_causes(subject) });
     }
 }

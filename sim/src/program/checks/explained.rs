@@ -66,7 +66,7 @@ impl Judge for Explained {
             let text =
                 format!("message {first} was not acted on, refused or lost ({total} unresolved in total)");
             found.violation(None::<NodeId>, text);
-            found.attach(Explanation::new(format!("message {first}"), Vec::new()));
+            found.attach_explanation(Explanation::new(format!("message {first}"), Vec::new()));
         }
     }
 }

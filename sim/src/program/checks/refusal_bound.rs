@@ -7,7 +7,7 @@
 use crate::figures::LimitUse;
 use crate::invariants::Explanation;
 use crate::plan::Notation;
-use crate::program::event::RETRY_REQUESTED;
+use crate::program::event::{EventContext, RETRY_REQUESTED};
 use crate::program::guarantee::{Guarantee, HUNDRED_PERCENT};
 use crate::program::prelude::*;
 use crate::sorted::SortedMap;
@@ -67,7 +67,7 @@ impl Judge for RefusalBound {
 
     fn event(&mut self, event: &Event<'_>, _: &mut Found<'_>) {
         let Some(node_event) = event.seen::<NodeEvent>() else { return };
-        let (message, _node, _boot, copy) = node_event.subjects();
+        let EventContext { message, copy, .. } = node_event.context();
         let decision = match (node_event, self.decisions.get(&message)) {
             (NodeEvent::Acted { .. }, _) => Decision::Acted,
             (_, Some(Decision::Acted)) => return,
@@ -97,7 +97,7 @@ impl Judge for RefusalBound {
                 Notation::Decimal.format(self.max_micropercent),
             );
             found.violation(None::<NodeId>, text);
-            found.attach(Explanation::new("the refused messages".to_owned(), Vec::new()));
+            found.attach_explanation(Explanation::new("the refused messages".to_owned(), Vec::new()));
         }
     }
 

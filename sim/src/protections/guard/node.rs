@@ -17,7 +17,7 @@ use groundhog_engine::guard::envelope::Envelope;
 use groundhog_engine::guard::regime::Shown;
 use groundhog_engine::guard::{Connection, GuardConfig, IssueError, OpenError};
 use groundhog_engine::host::disk::DiskPath;
-use groundhog_engine::host::observe::{Reported, Whose};
+use groundhog_engine::host::observe::{NodeLookup, Reported};
 use groundhog_engine::identity::signing::{Crypto, KeyPair};
 use groundhog_engine::identity::{Did, NetworkId};
 use groundhog_engine::units::{Sequence, WallMs};
@@ -52,7 +52,7 @@ impl Observation for Observed {
 
 impl Reported for Observed {
     /// Writes the event's text in the timeline.
-    fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
+    fn say(&self, out: &mut dyn fmt::Write, _node_of: NodeLookup<'_>) -> fmt::Result {
         match *self {
             Self::Signed { message, sequence, stamped, .. } => {
                 write!(out, "message {message} as #{sequence}, stamped {}", ClockReading(stamped))
@@ -199,7 +199,7 @@ impl Node {
         }
         let sequence = envelope.sequence;
         // Logs refer to a message by its signer and sequence.
-        let name = |names: Whose<'_>| format!("{}#{sequence}", signer.named(names));
+        let name = |node_of: NodeLookup<'_>| format!("{}#{sequence}", signer.named(node_of));
         self.peer.alias(message, AliasKind::Sequence(sequence.0), name);
         let is_forged = tampering.is_some_and(|tampering| tampering != Tampering::Loopback);
         let provenance = Provenance { message: Some(message), signer, is_forged };

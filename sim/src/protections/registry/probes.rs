@@ -8,7 +8,7 @@ use super::{Config, SPECIFIED_ENTRIES, SPECIFIED_LIFETIME_S};
 use crate::plan::Dice;
 use crate::program::Peer;
 use crate::protections::probe_host::probe_host;
-use crate::protections::probes::{self, flip_bit, near_width, numbered_id, one_of};
+use crate::protections::probes::{self, flip_bit, near_integer_limit, numbered_id, one_of};
 use groundhog_engine::registry::{
     Certificate, Message, MessageId, Registry, RegistryConfig, Rejection, WhenRejected,
 };
@@ -42,7 +42,7 @@ const SIGNER_LIMIT_REGISTRY: u32 = u32::MAX - 1;
 /// Makes the configured number of random probes, spread over several registries, and then the two fixed
 /// tests.
 pub(super) async fn run(peer: Peer, config: Config) {
-    let mut dice = probes::dice(&peer, "registry probes");
+    let mut dice = probes::boot_dice(&peer, "registry probes");
     for number in 0..config.probes.div_ceil(PROBES_PER_REGISTRY) {
         let target = if number % DEFAULT_CONFIG_EVERY == 0 {
             Target::with_defaults(&peer, number)
@@ -240,7 +240,7 @@ impl Prober<'_> {
             }
             2 => certificate.number = certificate.number.wrapping_sub(1),
             3..5 => certificate.number = certificate.number.wrapping_add(2),
-            5 => certificate.number = near_width(self.dice, u64::BITS).wrapping_add(1),
+            5 => certificate.number = near_integer_limit(self.dice, u64::BITS).wrapping_add(1),
             _ => {}
         }
         self.certificates.push(certificate);

@@ -59,7 +59,7 @@ const NO_INVARIANT: &str = "";
 struct MonitorChecker {
     monitor: Box<dyn Monitor>,
     /// The kinds of events that the monitor receives.
-    reads: EventMask,
+    event_kinds: EventMask,
     /// Whether events of link-local transactions are withheld from the monitor.
     skips_link_local: bool,
     findings: Found,
@@ -72,8 +72,8 @@ impl MonitorChecker {
             plan.config.links.namespace.is_some_and(|namespace| namespace.delegates_message_limit);
         let skips_link_local = DURABLE_WINDOW_INVARIANTS.contains(&invariant)
             || (namespace_limits_rate && invariant == OriginRate::ID);
-        let reads = if monitor.begin(plan) { monitor.reads() } else { EventMask::NONE };
-        Self { monitor, reads, skips_link_local, findings: Found::new(invariant) }
+        let event_kinds = if monitor.begin(plan) { monitor.reads() } else { EventMask::NONE };
+        Self { monitor, event_kinds, skips_link_local, findings: Found::new(invariant) }
     }
 
     /// Reports and explains the pending violations, and moves the excused cases from checked to skipped.
@@ -98,7 +98,7 @@ impl MonitorChecker {
 /// The default subject of a violation: the record that the current event refers to.
 fn subject_of_event(node: NodeId, now: &Now<'_>) -> Option<Subject> {
     let record = now.numbers.named_record()?;
-    Some(Subject::of(node, record, now).since_previous_boot())
+    Some(Subject::in_current_boot(node, record, now).since_previous_boot())
 }
 
 impl Checker for MonitorChecker {
@@ -111,8 +111,8 @@ impl Checker for MonitorChecker {
         event.number()
     }
 
-    fn reads(&self) -> EventMask {
-        self.reads
+    fn event_kinds(&self) -> EventMask {
+        self.event_kinds
     }
 
     #[inline]
@@ -223,7 +223,7 @@ impl ledger::Monitor for StreamsMonitor {
         let event = &Event::of(event);
         // Some updates of the model must be visible to the monitors, and the others must wait until after
         // them.
-        self.model.before(event, view);
+        self.model.before_monitors(event, view);
         let now = Now { at, view, model: &self.model };
         self.collector.event(event, &now);
         self.checkers.event(event, &now, violations);
@@ -232,7 +232,7 @@ impl ledger::Monitor for StreamsMonitor {
                 self.checkers.observe(&mismatch, &now, violations);
             }
         }
-        self.model.after(at, event);
+        self.model.after_monitors(at, event);
     }
 
     /// Stores a value that the world passes to the model without recording an event.
@@ -292,7 +292,7 @@ mod tests {
         let mut ledger = Ledger::checking("streams/at-most-once", plan);
         for link in links {
             let sent = transaction(ORIGIN, DESTINATION, SEQUENCE, DIGEST_TAG);
-            ledger.admitted(DESTINATION, &sent, Passage { link, ..HONEST }, VerdictKind::First);
+            ledger.arrived_and_judged(DESTINATION, &sent, Passage { link, ..HONEST }, VerdictKind::First);
             ledger.dispatched(DESTINATION, &sent);
         }
         ledger.finish().len()

@@ -6,13 +6,12 @@
 
 // `specified` holds the production values, as the manual specifies them.
 use super::model::specified;
-use super::workload::acts::is_zero;
 use super::workload::draft::prelude::*;
 use super::workload::{link_features, mail};
 use super::{LinksPlan, MailPlan};
-use crate::plan::check::within;
+use crate::plan::check::ensure_in_range;
 use crate::plan::generator::clocks::TOLERANCE_MS;
-use crate::plan::{Entry, PlanError};
+use crate::plan::{Entry, PlanError, is_default};
 use groundhog_engine::streams::Tuning;
 use groundhog_engine::streams::lanes::MAX_LANE_WINDOW;
 use groundhog_engine::streams::quota::{LaneQuota, QuotaConfig, ZeroLimit};
@@ -44,7 +43,7 @@ pub struct Config {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slots: Option<SlotLimits>,
     /// The optional features of connections.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub links: LinksPlan,
     /// The settings of mail for offline nodes, or `None` if no mail is held.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -231,14 +230,14 @@ fn pick_nodes_without_store(draft: &plan::Draft) -> BTreeSet<NodeId> {
     }
     let mut nodes: Vec<NodeId> = (0..draft.scenario.nodes as u16).map(NodeId).collect();
     dice.shuffle(&mut nodes);
-    let count = draft.at_most(key, requested, nodes.len() as u64, MORE_NODES);
+    let count = draft.limit_and_report(key, requested, nodes.len() as u64, MORE_NODES);
     nodes.into_iter().take(count as usize).collect()
 }
 
 /// Reads and validates a plan's lease length, custody size and lane window.
-pub(super) fn tuning_of(plan: &plan::Plan) -> Result<Tuning, PlanError> {
+pub(super) fn read_tuning(plan: &plan::Plan) -> Result<Tuning, PlanError> {
     let Options { lease_length, custody_entries, lane_window, .. } = Options::read(plan)?;
-    let check_range = |key: &Key, value| within(key.path, value, 1, key.range.end().unsigned_abs());
+    let check_range = |key: &Key, value| ensure_in_range(key.path, value, 1, key.range.end().unsigned_abs());
     check_range(&CONFIG.lease_length, lease_length.get())?;
     check_range(&CONFIG.custody_entries, custody_entries.get() as u64)?;
     check_range(&LANES.lane_window, lane_window.get())?;
@@ -260,7 +259,7 @@ fn sample_slot_limits(draft: &plan::Draft) -> Option<SlotLimits> {
     let slots = draft.roll(&CONFIG.slots, &mut dice);
     // An explicit number of slots overrides the derived one, so report `successors` as ignored.
     if slots > 0 {
-        draft.unused(&[CONFIG.successors.path], "set config.slots to 0");
+        draft.report_unused(&[CONFIG.successors.path], "set config.slots to 0");
     }
     let limits = SlotLimits {
         slots: if slots == 0 { derived_limits.slots } else { slots },

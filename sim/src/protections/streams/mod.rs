@@ -26,7 +26,7 @@ mod world;
 
 #[doc(hidden)]
 pub use crate::compat::modules::streams::*;
-pub use world::transport::run_transport_alone;
+pub use world::transport_benchmark::run_transport_alone;
 
 pub use config::{Config, Quota};
 pub use workload::acts::{Accounts, Act, Burst, Flood, Forgery, FrameName, Replay, Route};
@@ -38,7 +38,7 @@ pub use workload::ring::{HOP_BUDGET, LinkTemplate, RingPlan, Span};
 pub use workload::store_acts::{RecordOf, StoreAct};
 
 use crate::plan::fault::check_fault_kind;
-use crate::plan::scenario::merged;
+use crate::plan::scenario::merge_sections;
 use crate::plan::series::FIT_SECTION;
 use crate::plan::series::keys::with_series_keys;
 use crate::plan::{Entry, Fault, FaultKind, PlanError, generator};
@@ -58,7 +58,7 @@ pub struct Streams;
 
 /// Everything that the shared code must know about streams, by name.
 static VOCABULARY: LazyLock<Vocabulary> = LazyLock::new(|| Vocabulary {
-    sections: merged(with_series_keys(&[
+    sections: merge_sections(with_series_keys(&[
         generator::Time::SECTION,
         FIT_SECTION,
         generator::machines::Machines::SECTION,
@@ -173,7 +173,7 @@ impl Plan {
             ring,
             actions,
             own_faults: own_faults.collect::<Result<_, _>>()?,
-            tuning: config::tuning_of(plan)?,
+            tuning: config::read_tuning(plan)?,
             nodes_without_store: config::nodes_without_store(plan)?,
             plan: Arc::clone(plan),
         })

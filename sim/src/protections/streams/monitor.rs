@@ -126,7 +126,7 @@ impl Found {
 
     /// Reports a violation at `node` that is about the record `subject`. If `excuse` names a tolerated
     /// deviation, counts that instead.
-    pub(crate) fn broken_unless(
+    pub(crate) fn violation_unless_excused(
         &mut self,
         excuse: Option<&'static str>,
         node: NodeId,

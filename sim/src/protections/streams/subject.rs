@@ -21,7 +21,7 @@ pub(crate) struct Subject {
 
 impl Subject {
     /// The record during the node's current incarnation.
-    pub fn of(node: NodeId, record: RecordName, model: &SharedModel) -> Self {
+    pub fn in_current_boot(node: NodeId, record: RecordName, model: &SharedModel) -> Self {
         Self { node, record, since: model.life(node) }
     }
 

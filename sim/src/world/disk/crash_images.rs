@@ -344,7 +344,7 @@ impl PowerFailureWalk<'_> {
                 for (content, content_kept) in &contents {
                     let mut state = state;
                     for entry in &entries {
-                        state = state.with(file_term(&self.disk.entries[*entry].path, *content));
+                        state = state.plus_term(file_term(&self.disk.entries[*entry].path, *content));
                     }
                     self.merge(&mut next, state, kept.iter().chain(content_kept).copied().collect());
                 }
@@ -377,18 +377,18 @@ impl PowerFailureWalk<'_> {
             }
             dirs_with_read_names.insert(entry.directory);
             match &disk.inodes[inode].file {
-                None => state = state.with(directory_term(&entry.path)),
+                None => state = state.plus_term(directory_term(&entry.path)),
                 Some(content) if content.changes.is_empty() => {
                     let outcomes = self.content_outcomes(inode, NO_FORCED_WRITES);
                     let (content, _) = outcomes.first_key_value().expect("a flushed file has one content");
-                    state = state.with(file_term(&entry.path, *content));
+                    state = state.plus_term(file_term(&entry.path, *content));
                 }
                 Some(_) => pending_files.entry(inode).or_insert_with(Vec::new).push(id),
             }
         }
         for directory in names.dirs_with_unread_names.difference(&dirs_with_read_names) {
             if reachable.contains(directory) {
-                state = state.with(unread_only_term(disk.path_of_directory(*directory, &lookup)));
+                state = state.plus_term(unread_only_term(disk.path_of_directory(*directory, &lookup)));
             }
         }
         (state, pending_files)

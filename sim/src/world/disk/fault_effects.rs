@@ -21,7 +21,7 @@ const fn sector_range(sector: u32) -> Range<usize> {
 
 impl Disk {
     /// The file or directory that a request is about. For a rename, this is the new name.
-    pub(crate) fn target(&self, request: &Request) -> DiskPath {
+    pub(crate) fn target_path(&self, request: &Request) -> DiskPath {
         let folded = self.with_lowercase_paths(request);
         match folded.as_ref().unwrap_or(request) {
             Request::Basic(DiskRequest::Rename { to, .. }) => to.clone(),
@@ -34,7 +34,7 @@ impl Disk {
 
     /// Records that a fault or a full disk made an operation fail.
     pub(crate) fn record_error(&mut self, request: &Request) -> Effect {
-        let path = self.target(request);
+        let path = self.target_path(request);
         let operation = request.operation();
         if matches!(operation, DiskOperation::Open | DiskOperation::Read) {
             let lost = self.version_at(path.as_str());

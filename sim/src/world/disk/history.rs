@@ -22,7 +22,7 @@ const MAX_KEPT_BYTES: usize = 64 << 10;
 
 /// The time, boot and fault to which the disk attributes new effects. The world sets it before it acts.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Stamp {
+pub(crate) struct EffectOrigin {
     pub at: SimTime,
     pub life: Life,
     pub fault: Option<FaultId>,
@@ -42,14 +42,14 @@ struct FileDamage {
 pub(super) struct FalsePromise {
     /// The number of the effect that reports this promise.
     number: u64,
-    pub stamp: Stamp,
+    pub origin: EffectOrigin,
     pub cause: EffectCause,
 }
 
 /// What faults have done to one disk.
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
-    pub stamp: Stamp,
+    pub origin: EffectOrigin,
     /// Set while the loss of a change in a power failure is being recorded.
     pub undone_operation: Option<u64>,
     /// The number of the latest effect.
@@ -65,7 +65,7 @@ pub(super) struct History {
 }
 
 impl History {
-    /// Numbers and stamps a new effect, queues it for the world, and returns it.
+    /// Gives a new effect its number and origin, queues it for the world, and returns it.
     pub fn record(
         &mut self,
         cause: EffectCause,
@@ -75,7 +75,7 @@ impl History {
         left: FileVersion,
     ) -> Effect {
         self.last_effect_number += 1;
-        let Stamp { at, life, fault } = self.stamp;
+        let EffectOrigin { at, life, fault } = self.origin;
         let path = path.clone();
         let effect = Effect {
             number: self.last_effect_number,
@@ -85,8 +85,8 @@ impl History {
             cause,
             kind,
             path,
-            lost: kept(lost),
-            left: kept(left),
+            lost: without_large_content(lost),
+            left: without_large_content(left),
             undone_operation: self.undone_operation,
         };
         self.uncollected_effects.push(effect.clone());
@@ -138,7 +138,7 @@ impl History {
     /// first promise.
     pub fn add_false_promise(&mut self, operations: impl IntoIterator<Item = u64>, cause: EffectCause) {
         self.last_effect_number += 1;
-        let promise = FalsePromise { number: self.last_effect_number, stamp: self.stamp, cause };
+        let promise = FalsePromise { number: self.last_effect_number, origin: self.origin, cause };
         for operation in operations {
             self.false_promises.entry(operation).or_insert(promise);
         }
@@ -146,7 +146,7 @@ impl History {
 }
 
 /// The version as an effect keeps it: content above [`MAX_KEPT_BYTES`] is replaced with `Unknown`.
-pub(crate) fn kept(version: FileVersion) -> FileVersion {
+pub(crate) fn without_large_content(version: FileVersion) -> FileVersion {
     match version {
         FileVersion::Content(bytes) if bytes.len() > MAX_KEPT_BYTES => FileVersion::Unknown,
         version => version,
@@ -172,8 +172,8 @@ impl NameChange {
 }
 
 impl Disk {
-    pub(crate) fn set_stamp(&mut self, stamp: Stamp) {
-        self.history.stamp = stamp;
+    pub(crate) fn set_effect_origin(&mut self, origin: EffectOrigin) {
+        self.history.origin = origin;
     }
 
     /// Returns the effects since the last call.
@@ -268,7 +268,7 @@ impl Disk {
         let Some(entry) = self.entry_id(path.as_str()) else { return effects };
         effects.extend(self.possible_inodes(entry).flat_map(|inode| self.damage_of(inode, path)));
         if let Some((change, promise)) = self.find_false_promise(path, entry) {
-            let Stamp { at, life, fault } = promise.stamp;
+            let EffectOrigin { at, life, fault } = promise.origin;
             effects.push(Effect {
                 number: promise.number,
                 at,
@@ -277,7 +277,7 @@ impl Disk {
                 cause: promise.cause,
                 kind: EffectKind::NotDurable(change),
                 path: path.clone(),
-                lost: kept(self.version_at(path.as_str())),
+                lost: without_large_content(self.version_at(path.as_str())),
                 left: FileVersion::Unknown,
                 undone_operation: None,
             });

@@ -76,7 +76,7 @@ impl Disk {
         let mut file_count = 0;
         let mut total_bytes = 0;
         for (_, entry) in self.entries.iter() {
-            if entry.counted
+            if entry.is_counted
                 && let Some(inode) = entry.visible
                 && let Some(content) = &self.inodes[inode].file
             {

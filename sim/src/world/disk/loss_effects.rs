@@ -5,7 +5,7 @@
 //! After a power failure, the effect's cause depends on why the lost change was not durable: the program had
 //! not flushed it, its flush had failed, or there was a [`FalsePromise`], such as a lying flush.
 
-use super::history::{FalsePromise, Stamp};
+use super::history::{EffectOrigin, FalsePromise};
 use super::{Disk, EntryId};
 use crate::ledger::effects::{Effect, EffectCause, EffectKind, FileChange, FileVersion};
 use crate::sorted::SortedMap;
@@ -57,7 +57,7 @@ impl Disk {
         let unflushed = self.unflushed_files();
         let result = fail_power(self);
         self.history.false_promises.clear();
-        let crash_stamp = self.history.stamp;
+        let crash_origin = self.history.origin;
         for (path, state) in &before {
             let remaining = self.version_at(path.as_str());
             if remaining == state.version {
@@ -69,7 +69,7 @@ impl Disk {
             let change = promised.or(undone.last());
             let (cause, fault) = match (change, state.damage.last()) {
                 (Some(PendingChange { promise: Some(promise), .. }), _) => {
-                    (promise.cause, promise.stamp.fault)
+                    (promise.cause, promise.origin.fault)
                 }
                 // Only a rewrite repairs a failed flush, and a program cannot rewrite a file that it could
                 // not read.
@@ -79,12 +79,12 @@ impl Disk {
                     (damage.cause, damage.fault)
                 }
                 (Some(PendingChange { has_failed_flush: true, .. }), _) => {
-                    (EffectCause::FailedFlush, crash_stamp.fault)
+                    (EffectCause::FailedFlush, crash_origin.fault)
                 }
-                _ => (EffectCause::PowerFailure, crash_stamp.fault),
+                _ => (EffectCause::PowerFailure, crash_origin.fault),
             };
             let kind = change.map_or(EffectKind::RolledBack, |change| EffectKind::Undone(change.kind));
-            self.history.stamp = Stamp { fault, ..crash_stamp };
+            self.history.origin = EffectOrigin { fault, ..crash_origin };
             self.history.undone_operation = undone.iter().map(|change| change.operation).max();
             self.record_loss(path, state, cause, kind);
             self.history.undone_operation = None;
@@ -122,7 +122,7 @@ impl Disk {
     /// Replaces the disk with a backup, and records what that changes.
     pub(crate) fn restore(&mut self, backup: Self) {
         let replaced = std::mem::replace(self, backup);
-        self.history.stamp = replaced.history.stamp;
+        self.history.origin = replaced.history.origin;
         self.history.last_effect_number =
             self.history.last_effect_number.max(replaced.history.last_effect_number);
         let before = replaced.path_states(|_| true);

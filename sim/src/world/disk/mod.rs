@@ -49,7 +49,7 @@ pub use crate::compat::renamed::disk::*;
 pub use choice::{Choice, Choose, PowerLossReport, RecordContent};
 pub use content::Tag;
 pub use crash_images::{CrashStates, Images};
-pub(crate) use history::{Stamp, kept};
+pub(crate) use history::{EffectOrigin, without_large_content};
 pub use lost_operations::{LostKind, LostOperation};
 pub use operations::{OpFault, changes_the_disk};
 pub(crate) use request::Request;

@@ -29,7 +29,7 @@ pub(super) struct Entry {
     /// The operations with pending changes to this entry, oldest first.
     pub(super) changes: SmallVec<[u64; 2]>,
     /// Whether [`Disk::counted_files`] includes the file with this name.
-    pub(super) counted: bool,
+    pub(super) is_counted: bool,
 }
 
 /// A pending creation, removal or rename.
@@ -120,13 +120,14 @@ impl Disk {
         if let Some(entry) = self.name_index.get(path) {
             return *entry;
         }
-        let counted = self.count_filter.as_ref().is_some_and(|filter| {
+        let is_counted = self.count_filter.as_ref().is_some_and(|filter| {
             let below_directory = path.as_str().strip_prefix(filter.directory.as_str());
             let name = below_directory.and_then(|rest| rest.strip_prefix('/'));
             name.is_some_and(|name| !name.contains('/') && (filter.accepts_name)(name))
         });
         let changes = SmallVec::new();
-        let entry = Entry { path: path.clone(), directory, visible: None, durable: None, changes, counted };
+        let entry =
+            Entry { path: path.clone(), directory, visible: None, durable: None, changes, is_counted };
         let id = self.entries.insert(entry);
         self.name_index.insert(path.clone(), id);
         id

@@ -101,7 +101,7 @@ pub struct State(pub u128);
 
 impl State {
     /// Adds one term to the sum.
-    pub(super) const fn with(self, term: u128) -> Self {
+    pub(super) const fn plus_term(self, term: u128) -> Self {
         Self(self.0.wrapping_add(term))
     }
 }
@@ -187,17 +187,18 @@ impl Disk {
                 continue;
             }
             dirs_with_read_names.insert(entry.directory);
-            state = state.with(match &self.inodes[inode].file {
+            state = state.plus_term(match &self.inodes[inode].file {
                 None => directory_term(path),
                 Some(content) => file_term(path, visible_content_digest(content)),
             });
         }
         for directory in dirs_with_unread_names.difference(&dirs_with_read_names) {
-            state = state
-                .with(unread_only_term(self.path_of_directory(*directory, &|id| self.entries[id].visible)));
+            state = state.plus_term(unread_only_term(
+                self.path_of_directory(*directory, &|id| self.entries[id].visible),
+            ));
         }
         let pending = PendingEncoder::encode(self, &scope);
-        if pending.is_empty() { state } else { state.with(digest(b'p', &[&pending])) }
+        if pending.is_empty() { state } else { state.plus_term(digest(b'p', &[&pending])) }
     }
 
     /// Whether executing this operation now could affect the next boot.

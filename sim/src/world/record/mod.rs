@@ -17,7 +17,7 @@ pub(crate) use delays::LinkDelays;
 
 use super::World;
 use super::clock::Clock;
-use super::disk::{Disk, Stamp};
+use super::disk::{Disk, EffectOrigin};
 use super::lifecycle::Status;
 use crate::ledger::effects::Effect;
 use crate::plan::Death;
@@ -97,33 +97,33 @@ impl World {
     /// The effects on a node's files that followed the one with this number, oldest first.
     #[cfg(feature = "external")]
     pub(crate) fn effects_after(&self, node: NodeId, number: u64) -> Vec<Effect> {
-        let all = self.nodes[node.index()].record.effects(Life(0));
+        let all = self.nodes[node.index()].fault_record.effects(Life(0));
         let mut effects: Vec<Effect> = all.filter(|effect| effect.number > number).cloned().collect();
         effects.sort_by_key(|effect| effect.number);
         effects
     }
 
     /// The time, incarnation and fault with which a disk labels the effects that happen now.
-    pub(super) fn stamp(&self, node: NodeId, fault: Option<FaultId>) -> Stamp {
-        Stamp { at: self.now(), life: self.latest_boot(node), fault }
+    pub(super) fn effect_origin(&self, node: NodeId, fault: Option<FaultId>) -> EffectOrigin {
+        EffectOrigin { at: self.now(), life: self.latest_boot(node), fault }
     }
 
-    pub(super) fn stamp_without_fault(&self, node: NodeId) -> Stamp {
-        self.stamp(node, None)
+    pub(super) fn origin_without_fault(&self, node: NodeId) -> EffectOrigin {
+        self.effect_origin(node, None)
     }
 
     /// Runs `change` on the node's disk and collects the effects that the disk records meanwhile.
     pub(super) fn with_effects<T>(
         &mut self,
         node: NodeId,
-        stamp: Stamp,
+        origin: EffectOrigin,
         change: impl FnOnce(&mut Disk) -> T,
     ) -> T {
         let disk = &mut self.disks[node.index()];
-        disk.set_stamp(stamp);
+        disk.set_effect_origin(origin);
         let result = change(disk);
         for effect in disk.take_effects() {
-            self.nodes[node.index()].record.add(effect, stamp.life);
+            self.nodes[node.index()].fault_record.add(effect, origin.life);
         }
         result
     }
@@ -137,7 +137,7 @@ impl World {
         edit: impl FnOnce(&mut Disk) -> T,
     ) -> T {
         self.invalidate_probe_cache();
-        self.with_effects(node, self.stamp(node, fault), |disk| disk.record_tampering(edit))
+        self.with_effects(node, self.effect_origin(node, fault), |disk| disk.record_tampering(edit))
     }
 
     /// Gives a node that is down a copy of another node's durable data, including its damage.
@@ -145,12 +145,13 @@ impl World {
         *self.disk_mut(to) = self.disk(from).clone();
         // The copy inherits the causes too, because an invalid value outlives the file that a fault wrote it
         // to.
-        let inherited: Vec<Effect> = self.nodes[from.index()].record.effects(Life(0)).cloned().collect();
+        let inherited: Vec<Effect> =
+            self.nodes[from.index()].fault_record.effects(Life(0)).cloned().collect();
         for effect in inherited {
-            self.nodes[to.index()].record.add(effect, Life(0));
+            self.nodes[to.index()].fault_record.add(effect, Life(0));
         }
         // A power failure in which no unflushed change survives leaves exactly the durable data.
-        self.with_effects(to, self.stamp_without_fault(to), |disk| {
+        self.with_effects(to, self.origin_without_fault(to), |disk| {
             disk.record_power_failure(|disk| disk.power_failure(&mut |_| false));
             disk.heal();
         });

@@ -10,12 +10,12 @@ use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskErrorKind};
 impl World {
     /// Executes an operation that is due, and records what its fault did and what it read.
     pub(in crate::world) fn execute_recorded(&mut self, key: SlotKey) -> Result<DiskAnswer, DiskError> {
-        let call = self.disk_answers.meta(key).expect("the slot is open");
+        let call = self.disk_calls.meta(key).expect("the slot is open");
         let &mut DiskCallMeta { node, struck_by, .. } = call;
         let fault = call.effect.fault;
         let request = call.request.clone();
-        let stamp = self.stamp(node, struck_by);
-        let (answer, error_effect) = self.with_effects(node, stamp, |disk| {
+        let origin = self.effect_origin(node, struck_by);
+        let (answer, error_effect) = self.with_effects(node, origin, |disk| {
             let answer = disk.execute(&request, fault.as_ref());
             // Only an injected error or a full disk is an effect. Ordinary errors, such as a missing file,
             // are not. A lying flush reports success, so it never causes the error.
@@ -29,7 +29,7 @@ impl World {
         if struck_by.is_some() {
             // The delay that the fault caused ends with the operation.
             let now = self.now();
-            self.node(node).record.delays.end_operation(now);
+            self.node(node).fault_record.delays.end_operation(now);
         }
         answer
     }

@@ -10,7 +10,7 @@ use crate::plan::DiskOperation;
 use crate::sorted::SortedMap;
 use crate::units::{Life, NodeId};
 use crate::world::World;
-use crate::world::disk::{Disk, Request, kept};
+use crate::world::disk::{Disk, Request, without_large_content};
 use crate::world::lifecycle::Status;
 use groundhog_engine::host::disk::{DiskAnswer, DiskError, DiskErrorKind, DiskPath};
 use groundhog_engine::host::observe::RecordName;
@@ -87,7 +87,7 @@ impl Reads {
             && let Some(record) = self.store.as_mut().and_then(|store| store.get_mut(&name))
         {
             // To save memory, the content of a large file is not retained.
-            record.read = Some((kept(version), damage.to_vec()));
+            record.read = Some((without_large_content(version), damage.to_vec()));
         }
     }
 }
@@ -113,7 +113,7 @@ impl World {
         if !is_read || !is_of_interest {
             return;
         }
-        let path = disk.target(request);
+        let path = disk.target_path(request);
         let damage = match (failure, operation, answer) {
             (Some(failure), ..) => vec![failure],
             (None, DiskOperation::List, Ok(_)) => disk.listed_damage(&path),
@@ -121,7 +121,7 @@ impl World {
             (None, DiskOperation::Open, Ok(_)) => return,
             (None, ..) => disk.visible_damage(&path),
         };
-        let reads = &mut self.nodes[node.index()].record.reads;
+        let reads = &mut self.nodes[node.index()].fault_record.reads;
         if is_opening {
             match (operation, answer) {
                 (DiskOperation::List, Ok(answer)) if path == self.store_root => reads.list_store(answer),
@@ -152,9 +152,9 @@ impl World {
     pub(in crate::world) fn record_damage_read(&mut self, node: NodeId, damage: Vec<Effect>) {
         let state = &mut self.nodes[node.index()];
         for effect in damage.into_iter().filter(|effect| effect.cause.is_unavoidable()) {
-            state.record.reads.damage.insert(effect.number, (state.life, effect.clone()));
+            state.fault_record.reads.damage.insert(effect.number, (state.life, effect.clone()));
             let life = effect.life;
-            state.record.add(effect, life);
+            state.fault_record.add(effect, life);
         }
     }
 }

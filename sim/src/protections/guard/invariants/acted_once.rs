@@ -64,7 +64,7 @@ impl Judge for ActedOnce {
         let Decision { node, life, record, message, signed, refusal: None, .. } = decision else { return };
         if signed.sender == node {
             let did = format!("acted on message {message}, which is its own");
-            return found.violated(ViolationSubject::message(node, message), did);
+            return found.violation_about(ViolationSubject::message(node, message), did);
         }
         let Some(earlier) = decision.previous_acceptance else { return };
         let record_version = self.history.config.record_version(node, life);
@@ -75,7 +75,7 @@ impl Judge for ActedOnce {
             found.tolerated("acted-again-after-clock-step");
         } else {
             let did = format!("acted on message {message} again (first t={})", earlier.at);
-            found.violated(
+            found.violation_about(
                 record.subject(found.view, earlier.arrived_at).with_clocks(earlier.arrived_at),
                 did,
             );

@@ -32,7 +32,7 @@ impl Judge for BlamesNobody {
             && matches!(self.config.tampering(message, copy), None | Some(Tampering::Loopback))
         {
             let did = format!("blamed an honest peer for {misconduct}, because of message {message}");
-            found.violated(ViolationSubject::message(node, message), did);
+            found.violation_about(ViolationSubject::message(node, message), did);
         }
     }
 }

@@ -47,7 +47,7 @@ impl CommitCost {
         };
         found.checked();
         if *remaining == 0 {
-            found.violated(
+            found.violation_about(
                 ViolationSubject::new(node, format!("the store of {node}")),
                 format!("flushed {excess}"),
             );
@@ -70,7 +70,7 @@ impl CommitCost {
             let did = format!(
                 "held {call} for {waited_ns} ns before judging it; its processors explain at most {processor_ns} ns"
             );
-            found.violated(ViolationSubject::new(node, format!("the guard of {node}")), did);
+            found.violation_about(ViolationSubject::new(node, format!("the guard of {node}")), did);
         }
     }
 }
@@ -86,7 +86,7 @@ impl Judge for CommitCost {
         self.config = plan.config.read_validated();
         let frames = 1;
         let verifications = 1;
-        self.signature_ns = plan.profile.work_ns((frames, verifications), packet_bytes(plan));
+        self.signature_ns = plan.profile.processor_time_ns(frames, verifications, packet_bytes(plan));
     }
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {

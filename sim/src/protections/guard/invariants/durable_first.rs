@@ -69,7 +69,7 @@ impl Judge for DurableFirst {
             let lease = GuardRecord::lease(node);
             if !self.config.is_legacy(node, life) && self.is_at_risk(found, lease, life, sequence.0) {
                 let did = format!("signed #{sequence}, which it could use again after a power failure");
-                found.violated(lease.subject(found.view, SimTime(0)), did);
+                found.violation_about(lease.subject(found.view, SimTime(0)), did);
             }
         }
         let Some(NodeEvent::Acted { message, node, life, .. }) = event.seen::<NodeEvent>() else { return };
@@ -83,7 +83,7 @@ impl Judge for DurableFirst {
         let record = GuardRecord::of_peer(node, sender, self.record_names[sender.index()]);
         if self.is_at_risk(found, record, life, sequence) {
             let did = format!("acted on #{sequence} of {sender} before its record was durable");
-            found.violated(record.subject(found.view, signed_at), did);
+            found.violation_about(record.subject(found.view, signed_at), did);
         }
     }
 }

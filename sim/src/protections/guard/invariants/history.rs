@@ -12,6 +12,7 @@
 use super::records::{GuardRecord, peer_record_names};
 use crate::invariants::{ClockSpan, View};
 use crate::ledger::mask::{EventMask, event_kinds};
+use crate::program::event::EventContext;
 use crate::program::prelude::*;
 use crate::program::settle_time::packet_bytes;
 use crate::protections::guard::{Config, Observed};
@@ -187,7 +188,7 @@ impl History {
         let verifications = 1;
         Self {
             config,
-            message_work_ns: plan.profile.work_ns((frames, verifications), packet_bytes(plan))
+            message_work_ns: plan.profile.processor_time_ns(frames, verifications, packet_bytes(plan))
                 * config.load_factor(),
             record_names: peer_record_names(plan),
             ..Self::default()
@@ -256,7 +257,7 @@ impl History {
         refusal: Option<&'static str>,
         view: &dyn View,
     ) -> Decision {
-        let (message, node, life, copy) = node_event.subjects();
+        let EventContext { message, node, life, copy } = node_event.context();
         let signed = self.signed[&message];
         let config = self.config;
         let receiver = self.receivers.entry(node).or_default();

@@ -49,6 +49,6 @@ impl Judge for NewNumbers {
             return found.tolerated("number-used-again");
         }
         let did = format!("signed message {message} as #{sequence}, which it had used before");
-        found.violated(lease.subject(found.view, earlier.at), did);
+        found.violation_about(lease.subject(found.view, earlier.at), did);
     }
 }

@@ -108,7 +108,7 @@ fn check_standing(node: NodeId, peer: Did, standing: Standing, expected: Standin
     found.checked();
     if standing != expected {
         let did = format!("rated peer {} as {} instead of {}", peer.short(), standing.id(), expected.id());
-        found.violated(
+        found.violation_about(
             ViolationSubject::new(node, format!("the standing of peer {} at {node}", peer.short())),
             did,
         );

@@ -136,6 +136,6 @@ impl Judge for TrueRefusal {
             "stale" | "future" => ViolationSubject::message(node, message).with_clocks(decision.arrived_at),
             _ => decision.record.subject(found.view, SimTime(0)),
         };
-        found.violated(subject, did);
+        found.violation_about(subject, did);
     }
 }

@@ -125,7 +125,7 @@ impl Judge for WaitEnds {
         let clocks = found.view.clock_span(node, quarantined_since, at);
         if waited_ns > clocks.longest_ns(self.history.config.limits.quarantine_ns()) {
             let did = format!("still quarantines {} after {} s", signed.sender, waited_ns / 1_000_000_000);
-            found.violated(
+            found.violation_about(
                 decision.record.subject(found.view, SimTime(0)).with_clocks(quarantined_since),
                 did,
             );

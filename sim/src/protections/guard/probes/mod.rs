@@ -67,7 +67,7 @@ pub(super) async fn run(peer: Peer, config: Config, guard: Arc<ObservedGuard>) {
         flood::fill_reputations(&peer, &guard).await;
     }
     let mut prober = Prober {
-        dice: probes::dice(&peer, "guard probes"),
+        dice: probes::boot_dice(&peer, "guard probes"),
         senders: senders::all(&peer),
         limits: config.limits,
         asks_for_counter: config.checks_counters(peer.id(), peer.life()),

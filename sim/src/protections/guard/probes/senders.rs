@@ -7,7 +7,7 @@ use crate::plan::Dice;
 use crate::program::Peer;
 use crate::protections::guard::calls::Verdict;
 use crate::protections::guard::format::{self, LEASE_KEY, storage_keys};
-use crate::protections::probes::{self, near_width, one_of};
+use crate::protections::probes::{self, near_integer_limit, one_of};
 use groundhog_engine::guard::Refusal;
 use groundhog_engine::guard::window::{Place, Seen};
 use groundhog_engine::identity::Did;
@@ -80,7 +80,7 @@ impl Sender {
         let wraparound = 1 << one_of(dice, &[8, 16, 32]);
         match dice.below(40) {
             0 => 0,
-            1..3 => near_width(dice, u64::BITS),
+            1..3 => near_integer_limit(dice, u64::BITS),
             3..5 => self.last_accepted.wrapping_add(wraparound),
             5..8 => self.last_accepted.saturating_sub(wraparound),
             8..12 => self.last_accepted,
@@ -111,13 +111,13 @@ pub(in crate::protections::guard) fn inherited_records(node: &Peer) -> Vec<Recor
     const LEGACY: u64 = format::LEGACY_VERSION as u64;
     const CURRENT: u64 = format::CURRENT_VERSION as u64;
     const REGIMES: u64 = 3;
-    let dice = &mut probes::dice(node, "inherited records");
+    let dice = &mut probes::boot_dice(node, "inherited records");
     let lease_version = dice.below(CURRENT + 1);
-    let lease_end = near_width(dice, u64::BITS - 1);
+    let lease_end = near_integer_limit(dice, u64::BITS - 1);
     let lease = [lease_version, lease_end];
     let mut records = vec![Record { storage_key: LEASE_KEY.into(), value: format::encode(&lease) }];
     for storage_key in sender_names().flat_map(storage_keys) {
-        let highest = near_width(dice, u64::BITS);
+        let highest = near_integer_limit(dice, u64::BITS);
         let regime = dice.below(REGIMES);
         let integers = match dice.below(24) {
             0..6 => vec![CURRENT, regime, highest],

@@ -87,7 +87,7 @@ impl Judge for AnsweredFirst {
                 counted((*answered).into(), "receipt"),
                 counted((*started).into(), "handler"),
             );
-            found.violated(ViolationSubject::message(node, message), description);
+            found.violation_about(ViolationSubject::message(node, message), description);
         }
     }
 
@@ -104,7 +104,7 @@ impl Judge for AnsweredFirst {
                     copies_in_words(*accepted),
                     counted((*answered).into(), "receipt")
                 );
-                found.violated(ViolationSubject::message(*node, *message), description);
+                found.violation_about(ViolationSubject::message(*node, *message), description);
             }
         }
     }
@@ -136,7 +136,7 @@ impl Judge for FirstContact {
             let description = format!(
                 "dropped message {message} as unauthenticated, although its sender cannot authenticate on first contact"
             );
-            found.violated(ViolationSubject::message(node, message), description);
+            found.violation_about(ViolationSubject::message(node, message), description);
         }
     }
 }
@@ -180,7 +180,7 @@ impl Judge for AbandonedCounted {
         if reported < *given_up {
             let description =
                 format!("abandoned {given_up} messages, most recently {message}, but counted {reported}");
-            found.violated(ViolationSubject::message(node, message), description);
+            found.violation_about(ViolationSubject::message(node, message), description);
         }
     }
 }

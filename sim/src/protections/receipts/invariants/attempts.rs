@@ -122,7 +122,7 @@ impl Judge for EachAttemptOnce {
                 found.reached(COPY_ANSWERED);
                 if runs.is_latest_copy_new {
                     let description = format!("treated a new attempt of message {message} as a duplicate");
-                    found.violated(ViolationSubject::message(node, message), description);
+                    found.violation_about(ViolationSubject::message(node, message), description);
                 }
             }
             Step::HandlerStarted => {
@@ -134,7 +134,7 @@ impl Judge for EachAttemptOnce {
                         "handled message {message} {} for {attempts}",
                         counted(u64::from(runs.started), "time")
                     );
-                    found.violated(ViolationSubject::message(node, message), description);
+                    found.violation_about(ViolationSubject::message(node, message), description);
                 } else if runs.forgotten > 0 && runs.started > runs.allowed - runs.forgotten {
                     // This run is allowed only because the node had forgotten an attempt.
                     found.tolerated("forgotten-attempt");

@@ -165,7 +165,7 @@ impl Judge for LoadFalls {
                 "started {handlers_started} handlers, more than its backlog and new messages needed, but {backlog} \
                  copies are still queued: retries sustain the overload"
             );
-            found.violated(ViolationSubject::new(node, format!("the backlog of {node}")), description);
+            found.violation_about(ViolationSubject::new(node, format!("the backlog of {node}")), description);
             // Report the violation only once.
             self.is_disabled = true;
         }

@@ -13,6 +13,7 @@ mod sends;
 mod tests;
 
 use super::timing::Timing;
+use crate::program::event::EventContext;
 use crate::program::prelude::*;
 use answers::{AbandonedCounted, AnsweredFirst, FirstContact, HELD_AND_HANDLED};
 use attempts::{COPY_ANSWERED, EachAttemptOnce, Retries};
@@ -208,7 +209,7 @@ fn receiver_step(event: &Event<'_>) -> Option<ReceiverStep> {
         NodeEvent::Noted { what: note::DONE | note::FAILED, .. } => Step::Finished,
         _ => return None,
     };
-    let (message, node, _boot, copy) = node_event.subjects();
+    let EventContext { message, node, copy, .. } = node_event.context();
     Some(ReceiverStep { step, node, message, copy })
 }
 

@@ -73,7 +73,7 @@ impl Judge for SendsEnd {
         if is_overdue(found, node, began, self.timing.longest_send_ns()) {
             let description =
                 format!("took {} s to complete the send of message {message}", took_ns / super::SECOND_NS);
-            found.violated(ViolationSubject::message(node, message).with_clocks(began), description);
+            found.violation_about(ViolationSubject::message(node, message).with_clocks(began), description);
         }
         let is_prompt_success = what == note::ACKNOWLEDGED && took_ns < self.timing.longest_window_ns();
         if what == note::WAITS_FULL {
@@ -85,7 +85,7 @@ impl Judge for SendsEnd {
                     "refused a send with {waiting} messages waiting; the limit is {}",
                     self.max_waits
                 );
-                found.violated(ViolationSubject::message(node, message), description);
+                found.violation_about(ViolationSubject::message(node, message), description);
             }
         } else if is_prompt_success && self.refusing_nodes.remove(&node) {
             found.reached(FULL_AND_RECOVERED);
@@ -97,7 +97,10 @@ impl Judge for SendsEnd {
             if found.checked_if(is_overdue(found, node, began, self.timing.longest_send_ns())) {
                 let description =
                     format!("never completed the send of message {message}, started at t={began}");
-                found.violated(ViolationSubject::message(node, message).with_clocks(began), description);
+                found.violation_about(
+                    ViolationSubject::message(node, message).with_clocks(began),
+                    description,
+                );
             }
         }
     }
@@ -146,12 +149,15 @@ impl Judge for Proven {
                 let subject = ViolationSubject::message(node, message);
                 let claim = format_args!("reported attempt {attempt} of message {message} as acknowledged");
                 if !self.accepted.contains(&(message, copy)) {
-                    return found.violated(subject, format!("{claim}, but it had not arrived"));
+                    return found.violation_about(subject, format!("{claim}, but it had not arrived"));
                 }
                 found.checked();
                 if is_overdue(found, node, sent_at, self.timing.longest_window_ns()) {
                     let elapsed_ms = (now.0 - sent_at.0) / 1_000_000;
-                    found.violated(subject.with_clocks(sent_at), format!("{claim} after {elapsed_ms} ms"));
+                    found.violation_about(
+                        subject.with_clocks(sent_at),
+                        format!("{claim} after {elapsed_ms} ms"),
+                    );
                 }
             }
             Some(NodeEvent::Acted { message, node, copy, .. }) => {

@@ -66,7 +66,7 @@ fn message_frame(number: u32) -> Frame {
 /// Fills a backlog of random size, offers more frames, and checks that the engine recovers once it has
 /// drained.
 pub(super) async fn check_limit(peer: &Peer) {
-    let limit = probes::dice(peer, "receipts backlog").between(1, 4) as u32;
+    let limit = probes::boot_dice(peer, "receipts backlog").between(1, 4) as u32;
     let host = probe_host(peer);
     let device =
         Arc::new(SteadyDevice { host: host.clone(), writes: AtomicU32::new(0), handled: Arc::default() });

@@ -74,7 +74,7 @@ pub(super) struct ProbeDevice {
 
 impl ProbeDevice {
     pub fn new(peer: &Peer, observer: Observer) -> Self {
-        let state = State { dice: probes::dice(peer, "receipts device"), written: Vec::new() };
+        let state = State { dice: probes::boot_dice(peer, "receipts device"), written: Vec::new() };
         Self { peer: peer.clone(), observer, state: Arc::new(Mutex::new(state)) }
     }
 

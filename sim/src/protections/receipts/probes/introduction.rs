@@ -50,7 +50,7 @@ pub(super) fn check_invitation_limit(peer: &Peer) {
 
 /// Invites one peer, and checks that only its valid and timely reply is accepted, and only once.
 pub(super) fn check_replies(peer: &Peer) {
-    let dice = &mut probes::dice(peer, "introduction replies");
+    let dice = &mut probes::boot_dice(peer, "introduction replies");
     let [invited_key, third_party_key] =
         [0, 1].map(|peer_number| derive_key(&[b"groundhog introduction probe", &[peer_number]]));
     let invited_did = invited_key.public().did();

@@ -16,7 +16,7 @@ use super::wire::{self, KINDS};
 use crate::plan::Dice;
 use crate::program::Peer;
 use crate::protections::probe_host::probe_host;
-use crate::protections::probes::{self, flip_bit, near_width, numbered_id, one_of};
+use crate::protections::probes::{self, flip_bit, near_integer_limit, numbered_id, one_of};
 use crate::sorted::SortedSet;
 use bytes::Bytes;
 use device::{ProbeDevice, SCRIPTS, Script, WrittenAttempt};
@@ -63,7 +63,7 @@ pub(super) async fn run(peer: Peer, config: Config) {
         config.timing.attempts,
     );
     let mut prober = Prober {
-        dice: probes::dice(&peer, "receipts probes"),
+        dice: probes::boot_dice(&peer, "receipts probes"),
         receipts: Arc::new(receipts),
         earlier_attempts: Vec::new(),
         sends_without_receipt: SortedSet::new(),
@@ -187,7 +187,7 @@ impl Prober {
             4 => attempt.number = attempt.number.wrapping_add(one_of(dice, &[1, u32::MAX])),
             // A bit that a narrower or signed integer would lose.
             5 => attempt.number ^= 1 << one_of(dice, &[8, 16, 31]),
-            _ => attempt.number = near_width(dice, u32::BITS) as u32,
+            _ => attempt.number = near_integer_limit(dice, u32::BITS) as u32,
         }
         attempt
     }

@@ -42,7 +42,7 @@ impl Judge for HandledOnce {
                 let meanwhile =
                     if earlier.state == IdState::Running { ", whose handler was still running" } else { "" };
                 let did = format!("handled message {message} again (first t={first_at}){meanwhile}");
-                found.violated(ViolationSubject::message(node, message).with_clocks(first_at), did);
+                found.violation_about(ViolationSubject::message(node, message).with_clocks(first_at), did);
             }
         }
     }

@@ -83,7 +83,7 @@ impl Judge for Limit {
             let other_ids = counted(other_held_ids as u64, "other id");
             let did =
                 format!("handled message {message} with {other_ids} reserved; its limit is {entry_limit}");
-            found.violated(ViolationSubject::message(node, message), did);
+            found.violation_about(ViolationSubject::message(node, message), did);
         }
     }
 

@@ -59,7 +59,7 @@ impl Judge for OneAnswer {
         let answered_submission = self.unanswered.get_mut(&(node, message)).and_then(Vec::pop);
         if answered_submission.is_none() {
             let did = format!("gave an extra answer, {answer}, to message {message}");
-            found.violated(ViolationSubject::message(node, message), did);
+            found.violation_about(ViolationSubject::message(node, message), did);
         }
         let by_policy = self.results.entry((node, message)).or_default();
         let results = if releases { &mut by_policy.releasing } else { &mut by_policy.keeping };
@@ -82,7 +82,7 @@ impl Judge for OneAnswer {
         }
         if let Some((node, message, decided_at)) = first_overdue {
             let did = format!("never answered message {message}, received at t={decided_at}");
-            found.violated(ViolationSubject::message(node, message).with_clocks(decided_at), did);
+            found.violation_about(ViolationSubject::message(node, message).with_clocks(decided_at), did);
         }
     }
 

@@ -75,7 +75,7 @@ impl Judge for MatchesModel {
             Err(difference) => {
                 model.has_diverged = true;
                 let article = if call.registry.probed.is_some() { "a probed" } else { "the" };
-                found.violated(
+                found.violation_about(
                     ViolationSubject::new(node, format!("{article} registry of {node}")),
                     difference,
                 );

@@ -45,7 +45,7 @@ impl Judge for TrueRefusal {
             let did = format!(
                 "refused message {message} as {reason}: {evidence}, and holds {other_held_ids} of {entry_limit} other ids"
             );
-            found.violated(ViolationSubject::message(node, message), did);
+            found.violation_about(ViolationSubject::message(node, message), did);
         }
     }
 }

@@ -34,7 +34,7 @@ impl Judge for Valid {
         } else {
             return;
         };
-        found.violated(
+        found.violation_about(
             ViolationSubject::message(node, message),
             format!("handled message {message}, {problem}"),
         );

@@ -14,7 +14,7 @@ use crate::protections::registry::calls::{self, RegistryId, Verdict, wall_s};
 use crate::sorted::SortedMap;
 use crate::units::{self, Life, NodeId};
 use groundhog_engine::host::Work;
-use groundhog_engine::host::observe::{Reported, Whose};
+use groundhog_engine::host::observe::{NodeLookup, Reported};
 use groundhog_engine::registry::{Certificate, MessageId, Registry, RegistryConfig, Rejection, WhenRejected};
 use std::fmt;
 use std::sync::{Arc, Mutex};
@@ -55,7 +55,7 @@ impl Observation for Observed {
 
 impl Reported for Observed {
     /// Writes the event's text in the timeline.
-    fn say(&self, out: &mut dyn fmt::Write, _: Whose<'_>) -> fmt::Result {
+    fn say(&self, out: &mut dyn fmt::Write, _node_of: NodeLookup<'_>) -> fmt::Result {
         match *self {
             Self::Checked { id, expires_at_s, now_s, author, authentic, .. } => {
                 let attribution = if authentic { "of" } else { "forged in the name of" };

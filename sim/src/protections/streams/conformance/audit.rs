@@ -7,7 +7,7 @@
 use crate::invariants::{InvariantKind, InvariantSelection};
 use crate::protections::streams::invariants::audited;
 use crate::units::NodeId;
-use crate::world::panics::caught;
+use crate::world::panics::last_panic;
 use std::fmt::{Arguments, Debug};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::Ordering::Relaxed;
@@ -159,7 +159,7 @@ impl Auditor {
             Ok(result) => Some(result),
             Err(panic) if !self.tally().is_selected => resume_unwind(panic),
             Err(_) => {
-                self.report_mismatch(format_args!("the engine panicked: {}", caught()));
+                self.report_mismatch(format_args!("the engine panicked: {}", last_panic()));
                 None
             }
         }

@@ -35,7 +35,7 @@ const ACT_BEGAN: Event<'_> = Event::World(World::FaultBegan { fault: ACT_FAULT }
 fn points_reached(act: StoreAct, events: &[Report<'_>]) -> Vec<(&'static str, u64)> {
     let mut ledger = ledger(RECEIVER, act);
     ledger.event(&ACT_BEGAN);
-    events.iter().for_each(|event| ledger.engine(RECEIVER, *event));
+    events.iter().for_each(|event| ledger.engine_reported(RECEIVER, *event));
     ledger.outcome().coverage.into_iter().filter(|(point, _)| point.starts_with("store/")).collect()
 }
 

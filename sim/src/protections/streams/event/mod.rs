@@ -19,7 +19,7 @@ pub use crate::compat::renamed::streams::event::*;
 pub use crate::ledger::event::Event as World;
 use crate::ledger::event::{MessageSuffix, Observation};
 use crate::units::{Lane, Life, MessageId, NodeId};
-use groundhog_engine::host::observe::{CommitEvent, RecordName, Reported, Whose};
+use groundhog_engine::host::observe::{CommitEvent, NodeLookup, RecordName, Reported};
 use groundhog_engine::streams::events::EngineEvent;
 use groundhog_engine::streams::key::Class;
 use groundhog_engine::streams::record::Introducer;
@@ -278,7 +278,7 @@ impl Observation for Observed {
 
 impl Reported for Observed {
     /// Writes the details of the event's timeline line. `node_of` maps an account to its node's number.
-    fn say(&self, out: &mut dyn fmt::Write, node_of: Whose<'_>) -> fmt::Result {
+    fn say(&self, out: &mut dyn fmt::Write, node_of: NodeLookup<'_>) -> fmt::Result {
         match *self {
             Self::ReserveAnswered { message, answer, refusal, .. } => {
                 write!(out, "message {message}")?;

@@ -246,7 +246,7 @@ mod tests {
 
     #[test]
     fn every_event_of_a_message_has_its_stream() {
-        let mut subjects = Subjects::new(&samples::read(sample_plan()));
+        let mut subjects = Subjects::new(&samples::parse_plan(sample_plan()));
         let accounts = accounts();
         let message = message(1);
         let to = NodeId(1);
@@ -266,7 +266,7 @@ mod tests {
 
     #[test]
     fn a_batch_has_its_staged_streams_until_the_node_crashes() {
-        let mut subjects = Subjects::new(&samples::read(sample_plan()));
+        let mut subjects = Subjects::new(&samples::parse_plan(sample_plan()));
         let accounts = accounts();
         let stream = subject_of(&TRANSACTION.stream, &accounts).expect("every account belongs to a node");
         const BATCH: BatchNumber = BatchNumber(3);
@@ -319,7 +319,7 @@ mod tests {
         let frame = FrameName { origin, destination, class, sequence: 0, copy: 0 };
         let act = Act::Replay(Replay::of(frame, destination, None));
         plan.actions.push(Action { id: ActionId(9), at_us: REPLAY_AT_US, node: adversary, act: act.into() });
-        let mut subjects = Subjects::new(&samples::read(plan));
+        let mut subjects = Subjects::new(&samples::parse_plan(plan));
         let accounts = accounts();
         // The frame matches the planned replay by its time, sender and receiver.
         let frame = FrameNumber(4);
@@ -343,7 +343,7 @@ mod tests {
 
     #[test]
     fn a_stream_of_unknown_accounts_has_no_subject() {
-        let mut subjects = Subjects::new(&samples::read(sample_plan()));
+        let mut subjects = Subjects::new(&samples::parse_plan(sample_plan()));
         let accounts: AccountOf = Box::new(|_| None);
         let event = Event::Seen(Observed::Exposed {
             message: message(1),

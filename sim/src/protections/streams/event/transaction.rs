@@ -6,7 +6,7 @@
 use crate::ledger::event::Copy as CopySuffix;
 use crate::units::NodeId;
 use crate::world::network::REPLAYED;
-use groundhog_engine::host::observe::{Encode, Whose, number};
+use groundhog_engine::host::observe::{Encode, NodeLookup, number};
 use groundhog_engine::streams::key::StreamKey;
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::units::{Sequence, WallMs};
@@ -28,7 +28,7 @@ pub struct Transaction {
 impl Transaction {
     /// Formats its stream and sequence, such as `n1->n3/control#41`. `node_of` maps an account to its
     /// node's number.
-    pub fn named(&self, node_of: Whose<'_>) -> String {
+    pub fn named(&self, node_of: NodeLookup<'_>) -> String {
         format!("{}#{}", self.stream.named(node_of), self.sequence)
     }
 }

@@ -11,7 +11,7 @@
 
 use super::excuses;
 use super::prelude::*;
-use crate::protections::streams::model::stored_records::refuses;
+use crate::protections::streams::model::stored_records::record_refuses;
 
 /// The answer for mail that is dispatched again from custody.
 const REDELIVERED: Answer = Answer::Verdict(VerdictKind::Redelivered);
@@ -46,7 +46,7 @@ fn excuse(subject: Subject, life: Life, transaction: &Transaction, now: &Now<'_>
         _ => false,
     };
     let prevents_dispatch =
-        |image: &RecordImage| is_unspent(image) && refuses(image, transaction.sequence.0, digest_word);
+        |image: &RecordImage| is_unspent(image) && record_refuses(image, transaction.sequence.0, digest_word);
     // Within one boot, the window is in memory. A record that cannot be restored must block its stream.
     if life == first_life || now.bad_record(node, record).is_some() {
         return None;
@@ -54,7 +54,7 @@ fn excuse(subject: Subject, life: Life, transaction: &Transaction, now: &Now<'_>
     if prevents_dispatch(&now.view.loaded_record(node, record).image) {
         return None;
     }
-    excuses::forgotten(subject, now, prevents_dispatch)
+    excuses::rolled_back_or_cleared(subject, now, prevents_dispatch)
 }
 
 impl Monitor for AtMostOnce {
@@ -94,7 +94,12 @@ impl Monitor for AtMostOnce {
                 let subject = Subject { node: *node, record: now.numbers.name(now.record()), since };
                 let name = now.names.transaction(transaction);
                 let description = format!("{node} dispatched {name} twice (t={previous_time}, t={})", now.at);
-                findings.broken_unless(excuse(subject, *life, transaction, now), *node, subject, description);
+                findings.violation_unless_excused(
+                    excuse(subject, *life, transaction, now),
+                    *node,
+                    subject,
+                    description,
+                );
             }
             _ => {}
         }

@@ -98,16 +98,16 @@ fn records_without_file(node: NodeId, now: &Now<'_>) -> u64 {
 /// records may then be the reason.
 fn check_unavailable_refusal(node: NodeId, record: Option<RecordName>, now: &Now<'_>, findings: &mut Found) {
     findings.checked();
-    let subject = record.map(|record| Subject::of(node, record, now).since_previous_boot());
+    let subject = record.map(|record| Subject::in_current_boot(node, record, now).since_previous_boot());
     let excuse = match subject {
         Some(subject) => excuses::damaged_at_open(subject, now),
         None => {
             let mut bad = now.store(node).into_iter().flat_map(|store| store.bad.keys());
-            bad.find_map(|record| excuses::damaged_at_open(Subject::of(node, *record, now), now))
+            bad.find_map(|record| excuses::damaged_at_open(Subject::in_current_boot(node, *record, now), now))
         }
     };
     let description = format!("{node} refused a stream as unavailable, but no fault had damaged its record");
-    findings.broken_unless(excuse, node, subject, description);
+    findings.violation_unless_excused(excuse, node, subject, description);
 }
 
 /// The fewest streams with which any introducer can be at a limit. Either the inbox's or the node's own share

@@ -37,11 +37,11 @@ fn check_still_bad(node: NodeId, now: &Now<'_>, findings: &mut Found) {
             let title = now.record_title(node, *record);
             let detail = "at its last start and no longer is, though no operator changed it";
             let excuse = None;
-            findings.broken_unless(
+            findings.violation_unless_excused(
                 excuse,
                 node,
                 subject,
-                format!("{title} of {node} was {} {detail}", bad.why),
+                format!("{title} of {node} was {} {detail}", bad.reason),
             );
         }
     }
@@ -74,12 +74,17 @@ fn check_answer(
     findings.checked();
     let node = subject.node;
     let detail = match (now.bad_record(node, subject.record), refusal) {
-        (Some(bad), None) => format!("served a stream although its record is {}", bad.why),
+        (Some(bad), None) => format!("served a stream although its record is {}", bad.reason),
         (None, Some(UNAVAILABLE)) => "refused a stream as unavailable, but its record is intact".to_owned(),
         _ => return,
     };
     let excuse = None;
-    findings.broken_unless(excuse, node, subject, format!("{node} {detail}: {}", now.names.stream(stream)));
+    findings.violation_unless_excused(
+        excuse,
+        node,
+        subject,
+        format!("{node} {detail}: {}", now.names.stream(stream)),
+    );
 }
 
 impl Monitor for BadRecords {
@@ -121,7 +126,13 @@ impl Monitor for BadRecords {
                     Answer::Refused(reason) => Some(*reason),
                     Answer::FailedBatch | Answer::Unscheduled => return,
                 };
-                check_answer(Subject::of(*node, *record, now), &transaction.stream, refusal, now, findings);
+                check_answer(
+                    Subject::in_current_boot(*node, *record, now),
+                    &transaction.stream,
+                    refusal,
+                    now,
+                    findings,
+                );
             }
             // Any other reservation cannot violate the rule.
             Event::Seen(Observed::ReserveAnswered { message, node, refusal, .. })
@@ -129,7 +140,7 @@ impl Monitor for BadRecords {
                     || now.store(*node).is_some_and(|store| !store.bad.is_empty()) =>
             {
                 let Some(stream) = now.stream_of(*message) else { return findings.skipped() };
-                let subject = Subject::of(*node, record_name_of(Table::Sender, &stream), now);
+                let subject = Subject::in_current_boot(*node, record_name_of(Table::Sender, &stream), now);
                 check_answer(subject, &stream, *refusal, now, findings);
             }
             _ => {}

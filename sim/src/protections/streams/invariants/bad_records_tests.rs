@@ -108,10 +108,10 @@ fn a_node_whose_store_is_removed_admits_nothing_new_until_it_restarts() {
     // Later arrivals must fail, so the admission of sequence 7 is the violation.
     arrive_and_answer(&mut ledger, SENDER, Answer::FailedBatch);
     let from_other_sender = |sequence: u8| transaction(OTHER_SENDER, RECEIVER, u64::from(sequence), sequence);
-    ledger.admitted(RECEIVER, &from_other_sender(7), HONEST, VerdictKind::First);
+    ledger.arrived_and_judged(RECEIVER, &from_other_sender(7), HONEST, VerdictKind::First);
     // The restart creates a new store.
     ledger.restarted(RECEIVER);
-    ledger.admitted(RECEIVER, &from_other_sender(8), HONEST, VerdictKind::First);
+    ledger.arrived_and_judged(RECEIVER, &from_other_sender(8), HONEST, VerdictKind::First);
     let descriptions = ledger.finish();
     assert!(descriptions.len() == 1 && descriptions[0].contains("#7, but the directory"), "{descriptions:?}");
 }
@@ -122,7 +122,12 @@ fn a_link_local_window_admits_without_a_store_directory() {
         let mut ledger = ledger();
         ledger.restarted(RECEIVER);
         ledger.remove_store(RECEIVER);
-        ledger.admitted(RECEIVER, &with_sequence(9), Passage { link, ..HONEST }, VerdictKind::First);
+        ledger.arrived_and_judged(
+            RECEIVER,
+            &with_sequence(9),
+            Passage { link, ..HONEST },
+            VerdictKind::First,
+        );
         assert_eq!(ledger.finish().len(), expected_violations);
     }
 }

@@ -66,11 +66,11 @@ mod tests {
         let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
         ledger.observe(RECEIVER, &OpenedWithBudget(10_000));
         ledger.view.store_use = StoreUse { bytes: 10_000 - free_bytes, records: 5 };
-        ledger.engine(RECEIVER, first_admission());
+        ledger.engine_reported(RECEIVER, first_admission());
         ledger.stop_time();
         let records = &[(receiver_record(SENDER, RECEIVER), Some(100))];
         let closed = CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records };
-        ledger.engine(RECEIVER, Report::Commit(closed));
+        ledger.engine_reported(RECEIVER, Report::Commit(closed));
         let undone_transitions = 1;
         ledger.batch_failed(RECEIVER, BatchNumber(1), undone_transitions);
         ledger.finish()

@@ -290,12 +290,12 @@ mod tests {
         let life = Life(0);
         let mut ledger = Ledger::checking(Cost::ID, Ledger::plan());
         ledger.event(&Event::World(World::Ready { node, life }));
-        ledger.engine(RECEIVER, first_admission());
+        ledger.engine_reported(RECEIVER, first_admission());
         ledger.stop_time();
         ledger.wait_us(delay_us);
         let value_bytes = 100;
         let records = &[(receiver_record(SENDER, RECEIVER), Some(value_bytes))];
-        ledger.engine(
+        ledger.engine_reported(
             RECEIVER,
             Report::Commit(CommitEvent::BatchClosed { batch: BatchNumber(1), transitions: 1, records }),
         );

@@ -38,7 +38,7 @@ pub(super) fn lost_evidence(
 /// Excuses a node that has forgotten something, if `has_evidence` finds it in a version of the record that
 /// was rolled back or cleared. Damage alone is no excuse, since a damaged record must make its stream
 /// unavailable.
-pub(super) fn forgotten(
+pub(super) fn rolled_back_or_cleared(
     subject: Subject,
     now: &Now<'_>,
     has_evidence: impl Fn(&RecordImage) -> bool,
@@ -60,13 +60,13 @@ pub(super) fn forgotten(
 pub(super) fn reused_sequence(sent: &Transaction, since: Life, now: &Now<'_>) -> (Option<Subject>, Excuse) {
     let stream = now.numbers.stream();
     let record = record_name_of(Table::Sender, &sent.stream);
-    let subject = now.signers.first(stream).map(|node| Subject { node, record, since });
-    let has_second_runtime = now.signers.has_two(stream);
+    let subject = now.signers.first_signer(stream).map(|node| Subject { node, record, since });
+    let has_second_runtime = now.signers.has_two_signers(stream);
     if has_second_runtime {
         return (subject, Some(TWO_ALLOCATORS));
     }
     let covers_sequence = |image: &RecordImage| lease_in(image) >= Some(sent.sequence.0);
-    (subject, subject.and_then(|subject| forgotten(subject, now, covers_sequence)))
+    (subject, subject.and_then(|subject| rolled_back_or_cleared(subject, now, covers_sequence)))
 }
 
 /// Excuses a record without a marker or the reverse, if a fault created or removed one of them in boot

@@ -156,7 +156,7 @@ fn a_lost_lease_excuses_only_the_sequences_that_it_covered() {
         let mut ledger = Ledger::checking("streams/lease", Ledger::plan());
         ledger.view.set_durable(SENDER, sender_record(SENDER, RECEIVER), lease(1, 63));
         for reserved in 0..=sequence {
-            ledger.engine(
+            ledger.engine_reported(
                 SENDER,
                 Reservation {
                     transition: reserved,
@@ -183,7 +183,7 @@ fn a_removed_record_excuses_the_refusals_that_it_justified_until_the_restart() {
         if restarts {
             ledger.restarted(RECEIVER);
         }
-        ledger.admitted(RECEIVER, &with_digest(sequence, 7), RETRANSMITTED, VerdictKind::Replay);
+        ledger.arrived_and_judged(RECEIVER, &with_digest(sequence, 7), RETRANSMITTED, VerdictKind::Replay);
         assert_eq!(ledger.finish().len(), expected_violations, "{sequence} {restarts}");
     }
 }
@@ -231,8 +231,8 @@ fn a_record_may_lack_what_an_unavoidable_fault_destroyed() {
     for (cause, expected_violations) in [(LyingFlush, 0), (PowerFailure, 1)] {
         let mut ledger = Ledger::checking("streams/old-or-new", Ledger::plan());
         ledger.view.set_durable(RECEIVER, receiver_record(SENDER, RECEIVER), window(SENDER, &[1, 2]));
-        ledger.admitted(RECEIVER, &original(SENDER, 1), RETRANSMITTED, VerdictKind::First);
-        ledger.admitted(RECEIVER, &original(SENDER, 2), RETRANSMITTED, VerdictKind::Advance);
+        ledger.arrived_and_judged(RECEIVER, &original(SENDER, 1), RETRANSMITTED, VerdictKind::First);
+        ledger.arrived_and_judged(RECEIVER, &original(SENDER, 2), RETRANSMITTED, VerdictKind::Advance);
         ledger.apply_fault(RECEIVER, receiver_record(SENDER, RECEIVER), cause, window(SENDER, &[1]));
         ledger.crashed(RECEIVER, Death::Power);
         assert_eq!(ledger.finish().len(), expected_violations, "{cause:?}");

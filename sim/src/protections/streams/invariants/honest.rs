@@ -76,7 +76,7 @@ impl Monitor for Honest {
                     let detail = "at its first arrival, though its sender is honest";
                     let since_first_boot = Life(0);
                     let (subject, excuse) = excuses::reused_sequence(transaction, since_first_boot, now);
-                    findings.broken_unless(
+                    findings.violation_unless_excused(
                         excuse,
                         *node,
                         subject,
@@ -135,13 +135,13 @@ mod tests {
             (WINDOW_SLOTS, VerdictKind::Fork, 1),
         ] {
             let mut ledger = Ledger::checking(Honest::ID, Ledger::plan());
-            ledger.admitted(RECEIVER, &ahead_of_sample(ahead), RETRANSMITTED, VerdictKind::Advance);
-            ledger.admitted(RECEIVER, &sample_transaction(), HONEST, verdict);
+            ledger.arrived_and_judged(RECEIVER, &ahead_of_sample(ahead), RETRANSMITTED, VerdictKind::Advance);
+            ledger.arrived_and_judged(RECEIVER, &sample_transaction(), HONEST, verdict);
             assert_eq!(ledger.finish().len(), expected_violations, "{ahead} ahead, {verdict:?}");
         }
         let mut ledger = Ledger::checking(Honest::ID, Ledger::plan());
-        ledger.admitted(RECEIVER, &ahead_of_sample(100), HONEST, VerdictKind::Advance);
-        ledger.admitted(RECEIVER, &sample_transaction(), HONEST, VerdictKind::Stale);
+        ledger.arrived_and_judged(RECEIVER, &ahead_of_sample(100), HONEST, VerdictKind::Advance);
+        ledger.arrived_and_judged(RECEIVER, &sample_transaction(), HONEST, VerdictKind::Stale);
         assert_eq!(ledger.finish().len(), 1, "an honest arrival does not excuse a stale verdict");
     }
 
@@ -157,7 +157,7 @@ mod tests {
             });
             plan.actions.push(other);
             let mut ledger = Ledger::checking(Honest::ID, plan);
-            ledger.admitted(RECEIVER, &sample_transaction(), HONEST, VerdictKind::Stale);
+            ledger.arrived_and_judged(RECEIVER, &sample_transaction(), HONEST, VerdictKind::Stale);
             assert_eq!(ledger.finish().len(), usize::from(is_violation), "{via:?}");
         }
     }

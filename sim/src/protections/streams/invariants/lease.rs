@@ -83,7 +83,7 @@ impl Lease {
         let name = now.names.transaction(sent);
         let description =
             format!("{node} sent {name} before its sequence number was reserved on disk{reserved}");
-        findings.broken_unless(excuse, node, subject, description);
+        findings.violation_unless_excused(excuse, node, subject, description);
     }
 
     /// Describes the violation if more sequences were skipped than the node's restarts allow.
@@ -202,7 +202,7 @@ mod tests {
 
     /// Reserves `sequence` under the first lease, which ends at 63, without a write.
     fn reserve_from_first_lease(ledger: &mut Ledger, sequence: u64) {
-        ledger.engine(
+        ledger.engine_reported(
             SENDER,
             Reservation { transition: sequence, sequence, lease_end: 63, written_in_batch: None }.report(),
         );
@@ -252,26 +252,26 @@ mod tests {
     #[test]
     fn one_write_reserves_64_sequences() {
         let mut correct = ledger();
-        correct.engine(
+        correct.engine_reported(
             SENDER,
             Reservation { transition: 0, sequence: 0, lease_end: 63, written_in_batch: Some(1) }.report(),
         );
         (1..64).for_each(|sequence| reserve_from_first_lease(&mut correct, sequence));
-        correct.engine(
+        correct.engine_reported(
             SENDER,
             Reservation { transition: 64, sequence: 64, lease_end: 127, written_in_batch: Some(2) }.report(),
         );
         assert_eq!(correct.finish(), Vec::<String>::new());
 
         let mut short_lease = ledger();
-        short_lease.engine(
+        short_lease.engine_reported(
             SENDER,
             Reservation { transition: 0, sequence: 0, lease_end: 0, written_in_batch: Some(1) }.report(),
         );
         assert!(short_lease.finish()[0].contains("a full reservation ends at 63"));
 
         let mut uncovered = ledger();
-        uncovered.engine(
+        uncovered.engine_reported(
             SENDER,
             Reservation { transition: 0, sequence: 64, lease_end: 63, written_in_batch: None }.report(),
         );
@@ -279,7 +279,7 @@ mod tests {
 
         let mut too_many_writes = ledger();
         for sequence in 0..3 {
-            too_many_writes.engine(
+            too_many_writes.engine_reported(
                 SENDER,
                 Reservation {
                     transition: sequence,

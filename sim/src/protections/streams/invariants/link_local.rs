@@ -78,7 +78,7 @@ mod tests {
         let mut ledger = Ledger::checking(LinkLocal::ID, Ledger::plan());
         for (passage, link, verdict) in passages {
             let passage = Passage { link: Some(*link), ..*passage };
-            ledger.admitted(RECEIVER, &sample_transaction(), passage, *verdict);
+            ledger.arrived_and_judged(RECEIVER, &sample_transaction(), passage, *verdict);
             if verdict.dispatches() {
                 ledger.dispatched(RECEIVER, &sample_transaction());
             }
@@ -108,8 +108,8 @@ mod tests {
     #[test]
     fn traffic_of_durable_windows_is_ignored() {
         let mut ledger = Ledger::checking(LinkLocal::ID, Ledger::plan());
-        ledger.admitted(RECEIVER, &sample_transaction(), HONEST, First);
-        ledger.admitted(RECEIVER, &sample_transaction(), RETRANSMITTED, First);
+        ledger.arrived_and_judged(RECEIVER, &sample_transaction(), HONEST, First);
+        ledger.arrived_and_judged(RECEIVER, &sample_transaction(), RETRANSMITTED, First);
         assert_eq!(ledger.finish(), Vec::<String>::new());
     }
 }

@@ -113,7 +113,12 @@ fn check_admitted(
         let subject = Subject { node: holder, record, since: Life(0) };
         let name = now.names.transaction(transaction);
         let description = format!("mail {name} for {node} is held, but its holder has not admitted it");
-        findings.broken_unless(excuses::lost_evidence(subject, now, is_admitted), node, subject, description);
+        findings.violation_unless_excused(
+            excuses::lost_evidence(subject, now, is_admitted),
+            node,
+            subject,
+            description,
+        );
     }
 }
 

@@ -55,7 +55,7 @@ impl Node {
     ) {
         let excuse = excuses::marker_or_record_changed(subject, now, excusable_from);
         if excuse.is_some() || self.reported.insert(subject.record) {
-            findings.broken_unless(excuse, subject.node, subject, description);
+            findings.violation_unless_excused(excuse, subject.node, subject, description);
         }
     }
 
@@ -74,7 +74,13 @@ impl Node {
                     "{node} opened its store but left {} without a marker",
                     now.record_title(node, record)
                 );
-                self.report(Subject::of(node, record, now), now.life(node), description, now, findings);
+                self.report(
+                    Subject::in_current_boot(node, record, now),
+                    now.life(node),
+                    description,
+                    now,
+                    findings,
+                );
             }
         }
     }
@@ -86,7 +92,13 @@ impl Node {
             findings.checked();
             let description =
                 format!("{prefix} the marker of {} but not the record", now.record_title(node, record));
-            self.report(Subject::of(node, record, now), since_first_boot, description, now, findings);
+            self.report(
+                Subject::in_current_boot(node, record, now),
+                since_first_boot,
+                description,
+                now,
+                findings,
+            );
         }
         let is_repaired =
             self.last_error_epoch.is_none_or(|error_epoch| self.epoch >= error_epoch + EPOCHS_TO_REPAIR);
@@ -100,7 +112,13 @@ impl Node {
                 let title = now.record_title(node, record);
                 let description =
                     format!("{prefix} {title} without its marker, though later batches were durable");
-                self.report(Subject::of(node, record, now), since_first_boot, description, now, findings);
+                self.report(
+                    Subject::in_current_boot(node, record, now),
+                    since_first_boot,
+                    description,
+                    now,
+                    findings,
+                );
             }
         }
     }
@@ -171,7 +189,7 @@ mod tests {
     fn admit(ledger: &mut Ledger, origin: u16, sequence: u64) {
         // A different digest for each origin and sequence.
         let tag = u8::try_from(u64::from(origin) * 16 + sequence).unwrap();
-        ledger.admitted(
+        ledger.arrived_and_judged(
             RECEIVER,
             &transaction(origin, RECEIVER, sequence, tag),
             HONEST,
@@ -229,12 +247,12 @@ mod tests {
     /// first record without its marker. Returns the number of violations.
     fn violations_of_short_lived_stream(clock_ms: u64, admits_again: bool, later_batches: u64) -> usize {
         let mut ledger = ledger();
-        ledger.admitted(RECEIVER, &short_lived(SENDER, RECEIVER, 1), HONEST, VerdictKind::First);
+        ledger.arrived_and_judged(RECEIVER, &short_lived(SENDER, RECEIVER, 1), HONEST, VerdictKind::First);
         admit(&mut ledger, OTHER_SENDER, 0);
         ledger.receiver_reads_clock_ms(clock_ms);
         if admits_again {
             let long_lived = Transaction { expires: WallMs(50_000), ..short_lived(SENDER, RECEIVER, 2) };
-            ledger.admitted(RECEIVER, &long_lived, HONEST, VerdictKind::First);
+            ledger.arrived_and_judged(RECEIVER, &long_lived, HONEST, VerdictKind::First);
         }
         (1..=later_batches).for_each(|sequence| admit(&mut ledger, OTHER_SENDER, sequence));
         let image =

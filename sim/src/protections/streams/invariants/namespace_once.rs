@@ -50,7 +50,7 @@ impl Monitor for NamespaceOnce {
                 now.at
             );
             let excuse = excuse_for_repeated_epoch(*node, previous_life, now);
-            findings.broken_unless(
+            findings.violation_unless_excused(
                 excuse,
                 *node,
                 None::<Subject>,

@@ -18,7 +18,7 @@
 use super::excuses;
 use super::prelude::*;
 use crate::invariants::{Effect, EffectKind, FileId};
-use crate::protections::streams::model::stored_records::refuses;
+use crate::protections::streams::model::stored_records::record_refuses;
 
 /// The tolerated deviation for a transaction that is on disk although its batch was reported as failed.
 pub const FAILED_BATCH_LANDED: &str = "failed-batch-landed";
@@ -86,10 +86,10 @@ impl Acknowledged {
             Self::Receiver { window, .. } => {
                 // Find the first acknowledged transaction that the record no longer refuses.
                 let is_usable = is_in_place(subject.record, image);
-                let (sequence, digest_word) = window
-                    .taken()
-                    .find(|(sequence, digest_word)| !is_usable || !refuses(image, *sequence, *digest_word))?;
-                excuses::lost_evidence(subject, now, |version| refuses(version, sequence, digest_word))
+                let (sequence, digest_word) = window.taken().find(|(sequence, digest_word)| {
+                    !is_usable || !record_refuses(image, *sequence, *digest_word)
+                })?;
+                excuses::lost_evidence(subject, now, |version| record_refuses(version, sequence, digest_word))
             }
         }
     }
@@ -155,8 +155,13 @@ impl OldOrNew {
                     if matches!(acknowledged, Acknowledged::Sender { .. }) { "sender" } else { "receiver" };
                 let stream = now.names.stream(now.numbers.key(*stream));
                 let description = format!("after a crash of {node} its {role} record of {stream} {defect}");
-                let subject = Subject::of(node, name, now).since_previous_boot();
-                findings.broken_unless(acknowledged.excuse(subject, &image, now), node, subject, description);
+                let subject = Subject::in_current_boot(node, name, now).since_previous_boot();
+                findings.violation_unless_excused(
+                    acknowledged.excuse(subject, &image, now),
+                    node,
+                    subject,
+                    description,
+                );
             } else if let Some(Stored::Receiver { window, .. }) = decoded {
                 let window = ReferenceWindow::read(&window);
                 for (_, digest_word) in window.taken() {
@@ -214,8 +219,8 @@ mod tests {
     /// is left with `image`. Returns the violations and the number of `failed-batch-landed` deviations.
     fn after_power_failure(image: Image) -> (Vec<String>, u64) {
         let mut ledger = Ledger::checking(OldOrNew::ID, Ledger::plan());
-        ledger.admitted(RECEIVER, &with_sequence(1), HONEST, VerdictKind::First);
-        ledger.admitted(RECEIVER, &with_sequence(2), HONEST, VerdictKind::Advance);
+        ledger.arrived_and_judged(RECEIVER, &with_sequence(1), HONEST, VerdictKind::First);
+        ledger.arrived_and_judged(RECEIVER, &with_sequence(2), HONEST, VerdictKind::Advance);
         ledger.arrived(RECEIVER, &with_sequence(3), HONEST);
         ledger.answered(RECEIVER, &with_sequence(3), HONEST, Answer::FailedBatch);
         ledger.view.set_durable(RECEIVER, receiver_record(SENDER, RECEIVER), image);
@@ -275,10 +280,10 @@ mod tests {
     /// violations.
     fn violations_of_short_lived_stream(clock_ms: u64, later_sequences: &[u8], image: Image) -> Vec<String> {
         let mut ledger = Ledger::checking(OldOrNew::ID, Ledger::plan());
-        ledger.admitted(RECEIVER, &short_lived(SENDER, RECEIVER, 1), HONEST, VerdictKind::First);
+        ledger.arrived_and_judged(RECEIVER, &short_lived(SENDER, RECEIVER, 1), HONEST, VerdictKind::First);
         ledger.receiver_reads_clock_ms(clock_ms);
         for sequence in later_sequences {
-            ledger.admitted(RECEIVER, &long_lived(*sequence), HONEST, VerdictKind::First);
+            ledger.arrived_and_judged(RECEIVER, &long_lived(*sequence), HONEST, VerdictKind::First);
         }
         ledger.view.set_durable(RECEIVER, record_of(&short_lived(SENDER, RECEIVER, 1)), image);
         ledger.crashed(RECEIVER, Death::Power);

@@ -47,13 +47,13 @@ impl Monitor for OneDigest {
         let first_life = old.reserved_in.min(new.reserved_in);
         let (subject, excuse) = excuses::reused_sequence(transaction, first_life, now);
         // One incarnation of one node keeps its counter in memory, so no fault of its disk is an excuse.
-        let has_two_signers = now.signers.has_two(now.numbers.stream());
+        let has_two_signers = now.signers.has_two_signers(now.numbers.stream());
         let is_one_counter = old.reserved_in == new.reserved_in && !has_two_signers;
         let excuse = if is_one_counter { None } else { excuse };
         let name = now.names.transaction(transaction);
         let description =
             format!("{node} signed two different transactions as {name} (t={}, t={})", old.at, new.at);
-        findings.broken_unless(excuse, *node, subject, description);
+        findings.violation_unless_excused(excuse, *node, subject, description);
     }
 }
 

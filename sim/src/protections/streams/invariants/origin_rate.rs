@@ -197,7 +197,7 @@ mod tests {
 
     fn dispatch(ledger: &mut Ledger, sequence: u64) {
         let transaction = transaction(SENDER, RECEIVER, sequence, DIGEST_TAG);
-        ledger.admitted(RECEIVER, &transaction, RETRANSMITTED, VerdictKind::Advance);
+        ledger.arrived_and_judged(RECEIVER, &transaction, RETRANSMITTED, VerdictKind::Advance);
         ledger.dispatched(RECEIVER, &transaction);
     }
 

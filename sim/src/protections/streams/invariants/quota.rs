@@ -61,7 +61,7 @@ mod tests {
         let mut plan = Ledger::plan();
         plan.config.change(|config: &mut Config| config.quota = quota);
         let mut ledger = Ledger::checking(Quota::ID, plan);
-        ledger.engine(
+        ledger.engine_reported(
             RECEIVER,
             Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(1) }),
         );
@@ -79,15 +79,20 @@ mod tests {
         let transition = TransitionNumber(number);
         let at = MonotonicNs(at_ms * 1_000_000);
         let charge = QuotaCharge { at, data_bytes: 10, limit: MessageLimit::Enforced, refused };
-        ledger.engine(RECEIVER, Report::Own(EngineEvent::Quota { transition, stream: *stream, charge }));
+        ledger.engine_reported(
+            RECEIVER,
+            Report::Own(EngineEvent::Quota { transition, stream: *stream, charge }),
+        );
     }
 
     /// Reports the decision that ends call `number`. A link-local one is the simplest, as it needs no record.
     fn end_call(ledger: &mut Ledger, number: u64, stream: &StreamKey) {
         let transition = TransitionNumber(number);
         let decision = Decision::Refused { reason: "any" };
-        ledger
-            .engine(RECEIVER, Report::Own(EngineEvent::LinkLocal { transition, stream: *stream, decision }));
+        ledger.engine_reported(
+            RECEIVER,
+            Report::Own(EngineEvent::LinkLocal { transition, stream: *stream, decision }),
+        );
     }
 
     const RATE_EXHAUSTED: Option<&str> = Some("message-rate-exhausted");
@@ -142,9 +147,11 @@ mod tests {
             let mut ledger = ledger(Some(LIMITS));
             let batch = BatchNumber(1);
             report_charge(&mut ledger, 0, &stream(SENDER, RECEIVER), 0, CHARGED);
-            ledger
-                .engine(RECEIVER, Admission { transition: 0, sequence: 5, digest_tag: 5, batch: 1 }.report());
-            ledger.engine(
+            ledger.engine_reported(
+                RECEIVER,
+                Admission { transition: 0, sequence: 5, digest_tag: 5, batch: 1 }.report(),
+            );
+            ledger.engine_reported(
                 RECEIVER,
                 Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 1 }),
             );
@@ -155,7 +162,7 @@ mod tests {
             } else {
                 CommitEvent::BatchDurable { batch }
             };
-            ledger.engine(RECEIVER, Report::Commit(batch_end));
+            ledger.engine_reported(RECEIVER, Report::Commit(batch_end));
             report_charge(&mut ledger, 2, &stream(SENDER, RECEIVER), 0, refused);
             assert_eq!(ledger.finish().len(), expected_violations, "fails: {batch_fails}");
         }
@@ -173,7 +180,7 @@ mod tests {
                 end_call(&mut restarted, number, &stream(SENDER, RECEIVER));
             }
             let next_batch = BatchNumber(2 + life);
-            restarted.engine(
+            restarted.engine_reported(
                 RECEIVER,
                 Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch }),
             );

@@ -92,12 +92,12 @@ mod tests {
         ledger.observe(RECEIVER, &DueCharge { payer: stream, data_bytes: 10, is_delegated: false });
         if let Some((data_bytes, limit)) = charged {
             let charge = QuotaCharge { at: MonotonicNs(0), data_bytes, limit, refused: None };
-            ledger.engine(
+            ledger.engine_reported(
                 RECEIVER,
                 Report::Own(EngineEvent::Quota { transition: TransitionNumber(0), stream, charge }),
             );
         }
-        ledger.engine(RECEIVER, first_admission());
+        ledger.engine_reported(RECEIVER, first_admission());
         ledger.finish()
     }
 

@@ -33,7 +33,7 @@ impl Monitor for RefusalEnds {
         // A share is guaranteed only if the table has room for all shares, besides its damaged records.
         let shares_fit = u64::from(now.plan.config.stream_capacity) >= sum_of_shares(&now.limits);
         let is_below_share = max_unspent < u64::from(share);
-        let is_decidable = shares_fit && !(is_below_share && now.is_crowded(*node));
+        let is_decidable = shares_fit && !(is_below_share && now.bad_records_crowd_shares(*node));
         if findings.checked_if(is_decidable) && is_below_share {
             let description = format!(
                 "{node} refused a new stream through {introducer}, which had at most {max_unspent} unexpired streams; its {share_name} is {share}"

@@ -42,19 +42,19 @@ impl Monitor for RefusalTrue {
         let replay_spent = (*verdict == VerdictKind::Replay).then(|| spent(transaction));
         // Prefer the record's spent time at the arrival. A slow handler can delay this answer until the
         // stream has started again, with a later spent time.
-        let spent_at_arrival = now.lifespans.at_arrival(now.transaction());
+        let spent_at_arrival = now.lifespans.spent_at_arrival(now.transaction());
         let current_spent = || now.lifespans.of(now.record());
         let needed_until = spent_at_arrival.max(replay_spent).or_else(current_spent);
         let may_be_retired = needed_until.is_some_and(|spent| now.lifespans.is_past(*node, spent));
         if findings.checked_if(!may_be_retired) {
-            let subject = Subject::of(*node, *record, now);
+            let subject = Subject::in_current_boot(*node, *record, now);
             let excuse =
                 excuses::lost_evidence(subject, now, |image| justifies(image, transaction, *verdict));
             let name = now.names.transaction(transaction);
             let verdict = verdict.id();
             let detail =
                 "before the record that justifies the refusal was durable: a power failure now could undo it";
-            findings.broken_unless(
+            findings.violation_unless_excused(
                 excuse,
                 *node,
                 subject,
@@ -78,7 +78,7 @@ mod tests {
     fn violations<const N: usize>(verdict: VerdictKind, images: [&Image; N]) -> usize {
         let mut ledger = Ledger::checking(RefusalTrue::ID, Ledger::plan());
         ledger.view.set_surviving(RECEIVER, receiver_record(SENDER, RECEIVER), &images.map(Image::clone));
-        ledger.admitted(RECEIVER, &with_sequence(7), RETRANSMITTED, verdict);
+        ledger.arrived_and_judged(RECEIVER, &with_sequence(7), RETRANSMITTED, verdict);
         ledger.finish().len()
     }
 
@@ -95,7 +95,7 @@ mod tests {
                 let mut ledger = Ledger::checking(RefusalTrue::ID, Ledger::plan());
                 ledger.view.set_surviving(RECEIVER, record_of(&sent), &[Image::Absent]);
                 if was_admitted {
-                    ledger.admitted(RECEIVER, &sent, RETRANSMITTED, VerdictKind::First);
+                    ledger.arrived_and_judged(RECEIVER, &sent, RETRANSMITTED, VerdictKind::First);
                 }
                 ledger.receiver_reads_clock_ms(clock_ms);
                 ledger.answered(RECEIVER, &refused, RETRANSMITTED, Answer::Verdict(verdict));

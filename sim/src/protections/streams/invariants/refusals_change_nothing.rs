@@ -91,7 +91,7 @@ mod tests {
     fn violations(admitted_before: Option<u8>, answer: Answer, image: Image) -> usize {
         let mut ledger = Ledger::checking(RefusalsChangeNothing::ID, Ledger::plan());
         if let Some(sequence) = admitted_before {
-            ledger.admitted(RECEIVER, &with_sequence(sequence), HONEST, VerdictKind::First);
+            ledger.arrived_and_judged(RECEIVER, &with_sequence(sequence), HONEST, VerdictKind::First);
         }
         ledger.view.set_durable(RECEIVER, receiver_record(SENDER, RECEIVER), image);
         ledger.arrived(RECEIVER, &with_sequence(6), RETRANSMITTED);

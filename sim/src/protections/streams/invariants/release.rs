@@ -73,14 +73,14 @@ impl Monitor for Release {
                         batch.0,
                         now.record_title(node, *record)
                     );
-                    let subject = Subject::of(node, *record, now);
+                    let subject = Subject::in_current_boot(node, *record, now);
                     let is_removed = self.is_removed(node, *record, batch.0);
                     let excuse = excuses::lost_evidence(subject, now, |image| match image {
                         RecordImage::Whole { generation, .. } => *generation >= batch.0,
                         RecordImage::Absent => is_removed,
                         RecordImage::Torn => false,
                     });
-                    findings.broken_unless(
+                    findings.violation_unless_excused(
                         excuse,
                         node,
                         subject,

@@ -59,7 +59,10 @@ mod tests {
         let mut ledger = Ledger::checking(Restore::ID, Ledger::plan());
         for &(record, reason) in reports {
             ledger.view.set_durable(RECEIVER, record, Image::Generation(1));
-            ledger.engine(RECEIVER, Report::Own(EngineEvent::Unrestorable { record, reason, spells: None }));
+            ledger.engine_reported(
+                RECEIVER,
+                Report::Own(EngineEvent::Unrestorable { record, reason, spells: None }),
+            );
         }
         ledger.finish().len()
     }

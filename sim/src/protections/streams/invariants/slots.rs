@@ -74,7 +74,7 @@ fn check_refusal(
         usage.map(|usage| format!("refused a new stream through {usage}"))
     };
     // Damaged records take room in the table without being charged to any slot.
-    let is_crowded_out = mistake.is_some() && now.is_crowded(node);
+    let is_crowded_out = mistake.is_some() && now.bad_records_crowd_shares(node);
     // A smaller table may refuse first, and a stream that moved to another introducer makes the charges
     // uncertain.
     findings.checked_if(shares_fit && moved == 0 && !is_crowded_out);

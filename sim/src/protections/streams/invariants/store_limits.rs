@@ -87,10 +87,10 @@ fn check_kept(node: NodeId, initial_records: &[InitialRecord], now: &Now<'_>, fi
         if is_visible || (can_retire && may_be_retired()) {
             continue;
         }
-        let subject = Subject::of(node, record, now);
+        let subject = Subject::in_current_boot(node, record, now);
         let excuse = excuses::lost_evidence(subject, now, |image| *image != RecordImage::Absent);
         let description = format!("{node} lost {}, which was still needed", now.record_title(node, record));
-        findings.broken_unless(excuse, node, subject, description);
+        findings.violation_unless_excused(excuse, node, subject, description);
         if excuse.is_none() {
             return;
         }
@@ -159,7 +159,7 @@ mod tests {
     /// disappears. Returns the violations.
     fn violations_after_removal(record: RecordName, clock_ms: u64) -> Vec<String> {
         let mut ledger = Ledger::checking(StoreLimits::ID, Ledger::plan());
-        ledger.admitted(RECEIVER, &short_lived(SENDER, RECEIVER, 1), HONEST, VerdictKind::First);
+        ledger.arrived_and_judged(RECEIVER, &short_lived(SENDER, RECEIVER, 1), HONEST, VerdictKind::First);
         ledger.view.set_durable(
             RECEIVER,
             sender_record(RECEIVER, SENDER),

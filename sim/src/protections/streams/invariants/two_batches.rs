@@ -94,22 +94,37 @@ mod tests {
     #[test]
     fn one_batch_may_gather_while_another_is_in_flight() {
         let mut ledger = ledger();
-        ledger.engine(RECEIVER, first_admission());
+        ledger.engine_reported(RECEIVER, first_admission());
         ledger.batch_closed(RECEIVER, BatchNumber(1));
         // Batch 2 gathers while batch 1 is in flight.
-        ledger.engine(RECEIVER, Admission { transition: 1, sequence: 6, digest_tag: 1, batch: 2 }.report());
+        ledger.engine_reported(
+            RECEIVER,
+            Admission { transition: 1, sequence: 6, digest_tag: 1, batch: 2 }.report(),
+        );
         ledger.batch_durable(RECEIVER, BatchNumber(1));
-        ledger.engine(RECEIVER, Admission { transition: 2, sequence: 7, digest_tag: 1, batch: 2 }.report());
+        ledger.engine_reported(
+            RECEIVER,
+            Admission { transition: 2, sequence: 7, digest_tag: 1, batch: 2 }.report(),
+        );
         ledger.batch_closed(RECEIVER, BatchNumber(2));
-        ledger.engine(RECEIVER, Admission { transition: 3, sequence: 8, digest_tag: 1, batch: 3 }.report());
+        ledger.engine_reported(
+            RECEIVER,
+            Admission { transition: 3, sequence: 8, digest_tag: 1, batch: 3 }.report(),
+        );
         // The failure of batch 2 also rolls back batch 3, so batch 4 is next.
         let undone_transitions = 3;
         ledger.batch_failed(RECEIVER, BatchNumber(2), undone_transitions);
-        ledger.engine(RECEIVER, Admission { transition: 4, sequence: 6, digest_tag: 1, batch: 4 }.report());
+        ledger.engine_reported(
+            RECEIVER,
+            Admission { transition: 4, sequence: 6, digest_tag: 1, batch: 4 }.report(),
+        );
         ledger.batch_closed(RECEIVER, BatchNumber(4));
         // After a restart, no batch is in flight.
         ledger.restarted(RECEIVER);
-        ledger.engine(RECEIVER, Admission { transition: 0, sequence: 6, digest_tag: 1, batch: 4 }.report());
+        ledger.engine_reported(
+            RECEIVER,
+            Admission { transition: 0, sequence: 6, digest_tag: 1, batch: 4 }.report(),
+        );
         ledger.batch_closed(RECEIVER, BatchNumber(4));
         assert_eq!(ledger.finish(), Vec::<String>::new());
     }
@@ -125,16 +140,18 @@ mod tests {
         );
 
         let mut two_gather = ledger();
-        two_gather.engine(RECEIVER, first_admission());
-        two_gather
-            .engine(RECEIVER, Admission { transition: 1, sequence: 6, digest_tag: 1, batch: 2 }.report());
+        two_gather.engine_reported(RECEIVER, first_admission());
+        two_gather.engine_reported(
+            RECEIVER,
+            Admission { transition: 1, sequence: 6, digest_tag: 1, batch: 2 }.report(),
+        );
         assert_eq!(
             two_gather.finish(),
             ["node 3 put transition 1 into batch 2 out of turn: batch 1 was not finished"]
         );
 
         let mut passed_over = ledger();
-        passed_over.engine(RECEIVER, first_admission());
+        passed_over.engine_reported(RECEIVER, first_admission());
         passed_over.batch_closed(RECEIVER, BatchNumber(2));
         assert_eq!(passed_over.finish(), ["node 3 began to write batch 2 before batch 1, which was waiting"]);
 

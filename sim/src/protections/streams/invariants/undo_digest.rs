@@ -153,14 +153,14 @@ mod tests {
             if !is_second_intact {
                 ledger.view.set_durable(RECEIVER, records[1], Image::Torn);
             }
-            ledger.engine(RECEIVER, opened());
+            ledger.engine_reported(RECEIVER, opened());
             let batch = BatchNumber(2);
             let written = [(records[0], Some(VALUE_BYTES))];
-            ledger.engine(
+            ledger.engine_reported(
                 RECEIVER,
                 Report::Commit(CommitEvent::BatchClosed { batch, records: &written, transitions: 1 }),
             );
-            ledger.engine(
+            ledger.engine_reported(
                 RECEIVER,
                 Report::Commit(CommitEvent::BatchFailed { batch, undone: 1, state_digest }),
             );
@@ -190,17 +190,17 @@ mod tests {
                 Report::Own(EngineEvent::LinkLocal { transition, stream, decision }),
             ] {
                 quota.event(&event, &limits);
-                ledger.engine(RECEIVER, event);
+                ledger.engine_reported(RECEIVER, event);
             }
             let quota = is_kept.then_some(&quota);
             let state_digest =
                 expected_digest(NodeId(RECEIVER), &IndexMap::default(), quota, &ledger.view).unwrap();
             let batch = BatchNumber(2);
-            ledger.engine(
+            ledger.engine_reported(
                 RECEIVER,
                 Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 1 }),
             );
-            ledger.engine(
+            ledger.engine_reported(
                 RECEIVER,
                 Report::Commit(CommitEvent::BatchFailed { batch, undone: 1, state_digest }),
             );
@@ -215,20 +215,20 @@ mod tests {
         // has generation 2.
         for (generation, is_violation) in [(1, false), (2, true), (3, false)] {
             let mut ledger = Ledger::checking(UndoDigest::ID, Ledger::plan());
-            ledger.engine(RECEIVER, opened());
+            ledger.engine_reported(RECEIVER, opened());
             for batch in [2, 3] {
                 let batch = BatchNumber(batch);
                 let written = [(record, Some(VALUE_BYTES))];
-                ledger.engine(
+                ledger.engine_reported(
                     RECEIVER,
                     Report::Commit(CommitEvent::BatchClosed { batch, records: &written, transitions: 1 }),
                 );
                 if batch.0 == 2 {
-                    ledger.engine(RECEIVER, Report::Commit(CommitEvent::BatchDurable { batch }));
+                    ledger.engine_reported(RECEIVER, Report::Commit(CommitEvent::BatchDurable { batch }));
                 }
             }
             ledger.view.set_durable(RECEIVER, record, Image::Generation(generation));
-            ledger.engine(
+            ledger.engine_reported(
                 RECEIVER,
                 Report::Commit(CommitEvent::BatchFailed {
                     batch: BatchNumber(3),

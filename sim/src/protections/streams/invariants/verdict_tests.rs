@@ -28,7 +28,7 @@ fn sent(sequence: u64) -> Transaction {
 
 /// The sequence arrives at the receiver and gets `verdict`.
 fn judged(ledger: &mut Ledger, sequence: u64, verdict: VerdictKind) {
-    ledger.admitted(RECEIVER, &sent(sequence), RETRANSMITTED, verdict);
+    ledger.arrived_and_judged(RECEIVER, &sent(sequence), RETRANSMITTED, verdict);
 }
 
 /// The receiver's record after it has admitted `sent(5)`.
@@ -71,7 +71,7 @@ fn verdicts_follow_from_what_arrived() {
     judged(&mut good, 6, VerdictKind::Late);
     judged(&mut good, 6, VerdictKind::Replay);
     let other_digest_tag = 99;
-    good.admitted(
+    good.arrived_and_judged(
         RECEIVER,
         &transaction(SENDER, RECEIVER, 6, other_digest_tag),
         RETRANSMITTED,
@@ -169,7 +169,7 @@ fn after_a_restart_the_window_is_the_one_on_disk() {
 /// at the last one gives `verdict` to the long-lived sequence 6. Returns the number of violations.
 fn violations_after_clock_readings(clocks_ms: &[u64], verdict: VerdictKind) -> usize {
     let mut ledger = ledger();
-    ledger.admitted(RECEIVER, &short_lived(SENDER, RECEIVER, 5), RETRANSMITTED, VerdictKind::First);
+    ledger.arrived_and_judged(RECEIVER, &short_lived(SENDER, RECEIVER, 5), RETRANSMITTED, VerdictKind::First);
     let (last, before) = clocks_ms.split_last().unwrap();
     before.iter().for_each(|clock_ms| ledger.receiver_reads_clock_ms(*clock_ms));
     let next = Transaction { expires: WallMs(50_000), ..short_lived(SENDER, RECEIVER, 6) };
@@ -225,12 +225,12 @@ fn a_restored_stream_keeps_its_spent_time() {
 #[test]
 fn a_failed_retirement_is_rolled_back() {
     let mut ledger = ledger();
-    ledger.admitted(RECEIVER, &short_lived(SENDER, RECEIVER, 5), RETRANSMITTED, VerdictKind::First);
+    ledger.arrived_and_judged(RECEIVER, &short_lived(SENDER, RECEIVER, 5), RETRANSMITTED, VerdictKind::First);
     let next = Transaction { expires: WallMs(50_000), ..short_lived(SENDER, RECEIVER, 6) };
     ledger.arrived_at(RECEIVER, WallMs(SHORT_LIVED_SPENT_MS + 1), &next, RETRANSMITTED);
     ledger.answered(RECEIVER, &next, RETRANSMITTED, Answer::FailedBatch);
     // The clock was set back meanwhile.
-    ledger.admitted(RECEIVER, &next, RETRANSMITTED, VerdictKind::Advance);
+    ledger.arrived_and_judged(RECEIVER, &next, RETRANSMITTED, VerdictKind::Advance);
     assert_eq!(ledger.finish(), Vec::<String>::new());
 }
 

@@ -19,7 +19,7 @@ impl Monitor for Answers {
     reads!(World { OpenFailed } Seen { Answered ReserveAnswered });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        self.slices = Slices::of(plan);
+        self.slices = Slices::for_plan(plan);
         true
     }
 

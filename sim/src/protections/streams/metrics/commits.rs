@@ -44,7 +44,7 @@ impl Monitor for Commits {
     reads!(World { Died } Engine { Transition } Commit { BatchClosed BatchDurable });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        self.slices = Slices::of(plan);
+        self.slices = Slices::for_plan(plan);
         true
     }
 

@@ -75,7 +75,7 @@ mod tests {
     use super::*;
     use crate::ledger::LedgerOptions;
     use crate::ledger::loss::LossCause;
-    use crate::protections::streams::samples::{EMPTY, TestLedger, message, plan};
+    use crate::protections::streams::samples::{EMPTY_STORE, TestLedger, message, plan};
     use groundhog_engine::streams::key::Class;
 
     const ORIGINAL: bool = false;
@@ -113,8 +113,8 @@ mod tests {
         let nodes = 2;
         let messages = 8;
         let mut ledger = TestLedger::new(&plan(nodes, messages, vec![]), vec![], LedgerOptions::default());
-        events.iter().for_each(|event| ledger.record(SimTime(1), event, &EMPTY));
-        let outcome = ledger.finish(SimTime(2), &EMPTY);
+        events.iter().for_each(|event| ledger.record(SimTime(1), event, &EMPTY_STORE));
+        let outcome = ledger.finish(SimTime(2), &EMPTY_STORE);
         let Shape::Limit { used, .. } = &outcome.figures["busiest-lane"].shape else {
             panic!("unexpected shape")
         };

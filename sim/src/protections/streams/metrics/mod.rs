@@ -55,6 +55,9 @@ impl Collector {
     pub fn finish(&mut self, now: &Now<'_>) -> Outcome {
         let Self(totals) = self;
         let delivery_statuses = now.fates.endings().map(|(_, status)| status);
-        Outcome { slice_ns: Slices::of(&now.plan).width_ns(), ..totals.finish(now.at, delivery_statuses) }
+        Outcome {
+            slice_ns: Slices::for_plan(&now.plan).width_ns(),
+            ..totals.finish(now.at, delivery_statuses)
+        }
     }
 }

@@ -54,7 +54,7 @@ impl Monitor for Usage {
     reads!(World { Died } Engine { TableUse });
 
     fn begin(&mut self, plan: &Plan) -> bool {
-        self.slices = Slices::of(plan);
+        self.slices = Slices::for_plan(plan);
         true
     }
 

@@ -7,7 +7,7 @@ use super::*;
 use crate::plan::Death;
 use crate::protections::streams::event::Observed;
 use crate::protections::streams::event::transaction::Passage;
-use crate::protections::streams::samples::{RECORD, STREAM, TRANSACTION, message, plan, read};
+use crate::protections::streams::samples::{RECORD, STREAM, TRANSACTION, message, parse_plan, plan};
 use crate::units::{ActionId, FrameNumber};
 use groundhog_engine::streams::window::VerdictKind;
 use groundhog_engine::units::WallMs;
@@ -96,7 +96,7 @@ const REPLAY: Answer = Answer::Verdict(VerdictKind::Replay);
 fn final_status(events: &[Event<'_>]) -> DeliveryStatus {
     let nodes = 3;
     let messages = 2;
-    let mut deliveries = Deliveries::new(&read(plan(nodes, messages, vec![])));
+    let mut deliveries = Deliveries::new(&parse_plan(plan(nodes, messages, vec![])));
     [boot(SENDER, 0), boot(RECEIVER, 0), boot(NodeId(2), 0)].iter().chain(events).for_each(|event| {
         deliveries.event(event);
     });
@@ -210,7 +210,7 @@ fn a_relay_that_sent_a_message_on_no_longer_holds_it() {
 fn each_message_is_tallied_once_and_its_first_dispatch_is_reported() {
     let nodes = 2;
     let messages = 3;
-    let mut deliveries = Deliveries::new(&read(plan(nodes, messages, vec![])));
+    let mut deliveries = Deliveries::new(&parse_plan(plan(nodes, messages, vec![])));
     let events = [boot(SENDER, 0), boot(RECEIVER, 0), intended()];
     // `event` returns whether the event is the first dispatch of its message.
     assert!(events.iter().all(|event| !deliveries.event(event)));

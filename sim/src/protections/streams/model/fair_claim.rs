@@ -1,8 +1,8 @@
 //! Checks each slot's fair share of the pool (its *claim*) against the bounds of the slot model.
 //!
 //! The slot model knows only which streams are *certainly* charged to an introducer (`surely`) and which are
-//! *possibly* charged (`at_most`). One check here finds a stream that should have been refused, and the other
-//! finds a refusal that was wrong.
+//! *possibly* charged (`upper_bounds`). One check here finds a stream that should have been refused, and the
+//! other finds a refusal that was wrong.
 //!
 //! Both checks are conservative. A claim counts as used up only if the streams certainly charged before the
 //! arrival fill it. A refusal counts as wrong only if all possibly charged streams leave the slot within its
@@ -101,7 +101,7 @@ impl ReferenceSlots {
         let mut claimants = 0;
         let mut pooled = 0;
         let mut total = 0;
-        for (other, charged) in self.at_most() {
+        for (other, charged) in self.upper_bounds() {
             total += charged;
             let pool_use = floor_of(other, limits).map_or(0, |floor| charged.saturating_sub(floor));
             claimants += u32::from(pool_use > 0);

@@ -228,7 +228,11 @@ impl Interner {
     }
 
     /// The transaction with this digest, if it has arrived at the node.
-    pub(super) fn of_digest(&self, node: NodeId, digest: &[u8; 32]) -> Option<TransactionNumber> {
+    pub(super) fn transaction_with_digest(
+        &self,
+        node: NodeId,
+        digest: &[u8; 32],
+    ) -> Option<TransactionNumber> {
         self.transactions.get(&(node, DigestKey::of(digest))).map(|(.., transaction)| *transaction)
     }
 

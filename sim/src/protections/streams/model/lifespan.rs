@@ -74,7 +74,7 @@ impl Lifespans {
     }
 
     /// When the transaction's record was due to be spent at the transaction's arrival.
-    pub(crate) fn at_arrival(&self, transaction: TransactionNumber) -> Option<WallMs> {
+    pub(crate) fn spent_at_arrival(&self, transaction: TransactionNumber) -> Option<WallMs> {
         self.spent_at_arrival.get(transaction).copied().flatten()
     }
 

@@ -4,8 +4,9 @@
 //! else comes from observed events and from what each open has read. Charges and arrivals exclude link-local
 //! windows, which are never stored.
 //!
-//! For each event, `SharedModel::before` runs first, then the monitors, then `SharedModel::after`. A *store
-//! act* is a fault that edits a node's store, and a *bad record* is one that an open could not restore.
+//! For each event, `SharedModel::before_monitors` runs first, then the monitors, then
+//! `SharedModel::after_monitors`. A *store act* is a fault that edits a node's store, and a *bad record* is
+//! one that an open could not restore.
 
 pub mod batches;
 pub mod deliveries;
@@ -132,7 +133,7 @@ impl SharedModel {
 
     /// Applies the updates that monitors must see together with the event.
     #[inline]
-    pub(super) fn before(&mut self, event: &Event<'_>, view: &dyn View) {
+    pub(super) fn before_monitors(&mut self, event: &Event<'_>, view: &dyn View) {
         self.numbers.event(event);
         self.budget.event(event);
         self.signers.event(event, &self.numbers);
@@ -206,8 +207,11 @@ impl SharedModel {
                 store.open.restored.get(&name).map(|restored| &restored.stored)
             {
                 charge = Some((*introducer, *spent));
-                mail_in_custody
-                    .extend(custody.iter().filter_map(|mail| self.numbers.of_digest(node, &mail.digest)));
+                mail_in_custody.extend(
+                    custody
+                        .iter()
+                        .filter_map(|mail| self.numbers.transaction_with_digest(node, &mail.digest)),
+                );
             }
             touched_streams.insert(stream);
             self.lifespans.restore(record, charge.map(|(_, spent)| spent));
@@ -229,7 +233,7 @@ impl SharedModel {
 
     /// Applies the updates that must wait until the monitors have read the event.
     #[inline]
-    pub(super) fn after(&mut self, at: SimTime, event: &Event<'_>) {
+    pub(super) fn after_monitors(&mut self, at: SimTime, event: &Event<'_>) {
         self.custody.observe(event, &self.numbers);
         match event {
             Event::World(World::Ready { node, .. }) => {
@@ -272,7 +276,7 @@ impl SharedModel {
 
     /// Whether the node's bad records, which are charged to no slot, leave its table too small for all
     /// shares.
-    pub(crate) fn is_crowded(&self, node: NodeId) -> bool {
+    pub(crate) fn bad_records_crowd_shares(&self, node: NodeId) -> bool {
         let bad = self.stores.get(node).map_or(0, |store| store.bad.len() as u64);
         u64::from(self.plan.config.stream_capacity) < fair_claim::sum_of_shares(&self.limits) + bad
     }

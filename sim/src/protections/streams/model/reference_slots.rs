@@ -135,7 +135,7 @@ pub struct ReferenceSlots {
     /// The number of streams in `certain` for each introducer.
     certain_counts: BTreeMap<Introducer, u64>,
     /// The highest wall clock reading at any admission.
-    pub(crate) latest: WallMs,
+    pub(crate) highest_clock: WallMs,
     /// The number of streams that have restarted under a different introducer.
     introducer_moves: u64,
     /// The slots that have a connection.
@@ -191,11 +191,12 @@ impl ReferenceSlots {
         wall: WallMs,
         limits: &SlotLimits,
     ) -> Option<SlotFinding> {
-        let is_clock_behind = wall < self.latest;
-        self.latest = self.latest.max(wall);
+        let is_clock_behind = wall < self.highest_clock;
+        self.highest_clock = self.highest_clock.max(wall);
         let finding = self.apply_connection_changes(limits);
         let stream = self.stream_index(record);
-        let may_start_stream = self.streams[stream].charge.is_none_or(|(_, spent)| spent < self.latest);
+        let may_start_stream =
+            self.streams[stream].charge.is_none_or(|(_, spent)| spent < self.highest_clock);
         let used_up_claim = if may_start_stream { self.over_claim(introducer, limits) } else { None };
         let state = &mut self.streams[stream];
         let mut also_charged: SmallVec<[Introducer; 1]> = SmallVec::new();
@@ -233,7 +234,7 @@ impl ReferenceSlots {
 
     /// Records an admission's clock reading. Streams that are spent by then may be gone.
     pub(crate) fn saw_clock(&mut self, wall: WallMs) {
-        self.latest = self.latest.max(wall);
+        self.highest_clock = self.highest_clock.max(wall);
     }
 
     /// Applies the queued connection changes. Returns the first wrong choice of a slot, if any.
@@ -272,7 +273,7 @@ impl ReferenceSlots {
     }
 
     /// The record's stream is no longer certain to be charged.
-    pub(crate) fn doubt(&mut self, record: RecordNumber) {
+    pub(crate) fn mark_record_uncertain(&mut self, record: RecordNumber) {
         if let Some(stream) = self.streams.get_index_of(&record) {
             self.mark_uncertain(stream);
         }
@@ -489,9 +490,9 @@ impl ReferenceSlots {
     /// Corrects the introducer's keys that have passed, and drops the entries that were spent more than
     /// `MAY_LINGER_MS` ago.
     fn refresh_and_prune(&mut self, introducer: Introducer) {
-        let latest = self.latest;
+        let highest_clock = self.highest_clock;
         let possible = self.possible.entry(introducer).or_default();
-        let passed_keys: Vec<_> = possible.range(..(latest, usize::MIN)).copied().collect();
+        let passed_keys: Vec<_> = possible.range(..(highest_clock, usize::MIN)).copied().collect();
         for (key, stream) in passed_keys {
             if self.streams[stream].possible_key == Some(key) {
                 self.refresh_key(stream);
@@ -499,7 +500,7 @@ impl ReferenceSlots {
         }
         let possible = self.possible.entry(introducer).or_default();
         while let Some((spent, stream)) = possible.first().copied()
-            && spent.plus_ms(MAY_LINGER_MS) < latest
+            && spent.plus_ms(MAY_LINGER_MS) < highest_clock
         {
             possible.pop_first();
             let state = &mut self.streams[stream];
@@ -519,12 +520,12 @@ impl ReferenceSlots {
     /// Removes the streams that are now spent from the certain charges.
     pub(crate) fn drop_spent_from_certain(&mut self) {
         while let Some((key, stream)) = self.certain.first().copied()
-            && key < self.latest
+            && key < self.highest_clock
         {
             self.certain.pop_first();
             let state = &mut self.streams[stream];
             let (introducer, spent) = state.charge.expect("a certainly charged stream has an introducer");
-            if spent < self.latest {
+            if spent < self.highest_clock {
                 state.certain_key = None;
                 *self.certain_counts.entry(introducer).or_default() -= 1;
             } else {
@@ -547,7 +548,7 @@ impl ReferenceSlots {
             Introducer::Slot(slot) => Some((slot, most.min(floor))),
             Introducer::Inbox | Introducer::Own | Introducer::Slotless => None,
         };
-        let mut free: SortedMap<SlotIndex, u64> = self.at_most().filter_map(capped_slot_bound).collect();
+        let mut free: SortedMap<SlotIndex, u64> = self.upper_bounds().filter_map(capped_slot_bound).collect();
         free.retain(|other, _| !self.occupied_slots.contains(other));
         // A slot that is in neither set has never been used, and so is empty.
         if free.len() + self.occupied_slots.len() < usize::from(limits.slots) {
@@ -558,7 +559,7 @@ impl ReferenceSlots {
     }
 
     /// An upper bound on the streams charged to each introducer seen so far, in no particular order.
-    pub(crate) fn at_most(&self) -> impl Iterator<Item = (Introducer, u64)> {
+    pub(crate) fn upper_bounds(&self) -> impl Iterator<Item = (Introducer, u64)> {
         let pending_of = |introducer| self.pending_counts.get(introducer).copied().unwrap_or(0);
         let with_streams = self
             .possible

@@ -41,12 +41,12 @@ impl Signers {
     }
 
     /// The node that signed first in the stream.
-    pub fn first(&self, stream: StreamNumber) -> Option<NodeId> {
+    pub fn first_signer(&self, stream: StreamNumber) -> Option<NodeId> {
         self.streams.get(stream).copied().flatten().map(|signers| signers.first)
     }
 
     /// Whether two runtimes of the origin's account have both signed in the stream.
-    pub fn has_two(&self, stream: StreamNumber) -> bool {
+    pub fn has_two_signers(&self, stream: StreamNumber) -> bool {
         self.streams.get(stream).copied().flatten().is_some_and(|signers| signers.has_second)
     }
 }

@@ -41,11 +41,11 @@ impl StoreChange {
 
     /// Whether the act makes `node` forget `stream` in `table`, so that the stream starts again.
     pub fn forgets(&self, node: NodeId, stream: &StreamKey, table: Table) -> bool {
-        self.node == node && self.act.forgets() && (self.is_of_all() || self.names(stream, table))
+        self.node == node && self.act.forgets() && (self.is_of_all() || self.targets_record(stream, table))
     }
 
     /// Whether the act names this stream's record in a table.
-    pub(crate) fn names(&self, stream: &StreamKey, table: Table) -> bool {
+    pub(crate) fn targets_record(&self, stream: &StreamKey, table: Table) -> bool {
         self.records
             .iter()
             .any(|(_, record_stream, record_table)| record_stream == stream && *record_table == table)

@@ -133,7 +133,7 @@ pub(crate) fn lease_in(image: &RecordImage) -> Option<u64> {
 
 /// Whether the image of a receiver's record prevents a dispatch of the transaction with this sequence and
 /// digest word.
-pub(crate) fn refuses(image: &RecordImage, sequence: u64, word: u64) -> bool {
+pub(crate) fn record_refuses(image: &RecordImage, sequence: u64, word: u64) -> bool {
     window_in(image).is_some_and(|window| !window.classify(sequence, word).dispatches())
 }
 

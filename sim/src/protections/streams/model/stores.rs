@@ -15,7 +15,7 @@ use groundhog_engine::store::name::FileName;
 #[derive(Clone, Debug)]
 pub(crate) struct BadRecord {
     /// The reason, as it appears in violation messages.
-    pub why: &'static str,
+    pub reason: &'static str,
     /// The effect of the fault that damaged it, if any.
     pub damage: Option<Effect>,
 }
@@ -72,9 +72,9 @@ impl Store {
         for loaded in view.loaded_records(node) {
             match restore(&loaded) {
                 Ok(record) => _ = restored.insert(loaded.name, record),
-                Err(why) => {
+                Err(reason) => {
                     let damage = damage_of(&loaded, node, self.life, view);
-                    self.bad.insert(loaded.name, BadRecord { why, damage });
+                    self.bad.insert(loaded.name, BadRecord { reason, damage });
                 }
             }
         }

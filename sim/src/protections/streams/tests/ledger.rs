@@ -18,8 +18,7 @@ use crate::protections::streams::event::{Event, LANES, ObservedKind};
 use crate::protections::streams::event::{Observed, World, kinds};
 use crate::protections::streams::monitor::{Found, Monitor, Now};
 use crate::protections::streams::samples::{
-    EMPTY as EMPTY_STORE, TestLedger as Ledger, distinct_events, message, plan, read as parse_plan,
-    recorded as with_ledger_event,
+    EMPTY_STORE, TestLedger as Ledger, distinct_events, message, parse_plan, plan, with_ledger_event,
 };
 use crate::units::{Life, NodeId, SimTime};
 use groundhog_engine::host::observe::CommitKind;

@@ -15,8 +15,8 @@ use crate::protections::streams::event::transaction::{Answer, Passage, Transacti
 use crate::protections::streams::event::{Event, ObservedKind};
 use crate::protections::streams::event::{Observed, Report, World};
 use crate::protections::streams::samples::{
-    EMPTY as EMPTY_STORE, OTHER_RECORD, RECORD, STREAM, Store, TRANSACTION, TestLedger as Ledger,
-    distinct_events, message, plan,
+    EMPTY_STORE, OTHER_RECORD, RECORD, STREAM, Store, TRANSACTION, TestLedger as Ledger, distinct_events,
+    message, plan,
 };
 use crate::units::{FaultId, FrameNumber, Life, NodeId, SimTime};
 use groundhog_engine::host::observe::{BatchNumber, CommitEvent, RecordName, Roles, Step, TransitionNumber};

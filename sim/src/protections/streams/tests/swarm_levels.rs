@@ -5,7 +5,7 @@
 //! kind may change. A scenario's `draws` map each key to the distribution of its value.
 
 use super::generated_plans::scenario_with_common_faults;
-use crate::plan::generator::with_levels;
+use crate::plan::generator::generate_with_levels;
 use crate::plan::swarm::{Level, Levels, levels};
 use crate::plan::{Action, Draw, Fault, FaultKind, Plan, Scenario, generate, generate_swarm};
 use crate::protection::Protection;
@@ -132,7 +132,7 @@ fn scenario_of(kind: Kind) -> Scenario {
 
 /// The plan with one kind at `level` and all others light.
 fn plan_at_level(kind: Kind, level: Level, seed: u64) -> Plan {
-    with_levels(&scenario_of(kind), seed, |_| single_level(kind, level))
+    generate_with_levels(&scenario_of(kind), seed, |_| single_level(kind, level))
 }
 
 /// What a kind's level may change in a plan.
@@ -416,7 +416,7 @@ fn all_light_levels_give_the_same_plan_as_no_swarm() {
         let plain = generate(scenario, seed);
         assert!(!plain.to_json().contains("swarm"), "a plan without swarm omits the field");
         let all_light = kinds().map(|kind| (kind.to_owned(), Level::Light)).collect();
-        let light = with_levels(scenario, seed, |_| all_light);
+        let light = generate_with_levels(scenario, seed, |_| all_light);
         assert_eq!(Plan { swarm: plain.swarm.clone(), ..light }, plain);
     }
 }
@@ -472,7 +472,7 @@ fn a_kind_that_is_off_adds_nothing_to_the_plan() {
     let all_off = kinds().map(|kind| (kind.to_owned(), Level::Off)).collect::<Levels>();
     for (seed, scenario) in (0..SEEDS).flat_map(|seed| scenarios.iter().map(move |scenario| (seed, scenario)))
     {
-        let plan = with_levels(scenario, seed, |_| all_off.clone());
+        let plan = generate_with_levels(scenario, seed, |_| all_off.clone());
         assert_eq!(plan.faults, []);
         assert!(plan.nodes.iter().all(|node| node.clock == crate::plan::ClockPlan::default()));
         let is_fault_free = |link: &crate::plan::LinkPlan| {
@@ -495,7 +495,7 @@ fn a_heavy_level_raises_only_nonzero_deviation_ceilings() {
     let mut scenario = base_scenario();
     scenario.deviations = [("failed-batch-landed".to_owned(), 5), ("cancelled-caller".to_owned(), 0)].into();
     let ceilings = |level| {
-        let plan = with_levels(&scenario, 1, |_| single_level("failing-batches", level));
+        let plan = generate_with_levels(&scenario, 1, |_| single_level("failing-batches", level));
         (plan.deviations["failed-batch-landed"], plan.deviations["cancelled-caller"])
     };
     // A ceiling is the most that a deviation may occur. The heavy factor of `failing-batches` is 3.

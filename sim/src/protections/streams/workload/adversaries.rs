@@ -70,9 +70,9 @@ section! {
 pub(crate) fn generate_replays(draft: &mut Draft<'_>) {
     let recorded_bursts = recorded_bursts(draft);
     let count = draft.faults_of(&ADVERSARIES.replays, "replays");
-    for mut dice in draft.occurrences(&ADVERSARIES.replays, count, "replay") {
+    for mut dice in draft.occurrence_streams(&ADVERSARIES.replays, count, "replay") {
         let Some(recorded) = dice.pick(&recorded_bursts) else {
-            return draft.unused(&[ADVERSARIES.replays.path], "set load.bursts");
+            return draft.report_unused(&[ADVERSARIES.replays.path], "set load.bursts");
         };
         let uses_other_lane = draft.chance(&ADVERSARIES.other_lane_per_mille, &mut dice);
         let lane = uses_other_lane.then(|| any_class(&mut dice));
@@ -138,7 +138,7 @@ fn recorded_bursts(draft: &Draft<'_>) -> Vec<RecordedBurst> {
 /// Generates reconnections of honest nodes, mostly on the links of hubs.
 pub(crate) fn generate_reconnects(draft: &mut Draft<'_>) {
     let count = draft.faults_of(&ADVERSARIES.reconnects, "reconnects");
-    for mut dice in draft.occurrences(&ADVERSARIES.reconnects, count, "reconnect") {
+    for mut dice in draft.occurrence_streams(&ADVERSARIES.reconnects, count, "reconnect") {
         let (node, peer) = draft.busy_link(&mut dice);
         let closed_us = draft.roll(&ADVERSARIES.away_us, &mut dice);
         let at_us = draft.start_us(&mut dice, draft.chaos_us, closed_us);
@@ -149,14 +149,15 @@ pub(crate) fn generate_reconnects(draft: &mut Draft<'_>) {
 /// Closes a connection at `at_us`, and reopens it `closed_us` later or before the fault period ends.
 pub(crate) fn add_reconnect(draft: &mut Draft<'_>, at_us: u64, closed_us: u64, node: NodeId, peer: NodeId) {
     let at_us = at_us.min(draft.chaos_us - 1);
-    let after_us = draft.at_most(&ADVERSARIES.away_us, closed_us, draft.chaos_us - 1 - at_us, LONGER_CHAOS);
+    let after_us =
+        draft.limit_and_report(&ADVERSARIES.away_us, closed_us, draft.chaos_us - 1 - at_us, LONGER_CHAOS);
     draft.add_action(at_us, node, Act::Reconnect { peer, after_us });
 }
 
 /// Generates actions that restore a node's disk from an earlier backup.
 pub(crate) fn generate_backup_restores(draft: &mut Draft<'_>) {
     let count = draft.faults_of(&ADVERSARIES.put_backs, "put-backs");
-    for mut dice in draft.occurrences(&ADVERSARIES.put_backs, count, "put-back") {
+    for mut dice in draft.occurrence_streams(&ADVERSARIES.put_backs, count, "put-back") {
         let node = draft.busy_node(&mut dice);
         let latest_us = draft.fault_horizon_us();
         let restore_us = match dice.aim {
@@ -167,7 +168,7 @@ pub(crate) fn generate_backup_restores(draft: &mut Draft<'_>) {
         let down_us = draft.roll(&CRASHES.down_us, &mut dice);
         draft.uses_down_time = true;
         // The node boots when the fault period ends, so a longer downtime only needs to be reported as cut.
-        draft.at_most(&CRASHES.down_us, down_us, draft.chaos_us - restore_us, LONGER_CHAOS);
+        draft.limit_and_report(&CRASHES.down_us, down_us, draft.chaos_us - restore_us, LONGER_CHAOS);
         draft.add_action(restore_us, node, Act::PutBack { taken_us: backup_us, down_us });
     }
 }
@@ -209,13 +210,13 @@ fn add_second_runtime(draft: &mut Draft<'_>, dice: &mut Dice) {
     let Some(PlannedBurst { from: first, burst: shared_burst, .. }) = dice.pick(&direct_bursts).cloned()
     else {
         let remedy = "it copies a direct sender; set load.bursts, without a ring";
-        return draft.unused(&[ADVERSARIES.second_runtimes.path], remedy);
+        return draft.report_unused(&[ADVERSARIES.second_runtimes.path], remedy);
     };
 
     // Add the second runtime's node. `draft.more` lists, for each extra node, the node that it copies.
     let second_index = scenario_nodes + draft.more.len();
     if second_index >= MAX_NODES {
-        return draft.unused(&[ADVERSARIES.second_runtimes.path], "lower nodes");
+        return draft.report_unused(&[ADVERSARIES.second_runtimes.path], "lower nodes");
     }
     let second = NodeId(second_index as u16);
     draft.more.push(first);

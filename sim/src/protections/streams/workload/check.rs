@@ -4,7 +4,7 @@
 use super::acts::ActionContext;
 use super::rewrites::Rewrite;
 use crate::plan::PlanError;
-use crate::plan::check::{MAX_RUN_US, MAX_WAIT_US, SHARE_TOO_HIGH, ensure, within};
+use crate::plan::check::{MAX_RUN_US, MAX_WAIT_US, SHARE_TOO_HIGH, ensure, ensure_in_range};
 use crate::plan::message_limits::MessageTotal;
 use crate::protections::streams::{ChunksPlan, OwnFault, Plan, ReferencesPlan, RingPlan};
 use groundhog_engine::streams::chunks::{CHUNK_DATA_MAX_BYTES, CHUNK_DATA_MIN_BYTES};
@@ -45,10 +45,20 @@ impl Plan {
 
     fn check_config(&self) -> Result<(), PlanError> {
         let config = &self.config;
-        within("config.stream_capacity", config.stream_capacity.into(), 1, MAX_STREAM_CAPACITY)?;
-        within("config.store_budget_bytes", config.store_budget_bytes, MIN_BUDGET_BYTES, MAX_BUDGET_BYTES)?;
-        within("config.delegation_lifetime_ms", config.delegation_lifetime_ms, 1, MAX_RUN_US)?;
-        within("config.transaction_lifetime_ms", config.transaction_lifetime_ms, 1, LIFETIME_MAX_MS)?;
+        ensure_in_range("config.stream_capacity", config.stream_capacity.into(), 1, MAX_STREAM_CAPACITY)?;
+        ensure_in_range(
+            "config.store_budget_bytes",
+            config.store_budget_bytes,
+            MIN_BUDGET_BYTES,
+            MAX_BUDGET_BYTES,
+        )?;
+        ensure_in_range("config.delegation_lifetime_ms", config.delegation_lifetime_ms, 1, MAX_RUN_US)?;
+        ensure_in_range(
+            "config.transaction_lifetime_ms",
+            config.transaction_lifetime_ms,
+            1,
+            LIFETIME_MAX_MS,
+        )?;
         if let Some(quota) = config.quota {
             quota.config().map_err(|zero_limit| PlanError::wrong("config", zero_limit))?;
         }
@@ -74,10 +84,15 @@ impl Plan {
     }
 
     fn check_ring(&self, ring: &RingPlan) -> Result<(), PlanError> {
-        within("ring.successors", ring.successors.into(), 1, MAX_SUCCESSORS)?;
-        within("ring.maintenance_ms", ring.maintenance_ms, 1, MAX_MAINTENANCE_MS)?;
-        within("ring.hand_off_ms", ring.hand_off_ms, 0, MAX_MAINTENANCE_MS)?;
-        within("ring.hop_budget", ring.hop_budget.into(), 1, crate::protections::streams::HOP_BUDGET.into())?;
+        ensure_in_range("ring.successors", ring.successors.into(), 1, MAX_SUCCESSORS)?;
+        ensure_in_range("ring.maintenance_ms", ring.maintenance_ms, 1, MAX_MAINTENANCE_MS)?;
+        ensure_in_range("ring.hand_off_ms", ring.hand_off_ms, 0, MAX_MAINTENANCE_MS)?;
+        ensure_in_range(
+            "ring.hop_budget",
+            ring.hop_budget.into(),
+            1,
+            crate::protections::streams::HOP_BUDGET.into(),
+        )?;
         let links = &ring.links;
         // Each property is sampled between two bounds, which must be ordered and within the allowed range.
         for (name, (least, most), (min_allowed, max_allowed)) in [
@@ -88,8 +103,8 @@ impl Plan {
         ] {
             let problem = format_args!("the lowest {name}, {least}, is above the highest, {most}");
             ensure(least <= most, "ring", problem)?;
-            within(format_args!("ring.links.{name}"), least, min_allowed, max_allowed)?;
-            within(format_args!("ring.links.{name}"), most, min_allowed, max_allowed)?;
+            ensure_in_range(format_args!("ring.links.{name}"), least, min_allowed, max_allowed)?;
+            ensure_in_range(format_args!("ring.links.{name}"), most, min_allowed, max_allowed)?;
         }
         let shares = [links.ordered_per_mille, links.loss_per_mille, links.duplicate_per_mille];
         ensure(shares.iter().all(|share| *share <= 1_000), "ring", SHARE_TOO_HIGH)?;
@@ -123,7 +138,7 @@ impl Plan {
         let mut messages = MessageTotal::default();
         for action in &self.actions {
             action.act.check(&ActionContext { plan: self, action, links: &links })?;
-            messages.add(action.id, action.act.frames())?;
+            messages.add(action.id, action.act.min_frames())?;
         }
         Ok(())
     }
@@ -131,7 +146,7 @@ impl Plan {
     /// Checks the options of each fault, and that the nodes and records that it names are possible.
     fn check_faults(&self) -> Result<(), PlanError> {
         for fault in &self.faults {
-            Rewrite::of(&fault.kind)
+            Rewrite::read(&fault.kind)
                 .map_err(|problem| PlanError::wrong(format!("fault {}", fault.id.0), problem))?;
         }
         for (id, fault) in &self.own_faults {

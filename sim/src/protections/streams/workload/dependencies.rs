@@ -128,9 +128,9 @@ const DEPENDENCIES: &[Dependency] = &[
 pub(crate) fn report_unused_keys(draft: &Draft<'_>) {
     draft.check_dependencies(DEPENDENCIES);
     if draft.hubs.is_empty() {
-        draft.unused(KEYS_THAT_NEED_HUBS, ADD_HUBS);
+        draft.report_unused(KEYS_THAT_NEED_HUBS, ADD_HUBS);
     }
     if draft.ring.is_some() {
-        draft.unused(KEYS_IGNORED_ON_RING, "set ring.successors to 0");
+        draft.report_unused(KEYS_IGNORED_ON_RING, "set ring.successors to 0");
     }
 }

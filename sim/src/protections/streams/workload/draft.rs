@@ -1,5 +1,5 @@
-//! Generates the streams-specific parts of a plan. [`draw`] is the entry point, and a [`Draft`] is the plan
-//! under construction.
+//! Generates the streams-specific parts of a plan. [`generate`] is the entry point, and a [`Draft`] is the
+//! plan under construction.
 //!
 //! Each generator samples from its own `Dice`, a random stream that is derived from the seed and a purpose
 //! string. Omitting one generator therefore does not change what the others sample.
@@ -36,7 +36,7 @@ pub(crate) struct Draft<'d> {
     pub ring: Option<RingPlan>,
     /// The streams of each hub (a node that many others talk to), in the order in which they open.
     pub hub_streams: Vec<Vec<PlannedStream>>,
-    /// The actions generated so far. [`draw`] serializes them into the shared draft at the end.
+    /// The actions generated so far. [`generate`] serializes them into the shared draft at the end.
     pub typed_actions: Vec<Action>,
 }
 
@@ -100,7 +100,7 @@ impl Draft<'_> {
     pub fn add_action_in_fault_period(&mut self, at_us: u64, node: NodeId, act: Act) {
         let applied_us = at_us.min(self.chaos_us - 1);
         // Reports the move to the user, if there is one.
-        self.changed("actions.at_us", at_us, applied_us, LONGER_CHAOS);
+        self.report_change("actions.at_us", at_us, applied_us, LONGER_CHAOS);
         self.add_action(applied_us, node, act);
     }
 
@@ -133,7 +133,7 @@ impl Draft<'_> {
 }
 
 /// Generates a streams plan, and calls the shared generators of links and faults at the right points.
-pub(crate) fn draw(shared: &mut plan::Draft) {
+pub(crate) fn generate(shared: &mut plan::Draft) {
     // These two come first, because they may extend the fault period.
     let traffic = Traffic::sample(shared);
     let lost_mail = LostMail::sample(shared);

@@ -37,7 +37,7 @@ impl OwnFault {
 
     /// Describes the fault for reports. `end_phrase` is the text for its end time. Of the store faults, only
     /// a lowered budget has one.
-    pub(crate) fn told(&self, end_phrase: &str) -> FaultDescription {
+    pub(crate) fn describe(&self, end_phrase: &str) -> FaultDescription {
         match self {
             OwnFault::StallHandler { node, class } => {
                 let sentence_start = format!("the {class} handler of {node} is stalled");
@@ -105,5 +105,5 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
 /// Picks a node that has traffic, and the period of its fault.
 fn pick_node_and_span(draft: &Draft<'_>, dice: &mut Dice) -> (NodeId, Span) {
     let node = draft.busy_node(dice);
-    (node, draft.span_of(&HANDLERS.lasts_ms, dice))
+    (node, draft.sample_span(&HANDLERS.lasts_ms, dice))
 }

@@ -49,7 +49,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>, victim: NodeId, spokes: &[NodeId],
     let length_us = (flood_us / requested).max(MIN_EPISODE_US);
     // All episodes must end within the fault period.
     let max_episodes = (draft.chaos_us - 1 - start_us) / length_us;
-    let episodes = draft.at_most(&EPISODES.flood_episodes, requested, max_episodes, LONGER_CHAOS);
+    let episodes = draft.limit_and_report(&EPISODES.flood_episodes, requested, max_episodes, LONGER_CHAOS);
     if episodes > 0 {
         align_mail_fetch(draft, victim, spokes[0], start_us + length_us / 4);
     }

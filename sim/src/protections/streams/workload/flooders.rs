@@ -83,7 +83,7 @@ fn pick_parties(draft: &mut Draft<'_>) -> Vec<Party> {
         }
         let nodes = free_nodes.split_off(free_nodes.len().saturating_sub(party_size));
         // Reports if the party got fewer nodes than requested.
-        draft.changed(ADVERSARIES.party_slots.path, party_size, nodes.len(), MORE_NODES);
+        draft.report_change(ADVERSARIES.party_slots.path, party_size, nodes.len(), MORE_NODES);
         party_size = party_size.saturating_mul(growth_factor);
         if on_ring || !nodes.is_empty() {
             parties.push(Party { number, victim, nodes, relays });
@@ -117,7 +117,7 @@ fn add_flood_waves(draft: &mut Draft<'_>, party: &Party) {
 /// Samples the start time of each wave.
 fn wave_starts_us(draft: &Draft<'_>, dice: &mut Dice) -> Vec<u64> {
     let key = &ADVERSARIES.flood_waves;
-    let waves = draft.per_run(key, draft.roll(key, dice));
+    let waves = draft.count_per_run(key, draft.roll(key, dice));
     let interval_us = draft.roll::<u64>(&ADVERSARIES.flood_wave_ms, dice) * 1_000;
     // Start after the connection rotation that falls into the same part of the run.
     let mut first_us = draft.chaos_us / 16 + dice.below(draft.chaos_us / 16 + 1);
@@ -129,7 +129,7 @@ fn wave_starts_us(draft: &Draft<'_>, dice: &mut Dice) -> Vec<u64> {
         if !precedes_traffic {
             if !scenario_sets(&ADVERSARIES.flood_wave_ms) {
                 // Without a given interval, the waves are spread over the measured time like other faults.
-                let occurrences = draft.occurrences(key, waves, "flood-wave");
+                let occurrences = draft.occurrence_streams(key, waves, "flood-wave");
                 return occurrences.iter().filter_map(|dice| Some(dice.aim?.at_us)).collect();
             }
             first_us = steady.window_us.start;
@@ -224,7 +224,7 @@ fn saturating_u32(value: u64) -> u32 {
 /// Adds out-of-band signals from new accounts to the party's victim, in the first half of the fault period.
 fn add_signals(draft: &mut Draft<'_>, party: &Party) {
     let mut dice = draft.dice("signals", party.number.into());
-    let sampled = draft.per_run(&ADVERSARIES.signals, draft.roll(&ADVERSARIES.signals, &mut dice));
+    let sampled = draft.count_per_run(&ADVERSARIES.signals, draft.roll(&ADVERSARIES.signals, &mut dice));
     let count = saturating_u32(draft.intensity(&ADVERSARIES.signals).count(sampled));
     if count > 0 {
         let every_us = draft.roll(&ADVERSARIES.flood_every_us, &mut dice);
@@ -239,7 +239,8 @@ fn add_signals(draft: &mut Draft<'_>, party: &Party) {
 fn add_connection_rotations(draft: &mut Draft<'_>, parties: &[Party]) {
     // Like the number of parties, this count does not scale with the number of nodes.
     let sampled = draft.roll(&ADVERSARIES.rotations, &mut draft.dice("rotations", 0));
-    let count = draft.intensity(&ADVERSARIES.rotations).count(draft.per_run(&ADVERSARIES.rotations, sampled));
+    let count =
+        draft.intensity(&ADVERSARIES.rotations).count(draft.count_per_run(&ADVERSARIES.rotations, sampled));
     for (index, party) in (0..count).zip(parties.iter().cycle()) {
         let mut dice = draft.dice("rotation-of-party", index);
         let interval_us = draft.chaos_us / (count + 1);

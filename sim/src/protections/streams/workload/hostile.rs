@@ -93,7 +93,7 @@ pub(crate) fn generate(draft: &Draft<'_>) -> Vec<plan::Action> {
         let purpose = key.path;
         let count = draft.count(key, purpose);
         // Each burst samples from its own random stream.
-        for mut dice in draft.occurrences(key, count, purpose) {
+        for mut dice in draft.occurrence_streams(key, count, purpose) {
             let (node, to) = draft.busy_link(&mut dice);
             // A different party number gives each burst its own accounts.
             let party = actions.len() as u32;

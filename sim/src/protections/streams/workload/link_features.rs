@@ -4,8 +4,8 @@
 //! use the features, and dropped connections. `draft.roll` samples a scenario key from `dice`, a seeded
 //! random stream, of which each burst and fault has its own.
 
-use super::acts::is_zero;
 use super::draft::prelude::*;
+use crate::plan::is_default;
 use serde::{Deserialize, Serialize};
 
 /// The optional features of connections. An omitted feature has no effect, so plans that predate it run
@@ -24,7 +24,7 @@ pub struct LinksPlan {
     pub chunks: Option<ChunksPlan>,
     /// The maximum number of dispatched but unhandled messages per class; 0 is unlimited. Further messages
     /// are dropped after admission.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub mailbox_messages: u32,
 }
 
@@ -151,7 +151,7 @@ pub(crate) fn generate_bursts(draft: &mut Draft<'_>) {
 
 fn add_namespace_bursts(draft: &mut Draft<'_>, latest_us: u64) {
     let count = draft.count(&PEERS.namespace_bursts, "namespace");
-    for mut dice in draft.occurrences(&PEERS.namespace_bursts, count, "namespace") {
+    for mut dice in draft.occurrence_streams(&PEERS.namespace_bursts, count, "namespace") {
         let (from, to) = draft.busy_link(&mut dice);
         let relayed_per_mille = draft.roll(&PEERS.namespace_relayed_per_mille, &mut dice);
         let sender_neighbours = draft.neighbours(from);
@@ -175,7 +175,7 @@ fn add_namespace_bursts(draft: &mut Draft<'_>, latest_us: u64) {
 
 fn add_chunked_bursts(draft: &mut Draft<'_>, latest_us: u64) {
     let count = draft.count(&PEERS.long_bursts, "long-messages");
-    for mut dice in draft.occurrences(&PEERS.long_bursts, count, "long-messages") {
+    for mut dice in draft.occurrence_streams(&PEERS.long_bursts, count, "long-messages") {
         let (from, to) = draft.busy_link(&mut dice);
         let burst = Burst {
             count: draft.roll(&PEERS.long_messages, &mut dice),
@@ -194,7 +194,7 @@ fn add_chunked_bursts(draft: &mut Draft<'_>, latest_us: u64) {
 pub(crate) fn generate_dropped_connections(draft: &mut Draft<'_>) {
     for mut dice in draft.each_fault(&PEERS.dropped_connections, "dropped-connection") {
         let ends = draft.busy_link(&mut dice);
-        let span = draft.span_of(&PEERS.dropped_ms, &mut dice);
+        let span = draft.sample_span(&PEERS.dropped_ms, &mut dice);
         let one_way = false;
         draft.link_fault(ends, one_way, span, LinkFault::DropConnection);
     }

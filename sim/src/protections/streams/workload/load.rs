@@ -96,7 +96,7 @@ pub(crate) fn sample_hub_streams_and_waves(draft: &mut plan::Draft) -> Vec<Vec<P
 /// Generates all traffic of the `[load]` section.
 pub(crate) fn generate(draft: &mut Draft<'_>) {
     let count = draft.count(&LOAD.bursts, "bursts");
-    let dice_per_burst = draft.occurrences(&LOAD.bursts, count, "burst");
+    let dice_per_burst = draft.occurrence_streams(&LOAD.bursts, count, "burst");
     for (mut dice, burst_index) in dice_per_burst.into_iter().zip(0..) {
         let BurstPath { sender, template, wave_us } = pick_path(draft, &mut dice, burst_index);
         let spread_us: u64 = draft.roll(&LOAD.wave_spread_us, &mut dice);
@@ -130,7 +130,7 @@ fn pick_path(draft: &Draft<'_>, dice: &mut Dice, burst_index: u64) -> BurstPath 
         && let Some(steady) = &draft.steady
     {
         let path_keys = ["load.hub_per_mille", "load.relayed_per_mille", "load.streams", "load.wave*"];
-        draft.unused(&path_keys, "bursts take the way of the steady traffic; set load.target to any");
+        draft.report_unused(&path_keys, "bursts take the way of the steady traffic; set load.target to any");
         let via = steady.relays.get(&sender).copied();
         let template = Burst { via, ..Burst::one(steady.receiver, super::steady::CLASS) };
         return BurstPath { sender, template, wave_us: None };
@@ -217,7 +217,7 @@ fn add_key_rotations(draft: &mut Draft<'_>, signers: &SortedSet<NodeId>) {
         let mut at_us = dice.between(every_us / 2, every_us);
         // Report an interval that is too long for any rotation to happen.
         if every_us / 2 >= draft.chaos_us {
-            draft.unused(&[LOAD.rotate_every_ms.path], LONGER_CHAOS);
+            draft.report_unused(&[LOAD.rotate_every_ms.path], LONGER_CHAOS);
         }
         while at_us < draft.chaos_us {
             draft.add_key_rotation(at_us, *node);

@@ -383,7 +383,7 @@ impl MailEpisode<'_, '_> {
     ) {
         let remaining_ms = self.draft.chaos_us.saturating_sub(at_us) / 1_000;
         // The hub boots when the fault period ends, so a longer absence only needs to be reported as cut.
-        self.draft.at_most(&MAIL.away_ms, away_us / 1_000, remaining_ms, LONGER_CHAOS);
+        self.draft.limit_and_report(&MAIL.away_ms, away_us / 1_000, remaining_ms, LONGER_CHAOS);
         self.crash_hub(at_us, away_us);
         for (origin, index) in origins.iter().zip(0..) {
             let count = mails_of_origin(index);

@@ -114,7 +114,7 @@ fn add_stall(draft: &mut Draft<'_>, mut dice: Dice, stalled: Stalled, count_key:
     let begin_us = draft.start_us(&mut dice, draft.chaos_us / 2 + 1, lasts_ms * 1_000);
     let span = draft.span_from(begin_us, lasts_ms);
     // Reports if the stall was shortened to fit into the fault period.
-    let span = draft.reported(&SCENES.lasts_ms, lasts_ms, span);
+    let span = draft.report_if_shortened(&SCENES.lasts_ms, lasts_ms, span);
     let class = any_class(&mut dice);
     let channel = (class.index() % usize::from(draft.channels((from, to)))) as u8;
     let one_way = true;

@@ -52,7 +52,7 @@ impl Rewrite {
 
     /// Returns a fault's rewrite and the record that it targets, or `None` if it has none. Fails if the
     /// options are invalid or do not fit the act.
-    pub fn of(fault: &FaultKind) -> Result<Option<(Self, RecordOf)>, String> {
+    pub fn read(fault: &FaultKind) -> Result<Option<(Self, RecordOf)>, String> {
         let FaultKind::Own(fault) = fault else { return Ok(None) };
         let options = fault.options().map_err(|error| format!("options: {error}"))?;
         let Some(Options { rewrite }) = options else { return Ok(None) };
@@ -181,7 +181,7 @@ mod tests {
             (Rewrite::ExhaustedLease, StoreAct::WithoutCharge { of }, 1, false),
         ] {
             let fault = rewrite.attach_to(&OwnFault::Store { node, act, stopped_us });
-            assert_eq!(Rewrite::of(&fault).is_ok(), is_valid, "{fault:?}");
+            assert_eq!(Rewrite::read(&fault).is_ok(), is_valid, "{fault:?}");
         }
     }
 }

@@ -125,13 +125,13 @@ pub(crate) fn sample(draft: &plan::Draft) -> Option<RingPlan> {
 fn pick_late_joiners(draft: &plan::Draft) -> Vec<NodeId> {
     let mut dice = draft.dice("outside", 0);
     // The count scales with the number of nodes and with the swarm level.
-    let count = draft.scaled(&RING.outside, draft.roll(&RING.outside, &mut dice));
+    let count = draft.scale_to_nodes(&RING.outside, draft.roll(&RING.outside, &mut dice));
     let count = draft.intensity(&RING.outside).count(count);
     let mut nodes: Vec<NodeId> = (0..draft.scenario.nodes as u16).map(NodeId).collect();
     dice.shuffle(&mut nodes);
     // Keep at least two members, because a ring of one has no traffic.
     let max_count = u64::from(draft.scenario.nodes) - 2;
-    let count = draft.at_most(&RING.outside, count, max_count, MORE_NODES);
+    let count = draft.limit_and_report(&RING.outside, count, max_count, MORE_NODES);
     nodes.truncate(count as usize);
     nodes.sort_unstable();
     nodes

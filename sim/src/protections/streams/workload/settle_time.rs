@@ -27,7 +27,7 @@ const RELAYED_VERIFICATIONS: u64 = 4;
 const PROOF_BYTES: u64 = 2_048;
 
 /// Estimates the latest time at which all nodes become idle, in microseconds from the start of the run.
-pub(crate) fn at_rest_us(plan: &Plan) -> u64 {
+pub(crate) fn estimate_idle_us(plan: &Plan) -> u64 {
     let mut backlog = Backlog {
         plan,
         links: plan.links.iter().map(|link| ((link.a, link.b), link)).collect(),
@@ -57,7 +57,7 @@ pub(crate) fn at_rest_us(plan: &Plan) -> u64 {
     }
     // The node with the most streams may still have to write each of their records in two batches.
     let max_streams = backlog.streams.values().map(|streams| streams.len() as u64).max().unwrap_or(0);
-    let disks_ns = plan.record_ns().saturating_mul(2 * max_streams.min(RECORDS_IN_A_ROW));
+    let disks_ns = plan.record_commit_ns().saturating_mul(2 * max_streams.min(RECORDS_IN_A_ROW));
     let done_us = backlog.queues.values().copied().max().unwrap_or(0).max(last_sent_us);
     done_us.saturating_add(disks_ns.div_ceil(1_000)).saturating_add(idle_latency_us(plan))
 }
@@ -86,9 +86,9 @@ pub(crate) fn idle_latency_us(plan: &Plan) -> u64 {
     // Each hop is a round trip: the frame and its acknowledgement.
     let links_ns = max_transit_ns(plan).saturating_mul(2 * hops);
     // Four writes: its reservation, its admission, and the batch in flight before each of them.
-    let disks_ns = plan.record_ns().saturating_mul(4);
+    let disks_ns = plan.record_commit_ns().saturating_mul(4);
     let frames = 1;
-    let work_ns = plan.profile.work_ns((frames, RELAYED_VERIFICATIONS), PROOF_BYTES);
+    let work_ns = plan.profile.processor_time_ns(frames, RELAYED_VERIFICATIONS, PROOF_BYTES);
     let processors_ns = work_ns.saturating_add(plan.profile.costs.handler_ns).saturating_mul(hops);
     links_ns.saturating_add(disks_ns).saturating_add(processors_ns).div_ceil(1_000)
 }
@@ -128,7 +128,7 @@ impl Backlog<'_> {
         let frames = (u64::from(burst.count) * u64::from(burst.copies)).saturating_mul(frames_per_message);
         let bytes = frames.saturating_mul(PROOF_BYTES + u64::from(burst.bytes));
         let verifications = if burst.is_relayed() { RELAYED_VERIFICATIONS } else { VERIFICATIONS };
-        let work_ns = self.plan.profile.work_ns((frames, verifications), bytes);
+        let work_ns = self.plan.profile.processor_time_ns(frames, verifications, bytes);
         let handler_work_ns = frames.saturating_mul(self.plan.profile.costs.handler_ns);
         let path: Vec<NodeId> = [Some(from), via, Some(to)].into_iter().flatten().collect();
         for (index, node) in path.iter().enumerate() {
@@ -210,7 +210,7 @@ mod tests {
         );
         plan.quiesce_us = 0;
         edit(&mut plan);
-        at_rest_us(&streams::Plan::of(&plan.into()).unwrap()) / 1_000
+        estimate_idle_us(&streams::Plan::of(&plan.into()).unwrap()) / 1_000
     }
 
     #[test]

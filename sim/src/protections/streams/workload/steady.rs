@@ -59,7 +59,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>, traffic: &Traffic) -> Vec<Sender> 
 /// is closed early, which frees its slot, and reopened later.
 fn connect_late(draft: &mut Draft<'_>, senders: &[Sender], relays: &[NodeId]) {
     if draft.ring.is_some() {
-        return draft.unused(&[RELAYS.newcomers.path], "set ring.successors to 0");
+        return draft.report_unused(&[RELAYS.newcomers.path], "set ring.successors to 0");
     }
     let Some(earliest) = senders.iter().min_by_key(|sender| sender.at_us) else { return };
     // Close after 5% of the time until the first send, and reopen after 95% of it.
@@ -79,7 +79,8 @@ fn choose_relay_count(draft: &Draft<'_>, receiver: NodeId, senders: usize) -> us
     let free_slots = usize::from(limits.slots).saturating_sub(draft.neighbours(receiver).len());
     if requested > 0 || senders <= free_slots {
         // A relay without a sender would be useless.
-        let relays = draft.at_most(&RELAYS.relays, requested as u64, senders as u64, "raise traffic.senders");
+        let relays =
+            draft.limit_and_report(&RELAYS.relays, requested as u64, senders as u64, "raise traffic.senders");
         return relays as usize;
     }
     // A relay's streams should fit into the floor of its slot at the receiver, and its senders into its own
@@ -87,7 +88,7 @@ fn choose_relay_count(draft: &Draft<'_>, receiver: NodeId, senders: usize) -> us
     let senders_per_relay = (limits.floor as usize).min(usize::from(limits.slots).saturating_sub(1));
     let relays = senders.div_ceil(senders_per_relay.max(1)).min(free_slots);
     // Report that relays were added although none were requested.
-    draft.changed(RELAYS.relays.path, 0, relays, "raise config.slots to connect every sender directly");
+    draft.report_change(RELAYS.relays.path, 0, relays, "raise config.slots to connect every sender directly");
     relays
 }
 

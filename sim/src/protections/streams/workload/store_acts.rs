@@ -322,7 +322,7 @@ pub(crate) fn generate(draft: &mut Draft<'_>) {
         add_acts(draft, kind, &mut targeted_nodes);
     }
     if targeted_nodes.is_empty() {
-        draft.unused(&[STORE.stopped_us.path], "no node is stopped; set store.records_removed");
+        draft.report_unused(&[STORE.stopped_us.path], "no node is stopped; set store.records_removed");
     }
     add_removed_directories(draft, &mut targeted_nodes);
     add_listing_failures(draft, &mut targeted_nodes);
@@ -345,7 +345,8 @@ fn add_acts(draft: &mut Draft<'_>, kind: &ActKind, targeted_nodes: &mut Vec<Node
         let sent_us = target.at_us.max(other.at_us) + burst_length_us;
         let at_us = dice.between(sent_us + MARGIN_US, sent_us + 4 * MARGIN_US).min(draft.chaos_us * 3 / 4);
         let stopped_us = draft.roll(&STORE.stopped_us, &mut dice);
-        let stopped_us = draft.at_most(&STORE.stopped_us, stopped_us, draft.chaos_us / 20, LONGER_CHAOS);
+        let stopped_us =
+            draft.limit_and_report(&STORE.stopped_us, stopped_us, draft.chaos_us / 20, LONGER_CHAOS);
         let has_duration = matches!(act, StoreAct::LowerBudget { .. });
         let until_us = has_duration.then(|| (at_us + 10 * stopped_us).min(draft.chaos_us));
         let fault = OwnFault::Store { node: record.holder(), act, stopped_us };

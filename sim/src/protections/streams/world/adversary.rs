@@ -143,7 +143,7 @@ impl StreamsWorld<'_> {
         // number. The network derives its random choices from the id, so each restart gets its own link
         // behaviour.
         let id = ActionId(u32::MAX - self.life(node).0);
-        for AcceptedFrame { from, name, payload } in self.streams().recently_accepted.of(node) {
+        for AcceptedFrame { from, name, payload } in self.streams().recently_accepted.packets_of(node) {
             let tag = FrameTag::new(name, self.now());
             let attack = Attack { id, from, to: node, lane: name.class, replayed: Some(name) };
             self.send_attack(attack, tag, Some(payload));

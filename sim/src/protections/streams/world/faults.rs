@@ -40,7 +40,7 @@ impl StreamsWorld<'_> {
             }
             self.crash_for_fault(index, node, Death::Process, stopped_us);
         }
-        let rewrite_option = Rewrite::of(&fault.kind).expect("the plan was checked");
+        let rewrite_option = Rewrite::read(&fault.kind).expect("the plan was checked");
         let rewrite = rewrite_option.map(|(rewrite, _record)| rewrite);
         self.tamper_with_store(node, fault.id, act, rewrite);
         if !stops_node && !has_planned_end {

@@ -25,7 +25,7 @@ mod sending;
 mod state;
 mod store_editor;
 mod tag;
-pub mod transport;
+pub mod transport_benchmark;
 mod workload;
 
 pub(super) use node::SET_UP_BEFORE_MS;

@@ -65,12 +65,12 @@ impl Protection for Streams {
 
     /// Generates the plan's configuration, actions and faults.
     fn draw(&self, draft: &mut Draft) {
-        draft::draw(draft);
+        draft::generate(draft);
     }
 
     /// An upper bound on the time at which the nodes finish their work.
     fn at_rest_us(&self, plan: &plan::Plan) -> u64 {
-        Plan::of(&Arc::new(plan.clone())).map_or(plan.end_us, |plan| settle_time::at_rest_us(&plan))
+        Plan::of(&Arc::new(plan.clone())).map_or(plan.end_us, |plan| settle_time::estimate_idle_us(&plan))
     }
 
     fn check(&self, plan: &plan::Plan) -> Result<(), PlanError> {
@@ -82,14 +82,14 @@ impl Protection for Streams {
         if let Some(description) = describe_hostile(node, act) {
             return description;
         }
-        act.read().map_or_else(|error| error.to_string(), |act: Act| act.words(node))
+        act.read().map_or_else(|error| error.to_string(), |act: Act| act.describe(node))
     }
 
     /// Describes a streams-specific fault, whose content is `own`, for reports.
     fn told_fault(&self, plan: &plan::Plan, fault: &Fault, own: &Entry) -> FaultDescription {
         let until = format!(", until {}", time(fault.until_us.unwrap_or(plan.quiesce_us)));
-        let description = own.read::<OwnFault>().expect("the plan was checked").told(&until);
-        match Rewrite::of(&fault.kind) {
+        let description = own.read::<OwnFault>().expect("the plan was checked").describe(&until);
+        match Rewrite::read(&fault.kind) {
             Ok(Some((rewrite, record))) => rewrite.describe(record, description),
             _ => description,
         }
@@ -140,7 +140,7 @@ impl Protection for Streams {
 
     fn instrument(&self, plan: &plan::Plan) -> Option<Box<dyn Instrument>> {
         let limits = plan.config.read().ok()?;
-        let tuning = config::tuning_of(plan).ok()?;
+        let tuning = config::read_tuning(plan).ok()?;
         Some(Box::new(StreamsInstrument::new(limits, tuning)))
     }
 

@@ -71,7 +71,7 @@ impl StreamsWorld<'_> {
                 self.send_as_adversary(action, to, lane.unwrap_or(name.class), tag, recorded);
             }
             Act::Flood(flood) => match plan.hostilities.get(&action.id) {
-                Some(hostility) => self.act_hostile(action, ordinal, flood, *hostility),
+                Some(hostility) => self.run_hostile_action(action, ordinal, flood, *hostility),
                 None => self.send_flood_transaction(action, ordinal, flood),
             },
             Act::Signalling { keys, .. } => self.deliver_signalling(action, ordinal, *keys),

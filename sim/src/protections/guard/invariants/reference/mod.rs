@@ -25,7 +25,7 @@ use crate::protections::guard::invariants::records::GuardRecord;
 use crate::protections::guard::limits::GuardLimits;
 use crate::protections::guard::{Config, probes};
 use crate::protections::probes::PROBER;
-use crate::recovery::stored_state;
+use crate::recovery::stored_state_subject;
 use groundhog_engine::guard::events::GuardEvent;
 use groundhog_engine::guard::{Refusal, Refused};
 use groundhog_engine::host::disk::DiskErrorKind;
@@ -131,7 +131,7 @@ impl Context<'_> {
         let record = match peer {
             Some(known) => GuardRecord::of_peer(self.node, known.node, known.record),
             None if name == Some(self.names.lease) => GuardRecord::lease(self.node),
-            None => return stored_state(self.view, self.node),
+            None => return stored_state_subject(self.view, self.node),
         };
         record.subject(self.view, SimTime(0))
     }
@@ -248,7 +248,7 @@ impl Verdicts {
         let phase = &mut self.phases[node.index()];
         if let Err((subject, mismatch)) = update(phase, &context) {
             *phase = Phase::Unknown;
-            found.violated(subject, mismatch);
+            found.violation_about(subject, mismatch);
         }
     }
 }

@@ -84,7 +84,7 @@ impl Judge for MatchesModel {
             found.checked();
             if actual != expected {
                 let difference = format!("classified {case} as {actual}; the model expects {expected}");
-                found.violated(subject(node, Instance::Probed), difference);
+                found.violation_about(subject(node, Instance::Probed), difference);
             }
         }
         let Some(&ObservedCall { instance, ref call }) = value.downcast_ref::<ObservedCall>() else { return };
@@ -98,7 +98,7 @@ impl Judge for MatchesModel {
             Ok(None) => {}
             Err(difference) => {
                 model.has_diverged = true;
-                found.violated(subject(node, instance), difference);
+                found.violation_about(subject(node, instance), difference);
             }
         }
     }
@@ -115,7 +115,7 @@ impl Judge for MatchesModel {
                 && found.checked_if(!model.has_diverged)
                 && let Err(difference) = model.check_progress(config, counters, monotonic_time(node, found))
             {
-                found.violated(subject(node, instance), difference);
+                found.violation_about(subject(node, instance), difference);
             }
         }
     }

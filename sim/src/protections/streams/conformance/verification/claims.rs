@@ -54,7 +54,7 @@ impl Claim {
             purpose: Purpose::HeldMail,
             tag: "groundhog:held-mail",
             body: sha256(&[&mail.payload]),
-            numbers: [mail.held, 0],
+            numbers: [mail.held_at_ms, 0],
         }
     }
 

@@ -18,7 +18,7 @@ const HELD_AHEAD: &str = "held-ahead";
 
 /// Whether a mail must wait, because its hold time is too far after `now`.
 pub fn is_held_ahead(bytes: &Bytes, now: WallMs) -> bool {
-    WireMail::decode(bytes).is_some_and(|mail| is_ahead(mail.held, now.0))
+    WireMail::decode(bytes).is_some_and(|mail| is_ahead(mail.held_at_ms, now.0))
 }
 
 impl Oracle {
@@ -62,10 +62,10 @@ impl Oracle {
             (transaction.kind() == CUSTOM, "not-mail"),
             (transaction.destination == self.account, "not-destination"),
         ]);
-        for defect in self.seal_defects(&mail.holder, &Claim::of_holder(&mail), mail.held) {
+        for defect in self.seal_defects(&mail.holder, &Claim::of_holder(&mail), mail.held_at_ms) {
             defects.push(if defect == "bad-signature" { "holder-signature" } else { "holder-delegation" });
         }
-        defects.extend(self.payload_defects(&payload, mail.held));
-        if defects.is_empty() { Ok(self.facts(transaction, &encoded, mail.held)) } else { Err(defects) }
+        defects.extend(self.payload_defects(&payload, mail.held_at_ms));
+        if defects.is_empty() { Ok(self.facts(transaction, &encoded, mail.held_at_ms)) } else { Err(defects) }
     }
 }

@@ -136,21 +136,21 @@ pub struct WireMail {
     /// An encoded [`WirePayload`].
     pub payload: Bytes,
     /// When the holder stored the mail.
-    pub held: u64,
+    pub held_at_ms: u64,
     pub holder: Seal,
 }
 
 impl WireMail {
     pub fn decode(bytes: &Bytes) -> Option<Self> {
         let mut reader = Reader::after_marker(MAIL_MARKER, bytes)?;
-        let mail = Self { payload: reader.bytes()?, held: reader.number()?, holder: reader.seal()? };
+        let mail = Self { payload: reader.bytes()?, held_at_ms: reader.number()?, holder: reader.seal()? };
         reader.rest.is_empty().then_some(mail)
     }
 
     pub fn encode(&self) -> Vec<u8> {
         let mut out = MAIL_MARKER.to_vec();
         write_bytes(&self.payload, &mut out);
-        write_number(self.held, &mut out);
+        write_number(self.held_at_ms, &mut out);
         write_seal(&self.holder, &mut out);
         out
     }

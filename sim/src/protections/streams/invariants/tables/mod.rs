@@ -48,7 +48,7 @@ fn build_model(
         return Err(format!(
             "did not report {} as bad, but it is {}",
             now.record_title(node, *record),
-            bad.why
+            bad.reason
         ));
     }
     if let Some(record) = reported_bad.iter().find(|record| !store.bad.contains_key(record)) {

@@ -24,7 +24,7 @@ fn opened(self_share: u32) -> Ledger {
     plan.config
         .change(|config: &mut Config| config.slots = Some(SlotLimits { self_share, ..config.slot_limits() }));
     let mut ledger = Ledger::checking(Tables::ID, plan);
-    ledger.engine(
+    ledger.engine_reported(
         RECEIVER,
         Report::Commit(CommitEvent::Opened { restored: 0, unrestorable: 0, next_batch: BatchNumber(1) }),
     );
@@ -43,7 +43,7 @@ fn decide(ledger: &mut Ledger, sent: &Transaction, full_share: Option<u32>) {
     let mut decision = Decision::Verdict { verdict: VerdictKind::First, sequence, digest };
     if let Some(share) = full_share {
         let limit = CapacityLimit::SelfShare { share };
-        ledger.engine(
+        ledger.engine_reported(
             RECEIVER,
             Report::Own(EngineEvent::LimitMet { transition, introducer: Introducer::Own, limit }),
         );
@@ -58,7 +58,7 @@ fn decide(ledger: &mut Ledger, sent: &Transaction, full_share: Option<u32>) {
         staged: None,
         decision,
     };
-    ledger.engine(RECEIVER, Report::Own(event));
+    ledger.engine_reported(RECEIVER, Report::Own(event));
 }
 
 /// The receiver has admitted one short-lived stream, and reported that it has `reported_streams` streams.
@@ -68,7 +68,7 @@ fn with_one_stream(self_share: u32, reported_streams: Option<u32>) -> Ledger {
     decide(&mut ledger, &short_lived(SENDER, RECEIVER, 1), None);
     if let Some(streams) = reported_streams {
         let used = TableUse { streams, own: streams, ..TableUse::default() };
-        ledger.engine(RECEIVER, Report::Own(EngineEvent::TableUse { used }));
+        ledger.engine_reported(RECEIVER, Report::Own(EngineEvent::TableUse { used }));
     }
     ledger
 }
@@ -130,18 +130,18 @@ fn a_stream_is_retired_in_the_first_millisecond_after_it_is_spent() {
 fn only_the_sequences_of_failed_reservations_are_reused() {
     for (next_sequence, expected_violations) in [(0, 1), (1, 0), (2, 1)] {
         let mut ledger = opened(1);
-        ledger.engine(
+        ledger.engine_reported(
             RECEIVER,
             Reservation { transition: 0, sequence: 0, lease_end: 63, written_in_batch: Some(1) }.report(),
         );
-        ledger.engine(
+        ledger.engine_reported(
             RECEIVER,
             Reservation { transition: 1, sequence: 1, lease_end: 63, written_in_batch: None }.report(),
         );
         // Only the second reservation is rolled back, so the next sequence must be 1.
         let undone_transitions = 1;
         ledger.batch_failed(RECEIVER, BatchNumber(2), undone_transitions);
-        ledger.engine(
+        ledger.engine_reported(
             RECEIVER,
             Reservation { transition: 2, sequence: next_sequence, lease_end: 63, written_in_batch: None }
                 .report(),
@@ -157,7 +157,7 @@ fn a_result_names_the_record_that_it_was_computed_from() {
         [(sender_record(SENDER, RECEIVER), 0), (sender_record(SENDER, other_receiver), 1)]
     {
         let mut ledger = opened(1);
-        ledger.engine(
+        ledger.engine_reported(
             RECEIVER,
             Reservation { transition: 0, sequence: 0, lease_end: 63, written_in_batch: Some(1) }.report(),
         );
@@ -182,13 +182,13 @@ fn an_open_must_restore_exactly_what_it_has_read() {
         let mut ledger = Ledger::checking(Tables::ID, Ledger::plan());
         ledger.view.set_durable(RECEIVER, record, image);
         if is_reported_bad {
-            ledger.engine(
+            ledger.engine_reported(
                 RECEIVER,
                 Report::Own(EngineEvent::Unrestorable { record, reason: "unreadable", spells: None }),
             );
         }
         let unrestorable = u32::from(is_reported_bad);
-        ledger.engine(
+        ledger.engine_reported(
             RECEIVER,
             Report::Commit(CommitEvent::Opened { restored, unrestorable, next_batch: BatchNumber(2) }),
         );

@@ -19,7 +19,7 @@ use crate::protections::streams::event::{Event, Observed, Report, World};
 use crate::protections::streams::model::lifespan::CLOCK_TOLERANCE_MS;
 use crate::protections::streams::model::names::Names;
 use crate::protections::streams::model::stored_records::record_name_of;
-use crate::protections::streams::samples::recorded;
+use crate::protections::streams::samples::with_ledger_event;
 use crate::protections::streams::{self, Act, Burst, Config};
 use crate::units::{ActionId, FrameNumber, Life, MessageId, NodeId, SimTime};
 use groundhog_engine::host::observe::{BatchNumber, CommitEvent, RecordName, TransitionNumber};
@@ -301,7 +301,9 @@ impl Ledger {
     /// Feeds one event to the invariant.
     pub fn event(&mut self, event: &Event<'_>) {
         self.now = self.now.plus_ns(self.ns_per_event);
-        recorded(event, |event| self.monitor.event(self.now, event, &self.view, &mut self.violations));
+        with_ledger_event(event, |event| {
+            self.monitor.event(self.now, event, &self.view, &mut self.violations)
+        });
     }
 
     /// Crashes the node and leaves it down.
@@ -489,8 +491,14 @@ impl Ledger {
         }));
     }
 
-    /// Records an arrival and its verdict, which need not be an admitting one.
-    pub fn admitted(&mut self, node: u16, transaction: &Transaction, passage: Passage, verdict: VerdictKind) {
+    /// Records an arrival and its verdict.
+    pub fn arrived_and_judged(
+        &mut self,
+        node: u16,
+        transaction: &Transaction,
+        passage: Passage,
+        verdict: VerdictKind,
+    ) {
         self.arrived(node, transaction, passage);
         self.answered(node, transaction, passage, Answer::Verdict(verdict));
     }
@@ -501,7 +509,7 @@ impl Ledger {
     }
 
     /// Records a report of the node's engine.
-    pub fn engine(&mut self, node: u16, event: Report<'_>) {
+    pub fn engine_reported(&mut self, node: u16, event: Report<'_>) {
         let life = self.life(node);
         self.event(&Event::Engine { node: NodeId(node), life, event });
     }
@@ -509,7 +517,7 @@ impl Ledger {
     /// An engine retires the stream of a transaction. `removed_by` is the batch that removes its record.
     pub fn stream_retired(&mut self, node: u16, transaction: &Transaction, removed_by: BatchNumber) {
         let record = record_of(transaction);
-        self.engine(
+        self.engine_reported(
             node,
             Report::Own(EngineEvent::Retired {
                 transition: TransitionNumber(0),
@@ -526,7 +534,7 @@ impl Ledger {
     /// with the batch that wrote it.
     pub fn result_released(&mut self, node: u16, transition: u64, depends: &[(RecordName, u64)]) {
         let depends: Vec<_> = depends.iter().map(|(record, batch)| (*record, BatchNumber(*batch))).collect();
-        self.engine(
+        self.engine_reported(
             node,
             Report::Commit(CommitEvent::Released {
                 transition: TransitionNumber(transition),
@@ -537,17 +545,23 @@ impl Ledger {
 
     /// A batch begins to be written.
     pub fn batch_closed(&mut self, node: u16, batch: BatchNumber) {
-        self.engine(node, Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 0 }));
+        self.engine_reported(
+            node,
+            Report::Commit(CommitEvent::BatchClosed { batch, records: &[], transitions: 0 }),
+        );
     }
 
     /// A batch is durable.
     pub fn batch_durable(&mut self, node: u16, batch: BatchNumber) {
-        self.engine(node, Report::Commit(CommitEvent::BatchDurable { batch }));
+        self.engine_reported(node, Report::Commit(CommitEvent::BatchDurable { batch }));
     }
 
     /// A batch fails, and the latest `undone` transitions are rolled back.
     pub fn batch_failed(&mut self, node: u16, batch: BatchNumber, undone: u32) {
-        self.engine(node, Report::Commit(CommitEvent::BatchFailed { batch, undone, state_digest: [0; 32] }));
+        self.engine_reported(
+            node,
+            Report::Commit(CommitEvent::BatchFailed { batch, undone, state_digest: [0; 32] }),
+        );
     }
 
     /// Ends the run and returns the descriptions of its violations.

@@ -48,7 +48,7 @@ use messages::{admission_events, sending_events};
 use std::sync::Arc;
 
 /// Converts a typed event to a ledger event, and passes it to `use_event`.
-pub fn recorded<T>(event: &Event<'_>, use_event: impl FnOnce(&LedgerEvent<'_>) -> T) -> T {
+pub fn with_ledger_event<T>(event: &Event<'_>, use_event: impl FnOnce(&LedgerEvent<'_>) -> T) -> T {
     match event {
         Event::World(event) => use_event(event),
         Event::Seen(observed) => use_event(&LedgerEvent::Seen { event: observed }),
@@ -70,7 +70,7 @@ pub struct TestLedger {
 
 impl TestLedger {
     pub fn new(plan: &Plan, invariants: Vec<(About, Box<dyn Monitor>)>, options: LedgerOptions) -> Self {
-        let plan = &Arc::new(read(plan.clone()));
+        let plan = &Arc::new(parse_plan(plan.clone()));
         let accounts = invariants::Names::default();
         let readers = Readers {
             monitor: Box::new(StreamsMonitor::new(plan, &accounts, invariants, &options.invariants)),
@@ -87,7 +87,7 @@ impl TestLedger {
     }
 
     pub fn record(&mut self, at: SimTime, event: &Event<'_>, view: &dyn View) {
-        recorded(event, |event| self.ledger.record(at, event, &self.actor, view));
+        with_ledger_event(event, |event| self.ledger.record(at, event, &self.actor, view));
     }
 
     pub fn finish(mut self, at: SimTime, view: &dyn View) -> Outcome {
@@ -97,7 +97,7 @@ impl TestLedger {
 }
 
 /// Parses the streams-specific entries of a plan.
-pub fn read(plan: Plan) -> streams::Plan {
+pub fn parse_plan(plan: Plan) -> streams::Plan {
     streams::Plan::of(&plan.into()).expect("a plan of streams")
 }
 
@@ -174,7 +174,7 @@ pub struct Store {
 }
 
 /// A store without a file.
-pub const EMPTY: Store = Store { generation: 0, bytes: 0, records: 0 };
+pub const EMPTY_STORE: Store = Store { generation: 0, bytes: 0, records: 0 };
 
 impl View for Store {
     fn surviving_generations(&self, _: NodeId, _: RecordName, into: &mut Vec<Option<u64>>) {

@@ -1,7 +1,7 @@
 //! The action that sends honest traffic: a burst of messages from one node to another.
 
-use super::{ActionContext, DataLimit, FRAME_LIMIT, is_zero};
-use crate::plan::PlanError;
+use super::{ActionContext, DataLimit, FRAME_LIMIT};
+use crate::plan::{PlanError, is_default};
 use crate::units::NodeId;
 use crate::words::{apart, counted, nth, time};
 use groundhog_engine::streams::key::Class;
@@ -19,7 +19,7 @@ pub struct Burst {
     /// A fixed relay, if any.
     pub via: Option<NodeId>,
     /// How its messages are routed.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub route: Route,
     /// The class.
     pub class: Class,
@@ -42,7 +42,7 @@ pub struct Burst {
     pub cancel_after_us: u64,
     /// The number of consecutive messages that carry the same namespace payload; 0 if the burst does not use
     /// the namespace.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub envelopes: u32,
 }
 

@@ -1,9 +1,9 @@
 //! The action in which an attacker floods a node with transactions from new accounts. Accounts cost nothing
 //! to create, and each one asks for a new stream in the victim's table.
 
-use super::{ActionContext, FRAME_LIMIT, is_zero};
+use super::{ActionContext, FRAME_LIMIT};
 use crate::accounts::derive_key;
-use crate::plan::PlanError;
+use crate::plan::{PlanError, is_default};
 use crate::units::NodeId;
 use crate::words::{apart, counted};
 use groundhog_engine::identity::signing::KeyPair;
@@ -52,10 +52,10 @@ pub struct Flood {
     /// sends.
     pub keys: u32,
     /// The index of the first of the party's accounts to use.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub first_key: u32,
     /// The sequence that each account signs.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub sequence: u32,
     /// The number of accounts.
     pub count: u32,
@@ -64,7 +64,7 @@ pub struct Flood {
     /// Bytes of data in each message.
     pub bytes: u32,
     /// How far each timestamp is ahead of the adversary's clock, in milliseconds; negative for behind.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub stamp_ms: i64,
     /// The signature that is forged in each transaction, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]

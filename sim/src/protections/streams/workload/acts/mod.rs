@@ -11,11 +11,9 @@ pub use burst::{Burst, Route};
 pub use flood::{Flood, Forgery};
 
 use crate::plan::check::ensure;
-use crate::sorted::{SortedMap, SortedSet};
-// Lets serde omit a field that has its default value.
-pub(crate) use crate::plan::is_default as is_zero;
 use crate::plan::{Entry, PlanError};
 use crate::protections::streams::{Action, MailAct, Plan};
+use crate::sorted::{SortedMap, SortedSet};
 use crate::units::NodeId;
 use crate::words::{apart, counted, time};
 use groundhog_engine::streams::key::Class;
@@ -161,7 +159,7 @@ impl Act {
     }
 
     /// The minimum number of frames that it sends.
-    pub(crate) fn frames(&self) -> u64 {
+    pub(crate) fn min_frames(&self) -> u64 {
         match self {
             Self::Send(burst) => u64::from(burst.count).saturating_mul(burst.copies.into()),
             Self::Flood(flood) => flood.count.into(),
@@ -171,7 +169,7 @@ impl Act {
     }
 
     /// Describes the action in a sentence, for reports. `node` is the node that performs it.
-    pub(crate) fn words(&self, node: NodeId) -> String {
+    pub(crate) fn describe(&self, node: NodeId) -> String {
         match self {
             Self::Send(burst) => burst.describe(node),
             Self::RotateDelegatee {} => format!("{node} changes its delegated key"),

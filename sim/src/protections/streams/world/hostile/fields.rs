@@ -188,7 +188,7 @@ impl HostilePeer {
         } else {
             self.valid_payload(kind, WallMs(held_at_ms)).encode().into()
         };
-        let mut mail = WireMail { payload, held: held_at_ms, holder: self.blank_seal() };
+        let mut mail = WireMail { payload, held_at_ms, holder: self.blank_seal() };
         if self.dice.per_mille(300) {
             mail.holder.delegation = self.delegation_at_edge(held_at_ms);
         }
@@ -198,7 +198,7 @@ impl HostilePeer {
             return mail.encode().into();
         }
         match self.dice.weighted(MAIL_CHANGES) {
-            MailChange::HoldTime => mail.held ^= 1,
+            MailChange::HoldTime => mail.held_at_ms ^= 1,
             MailChange::Payload => {
                 mail.payload = self.valid_payload(CUSTOM, WallMs(held_at_ms)).encode().into()
             }

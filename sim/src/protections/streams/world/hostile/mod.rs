@@ -140,7 +140,13 @@ impl HostilePeer {
 
 impl StreamsWorld<'_> {
     /// Runs repetition `ordinal` of a hostile action. `flood` specifies its victim, class and message size.
-    pub(super) fn act_hostile(&mut self, action: &Action, ordinal: u32, flood: &Flood, hostility: Hostility) {
+    pub(super) fn run_hostile_action(
+        &mut self,
+        action: &Action,
+        ordinal: u32,
+        flood: &Flood,
+        hostility: Hostility,
+    ) {
         let node = action.node;
         let &Flood { to, class, .. } = flood;
         // The peer knows its victim's clock, so it can aim at the edges of a lifetime.

@@ -175,7 +175,7 @@ impl TestedTopics {
         self.count_if(Topic::StrictDisk, has_lost_power && self.is_disk_strict);
         let newer_packets = now.new_packets - at_accept.new_packets;
         self.count_if(Topic::LongRuns, newer_packets >= LONG_RUN_MESSAGES);
-        self.tested.replayed_after(newer_packets);
+        self.tested.record_replay_distance(newer_packets);
     }
 
     /// Counts the disk faults of all boots, and adds the counts to the outcome.
