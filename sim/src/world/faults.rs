@@ -209,7 +209,7 @@ impl World {
         }
     }
 
-    /// Starts the first fault that this step of the engine triggers, if any.
+    /// Starts the faults that this step of the engine triggers, with crashes last.
     pub(super) fn begin_fault_at_step(&mut self, node: NodeId, life: Life, step: Step, roles: Roles) {
         let touches = |table| match table {
             Table::Sender => roles.leases > 0,
@@ -220,8 +220,16 @@ impl World {
             due.push(crash);
         }
         self.probe_step(node, life, step, &due);
-        if let Some(index) = due.first() {
-            self.begin_fault(*index);
+        let mut crashes_by_node = SortedMap::new();
+        for index in due {
+            match self.plan.faults[index].kind {
+                // A node can crash only once at one step.
+                FaultKind::Crash { node, .. } => _ = crashes_by_node.entry(node).or_insert(index),
+                _ => self.begin_fault(index),
+            }
+        }
+        for index in crashes_by_node.into_values() {
+            self.begin_fault(index);
         }
     }
 

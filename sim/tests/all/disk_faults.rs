@@ -151,6 +151,17 @@ fn a_disk_fault_can_begin_at_an_operation_a_step_or_a_poll() {
     }
 }
 
+#[test]
+fn faults_that_wait_for_the_same_step_all_begin() {
+    let at = When::Step { node: RECEIVER, life: Life(0), step: Step::Renamed, table: None, count: 5 };
+    let mut plan = one_way_plan();
+    for (id, operation) in [(FaultId(0), Op::Create), (FaultId(1), Op::Write)] {
+        let kind = first_operations(1, &[operation], DiskFault::Error);
+        plan.faults.push(Fault { id, at, until_us: None, kind });
+    }
+    assert_eq!(crate::support::record_passing_run(&plan).faulty_disk_results(), 2);
+}
+
 /// Adds a crash of the receiver at 600 ms.
 fn with_crash(mut plan: Plan, death: Death) -> Plan {
     let kind = FaultKind::Crash { node: RECEIVER, death, down_us: DOWN_US, survivors: None };
