@@ -54,6 +54,10 @@ impl SentReferences {
 
     /// Chooses between a reference and the inline form for `delegation` in a frame sent at `now`.
     pub fn slot(&mut self, delegation: &Delegation, now: MonotonicNs) -> Slot {
+        if self.capacity == 0 {
+            self.counters.inlined += 1;
+            return Slot::Inline { delegation: *delegation, stamp: now };
+        }
         let sent = match self.table.get_mut(delegation) {
             Some(sent) => sent,
             None => self.insert_without_lease(delegation, now),

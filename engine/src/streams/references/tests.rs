@@ -36,6 +36,16 @@ fn delegation(n: u64) -> Delegation {
     }
 }
 
+#[test]
+fn a_sender_without_capacity_always_sends_inline() {
+    let mut sender = SentReferences::new(0);
+    let digest = DelegationDigest::of(&delegation(1));
+    for now in [at_ms(0), at_ms(1)] {
+        assert_eq!(sender.slot(&delegation(1), now), Slot::Inline { delegation: delegation(1), stamp: now });
+        sender.answered(&Answer::Known { digest, stamp: now }, now);
+    }
+}
+
 /// Sends a delegation over a link without delay, and passes any answer back to the sender.
 fn send_and_answer(
     sender: &mut SentReferences,
