@@ -95,6 +95,22 @@ impl Log {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::host::disk::DiskPath;
+    use crate::host::native::NativeMachine;
+
+    #[test]
+    fn a_failed_data_flush_is_logged() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+        runtime.block_on(async {
+            let machine = NativeMachine::new(directory.path()).expect("a machine");
+            let host = machine.host();
+            let file = host.create(&DiskPath::new("a")).await.expect("created");
+            host.close(file);
+            host.flush_data(file).await.expect_err("the file is closed");
+            assert!(locked(&machine.log.topics).contains_key("disk-error"));
+        });
+    }
 
     #[test]
     fn a_flood_is_suppressed_and_counted_without_hiding_other_topics() {

@@ -143,7 +143,8 @@ impl Machine for NativeMachine {
     }
 
     fn file_operation(&self, request: FileRequest) -> BoxFuture<'static, Result<DiskAnswer, DiskError>> {
-        self.blocking(move |files| files.perform_file(&request))
+        let log = Arc::clone(&self.log);
+        self.blocking(move |files| files.perform_file(&request).inspect_err(|error| log.disk_error(error)))
     }
 
     fn close(&self, file: FileHandle) {
