@@ -134,12 +134,15 @@ fn create_archive(folder: &Path, start_time: &str) -> io::Result<PathBuf> {
 
 /// The newest archived copy of `file`, if any.
 pub fn moved(file: &Path) -> Option<PathBuf> {
-    // Any ancestor can be the output folder. Archives are named by time, so the greatest path is the newest.
+    // The names of archives do not sort by age, but archiving keeps a file's time.
+    let written_at = |copy: &PathBuf| copy.metadata().and_then(|metadata| metadata.modified()).ok();
+    // Any ancestor can be the output folder.
     file.ancestors().skip(1).find_map(|folder| {
         let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
         let relative_path = file.strip_prefix(folder).unwrap_or(file);
         let archives = fs::read_dir(folder.join(EARLIER)).ok()?.flatten();
-        archives.map(|archive| archive.path().join(relative_path)).filter(|file| file.is_file()).max()
+        let copies = archives.map(|archive| archive.path().join(relative_path)).filter(|copy| copy.is_file());
+        copies.max_by_key(|copy| (written_at(copy), copy.clone()))
     })
 }
 
@@ -199,6 +202,19 @@ mod tests {
         }
         files.sort();
         files
+    }
+
+    #[test]
+    fn the_newest_archived_copy_is_found_whatever_its_archive_is_called() {
+        let root = tempfile::tempdir().unwrap();
+        let oldest_first = ["unknown", "2030-01-01-9", "2030-01-01-10"];
+        let copies = oldest_first.map(|archive| root.path().join(EARLIER).join(archive).join("case.json"));
+        for (second, copy) in (1..).zip(&copies) {
+            fs::create_dir_all(copy.parent().unwrap()).unwrap();
+            let modified = std::time::UNIX_EPOCH + std::time::Duration::from_secs(second);
+            fs::File::create(copy).unwrap().set_modified(modified).unwrap();
+        }
+        assert_eq!(moved(&root.path().join("case.json")).as_ref(), copies.last());
     }
 
     #[test]
