@@ -61,8 +61,8 @@ const NON_METRIC_FIELDS: [&[&str]; 4] = [
     &["format", "kind", "groundhog", "real_ms", "failures", "verdict", "exit_code"],
     // The identity of a single run, and its list of violations.
     &["seed", "schedule_seed", "schedule_seed_exact", "repeat", "swarm", "fingerprint", "violations_listed"],
-    // Fields that `from_summary` reads separately, and the settings that the generator adjusted.
-    &["scenario", "fingerprints", "may_rise_percent", "figures", "adjusted"],
+    // Fields that `from_summary` reads separately, and lists that hold only text.
+    &["scenario", "fingerprints", "may_rise_percent", "figures", "adjusted", "not_tested"],
     // Values derived from the coverage counts.
     &["point_rates", "coverage_not_judged", "coverage_missed"],
 ];
@@ -241,5 +241,17 @@ fn insert_table(id: &str, table: &Value, metrics: &mut Map<String, Value>) {
         for (column, cell) in columns.zip(elements_of(cells)) {
             flatten(&format!("{id} {row} {column}"), cell, metrics);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_list_of_untested_topics_is_not_a_metric() {
+        let summary = serde_json::json!({ "events": 7, "not_tested": [{ "id": "clock-steps", "what": "clock steps" }] });
+        let metrics = from_summary(&summary, &Value::Null).figures;
+        assert_eq!(Vec::from_iter(metrics.keys()), ["events"]);
     }
 }
