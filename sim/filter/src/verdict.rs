@@ -101,12 +101,21 @@ fn check_refusal_rate(promise: &Promise, make: &MakeFilter<'_, '_>) -> Result<St
         Memory::Capacity(n, Full::Refuses) => n.min(MAX_ITEMS_PER_FILTER),
         _ => sample_size,
     };
+    // So is a filter that has had every number of the promised range.
+    let highest_offset = promise.last - promise.first;
+    let items_per_filter = items_per_filter.min(highest_offset.saturating_add(1));
     let mut offered = 0;
     let mut refused = 0;
+    let mut next_offset = 0;
     while offered < sample_size {
         let mut filter = make();
+        // Each filter gets other numbers, until too few are left in the range.
+        if next_offset + (items_per_filter - 1) > highest_offset {
+            next_offset = 0;
+        }
         for _ in 0..items_per_filter {
-            let item = promise.item(promise.first + offered);
+            let item = promise.item(promise.first + next_offset);
+            next_offset += 1;
             refused += u64::from(!filter.accepts_from(0, &item));
             offered += 1;
         }

@@ -18,6 +18,16 @@ fn a_bitmask_window_passes() {
 }
 
 #[test]
+fn the_refusal_rate_is_measured_only_with_numbers_in_the_promised_range() {
+    // The sample of 500 items is larger than the range.
+    const LAST: u64 = 99;
+    check(Promise::window(64).numbers(0..=LAST).may_refuse_one_in(50), || {
+        let mut seen = BTreeSet::new();
+        move |item: &Item| item.number <= LAST && seen.insert(item.number)
+    });
+}
+
+#[test]
 fn a_window_may_be_larger_than_promised() {
     // The promised window of 8 reaches 7 below the highest number.
     for max_lag in [7, 8, 9, 100] {
