@@ -134,7 +134,7 @@ impl<S: State> Staging<'_, S> {
         }
     }
 
-    /// Returns the result before anything is durable. Only for injected bugs.
+    /// Returns the result before anything is durable. That is a bug unless the result depends on none of it.
     pub(crate) fn release_early(&mut self) {
         self.releases_early = true;
     }

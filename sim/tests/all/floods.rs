@@ -141,6 +141,7 @@ fn forged_proofs_are_counted_and_never_admitted() {
         ));
         let lines: Vec<_> = recorded.events("unverified").map(|line| line.text.clone()).collect();
         assert_eq!(lines.len(), 5, "{reason}: {lines:?}");
+        assert!(lines.iter().all(|line| line.contains(reason)), "{reason}: {lines:?}");
         assert_eq!(recorded.events("arrive").count(), 0, "{forgery:?}");
     }
 }

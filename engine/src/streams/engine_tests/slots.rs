@@ -466,7 +466,7 @@ impl NodeAndModel {
         let streams = &self.node.streams;
         let model = &self.model;
         let charges = streams.charges();
-        for introducer in (0..3).map(slot).chain([Introducer::Inbox, Introducer::Own]) {
+        for introducer in (0..3).map(slot).chain([Introducer::Inbox, Introducer::Own, Introducer::Slotless]) {
             prop_assert_eq!(charges.of(introducer), model.charged(introducer), "{}", introducer);
         }
         prop_assert_eq!(streams.streams(Table::Receiver), model.streams.len());

@@ -49,7 +49,7 @@ pub struct RandomTally {
     stopped_at_work_limit: u64,
     /// By tolerated deviation.
     exceeds_guarantee: BTreeMap<&'static str, u64>,
-    /// By the invariant that was violated first, and then by seed.
+    /// By the most severe invariant that was violated, and then by seed.
     failed: BTreeMap<String, BTreeMap<u64, Failure>>,
 }
 

@@ -297,8 +297,9 @@ fn every_event_is_one_line_with_its_kind_and_most_lines_align() {
             aligned += u32::from(last_head_byte.is_none_or(|byte| *byte == b' '));
         }
     }
-    // The number of aligned lines exceeds 90% of the number of samples.
-    assert!(aligned * 10 > 9 * distinct_events().len() as u32, "{aligned}");
+    // Each event gave two lines, and over 90% of all lines are aligned.
+    let line_count = 2 * distinct_events().len() as u32;
+    assert!(aligned * 10 > 9 * line_count, "{aligned} of {line_count}");
 }
 
 #[test]
