@@ -182,20 +182,30 @@ pub fn registration() -> Option<Own> {
     names_external_program().then(|| Own { protections: vec![protection()], scenarios, corpus: &[] })
 }
 
-/// Adds `-- COMMAND` and its options to the other commands, if the command line uses it.
+/// Adds a note to the help of `command` that it can run an external program too.
+fn mention_program_options(command: Command) -> Command {
+    let note = "For an external program, end the line with `-- COMMAND`. The options of `exec`, such as --server, then apply, \
+        and --help lists them.";
+    let text = command.get_after_help().map_or(note.to_owned(), |existing| format!("{existing}\n\n{note}"));
+    command.after_help(text)
+}
+
+/// Adds `-- COMMAND` and its options to the other commands, if the command line uses it. Otherwise their help
+/// only mentions it.
 pub fn add_program_options(cli: Command) -> Command {
     fn add_recursively(command: Command) -> Command {
         ProgramOptions::augment_args(command).subcommand_negates_reqs(true).mut_subcommands(add_recursively)
     }
+    let extend = if names_external_program() { add_recursively } else { mention_program_options };
+    let cli = cli.mut_subcommands(|command| {
+        if ACCEPTING_COMMANDS.contains(&command.get_name()) { extend(command) } else { command }
+    });
     if !names_external_program() {
         return cli;
     }
-    cli.mut_subcommands(|command| {
-        if ACCEPTING_COMMANDS.contains(&command.get_name()) { add_recursively(command) } else { command }
-    })
     // Real processes are too slow for every disk image of a database page, or for random numbers of nodes and
     // packets.
-    .mut_subcommand("sweep", |sweep| {
+    cli.mut_subcommand("sweep", |sweep| {
         sweep
             .mut_arg("depth", |depth| depth.default_value("0"))
             .mut_arg("most_images", |images| images.default_value("4"))

@@ -55,6 +55,13 @@ fn visible_commands(words: &[&str]) -> Vec<VisibleCommand> {
 }
 
 #[test]
+fn a_command_that_can_run_an_external_program_mentions_it() {
+    for command in ["replay", "shrink", "sweep", "corpus", "nightly", "size"] {
+        assert_exit(&groundhog(&[command, "--help"]), exit::SUCCESS, "For an external program");
+    }
+}
+
+#[test]
 fn every_visible_command_is_in_one_group_and_has_a_man_page_and_completions() {
     let help = stdout(&groundhog(&["--help"]));
     let position = |text: &str| help.find(text).unwrap_or_else(|| panic!("no `{text}` in {help}"));
