@@ -96,6 +96,18 @@ fn unknown_words(words: &BTreeSet<String>) -> Vec<&String> {
 }
 
 #[test]
+fn every_term_in_the_manuals_glossary_is_explained() {
+    let (_, glossary) =
+        include_str!("../../../docs/output.md").split_once("## Glossary").expect("a glossary");
+    // The first two rows are the table's head and its rule.
+    let rows = glossary.lines().filter_map(|line| line.strip_prefix('|')).skip(2);
+    let terms: BTreeSet<String> =
+        rows.filter_map(|row| Some(row.split_once('|')?.0.trim().to_owned())).collect();
+    assert!(terms.contains("Minimal case"), "{terms:?}");
+    assert!(unknown_words(&terms).is_empty(), "glossary.toml lacks {:?}", unknown_words(&terms));
+}
+
+#[test]
 fn every_kind_of_event_is_explained_even_if_no_run_here_shows_it() {
     let crates = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the repository");
     let mut words: BTreeSet<String> =
