@@ -100,7 +100,7 @@ pub(super) struct Rollback {
     pub(super) state_digest: [u8; 32],
 }
 
-/// The tables and the pending batches.
+/// The engine's tables (`state`) and the pending batches.
 pub(super) struct Core<S: State> {
     host: Host,
     pub(super) state: S,
@@ -147,8 +147,8 @@ impl<S: State> Core<S> {
         }
     }
 
-    /// The name and generation of each distinct record in `keys`. Skips records that do not exist or that the
-    /// batch in flight removes.
+    /// The name and generation of each distinct record in `keys`, which it sorts and deduplicates. Skips
+    /// records that do not exist or that the batch in flight removes, because they have no version on disk.
     pub(super) fn generations_of(&self, keys: &mut SmallVec<[S::Key; 4]>) -> Dependencies {
         if keys.len() > 1 {
             keys.sort_unstable();
@@ -206,6 +206,7 @@ impl<S: State> Core<S> {
         for dirty in &closing.dirty {
             let name = self.state.name(dirty.key);
             let table = self.state.table(dirty.key);
+            // A record that is no longer in memory has no encoding, and is removed from the disk.
             match self.state.encode(dirty.key) {
                 Some(record) => puts.push(Put { name, table, record }),
                 None => removals.push(Removal { name, table }),
@@ -266,6 +267,7 @@ impl<S: State> Core<S> {
         }
         let number = pending.batch.number;
         for dirty in pending.dirty.into_iter().rev() {
+            // The generation differs only if a gathering batch was kept and has changed the record again.
             if self.generations.get(&dirty.key) == Some(&number) {
                 match dirty.previous_generation {
                     Some(previous) => self.generations.insert(dirty.key, previous),
@@ -290,7 +292,7 @@ impl<S: State> Core<S> {
         }
     }
 
-    /// Fails all waiting callers, because the writer has exited.
+    /// Fails all waiting callers with `Unscheduled`, the outcome for a writer that has exited.
     pub(super) fn abandon(&mut self) {
         self.phase = Phase::Stopped;
         if let Some(in_flight) = &self.in_flight {

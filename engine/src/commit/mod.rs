@@ -107,7 +107,7 @@ pub struct Staging<'a, S: State> {
     /// Undo entries of memory-only effects. They stay here until the transition stages a record, because a
     /// transition that stages none may join the batch in flight instead of the gathering one.
     memory_only_undo: SmallVec<[S::Undo; 2]>,
-    /// Set by [`Self::release_early`], for injected bugs.
+    /// Whether the result is returned without waiting for a batch; see [`Self::release_early`].
     releases_early: bool,
     /// Set by [`Self::write_behind`], for injected bugs.
     is_buffered: bool,
@@ -134,12 +134,14 @@ impl<S: State> Staging<'_, S> {
         }
     }
 
-    /// Returns the result before anything is durable. That is a bug unless the result depends on none of it.
+    /// Makes the result available without waiting for any batch. This is correct only if the result depends
+    /// on no pending write.
     pub(crate) fn release_early(&mut self) {
         self.releases_early = true;
     }
 
-    /// Like [`Self::release_early`], and also delays the batch's write by [`WRITE_BEHIND_DELAY`].
+    /// Like [`Self::release_early`], and also delays the batch's write by [`WRITE_BEHIND_DELAY`]. Only
+    /// injected bugs call this.
     pub(crate) fn write_behind(&mut self) {
         self.releases_early = true;
         self.is_buffered = true;
@@ -254,8 +256,8 @@ impl<S: State> GroupCommit<S> {
         if core.gathering.is_full() {
             return Ok(Ticket(Some(Err(CommitError::Overloaded { limit: BATCH_LIMIT }))));
         }
-        // No result may depend on a record whose state on disk is unknown, so the gathering batch rewrites
-        // those.
+        // A failed batch leaves its records suspect: their state on disk is unknown. No result may depend on
+        // such a record, so the gathering batch rewrites them.
         for key in std::mem::take(&mut core.suspect_records) {
             core.mark_dirty(key, WriteReason::Suspect);
         }
@@ -276,14 +278,15 @@ impl<S: State> GroupCommit<S> {
         let value = run(&mut core.state, &mut staging);
         let Staging { staged, mut read_keys, memory_only_undo, releases_early, is_buffered, .. } = staging;
 
-        // Add the changed records to the gathering batch, and collect what observers need.
+        // Add the changed records to the gathering batch. Events report their number in each table, and the
+        // generation of every record that was read or changed.
         core.gathering.is_buffered |= is_buffered;
         staged.iter().for_each(|key| core.mark_dirty(*key, WriteReason::Changed));
         let record_counts = Roles::of(staged.iter().map(|key| core.state.table(*key)));
         read_keys.extend(staged.iter().copied());
         let dependencies = core.generations_of(&mut read_keys);
 
-        // Choose the batch that the result waits for. Only injected bugs skip the wait.
+        // Choose the batch that the result waits for. The transition or an injected bug can waive the wait.
         let batch = if releases_early
             || shared.bugs.has(Bug::EarlyRelease)
             || (shared.bugs.has(Bug::EarlyReleaseOfRefusals) && staged.is_empty())

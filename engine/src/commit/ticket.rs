@@ -58,7 +58,7 @@ impl Batch {
         })
     }
 
-    /// A batch that is already durable.
+    /// A placeholder with number 0, for results that need not wait for any write.
     pub(super) fn already_durable(host: &Host) -> Arc<Self> {
         let batch = Self::new(host, BatchNumber(0));
         batch.resolve(Outcome::Durable { removed: Vec::new() });

@@ -22,6 +22,7 @@ impl<S: State> Writer<S> {
     pub(super) async fn write_unserialised(&mut self, closed: ClosedBatch) {
         let record_counts = count_records_by_table(&closed.puts, &closed.removals);
         let batch = Arc::clone(&closed.batch);
+        // The task may outlive this call, so it writes through a copy of the store and sends that back.
         let mut store_copy = self.store.clone();
         let (result_sender, result_receiver) = oneshot::channel();
         let write_task = async move {
@@ -43,6 +44,7 @@ impl<S: State> Writer<S> {
         }
         let mut write_finished = result_receiver.fuse();
         let mut caller_gone = pin!(batch.wait_for_cancellation().fuse());
+        // If the write ends first, adopt the copy's state and go on as the correct writer does.
         futures_util::select_biased! {
             received = write_finished => if let Ok((store_copy, result)) = received {
                 self.store = store_copy;

@@ -18,6 +18,7 @@ use std::sync::Arc;
 
 /// The writer task's state. Dropping it fails all waiting callers and unlocks the directory.
 pub(super) struct Writer<S: State> {
+    /// The state shared with the callers. Its `core` holds the tables and the pending batches.
     pub(super) shared: Arc<Shared<S>>,
     pub(super) store: FileStore,
 }
@@ -33,6 +34,7 @@ impl<S: State> Drop for Writer<S> {
 pub(super) async fn run<S: State>(mut writer: Writer<S>) {
     loop {
         let batch_and_phase = writer.shared.lock().map(|mut core| (core.close_gathering(), core.phase));
+        // With nothing to write, wait for work or exit. The lock fails if a transition has panicked.
         match batch_and_phase {
             Ok((Some(closed), _)) => writer.write(closed).await,
             Ok((None, Phase::Running)) => writer.shared.wake_writer.notified().await,
@@ -44,6 +46,7 @@ pub(super) async fn run<S: State>(mut writer: Writer<S>) {
 impl<S: State> Writer<S> {
     /// Writes one batch, and then releases or undoes it.
     async fn write(&mut self, closed: ClosedBatch) {
+        // Only injected bugs buffer a batch.
         if closed.is_buffered {
             self.shared.host.sleep(WRITE_BEHIND_DELAY).await;
         }
@@ -68,6 +71,7 @@ impl<S: State> Writer<S> {
         match write_result {
             Ok(()) => {
                 self.release(batch.number, record_counts);
+                // The batch is already durable, so callers do not wait for the store's housekeeping.
                 self.store.finish_batch().await;
             }
             Err(error) => self.undo(error),
@@ -99,8 +103,9 @@ impl<S: State> Writer<S> {
     fn undo(&self, error: BatchError) {
         let Ok(mut core) = self.shared.lock() else { return };
         let keep_gathering = self.shared.bugs.has(Bug::PartialUndo);
+        let may_be_on_disk = error.landed;
         let Rollback { batches, transition_count: undone, state_digest } =
-            core.fail(error.landed, keep_gathering);
+            core.fail(may_be_on_disk, keep_gathering);
         drop(core);
         self.shared.host.observe(CommitEvent::BatchFailed { batch: error.batch, undone, state_digest });
         let error = Arc::new(error);

@@ -45,7 +45,7 @@ pub struct GuardConfig {
     pub crypto: Crypto,
     /// Limits on message age, peer age and the number of peers.
     pub limits: Limits,
-    /// The version of the record semantics. Keep the default, except to simulate another release.
+    /// The version that records are written with. Keep the default, except to simulate another release.
     pub semantics: u32,
     /// The enabled injected bugs.
     pub bugs: Bugs,
@@ -110,6 +110,7 @@ pub struct Guard {
     /// The path of the lease, if the open could not read it.
     unread_lease_path: Option<DiskPath>,
     counters: Arc<Mutex<Counters>>,
+    /// The peers' reputation scores.
     conduct: Arc<Mutex<Conduct>>,
     /// Serialises messages for the injected bug `OneFlushAtATime`. Unused otherwise.
     serial_lock: Arc<tokio::sync::Mutex<()>>,
@@ -138,6 +139,7 @@ impl Guard {
     ) -> Result<Self, OpenError> {
         let bugs = config.bugs;
         let mut limits = config.limits;
+        // This bug shortens quarantines. The freshness check still uses `config.limits`.
         if bugs.has(Bug::OneSidedHorizon) {
             limits.max_skew_ms = 0;
         }
@@ -159,6 +161,7 @@ impl Guard {
             tracing::error!(topic = "bad-lease", %record, "{}", IssueError::Unreadable);
         }
         let durable_lease_end = Arc::new(AtomicU64::new(peers.lease()));
+        // A record's generation is the number of the batch that wrote it.
         let generations = scan.records.iter().map(|record| (record.name, record.generation));
         let commit = GroupCommit::open(host, store, peers, generations, bugs)?;
         if bugs.has(Bug::RestartGap) {
@@ -201,7 +204,7 @@ impl Guard {
         let from = envelope
             .verify(self.config.network_id, self.config.crypto)
             .map_err(|invalid| self.report_and_refuse(over.peer, sequence, invalid.into()))?;
-        // A relay's connection declares the relay's counter, not the sender's.
+        // A relay's connection declares the relay's counter, so the sender's counter counts as undeclared.
         let shown = over.shown.map(|shown| if over.peer == from { shown } else { Shown::Unproven });
         let message = Message { from, sequence, stamped, shown };
         let is_keyed_by_spelling = self.config.bugs.has(Bug::KeyedBySpelling);
@@ -310,7 +313,7 @@ impl Guard {
         *peer == self.config.account && !self.config.bugs.has(Bug::OwnNameAdmitted)
     }
 
-    /// Reports and returns a refusal that did not come from the sender's window.
+    /// Like [`Self::refuse`], and also reports the refusal. `Peers` reports only its own verdicts.
     fn report_and_refuse(&self, peer: Did, sequence: Sequence, reason: Refusal) -> Refused {
         self.host.report(&GuardEvent::Dropped { peer, sequence, reason: reason.id() });
         self.refuse(peer, sequence, reason)

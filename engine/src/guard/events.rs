@@ -19,7 +19,7 @@ use std::fmt;
 /// The verdict on a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// The message is accepted once its acceptance is durable.
+    /// The message is accepted, as a new highest sequence or as a late one, once that is durable.
     Accepted(Place),
     /// The message is refused.
     Refused {
@@ -197,6 +197,7 @@ impl Encode for Decision {
     }
 }
 
+// Implements `Encode` for these enums, as one byte each.
 crate::encoded! {
     byte Regime: |regime| *regime as u8;
     byte Hold: |hold| *hold as u8;

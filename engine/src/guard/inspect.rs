@@ -26,7 +26,7 @@ crate::named! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
     #[non_exhaustive]
     pub enum Defect {
-        /// The store cannot serve it.
+        /// The store cannot read it. Its id is that of the wrapped reason.
         #[error(transparent)]
         Store(BadReason) => BadReason::id,
         /// The file is intact, but its value does not decode.
@@ -88,8 +88,8 @@ pub fn inspect(contents: &StoreContents) -> Vec<Inspected> {
 fn decode_content(Record { storage_key, value }: &Record) -> Result<Content, Defect> {
     let row = record::decode(value, SEMANTICS, Bugs::NONE);
     if &**storage_key == OWN_KEY {
-        // Every record starts with its version, so the decoder of peer records detects an unknown one here
-        // too.
+        // `decode_own` decodes the lease, but gives no reason for a failure. Every record starts with its
+        // version, so `row`, although decoded as a peer's record, shows whether the version is unknown.
         let defect = if row == Some(Row::Unsupported) { Defect::Unsupported } else { Defect::Malformed };
         return record::decode_own(value, SEMANTICS).map(Content::Lease).ok_or(defect);
     }

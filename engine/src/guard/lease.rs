@@ -1,7 +1,7 @@
-//! Reads this node's lease again, after the read at the open has failed.
+//! Reads this node's lease again, if `Guard::open` could not read it.
 //!
 //! The lease is the record of the last sequence that this node may have issued. Without it the node cannot
-//! send, so `Guard::issue` retries the read until it succeeds.
+//! send, so `Guard::issue` retries the read until it succeeds. Its storage key is `OWN_KEY`.
 
 use super::record::{OWN_KEY, decode_own};
 use crate::host::Host;
@@ -9,8 +9,8 @@ use crate::host::disk::{DiskPath, FileHandle};
 use crate::store::name::{record_name, record_path};
 use crate::store::{BadReason, Scan, frame};
 
-/// The path of the lease, if the scan could not read it. A lease that was read and found damaged is not
-/// retried.
+/// The path of the lease, if the store's initial `scan` of its files could not read it. A lease that was read
+/// and found damaged is not retried.
 pub(super) fn unread_path(root: &DiskPath, scan: &Scan) -> Option<DiskPath> {
     let name = record_name(OWN_KEY);
     let bad = scan.bad.iter().find(|bad| bad.name == name)?;
@@ -22,6 +22,7 @@ pub(super) fn unread_path(root: &DiskPath, scan: &Scan) -> Option<DiskPath> {
 pub(super) async fn read(host: &Host, path: &DiskPath, semantics: u32) -> Option<u64> {
     let file = OpenFile { host, handle: host.open(path).await.ok()? };
     let bytes = host.read(file.handle).await.ok()?;
+    // The file wraps the key and the value in the store's frame. A valid file may still hold another record.
     let record = frame::decode(&bytes).ok()?.record;
     if &*record.storage_key != OWN_KEY {
         return None;

@@ -148,7 +148,8 @@ mod tests {
             let wall_clock_at = |ns: u64| WallMs(1_000 + ns / 1_000_000);
             let stamped = wall_clock_at(accepted_ns).plus_ms(ahead_ms.min(max_skew_ms));
             prop_assert!(limits.freshness(stamped, wall_clock_at(accepted_ns)).is_ok());
-            if waited_ns / 1_000_000 >= limits.wait_ms() {
+            let is_quarantine_over = waited_ns / 1_000_000 >= limits.wait_ms();
+            if is_quarantine_over {
                 prop_assert!(limits.freshness(stamped, wall_clock_at(accepted_ns + waited_ns)).is_err());
             }
         }

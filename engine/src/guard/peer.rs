@@ -38,8 +38,8 @@ pub(super) struct Peer {
     accepted_at: MonotonicNs,
 }
 
-/// The hash enters the state digest of a failed batch, and through it the fingerprints of runs. `is_dormant`
-/// is hashed only when set, so that it does not affect runs without dormant peers.
+/// A failed batch reports a digest of all peers, so this hash enters the fingerprints of simulated runs.
+/// `is_dormant` is hashed only when set, so that it does not affect runs without dormant peers.
 impl Hash for Peer {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         let Self {
@@ -153,6 +153,7 @@ impl Peer {
         let waited = now.since(self.quarantined_since?);
         let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
         let ends_early = config.bugs.has(Bug::WaitEndsAtHorizon);
+        // A correct quarantine, `wait_ms`, is 1 ms longer than a message can stay fresh, `horizon_ms`.
         let wait_ms = if ends_early { config.limits.horizon_ms() } else { config.limits.wait_ms() };
         wait_ms.checked_sub(waited_ms).filter(|left_ms| *left_ms > 0)
     }
@@ -165,7 +166,8 @@ impl Peer {
     }
 
     /// Whether the peer can be removed because none of its accepted messages can still be fresh. A
-    /// quarantined or unsupported peer is kept, because removing it would unblock it.
+    /// quarantined or unsupported peer is kept, because removing it would unblock it. A dormant one is
+    /// evicted separately, by the limit on dormant peers.
     pub(super) fn is_idle(&self, now: MonotonicNs, config: &GuardConfig) -> bool {
         let is_old = now.since(self.accepted_at).as_millis() >= u128::from(config.limits.max_peer_age_ms);
         let stays_unsupported = self.is_unsupported && !config.bugs.has(Bug::ForgetsUnsupported);
@@ -203,6 +205,7 @@ impl Peer {
         let Message { sequence, shown, .. } = arriving.message;
         // Save the previous values for the undo.
         let Self { regime, accepted_at, .. } = *self;
+        // An accepted message completes a migration. `judge` has already refused a declared downgrade.
         self.regime = if shown == Some(Shown::Durable) { Regime::Durable } else { Regime::Unproven };
         self.accepted_at = arriving.now;
         let is_dormant = std::mem::take(&mut self.is_dormant);

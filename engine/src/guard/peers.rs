@@ -77,6 +77,7 @@ impl Peers {
             };
             host.report(&GuardEvent::Restored {
                 record: name,
+                // The DID in the storage key, which a damaged record may not reveal.
                 peer: record::filed_for(&peer.storage_key),
                 floor: peer.window.floor(),
                 regime: peer.regime,
@@ -108,7 +109,8 @@ impl Peers {
         (self.peers.active_count(), self.peers.dormant_count())
     }
 
-    /// Resumes after a lease that could not be read at the open, unless the counter already runs.
+    /// Starts the counter after `lease`, which was unreadable when the guard opened and has now been read.
+    /// Does nothing if another call has already started it.
     pub(super) fn resume_lease(&mut self, lease: u64, count: NonZeroU64) -> Result<(), IssueError> {
         if self.own_counter.is_none() {
             // The reservation of `count` sequences follows in the same transition. Check now that it cannot
@@ -154,6 +156,7 @@ impl Peers {
         let name = record_name(&arriving.storage_key);
         staging.depend_on(name);
         self.apply_injected_bugs(name, arriving, staging);
+        // Only the injected bug `WallClockBarrier` sets a barrier.
         if self.barrier.is_some_and(|barrier| stamped < barrier) {
             return Err(Seen::Floor { floor: sequence }.into());
         }
@@ -167,6 +170,7 @@ impl Peers {
         let new_peer = Peer::unknown(Arc::clone(&arriving.storage_key), now, &config);
         let peer = known_peer.unwrap_or(&new_peer);
         match peer.judge(arriving, &config)? {
+            // The peer declares a durable counter for the first time: discard its window and quarantine it.
             Admission::Migrate => {
                 let highest = peer.window.highest();
                 let migrating = peer.migrating(Arc::clone(&arriving.storage_key), now, &config);
@@ -185,7 +189,8 @@ impl Peers {
                 const EXISTS: &str = "the peer exists or was just inserted";
                 let peer_undo = self.peers.update(name, |peer| peer.accept(arriving, config.bugs));
                 let undo = Undo::Accepted { name, peer: peer_undo.expect(EXISTS) };
-                // A late message does not raise the highest sequence, so the record needs no write.
+                // A late message does not raise the highest sequence, so the record needs no write. The
+                // change in memory must still be undone if a pending batch fails.
                 if place == Place::Late {
                     staging.stage_unwritten(undo);
                     return Ok(place);
@@ -306,7 +311,7 @@ pub(super) enum Undo {
     Replaced { name: RecordName, before: Option<Box<Peer>> },
     /// A peer's message was accepted.
     Accepted { name: RecordName, peer: PeerUndo },
-    /// The record of another spelling was removed.
+    /// The record `alias` of the peer `name` was removed.
     Alias { name: RecordName, alias: RecordName },
     /// Another entry reverts this change.
     Nothing,
@@ -438,6 +443,7 @@ fn merge_records(
     let peer_records = scanned_records(scan).filter(|scanned| scanned.name != lease_name);
     for ScannedRecord { name, stored_key, value } in peer_records {
         let storage_key = stored_key.and_then(|key| canonical_key(key, config.bugs));
+        // `None` represents a damaged or missing record.
         let decoded = match value {
             None => None,
             // An intact record with an unknown kind of key was written by another release.
@@ -451,6 +457,7 @@ fn merge_records(
         }
         let earlier =
             if config.bugs.has(Bug::LastRecordWins) { Remembered::default() } else { merged.remembered };
+        // `and` merges the record, keeping the strictest value of each field.
         merged.remembered = earlier.and(decoded);
         if name != canonical_name {
             merged.aliases.push(name);

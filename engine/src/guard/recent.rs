@@ -146,11 +146,13 @@ impl Recent {
         newest.undo_insert(&bit_indexes(sequence), inserted.newly_set);
         self.insertions -= 1;
         if let Some(discarded) = inserted.discarded {
+            // Reverse the rotation.
             let DiscardedFilter { filter, up_to } = *discarded;
             self.newest = std::mem::replace(&mut self.full, filter);
             self.full_up_to = up_to;
             self.insertions = ROTATION;
         } else if self.insertions == 0 {
+            // The insertion allocated the filter, so an exact undo frees it.
             self.newest = None;
         }
     }
@@ -165,6 +167,7 @@ mod tests {
         let mut recent = Recent::default();
         for sequence in 1..=up_to {
             let (_, discarded_up_to) = recent.insert(Sequence(sequence), Sequence(sequence - 1), Bugs::NONE);
+            // Insertion 8,001 rotates and returns 0, insertion 16,001 returns 8,000, and so on.
             let rotates = sequence > 1 && (sequence - 1) % u64::from(ROTATION) == 0;
             let expected = rotates.then(|| Sequence((sequence - 1).saturating_sub(ROTATION.into())));
             assert_eq!(discarded_up_to, expected, "at {sequence}");
@@ -194,6 +197,7 @@ mod tests {
         for before in [0, 1, ROTATION - 1, ROTATION, 2 * ROTATION] {
             let mut recent = filled(before.into());
             let unchanged = recent.clone();
+            // `next(0)` is the highest sequence so far.
             let next = |offset: u32| Sequence(u64::from(before + offset));
             let (first, _) = recent.insert(next(1), next(0), Bugs::NONE);
             let (second, _) = recent.insert(next(2), next(1), Bugs::NONE);

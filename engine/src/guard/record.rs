@@ -3,6 +3,8 @@
 //! Each record starts with a *semantics* version, which states what its sequence means. A sequence stored
 //! under another version is never treated as current, and an unknown or damaged record is never treated as
 //! absent. Values are encoded with postcard.
+//!
+//! A peer's value decodes to a [`Row`], and the rows of one peer are merged into a [`Remembered`].
 
 use super::regime::Regime;
 use crate::bugs::{Bug, Bugs};
@@ -263,6 +265,8 @@ mod tests {
             let in_order = merge(rows.iter());
             let reversed_and_repeated = merge(rows.iter().rev().chain(&rows));
             prop_assert_eq!(in_order, reversed_and_repeated);
+            // Another record never turns a block from true to false, and lowers the floor only together with
+            // a quarantine.
             let with_extra_row = in_order.and(extra_row);
             prop_assert!(with_extra_row.must_wait(NO_BUGS) >= in_order.must_wait(NO_BUGS));
             prop_assert!(with_extra_row.is_unsupported(NO_BUGS) >= in_order.is_unsupported(NO_BUGS));

@@ -29,8 +29,9 @@ impl Hash for PeerTable {
 }
 
 impl PeerTable {
-    /// Builds the table at a boot. Records do not store whether a peer was dormant. Up to `max_dormant` peers
-    /// that have only a regime are marked dormant, starting with those that would be evicted last.
+    /// Builds the table at a boot. Records do not store whether a peer was dormant, so that is inferred: up
+    /// to `max_dormant` peers that have a regime but no sequence are marked dormant, starting with those that
+    /// would be evicted last.
     pub(super) fn restored(mut peers: BTreeMap<RecordName, Box<Peer>>, max_dormant: usize) -> Self {
         let mut candidates: Vec<_> = peers.values_mut().filter(|peer| peer.has_only_regime()).collect();
         candidates.sort_by_key(|peer| Reverse(peer.eviction_rank()));

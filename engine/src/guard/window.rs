@@ -1,6 +1,9 @@
 //! A peer's replay window: the highest accepted sequence, the floor and a filter of recently accepted
 //! sequences.
 //!
+//! The filter, [`Recent`], consists of two Bloom filters. When the newer one is full they *rotate*: the older
+//! one is discarded, and the floor rises to cover its sequences.
+//!
 //! No sequence is accepted twice. A refusal leaves the window unchanged, and an acceptance can be undone
 //! exactly.
 
@@ -90,7 +93,7 @@ impl Window {
         if !bugs.has(Bug::FloorNotRaised) {
             self.floor = floor.max(discarded_up_to.unwrap_or_default());
         }
-        // The first rotation discards no filter, and returns a bound of 0.
+        // The first rotation discards no filter. It returns a bound of 0, which is not worth logging.
         if let Some(discarded @ Sequence(1..)) = discarded_up_to {
             tracing::debug!(
                 "discards the filter of sequences up to #{discarded}; the floor is #{}",
@@ -183,14 +186,16 @@ mod tests {
             sequences in proptest::collection::vec((1u64..60, any::<bool>()), 1..80),
             restart_step in 0usize..80,
         ) {
-            let (mut window, mut accepted) = (Window::default(), BTreeSet::new());
+            let mut window = Window::default();
+            let mut accepted = BTreeSet::new();
             for (step, (sequence, write_fails)) in sequences.into_iter().enumerate() {
                 if step == restart_step {
                     window = Window::restored(window.highest());
                 }
                 let before = window.clone();
                 let Ok(place) = window.judge(Sequence(sequence)) else { continue };
-                prop_assert_eq!(place == Place::Advance, accepted.last().is_none_or(|last| sequence > *last));
+                let is_new_highest = accepted.last().is_none_or(|highest| sequence > *highest);
+                prop_assert_eq!(place == Place::Advance, is_new_highest);
                 let undo = window.accept(Sequence(sequence), Bugs::NONE);
                 prop_assert!(window.judge(Sequence(sequence)).is_err());
                 if write_fails {

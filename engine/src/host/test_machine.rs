@@ -269,6 +269,7 @@ impl Machine for TestMachine {
                 return Box::pin(std::future::pending());
             }
         }
+        // The operation has taken effect, but its answer is withheld for as long as it is blocked.
         let mut blocked = self.blocked_operation.subscribe();
         Box::pin(async move {
             blocked

@@ -1,4 +1,7 @@
 //! Delegations, by which an account authorizes another key to sign for a limited time.
+//!
+//! A node signs with a [`Signer`], which pairs the delegated key with its [`Delegation`]. A receiver checks
+//! the delegation, caches the result, and identifies the account by its DID, a hash of its public key.
 
 use super::signing::{Crypto, KeyPair, PublicKey, Purpose, Signature, Statement};
 use super::{Did, NetworkId};

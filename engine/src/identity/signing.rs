@@ -96,7 +96,8 @@ impl Statement {
 pub struct PublicKey(pub [u8; 32]);
 
 impl PublicKey {
-    /// The DID: the last 20 bytes of SHA-256 of the key. Each call hashes again, so keep the result.
+    /// The DID (decentralised identifier): the last 20 bytes of SHA-256 of the key. Each call hashes again,
+    /// so keep the result.
     pub fn did(&self) -> Did {
         Did(*sha256(&[&self.0]).last_chunk().expect("a hash has 32 bytes"))
     }
@@ -106,6 +107,7 @@ impl PublicKey {
     #[doc(hidden)]
     pub fn verifies(&self, crypto: Crypto, statement: &Statement, signature: &Signature) -> bool {
         match crypto {
+            // A simulation skips the verification of signatures that this thread has made itself.
             #[cfg(feature = "signature-memo")]
             Crypto::Ed25519 if super::memo::contains(self, statement, signature) => true,
             Crypto::Ed25519 => VerifyingKey::from_bytes(&self.0).is_ok_and(|key| {
@@ -174,7 +176,7 @@ impl fmt::Debug for KeyPair {
     }
 }
 
-/// SHA-256 of the concatenated parts.
+/// SHA-256 of the concatenated parts. A simulation may reuse a remembered digest.
 #[doc(hidden)]
 pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
     #[cfg(feature = "signature-memo")]

@@ -36,8 +36,8 @@ pub trait Device: Send + Sync + 'static {
     /// once per attempt, possibly while an earlier attempt is still being handled.
     fn handle(&self, from: Did, message: Message) -> BoxFuture<'static, Handled>;
 
-    /// Called when `peer` claims to have received the opening of an introduction. The claim is
-    /// unauthenticated and may repeat.
+    /// Called when `peer` claims to have received this device's opening, the first message of an
+    /// introduction. The claim is unauthenticated and may repeat.
     fn opening_arrived(&self, peer: Did, message: MessageId);
 
     /// Writes an audit record for a message abandoned after its receipt was sent. It is neither awaited nor

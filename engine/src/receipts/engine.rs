@@ -1,6 +1,7 @@
 //! The receiving side of the receipt protocol: a message is recorded, then acknowledged, then handled.
 //!
-//! To *answer* a message is to write its receipt. The sending side is in `sending.rs`.
+//! To *answer* a message is to write its receipt. An *opening* is the first message of an introduction, and
+//! is answered with a notice instead. The sending side is in `sending.rs`.
 //!
 //! A receipt waits only for the connection, never for a handler. Every copy that asks for one gets it,
 //! but only the first is handled while the seen table remembers it. The handler starts once the receipt is
@@ -116,7 +117,9 @@ pub(super) struct Tables {
     pub(super) waits: Waits<oneshot::Sender<()>>,
     /// Recently received attempts, for detecting duplicates.
     seen: Seen,
+    /// The token bucket for introductions, shared by all senders.
     introductions: RateLimit,
+    /// The slots of messages that wait for their sender's introduction.
     deferred: Deferred,
     counters: Counters,
     /// Its `waiting` stays 0 here; [`Receipts::traffic`] fills it in from `waits`.
@@ -221,6 +224,7 @@ impl Receipts {
             }
             _ => None,
         };
+        // A dropped message gets no receipt, except with an injected bug.
         if let Some(dropped) = dropped {
             if config.bugs.has(Bug::DroppedMessageAnswered) {
                 let inner = Arc::clone(&self.0);
@@ -228,6 +232,7 @@ impl Receipts {
             }
             return Err(dropped);
         }
+        // `record` returns whether the attempt is new. The injected bug records it only after the receipt.
         let is_new = match config.bugs.has(Bug::ReceiptBeforeRecord) {
             true => !tables.seen.remembers(attempt),
             false => tables.seen.record(attempt),

@@ -54,6 +54,7 @@ impl EchoNode {
         let host = setup.host.clone();
         let config = StreamsConfig { bugs: setup.bugs, ..StreamsConfig::new(NETWORK, signer.account()) };
         let streams = Streams::open(&host, DiskPath::new("store"), config).await?;
+        // The closure supplies the current signing key. Long messages are split into chunks.
         let node = Node::new(streams, move || Arc::clone(&signer)).with_chunk_bytes(CHUNK_DATA_MAX_BYTES);
         Ok(Self { node, host })
     }
@@ -81,7 +82,8 @@ fn body(message: &Verified) -> &[u8] {
     &message.transaction().data()[1..]
 }
 
-/// Describes the step if it is a refusal.
+/// Describes a step in the processing of a frame, if it is a refusal: either the frame was invalid, or its
+/// message was not admitted. At most 200 characters of the body are shown.
 fn describe_refusal(step: Step<'_>) -> Option<String> {
     match step {
         Step::Rejected(error) => Some(format!("{REFUSED} ({}): {error}", error.id())),

@@ -34,7 +34,8 @@ async fn serve_connection(
     mut reader: FrameReader,
     mut writer: OwnedWriteHalf,
 ) -> Result<()> {
-    // `shown` is needed only while peers migrate from volatile to durable counters.
+    // `shown` is the kind of counter that the peer declares. It is needed only while peers migrate from
+    // in-memory to durable counters.
     let connection = Connection { peer: Role::Client.account(), shown: None };
     while let Some(frame) = reader.next().await? {
         if guard.standing(&connection.peer) == Standing::Banned {
@@ -65,7 +66,8 @@ pub async fn send(setup: &Setup, texts: &[String]) -> Result<()> {
     let keys = Role::Client.keys();
     let mut frames = Vec::new();
     for text in texts {
-        let sequence = guard.issue(NonZeroU64::MIN).await?.first;
+        let one_sequence = NonZeroU64::MIN;
+        let sequence = guard.issue(one_sequence).await?.first;
         let header = (sequence, setup.host.wall_now());
         let envelope = Envelope::sign(&keys, header, (TEXT, text.clone().into()), NETWORK, Crypto::Ed25519);
         frames.push(envelope.encode());

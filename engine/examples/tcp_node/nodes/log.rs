@@ -32,6 +32,7 @@ impl VerdictLog {
     }
 }
 
+/// Formats an id or digest for a field of the log.
 pub fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

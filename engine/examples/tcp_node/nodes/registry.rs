@@ -64,7 +64,7 @@ impl Session {
         // The id covers only signed fields, so nobody can give a captured message a new one.
         let content = [&envelope.key.0[..], &expires_at_s.to_be_bytes(), &envelope.payload].concat();
         let message = Message { id: MessageId(Sha256::digest(content).into()), expires_at_s };
-        // `None`: the signer has no certificate.
+        // Authentication returns the signer's certificate, and the signers here have none.
         let authenticate = async { envelope.verify(NETWORK, Crypto::Ed25519).map(|_| None) };
         let handle = async {
             // Logged now, so that it precedes the refusals of the other copies.

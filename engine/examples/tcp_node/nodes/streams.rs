@@ -26,6 +26,7 @@ struct TcpLane {
     /// This end of the connection.
     role: Role,
     reader: Mutex<FrameReader>,
+    /// The node's registration of the peer, which must live as long as the TCP connection.
     connection: Connection,
     /// One permit for each further frame that may be received before one is released.
     credit: Semaphore,
@@ -38,10 +39,11 @@ impl TcpLane {
 }
 
 impl Transport for TcpLane {
+    /// A transport can attach its own data to each frame. This one needs none.
     type Tag = ();
 
     async fn receive(&self) -> Option<Frame<()>> {
-        // `release` returns this permit.
+        // Keep the permit until the node has processed the frame and calls `release`.
         self.credit.acquire().await.ok()?.forget();
         loop {
             let next = self.reader.lock().await.next().await;
@@ -71,6 +73,7 @@ impl Transport for TcpLane {
     }
 }
 
+/// Runs one lane per connection, and writes its refusals to the client concurrently.
 pub async fn serve(setup: &Setup) -> Result<()> {
     let server = Arc::new(EchoNode::open(setup, Role::Server).await?);
     let log = VerdictLog::open(setup)?;

@@ -4,6 +4,9 @@
 //! one *transition* (an atomic step on the map) immediately, and return a *ticket*: a future that yields the
 //! result once it is durable. While one batch is *in flight* to the disk, the next one is *gathering*.
 //! Batches are numbered from 1 and transitions from 0. `take_commit_events` drains the commit events so far.
+//!
+//! A batch writes and flushes a temporary file per record, renames each into place and flushes the directory.
+//! Its error has `landed` set if a rename may have happened.
 
 use super::*;
 
@@ -27,6 +30,8 @@ async fn a_failed_batch_undoes_itself_and_the_gathering_batch() {
     ];
     node.machine.take_commit_events();
     node.machine.unblock();
+
+    // All five callers get the error of batch 2, and memory is back at its state after batch 1.
     for ticket in failing.into_iter().chain(gathering) {
         let error = ticket.await.expect_err("undone");
         let CommitError::Failed(source) = error else { panic!("{error}") };
@@ -113,6 +118,7 @@ async fn a_failure_before_the_renames_leaves_nothing_unknown() {
         }
         run_until_idle().await;
         assert_eq!(node.on_disk(KEY_A), Some((10, BatchNumber(1))));
+        // No temporary file is left. The marker is a file by which the store detects the record's loss.
         assert_eq!(node.machine.file_names(&root()).len(), 2, "the record and its marker");
         assert_eq!(node.read_key(KEY_A).now_or_never(), Some(Ok(Some(10))));
         node.set(KEY_A, 12).await.expect("the next batch has a fresh temporary");
@@ -182,8 +188,8 @@ async fn a_batch_takes_no_more_than_its_limit() {
 
 #[tokio::test]
 async fn pending_transitions_are_written_after_the_last_handle_is_dropped() {
-    let Node { machine, commit } = Node::start().await;
-    let node = Node { machine: Arc::clone(&machine), commit };
+    let node = Node::start().await;
+    let machine = Arc::clone(&node.machine);
     let ticket = node.set(KEY_A, 10);
     drop(node);
     assert_eq!(ticket.await, Ok(BatchNumber(1)));
@@ -213,7 +219,7 @@ async fn memory_only_and_written_effects_are_undone_in_one_order() {
     let node = Node::start().await;
     node.set(KEY_A, 10).await.unwrap();
     node.machine.fail("flush directory", ANY_PATH, DiskErrorKind::Io);
-    // Interleave memory-only effects on the keys 200 to 202 with two written effects.
+    // Interleave memory-only effects (`stage_unwritten`) on the keys 200 to 202 with two written effects.
     let memory_only = |key| KeyUndo { key, previous: Some(0) };
     let ticket = node.commit.transact(|numbers, staging| {
         staging.stage_unwritten(memory_only(200));

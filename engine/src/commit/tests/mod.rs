@@ -31,7 +31,7 @@ const ANY_PATH: &str = "";
 const STORE_DIRECTORY: &str = "numbers";
 const TEMPORARY_FILE: &str = "tmp";
 
-/// Restores the previous value of a key, or removes the key if it had none.
+/// The undo entry that restores the previous value of a key, or removes the key if it had none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct KeyUndo {
     key: u8,
@@ -61,6 +61,7 @@ impl State for Numbers {
     type Key = u8;
     type Undo = KeyUndo;
 
+    /// The split is arbitrary: a record's table affects none of the behaviour that is tested here.
     fn table(&self, key: u8) -> Table {
         if key < 128 { Table::Receiver } else { Table::Sender }
     }
@@ -132,6 +133,7 @@ impl Node {
     fn set(&self, key: u8, value: u64) -> Ticket<BatchNumber> {
         let ticket = self.commit.transact(|numbers, staging| {
             let previous = numbers.values.insert(key, value);
+            // Queue the key's record for the next batch, with the undo to apply if that batch fails.
             staging.stage(key, KeyUndo { key, previous });
             staging.batch()
         });

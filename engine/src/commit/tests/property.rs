@@ -69,8 +69,7 @@ async fn disk_follows_memory(actions: Vec<Action>) {
                 node.machine.fail(operation, ANY_PATH, DiskErrorKind::Io);
             }
             Action::Fail { operation, after_effect: true } => {
-                // The test disk needs the effect to succeed, but the store also removes files that do not
-                // exist.
+                // The test disk panics if the effect itself fails, as the removal of a missing file does.
                 if operation != "remove" {
                     node.machine.fail_after_effect(operation, ANY_PATH, DiskErrorKind::Io);
                 }
@@ -84,14 +83,15 @@ async fn disk_follows_memory(actions: Vec<Action>) {
     }
 
     // Write until a batch succeeds, and wait for all tickets, whether they succeed or fail.
-    while node.set(FINAL_KEY, 7).await.is_err() {}
+    let arbitrary_value = 7;
+    while node.set(FINAL_KEY, arbitrary_value).await.is_err() {}
     for ticket in tickets {
         let _result = ticket.await;
     }
 
     // Discard the failures that have not fired, so that the last batch can repair the disk.
     while node.machine.take_failure() {}
-    node.set(FINAL_KEY, 8).await.expect("nothing fails any more");
+    node.set(FINAL_KEY, arbitrary_value + 1).await.expect("nothing fails any more");
     run_until_idle().await;
     let values = node.values();
     for key in 0..=FINAL_KEY {

@@ -23,6 +23,8 @@ async fn no_result_is_returned_before_its_batch_is_durable() {
     assert!(is_pending(&mut ticket));
     node.machine.unblock();
     assert_eq!(ticket.await, Ok(BatchNumber(1)));
+
+    // The events must show that the result was released only after the flush.
     let events = node.machine.take_commit_events();
     let batch = BatchNumber(1);
     let transition_count = 1;
@@ -49,7 +51,8 @@ async fn a_read_only_result_waits_for_the_latest_pending_batch() {
     let _first = node.set(KEY_A, 10);
     run_until_idle().await;
 
-    // Transition 2 reads while only batch 1 is pending, and transition 4 once batch 2 is gathering too.
+    // The read and the write above were transitions 0 and 1. Transition 2 reads while only batch 1 is
+    // pending, and transition 4 once batch 2 is gathering too.
     let mut read_behind_first = node.read_key(KEY_A);
     let _second = node.set(KEY_B, 20);
     let mut read_behind_second = node.read_key(KEY_A);
@@ -85,13 +88,10 @@ async fn a_batch_writes_each_record_once_with_its_last_value() {
         events.contains(&RecordedCommitEvent::Closed { batch: BatchNumber(1), records, transition_count }),
         "{events:?}"
     );
-    assert_eq!(
-        events
-            .iter()
-            .filter(|event| matches!(event, RecordedCommitEvent::Step { step: Step::Gathering, .. }))
-            .count(),
-        3
-    );
+    let joins = events
+        .iter()
+        .filter(|event| matches!(event, RecordedCommitEvent::Step { step: Step::Gathering, .. }));
+    assert_eq!(joins.count(), 3, "each transition reports that it has joined the batch");
 }
 
 #[tokio::test]
@@ -211,6 +211,7 @@ async fn a_removed_record_is_deleted_and_can_be_recreated() {
     assert_eq!(node.machine.file_names(&root()), Vec::<String>::new());
     node.set(KEY_A, 11).await.expect("durable");
     run_until_idle().await;
+    // The store keeps a marker file beside each record, to detect the record's loss.
     assert_eq!(node.machine.file_names(&root()).len(), 2, "the record and its marker");
 
     // A record that is set and removed in one batch never reaches the disk.

@@ -3,6 +3,8 @@
 //! `node.receive(peer, sequence)` judges a fresh message. It returns "accept", "late" (accepted out of order)
 //! or the id of the refusal. `node.restart()` crashes the process and reopens the guard on the same disk.
 //! `node.issue(count)` returns the first and last sequence issued. A lease covers 1,000 sequences.
+//! `HORIZON_MS` is the longest time for which a message stays fresh, and a quarantine lasts 1 ms longer.
+//! `config.semantics` is the record version that a boot writes and expects; `SEMANTICS` is the current one.
 
 use super::*;
 use crate::guard::window::Window;
@@ -31,6 +33,7 @@ async fn start(bugs: Bugs) -> Node {
     Node::start_with(config(bugs)).await
 }
 
+/// A node that asks each connection for its kind of counter, which enables the regime checks.
 async fn start_asking_for_counter(bugs: Bugs) -> Node {
     Node { asks_for_counter: true, ..start(bugs).await }
 }
@@ -143,6 +146,7 @@ async fn scoring_bugs_ban_innocent_peers() {
     .await;
     let standing_after_stale_messages = async |bugs| {
         let node = start(bugs).await;
+        // The bug scores each as an invalid signature, and four of those cause a ban.
         for sequence in 1..=4 {
             let stamped = WallMs(START_MS - MAX_AGE_MS - 1);
             let _ = node.guard.judge(Message { stamped, ..node.message(ALICE, sequence) }).await;
@@ -290,7 +294,7 @@ async fn a_skipped_listing_error_admits_replays() {
         let mut node = start(bugs).await;
         node.receive(ALICE, 5).await;
         node.machine.crash();
-        node.machine.fail("list", "guard", DiskErrorKind::Io);
+        node.machine.fail("list", STORE_DIRECTORY, DiskErrorKind::Io);
         match Guard::open(&node.machine.host(), store_root(), node.config).await {
             Ok(guard) => node.guard = guard,
             Err(_) => return "not open",
@@ -314,7 +318,7 @@ async fn rotation_bugs_admit_replays_or_cause_false_positives() {
         }
         window
     };
-    // 16,001 insertions rotate twice, which discards the filter that held sequence 5,000.
+    // A filter takes 8,000 sequences, so 16,001 rotate twice. That discards the one that held 5,000.
     let accepts_replay = async |bugs| accept_even(bugs, 16_001).judge(Sequence(5_000)).is_ok();
     assert_symptom(Bug::FloorNotRaised, accepts_replay, Expected { with_bug: true, without_bug: false })
         .await;
@@ -398,6 +402,7 @@ async fn record_bugs_trust_legacy_versions_and_unknown_regimes() {
         let mut node = start(bugs).await;
         node.receive(ALICE, 5).await;
         run_until_idle().await;
+        // The value is the version, the regime and the highest sequence.
         node.put_record(&ALICE.to_string(), vec![SEMANTICS as u8, UNKNOWN_REGIME, 5]);
         node.restart().await;
         node.receive(ALICE, 6).await
@@ -481,6 +486,7 @@ enum Case {
 struct SpelledMessage {
     case: Case,
     sequence: u64,
+    /// The kind of counter that its connection declares.
     shown: Shown,
     semantics: u32,
 }
@@ -508,6 +514,7 @@ async fn receive_spelled(node: &Node, message: SpelledMessage) -> &'static str {
 
 /// Returns a node whose store holds two records of one peer, written by boots that kept one per spelling.
 async fn node_with_two_records(bugs: Bugs, records: [SpelledMessage; 2]) -> Node {
+    // Two bugs imitate those boots: one keeps the spellings apart, and one skips the migration's quarantine.
     let by_spelling = Bugs::NONE.with(Bug::KeyedBySpelling).with(Bug::NewPeerProven);
     let mut node = start_asking_for_counter(by_spelling).await;
     for record in records {
@@ -546,6 +553,7 @@ async fn merge_bugs_restore_the_wrong_floor_from_two_records() {
         accepted.iter().filter(|verdict| **verdict == "accept").count()
     };
     assert_symptom(Bug::LastRecordWins, replays_accepted, Expected { with_bug: 1, without_bug: 0 }).await;
+    // Records of both kinds of counter mean a migration. The bug instead takes the higher floor, 10.
     let records_of_both_counters = async |bugs| {
         let durable = SpelledMessage { shown: Shown::Durable, ..spelled(Case::Upper, 3) };
         let node = node_with_two_records(bugs, [spelled(Case::Lower, 10), durable]).await;
@@ -557,6 +565,7 @@ async fn merge_bugs_restore_the_wrong_floor_from_two_records() {
         Expected { with_bug: "floor", without_bug: "quarantined" },
     )
     .await;
+    // The legacy record causes a quarantine, after which the current record's floor of 7 must still hold.
     let legacy_and_current_records = async |bugs| {
         let mut node = node_with_two_records(
             bugs,
@@ -618,6 +627,7 @@ async fn one_flush_at_a_time_makes_every_peer_wait_for_all_others() {
         futures_util::future::join_all(judgements).await;
         run_until_idle().await;
         let log = node.machine.take_disk_log();
+        // Each batch flushes the directory once. With shared commits, two batches are enough.
         log.iter().filter(|operation| operation.starts_with("flush directory")).count() > 2
     };
     assert_symptom(Bug::OneFlushAtATime, scenario, Expected { with_bug: true, without_bug: false }).await;

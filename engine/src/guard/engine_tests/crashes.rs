@@ -15,6 +15,7 @@ async fn the_floor_after_a_restart_is_the_highest_accepted_sequence_exactly() {
     for _ in 0..5 {
         node.restart().await;
         let restored = node.take_reports().into_iter().find_map(|event| match event {
+            // `hold` is whether the peer is blocked.
             GuardEvent::Restored { peer, floor, hold, .. } => Some((peer, floor, hold)),
             _ => None,
         });
@@ -111,6 +112,7 @@ async fn a_crash_at_any_disk_operation_admits_no_replay_and_refuses_no_new_messa
         }
         assert_eq!(node.receive(ALICE, 10).await, "accept", "operation {crash_after}");
         if is_complete {
+            // Guard against a vacuous test: the work takes more than 20 disk operations.
             assert!(crash_after > 20, "{crash_after} operations were tried");
             return;
         }
@@ -127,8 +129,8 @@ async fn a_failed_disk_operation_accepts_nothing_and_allows_a_retry() {
             // Alice has a record to overwrite, and Bob needs a new one.
             for (peer, sequence) in [(ALICE, 2), (BOB, 1)] {
                 match after_effect {
-                    true => node.machine.fail_after_effect(operation, "guard", DiskErrorKind::Io),
-                    false => node.machine.fail(operation, "guard", DiskErrorKind::Io),
+                    true => node.machine.fail_after_effect(operation, STORE_DIRECTORY, DiskErrorKind::Io),
+                    false => node.machine.fail(operation, STORE_DIRECTORY, DiskErrorKind::Io),
                 }
                 assert_eq!(node.receive(peer, sequence).await, "not-durable", "{operation}");
                 run_until_idle().await;
@@ -169,7 +171,7 @@ async fn open_fails_while_the_store_is_unreadable() {
     let mut node = Node::start().await;
     node.receive(ALICE, 5).await;
     node.machine.crash();
-    node.machine.fail("list", "guard", DiskErrorKind::Io);
+    node.machine.fail("list", STORE_DIRECTORY, DiskErrorKind::Io);
     let opened = Guard::open(&node.machine.host(), store_root(), node.config).await;
     assert!(matches!(opened, Err(OpenError::Store(_))));
     node.restart().await;

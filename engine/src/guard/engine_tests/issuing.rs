@@ -70,6 +70,7 @@ async fn a_damaged_lease_record_stops_issuing_but_not_receiving() {
 #[tokio::test]
 async fn callers_at_the_edge_of_a_block_get_different_sequences() {
     let node = Node::start().await;
+    // Leave one sequence in the block, so that four of the five concurrent calls need the next lease.
     node.issue(999).await;
     let calls = (0..5).map(|_| node.guard.issue(ONE_SEQUENCE));
     let issued = futures_util::future::join_all(calls).await;

@@ -57,7 +57,7 @@ async fn a_crash_while_merging_records_never_lowers_the_floor() {
 async fn a_failed_write_leaves_both_records_as_they_were() {
     let (mut node, alias) = node_with_two_spellings().await;
     for operation in ["flush", "rename", "flush directory"] {
-        node.machine.fail(operation, "guard", DiskErrorKind::Io);
+        node.machine.fail(operation, STORE_DIRECTORY, DiskErrorKind::Io);
         assert_eq!(node.receive(ALICE, 41).await, "not-durable", "{operation}");
         run_until_idle().await;
         node.restart().await;
@@ -76,7 +76,7 @@ async fn a_failed_removal_of_a_record_with_an_unknown_key_is_repeated() {
     node.machine.put(&path, b"damaged");
     node.restart().await;
     node.advance_ms(Limits::DEFAULT.max_peer_age_ms);
-    node.machine.fail("flush directory", "guard", DiskErrorKind::Io);
+    node.machine.fail("flush directory", STORE_DIRECTORY, DiskErrorKind::Io);
     assert!(node.guard.clean_up().await.is_err());
     // The next batch removes it.
     assert_eq!(node.receive(BOB, 1).await, "accept");

@@ -46,6 +46,8 @@ const HIGH_SEQUENCE: u64 = 15_915;
 const PAYLOAD_KIND: u8 = 1;
 /// A path filter for injected disk failures that matches every path.
 const ANY_PATH: &str = "";
+/// A path filter that matches the store's directory and its files.
+const STORE_DIRECTORY: &str = "guard";
 
 /// A node that can be restarted on the same disk.
 struct Node {
@@ -53,7 +55,7 @@ struct Node {
     reports: Arc<Mutex<Vec<GuardEvent>>>,
     config: GuardConfig,
     now_ms: u64,
-    /// Whether connections declare their peer's kind of counter.
+    /// Whether connections declare their peer's kind of counter, in `Message::shown`.
     asks_for_counter: bool,
     guard: Guard,
 }
@@ -154,14 +156,17 @@ impl Node {
     /// The peer's record as stored on disk.
     fn stored_record(&self, peer: Did) -> Option<record::Row> {
         let bytes = self.machine.content(&peer_record_path(peer))?;
-        record::decode(&frame::decode(&bytes).ok()?.record.value, SEMANTICS, Bugs::NONE)
+        let value = frame::decode(&bytes).ok()?.record.value;
+        record::decode(&value, SEMANTICS, Bugs::NONE)
     }
 
     /// Writes a record directly, as another release might have. The next restart reads it.
     fn put_record(&self, did: &str, value: Vec<u8>) {
         let record = Record { storage_key: spelled_key(did), value: value.into() };
         let name = record_name(&record.storage_key);
-        let bytes = frame::encode(BatchNumber(1), BatchNumber(0), &record);
+        let written_by = BatchNumber(1);
+        let last_durable = BatchNumber(0);
+        let bytes = frame::encode(written_by, last_durable, &record);
         self.machine.put(&record_path(&store_root(), name), &bytes);
     }
 }

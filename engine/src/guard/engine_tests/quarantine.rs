@@ -3,12 +3,14 @@
 //! `node.receive(peer, sequence)` judges a fresh message. It returns "accept", "late" (accepted out of order)
 //! or the id of the refusal. `node.restart()` crashes the process and reopens the guard on the same disk.
 //! A quarantine lasts until just after `HORIZON_MS`, the longest time for which a message stays fresh.
+//! `config.semantics` is the record version that a boot writes and expects; `SEMANTICS` is the current one.
 
 use super::*;
 
 #[tokio::test]
 async fn a_damaged_record_quarantines_its_peer_until_just_past_the_horizon() {
     let mut node = Node::start().await;
+    // A timestamp at the maximum skew keeps this message fresh for the whole horizon.
     let captured = Message { stamped: WallMs(START_MS + MAX_SKEW_MS), ..node.message(ALICE, 5) };
     assert_eq!(verdict(&node.guard.judge(captured).await), "accept");
     assert_eq!(node.receive(BOB, 5).await, "accept");
@@ -110,6 +112,7 @@ async fn a_quarantined_peer_is_not_removed() {
     let mut node = Node { asks_for_counter: true, ..node };
     let captured = Message { stamped: WallMs(START_MS + MAX_SKEW_MS), ..node.message(ALICE, 5) };
     assert_eq!(verdict(&node.guard.judge(captured).await), "accept");
+    // Shortly before Alice counts as idle, she declares a durable counter, which quarantines her.
     node.advance_ms(HORIZON_MS - 1_000);
     assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "quarantined");
     // The peer is now older than the maximum peer age, but its quarantine has only just begun.

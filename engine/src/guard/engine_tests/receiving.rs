@@ -34,6 +34,7 @@ async fn the_first_message_is_served_at_once_and_a_copy_of_it_is_not() {
 #[tokio::test]
 async fn only_an_invalid_signature_lowers_the_score() {
     let mut node = Node::start().await;
+    // Provoke refusals that prove no misconduct: replays, bad timestamps and a failed write.
     assert_eq!(node.receive(ALICE, 1).await, "accept");
     for _ in 0..100 {
         assert_eq!(node.receive(ALICE, 1).await, "replay");
@@ -77,6 +78,7 @@ async fn a_replay_with_another_spelling_of_the_sender_is_refused() {
     let did = alice.public().did();
     assert_eq!(verdict(&node.guard.receive(&envelope(&alice, 7), connection_from(did)).await), "accept");
     let from = upper_case(&did.to_string());
+    // The signature does not cover the text of the DID, so the copy is still authentic.
     let copy = Envelope { from: from.into(), ..envelope(&alice, 7) };
     assert_eq!(verdict(&node.guard.receive(&copy, connection_from(did)).await), "replay");
 }
@@ -119,6 +121,7 @@ async fn concurrent_messages_share_a_flush() {
     run_until_idle().await;
     let log = node.machine.take_disk_log();
     let flushes = log.iter().filter(|operation| operation.starts_with("flush directory")).count();
+    // Each batch flushes the directory once, so the 50 messages needed at most two batches.
     assert!(flushes <= 2, "{flushes}");
 }
 

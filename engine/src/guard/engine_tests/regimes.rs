@@ -3,11 +3,13 @@
 //! A peer's *regime* is the kind of counter that it is known to have. `node.receive(peer, sequence)` judges a
 //! message whose connection declares no durable counter, and `receive_declaring_durable` one whose connection
 //! does. Both return "accept" or the id of the refusal. The first declaration quarantines the peer until
-//! just after `HORIZON_MS`. From then on, a message without the declaration is refused as "unproven".
+//! just after `HORIZON_MS`, the longest time for which a message stays fresh. From then on, a message without
+//! the declaration is refused as "unproven". `stored_record` decodes a peer's file into a `Row`.
 
 use super::*;
 use crate::guard::record::Row;
 
+/// A node that asks each connection for its kind of counter, which enables the regime checks.
 async fn start_asking_for_counter() -> Node {
     Node { asks_for_counter: true, ..Node::start().await }
 }
@@ -15,6 +17,7 @@ async fn start_asking_for_counter() -> Node {
 #[tokio::test]
 async fn a_migrating_peer_is_quarantined_once_and_its_floor_is_reset() {
     let mut node = start_asking_for_counter().await;
+    // Alice sends from her in-memory counter. Declaring a durable one then discards that sequence.
     let captured = node.message(ALICE, HIGH_SEQUENCE);
     assert_eq!(node.receive(ALICE, HIGH_SEQUENCE).await, "accept");
     assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "quarantined");
@@ -23,6 +26,7 @@ async fn a_migrating_peer_is_quarantined_once_and_its_floor_is_reset() {
         node.stored_record(ALICE),
         Some(Row::Current { regime: Regime::Migrates, highest: Sequence(0) })
     );
+    // The quarantine outlasts the captured message, so the new counter can safely start at 1.
     node.advance_ms(HORIZON_MS);
     assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "quarantined");
     node.advance_ms(1);
@@ -35,6 +39,7 @@ async fn a_migrating_peer_is_quarantined_once_and_its_floor_is_reset() {
         "unproven",
         "a connection without a durable counter does not reset the peer"
     );
+    // The migration is stored, so a restart causes no second quarantine.
     node.restart().await;
     assert_eq!(node.receive_declaring_durable(ALICE, 2).await, "floor");
     assert_eq!(node.receive_declaring_durable(ALICE, 3).await, "accept");
@@ -60,6 +65,7 @@ async fn a_peer_with_only_a_damaged_record_can_migrate() {
     run_until_idle().await;
     node.damage_record(ALICE);
     node.restart().await;
+    // Wait out the quarantine for the damage. The migration then starts a second one.
     node.advance_ms(HORIZON_MS + 1);
     assert_eq!(node.receive_declaring_durable(ALICE, 1).await, "quarantined");
     run_until_idle().await;
@@ -123,6 +129,7 @@ async fn start_with_small_table() -> Node {
     node
 }
 
+/// Restarts the node with room for one dormant peer.
 async fn reopen_with_small_table(node: &mut Node) {
     run_until_idle().await;
     node.machine.crash();
@@ -131,6 +138,7 @@ async fn reopen_with_small_table(node: &mut Node) {
     node.guard = Guard::open_with_dormant_limit(&host, store_root(), node.config, max_dormant).await.unwrap();
 }
 
+/// Makes all peers idle. The cleanup keeps those that declared a durable counter as dormant peers.
 async fn clean_up_after_max_peer_age(node: &mut Node) {
     node.advance_ms(MAX_PEER_AGE_MS);
     node.guard.clean_up().await.unwrap();

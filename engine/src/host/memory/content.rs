@@ -38,8 +38,8 @@ impl Content {
         Bytes::copy_from_slice(&rest[..length.min(rest.len())])
     }
 
-    /// With `dsync`, this write and any pending truncation are durable immediately, but earlier writes are
-    /// not.
+    /// Writes `bytes` at `offset`. With `dsync` (`O_DSYNC`), this write and any pending truncation are
+    /// durable immediately, but earlier writes are not.
     pub fn write(&mut self, offset: u64, bytes: Bytes, dsync: bool) -> Result<(), DiskErrorKind> {
         if bytes.is_empty() {
             return Ok(());
@@ -58,7 +58,8 @@ impl Content {
 
     pub fn set_len(&mut self, length: u64) -> Result<(), DiskErrorKind> {
         let length = checked_length(length)?;
-        self.truncated_to = Some(length.min(self.truncated_to.unwrap_or(length)));
+        let shortest_so_far = self.truncated_to.unwrap_or(length);
+        self.truncated_to = Some(shortest_so_far.min(length));
         resize(&mut self.cached, length);
         Ok(())
     }
@@ -95,6 +96,7 @@ fn checked_length(length: u64) -> Result<usize, DiskErrorKind> {
 /// Truncates `target`, or extends it with zeros.
 fn resize(target: &mut Bytes, length: usize) {
     if length > target.len() {
+        // An empty write at the new end fills the gap with zeros.
         overwrite(target, length, Bytes::new());
     } else {
         target.truncate(length);

@@ -130,12 +130,13 @@ impl Disk {
     /// Simulates the worst power failure: every unflushed change is lost.
     pub fn lose_power(&mut self) {
         self.crash();
+        // Revert the unflushed names, and then the unflushed content of the files that remain.
         for (path, durable_target) in std::mem::take(&mut self.unflushed) {
             self.set_entry(path, durable_target);
         }
         for (path, inode) in std::mem::take(&mut self.entries) {
             // A directory sorts before its entries, so this drops the whole subtree of a lost directory.
-            if !self.is_directory(&path.parent().expect("the root has no name")) {
+            if !self.is_directory(&path.parent().expect("only the root has no parent")) {
                 continue;
             }
             if let Inode::File(file) = &inode {
@@ -214,10 +215,11 @@ impl Disk {
     }
 
     fn open_with(&mut self, path: DiskPath, options: OpenOptions) -> OperationResult {
+        // The root exists although it has no entry.
+        if options.create_new && (self.entries.contains_key(&path) || self.is_directory(&path)) {
+            return Err(DiskErrorKind::AlreadyExists);
+        }
         let file = match self.entries.get(&path) {
-            existing if options.create_new && (existing.is_some() || self.is_directory(&path)) => {
-                return Err(DiskErrorKind::AlreadyExists);
-            }
             Some(file @ Inode::File(content)) => {
                 if options.truncate {
                     locked(content).set_len(0)?;

@@ -72,13 +72,13 @@ impl MemoryMachine {
     /// Advances both clocks, firing the timers that become due.
     pub fn pass(&self, duration: Duration) {
         let deadline = locked(&self.state).now.plus(duration);
-        while self.wake_next(deadline) {}
+        while self.fire_next_timer(deadline) {}
         locked(&self.state).now = deadline;
     }
 
     /// Advances time to the next timer and fires it. Returns `false` if there is none.
     pub fn pass_to_next(&self) -> bool {
-        let fired = self.wake_next(MonotonicNs(u64::MAX));
+        let fired = self.fire_next_timer(MonotonicNs(u64::MAX));
         self.settle();
         fired
     }
@@ -89,7 +89,7 @@ impl MemoryMachine {
     }
 
     /// Polls tasks until none is runnable.
-    fn run(&self) {
+    fn run_until_idle(&self) {
         let mut tasks = locked(&self.tasks);
         let wake_flag = Arc::new(WakeFlag(AtomicBool::new(false)));
         let waker = Waker::from(Arc::clone(&wake_flag));
@@ -157,8 +157,8 @@ impl MemoryMachine {
 
     /// Runs all tasks, then advances to the next timer and fires it. Returns `false` if none is due by
     /// `deadline`.
-    fn wake_next(&self, deadline: MonotonicNs) -> bool {
-        self.run();
+    fn fire_next_timer(&self, deadline: MonotonicNs) -> bool {
+        self.run_until_idle();
         let mut state = locked(&self.state);
         let Some(next_timer) = state.timers.first_entry() else {
             return false;
@@ -202,7 +202,7 @@ impl Machine for MemoryMachine {
         let (sender, woken) = oneshot::channel();
         state.timers.insert((due, timer_number), sender);
         state.timers_created += 1;
-        // The sender is dropped only with the task that waits here.
+        // The channel fails only in a crash, which also drops the task that waits here.
         Box::pin(async move { woken.await.unwrap_or(()) })
     }
 

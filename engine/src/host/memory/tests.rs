@@ -1,4 +1,4 @@
-//! Tests of the in-memory machine's timers and durability.
+//! Tests of the in-memory machine's timers and durability. `pass` and `pass_to_next` advance its clocks.
 
 use super::*;
 use futures_util::FutureExt;

@@ -26,8 +26,8 @@ const TOO_MANY_OPEN_FILES: [i32; 2] = [libc::ENFILE, libc::EMFILE];
 pub(super) struct Files {
     base: PathBuf,
     handles: Mutex<Handles>,
-    /// Serializes appends, striped by inode. `O_APPEND` cannot be used instead, because on Linux it also
-    /// redirects the handle's positional writes to the end.
+    /// Serializes appends. A file's inode number selects its lock. `O_APPEND` cannot be used instead, because
+    /// on Linux it also redirects the handle's positional writes to the end.
     append_locks: [Mutex<()>; 32],
     /// Whether the machine only inspects the disk, and so must not create even a lock file.
     read_only: bool,
@@ -49,8 +49,8 @@ struct OpenFile {
 /// Creates `base`, and flushes it and its ancestors, deepest first, up to the mount point or the first that
 /// this process may not open. An error comes with the path that caused it.
 ///
-/// An existing `base` belongs to the operator and is never recreated. That holds even if an earlier call
-/// created it and failed to flush it, in which case its name is trusted although it may not be durable.
+/// An existing `base` belongs to the operator, so it is never recreated. If an earlier call created it and
+/// failed to flush it, its name is therefore trusted although it may not be durable.
 pub(super) fn prepare_base(base: &Path) -> Result<(), (PathBuf, io::Error)> {
     fs::create_dir_all(base).map_err(|error| (base.to_owned(), error))?;
     let base = base.canonicalize().map_err(|error| (base.to_owned(), error))?;
@@ -166,7 +166,8 @@ impl Files {
     fn remove_directory(&self, path: &DiskPath) -> Result<(), DiskErrorKind> {
         let real_path = self.real_path(path);
         let is_directory = fs::symlink_metadata(&real_path)?.is_dir();
-        if path.as_str().is_empty() || !is_directory || !list(&real_path)?.is_empty() {
+        let is_root = path.as_str().is_empty();
+        if is_root || !is_directory || !list(&real_path)?.is_empty() {
             return Err(DiskErrorKind::WrongKind);
         }
         let held_lock = self.lock_handle(path);
@@ -184,6 +185,7 @@ impl Files {
             self.close(handle);
         }
         let Err(error) = fs::remove_dir(&real_path) else { return Ok(()) };
+        // The directory still exists, so give its owner the lock back.
         if let Some(handle) = held_lock {
             self.lock_again(handle, path)?;
         }
@@ -239,7 +241,7 @@ impl Files {
 }
 
 /// Opens a file for reading. Pipes and devices are refused, because opening or reading them may block
-/// forever.
+/// forever. `IsADirectory` is used only because it converts to [`DiskErrorKind::WrongKind`].
 fn open_file(path: &Path) -> io::Result<File> {
     let kind = fs::metadata(path)?.file_type();
     if kind.is_file() || kind.is_dir() { File::open(path) } else { Err(ErrorKind::IsADirectory.into()) }

@@ -5,6 +5,10 @@
 //!
 //! An engine's behaviour never depends on whether it is observed. All durable engines report
 //! [`CommitEvent`]s, and each protection's own events implement [`Reported`].
+//!
+//! The record store keeps one file per *record*, and beside it a *presence marker* by which it detects the
+//! loss of that file. Group commit writes records in *batches*, and *releases* the results of operations to
+//! their callers once their batch is durable.
 
 mod alert;
 mod commit;
@@ -48,7 +52,7 @@ pub trait Reported: Event + Any + fmt::Debug {
     }
 }
 
-/// Whether a record tracks sequences that the node issued or accepted.
+/// The kind of a stored record: whether it tracks sequences that the node issued or accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[repr(u8)]
