@@ -27,8 +27,8 @@ struct PassedCase {
 /// Renders `junit.xml`, with a test case for each scenario and each other group of checks that passed, and
 /// one for each cause of failure.
 pub(crate) fn junit(report: &Report<'_>) -> String {
-    // The verdict of an interim report is not explained by its failures. It gets an extra case, so that the
-    // file does not look like a pass if the command is killed.
+    // A report that is written while the command still runs has a verdict that its failures do not explain.
+    // It gets an extra case, so that the file does not look like a pass if the command is killed.
     let is_interim = exit(report.failures) != report.exit;
     let description = "the command was still running when this file was written";
     let unfinished = is_interim.then(|| Failure::new(report.exit, "the command", description));

@@ -1,7 +1,8 @@
 //! The opening lines of a scenario's summary: stalls, throughput, refusals, backlog and limits.
 //!
 //! The terminal and the HTML report show the same lines. Each function that builds one returns `None` if the
-//! runs have nothing to report for it.
+//! runs have nothing to report for it. The numbers come from `Totals::figures`, which holds each metric as a
+//! [`Figure`], whose [`Shape`] has the data.
 
 use crate::format::{count, counted, duration};
 use crate::report::ScenarioFacts;
@@ -15,15 +16,15 @@ use std::collections::BTreeMap;
 /// Whether the overview covers a metric, so that it needs no table.
 pub(crate) fn covers_metric(id: &str, figure: &Figure) -> bool {
     match &figure.shape {
-        // A third-party metric may have the same id.
+        // A third-party metric may have the same id, so also look for a count that the built-in one has.
         Shape::Counts(counts) if id == THROUGHPUT => counts.contains_key("window-us"),
         Shape::Counts(counts) if id == BACKLOG => counts.contains_key("at-end"),
         _ => figure.unit == SETTING || [PEAK_BACKLOG, REFUSED_MESSAGES].contains(&id),
     }
 }
 
-/// A label and a text for each kind of period that occurred, such as a stall. Message counts and percentiles
-/// hide these periods.
+/// A label and a text for each metric that lists periods of time, such as stalls. They get lines of their own
+/// because message counts and percentiles would not reveal them.
 pub(crate) fn period_lines(totals: &Totals) -> Vec<(String, String)> {
     let mut lines = Vec::new();
     for (id, total) in &totals.figures {
@@ -108,7 +109,7 @@ fn named_count(totals: &Totals, id: &str, name: &str) -> Option<u64> {
     metric_counts(totals, id)?.get(name).copied()
 }
 
-/// The first cell of each row of a table of limits.
+/// The first cell of each row of a table of limits. It holds the peak use in `most`, and the `limit`.
 fn limit_cells(figure: &Figure) -> Vec<LimitUse> {
     let Shape::Table { rows, .. } = &figure.shape else { return Vec::new() };
     let first = |row: &Vec<Cell>| if let Some(Cell::Limit(used)) = row.first() { Some(*used) } else { None };
@@ -158,7 +159,8 @@ fn refusals(totals: &Totals) -> Option<String> {
 /// The peak and the final number of messages in flight.
 fn backlog(totals: &Totals) -> Option<String> {
     let peak = limit_cells(&totals.figures.get(PEAK_BACKLOG)?.figure).first()?.most;
-    let at_end = named_count(totals, BACKLOG, "at-end")?.div_ceil(totals.seeds.max(1));
+    let at_end_of_all_seeds = named_count(totals, BACKLOG, "at-end")?;
+    let at_end = at_end_of_all_seeds.div_ceil(totals.seeds.max(1));
     let average = if totals.seeds > 1 { " on average" } else { "" };
     let end = if has_steady_traffic(totals) { "when the traffic ended" } else { "at the end" };
     Some(format!("up to {}, {}{average} {end}", counted(peak, "message"), count(at_end)))

@@ -69,7 +69,7 @@ impl SummaryWriter {
             self.item(&label, &text);
         }
         self.item("simulated", &format!("{}{size_suffix}", describe_size(totals)));
-        self.section(&counts_with_shares("", &totals.faults).with_id_and_title("faults", ""));
+        self.counts("faults", &totals.faults);
         self.item("messages", &describe_messages(totals));
         for (label, text) in overview::load_lines(totals) {
             self.item(label, &text);
@@ -86,9 +86,12 @@ impl SummaryWriter {
         let (inline, mut tables): (Vec<_>, Vec<_>) =
             sections(totals).into_iter().partition(Section::is_inline);
         // The steady latency comes first, and verbose-only tables come last. The tables that are specific to
-        // a scenario come before the latency that every scenario has. `false` sorts first.
+        // a scenario come before the latency that every scenario has.
         tables.sort_by_key(|table| {
-            (table.id != STEADY_LATENCY, !table.is_shown_by_default, table.id == "latency")
+            let is_steady_latency = table.id == STEADY_LATENCY;
+            let is_verbose_only = !table.is_shown_by_default;
+            let is_common_latency = table.id == "latency";
+            (!is_steady_latency, is_verbose_only, is_common_latency)
         });
         for section in inline.iter().chain(&tables) {
             if self.options.verbose || (section.is_shown_by_default && !section.rows.is_empty()) {
@@ -97,10 +100,15 @@ impl SummaryWriter {
         }
     }
 
+    /// A labelled list of counts, the highest first. Such a list shows neither a unit nor a title.
+    fn counts(&mut self, label: &'static str, counts: &BTreeMap<&'static str, u64>) {
+        self.section(&counts_with_shares("", counts).with_id_and_title(label, ""));
+    }
+
     /// A small section as a labelled list of counts, and any other as a table.
     fn section(&mut self, section: &Section) {
         let label = match section.id {
-            // The `refused` line of the overview counts messages, without replays and retries.
+            // Distinguish this from the overview's `refused` line, which omits replays and retries.
             "refused" => "refused packets".to_owned(),
             "deaths" => "crashes".to_owned(),
             id => id.replace('-', " "),
@@ -200,7 +208,7 @@ fn single_run_summary(
     writer.scenario_metrics(totals, descriptions, &real_time_suffix(report));
     if options.verbose {
         writer.text.push('\n');
-        writer.section(&counts_with_shares("", &totals.coverage).with_id_and_title("coverage", ""));
+        writer.counts("coverage", &totals.coverage);
     }
     writer.text + &format!("fingerprint {}\n", hex(&outcome.fingerprint))
 }

@@ -4,8 +4,8 @@
 //! is an interval on a thread, and a *flow* is an arrow between two slices. Boots and commit batches are
 //! slices, and each delivered frame is a flow.
 //!
-//! The trace holds every event of the run. A flow must connect slices, so a frame's send and delivery are 1
-//! ns long. Perfetto nests simultaneous events and attaches a flow to the innermost, so events are spread at
+//! The trace holds every event of the run. A flow must connect slices, so a frame's send and delivery last
+//! 1 ns. Perfetto nests simultaneous events and attaches a flow to the innermost, so events are spread at
 //! least [`SPACING_NS`] apart, in their order.
 
 use crate::format::count;
@@ -107,6 +107,7 @@ impl Trace {
         let track = self.register_track(line);
         let kind = line.event.word();
         let description = line.description();
+        // Open or close the slice of a boot or a batch.
         match *line.event {
             Event::Booted { life, .. } => {
                 self.open_slices.insert(track, (at, format!("boot {}", life.0)));
@@ -127,7 +128,7 @@ impl Trace {
             }
             _ => {}
         }
-        // `dur` is in microseconds, so this slice lasts 1 ns.
+        // Write the event itself. `dur` is in microseconds, so this slice lasts 1 ns.
         let slice = json!({ "dur": 0.001, "args": { "what": description } });
         match *line.event {
             Event::FrameSent { frame, .. } => {
@@ -164,15 +165,18 @@ impl Trace {
         if self.events > Self::MOST_EVENTS {
             return None;
         }
+        // Boots and batches that are still in progress end with the run.
         for track in self.open_slices.keys().copied().collect::<Vec<_>>() {
             self.close_slice(SimTime(outcome.covered.0.max(self.next_ns)), track);
         }
+        // Each fault is an interval in the world process. `id2` pairs its beginning with its end.
         for (id, span) in outcome.fault_spans.iter().enumerate() {
             for (phase, at) in [(phase::ASYNC_BEGIN, span.from), (phase::ASYNC_END, span.until)] {
                 let identity = json!({ "cat": "fault", "id2": { "local": format!("{id:#x}") } });
                 self.write_event(phase, at, Track::WORLD, &span.label, identity);
             }
         }
+        // Name the processes and threads.
         let nodes = self.nodes.iter().map(|node| (process_id(*node), node.to_string()));
         for (process, name) in nodes.chain([(WORLD_PROCESS, "world".to_owned())]).collect::<Vec<_>>() {
             self.write_metadata(Track::new(process, 0), "process_name", json!({ "name": name }));
@@ -195,8 +199,9 @@ impl Trace {
 
     /// Chooses the track of an event, and records its node and thread for the metadata.
     fn register_track(&mut self, line: &Line<'_>) -> Track {
-        let (Some(node), _) = line.place() else { return Track::WORLD };
+        let (Some(node), _boot) = line.place() else { return Track::WORLD };
         self.nodes.insert(node);
+        // An event's subjects are the streams that it concerns.
         let (thread, name) = match (line.event, line.subjects.first()) {
             (Event::DiskAnswered { .. } | Event::Commit { .. }, _) => (DISK_THREAD, "disk"),
             (Event::Booted { .. } | Event::Died { .. }, _) => (LIFECYCLE_THREAD, "lifecycle"),

@@ -36,7 +36,8 @@ pub(super) fn verdict_line(verdict: &StyledCell, explanation: &str) -> Markup {
     html! { p.verdict.(class) { b { (verdict.text) } (explanation) } }
 }
 
-/// Renders failures, worst first. A diagram that is among `timelines` can be expanded.
+/// Renders failures, worst first, each with its name (`what`), description (`saw`) and sequence diagram
+/// (`story`). If one of `timelines` has the same diagram, it supplies the hidden events.
 pub(super) fn failures(failures: &[Failure], timelines: &[Timeline]) -> Markup {
     let sorted = worst_first(failures);
     // Only the first diagram starts expanded.
@@ -89,7 +90,7 @@ pub(super) fn facts(entries: &[(&str, Markup)]) -> Markup {
     html! { dl.facts { @for (term, definition) in entries { dt { (term) } dd { (definition) } } } }
 }
 
-/// A longer table is truncated, with a note.
+/// A table with more rows than this is truncated, with a note.
 const MAX_ROWS: usize = 500;
 
 /// Tables with at least this many columns are stacked on narrow screens.

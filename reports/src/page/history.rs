@@ -33,12 +33,13 @@ pub fn nights_page(nights: &[NightlyRun]) -> String {
 pub(crate) fn history_page(nights: &[NightlyRun], charts: &mut Charts) -> String {
     let title = counted(nights.len() as u64, "nightly run");
     let Some(last) = nights.last() else { return page(&title, &html! { h1 { (title) } }) };
+    let last_commit = last.commit_words();
     let all_results = || nights.iter().flat_map(|night| night.scenarios.values());
     let seeds = sum_of(all_results(), |results| results.seeds);
     let simulated_ms = sum_of(all_results(), |results| results.simulated_ms);
     let commits: BTreeSet<_> = nights.iter().filter_map(|night| night.commit.as_ref()).collect();
     let overview = [
-        ("Last", html! { (last.day()) ", " (last.commit_words()) }),
+        ("Last", html! { (last.day()) ", " (last_commit) }),
         ("Total seeds", html! { (count(seeds)) }),
         ("Total simulated time", html! { (simulated(simulated_ms)) }),
         ("Commits", html! { (count(commits.len() as u64)) }),
@@ -47,6 +48,7 @@ pub(crate) fn history_page(nights: &[NightlyRun], charts: &mut Charts) -> String
         header {
             h1 { (title) }
             (verdict_line(&stored_verdict(last), "in the latest run"))
+            // `AGE_SCRIPT` fills in this warning.
             p.verdict.failed #age data-at=(last.at) {}
             (facts(&overview))
         }
@@ -74,7 +76,7 @@ fn stored_verdict(night: &NightlyRun) -> StyledCell {
     StyledCell::coloured(&night.verdict, exit.map_or(Tone::Incomplete, Tone::for_exit))
 }
 
-/// How many runs ago a condition last held.
+/// A cell that shows how many runs ago `condition` last held.
 fn runs_since(nights: &[NightlyRun], condition: impl Fn(&NightlyRun) -> bool) -> StyledCell {
     match nights.iter().rev().position(condition) {
         None => StyledCell::coloured("stale: never", Tone::Failed),
@@ -87,6 +89,7 @@ fn runs_since(nights: &[NightlyRun], condition: impl Fn(&NightlyRun) -> bool) ->
 /// A row for each failure that ever occurred, with the commits that bracket its start. The latest comes
 /// first.
 fn failure_periods(nights: &[NightlyRun]) -> Section {
+    // `findings` are the failures of the code under test, `what` names one, and `saw` finds one by name.
     let names: BTreeSet<&str> =
         nights.iter().flat_map(NightlyRun::findings).map(|failure| failure.what.as_str()).collect();
     let mut periods: Vec<_> =
@@ -148,11 +151,12 @@ fn largest_changes(nights: &[NightlyRun]) -> Section {
             if change_per_mille == 0 {
                 continue;
             }
+            let ratio = format!("{}.{:02}", ratio_per_mille / 1_000, ratio_per_mille % 1_000 / 10);
             let row = vec![
                 format!("{scenario}: {metric}"),
                 format_metric(metric, *latest_value),
                 format_metric(metric, median),
-                format!("{}.{:02}", ratio_per_mille / 1_000, ratio_per_mille % 1_000 / 10),
+                ratio,
             ];
             changes.push((Reverse(change_per_mille), row));
         }

@@ -19,6 +19,7 @@ pub(super) fn metric_chapters(
     run: Option<Run<'_>>,
     charts: &mut Charts,
 ) -> Vec<Chapter<'static>> {
+    // An inline section is empty or only a list of counts.
     let (counters, tables): (Vec<_>, Vec<_>) = sections(totals).into_iter().partition(Section::is_inline);
     let mut chapters: Vec<Chapter<'static>> = Vec::new();
     let mut other_tables = Vec::new();
@@ -55,7 +56,7 @@ fn counter_columns(counters: &[Section], totals: &Totals) -> Markup {
     }
 }
 
-/// Charts and tables of corrected and uncorrected latency.
+/// Charts and tables of latency from the intended send time (corrected) and the actual one (uncorrected).
 fn latency(corrected_table: &Section, latencies: &ByName<Latency>, charts: &mut Charts) -> Markup {
     // Draws one histogram of each message class, in as many charts as it takes to give each its own colour.
     let mut plot = |caption: &str, histogram_of: fn(&Latency) -> &Histogram<u64>| {

@@ -59,12 +59,14 @@ pub(crate) fn report_page(
             format!("{} of {} passed", count(passed), counted(seeds, "seed"))
         }
     };
+    // The element ids of chapters and scenarios, which links refer to.
     let mut taken_ids = BTreeSet::new();
     let mut chapters = Vec::new();
     if let Some(table) = crate::untested::table(report) {
         chapters.push(("Not tested", section(&table)));
     }
-    if scenarios.len() > 1 || !report.parts.is_empty() {
+    let has_checks_besides_seeds = !report.parts.is_empty();
+    if scenarios.len() > 1 || has_checks_besides_seeds {
         chapters.push(("Summary", scenarios::summary(report)));
     }
     match scenarios {
@@ -215,7 +217,8 @@ fn scenario_chapters<'r>(
         chapters.push(metrics::throughput_and_latency(run, charts));
     }
     chapters.push(("Overview", overview_facts(totals, run)));
-    if !totals.broken.is_empty() {
+    let has_violations = !totals.broken.is_empty();
+    if has_violations {
         chapters.push(("Violated invariants", violations_table(totals, outcome)));
     }
     if let Some(table) = crate::sections::adjusted::table(totals) {
@@ -271,6 +274,7 @@ pub fn sizing_page(sizing: &Sizing<'_>, repeat: &str) -> String {
     curves_page(sizing, repeat, &mut Charts::default())
 }
 
+/// Like [`sizing_page`], and adds its chart to `charts`.
 pub(crate) fn curves_page(sizing: &Sizing<'_>, repeat: &str, charts: &mut Charts) -> String {
     let table = Section::plain(sizing.head.clone(), sizing.rows.clone());
     let body = html! {

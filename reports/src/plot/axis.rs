@@ -39,7 +39,7 @@ impl Axis {
         Self { from: 0.0, until: to_f64(steps * step), ticks }
     }
 
-    /// The decimal logarithm, from a round number at or below `min` to one at or above `max`.
+    /// A base-10 logarithmic axis, from a round number at or below `min` to one at or above `max`.
     pub(super) fn logarithmic(min: u64, max: u64, label: impl Fn(u64) -> String) -> Self {
         let from = round_numbers().take_while(|number| *number <= min).last().unwrap_or(1);
         let until = round_numbers().find(|number| *number >= max.max(from + 1)).unwrap_or(u64::MAX);

@@ -47,6 +47,7 @@ pub(crate) fn by_night(title: &str, days: &[&str], series: &[NightlySeries]) -> 
 
 /// Draws the limit and every curve, with simulated values as dots and the formula's predictions as a line.
 pub(crate) fn sizing(sizing: &Sizing<'_>) -> Plot {
+    // Each point is `(load, simulated value, predicted value)`.
     let all_points = || sizing.curves.iter().flat_map(|(_, points)| points);
     let values = all_points().flat_map(|(_, simulated, predicted)| [*simulated, *predicted]);
     let limit_value = sizing.limit.map(|(_, limit)| limit);

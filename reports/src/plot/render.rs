@@ -20,9 +20,9 @@ type DrawResult<T = ()> = Result<T, DrawingAreaErrorKind<std::io::Error>>;
 /// A position `(x, y)`, from the top left corner.
 type Pixel = (i32, i32);
 
-/// In the unit of plotters; about 14 pixels.
+/// The font size in the unit of plotters, which comes to about 14 pixels.
 const FONT_SIZE: f64 = 17.5;
-/// A generous estimate, since the viewer chooses the font.
+/// A generous estimate of a character's width, since the viewer chooses the font.
 const CHARACTER_WIDTH: i32 = 8;
 const LINE_HEIGHT: i32 = 22;
 const FAULT_LABEL_HEIGHT: i32 = 17;
@@ -116,18 +116,20 @@ fn draw(canvas: Canvas<'_>, plot: &Plot, header: &Header<'_>, layout: Layout) ->
         .x_desc(shortened(&plot.x_title, plot_width))
         .draw()?;
 
+    // Draw from back to front: bands, fault labels, row captions, series.
     let mut band_corners = Vec::new();
     for band in &plot.bands {
         let (x_from, x_until) = band.x_range;
         let (y_bottom, y_top) = band.y_range;
         let (left, bottom) = chart.backend_coord(&(x_from, y_bottom));
         let (right, top) = chart.backend_coord(&(x_until, y_top));
-        // An instant must stay visible.
+        // A band is at least one pixel wide, so that an instant stays visible.
         let corners = [(left, top), (right.max(left + 1), bottom)];
         draw_band(&canvas, band, corners)?;
         band_corners.push(corners);
     }
     for label in &header.fault_labels {
+        // A vertical line points from the label down to the time at which the fault starts.
         let (start, top) = chart.backend_coord(&(label.start_ns, plot.y_axis.until));
         let label_top = top - FAULT_LABEL_HEIGHT * (label.row as i32 + 1);
         canvas.draw(&PathElement::new(
@@ -167,7 +169,9 @@ impl HorizontalLayout {
     fn new(plot: &Plot, layout: Layout) -> Self {
         let left = MIN_LEFT.max(widest_label(&plot.y_axis) + 2 * MARGIN);
         let x_axis = horizontal_axis(plot, layout.width() - left - MIN_RIGHT);
-        Self { left, right: MIN_RIGHT.max(widest_label(&x_axis) / 2 + MARGIN), x_axis }
+        // Half of the last label may extend beyond the plotting area.
+        let right = MIN_RIGHT.max(widest_label(&x_axis) / 2 + MARGIN);
+        Self { left, right, x_axis }
     }
 }
 
@@ -279,6 +283,7 @@ impl<'a> Header<'a> {
         header
     }
 
+    /// Places the fault labels, and grows the header to hold them. Their layout works in character columns.
     fn add_fault_labels(&mut self, plot: &Plot, layout: Layout) {
         let HorizontalLayout { left, right, x_axis } = HorizontalLayout::new(plot, layout);
         let characters = |pixels: i32| f64::from(pixels) / f64::from(CHARACTER_WIDTH);

@@ -19,6 +19,7 @@ struct Series<'a> {
 /// searches, each metric has a chart with a line per search.
 pub(crate) fn metric_charts(report: &SearchReport) -> Vec<Plot> {
     let is_single_search = report.searches.len() == 1;
+    // The series of each chart.
     let mut groups: Vec<Vec<Series<'_>>> = Vec::new();
     for metric in report.measured_metrics() {
         let series = report.searches.iter().map(|search| {
@@ -45,13 +46,14 @@ pub(super) fn against_varied_key(report: &SearchReport, title: &str, y_axis: Axi
 fn chart(report: &SearchReport, series: &[Series<'_>]) -> Plot {
     let mut metrics: Vec<&Metric> = series.iter().map(|line| line.metric).collect();
     metrics.dedup_by(|metric, previous| metric.name == previous.name);
+    // A bound is the text of a requirement and its threshold.
     let bounds = || metrics.iter().flat_map(|metric| &metric.bounds);
     let values = series.iter().flat_map(|line| line.search.measurements(line.metric)).map(|(_, value)| value);
     let bound_values = bounds().map(|(_, bound)| *bound);
     let y_scale = Scale::covering(values.clone().chain(bound_values)).including_zero();
     let mut y_axis = y_scale.axis(MAX_Y_TICKS, |value| metrics[0].unit.format(value));
     if values.clone().any(f64::is_infinite) {
-        // Infinite values are drawn at the top edge, which must not read as a finite tick.
+        // Infinite values are drawn at the top edge, so extend the axis by a tenth and label that edge.
         y_axis.until += (y_axis.until - y_axis.from) / 10.0;
         y_axis.ticks.push(Tick { coordinate: y_axis.until, label: "infinite".to_owned() });
     }
@@ -59,6 +61,7 @@ fn chart(report: &SearchReport, series: &[Series<'_>]) -> Plot {
     let title = format!("{} by {}", names.join(", "), report.varied_key);
     let (mut plot, x_scale) = against_varied_key(report, &title, y_axis);
 
+    // Ordinary trials form a line. Infinite results and confirmation runs get separate markers.
     let mut markers = Vec::new();
     for (index, line) in series.iter().enumerate() {
         let colour = Colour::series(index);

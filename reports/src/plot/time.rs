@@ -15,6 +15,9 @@ use std::cmp::Reverse;
 
 const NS_PER_S: u64 = 1_000_000_000;
 
+/// A chart continues past the last activity by one part in this many, which is 4 %.
+const END_MARGIN_DIVISOR: u64 = 25;
+
 /// A rate is averaged over steps that hold about this many events, so that single events do not look like
 /// peaks.
 const EVENTS_PER_STEP: u64 = 20;
@@ -77,13 +80,14 @@ impl<'a> TimeWindow<'a> {
         let last_change_ns = figures.map(active_slices).max().unwrap_or(0).saturating_mul(slice_ns);
         let last_fault_ns = outcome.fault_spans.iter().map(|span| span.until.0).max().unwrap_or(0);
         let active_ns = last_change_ns.max(last_fault_ns);
-        let mut limit_ns = outcome.covered.0;
+        let run_length_ns = outcome.covered.0;
+        let mut latest_end_ns = run_length_ns;
         if outcome.slice_ns > 0 {
             // The last possible slice is left out, because it also counts everything after it.
-            limit_ns = limit_ns.min(slice_ns.saturating_mul(MAX_SLICES as u64 - 1));
+            latest_end_ns = latest_end_ns.min(slice_ns.saturating_mul(MAX_SLICES as u64 - 1));
         }
-        let margin_ns = active_ns / 25;
-        let until_ns = active_ns.saturating_add(margin_ns).min(limit_ns).max(slice_ns);
+        let margin_ns = active_ns / END_MARGIN_DIVISOR;
+        let until_ns = active_ns.saturating_add(margin_ns).min(latest_end_ns).max(slice_ns);
         Self { outcome, faults: Faults::new(plan, outcome, until_ns), slice_ns, until_ns }
     }
 
@@ -125,9 +129,11 @@ impl<'a> TimeWindow<'a> {
         let counts: Vec<_> =
             series.values().map(|counts| sums_per_step(counts, self.slices(), step)).collect();
         let max_count = counts.iter().flatten().copied().max().unwrap_or(0);
+        // Whether the busiest step has at least one event per second.
         let is_frequent = u128::from(max_count) * u128::from(NS_PER_S) >= u128::from(step_ns);
         let (unit_ns, unit) = if is_frequent { (NS_PER_S, "second") } else { (3_600 * NS_PER_S, "hour") };
-        // In thousandths, so that a few events a day do not round to zero.
+        // The rate of a step with `count` events. It is in thousandths, so that a few events a day do not
+        // round to zero.
         let rate = |count: u64| {
             let rate = 1_000 * u128::from(count) * u128::from(unit_ns) / u128::from(step_ns);
             u64::try_from(rate).unwrap_or(u64::MAX)
@@ -157,6 +163,7 @@ impl<'a> TimeWindow<'a> {
         }
         lines.sort_by_key(|(peak, _)| Reverse(*peak));
         let mut plots = Vec::new();
+        // A chart takes one line for each colour in `SERIES`, and its axis is scaled to the fullest of them.
         for group in lines.chunks(SERIES.len()) {
             let (highest_peak, _) = group[0];
             let as_percent = |millionths: u64| format!("{} %", to_f64(millionths) / 10_000.0);
@@ -210,7 +217,8 @@ impl<'a> TimeWindow<'a> {
 
     /// A point in the middle of each slice whose value is not zero.
     fn nonzero_points(&self, values: &[u64]) -> impl Iterator<Item = Point> {
-        let points = values.iter().take(self.slices()).zip(0..).filter(|(value, _)| **value > 0);
+        let values_and_slices = values.iter().take(self.slices()).zip(0..);
+        let points = values_and_slices.filter(|(value, _)| **value > 0);
         points.map(|(value, slice)| (to_f64(self.slice_ns) * (to_f64(slice) + 0.5), to_f64(*value)))
     }
 
@@ -272,6 +280,7 @@ fn has_data(line: &Line) -> bool {
 fn slices_per_step(series: &ByName<Vec<u64>>, slices: usize) -> usize {
     let Some(busiest) = series.values().max_by_key(|counts| counts.iter().sum::<u64>()) else { return 1 };
     let mut chosen = 1;
+    // The sizes are round, because the chart prints the duration of a step.
     for larger in [2, 4, 5, 10, 20, 40, 50, 100, 200] {
         let counts = sums_per_step(busiest, slices, chosen);
         let busy_steps = counts.iter().filter(|count| **count > 0).count() as u64;

@@ -1,7 +1,7 @@
 //! Converts metrics to tables for both the terminal and the HTML report.
 //!
-//! A [`Section`] holds formatted cells and no layout. [`sections`] builds one for each metric, according to
-//! the metric's `Shape`.
+//! A [`Section`] holds formatted cells and no layout. [`sections`] builds one for each metric (a
+//! `figure`), according to the [`Shape`] of its data.
 
 pub(crate) mod adjusted;
 pub(crate) mod cases;
@@ -77,7 +77,7 @@ pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
         if let Some(excluded) = overview::excluded_messages_note(totals, section.id) {
             section.note = format!("{excluded} {}", section.note).trim_end().to_owned();
         }
-        // The latency of the whole run would include the warm-up.
+        // If there is a steady latency, show only that. The latency of the whole run includes the warm-up.
         if section.id == "latency" && totals.figures.contains_key(STEADY_LATENCY) {
             section.is_shown_by_default = false;
         }
@@ -89,7 +89,8 @@ pub(crate) fn sections(totals: &Totals) -> Vec<Section> {
     sections.extend(cases::section(totals));
     let deviation_row = |used: &DeviationUse| {
         let ceiling = used.ceiling.map_or_else(|| "none".to_owned(), count);
-        vec![used.deviation.to_owned(), count(used.times), count(used.seeds), count(used.most), ceiling]
+        let max_per_seed = count(used.most);
+        vec![used.deviation.to_owned(), count(used.times), count(used.seeds), max_per_seed, ceiling]
     };
     let headings = vec!["deviation", "times", "seeds", "max per seed", "ceiling per seed"];
     let tolerated = Section::plain(headings, totals.deviations.values().map(deviation_row).collect());
@@ -215,11 +216,13 @@ fn metric_section(id: &'static str, total: &FigureTotal) -> Option<Section> {
             let row = |(key, cells): (&u64, &Vec<Cell>)| {
                 std::iter::once(count(*key)).chain(cells.iter().map(format_cell)).collect()
             };
-            Section::plain([&[figure.unit], *columns].concat(), rows.iter().map(row).collect())
+            let headings = [&[figure.unit], *columns].concat();
+            Section::plain(headings, rows.iter().map(row).collect())
         }
     };
-    let is_shown_by_default = matches!(figure.shape, Shape::Latency(_) | Shape::Table { .. })
-        && ![FOOTPRINT, RECOVERY].contains(&id);
+    let is_latency_or_table = matches!(figure.shape, Shape::Latency(_) | Shape::Table { .. });
+    let is_verbose_only = [FOOTPRINT, RECOVERY].contains(&id);
+    let is_shown_by_default = is_latency_or_table && !is_verbose_only;
     Some(Section {
         is_shown_by_default,
         ..section.with_id_and_title(id, figure.title).with_note(figure.note)

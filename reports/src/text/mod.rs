@@ -18,8 +18,8 @@ pub(crate) fn wrapped_after(start_column: usize, text: &str, width: usize, inden
     const GAP: usize = 3;
     let first_indent = " ".repeat(if start_column > indent { start_column + GAP } else { start_column });
     let later_indent = " ".repeat(indent);
-    // The defaults depend on textwrap's features, which another crate may enable. Ids must not break at their
-    // hyphens.
+    // Set every option, because textwrap's defaults depend on features that another crate may enable. Ids
+    // must not break at their hyphens.
     let options = Options::new(width.max(indent + 1))
         .initial_indent(&first_indent)
         .subsequent_indent(&later_indent)
@@ -30,7 +30,8 @@ pub(crate) fn wrapped_after(start_column: usize, text: &str, width: usize, inden
     let mut lines = textwrap::wrap(&text, options);
     // The caller has already written the first `start_column` columns, so remove the spaces that stood in for
     // them.
-    lines[0] = lines[0].get(start_column..).unwrap_or_default().trim_end().to_owned().into();
+    let first_line = lines[0].get(start_column..).unwrap_or_default().trim_end().to_owned();
+    lines[0] = first_line.into();
     lines.join("\n")
 }
 

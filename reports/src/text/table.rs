@@ -5,7 +5,8 @@ use comfy_table::{CellAlignment, ColumnConstraint, Table, Width, presets};
 use unicode_width::UnicodeWidthStr;
 
 const INDENT: usize = 2;
-/// Columns are one to this many spaces apart, depending on the spare width.
+/// The range of the distance between two columns, which grows with the spare width.
+const MIN_GAP: usize = 1;
 const MAX_GAP: usize = 3;
 
 /// Range of supported line widths.
@@ -25,8 +26,8 @@ pub fn table(headings: &[&str], rows: &[Vec<String>], width: usize) -> String {
     let column_count = rows.iter().map(Vec::len).fold(headings.len().max(1), usize::max);
     let mut values: Vec<Column> = (0..column_count).map(|index| Column::new(headings, rows, index)).collect();
     let mut labels = values.remove(0);
-    let values_width: usize = values.iter().map(|column| column.width + 1).sum();
-    // The labels get the width that the values leave over. Each value column needs a gap of at least one.
+    let values_width: usize = values.iter().map(|column| column.width + MIN_GAP).sum();
+    // The labels get the width that the values leave over.
     let min_label_width = MIN_LABEL_WIDTH.min(available_width / 2);
     labels.wrap(available_width.saturating_sub(values_width).max(min_label_width));
 
@@ -34,14 +35,14 @@ pub fn table(headings: &[&str], rows: &[Vec<String>], width: usize) -> String {
     let mut columns = vec![&labels];
     let mut block_width = labels.width;
     for column in &mut values {
-        column.wrap(available_width - labels.width - 1);
-        if block_width + 1 + column.width > available_width {
+        column.wrap(available_width - labels.width - MIN_GAP);
+        if block_width + MIN_GAP + column.width > available_width {
             blocks.push(render(&columns, available_width));
             // The next block starts with the labels again.
             columns.truncate(1);
             block_width = labels.width;
         }
-        block_width += 1 + column.width;
+        block_width += MIN_GAP + column.width;
         columns.push(column);
     }
     blocks.push(render(&columns, available_width));
@@ -77,7 +78,7 @@ impl Column {
 /// Renders one block of columns that fit side by side.
 fn render(columns: &[&Column], available_width: usize) -> String {
     let spare = available_width - columns.iter().map(|column| column.width).sum::<usize>();
-    let gap = (spare / (columns.len() - 1).max(1)).clamp(1, MAX_GAP);
+    let gap = (spare / (columns.len() - 1).max(1)).clamp(MIN_GAP, MAX_GAP);
     let mut table = Table::new();
     table.load_preset(presets::NOTHING);
     for row in 0..columns[0].cells.len() {

@@ -39,15 +39,17 @@ pub fn max_columns(width: usize) -> usize {
 /// The number of lines that a row takes.
 pub fn height_of(row: &Row, nodes: &[NodeId], width: usize) -> usize {
     let mut canvas = Canvas::new(nodes, width);
-    canvas.draw_step(&row.step(&BTreeSet::new()));
-    canvas.lines
+    let down_nodes = BTreeSet::new();
+    canvas.draw_step(&row.step(&down_nodes));
+    canvas.lines_since_header
 }
 
 /// Draws all steps of a diagram in lines of at most `width` characters.
 pub fn render(diagram: &SequenceDiagram, width: usize) -> String {
     let mut canvas = Canvas::new(&diagram.nodes, width);
     diagram.steps.iter().for_each(|step| canvas.draw_step(step));
-    canvas.draw_omitted_count(diagram.passed);
+    let omitted_at_end = diagram.passed;
+    canvas.draw_omitted_count(omitted_at_end);
     canvas.text
 }
 
@@ -59,22 +61,23 @@ struct Canvas<'n> {
     /// The time that was printed last.
     last_time: Option<SimTime>,
     text: String,
-    /// The number of lines since the last header.
-    lines: usize,
+    lines_since_header: usize,
 }
 
 impl<'n> Canvas<'n> {
     fn new(nodes: &'n [NodeId], width: usize) -> Self {
         let width = width.max(MIN_WIDTH);
         let column_width = ((width - TIME_WIDTH) / nodes.len().max(1)).min(MAX_COLUMN_WIDTH);
-        let mut canvas = Self { nodes, width, column_width, last_time: None, text: String::new(), lines: 0 };
+        let mut canvas =
+            Self { nodes, width, column_width, last_time: None, text: String::new(), lines_since_header: 0 };
         canvas.draw_header();
         canvas
     }
 
     fn draw_step(&mut self, step: &Step) {
-        self.draw_omitted_count(step.passed);
-        if self.lines > LINES_PER_HEADER {
+        let omitted_before = step.passed;
+        self.draw_omitted_count(omitted_before);
+        if self.lines_since_header > LINES_PER_HEADER {
             self.draw_header();
         }
         match step.place {
@@ -106,7 +109,7 @@ impl<'n> Canvas<'n> {
         let name = |node: &NodeId| format!("{:<width$}", format!("n{}", node.0), width = self.column_width);
         let names: String = self.nodes.iter().map(name).collect();
         self.push(&format!("{:TIME_WIDTH$}{names}", ""));
-        self.lines = 0;
+        self.lines_since_header = 0;
     }
 
     fn draw_omitted_count(&mut self, events: u64) {
@@ -149,6 +152,7 @@ impl<'n> Canvas<'n> {
         };
         let time = self.time_column(step.at);
         let lifeline = if step.down.contains(&node) { ' ' } else { '|' };
+        // A crash (`Death`) ends the lifeline, and a boot starts it again. `Wrong` marks an error.
         let (marker, lifeline_below) = match mark {
             Mark::Plain => (lifeline, lifeline),
             Mark::Death => ('X', ' '),
@@ -173,10 +177,9 @@ impl<'n> Canvas<'n> {
         let label = &step.words;
         let label_width = label.chars().count();
         let Some(head) = self.lifeline_position(to) else { return };
-        let tail =
-            self.lifeline_position(from).filter(|tail| tail.abs_diff(head) >= label_width + ARROW_OVERHEAD);
+        let has_room_for_label = |tail: &usize| tail.abs_diff(head) >= label_width + ARROW_OVERHEAD;
         // Fall back to text if the label does not fit or the sender has no column.
-        let Some(tail) = tail else {
+        let Some(tail) = self.lifeline_position(from).filter(has_room_for_label) else {
             return self.draw_event(step, to, &format!("<- n{} {label}", from.0), Mark::Plain);
         };
         let shaft_start = tail.min(head) + 1;
@@ -201,7 +204,7 @@ impl<'n> Canvas<'n> {
     fn push(&mut self, line: &str) {
         self.text.push_str(line.trim_end());
         self.text.push('\n');
-        self.lines += line.lines().count();
+        self.lines_since_header += line.lines().count();
     }
 }
 
@@ -262,7 +265,8 @@ mod tests {
             height: None,
         };
         let diagram = SequenceDiagram { nodes: nodes.to_vec(), ..SequenceDiagram::default() };
-        render(Timeline::new(diagram, selection.parts(&rows, &Default::default()), Vec::new()).story(), width)
+        let timeline = Timeline::new(diagram, selection.parts(&rows, &Default::default()), Vec::new());
+        render(timeline.story(), width)
     }
 
     #[test]

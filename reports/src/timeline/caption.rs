@@ -38,7 +38,7 @@ impl Caption {
         Self::new(line, mark, event_text(line))
     }
 
-    /// A caption that names a message between two texts.
+    /// A caption at `node` that consists of `before`, the message's name and `after`.
     pub fn of_message(node: NodeId, message: Message, before: &str, after: &str) -> Self {
         Self::at(Place::At(node, Mark::Plain), format!("{before}{}{after}", message.name()))
     }

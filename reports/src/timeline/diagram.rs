@@ -2,7 +2,7 @@
 //!
 //! [`Diagram`] receives each event as a [`Line`] and converts it to a row, until the violation that [`Until`]
 //! selects. It then chooses the nodes that get a column, lets [`Selection`] choose the rows that fit, and
-//! adds notes.
+//! adds notes. The result is a [`Timeline`]: the visible [`SequenceDiagram`] and the events that it hides.
 
 use super::ascii;
 use super::caption::Describer;
@@ -56,8 +56,10 @@ impl Until {
 /// Builds a sequence diagram from the events of a run.
 #[derive(Default)]
 pub struct Diagram {
-    /// The plan, if it is short enough to list. It is only read, so the diagram stays unwind safe.
+    /// The plan, if it is short enough to list. The wrapper keeps `Diagram` unwind safe, which is sound
+    /// because the plan is only read.
     plan: AssertUnwindSafe<Option<Plan>>,
+    /// The events so far as rows, with the names of their messages and the shared server, if there is one.
     rows: Rows,
     until: Until,
     /// If not empty, only these nodes have a column.
@@ -102,6 +104,7 @@ impl Diagram {
     pub fn take(&mut self, line: &Line<'_>, matches_filter: bool) {
         let violations = line.broken;
         if let Some(end_time) = self.end_time {
+            // The diagram has ended. Later events get no row, but may still give a name to a message.
             self.rows.names.take(line);
             // A reference model may report its violation one event later, at the same simulated time.
             if line.at == end_time {
@@ -143,7 +146,8 @@ impl Diagram {
                 self.involved_nodes.push(first_actor);
             }
         }
-        if ends_diagram || (self.until == Until::End && !line.broken.is_empty()) {
+        let is_violation_in_whole_run = self.until == Until::End && !line.broken.is_empty();
+        if ends_diagram || is_violation_in_whole_run {
             for stream in line.subjects {
                 self.involved_nodes.extend([stream.origin, stream.destination]);
             }
@@ -185,7 +189,7 @@ impl Diagram {
 
     /// Like [`story`](Self::story), and keeps the hidden events.
     pub fn timeline(mut self, outcome: &Outcome, width: usize) -> Timeline {
-        // End-of-run checks have no event.
+        // Violations found at the end of the run come with no event, so `take` has not seen them.
         for violation in &outcome.violations {
             if self.end_time.is_none() && !self.all_violations.contains(violation) {
                 self.add_violation(violation);
@@ -197,7 +201,7 @@ impl Diagram {
         let disks = self.nodes_with_visible_disk();
         let height = match self.until {
             Until::End => None,
-            // Unlike no height at all, an unlimited one still collapses repeated rows.
+            // `None` would also stop repeated rows from collapsing.
             _ if self.is_unabridged => Some(usize::MAX),
             _ => Some(MAX_LINES),
         };
@@ -217,6 +221,7 @@ impl Diagram {
             SequenceDiagram { planned: self.plan_sentences(), nodes: columns, ..SequenceDiagram::default() };
         let mut timeline = Timeline::new(diagram, parts, message_names);
 
+        // Add notes that explain the names in the diagram and what it leaves out.
         let mut notes = self.legend(&timeline.diagram);
         if let Some(server) = self.rows.server {
             notes.push(format!("n{} is the server.", server.0));
@@ -245,8 +250,8 @@ impl Diagram {
         nodes
     }
 
-    /// The messages that the ending violation names, or else those of the last row at its node that names
-    /// any.
+    /// The messages that the diagram is about, whose rows are kept first. They are those that the ending
+    /// violation names. If it names none, they come from the closest earlier row at its node that does.
     fn messages_in_focus(&self, rows: &[Row]) -> BTreeSet<MessageId> {
         let is_ending_violation = |row: &Row| {
             let Place::Broken(invariant) = row.place else { return false };
@@ -272,7 +277,8 @@ impl Diagram {
     fn message_names_suffix(&self, action: &Action) -> String {
         let names = &self.rows.names;
         let replayed = self.rows.replays.get(&(action.at_us, action.node)).copied();
-        match (names.last_of(action.id), replayed) {
+        let last_sent = names.last_of(action.id);
+        match (last_sent, replayed) {
             // An action numbers its messages from 0, so this one sent several.
             (Some(last), _) if last.ordinal > 0 => {
                 let first = MessageId { ordinal: 0, ..last };

@@ -65,6 +65,7 @@ impl Timeline {
     /// Completes `diagram` with the steps in `parts`. A fold of repeats becomes a step with its summary. Any
     /// other fold only adds to the count of omitted events.
     pub(super) fn new(mut diagram: SequenceDiagram, parts: Vec<Part>, messages: Vec<String>) -> Self {
+        // `diagram.passed` counts the events omitted since the last step, until the next step takes it over.
         for part in &parts {
             let step = match part {
                 Part::Shown(entry) => entry.step.clone(),
@@ -98,7 +99,7 @@ impl Timeline {
         Self { diagram: diagram.clone(), parts, messages: Vec::new() }
     }
 
-    /// The steps that are shown.
+    /// The diagram without its hidden events.
     pub const fn story(&self) -> &SequenceDiagram {
         &self.diagram
     }

@@ -135,6 +135,7 @@ impl MessageNames {
             let mut message = parse_message_id(bare_word).filter(|id| self.was_sent(*id));
             let mut suffix = String::new();
             if let Some(named) = self.messages_by_preferred_name.get(bare_word) {
+                // A preferred name is left as it is.
                 messages.extend(named);
                 preferred_names_in_text.insert(bare_word);
             } else if let Some(alias) = node.and_then(|node| self.local_aliases.get(&node)?.get(bare_word)) {
@@ -168,7 +169,7 @@ impl MessageNames {
     }
 }
 
-/// The message that [`MessageId`] displays as `word`.
+/// Parses `ACTION#ORDINAL`, the form in which a [`MessageId`] is displayed.
 fn parse_message_id(word: &str) -> Option<MessageId> {
     let (action, ordinal) = word.split_once('#')?;
     Some(MessageId { action: ActionId(action.parse().ok()?), ordinal: ordinal.parse().ok()? })

@@ -1,7 +1,7 @@
 //! Converts each event of a run to a row of a sequence diagram.
 //!
-//! [`Rows`] chooses a [`Caption`] for each event, which gives the row its place, text and [`Role`]. An event
-//! without a caption becomes a detail. A *frame* is one transmission over a link, and may carry a message.
+//! [`Rows`] receives each event as a [`Line`] and chooses a [`Caption`] for it, which gives the row its
+//! place, text and [`Role`]. An event without a caption becomes a *detail*, a row that is hidden by default.
 
 use super::caption::{Caption, Describer, SequenceNumbers, copy_suffix, event_text, spaced};
 use super::names::MessageNames;
@@ -82,13 +82,14 @@ impl Row {
     }
 }
 
+/// A detail. Details are stored apart from the main rows, so that the oldest can be dropped.
 struct DetailRow {
     /// The number of main rows before it.
     position: usize,
     row: Row,
 }
 
-/// A frame that was sent.
+/// One transmission over a link. It may carry a message.
 #[derive(Clone, Debug)]
 struct Frame {
     from: NodeId,
@@ -124,6 +125,7 @@ pub struct Rows {
     /// The column and the label of each planned fault.
     fault_labels: BTreeMap<FaultId, (NodeId, String)>,
     sequence_numbers: SequenceNumbers,
+    /// The protection's function for captioning its own events.
     describer: Option<Describer>,
     frames: BTreeMap<FrameNumber, Frame>,
     /// The messages that a node has acted on.
@@ -151,8 +153,9 @@ impl Rows {
         }
     }
 
-    /// Adds the row of the next event. An event that only declares an alias has none.
+    /// Adds the row of the next event. An event that only declares another name for a message has none.
     pub fn add_event(&mut self, line: &Line<'_>, matches_filter: bool) {
+        // Learn any message name that the event introduces.
         self.names.take(line);
         if line.alias().is_some() {
             return;
@@ -161,24 +164,8 @@ impl Rows {
         if let Event::Ready { node, life: FIRST_BOOT } = *line.event {
             self.rows_before_ready.insert(node, self.main_rows.len());
         }
-        // `Seen` is an event observed outside the engine, and `Engine` is one that the engine reports.
-        let caption = match (line.event, self.describer) {
-            (Event::Seen { .. }, _) if self.is_external && line.event.word() == SYSTEM_CALL => {
-                Some(Caption::new(line, Mark::Plain, line.description().to_owned()).with_role(Role::Disk))
-            }
-            (Event::Seen { event }, _)
-                if self.server.is_some()
-                    && let Some(step) = event.diagram_step() =>
-            {
-                server_caption(line, step)
-            }
-            (Event::Engine { .. } | Event::Seen { .. }, Some(describe)) => {
-                describe(line, &mut self.sequence_numbers)
-            }
-            (Event::Commit { life: boot, event, .. }, _) => commit_caption(line, *boot, event),
-            (event, _) => self.simulator_caption(line, event),
-        };
-        let caption = caption.unwrap_or_else(|| Caption::verbatim(line, Mark::Plain).with_role(Role::Detail));
+        let as_detail = || Caption::verbatim(line, Mark::Plain).with_role(Role::Detail);
+        let caption = self.caption(line).unwrap_or_else(as_detail);
         self.records.extend(caption.record);
         let row = Row::new(line.at, caption.place, &caption.text);
         let row =
@@ -220,10 +207,32 @@ impl Rows {
         rows
     }
 
+    /// Chooses the caption of any event, or returns `None` if the event is a detail.
+    fn caption(&mut self, line: &Line<'_>) -> Option<Caption> {
+        // `Seen` is an event observed outside the engine, and `Engine` is one that the engine reports.
+        match (line.event, self.describer) {
+            (Event::Seen { .. }, _) if self.is_external && line.event.word() == SYSTEM_CALL => {
+                Some(Caption::new(line, Mark::Plain, line.description().to_owned()).with_role(Role::Disk))
+            }
+            (Event::Seen { event }, _)
+                if self.server.is_some()
+                    && let Some(step) = event.diagram_step() =>
+            {
+                server_caption(line, step)
+            }
+            (Event::Engine { .. } | Event::Seen { .. }, Some(describe)) => {
+                describe(line, &mut self.sequence_numbers)
+            }
+            (Event::Commit { life: boot, event, .. }, _) => commit_caption(line, *boot, event),
+            (event, _) => self.simulator_caption(line, event),
+        }
+    }
+
     /// The caption of an event of the simulator itself: boots, crashes, faults, frames and disk operations.
     fn simulator_caption(&mut self, line: &Line<'_>, event: &Event<'_>) -> Option<Caption> {
         match *event {
             Event::DiskAnswered { .. } => self.disk_caption(line),
+            // These are routine. `Intended` is the workload's decision to send a message.
             Event::Booted { life: FIRST_BOOT, .. } | Event::Ready { .. } | Event::Intended { .. } => None,
             Event::Booted { life: boot, .. } => {
                 Some(Caption::new(line, Mark::Boot, format!("starts boot {}", boot.0)))
@@ -293,7 +302,7 @@ impl Rows {
         let Frame { from, to, message, label, has_arrived } = self.frames.get(&frame)?;
         let is_dispatched = message.is_some_and(|message| self.dispatched.contains(&message));
         let (node, text) = match (has_arrived, is_dispatched) {
-            // Only the frame's buffer is gone.
+            // The message was acted on, so losing the receiver's copy of the frame does not matter.
             (true, true) => return None,
             (true, false) => (to, format!("{label} lost: {cause}")),
             (false, true) => (from, format!("a frame with {label} does not reach n{}: {cause}", to.0)),
@@ -307,6 +316,7 @@ impl Rows {
         use DiskOperation::{CreateDirectory, Length, List, LockDirectory, Open, Read};
         let Event::DiskAnswered { number, operation, error, injected, .. } = *line.event else { return None };
         let description = line.description();
+        // Drop the operation's number and shorten its paths.
         let text = description.strip_prefix(&format!("op {number} ")).unwrap_or(description);
         let text = text.split(' ').map(short_path).collect::<Vec<_>>().join(" ");
         if injected {
@@ -338,7 +348,7 @@ fn server_caption(line: &Line<'_>, step: DiagramStep<'_>) -> Option<Caption> {
     }
 }
 
-/// Keeps only the last component of a deep path, because a column is narrow. The listing has the whole path.
+/// Keeps only the last component of a deep path, because a column is narrow. The event listing has all of it.
 fn short_path(word: &str) -> String {
     match word.rsplit_once('/') {
         Some((directory, name)) if directory.contains('/') => format!(".../{name}"),

@@ -2,7 +2,8 @@
 //!
 //! Rows that a filter excludes or that have no column are hidden first. If the diagram has a height, rows
 //! that repeat the same pattern then collapse, and the least important rows are dropped until the rest fit. A
-//! *landmark* is a crash, a boot, a fault or a violation.
+//! *landmark* is a crash, a boot, a fault or a violation. The messages that the violation concerns are *in
+//! focus*, and their rows are kept before those of other messages.
 
 use super::ascii;
 use super::folded::{Entry, Fold, Part, TimeRange};
@@ -80,7 +81,8 @@ impl Selection<'_> {
         }
     }
 
-    /// Whether each row concerns a message in focus. A row that names none continues the work of its node.
+    /// Whether each row concerns a message in focus. A row that names no message, such as a disk write, is
+    /// taken to concern the message that its node last named.
     fn in_focus(&self, rows: &[Row]) -> Vec<bool> {
         let mut nodes_in_focus = BTreeSet::new();
         let mut in_focus = Vec::new();
@@ -146,17 +148,17 @@ fn collapse_repeats(rows: &[Row], in_focus: &[bool], visibility: &mut [Visibilit
             if indexes.len() < MIN_REPEATS {
                 continue;
             }
-            // If a later row in focus has the same pattern, it serves as the last row of this group.
+            // The last row stays visible, unless a later row in focus has the same pattern and replaces it.
             let similar_in_focus = || rows_by_pattern.get(&(true, pattern.clone()));
-            let ends_in_focus =
-                !is_in_focus && similar_in_focus().is_some_and(|later| later.last() > indexes.last());
-            let end = if ends_in_focus { indexes.len() } else { indexes.len() - 1 };
+            let is_followed_by_focus =
+                !is_in_focus && similar_in_focus().is_some_and(|focused| focused.last() > indexes.last());
+            let end = if is_followed_by_focus { indexes.len() } else { indexes.len() - 1 };
             for index in &indexes[1..end] {
                 visibility[*index] = Visibility::Repeat;
             }
         }
     }
-    // Show the runs of repeats again that are too short to be worth a summary.
+    // Undo the collapse for runs of consecutive repeats that are too short to be worth a summary.
     let runs = shown.split(|index| visibility[*index] != Visibility::Repeat);
     let in_short_runs: Vec<usize> = runs.filter(|run| run.len() < MIN_FOLDED).flatten().copied().collect();
     for index in in_short_runs {
@@ -172,7 +174,7 @@ fn fold(rows: &[Row], visibility: &[Visibility], messages: &BTreeMap<MessageId, 
     let mut parts = Vec::new();
     let mut crashed_nodes = BTreeSet::new();
     let mut fold = Fold::default();
-    // Once a row is omitted, the rows above may not be those that a repeat resembles.
+    // Whether the current fold has an omitted row. It then cannot be summarised as repeats of the rows above.
     let mut has_omissions = false;
     for (row, visibility) in rows.iter().zip(visibility) {
         let entry = || Entry {

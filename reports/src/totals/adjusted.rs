@@ -64,7 +64,7 @@ pub(crate) fn run_adjustments(plan: &Plan, outcome: &Outcome) -> Vec<Adjustment>
     adjustments
 }
 
-/// Leaves the reserved entry out of JSON, which has a typed `adjusted` field instead.
+/// Leaves the reserved entry out of JSON, which has a typed `adjusted` field instead. Binary formats keep it.
 pub(crate) fn serialize_figures<S: Serializer>(
     figures: &ByName<FigureTotal>,
     serializer: S,

@@ -118,7 +118,7 @@ pub struct Totals {
     /// The number of seeds in which each fault kind had each swarm level. Empty without swarm testing.
     #[serde(default, skip_serializing_if = "PerKind::is_empty")]
     pub swarm: PerKind<BTreeMap<Level, u64>>,
-    /// Whether signatures were replaced in any of the runs.
+    /// The kind of signatures: the keyed hash if any of the runs used it instead of real ones.
     pub signatures: Crypto,
     /// The maximum number of nodes in a run.
     pub nodes: u64,
@@ -191,11 +191,13 @@ impl Totals {
 
     /// The totals of one run. Set `failed_determinism_check` if a second run of the same plan differed.
     pub fn of_run(plan: &Plan, outcome: &Outcome, failed_determinism_check: bool) -> Self {
-        let lost = outcome.losses.values().sum::<u64>() - outcome.losses.get(UNEXPLAINED).unwrap_or(&0);
+        let all_losses: u64 = outcome.losses.values().sum();
+        let lost = all_losses - outcome.losses.get(UNEXPLAINED).unwrap_or(&0);
         let mut faults = BTreeMap::new();
         for span in &outcome.fault_spans {
             *faults.entry(span.kind).or_default() += 1;
         }
+        // Clocks that are wrong from the start have no span.
         for fault in plan.initial_clock_faults() {
             *faults.entry(fault.kind).or_default() += 1;
         }
@@ -251,6 +253,7 @@ impl Totals {
         };
         totals.add_adjustments(adjusted::run_adjustments(plan, outcome));
         if completed_without_violation && !totals.checked_traffic() {
+            // This count is kept as a metric, because the released struct cannot gain a field.
             let counts = Shape::Counts([("seeds", 1)].into());
             let figure = Figure::new("Seeds that delivered nothing", "seeds", counts);
             totals.figures.insert(NOTHING_DELIVERED, FigureTotal { figure, seed: None });
@@ -289,6 +292,7 @@ impl Totals {
 
     /// Adds other seeds of the same scenario.
     pub fn add(&mut self, mut other: Self) {
+        // Adjusted settings are stored among the metrics, but have their own way of merging.
         self.add_adjustments(other.adjustments());
         other.figures.shift_remove(adjusted::ADJUSTMENTS_ID);
         self.seeds += other.seeds;
@@ -376,6 +380,7 @@ impl FigureTotal {
     /// Merges the same metric of other seeds. If two peaks or longest spans are equal, the lower seed wins.
     fn add(&mut self, other: &Self) {
         let other_seed = other.seed;
+        // Breaks ties: it is `Greater`, so that `other` wins, if `other` has the lower seed.
         let prefer_lower_seed = self.seed.cmp(&other_seed);
         match (&mut self.figure.shape, &other.figure.shape) {
             (Shape::Counts(total), Shape::Counts(other)) => add_counts(total, other),
@@ -404,6 +409,7 @@ impl FigureTotal {
                     *total = other.clone();
                     self.seed = other_seed;
                 }
+                // Keep only the longest span.
                 total.sort_by_key(|span| Reverse(span.length_ns()));
                 total.truncate(1);
             }

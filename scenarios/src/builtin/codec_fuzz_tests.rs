@@ -75,6 +75,7 @@ fn fuzz_signed_messages() {
             assert_eq!(evidence.encode(), bytes);
             return true;
         }
+        // Try the input as a frame from a link, which includes a bare payload, and then as mail.
         let (from_link, _) =
             ReceivedReferences::new(REFERENCE_CAPACITY, Bugs::NONE).receive(bytes.clone(), MonotonicNs(0));
         let Ok(payload) = from_link.or_else(|_| HeldMail::decode(bytes).map(|mail| mail.payload)) else {
@@ -139,6 +140,8 @@ fn fuzz_store_records() {
         assert_eq!(is_valid_file, files.contains(&bytes));
         // Every valid file begins with a readable storage key.
         assert!(frame::prefix_key(&bytes).is_some() || !is_valid_file);
+        // The values must not make any decoder panic. `decode_own` reads the guard's lease, and `SEMANTICS`
+        // is the current version of its records.
         let accepted = [
             is_valid_file,
             streams::record::decode(&bytes).is_ok(),

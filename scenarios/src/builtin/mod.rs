@@ -13,21 +13,20 @@ pub mod streams;
 use groundhog_reports::timeline::{Caption, SequenceNumbers};
 use groundhog_sim::ledger::observer::Line;
 
-/// Installs the hooks through which the lower layers call this one.
+/// Gives `runner`, which must not import this module, the captions of the built-in protections' events.
 pub fn register() {
     crate::runner::timeline::DESCRIBER.get_or_init(|| caption);
 }
 
 /// The caption of an event in a sequence diagram, or `None` to omit the event.
-///
-/// `reported` matches only events of the registry's engine here, and `seen` only those that its node
-/// observes. All other events go to streams, which prints unknown ones verbatim.
 fn caption(line: &Line<'_>, numbers: &mut SequenceNumbers) -> Option<Caption> {
+    // `reported` (by the engine) and `seen` (outside it) downcast the event, here to the registry's types.
     if let Some((_, event)) = line.event.reported() {
         registry::timeline::engine_caption(line, event)
     } else if let Some(event) = line.event.seen() {
         Some(registry::timeline::node_caption(line, &event))
     } else {
+        // This also handles the events of any other protection, which it shows verbatim.
         streams::timeline::caption(line, numbers)
     }
 }

@@ -49,7 +49,7 @@ impl Judge for Receipts {
     type Config = ReceiptsConfig;
     const ORIGIN: &'static str = "from";
 
-    fn open(machine: &Arc<MemoryMachine>, _: &str, config: &ReceiptsConfig) -> Opening<Self> {
+    fn open(machine: &Arc<MemoryMachine>, _name: &str, config: &ReceiptsConfig) -> Opening<Self> {
         let host = machine.host();
         let device = RecordingDevice::default();
         let receipts = receipts::Receipts::new(&host, Arc::new(device.clone()), *config);
@@ -70,6 +70,7 @@ impl Judge for Receipts {
                 let from = self.recipients.get(&id).copied().unwrap_or(Did(id_from_name("")));
                 self.receive(from, &Frame::Receipt { id, attempt })
             }
+            // A tick has no verdict of its own, so the first retry or timeout becomes its answer.
             Line::Tick {} => timer_events.next().unwrap_or_else(Answer::done),
         };
         Answer { also: timer_events.collect(), ..answer }.into_ready()
@@ -150,6 +151,7 @@ impl Device for RecordingDevice {
         ready(Handled::Done).boxed()
     }
 
+    // A log cannot describe introductions or failing handlers, so these two callbacks have nothing to do.
     fn opening_arrived(&self, _: Did, _: MessageId) {}
 
     fn audit(&self, _: Attempt, _: GaveUp) -> BoxFuture<'static, Result<(), Cause>> {

@@ -63,7 +63,7 @@ impl Judge for Registry {
     type Config = RegistryConfig;
     const ORIGIN: &'static str = "connection";
 
-    fn open(machine: &Arc<MemoryMachine>, _: &str, config: &RegistryConfig) -> Opening<Self> {
+    fn open(machine: &Arc<MemoryMachine>, _name: &str, config: &RegistryConfig) -> Opening<Self> {
         let host = machine.host();
         Box::pin(ready(Ok(Self { registry: registry::Registry::new(&host, *config), host })))
     }

@@ -1,8 +1,8 @@
 //! Formats the records of a streams store for `groundhog store`, as text or JSON.
 //!
 //! Each record is an [`Inspected`]. Its `finding` is the decoded content, or the reason why it cannot be
-//! restored. Its `spells` field holds the table and stream that the file names, which may be recoverable even
-//! from a damaged file.
+//! restored. Its `spells` field is the record's key, a table and a stream, which may be recoverable even from
+//! a damaged file.
 
 use crate::support::print::text::{self, width, wrapped};
 use groundhog_engine::streams::inspect::Inspected;
@@ -55,12 +55,12 @@ pub fn record_text(inspected: &Inspected) -> String {
 fn content_summary(stored: &Stored) -> String {
     let state = match stored {
         Stored::Sender { leased, .. } => format!("sequence numbers reserved up to {leased}"),
-        Stored::Receiver { window, introducer, spent, .. } => {
+        Stored::Receiver { window, introducer, spent: expires_at, .. } => {
             format!(
                 "newest {}, {}, expires {}",
                 window.high(),
                 introducer_name(*introducer),
-                format_time(*spent)
+                format_time(*expires_at)
             )
         }
     };

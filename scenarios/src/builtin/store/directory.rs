@@ -78,6 +78,7 @@ fn with_host<T>(
 ) -> Result<T> {
     // Tokio's I/O driver is not needed, and panics if it runs out of file descriptors.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
+    // The machine is opened inside the runtime. An error from that passes through without advice.
     let result = runtime.block_on(async { Ok::<_, NativeError>(work(open_machine(path)?.host()).await) })?;
     result.map_err(|error| {
         let problem = match error {

@@ -1,9 +1,10 @@
 //! `groundhog store`: lists or checks the records of a real node's store, or clears one stream or peer. Only
 //! `clear --yes` writes, and never while a node holds the lock.
 //!
-//! This file detects the kind of store and handles a streams store; [`guard`] handles a guard's. Of an
-//! [`Inspected`] record, `finding` is the decoded content or the reason why it cannot be restored, and
-//! `spells` is the table and stream that the file names, if they can be recovered.
+//! This file detects the kind of store and handles a streams store; [`guard`] handles a guard's.
+//!
+//! The engine describes each record file as an [`Inspected`]. Its `finding` is the decoded content, or the
+//! reason why the record cannot be restored.
 
 mod describe;
 mod directory;
@@ -55,9 +56,10 @@ pub fn main(action: &StoreCommand) -> Result<Exit> {
     | StoreCommand::Check(Inspect { directory, .. })
     | StoreCommand::Clear(Clear { directory, .. })) = action;
     let files = directory::contents(directory)?;
-    // If all records are damaged, a `clear` argument that matches a peer's file still identifies a guard.
+    // Damaged records do not show which kind of store this is. It is still a guard's if `clear` names a peer
+    // that has a file in it.
     let clears_guard_peer = match action {
-        StoreCommand::Clear(Clear { first, destination: None, .. }) => guard::has_peer(&files, first),
+        StoreCommand::Clear(Clear { first: peer, destination: None, .. }) => guard::has_peer(&files, peer),
         _ => false,
     };
     let is_guard = clears_guard_peer || is_guard_store(&files);
@@ -89,7 +91,12 @@ pub fn main(action: &StoreCommand) -> Result<Exit> {
 /// Whether the store has records, but all are too damaged to name a stream.
 fn is_unidentified(directory: &Path) -> Result<bool> {
     let records = directory::inspect_streams(directory)?.records;
-    Ok(!records.is_empty() && records.iter().all(|record| record.spells.is_none()))
+    Ok(!records.is_empty() && records.iter().all(|record| recovered_stream(record).is_none()))
+}
+
+/// The stream that a record belongs to, if its file is intact enough to show that.
+fn recovered_stream(record: &Inspected) -> Option<StreamKey> {
+    record.spells.map(|(_table, stream)| stream)
 }
 
 fn list(arguments: &Inspect) -> Result<Exit> {
@@ -228,6 +235,7 @@ fn clear(arguments: &Clear) -> Result<Exit> {
 
 /// The record that the arguments name, and its table if they specify it.
 fn resolve_record(arguments: &Clear, records: &[Inspected]) -> Result<(RecordName, Option<Table>)> {
+    // The `first` argument is an origin if the rest of a stream follows, and otherwise a record's file name.
     let Clear { first, destination, class, table, .. } = arguments;
     let (Some(destination), Some(class), Some(table)) = (destination, *class, *table) else {
         if let (FileName::Record(name), None) = (FileName::parse(first), destination) {
@@ -243,7 +251,7 @@ fn resolve_record(arguments: &Clear, records: &[Inspected]) -> Result<(RecordNam
     let origin = parse_account(first)?;
     let destination = parse_account(destination)?;
     // Without `--network-id`, use the network of the stored records if they all have the same one.
-    let networks = records.iter().filter_map(|record| record.spells.map(|(_, stream)| stream.network_id));
+    let networks = records.iter().filter_map(recovered_stream).map(|stream| stream.network_id);
     let networks = networks.collect::<BTreeSet<NetworkId>>();
     let network_id = match (arguments.network_id, networks.first()) {
         (Some(id), _) => NetworkId(id),

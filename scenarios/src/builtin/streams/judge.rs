@@ -116,6 +116,7 @@ fn store_directory() -> DiskPath {
 
 /// The namespace of all link-local traffic.
 fn namespace() -> Namespace {
+    // The application takes over replay protection, but not the limit on its message rate.
     let delegates = Delegates { replay: true, message_limit: false };
     Namespace::new("link-local", delegates).expect("the name fits")
 }
@@ -213,11 +214,12 @@ impl Streams {
         let verified = self.verifier.verify(payload, now).map_err(|error| error.id())?;
         // Only the logged digest may distinguish a replay from a fork, so it replaces the computed one.
         let verified = verified.with_recorded_digest(id_from_name(&arriving.digest));
-        // Keywords ignore case, unless that would hide a connected peer with a name such as `Inbox` or
-        // `Self`.
+        // `via` is a peer's name or one of the keywords `inbox` and `self`. Keywords ignore case, unless that
+        // would hide a connected peer with a name such as `Inbox`.
         let is_keyword = |via: &str, keyword: &str| {
             via == keyword || (via.eq_ignore_ascii_case(keyword) && !self.connections.contains_key(via))
         };
+        // The introducer is the slot or share whose limit a new stream counts against.
         let (introducer, link) = match arriving.via.as_deref() {
             Some(via) if is_keyword(via, "inbox") => (Introducer::Inbox, None),
             Some(via) if is_keyword(via, "self") => (Introducer::Own, None),
@@ -376,6 +378,7 @@ impl Signers {
     /// Returns the reason, in kebab case, if the transaction cannot be signed.
     fn sign_payload(&mut self, arriving: &Arriving, prefix: Option<&[u8]>) -> Result<Payload, &'static str> {
         let from = self.signer(&arriving.origin);
+        // The data starts with the namespace's prefix, or else with one byte for the kind of message.
         let kind = [MessageKind::plain(arriving.class) as u8];
         let mut data = prefix.unwrap_or(&kind).to_vec();
         // Pad to the logged length. One byte over the limit is enough to be refused, so allocate no more.

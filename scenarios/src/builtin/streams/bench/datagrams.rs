@@ -28,6 +28,7 @@ struct Datagrams {
 impl Program for Datagrams {
     const ID: &'static str = "datagrams";
 
+    /// Runs one boot of one node.
     fn live(&self, peer: Peer) -> BoxFuture<'static, ()> {
         let next_node = NodeId((peer.id().0 + 1) % self.nodes);
         let datagrams_per_node = self.datagrams_per_node;
@@ -53,6 +54,7 @@ impl Program for Datagrams {
 /// A fault-free plan on a ring. Its runs add the number of datagrams that arrive to `received`.
 pub fn plan(nodes: u16, datagrams_per_node: u32, received: &Arc<AtomicU64>) -> Plan {
     let protection = protected(Datagrams { nodes, datagrams_per_node, received: Arc::clone(received) });
+    // Take the nodes and timing from the network benchmark, without its workload.
     let base = benchmark_plans::messages(nodes, datagrams_per_node, INTERVAL_US);
     // Keep the links between consecutive nodes, and the one from the first node to the last.
     let is_on_ring = |link: &&LinkPlan| {

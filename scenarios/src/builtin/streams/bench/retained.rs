@@ -150,9 +150,10 @@ fn plan(retained: u32, admissions: u32) -> Plan {
         "do": "flood", "to": RECEIVER, "class": "storage", "keys": 0, "count": retained, "every_us": 100, "bytes": 64,
     }));
     plan.actions.insert(0, Action { id: ActionId(0), at_us: 100_000, node: NodeId(0), act: flood });
-    // Let the flooder's single slot hold all of the streams.
+    // The flood arrives through one connection slot, so raise its guaranteed streams (`floor`) to hold them.
     let slots = SlotLimits { slots: 64, floor: 16_384, pool: 0, inbox: 0, self_share: 0 };
     plan.config.change(|config: &mut Config| config.slots = Some(slots));
+    // The quiet end of the run moves back by as much as the messages did.
     plan.quiesce_us += SETUP_US;
     // Metrics scan the whole store once per time slice. A long idle tail puts all traffic in the first slice.
     plan.end_us = plan.quiesce_us * 1_000;

@@ -26,7 +26,8 @@ const NETWORK_NODES: [u16; 3] = [10, 100, 1_000];
 const STREAMS_PER_NODE: u32 = 16;
 const MIN_MESSAGES_PER_STREAM: u32 = 32;
 
-/// Time between two messages of a node, in the densest run and in the sparse one that is compared to real time.
+/// The time between two messages of a node. The dense runs measure messages per second, and the sparse runs
+/// measure how much faster than real time the simulation is.
 const DENSE_EVERY_US: u64 = 100;
 const SPARSE_EVERY_US: u64 = 10_000;
 
@@ -87,7 +88,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     print_answer(&format!("Simulator speed on one core of this machine\n\n{table}"))
 }
 
-/// A way to run a plan.
+/// Runs a plan, either in full ([`run`]) or without a protection engine ([`run_transport_alone`]).
 type RunFunction = fn(&Plan, RunOptions) -> Result<Outcome, RunError>;
 
 impl Arguments {
@@ -101,13 +102,15 @@ impl Arguments {
         for nodes in NETWORK_NODES {
             let (sent, time) = self.time_network(nodes, SPARSE_EVERY_US)?;
             // Exclude the idle end of the run, which would inflate the ratio.
-            let simulated_s = sent / u64::from(nodes) * SPARSE_EVERY_US / 1_000_000;
+            let sent_per_node = sent / u64::from(nodes);
+            let simulated_s = sent_per_node * SPARSE_EVERY_US / 1_000_000;
             let what = "simulated over real time";
             measurements.push(Measurement { what, nodes, reached: per_second(simulated_s, time) });
         }
         for nodes in [10, 1_000] {
             let streams = u32::from(nodes) * STREAMS_PER_NODE;
-            let per_stream = (self.messages / 10 / streams).max(MIN_MESSAGES_PER_STREAM);
+            let admissions = self.messages / 10;
+            let per_stream = (admissions / streams).max(MIN_MESSAGES_PER_STREAM);
             let plan = benchmark_plans::admissions(nodes, per_stream, Crypto::KeyedHash);
             let (outcome, time) = self.fastest_run(&plan, run)?;
             let reached = per_second(outcome.dispatched, time);

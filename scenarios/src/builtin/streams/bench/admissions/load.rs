@@ -31,6 +31,7 @@ use tempfile::TempDir;
 /// The most streams that a store admits through all its connection slots. It also caps the transactions of
 /// one row.
 pub const STREAMS_MAX: u32 = {
+    // Each slot is guaranteed `floor` streams, and all slots share `pool` further ones.
     let SlotLimits { slots, floor, pool, .. } = SlotLimits::for_successors(DEFAULT_SUCCESSORS);
     slots as u32 * floor + pool
 };
@@ -133,7 +134,8 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
             stop: Arc::clone(&monitor.stop),
         };
         rows.push(measure_row(load, &store)?);
-        progress.step(|| 0);
+        let no_failures = || 0;
+        progress.step(no_failures);
     }
     drop(progress);
     let streams = arguments.streams;
@@ -159,7 +161,7 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
 /// stream.
 pub fn prepare_transactions(streams: Option<u32>, now: WallMs) -> Vec<Verified> {
     let streams = u64::from(streams.unwrap_or(STREAMS_MAX));
-    let prepare = |_, number: &u64| {
+    let prepare = |_worker, number: &u64| {
         let stream = number % streams;
         let sequence = Sequence(number / streams);
         // Each origin has one stream per class.
@@ -171,6 +173,7 @@ pub fn prepare_transactions(streams: Option<u32>, now: WallMs) -> Vec<Verified> 
         verify(payload, Bugs::NONE, now).expect("it was just signed")
     };
     let mut transactions = Vec::new();
+    // Prepare them on all cores. The results arrive in order.
     pool::run(cores(), 0..u64::from(STREAMS_MAX), prepare, |_, verified| transactions.push(verified));
     transactions
 }
@@ -192,7 +195,8 @@ fn measure_row(load: ClosedLoop, directory: &Path) -> Result<Row> {
     let totals = || BATCHES.lock().expect("counting does not panic");
     *totals() = BatchTotals::ZERO;
     let timings = run_on_real_disk(load.clone(), directory)?;
-    let raw = measure_raw_writes(&directory.join("raw"), load.duration / 4)?;
+    let raw_duration = load.duration / 4;
+    let raw = measure_raw_writes(&directory.join("raw"), raw_duration)?;
     Ok(Row { in_flight: load.in_flight, timings, totals: *totals(), raw })
 }
 

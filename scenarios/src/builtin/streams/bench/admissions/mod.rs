@@ -128,6 +128,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         scratch_directory::remove(directory);
     }
     for failure in &mut failures {
+        // `see` is the path that the failure refers the user to.
         failure.see = kept_path.clone();
         failure.repeat = Some(current_command_line());
     }

@@ -30,7 +30,8 @@ const CRYPTO: Crypto = Crypto::KeyedHash;
 /// The size of a transaction's data, whose first byte is the message kind.
 const DATA_BYTES: usize = 64;
 
-/// The signer for `account` with its `delegatee`th key. The keys are the same in every run.
+/// A signer for account number `account`. An account delegates signing to another key, which the number
+/// `delegatee` selects. The keys are the same in every run.
 pub fn signer(account: u64, delegatee: u64) -> Signer {
     let derive_key = |key_index: u64| {
         let seed = [account, key_index].map(u64::to_be_bytes).concat();
@@ -83,6 +84,7 @@ impl Node {
     /// Opens or creates the store in `directory`. `on_commit` receives its commit events.
     pub async fn open(directory: &Path, bugs: Bugs, on_commit: fn(CommitEvent<'_>)) -> Result<Self> {
         let machine = NativeMachine::new(directory)?;
+        // `watch` is the machine's slot for an observer of commit events.
         machine.watch.get_or_init(|| on_commit);
         Self::on_host(machine.host(), &DiskPath::root(), bugs).await
     }
@@ -102,6 +104,7 @@ impl Node {
     pub fn admit(&self, verified: &Verified) -> Admitting {
         let turn = self.next_connection.fetch_add(1, Ordering::Relaxed);
         let connection = &self.connections[turn % self.connections.len()];
+        // A new stream counts against the limit of its introducer, here the connection's slot.
         let introducer = Introducer::Slot(connection.slot());
         let link = Some(&**connection.link());
         // The witness signs the evidence if the transaction is a fork.

@@ -76,6 +76,7 @@ fn compare(
 ) -> Result<Vec<Row>> {
     let runs = 2 * u64::from(arguments.repeats) * arguments.in_flight.len() as u64;
     let progress = Progress::new(Some(runs), "runs");
+    let no_failures = || 0;
     let new_load = |transactions: &Arc<_>, in_flight| ClosedLoop {
         transactions: Arc::clone(transactions),
         in_flight,
@@ -93,7 +94,7 @@ fn compare(
         for (row, in_flight) in arguments.in_flight.iter().enumerate() {
             let store = directory.path().join(format!("{repeat}-{row}"));
             measured[row].push(run_on_real_disk(new_load(&transactions, *in_flight), &store)?);
-            progress.step(|| 0);
+            progress.step(no_failures);
         }
     }
 
@@ -108,7 +109,7 @@ fn compare(
                 let node = Node::on_host(host, &directory, Bugs::NONE).await?;
                 load.run(node).await
             })?);
-            progress.step(|| 0);
+            progress.step(no_failures);
         }
         rows.push(Row::new(*in_flight, &simulated, &measured));
     }

@@ -3,6 +3,8 @@
 //! Each worker is first given earlier transactions again, as replays. It prints a line for each action, which
 //! the [`KillChecker`] checks. The parent reads every complete line of a worker, and waits for it to exit
 //! before starting the next. A last worker gets all earlier transactions and is not killed.
+//!
+//! The checker's `exposed` list holds every transaction that a worker has signed and sent.
 
 mod checker;
 pub mod worker;
@@ -32,7 +34,7 @@ use tempfile::TempDir;
 const LINES_MAX: u64 = 400;
 const DELAY_MAX_MS: u64 = 50;
 
-/// One worker in this many is killed without waiting for a line, so while it opens its store.
+/// One worker in this many is killed without waiting for any line, to hit it while it opens its store.
 const KILL_AT_START_ONE_IN: u64 = 5;
 
 /// The number of recent transactions that are resubmitted to each worker. Their admissions are the most at
@@ -59,7 +61,7 @@ struct KillPoint {
 
 impl KillPoint {
     fn generate(random: &RandomSource, round: u64) -> Self {
-        // Each of the round's three random choices has its own key.
+        // `draw` derives a random number from the seed and a key. Each choice in a round has its own key.
         const LINES: u64 = 0;
         const DELAY: u64 = 1;
         const AT_START: u64 = 2;
@@ -84,7 +86,8 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
         if monitor.is_stopped() {
             return Ok(checker.failures());
         }
-        progress.step(|| 0);
+        let no_failures = || 0;
+        progress.step(no_failures);
     }
     drop(progress);
     let resubmitted = checker.exposed.len();
@@ -111,7 +114,7 @@ pub fn main(arguments: &Arguments, directory: &TempDir, monitor: &Monitor) -> Re
     Ok(checker.failures())
 }
 
-/// Runs one incarnation. Without `kill`, the worker runs to its end.
+/// Runs one worker process (an incarnation) and checks its lines. Without `kill`, it runs to its end.
 fn run_worker(
     checker: &mut KillChecker,
     directory: &Path,
@@ -134,12 +137,16 @@ fn run_worker(
     command.arg(directory).args(bugs.iter().flat_map(|bug| ["--bug", bug.id()]));
     // Keep Ctrl-C from the child. It exits when the parent closes its pipe.
     let mut worker = command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+
+    // Resubmit the most recent transactions.
     let mut input = BufWriter::new(worker.stdin.take().expect("its input is piped"));
     for exposed in &checker.exposed[signed - resubmitted..] {
         serde_json::to_writer(&mut input, &exposed.payload)?;
         input.write_all(b"\n")?;
     }
     drop(input);
+
+    // Keep reading after the kill, because the pipe may still hold lines.
     let mut lines = BufReader::new(worker.stdout.take().expect("its output is piped")).lines();
     for lines_read in 0.. {
         if let Some(KillPoint { after_lines, delay }) = kill

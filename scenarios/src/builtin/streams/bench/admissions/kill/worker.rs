@@ -17,7 +17,7 @@ use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Four origins, each with one stream per class.
+/// The number of streams, each with its own task: four origins with one stream for each of four classes.
 const STREAMS: usize = 16;
 
 #[derive(Args)]
@@ -93,7 +93,8 @@ async fn send(node: &Node, bugs: Bugs, stream: usize, incarnation: u32, count: u
     let class = Class::ALL[stream % Class::ALL.len()];
     let signer = signer(origin as u64, incarnation.into());
     for number in 0..count {
-        let reserved = node.streams.reserve(&signer, NODE.account(), class, NonZeroU64::MIN).await?;
+        let one_sequence = NonZeroU64::MIN;
+        let reserved = node.streams.reserve(&signer, NODE.account(), class, one_sequence).await?;
         // The id is unique across incarnations.
         let id = (u128::from(incarnation) << 64) | u128::from(number);
         let payload = sign_payload(&signer, class, reserved.first, id, node.host.wall_now());
@@ -108,7 +109,7 @@ async fn send(node: &Node, bugs: Bugs, stream: usize, incarnation: u32, count: u
     Ok(())
 }
 
-/// Verifies and admits a payload. Reporting the admission stands in for dispatching it.
+/// Verifies and admits a payload. There is no application, so the report counts as the dispatch.
 async fn receive(node: &Node, bugs: Bugs, payload: Payload) {
     let digest: Digest = payload.transaction.digest();
     let refused = |reason: &str| report(&Line::Refused(digest, reason.to_owned()));
