@@ -148,6 +148,7 @@ impl Encode for Attempt {
     }
 }
 
+// Implements `Encode` for each type, through the given conversion.
 crate::encoded! {
     byte Kind: |kind| *kind as u8;
     byte Handled: |handled| *handled as u8;

@@ -2,6 +2,9 @@
 //!
 //! A frame decodes to exactly what was encoded, and a malformed one is rejected entirely. A receipt has no
 //! success flag: it proves arrival, not the result of handling.
+//!
+//! On the wire, a `Frame` is serialised with postcard. A message's body is not part of that: it follows as
+//! raw bytes, up to the end of the frame.
 
 use crate::identity::Did;
 use bytes::Bytes;

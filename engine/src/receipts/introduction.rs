@@ -141,6 +141,7 @@ impl Introductions {
     /// received to another device.
     fn statement(&self, inviter: Did, nonce: Nonce, content: &[u8]) -> Statement {
         let digest = sha256(&[&inviter.0, &nonce.0, content]);
+        // Every signed statement has a digest and two numbers. A reply needs only the digest.
         let unused_numbers = [0; 2];
         Statement::tagged(SIGNING_TAG, self.network_id, &digest, unused_numbers)
     }

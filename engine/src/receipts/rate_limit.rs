@@ -26,12 +26,13 @@ impl RateLimit {
     pub fn passes(&mut self, now: MonotonicNs) -> bool {
         // Round up, so that a rate that does not divide a second is never exceeded.
         let refill_interval = Duration::from_nanos(1_000_000_000_u64.div_ceil(self.per_s.get().into()));
-        // Taking a token delays the full bucket by one interval. An empty one needs `burst` intervals to
-        // fill.
-        let full_at = self.full_at.max(now).plus(refill_interval);
-        let passes = full_at.since(now) <= refill_interval * self.burst.get();
+        // Taking a token postpones the time at which the bucket is full by one interval. There was a token to
+        // take if the bucket then needs no longer to fill than an empty one.
+        let full_at_after_taking = self.full_at.max(now).plus(refill_interval);
+        let time_to_fill_from_empty = refill_interval * self.burst.get();
+        let passes = full_at_after_taking.since(now) <= time_to_fill_from_empty;
         if passes {
-            self.full_at = full_at;
+            self.full_at = full_at_after_taking;
         }
         passes
     }

@@ -6,6 +6,9 @@
 //! The wait table (`waits.rs`) holds each send's attempt number and next deadline. The future of a send
 //! writes its frames and sleeps until that deadline, and an arriving receipt wakes it through a oneshot
 //! channel.
+//!
+//! [`Receipts`] is a shared handle to `Inner`, whose `locked` method locks the wait table and the `traffic`
+//! counters.
 
 use super::engine::{Inner, Receipts, Received};
 use super::error::{Dropped, SendError};
@@ -113,7 +116,7 @@ impl Inner {
         Ok(Received::Acknowledged)
     }
 
-    /// Writes a message once, without waiting for a receipt.
+    /// Writes a message once, without waiting for a receipt, so its arrival stays unproven.
     async fn send_unproven(&self, to: Did, message: Message, attempt: u32) -> Result<Delivery, SendError> {
         let id = message.id;
         let window = self.config.window(message.kind);
@@ -152,6 +155,7 @@ impl Inner {
                 _ = writing => continue,
                 () = self.sleep_until(deadline).fuse() => {}
             }
+            // The deadline has been reached: a window or a retry delay has ended.
             match self.advance_at_deadline(key) {
                 Some(Due::Again(started)) => {
                     number = started.number;
@@ -166,7 +170,7 @@ impl Inner {
                 Some(Due::TimedOut { next: None, number }) => {
                     return Err(SendError::TimedOut { attempts: number });
                 }
-                // The receipt arrived before this timer fired. The next iteration sees it.
+                // The receipt has just ended the send. Disable the timer; the next iteration returns.
                 None => deadline = MonotonicNs(u64::MAX),
             }
         }

@@ -115,8 +115,8 @@ impl<T> Waits<T> {
         self.waits.len() >= self.limit
     }
 
-    /// Adds a send of `message` to `peer`, and begins its first attempt. [`Self::receipt`] returns
-    /// `notifier`.
+    /// Adds a send of `message` to `peer`, and begins its first attempt. Each attempt waits for `window`.
+    /// The table keeps `notifier` until [`Self::receipt`] returns it.
     ///
     /// # Errors
     /// [`NoPlace`].
@@ -170,12 +170,14 @@ impl<T> Waits<T> {
         }
         let number = wait.number;
         if !wait.is_window_open {
+            // The delay has ended, so the next attempt begins.
             let begins = Begins { number: number + 1, closes: now.plus(wait.window) };
             wait.number = begins.number;
             wait.is_window_open = true;
             wait.deadline = begins.closes;
             return Some(Due::Again(begins));
         }
+        // The window has closed without a receipt. Schedule a retry, or end the send if there is none left.
         let next =
             retry_delay(number, self.max_attempts, wait.jitter, self.bugs).map(|delay| now.plus(delay));
         match next {
@@ -215,7 +217,7 @@ fn retry_delay(
     if number >= max_attempts.get() && !bugs.has(Bug::UnboundedRetries) {
         return None;
     }
-    // Further attempts repeat the last delay.
+    // The index of the delay. Attempts count from 1, and any beyond the list repeat its last delay.
     let retry = (number as usize - 1).min(RETRY_DELAYS.len() - 1);
     let random = if bugs.has(Bug::NoJitter) { [0; _] } else { random };
     // Scale `0..=u16::MAX` to `0..=MAX_JITTER`.

@@ -73,6 +73,7 @@ impl Registry {
             Ok(Err(reason)) => (Ending::Rejected, Err(Rejection::Rejected(reason))),
             Err(_) => (Ending::Panicked, Err(Rejection::Panicked)),
         };
+        // The reservation is dropped on return, which records this ending and may release the id.
         reservation.ending = ending;
         result
     }
@@ -97,7 +98,8 @@ impl Registry {
         message: Message,
         certificate: Option<Certificate>,
     ) -> Result<Reservation<'_>, NotReserved> {
-        // A closure only because the injected bug `NotAtomic` calls it under a second lock.
+        // The step after the check. It is a closure so that the injected bug `NotAtomic` can run it later,
+        // after releasing the lock and taking it again.
         let insert = |mut reservations: MutexGuard<'_, Reservations>| {
             reservations.insert(&message, certificate);
             let Message { id, expires_at_s } = message;

@@ -87,6 +87,7 @@ impl Encode for MessageId {
     }
 }
 
+// Implements `Encode` for each type, through the given conversion.
 crate::encoded! {
     byte Ending: |ending| *ending as u8;
 }

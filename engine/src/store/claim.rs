@@ -32,7 +32,7 @@ pub(super) struct RecordEntry {
 #[derive(Default)]
 pub(super) struct Listing {
     pub(super) records: BTreeMap<RecordName, RecordEntry>,
-    /// Names that have a presence marker.
+    /// Names that have a marker: the empty file that reveals if a record is lost.
     pub(super) markers: BTreeSet<RecordName>,
     /// Temporary files left by interrupted writes.
     pub(super) temporaries: Vec<DiskPath>,
@@ -134,15 +134,18 @@ pub(super) async fn lock_and_list(
 /// Removes the ancestors of `root` up to the first non-empty one. Never removes the host's root.
 async fn remove_empty_ancestors(host: &Host, root: &DiskPath) -> Result<(), DiskError> {
     let mut ancestor = root.parent();
+    // Only the host's root has no parent.
     while let Some(path) = ancestor
         && path.parent().is_some()
     {
         match host.remove_directory(&path).await {
+            Ok(()) => {}
+            Err(error) if error.kind == DiskErrorKind::NotFound => {}
             // The directory is not empty.
             Err(error) if error.kind == DiskErrorKind::WrongKind => return Ok(()),
-            Err(error) if error.kind != DiskErrorKind::NotFound => return Err(error),
-            Ok(()) | Err(_) => ancestor = path.parent(),
+            Err(error) => return Err(error),
         }
+        ancestor = path.parent();
     }
     Ok(())
 }
@@ -153,8 +156,9 @@ pub(super) async fn create_directories(host: &Host, root: &DiskPath) -> Result<(
     for name in root.as_str().split('/').filter(|name| !name.is_empty()) {
         path = path.join(name);
         match host.create_directory(&path).await {
-            Err(error) if error.kind != DiskErrorKind::AlreadyExists => return Err(error),
-            Ok(()) | Err(_) => {}
+            Ok(()) => {}
+            Err(error) if error.kind == DiskErrorKind::AlreadyExists => {}
+            Err(error) => return Err(error),
         }
     }
     Ok(())

@@ -18,8 +18,8 @@ const MAGIC: [u8; 4] = *b"ghR\x01";
 const VERSION: u16 = 1;
 const CHECKSUM_OFFSET: usize = 28;
 
-/// The length of the header, which is all of a record's file besides its storage key and its value. With more
-/// than 404 bytes per record, a full streams store would exceed its budget.
+/// The length of the header, which is all of a record's file besides its storage key and its value. It must
+/// not exceed 404 bytes, which is what the budget leaves per record when the tables of streams are full.
 pub const OVERHEAD_BYTES: usize = 32;
 
 /// The longest storage key, in bytes.
@@ -173,7 +173,9 @@ mod tests {
 
     fn encode_record(key: &str, value: &[u8]) -> Bytes {
         let record = Record { storage_key: Arc::from(key), value: Bytes::copy_from_slice(value) };
-        encode(BatchNumber(7), BatchNumber(6), &record)
+        let generation = BatchNumber(7);
+        let durable = BatchNumber(6);
+        encode(generation, durable, &record)
     }
 
     #[test]

@@ -36,6 +36,7 @@ pub async fn read_contents(host: &Host, root: &DiskPath) -> Result<StoreContents
         listing.records.iter().map(|(name, entry)| (*name, entry.length)).collect();
     let unmarked = listing.unmarked().collect();
     let temporaries = listing.temporaries.len();
+    // Unlike `FileStore::open`, creating the store and scanning it repairs nothing.
     let mut store = FileStore::new(host, root.clone(), StoreConfig::default(), lock);
     let restored = store.scan(&mut listing).await;
     store.close();

@@ -7,6 +7,9 @@
 //! A record's file is named after a hash of its *storage key*. An empty *marker* file beside it reveals if
 //! the record is lost. Records are written in numbered batches, and a record's *generation* is the batch that
 //! wrote it. Values are opaque bytes that the engine interprets.
+//!
+//! Each change also names the `Table` (sender or receiver) of its record. The store only passes that on to
+//! *observers* of its progress, such as the simulator.
 
 mod bounded;
 pub mod bugs;
@@ -20,6 +23,7 @@ mod open;
 mod tests;
 mod write;
 
+// The former name of `inspect`.
 pub use crate::compat::look;
 
 pub use error::{BatchError, OpenError, StoreError};
@@ -157,8 +161,8 @@ pub struct FileStore {
     last_durable_batch: BatchNumber,
     /// The number of the first batch of this boot.
     next_batch: BatchNumber,
-    /// Records that became durable without a marker, each with its table for observers. `finish_batch` marks
-    /// them.
+    /// Records that became durable without a marker. `finish_batch` marks them. `Roles` counts records by
+    /// table for observers, and here counts just this one.
     unmarked: Vec<(RecordName, Roles)>,
     /// Names that are not in `index` but may still have a file. `finish_batch` unlinks them.
     pending_unlinks: BTreeSet<RecordName>,

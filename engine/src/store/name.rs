@@ -45,6 +45,7 @@ impl FileName {
         let Some((digits, rest)) = text.split_at_checked(NAME_DIGITS) else {
             return FileName::Foreign;
         };
+        // Encoding the name again gives lower-case digits, so the comparison rejects upper-case ones.
         let Some(name) = from_hex(digits).filter(|name| to_hex(name) == digits.as_bytes()) else {
             return FileName::Foreign;
         };
@@ -53,7 +54,7 @@ impl FileName {
             "" => FileName::Record(name),
             ".p" => FileName::Marker(name),
             ".tmp" | ".p.tmp" => FileName::Temporary(name),
-            // A batch number between the dots also makes it a temporary file.
+            // Of all other suffixes, only `.BATCH.tmp` belongs to the store.
             _ => rest
                 .strip_prefix('.')
                 .and_then(|rest| rest.strip_suffix(".tmp"))

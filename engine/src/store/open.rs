@@ -4,7 +4,8 @@
 //! file that reveals if the record is lost. If the open cannot see the whole store, it fails instead of
 //! returning a part.
 //!
-//! A record's *generation* is the batch that wrote it.
+//! A record's *generation* is the batch that wrote it. Its header also names the last batch that was durable
+//! at that time, from which the open infers which files may not be durable yet.
 
 use super::bounded::{run_each, try_run_all};
 use super::claim::{Listing, RecordEntry, claim};
@@ -43,9 +44,10 @@ impl FileStore {
     /// 4. Scan the records.
     /// 5. Create missing markers, and flush.
     ///
-    /// The records of the last batch are also rewritten, because a boot that ended after a failed directory
-    /// flush leaves entries that are visible but will never be flushed. Each record stores the last batch
-    /// that was durable when it was written, so only the last batch and any failed ones after it need this.
+    /// Before step 5, the newest records are rewritten. If the previous boot ended after a failed directory
+    /// flush, their entries are visible, but no later flush would make them durable. Each record stores the
+    /// last batch that was durable when it was written, so only the last successful batch and any failed
+    /// ones after it are in doubt.
     ///
     /// # Errors
     /// [`OpenError`]. The lock is not held after an error, and the next open starts from the beginning.
@@ -205,7 +207,8 @@ impl FileStore {
         restored.scan.bad.push(bad);
     }
 
-    /// Reads one record file. `kind` is `None` if the file is not in the listing.
+    /// Reads one record file. `kind` is `None` if the file is not in the listing. Returns the name too,
+    /// because reads finish in any order.
     async fn read(
         &self,
         name: RecordName,
@@ -220,10 +223,11 @@ impl FileStore {
         let outcome = match self.read_bytes(name).await {
             Ok(bytes) => Ok(classify(name, &bytes, self.bugs)),
             Err(error) => match error.kind {
-                // A dangling symlink is an unreadable record, whereas a missing file is absent.
+                // A dangling symlink, which is listed as `Other`, also gives `NotFound`. It is unreadable
+                // rather than absent.
                 DiskErrorKind::NotFound if kind != Some(EntryKind::Other) => Ok(ReadOutcome::Absent),
-                // A lack of resources is no evidence of damage, and a bad record may get cleared or
-                // overwritten.
+                // A lack of resources, such as file descriptors, is no evidence of damage. Fail the open,
+                // because an intact record that is reported as bad might be cleared or overwritten.
                 DiskErrorKind::BadHandle => Err(error),
                 error_kind => Ok(unreadable(error_kind)),
             },

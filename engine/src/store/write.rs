@@ -6,6 +6,16 @@
 //!
 //! Each record has a *marker*, an empty file that reveals if the record is lost. A crash must never leave a
 //! marker without its record, so a marker is created after its record is durable, and removed before it.
+//!
+//! The store's `index` has the file length of each durable record. Between batches, four lists track
+//! unfinished work:
+//!
+//! - `unmarked`: new records that still need a marker.
+//! - `pending_unlinks`: removed records that may still have a file.
+//! - `unflushed_markers`: markers that were created since the last directory flush.
+//! - `unknown_markers`: markers that may or may not survive a power failure, because an operation failed.
+//!
+//! [`Roles`] counts sender and receiver records. It appears only in progress reports to the simulator.
 
 use super::bounded::{run_each, try_run_all};
 use super::claim::create_directories;
@@ -154,6 +164,7 @@ impl FileStore {
             if length > capacity {
                 return Err(StoreError::StorageValueExceedsCapacity { record: put.name, length, capacity });
             }
+            // The new file replaces the old one, if the record has one.
             required = required + length - self.index.get(&put.name).copied().unwrap_or(0);
         }
         if required > capacity {
@@ -195,6 +206,7 @@ impl FileStore {
         let mut rewritten = Vec::new();
         for name in &self.unknown_markers {
             let path = marker_path(&self.root, *name);
+            // The marker must be absent if its record is being removed or does not exist.
             if removed.contains(name) || !self.index.contains_key(name) {
                 self.create_marker(&path).await?;
                 ignore_not_found(self.host.remove(&path).await)?;
@@ -288,9 +300,9 @@ impl FileStore {
         crate::self_assert!(self.used_bytes <= self.capacity_bytes);
     }
 
-    /// Records what a batch left uncertain by failing after it changed the directory. The owner rewrites the
-    /// records that it still has. The store must clean up new records that may be on disk, and rewrite the
-    /// markers of records whose removal failed.
+    /// Schedules repairs after a batch that failed once it had started to change the directory. Its new
+    /// records may be on disk, so they must be unlinked. The markers of the records that it was removing may
+    /// be gone, so they must be rewritten. The store's owner rewrites the records that were overwritten.
     fn track_failed_batch(&mut self, puts: &[Put], removals: &[Removal]) {
         let new_names = puts.iter().map(|put| put.name).filter(|name| !self.index.contains_key(name));
         self.pending_unlinks.extend(new_names);
@@ -301,7 +313,7 @@ impl FileStore {
         }
     }
 
-    /// The records in `puts` that the store does not have yet, each with its table as a count for observers.
+    /// The records in `puts` that the store does not have yet, each with the count to report for it.
     fn new_records(&self, puts: &[Put]) -> Vec<(RecordName, Roles)> {
         puts.iter()
             .filter(|put| !self.index.contains_key(&put.name))

@@ -1,8 +1,11 @@
 //! Custody: mail from the node's relay inbox that has been admitted, but not yet taken by the application.
 //!
-//! A delivery leaves custody only when the application takes its mail or when it is spent. The whole store
-//! holds at most [`super::Tuning::custody_entries`]; beyond that, a new delivery is refused and nothing
-//! changes. Each entry is stored in its stream's record, and the index here is derived from those records.
+//! Each such mail is a *delivery*. It leaves custody only when the application takes it or when it is spent.
+//! A node holds at most [`super::Tuning::custody_entries`] deliveries. At that limit, custody *stalls*: a new
+//! delivery is refused and nothing changes.
+//!
+//! Each delivery is stored in its stream's record. This file has the counters, an in-memory index that is
+//! derived from those records, and the reporting of custody events.
 
 use super::Streams;
 use super::events::{CustodyChange, CustodyStall, EngineEvent};

@@ -206,8 +206,9 @@ impl Streams {
         if transaction.kind() == MessageKind::Chunk && !bugs.has(Bug::ChunkEnvelopesAdmitted) {
             return Admitting::refused(AdmitError::ChunkEnvelope { stream, sequence });
         }
+        // The name of the stream's record. The transition sets it, unless the transaction is link-local.
         let mut record = None;
-        // The namespace decides whether the transaction is link-local, and whether it needs a message token.
+        // A declared namespace can exempt the transaction from the durable window and from the message quota.
         let treatment = self.namespaces.treatment(&stream, transaction.data(), arrival.link, bugs);
         let verdict = self.transact(|tables, staging| {
             let arriving = ArrivingTransaction {
@@ -225,10 +226,13 @@ impl Streams {
             // Remove what is spent first, so that it cannot cause a refusal.
             let custody_before = tables.custody().len();
             let expired = tables.expire_custody(arriving.now, staging);
-            tables.sweep(&arriving, staging).iter().for_each(|retired| self.host.report(retired));
+            for retirement_event in &tables.sweep(&arriving, staging) {
+                self.host.report(retirement_event);
+            }
 
             let outcome = tables.admit(&arriving, staging);
 
+            // Report the effects on custody, and then the transition itself.
             let entered_custody = tables.custody().len() + expired.len() > custody_before;
             let change = match &outcome.result {
                 Ok(Verdict::Redelivered) => Some(CustodyChange::Redelivered),
@@ -244,6 +248,7 @@ impl Streams {
             record = outcome.record;
             self.report_transition(Table::Receiver, &stream, &outcome, refusal, tables, staging);
             let verdict = outcome.result?;
+            // For a fork, this also keeps what is needed to sign the evidence.
             PendingVerdict::new(verdict, verified, arrival.witness, &self.config)
         });
         Admitting { record, verdict }
@@ -276,9 +281,10 @@ impl Streams {
         })
     }
 
-    /// Reports which previously admitted mail a drain pass read from the relay inbox. Without an injected bug
-    /// this has no effect. Unread mail must stay in custody, because the pass may have asked a carrier that a
-    /// membership change has only just appointed.
+    /// Called after a pass over the relay inbox, with the previously admitted mail that the pass read.
+    ///
+    /// It exists only for an injected bug. Mail that was not read must stay in custody, because the pass may
+    /// have asked a newly appointed carrier that does not have the mail yet.
     #[doc(hidden)]
     pub fn drained(&self, read: &[(StreamKey, Sequence, Digest)]) {
         if self.config.bugs.has(Bug::CustodyDroppedOnAbsentCarrier) && read.is_empty() {
@@ -291,6 +297,7 @@ impl Streams {
                 }
                 Ok(())
             });
+            // The transition has already taken effect, and nobody waits for it to be durable.
             drop(dropped);
         }
     }
@@ -304,6 +311,7 @@ impl Streams {
             Some(commit) => commit.transact(run).map_err(Refusal::from),
             None => Err(Refusal::StorageUnavailable),
         };
+        // The error is in an `Option` so that the future can move it out when it is polled.
         Waiting(started.map_err(|refusal| Some(refusal.into())))
     }
 
@@ -360,6 +368,7 @@ impl Streams {
     /// [`NoFreeSlot`]. The caller must then refuse the connection.
     #[doc(hidden)]
     pub fn connected(&self, peer: Did) -> Result<SlotLease, NoFreeSlot> {
+        // A slot's use is the number of its unspent streams, counted only up to its floor.
         let all_unused = || vec![0; usize::from(self.config.slots.slots)];
         let floor_use_by_slot = || {
             if self.config.bugs.has(Bug::AnyFreeSlot) {

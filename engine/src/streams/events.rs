@@ -163,8 +163,8 @@ impl Reported for EngineEvent {
                 };
                 Some(Alert::of_peer(topic, stream.origin))
             }
-            Self::Quota { stream, charge, .. } => {
-                charge.refused.map(|_| Alert::of_peer("rate-limit", stream.origin))
+            Self::Quota { stream, charge, .. } if charge.refused.is_some() => {
+                Some(Alert::of_peer("rate-limit", stream.origin))
             }
             _ => None,
         }
@@ -215,7 +215,8 @@ impl Reported for EngineEvent {
             Self::Transition { transition, stream, table, decision, staged, .. } => {
                 let side = if table == Table::Sender { "reserves" } else { "admits" };
                 write!(out, "{} {side} {}{decision}", transition.0, stream.named(node_of))?;
-                staged.map_or(Ok(()), |batch| write!(out, ", batch {}", batch.0))
+                let Some(batch) = staged else { return Ok(()) };
+                write!(out, ", batch {}", batch.0)
             }
             Self::Retired { stream, introducer, spent, staged, .. } => {
                 let stream = stream.named(node_of);
@@ -227,10 +228,12 @@ impl Reported for EngineEvent {
                 write!(out, "{} by its connection's window {stream}{decision}", transition.0)
             }
             Self::Quota { transition, stream, charge } => {
+                // A transaction costs one message, unless its namespace has taken over that limit.
                 let messages = u8::from(charge.limit == MessageLimit::Enforced);
                 let stream = stream.named(node_of);
                 write!(out, "{} {stream} {messages} messages, {} B", transition.0, charge.data_bytes)?;
-                charge.refused.map_or(Ok(()), |reason| write!(out, " refused: {reason}"))
+                let Some(reason) = charge.refused else { return Ok(()) };
+                write!(out, " refused: {reason}")
             }
             Self::TableUse { used: TableUse { streams, fullest_slot, pool, inbox, own, custody } } => {
                 write!(out, "{streams} streams (fullest slot {fullest_slot}, pool {pool}, ")?;
@@ -276,6 +279,7 @@ impl fmt::Display for Decision {
     }
 }
 
+// A pair is encoded as its two members in order, so nested pairs simply list fields.
 impl Encode for Decision {
     fn encode(&self, out: &mut Vec<u8>) {
         const RESERVED_TAG: u8 = 0;
@@ -344,7 +348,8 @@ impl Encode for Introducer {
 impl Encode for CapacityLimit {
     fn encode(&self, out: &mut Vec<u8>) {
         self.id().encode(out);
-        // Every limit is encoded as a number of streams and a number of slots. Only a claim has slots.
+        // Every limit is encoded as a number of streams and a number of slots. Only `Claim`, a slot's share
+        // of the pool, has the latter: the number of slots that share it.
         let (streams, slots) = match *self {
             Self::Claim { claim, over_floor } => (u64::from(claim), over_floor),
             Self::Floor { floor: streams }

@@ -171,6 +171,7 @@ impl ForkEvidence {
     /// # Errors
     /// [`DecodeError`].
     pub fn decode(bytes: &Bytes) -> Result<Self, DecodeError> {
+        // `behind` checks for the marker and starts after it. The strings below name fields in errors.
         let mut reader = Reader::behind(EVIDENCE_MARKER, bytes).ok_or(DecodeError::NoMarker)?;
         let accepted = reader.array("accepted digest")?;
         let incoming = Transaction::read(bytes, &mut reader)?;

@@ -77,8 +77,8 @@ async fn an_unacknowledged_duplicate_costs_an_extra_attempt() {
     let mut deliveries = Vec::new();
     for config in configs_with_and_without(Bug::DuplicateNotAnswered) {
         let pair = new_pair(config, instant_handler);
-        // The first receipt is lost. A duplicate of the attempt arrives within its window, and can repair
-        // that.
+        // The first receipt is lost, but a duplicate of the attempt arrives within its window. If the
+        // duplicate is answered, no retry is needed.
         let mut receipts = 0;
         pair.world.set_wire_policy(move |frame| {
             receipts += u32::from(is_receipt(frame));
@@ -101,13 +101,13 @@ async fn a_blocking_wait_table_delays_a_send_for_37_seconds() {
     for config in configs_with_and_without(Bug::FullWaitsBlock) {
         let pair = new_pair(ReceiptsConfig { waits: 1, ..config }, instant_handler);
         pair.world.set_wire_policy(|_| Wire::Loses);
-        // An unanswered send occupies the only slot for 37 s: three windows of 10 s, and delays of 2 s and 5
-        // s.
+        // An unanswered send occupies the only slot for 37 s: three windows of 10 s, with delays of 2 s and
+        // 5 s between them.
         let mut first_send = Box::pin(pair.alice.send(BOB, message(Kind::Reply, 9), NO_JITTER));
         assert!((&mut first_send).now_or_never().is_none());
         let start = Instant::now();
         let second_send = async {
-            // It is refused at once, or else its first attempt begins when the first send is over.
+            // The correct engine refuses it at once. With the bug, it begins when the first send is over.
             futures_util::select_biased! {
                 refused = Box::pin(send(&pair, Kind::Reply)).fuse() => assert_eq!(refused, Err("waits-full")),
                 () = Box::pin(wait_for_fourth_attempt(&pair.world)).fuse() => {}

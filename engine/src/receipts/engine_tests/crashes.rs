@@ -17,7 +17,8 @@ enum CrashPoint {
     WhileItIsDeferred,
 }
 
-/// The id and attempt number of another message, which keeps one of Bob's handlers busy.
+/// The id of the *blocker*, an earlier message that keeps one of Bob's handler slots busy. It is also the
+/// blocker's attempt number, by which its events are recognised.
 const BLOCKER: u8 = 9;
 
 /// What becomes of Alice's message, over both of Bob's boots.
@@ -40,7 +41,8 @@ async fn a_crash_after_the_receipt_loses_the_work_and_one_before_it_does_not() {
     ] {
         let world = World::new();
         let alice = world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
-        // If the blocker occupies the only handler slot, Alice's message is acknowledged but not handled.
+        // The blocker's handler never ends. If Bob has no second handler slot, Alice's message is
+        // acknowledged but not handled.
         let handlers = if crash_point == BeforeTheHandler { 1 } else { 2 };
         let config =
             ReceiptsConfig { handlers: NonZeroU32::new(handlers).unwrap(), ..ReceiptsConfig::DEFAULT };
@@ -48,6 +50,7 @@ async fn a_crash_after_the_receipt_loses_the_work_and_one_before_it_does_not() {
             match (run, crash_point) {
                 // The first run belongs to the blocker, and occupies one handler slot.
                 (1, _) | (_, DuringTheHandler) => std::future::pending().await,
+                // This defers Alice's message, so it never completes before the crash.
                 _ => Handled::NotYet,
             }
         });

@@ -229,7 +229,8 @@ async fn handler_taking_20_s(host: Host, _: u32) -> Handled {
 
 #[test]
 fn every_event_has_a_timeline_word_and_every_bug_a_unique_id() {
-    // `word` starts an event's line in a timeline, and the cast gives the number of its kind.
+    // `word` starts an event's line in a timeline, and the cast gives the number of its kind. It must stay
+    // below 60, which the simulator uses for an event of its own.
     assert!(ReceiptKind::ALL.iter().all(|kind| !kind.word().is_empty() && (*kind as u8) < 60));
     let mut ids: Vec<_> = ALL.iter().map(|bug| bug.id()).collect();
     ids.sort_unstable();

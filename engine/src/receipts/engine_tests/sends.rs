@@ -83,6 +83,7 @@ async fn the_257th_send_is_refused_immediately_without_affecting_the_others() {
     let world = World::new();
     let alice = world.add_device(ALICE, ReceiptsConfig::DEFAULT, instant_handler);
     world.add_device(BOB, ReceiptsConfig::DEFAULT, instant_handler);
+    // This test needs more ids than the one byte of `message` can give.
     let send = |id: u32| {
         let mut message = message(Kind::Reply, 0);
         message.id.0[..4].copy_from_slice(&id.to_le_bytes());

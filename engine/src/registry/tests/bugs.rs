@@ -22,6 +22,7 @@ fn with_capacity(max_entries: i64) -> RegistryConfig {
     RegistryConfig { max_entries, ..Default::default() }
 }
 
+/// A registry that releases the id of a rejected message.
 fn releasing() -> RegistryConfig {
     RegistryConfig { when_rejected: WhenRejected::Release, ..Default::default() }
 }
@@ -56,6 +57,7 @@ fn a_duplicate_in_the_last_second_is_handled_if_ids_expire_early() {
     for bug in [Bug::ForgottenAtExpiry, Bug::ForgottenWithinTheSecond] {
         let last_second = with_and_without(bug, RegistryConfig::default(), |server| {
             server.submit(message(1));
+            // The middle of the last second in which the message is valid.
             server.advance_ms(PAST_EXPIRY_MS - 500);
             server.submit(message(1));
         });
@@ -96,7 +98,7 @@ fn limit_bugs_misread_zero_and_negative_capacities() {
         with_and_without(Bug::NegativeIsUsual, with_capacity(-1), one_message),
         ["accept; 1 handled", "full; 0 handled"]
     );
-    // Records only the refusals.
+    // `submit_numbered` records no answers or handler runs, so the result shows only the refusals added here.
     let one_more_than_default = |server: &Server| {
         for number in 0..=DEFAULT_MAX_ENTRIES {
             if let Err(rejection) = server.submit_numbered(number) {
@@ -166,6 +168,8 @@ fn the_end_of_an_old_handler_frees_the_id_of_a_newer_one() {
         let newer = Submission { expires_at_s: START_S + 500, handler_ms: 60_000, ..message(1) };
         server.submit(newer);
         server.advance_ms(10_000);
+        // The old handler has ended, so the first of these copies is handled. With the bug, the handler of
+        // the previous copy is still running.
         server.submit(newer);
         server.submit(newer);
         server.advance_ms(100_000);

@@ -73,6 +73,7 @@ fn an_id_never_has_two_handlers_at_once_not_even_after_its_message_expired() {
         // Once the old handler has ended, the id can be reserved again.
         server.submit_as("new", same_id_valid_longer);
         assert_eq!(server.submit_and_answer(same_id_valid_longer), "already-received");
+        // The unnamed submission is message 2.
         assert_eq!(server.handled(), ["old", "", "new"]);
     }
 }

@@ -1,7 +1,7 @@
 //! Each kind of bad record is reported, kept and never served, and other records are unaffected.
 //!
 //! Each test creates a store on real files, damages a record's file or its marker, and opens the store
-//! second_scan. The marker is the empty file beside a record that reveals if the record is lost.
+//! again. The marker is the empty file beside a record that reveals if the record is lost.
 
 use super::*;
 use crate::host::disk::DiskErrorKind;

@@ -4,6 +4,9 @@
 //! the file of the record with key "a", and `a.2.tmp` is its temporary file in batch 2. `a.p` is its marker,
 //! the empty file that reveals if the record is lost. `root` is the store's directory, and a rename is logged
 //! with its destination.
+//!
+//! `write_batch` and `write_and_finish` take a batch number, the records to write and the records to remove.
+//! `machine.fail(operation, text, error)` fails the next such operation on a path that contains `text`.
 
 use super::*;
 use crate::bugs::Bugs;

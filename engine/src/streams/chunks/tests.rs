@@ -3,9 +3,12 @@
 //! An *envelope* is the signed transaction that carries one chunk. Tests of whole messages use real envelopes
 //! from [`chunked_message`]. Tests of the limits use unsigned ones from [`TestChunk`], with [`SMALL_LIMITS`].
 //! A *tombstone* remembers a completed message, so that later copies of its chunks are dropped.
+//!
+//! `cut` splits a message, and `Reassembly::take` buffers one chunk. `Envelope::open` decodes the completed
+//! message and checks it against that envelope.
 
 use super::*;
-use crate::streams::fixtures::{CRYPTO, NETWORK, NOW, receiver, signer, verified};
+use crate::streams::fixtures::{CRYPTO, NETWORK, NOW, origin_signer, receiver, verified};
 use crate::streams::transaction::{DEFAULT_LIFETIME_MS, Draft, LIFETIME_MAX_MS};
 use crate::streams::window::{Window, observe};
 use crate::{bugs::Bugs, identity::delegation::CLOCK_TOLERANCE_MS};
@@ -54,7 +57,7 @@ fn draft<'a>(id: u8, sequence: u64, data: &'a [u8]) -> Draft<'a> {
 
 /// Signs a draft. All of these tests use the same origin.
 fn signed(draft: &Draft<'_>) -> Payload {
-    let origin = signer(1, 2);
+    let origin = origin_signer();
     Payload::sign(Transaction::sign(draft, &origin, NETWORK, CRYPTO).unwrap(), &origin, NETWORK, CRYPTO)
 }
 
@@ -144,6 +147,7 @@ fn cut_enforces_its_limits() {
     let longest = signed(&draft(ID, ANY_SEQUENCE, &vec![MessageKind::Custom as u8; MESSAGE_MAX_BYTES]));
     let bytes = longest.encoded().len();
     assert_eq!(cut(&longest, CHUNK_BYTES).map(|_| ()), Err(CutError::MessageTooLong { bytes }));
+    // The longest message, split into the smallest chunks, has exactly the maximum number of chunks.
     assert_eq!(MESSAGE_MAX_BYTES.div_ceil(CHUNK_DATA_MIN_BYTES), 58_594);
     assert_eq!(CHUNKS_MAX, 58_594);
 }
@@ -172,6 +176,7 @@ fn other_kinds_and_malformed_chunks_are_not_envelopes() {
 fn nested_chunks_and_messages_that_differ_from_their_envelopes_are_refused() {
     let inner = signed(&draft(ID, ANY_SEQUENCE, &single_chunk(ID).chunk.encode()));
     let (original, envelopes) = chunked_message(ID, 100, CHUNK_BYTES);
+    // The message's envelope opens only that message: not a chunk, another transaction or garbage.
     let outer = &envelopes[0];
     assert_eq!(outer.open(inner.encoded().clone()).unwrap_err(), NotLogical::Nested);
     let data = [MessageKind::Custom as u8];
@@ -345,7 +350,8 @@ fn a_retransmission_without_a_tombstone_is_refused_by_the_replay_window() {
                 // Both messages have the same sequence, so only the first is passed to the window.
                 if id == ID {
                     let sequence = reassembled.transaction().sequence;
-                    let (verdict, _) = observe(&mut window, sequence, reassembled.digest());
+                    // `observe` checks a transaction against the window, and records it if it is new.
+                    let (verdict, _undo) = observe(&mut window, sequence, reassembled.digest());
                     verdicts.push(verdict.kind().id());
                 }
             }

@@ -21,6 +21,7 @@ async fn an_admitted_transaction_stays_a_replay_across_restarts() {
     assert_eq!(node.verdict(transaction_from(ALICE, 42)).await, "advance");
     assert_eq!(node.verdict(transaction_from(ALICE, 41)).await, "late");
     assert_eq!(node.verdict(conflicting_from(ALICE, 41)).await, "fork");
+    // The window has 32 sequences, from 11 to 42.
     assert_eq!(node.verdict(conflicting_from(ALICE, 10)).await, "stale");
     node.restart().await;
     let opened = RecordedCommitEvent::Opened { restored: 1, unrestorable: 0 };
@@ -145,6 +146,7 @@ async fn calls_are_reported_in_order_with_their_decision_and_whether_they_wrote(
         .collect();
     let digest = transaction_from(ALICE, 1).digest();
     let verdict = |verdict| Decision::Verdict { verdict, sequence: Sequence(1), digest };
+    // The first reservation leases 64 sequences.
     let reserved = Decision::Reserved { first: Sequence(0), last: Sequence(1), lease: Sequence(63) };
     let expected = [
         CallReport { number: 0, decision: verdict(VerdictKind::First), writes_record: true },
@@ -169,6 +171,7 @@ async fn a_stream_is_spent_when_its_longest_lived_transaction_is() {
         (Class::Application, WEEK_MS + 2 * TOLERANCE_MS),
     ];
     for (class, after_expiry_ms) in cases {
+        // Alice signs sequences 1 and 2, with lifetimes of 5 s and 4 s.
         let longest = sign(&alice, destination, class, 1, CONTENT, (NOW, 5_000));
         let shorter = sign(&alice, destination, class, 2, CONTENT, (NOW, 4_000));
         // A fork is refused, so its much longer lifetime must not count.
@@ -205,8 +208,8 @@ proptest! {
         // Each arrival is (sequence, content, ahead_ms, lifetime_ms).
         arrivals in proptest::collection::vec((0u64..80, 0u8..2, 0u64..3_000, 1_000u64..6_000_000), 1..40),
     ) {
-        // The digest covers the timestamp, so each transaction keeps one timestamp. Only the order of
-        // timestamps relative to sequences varies.
+        // Two nodes admit the same arrivals: one with random timestamps, and one with a constant timestamp.
+        // The digest covers the timestamp, so a repeated arrival keeps its first one, or it would be a fork.
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         runtime.block_on(async {
             let varied_node = TestNode::start().await;

@@ -2,6 +2,9 @@
 //!
 //! Each test starts with a node that has admitted one transaction each from Alice and Bob. It then alters the
 //! store's files, usually Alice's record, and restarts the node.
+//!
+//! `verdict` admits a transaction and returns the id of the result. `unrestorable` lists the bad records and
+//! their reasons. `machine.content`, `put` and `delete` read, replace and remove a file on the test disk.
 
 use super::*;
 use crate::host::observe::BatchNumber;
@@ -118,7 +121,8 @@ async fn a_valid_file_with_an_invalid_value_is_refused_with_the_right_reason() {
     let receiver_value =
         |origin| record::encode_receiver(&stream_from(origin), &window, &[], Introducer::Own, NOW);
     let valid = receiver_value(ALICE);
-    // A value ends with its introducer and spent time, which earlier builds did not write.
+    // A value ends with its introducer and spent time. Earlier builds did not write them, and such a value is
+    // rejected as `WithoutCharge`.
     let introducer_and_spent_bytes = 5;
     let cases = [
         // The value of another stream, and of the other table.

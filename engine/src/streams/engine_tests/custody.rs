@@ -4,7 +4,8 @@
 //! redelivered, until the application takes it or it is spent. Custody holds 64 mails.
 //!
 //! `deliver` admits a transaction as mail, `verdict` admits it as if it came over a connection, and `take`
-//! removes it from custody. Each waits and returns the id of its result.
+//! removes it from custody. Each waits and returns the id of its result. `mail(origin, sequence)` signs a
+//! message, and `spent(&mail)` is the last instant at which a copy of it can be valid.
 
 use super::*;
 use crate::streams::TakeError;
@@ -44,6 +45,7 @@ impl TestNode {
         self.verdict_via(INBOX, mail).await
     }
 
+    /// Removes the mail from custody in memory. The future completes once that is durable.
     fn start_take(&self, mail: &Transaction) -> crate::streams::Taking {
         self.streams.taken(&stream_of(mail), mail.sequence, &mail.digest())
     }
@@ -78,6 +80,7 @@ async fn mail_is_delivered_again_until_it_is_taken_and_never_after() {
     assert_eq!(node.take(&mail(ALICE, 5)).await, "not-in-custody");
     let counters = node.streams.counters();
     let custody = counters.custody;
+    // `taken_in` counts mail that entered custody, and `taken` mail that the application took.
     assert_eq!((custody.taken_in, custody.redelivered), (1, 3));
     assert_eq!((custody.taken, custody.not_in_custody), (1, 1));
     assert_eq!((counters.replay, node.streams.custody_len()), (1, 0));
@@ -193,7 +196,8 @@ async fn full_custody_is_reported_and_admits_mail_again_once_its_earliest_entry_
         );
     }
     let until = spent(&mail_with_lifetime(ALICE, 9, SHORT_MS));
-    // Returns each change of the stall, with the number of mails in custody after it.
+    // Returns each report that custody became full, refused mail or has room again (`Over`), with the number
+    // of mails in custody after it.
     let take_stall_events = |node: &TestNode| -> Vec<(CustodyStall, u32)> {
         let reports = node.take_events().into_iter();
         reports
@@ -250,6 +254,7 @@ async fn an_expired_entry_leaves_its_record_at_the_next_write() {
 async fn a_drain_pass_that_reads_no_mail_leaves_custody_unchanged() {
     let mut node = TestNode::start().await;
     assert_eq!(node.deliver(mail(ALICE, 5)).await, "first");
+    // Report a pass over the relay inbox that found nothing.
     node.streams.drained(&[]);
     run_until_idle().await;
     assert_eq!(node.streams.custody_len(), 1);

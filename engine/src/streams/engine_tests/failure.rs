@@ -2,7 +2,8 @@
 //!
 //! When a batch fails, its calls and those of the batch gathering behind it return `persistence`, and their
 //! changes are rolled back in memory. `admit` and `reserve` only start a call. `verdict` and `reserve_range`
-//! also wait for its result.
+//! also wait for its result. `state_digest` hashes the tables in memory, so it shows whether a rollback was
+//! complete.
 
 use super::*;
 use crate::streams::record;
@@ -47,6 +48,7 @@ async fn a_reservation_within_its_lease_is_undone_with_the_batch_it_waited_for()
     assert_eq!(node.reserve_range(1).await, 0..=0);
     node.block_commits();
     node.fail_next_disk_operation("flush directory");
+    // Bob's admission starts a batch that will fail. The reservation writes nothing, but waits for it.
     let admitting = node.admit(transaction_from(BOB, 1));
     tokio::task::yield_now().await;
     let in_flight = node.reserve(1);
@@ -180,6 +182,7 @@ proptest! {
                             }
                             let digest = transaction(&signer_of(origin), sequence, content).digest();
                             let window = model.windows.entry(origin).or_default();
+                            // `observe` checks the transaction against the window, and records it if new.
                             let (expected, _) = observe(window, Sequence(sequence), &digest);
                             prop_assert_eq!(actual, expected.kind().id());
                         }

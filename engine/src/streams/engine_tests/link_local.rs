@@ -1,9 +1,12 @@
 //! Tests of link-local admissions: disk writes, quota charges and the lifetime of their windows.
 //!
-//! The node declares one namespace, which takes over replay protection and the message limit. A transaction
-//! of that namespace is link-local if it arrives on its origin's own connection. It is then checked only by
-//! that connection's volatile window. `admit_on` admits over a connection, and `TestNode::admit` without one,
-//! which always uses the durable window.
+//! The node declares one application namespace that has its own replay protection. A transaction of that
+//! namespace is *link-local* if it arrives on its origin's own connection (its *link*). It is then checked
+//! only by that connection's in-memory window. The limit on messages is *delegated* to the namespace, so the
+//! transaction is charged only for its bytes.
+//!
+//! `admit_on` admits over a connection. `TestNode::admit` admits without one, so it always uses the durable
+//! window. `outcome_id` gives the id of a verdict or error.
 
 use super::*;
 use crate::streams::fixtures::{CRYPTO, NETWORK, NOW};
@@ -48,6 +51,7 @@ fn connect(node: &TestNode, peer: &Signer) -> SlotLease {
     node.streams.connected(peer.account()).unwrap()
 }
 
+/// A transaction to the test node that carries `data`.
 fn with_data(origin: &Signer, sequence: u64, data: &[u8]) -> Transaction {
     let draft = Draft {
         destination: receiver().account(),
@@ -74,7 +78,7 @@ async fn a_link_local_transaction_uses_only_its_link_window_and_is_never_written
     let message = with_data(&alice, 7, &sender.payload(EPOCH, PAYLOAD_CONTENT));
     node.take_disk_log();
     let admitting = admit_on(&node, &connection, message.clone());
-    assert_eq!(admitting.record(), None);
+    assert_eq!(admitting.record(), None, "no record file is involved");
     assert_eq!(outcome_id(admitting.await), "first");
     assert_eq!(outcome_id(admit_on(&node, &connection, message.clone()).await), "replay");
     run_until_idle().await;
@@ -121,12 +125,13 @@ async fn a_namespace_acts_once_on_a_payload_that_the_engine_dispatches_many_time
     let payload = namespace_sender().payload(EPOCH, PAYLOAD_CONTENT);
     let mut acted = 0;
     let mut dispatched = 0;
+    // If the engine admits the payload, it is dispatched to the namespace, whose `act` refuses duplicates.
     let mut deliver = |namespace: &mut ReferenceNamespace, result: Result<VerdictKind, AdmitError>| {
         dispatched += u32::from(result.is_ok());
         let data = bytes::Bytes::copy_from_slice(&payload);
         acted += u32::from(result.is_ok() && namespace.act(alice.account(), &data).is_ok());
     };
-    // Each connection's window passes both copies, and the durable window passes the first copy once.
+    // Five dispatches: each of two connections passes both copies, and the durable window passes one once.
     for _ in 0..2 {
         let connection = connect(&node, &alice);
         let first_copy = with_data(&alice, 1, &payload);

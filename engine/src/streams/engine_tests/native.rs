@@ -1,4 +1,5 @@
-//! Tests of streams on real files, across restarts.
+//! Tests of streams on real files, across restarts. `outcome_id` gives the id of an admission's verdict or
+//! error, and `state_digest` hashes the tables in memory.
 
 use super::*;
 use crate::host::Machine;
@@ -37,6 +38,7 @@ impl NativeNode {
             fixtures::sign(origin, destination, class, sequence, content, (now, DEFAULT_LIFETIME_MS));
         let payload = Payload::sign(transaction, &signer_of(ALICE), fixtures::NETWORK, fixtures::CRYPTO);
         let mut verifier = Verifier::new(fixtures::NETWORK, fixtures::CRYPTO, Bugs::NONE);
+        // The `witness` is the key that signs the evidence of a fork.
         let arrival = Arrival { introducer: Introducer::Own, link: None, witness: &receiver() };
         self.streams.admit(&verifier.verify(payload, now).unwrap(), arrival)
     }

@@ -19,6 +19,7 @@ use proptest::prelude::*;
 const SMALL_QUOTA: LaneQuota =
     LaneQuota { messages_per_s: 1, message_burst: 2, bytes_per_s: 10, byte_burst: 100, records: 2 };
 
+/// A configuration with the same `limits` for each of the four classes.
 fn config_with_quota(limits: LaneQuota) -> StreamsConfig {
     let quota = Some(QuotaConfig::new([limits; 4]).unwrap());
     StreamsConfig { quota, ..fixtures::config(Bugs::NONE) }
@@ -112,7 +113,8 @@ async fn a_refusal_by_the_quota_leaves_window_and_disk_as_they_were_and_is_count
 async fn an_origin_has_one_quota_for_all_destinations() {
     let node = TestNode::start_with(config_with_quota(SMALL_QUOTA)).await;
     let alice = signer_of(ALICE);
-    // Admits a message for another node twice: as if it were for this node, and as mail to hold.
+    // Offers a message for another node twice. `admit` refuses it, because it is not for this node.
+    // `admit_here`, which a holder of mail uses, accepts any destination and charges Alice's burst of 2.
     let admit_both_ways = |other: u8| {
         let sent = sign(&alice, Did([other; 20]), Class::Application, 0, CONTENT, (NOW, DEFAULT_LIFETIME_MS));
         let verified = fixtures::verified(sent, Bugs::NONE);
@@ -174,7 +176,7 @@ async fn the_quota_clock_is_read_at_admission_and_a_regression_is_refused() {
         "verified before, admitted after"
     );
     assert_eq!(node.streams.counters().quota.arithmetic_failure, [0; 4]);
-    // The clock goes back by a millisecond.
+    // The clock goes back by a millisecond, which is counted as an arithmetic failure.
     set_monotonic_ms(&node, 2_999);
     assert_eq!(node.verdict(transaction_from(ALICE, 3)).await, "quota-clock-regressed");
     assert_eq!(node.streams.counters().quota.arithmetic_failure, in_application_class(1));

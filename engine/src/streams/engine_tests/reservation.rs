@@ -12,7 +12,7 @@ async fn a_sender_writes_once_for_64_sequences_and_resumes_after_its_lease() {
     for sequence in 0..130 {
         assert_eq!(node.reserve_range(1).await, sequence..=sequence);
     }
-    // The three leases cover 0 to 191.
+    // Three leases cover 0 to 191. Each is written by one batch, which reports a `Closed` event.
     let batches = node
         .take_commit_events()
         .iter()

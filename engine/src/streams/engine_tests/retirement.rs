@@ -2,8 +2,10 @@
 //!
 //! A stream is *spent* once no copy of any of its transactions can be valid. Each admission first *retires*
 //! up to 64 spent streams, which removes their windows, records and markers. The wall clock starts at 0, so
-//! nothing is spent until a test advances it. `verdict` admits a transaction and returns the id of the
-//! result.
+//! nothing is spent until a test advances it.
+//!
+//! `verdict` admits a transaction and returns the id of the result. `verdict_via` also names the introducer,
+//! such as a connection's slot, that a new stream is charged to. `unrestorable` lists the bad records.
 
 use super::*;
 use crate::store::name::{marker_path, record_name, record_path};
@@ -45,7 +47,9 @@ fn long_lived(origin: u8, sequence: u64) -> Transaction {
 
 /// The transaction of [`TestNode::retire_spent_streams`]. It has its own stream and the maximum lifetime.
 fn retirement_trigger() -> Transaction {
-    let (origin, sequence, lifetime_ms) = (99, 1, 6_000_000);
+    let origin = 99;
+    let sequence = 1;
+    let lifetime_ms = 6_000_000;
     with_lifetime(origin, sequence, lifetime_ms)
 }
 
@@ -172,7 +176,7 @@ async fn an_admission_retires_at_most_64_streams_starting_with_those_of_its_intr
     for origin in 70..80 {
         assert_eq!(node.verdict_via(slot(2), with_lifetime(origin, 1, SHORT_MS + 10)).await, "first");
     }
-    assert_eq!(SWEPT_AT_A_TIME, 64);
+    assert_eq!(SWEPT_AT_A_TIME, 64, "the limit on retirements per admission");
     node.set_wall_clock(after_spent(11));
     node.take_events();
     assert_eq!(node.verdict_via(slot(2), long_lived(FRANK, 1)).await, "first");
@@ -293,7 +297,8 @@ async fn retirement_removes_the_marker_then_flushes_then_removes_the_record() {
     };
     // A marker without its record would look like a lost record after a power failure.
     let remove_marker = position("remove", &format!("{name}.p"));
-    let flush = position("flush directory", "transaction-replay");
+    let store_directory = "transaction-replay";
+    let flush = position("flush directory", store_directory);
     let remove_record = position("remove", &name);
     assert!(remove_marker < flush && flush < remove_record, "{log:?}");
 }

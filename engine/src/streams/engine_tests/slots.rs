@@ -2,8 +2,11 @@
 //!
 //! A new stream is charged to its *introducer*: a connection's slot, the relay inbox (`Inbox`), or the node's
 //! own signalling (`Own`). Each slot is guaranteed a *floor* of streams. Above that, it may *claim* an even
-//! share of a common *pool*. Origins are numbered, and each has one stream. `verdict_via` admits a
-//! transaction through an introducer and returns the id of the result.
+//! share of a common *pool*. A sender without a slot (`Slotless`) has no floor, and uses only the pool.
+//!
+//! Origins are numbered, and each has one stream. `verdict_via` admits a transaction through an introducer
+//! and returns the id of the result. `connected` gives a new connection a slot, until the returned
+//! `SlotLease` is dropped. `charges().of(introducer)` counts the streams of an introducer.
 //!
 //! The last test compares the node with a [`Model`] under random calls, disk failures and restarts.
 
@@ -74,10 +77,13 @@ async fn table_use_is_reported_only_when_it_changes() {
     for (origin, introducer) in [(1, slot(1)), (2, slot(1)), (3, slot(1)), (4, Introducer::Inbox)] {
         assert_eq!(node.verdict_via(introducer, first_from(origin)).await, "first");
     }
+    // Slot 1 has one stream above its floor, and the mail from the inbox is in custody. There has been one
+    // report at open and one for each new stream.
     let used = TableUse { streams: 4, fullest_slot: 3, pool: 1, inbox: 1, own: 0, custody: 1 };
     assert_eq!(node.last_table_use_and_report_count(), (used, 5));
     assert_eq!(node.verdict_via(slot(1), later_from(1, 2)).await, "advance");
     assert_eq!(node.last_table_use_and_report_count(), (used, 5), "nothing changed");
+    // A new stream is reported at once, although its batch then fails. The next admission reports the undo.
     node.fail_next_disk_operation("flush directory");
     assert_eq!(node.verdict_via(Introducer::Own, first_from(5)).await, "persistence");
     assert_eq!(node.last_table_use_and_report_count(), (TableUse { streams: 5, own: 1, ..used }, 6));
@@ -114,7 +120,8 @@ async fn a_refusal_names_introducer_and_limit_and_changes_nothing() {
         assert_eq!((stream, reported), (stream_from(origin), introducer));
         limit
     };
-    // Slot 0 gets its floor of 2 and half of the pool. Slot 1 then uses up the rest of the pool.
+    // Two slots are above their floor, so slot 0 gets its floor of 2 and a claim of half the pool. Slot 1
+    // then uses up the rest of the pool.
     assert_eq!(fill_until_refused(slot(0), 5).await, CapacityLimit::Claim { claim: 3, over_floor: 2 });
     assert_eq!(fill_until_refused(slot(1), 2).await, CapacityLimit::Pool { pool: 6 });
     assert_eq!(fill_until_refused(Introducer::Inbox, 2).await, CapacityLimit::Inbox { share: 2 });
@@ -193,14 +200,14 @@ async fn a_stream_whose_slot_no_longer_exists_counts_only_against_the_table() {
     for origin in 1..=4 {
         assert_eq!(node.verdict_via(slot(2), first_from(origin)).await, "first");
     }
-    assert_eq!(node.streams.charges().pooled(), 2);
+    assert_eq!(node.streams.charges().pooled(), 2, "two of the four are above the floor");
     // Restart without slot 2.
     node.config.slots = SlotLimits { slots: 2, ..SMALL_LIMITS };
     node.restart().await;
     let charges = node.streams.charges();
     assert_eq!(charges.streams_without_slot(), 4, "streams whose slot does not exist");
     assert_eq!(charges.pooled(), 0);
-    assert_eq!(charges.slots(), [0, 0]);
+    assert_eq!(charges.slots(), [0, 0], "the streams of each remaining slot");
     assert_eq!(node.verdict(later_from(1, 2)).await, "advance", "it is still served");
     assert_eq!(node.streams.introducer(&stream_from(1)), Some(slot(2)), "and is not charged to another");
     node.config.slots = SMALL_LIMITS;
@@ -277,6 +284,7 @@ impl Model {
         let Call::Admit { origin, sequence, lifetime_ms, introducer } = *call else {
             unreachable!("only admissions reach the model")
         };
+        // Every admission first retires the spent streams.
         self.streams.retain(|_, stream| now_ms <= stream.spent_ms);
         let spent_ms = NOW.0 + lifetime_ms + CLOCK_TOLERANCE_MS;
         if now_ms > spent_ms {
@@ -291,6 +299,7 @@ impl Model {
         if introducer == Introducer::Inbox && stream.custody.contains(&digest) {
             return "redelivered";
         }
+        // `observe` checks the transaction against the window, and records it if it is new.
         let (verdict, _undo) = observe(&mut stream.window, Sequence(sequence), &digest);
         let verdict = verdict.kind();
         if verdict.admits() {
