@@ -2,6 +2,8 @@
 //!
 //! A baseline is a JSON file with the approved metrics and fingerprints of some seeds of one scenario. It is
 //! loaded as a [`Measured`], the same type that holds the results of a new run, so the two can be compared.
+//! [`measured`] reads either from a file or folder.
+//!
 //! `check` reruns the seeds and reports slowdowns. `update` rewrites only the baselines that changed.
 
 use crate::runner::baselines::Baselines;
@@ -90,9 +92,9 @@ fn check(arguments: &Check) -> Result<Exit> {
     let all_indices = Vec::from_iter(0..targets.len());
     let (seeds_by_target, missing_baselines) = slowdowns::baseline_seeds(&targets, &all_indices, &baselines);
     let Measurements { finished, mut failures } = measure(&targets, &seeds_by_target, arguments.jobs)?;
-    let before = slowdowns::baselines_of(&finished, &targets, &baselines);
-    print_changes(&before, &finished, arguments.verbose);
-    let (_passed_count, threshold_failures) = slowdowns::judge(&before, &finished, &targets);
+    let approved = slowdowns::baselines_of(&finished, &targets, &baselines);
+    print_changes(&approved, &finished, arguments.verbose);
+    let (_passed_count, threshold_failures) = slowdowns::judge(&approved, &finished, &targets);
     failures.extend(threshold_failures);
     failures.extend(missing_baselines);
     if seeds_by_target.is_empty() && failures.is_empty() {
@@ -134,7 +136,8 @@ fn update(arguments: &Update) -> Result<Exit> {
     let folder = arguments.baselines.clone().or_else(|| repository_folder(FOLDER));
     let folder = folder.ok_or("specify the baseline folder with --baselines")?;
     if let Some(run_folder) = &arguments.run {
-        return save(&folder, &measured(run_folder)?, arguments);
+        let saved_results = measured(run_folder)?;
+        return save(&folder, &saved_results, arguments);
     }
     let targets = seed_list::select(&arguments.scenario)?;
     // The folder may be new or empty. Then only the built-in baselines are loaded.
@@ -143,8 +146,9 @@ fn update(arguments: &Update) -> Result<Exit> {
     let seeds_of = |target: &Target| match baselines.for_target(target) {
         // Fingerprints are keyed by seed.
         Some(baseline) => baseline.fingerprints.keys().copied().collect(),
-        None => FIRST_SEEDS.runs(vec![target.seeds_per_thousand()]).map(|(seed, _)| seed).collect(),
+        None => FIRST_SEEDS.runs(vec![target.seeds_per_thousand()]).map(|(seed, _target)| seed).collect(),
     };
+    // Each entry is the index of a target and its seeds.
     let seeds_by_target: Vec<FixedSeeds> = targets.iter().map(seeds_of).enumerate().collect();
     let measurements = measure(&targets, &seeds_by_target, arguments.jobs)?;
     if !measurements.failures.is_empty() {

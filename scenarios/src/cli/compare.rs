@@ -36,11 +36,13 @@ pub struct Arguments {
 }
 
 pub fn main(arguments: &Arguments) -> Result<Exit> {
+    // `measured` reads the saved metrics and fingerprints of each scenario.
     let before = measured(&arguments.before)?;
     let after = measured(&arguments.after)?;
     let (comparison, failures) = compare(&before, &after);
     if comparison.scenarios.is_empty() {
-        let (before, after) = (arguments.before.display(), arguments.after.display());
+        let before = arguments.before.display();
+        let after = arguments.after.display();
         return Err(format!("{before} and {after} have no scenario in common").into());
     }
     let divergence = match &arguments.program {
@@ -73,11 +75,13 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
 
 /// Keeps the first failure of each severity, which for slowdowns is the worst, and counts the others.
 fn first_of_each_severity(failures: &[Failure]) -> Vec<Failure> {
-    let summarise = |group: &[Failure]| match group.len() as u64 - 1 {
-        0 => group[0].clone(),
-        omitted => {
-            group[0].clone().detail("also", format!("{}; -v lists them", counted(omitted, "other threshold")))
+    let summarise = |group: &[Failure]| {
+        let first = group[0].clone();
+        let omitted = group.len() as u64 - 1;
+        if omitted == 0 {
+            return first;
         }
+        first.detail("also", format!("{}; -v lists them", counted(omitted, "other threshold")))
     };
     failures.chunk_by(|left, right| left.exit == right.exit).map(summarise).collect()
 }
@@ -110,6 +114,7 @@ fn find_divergence(comparison: &Comparison<'_>, after: &[Measured], program: &Pa
         Some(plan) => Plan::from_json(plan)?,
         None => target::find(scenario, &[])?.remove(0).plan(seed, &[]),
     };
+    // Runs the plan here and in the old executable, and returns the first differing event as a failure.
     let compared = exit_on_interrupt(&current_command_line(), || {
         check::event_by_event(program, &plan, &RunSettings::default())
     })?;

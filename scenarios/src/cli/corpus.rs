@@ -86,6 +86,7 @@ fn run(arguments: &Run) -> Result<Exit> {
     let run_settings = RunSettings::stopped_by(&monitor.stop);
     let check = || corpus::check_all(&corpus, arguments.jobs.threads(), &run_settings, || {});
     let mut results = monitor.enforce_limits(&on_forced_exit, check);
+    // The summary row: `passed` cases out `of` all.
     let totals = results.part();
     let cases = format!("{} of {}", count(totals.passed), counted(totals.of, "regression case"));
     let verdict = totals.verdict.coloured(text::colour());

@@ -168,6 +168,7 @@ fn names_external_program() -> bool {
 
 /// The protection and scenarios that replace the usual ones if the command line names an external program.
 pub fn registration() -> Option<Own> {
+    // Matches both `--option` and `--option=VALUE` before the separator.
     let has_option = |option: &str| {
         let mut words = std::env::args_os().take_while(|word| word != "--");
         words.any(|word| word.to_string_lossy().split('=').next() == Some(option))

@@ -19,6 +19,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
 
 /// Replaces the flat list of commands in the help of `cli`, and wraps all help to `width` columns.
 pub fn with_grouped_commands(cli: Command, width: usize) -> Command {
+    // A style prints its escape code with `{header}`, and resets it with `{header:#}`.
     let header = cli.get_styles().get_header();
     let mut template = "{about-with-newline}\n{usage-heading} {usage}\n\n".to_owned();
     for (heading, names) in GROUPS {

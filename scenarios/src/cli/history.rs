@@ -4,8 +4,8 @@
 //! prints an overview, the commits between which a failure appeared, a scenario's latest metrics, or one
 //! metric over time.
 //!
-//! In the history's types, a *figure* is a metric. A failure's `what` is its full name, which includes any
-//! injected bug, and its `saw` is its description.
+//! In the history's types, a *figure* is a metric, and the `*_words` functions format a value for display. A
+//! failure's `what` is its full name, which includes any injected bug, and its `saw` is its description.
 
 use crate::runner::exit::print_answer;
 use crate::runner::results::history_file::History;
@@ -135,6 +135,7 @@ fn overview(runs: &[NightlyRun], last_run: &NightlyRun) -> String {
 /// Describes when a failure was last seen, and its first bad and last good commit.
 fn describe_failure(name: &str, period: &FailurePeriod<'_>, run_count: usize) -> String {
     let FailurePeriod { last: last_bad, since: first_bad, without: last_good } = *period;
+    // `NightlyRun::saw` looks up a failure by its name.
     let failure = last_bad.saw(name).expect("the failure was found in this run");
     let mut lines = format!("{name}\n");
     lines += &labelled_line("last", &date_and_commit(last_bad));

@@ -91,7 +91,8 @@ fn topic_listing(kind: Kind, width: usize) -> String {
     listing
 }
 
-/// A topic's introductory note, and the labels of the details to show with each entry.
+/// A topic's introductory note, and the labels of the details to show with each entry. These are
+/// the labels that `groundhog explain` prints, such as `due` for the required count of a coverage point.
 const fn note_and_details(kind: Kind) -> (&'static str, &'static [&'static str]) {
     match kind {
         Kind::Bugs => {

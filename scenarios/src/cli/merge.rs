@@ -40,7 +40,8 @@ pub struct Arguments {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     for folder in &arguments.folders {
         if is_within(folder, &arguments.out) {
-            let (out, folder) = (arguments.out.display(), folder.display());
+            let out = arguments.out.display();
+            let folder = folder.display();
             return Err(format!(
                 "--out {out} contains the input {folder}, which would be archived; use a different folder"
             )
@@ -81,6 +82,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         out: Some(out),
         summary_options: arguments.summary_options,
         shard_set: Some(shard_set),
+        // Merging the same shards twice adds only one entry.
         history: arguments.history.clone().map(|file| HistoryTarget { file, skips_duplicate: true }),
         ..Results::new(&targets, &bugs, &repeat_command, /* is_single_run */ false)
     };
@@ -99,6 +101,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
             }
         }
         results.add_unfinished(missing_shards.into_iter(), shard_count, "is missing");
+        // Rerun the first failing seed of each cause, to write its report.
         results.write_failing(&RunSettings::stopped_by(&monitor.stop), &monitor);
     });
     Ok(results.finish(monitor.reason().as_ref()))

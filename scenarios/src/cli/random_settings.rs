@@ -102,9 +102,10 @@ fn select_targets(arguments: &Arguments) -> Result<Vec<Target>> {
     if targets.is_empty() {
         return Err(format!("there is no scenario for {}", arguments.scenarios.join(", ")).into());
     }
-    targets
-        .iter()
-        .try_for_each(|target| target.check_scenario_option("random-settings", /* is_given */ true))?;
+    for target in &targets {
+        // This fails for a fixed plan, which has no settings to change.
+        target.check_scenario_option("random-settings", /* is_given */ true)?;
+    }
     for bug in &arguments.bug {
         if !targets.iter().any(|target| target.protection().vocabulary().bugs.contains(bug)) {
             return Err(format!("--bug {}: none of these scenarios has its protection", bug.id()).into());
@@ -135,7 +136,7 @@ fn print_results(tally: &RandomTally, monitor: &Monitor, json: bool) -> Exit {
 
 /// One shard's part of the phase in a nightly run.
 pub struct NightlyPhase {
-    /// The number of runs over all shards. Without it, the phase may end at the deadline and still pass.
+    /// The number of runs over all shards. If it is `None`, the phase may end at the deadline and still pass.
     pub requested: Option<u64>,
     pub first_seed: u64,
     pub shard: Shard,
@@ -147,6 +148,7 @@ impl NightlyPhase {
     /// Executes this shard's runs, except those that `results` already has from an earlier round or attempt.
     pub fn run(self, results: &Results<'_>, monitor: &Monitor) {
         let Self { requested, first_seed, shard, jobs, deadline } = self;
+        // `with_random` locks the tally of the runs with random settings.
         let finished_runs = results.with_random(|tally| tally.runs);
         let indices = (0..requested.unwrap_or(DEFAULT_NIGHTLY_RUNS))
             .filter(|index| shard.contains_index(*index as usize));

@@ -122,6 +122,7 @@ impl Arguments {
 
     /// Rejects options that do not apply to the targets.
     fn check_options(&self, targets: &[Target]) -> Result<()> {
+        // A fixed plan has its own seed, so these options are an error for it.
         for target in targets {
             target.check_scenario_option("--seed", self.seed.is_some())?;
             target.check_scenario_option("--seeds", self.seeds.is_some())?;
@@ -210,6 +211,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     };
     let stop_reason = monitor
         .enforce_limits(&on_forced_exit, || monitor.run_until(deadline, stop, &on_forced_exit, run_all));
+    // The reported duration ends here, before shrinking.
     results.runs_are_done();
 
     let met_requirements = results.check_requirements(&arguments.require);
@@ -220,7 +222,8 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         let budget = Budget { max_polls, ..arguments.jobs.budget() };
         results.shrink_causes(/* deadline */ None, &budget, &on_forced_exit);
     }
-    // Failures are reported even after the time limit.
+    // Rerun failing seeds to write their reports. The monitor's stop flag ignores `--for`, so this happens
+    // even after the time limit.
     let run_settings = RunSettings { stop: Arc::clone(&monitor.stop), ..campaign.run_settings.clone() };
     monitor.enforce_limits(&on_forced_exit, || results.write_failing(&run_settings, &monitor));
     let exit = results.finish(stop_reason.as_ref());

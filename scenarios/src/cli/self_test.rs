@@ -201,6 +201,7 @@ fn describe_case(case: &Case, width: usize) -> String {
 /// Reports the bug that needed the most seeds, and the sizes of the minimal cases.
 fn summary(cases: &[Case], allowed_seeds: u64) -> String {
     let mut text = String::new();
+    // `outcome` is the trial of the bug's outcome invariant.
     let most_seeds_needed = |case: &Case| case.outcome.seeds.iter().flatten().max().copied();
     let slowest = cases.iter().filter_map(|case| Some((most_seeds_needed(case)?, case.bug))).max();
     if let Some((seeds, bug)) = slowest {
@@ -239,7 +240,8 @@ fn failure_reason(case: &Case) -> String {
             format!("was not detected by {missing}, but violates {others}")
         };
     }
-    match case.broken_without {
+    let seed_failing_without_bug = case.broken_without;
+    match seed_failing_without_bug {
         Some(seed) => {
             format!("seed {seed} of {scenario} also fails without the bug, so the detection is invalid")
         }

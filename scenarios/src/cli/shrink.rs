@@ -83,6 +83,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         text::err("error: a candidate run hangs and cannot be stopped; nothing was written\n");
         Exit::Incomplete
     };
+    // Pass on the results of the run above. A different fingerprint later shows nondeterminism.
     let first_run = FirstRun {
         fingerprint: Some(outcome.fingerprint),
         result: Some(CandidateResult::of(&outcome, invariant)),

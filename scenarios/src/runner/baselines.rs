@@ -24,6 +24,7 @@ impl Baselines {
     /// # Errors
     /// If `folder` is unreadable or holds something other than baselines.
     pub fn load(folder: Option<&Path>) -> Result<Self> {
+        // `measured` reads every baseline in a folder. Each has one fingerprint for each seed that it lists.
         let named = folder.map(measured).transpose()?;
         for baseline in named.iter().flatten() {
             let recorded_seeds = baseline.fingerprints.len() as u64;

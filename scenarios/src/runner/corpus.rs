@@ -75,8 +75,9 @@ pub fn name_of(plan: &Plan, invariant: &str) -> String {
 
 /// The regression cases that are compiled into the command.
 fn built_in() -> Result<Vec<RegressionCase>> {
+    // A third-party command registers its own cases, which replace Groundhog's.
     let cases = REGISTERED.get().map_or(BUILT_IN, |own| own.corpus);
-    cases.iter().map(|(file, text)| parse_case(Path::new(file), text, None)).collect()
+    cases.iter().map(|(file, text)| parse_case(Path::new(file), text, /* folder */ None)).collect()
 }
 
 /// The built-in cases and those in `folders`, without duplicates.
@@ -239,13 +240,14 @@ fn check_case(case: &RegressionCase, run_settings: &RunSettings) -> Option<(u64,
             };
             let mut violation = outcome.violations.iter().find(|violation| violation.invariant == invariant);
             if !must_violate {
+                // Any violation fails the case, but that of its own invariant is reported first.
                 violation = violation.or(outcome.violations.first());
             }
             // `cut` is the reason why the run ended early, if it did.
             match (violation, outcome.cut) {
                 (Some(violation), _) if !must_violate => {
                     let failure = new_failure(Exit::Broken, violation.invariant, violation.saw.clone());
-                    let failure = explained(failure, &scheduled, run_settings, None);
+                    let failure = explained(failure, &scheduled, run_settings, /* folder */ None);
                     let description = format!("regression case {run_name}: {}", failure.saw);
                     return Some(Failure { saw: description, ..failure });
                 }
@@ -301,6 +303,7 @@ mod tests {
     const REPLACE: bool = true;
     const KEEP_EXISTING: bool = false;
 
+    /// Adds `plan` as a case for `invariant`, with a fixed date.
     fn add(
         folder: &Path,
         name: &str,

@@ -28,6 +28,7 @@ pub fn abort_subject() -> &'static str {
 /// The failure of a run without an outcome.
 pub fn abort_failure(error: &RunError) -> Failure {
     let reason = if let RunError::Simulator(reason) = error { reason.clone() } else { error.to_string() };
+    // For an external program, the reason also carries the lines of its standard error.
     let (cause, stderr) = split_abort_reason(&reason);
     let failure = Failure::new(Exit::Incomplete, abort_subject(), cause);
     if stderr.is_empty() { failure } else { failure.detail(Failure::STDERR, stderr.join("\n")) }
@@ -45,6 +46,7 @@ pub fn cause(diagnosis: Option<&Diagnosis>, record: &FaultRecord, general_cause:
         _ => general_cause,
     };
     if let Some(diagnosis) = diagnosis {
+        // If a message was accepted twice, this sentence describes the second packet.
         cause.extend(diagnosis.repetition.clone());
     }
     cause

@@ -1,7 +1,8 @@
 //! Ends a command: prints failures, handles interrupts and reports write errors.
 //!
 //! The *failure block* is the list of failures at the end of a command's output. The exit status is that of
-//! the most severe failure.
+//! the most severe failure. `Exit::Broken` marks a violated invariant, and `Exit::Wrong` invalid input or a
+//! file that could not be written.
 
 use crate::runner::campaign::monitor::{Limits, Monitor, Reason, run_with_watcher};
 use crate::support::Result;
@@ -49,7 +50,7 @@ pub fn print_with_statistics(failures: &[Failure], json: bool, print_statistics:
         }
     }
     print_statistics();
-    // The violations are still due unless they have just reached standard output.
+    // Print the violations with the other failures, unless they have just reached standard output.
     let unprinted = if json || text::stdout_failed() { failures } else { &others };
     print_failures(unprinted, json);
     exit(failures)
@@ -88,7 +89,8 @@ pub fn exit_on_interrupt_within<T>(memory_bytes: u64, repeat: &str, work: impl F
     let on_forced_exit = || {
         let failure = match monitor.reason() {
             Some(reason @ Reason::Memory { .. }) => {
-                let (subject, description) = reason.describe("part of the run", |_| "");
+                let (subject, description) =
+                    reason.describe("part of the run", /* scenario_name */ |_| "");
                 Failure::new(Exit::Incomplete, subject, description)
             }
             _ => interrupted("before completion"),
@@ -98,7 +100,8 @@ pub fn exit_on_interrupt_within<T>(memory_bytes: u64, repeat: &str, work: impl F
         let has_json_option = !passed_options(&["json"]).is_empty();
         print_failures(&[failure.repeat(repeat)], has_json_option)
     };
-    Ok(run_with_watcher(Duration::ZERO, || monitor.poll_stop(), &on_forced_exit, work))
+    let no_grace = Duration::ZERO;
+    Ok(run_with_watcher(no_grace, || monitor.poll_stop(), &on_forced_exit, work))
 }
 
 /// Whether `folder` is inside `out`, and so would be archived with it.

@@ -31,7 +31,7 @@ const MAX_SENTENCES: usize = 12;
 /// The number of faults that a cause names.
 const MAX_FAULTS: usize = 4;
 
-/// When each [`unplanned_fault`] first occurred.
+/// When each fault that the plan does not list, such as a lost frame, first occurred. Keyed by its label.
 type UnplannedFaults = BTreeMap<String, SimTime>;
 
 /// What an explanation collects from the events of a run.
@@ -84,6 +84,7 @@ impl Explanation {
         let diagram = timeline::diagram(plan, Until::Invariant(invariant.to_owned()), BTreeSet::new());
         let investigation = plan.protection.is_external().then(|| Investigation::new(invariant));
         let gathered = Gathered { diagram, unplanned: BTreeMap::new(), investigation };
+        // `records` has the fault record of each violation, in the same order.
         let ((outcome, records), gathered) = gather_explained(plan, run_settings, gathered, Gathered::add)?;
         let Gathered { diagram, unplanned, investigation } = gathered;
         let mut violations = outcome.violations.iter().zip(&records);
@@ -98,6 +99,7 @@ impl Explanation {
         let first = outcome.violations.first().filter(|first| first.invariant != invariant);
         let first_violation = first.map(|first| (first.invariant, describe(first)));
 
+        // The diagnosis of an external program can replace or extend the general cause.
         let general_cause = cause(record, faults_until(violation.at, plan, &outcome, unplanned));
         let diagnosis = investigation.map(|investigation| investigation.conclude(violation));
         let cause = diagnosis::cause(diagnosis.as_ref(), record, general_cause);
@@ -153,8 +155,8 @@ impl Explanation {
     }
 }
 
-/// Adds the explanation of `failure`, which is a violation in `plan`. The files that a crash left to an
-/// external program are kept below `folder`.
+/// Adds the explanation of `failure`, which is a violation in `plan` and names its invariant in `what`. The
+/// files that a crash left to an external program are kept below `folder`.
 pub fn explained(
     mut failure: Failure,
     plan: &Plan,
@@ -162,8 +164,8 @@ pub fn explained(
     folder: Option<&Path>,
 ) -> Failure {
     let explanation = Explanation::best_effort(plan, &failure.what, run_settings);
-    let known = explanation.as_ref().and_then(Explanation::diagnosis);
-    failure.details.extend(diagnosis::details(plan, &failure.what, known, folder));
+    let known_diagnosis = explanation.as_ref().and_then(Explanation::diagnosis);
+    failure.details.extend(diagnosis::details(plan, &failure.what, known_diagnosis, folder));
     match explanation {
         Some(explanation) => explanation.add_to(failure),
         None => failure,

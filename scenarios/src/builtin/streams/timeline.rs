@@ -2,6 +2,9 @@
 //!
 //! An event is either reported by the engine, or observed by the simulator around it. A *transition* is the
 //! engine's decision on one admission or reservation; `staged` is the commit batch that will make it durable.
+//!
+//! `Caption::of_message` puts the name of a message between two texts, and `Caption::verbatim` uses the
+//! event's own description. `Mark::Wrong` highlights a caption.
 
 use groundhog_engine::streams::events::{Decision, EngineEvent};
 use groundhog_reports::Mark;
@@ -165,6 +168,7 @@ mod tests {
     #[test]
     fn a_passing_run_is_drawn_to_its_end() {
         let picture = render_to_first_violation(&plan(&[]), 80).expect("the plan runs");
+        // `!!! s` would start a violation of a `streams/` invariant.
         assert!(!picture.contains("!!! s") && !picture.contains("after this point"), "{picture}");
         assert!(picture.contains("all faults have ended"), "{picture}");
     }

@@ -1,7 +1,8 @@
 //! `groundhog bench swarm`: how many seeds detect each injected bug, with and without swarm testing.
 //!
-//! Each bug is injected into the scenario that is meant to detect it. A seed counts if it violates the
-//! outcome invariant that the protection pairs with the bug.
+//! In swarm testing, each seed turns every kind of fault off, light or heavy at random. Each bug is injected
+//! into the scenario that is meant to detect it. A seed counts if it violates the outcome invariant that the
+//! protection pairs with the bug.
 
 use crate::runner::campaign::pool;
 use crate::runner::exit::{exit_on_interrupt, print_answer};
@@ -87,7 +88,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     Ok(Exit::Passed)
 }
 
-/// The sum of some results, with the field names of release 84f2efc.
+/// The sum of some results, as a JSON object with the released field names.
 fn json_total(name: &str, results: &[BothModes], seeds_per_bug: u64) -> Value {
     let seeds = seeds_per_bug * results.len() as u64;
     let mut row = json!({ "flaw": name, "seeds": seeds });

@@ -59,14 +59,19 @@ mod tests {
     #[test]
     fn skipped_items_come_first_and_then_cheap_ones() {
         let week = item("week", Some(7_000_000));
-        let mut items =
-            [week, item("file", None), item("dear", Some(90)), item("mid", Some(50)), item("cheap", Some(1))];
-        // "week" and "dear" were skipped last time. "file" has no baseline, so it counts as the most
+        let mut items = [
+            week,
+            item("file", None),
+            item("costly", Some(90)),
+            item("mid", Some(50)),
+            item("cheap", Some(1)),
+        ];
+        // "week" and "costly" were skipped last time. "file" has no baseline, so it counts as the most
         // expensive.
         let mut backlog = Backlog::default();
-        backlog.set("seeds", vec!["week".to_owned(), "dear".to_owned()], items.len());
+        backlog.set("seeds", vec!["week".to_owned(), "costly".to_owned()], items.len());
         order(&mut items, &backlog, "seeds");
-        assert_eq!(items.map(|item| item.name), ["week", "dear", "cheap", "mid", "file"]);
+        assert_eq!(items.map(|item| item.name), ["week", "costly", "cheap", "mid", "file"]);
     }
 
     #[test]

@@ -4,12 +4,11 @@
 //! is reported as incomplete. The worst phase determines the exit code.
 //!
 //! The *seed list* ([`NightlySpec`]) specifies the scenarios, the first seed, and each scenario's *share*:
-//! how many of every 1,000 seeds it runs. A [`ShardSet`] is a seed list together with the shards of it that
-//! some results cover, and is saved with them for resuming and merging. The [`Backlog`] is the work that
-//! earlier runs skipped for lack of time.
+//! how many of every 1,000 seeds it runs. It is saved with the results as part of a [`ShardSet`], which also
+//! records the shards that they cover, so that they can be resumed and merged.
 //!
 //! This file builds the seed list, decides whether to resume an interrupted run, and selects this shard's
-//! work. [`Worker`] runs the phases.
+//! work. [`Worker`] runs the phases, starting with the [`Backlog`] that earlier runs had no time for.
 
 mod costs;
 mod phases;
@@ -136,7 +135,8 @@ fn check_bugs_apply(bugs: &[Bug], targets: &[Target]) -> Result<()> {
     let applies =
         |bug: &Bug| targets.iter().any(|target| target.protection().vocabulary().bugs.contains(bug));
     let Some(bug) = bugs.iter().find(|bug| !applies(bug)) else { return Ok(()) };
-    let (id, scenario) = (bug.id(), scenario_of(*bug)?);
+    let id = bug.id();
+    let scenario = scenario_of(*bug)?;
     Err(format!("--bug {id}: no selected scenario uses the protection with this bug; try {scenario}").into())
 }
 
@@ -154,18 +154,20 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let time = time_limit(arguments, list.as_ref().ok());
     let shard_set = list.map(|list| requested_shard_set(arguments, list.night, time, now_s));
     let previous_backlog = Saved::read(&arguments.out).map(|saved| saved.backlog).unwrap_or_default();
-    let interrupted = Saved::unfinished(&arguments.out).filter(|saved| match &shard_set {
+    let run_to_resume = Saved::unfinished(&arguments.out).filter(|saved| match &shard_set {
         Ok(requested) => should_resume(arguments, time, requested, &saved.shard_set),
         // An invalid call leaves unfinished work in place for the corrected call.
         Err(_) => true,
     });
-    let kept_file = interrupted.as_ref().map(|_| saved::FILE);
+    // Claiming the folder archives its contents, unless it holds this file.
+    let resume_file = run_to_resume.as_ref().map(|_| saved::FILE);
     // Archive the previous report before returning any error, so that its verdict is not taken for this
     // run's.
-    let out = claim_folder(&arguments.out, kept_file)?;
+    let out = claim_folder(&arguments.out, resume_file)?;
     let mut shard_set = shard_set?;
     history::check(arguments.history.as_deref(), &arguments.out)?;
-    if let Some(saved) = &interrupted {
+    if let Some(saved) = &run_to_resume {
+        // A resumed run keeps its original seed list.
         shard_set = ShardSet { build: shard_set.build, ..saved.shard_set.clone() };
     }
 
@@ -200,7 +202,7 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
         ..Results::new(&targets, &bugs, &repeat, /* is_single_run */ false)
     };
     results.tally().is_resumable = true;
-    if let Some(saved) = interrupted {
+    if let Some(saved) = run_to_resume {
         text::err("note: resuming an interrupted nightly run\n");
         results.resume(saved, &arguments.out);
     } else if !backlog.is_empty() {
@@ -291,6 +293,7 @@ fn load_seed_list(arguments: &Arguments, now_s: u64) -> Result<List> {
     }
     let mut shares = unweighted_shares(arguments)?;
     let history = arguments.history.as_deref().map(History::read).transpose()?.unwrap_or_default();
+    // Without a time limit nothing is skipped, so the backlog does not matter.
     let backlog = if arguments.seeds.is_some() { Backlog::default() } else { history.backlog() };
     let past_runs = history.into_runs();
     if !runs_every_seed(arguments) {
@@ -368,12 +371,15 @@ fn whole_run_command(arguments: &Arguments, spec: &NightlySpec, time: Duration) 
                 + &passed_options(&["list", "corpus", "baselines", "random-runs"]),
         );
     }
-    let (option, value) = spec.seeds.map_or(("--for", time), |seeds| ("--seeds", seeds.to_string()));
+    let (option, value) = match spec.seeds {
+        Some(seeds) => ("--seeds", seeds.to_string()),
+        None => ("--for", time),
+    };
     let from = spec.first_seed.to_string();
     let scenarios = arguments.scenarios.iter().map(String::as_str);
     let base_command =
         command(["nightly"].into_iter().chain(scenarios).chain([option, &value, "--from", &from]));
-    // An empty history does not affect the shares.
+    // Repeat `--history` only if it changed the shares, which an empty one does not.
     let is_weighted = unweighted_shares(arguments).is_ok_and(|shares| shares != spec.shares);
     let options: &[&str] = if is_weighted { &["bug", "corpus", "history"] } else { &["bug", "corpus"] };
     with_program(base_command + &passed_options(options) + &passed_options(&["baselines", "random-runs"]))

@@ -71,6 +71,7 @@ impl Worker<'_> {
         self.run_self_test(self_test_bugs);
         self.run_requested_random_settings(self.deadline(RUN_END));
         self.run_new_seeds(self.deadline(SEEDS_END), pace);
+        // Rerun the first failing seed of each cause, to write its report.
         let run_settings = RunSettings::default();
         self.run_until(self.deadline(RUN_END), &run_settings.stop, || {
             self.results.write_failing(&run_settings, self.monitor)
@@ -115,9 +116,10 @@ impl Worker<'_> {
             return;
         }
         let targets = self.results.targets;
-        let selected = self.arguments.shard.select(&Vec::from_iter(0..targets.len()));
+        let shard_targets = self.arguments.shard.select(&Vec::from_iter(0..targets.len()));
+        // The index and seeds of each target that has a baseline, and a failure if a required one is missing.
         let (seeds_by_target, missing_baselines) =
-            slowdowns::baseline_seeds(targets, &selected, &self.baselines);
+            slowdowns::baseline_seeds(targets, &shard_targets, &self.baselines);
         if seeds_by_target.is_empty() && missing_baselines.is_none() {
             return;
         }
@@ -137,17 +139,17 @@ impl Worker<'_> {
         let time_left = deadline.saturating_duration_since(Instant::now());
         let seeds_of =
             |item: &Item| seeds_by_target.iter().find(|(target, _)| *target == item.target).cloned();
-        let started: Vec<_> =
+        let seeds_to_run: Vec<_> =
             items.iter().filter(|item| pace.allows(item, time_left)).filter_map(seeds_of).collect();
 
         let run_settings = RunSettings::default();
-        let measure = || slowdowns::measure(targets, &started, self.jobs(), &run_settings, self.monitor);
+        let measure = || slowdowns::measure(targets, &seeds_to_run, self.jobs(), &run_settings, self.monitor);
         let measurements = self.run_until(deadline, &run_settings.stop, measure);
         let baselines = slowdowns::baselines_of(&measurements.finished, targets, &self.baselines);
         let (passed, mut failures) = slowdowns::judge(&baselines, &measurements.finished, targets);
         failures.extend(measurements.failures);
         // If a missing baseline is a failure, its scenario counts towards the total too.
-        let total = if missing_baselines.is_some() { selected.len() } else { items.len() };
+        let total = if missing_baselines.is_some() { shard_targets.len() } else { items.len() };
         failures.extend(missing_baselines);
         let is_skipped = |name: &String| measurements.finished.iter().all(|result| result.scenario != *name);
         let skipped = items.iter().map(|item| item.name.clone()).filter(is_skipped).collect();
@@ -191,6 +193,7 @@ impl Worker<'_> {
             Some(error) => Some(Failure::new(Exit::Incomplete, SELF_TEST, error)),
             None => self.record_skipped(SELF_TEST, "injected bugs", skipped, bugs.len()),
         });
+        // Record how many seeds it took to detect each bug.
         for result in &bug_results {
             if let Some(seeds_needed) = result.outcome.seeds.iter().copied().flatten().max() {
                 self.results.add_detection(result.bug, seeds_needed);

@@ -5,7 +5,8 @@
 //! also measure the machine's [`Pace`]. The remaining seeds run in *batches* of a few seconds, and new
 //! failures are shrunk between two batches.
 //!
-//! A single run is written as a pair of its seed and the index of its scenario among the targets.
+//! A single run is written as a pair of its seed and the index of its scenario among the targets. `spec` is
+//! the seed list, and `spec.seeds` is the value of `--seeds`, which is `None` in a time-limited run.
 
 use super::costs::{self, Item, Pace};
 use super::phases::Worker;
@@ -52,7 +53,8 @@ impl Worker<'_> {
         items
     }
 
-    /// Runs one seed of each scenario before the first long one, and returns the speed at which they ran.
+    /// Runs one seed of each scenario that is not long, and returns the speed at which they ran. With
+    /// `--seeds` the scenarios are not sorted, so this stops at the first long one.
     pub fn run_first_seeds(&self, deadline: Instant) -> Pace {
         let total_events =
             || self.results.tally().by_target.iter().map(|target| target.totals.events).sum::<u64>();
@@ -139,8 +141,7 @@ impl Worker<'_> {
         let first_seed = self.spec.first_seed;
         let time_left = deadline.saturating_duration_since(Instant::now());
         let mut first_seed_items = self.first_seed_items();
-        // If nothing else is selected, even a scenario that will probably not finish is the best use of the
-        // time.
+        // Leave out long scenarios that will probably not finish, unless there are only long ones.
         if first_seed_items.iter().any(|item| !item.is_long()) {
             first_seed_items.retain(|item| pace.allows(item, time_left));
         }
@@ -149,7 +150,8 @@ impl Worker<'_> {
         let mut runs = first_runs.chain(later_runs).filter(|run| self.is_pending(run)).peekable();
         let shrink_failures = || {
             if !self.monitor.is_stopped() {
-                results.shrink_causes(Some(deadline), &shrink_budget, &|| results.finish_early(self.monitor));
+                let on_forced_exit = || results.finish_early(self.monitor);
+                results.shrink_causes(Some(deadline), &shrink_budget, &on_forced_exit);
             }
         };
         // The first seeds may have been the only ones, or the run was interrupted while shrinking.
@@ -162,6 +164,7 @@ impl Worker<'_> {
             && !results.tally().has_aborted_program()
             && !self.monitor.is_stopped()
         {
+            // Each round starts with random settings, for a fifth of its time.
             if self.requested_random_run_count().is_none() && Instant::now() >= next_round {
                 let now = Instant::now();
                 let round = deadline.saturating_duration_since(now).min(ROUND);
@@ -178,6 +181,7 @@ impl Worker<'_> {
                 (time_left / 4).clamp(MIN_BATCH_TIME.min(time_left), MAX_BATCH_TIME)
             };
             let batch_end = Instant::now() + batch_time;
+            // The batch takes runs until its time is over, and leaves the others in `runs`.
             let batch = std::iter::from_fn(|| runs.next_if(|_| Instant::now() < batch_end));
             self.run_seeds(batch, deadline, &progress);
             shrink_failures();

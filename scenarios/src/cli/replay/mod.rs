@@ -91,6 +91,7 @@ fn parse_event_count(text: &str) -> Result<usize, String> {
 impl Arguments {
     /// Runs the plan once to find its streams, the names of its messages and the verdict's invariant.
     fn prepare(&self, plan: &Plan, run_settings: &RunSettings) -> Result<(Filter, Until, MessageNames)> {
+        // `gather_with_logs` runs the plan, and passes each event (`Line`) to `on_event` with this state.
         let on_event = |(traffic, names): &mut (Traffic, MessageNames), line: &Line<'_>| {
             traffic.record(line);
             names.take(line);
@@ -106,6 +107,7 @@ impl Arguments {
             // its invariant. The repeat command and the details are not needed here.
             let mut failures = failures_of_run(plan, &outcome, "", |failure, _| failure).into_iter();
             let violation = failures.find(|failure| failure.exit == Exit::Broken);
+            // `Until::Broken` ends at the first violation of any invariant.
             violation.map_or(Until::Broken, |violation| Until::Invariant(violation.what))
         };
         Ok((Filter::new(plan, self, &traffic)?, until, names))
@@ -205,13 +207,14 @@ fn print_diagram(plan: &Plan, run_settings: &RunSettings, filter: Filter, until:
     let width = text::width();
     let mut outcome_in_window = outcome.clone();
     outcome_in_window.violations.retain(|violation| filter.is_in_window(violation.at));
-    let picture = picture(&diagram.story(&outcome_in_window, width), width);
+    let finished_diagram = diagram.story(&outcome_in_window, width);
+    let diagram_text = picture(&finished_diagram, width);
     let hint = wrapped(
         "Use --list for one line per event, or --columns --all for a diagram of the whole run.",
         width,
         0,
     );
-    text::out(&format!("{picture}{hint}\n\n{}", footer(&outcome)));
+    text::out(&format!("{diagram_text}{hint}\n\n{}", footer(&outcome)));
     Ok(outcome)
 }
 

@@ -87,7 +87,8 @@ impl Printer {
                 self.buffered.drain(..excess);
             }
         }
-        self.is_finished = line.broken.iter().any(|violation| self.until.is(violation));
+        let ends_listing = |violation: &Violation| self.until.is(violation);
+        self.is_finished = line.broken.iter().any(ends_listing);
     }
 
     /// Prints the buffered events and the violations of end-of-run checks.
@@ -98,6 +99,7 @@ impl Printer {
         let logs = std::mem::take(&mut self.pending_logs);
         self.write(&logs);
         self.report_gap(total_events);
+        // JSON has all violations in its last line, and a finished listing shows nothing after its violation.
         if !self.json && !self.is_finished {
             let is_new = |violation: &&Violation| {
                 self.filter.is_in_window(violation.at) && !self.reported_violations.contains(violation)

@@ -48,7 +48,7 @@ pub struct Warning {
 pub struct Answer {
     pub status: Status,
     pub boundary: Option<Boundary>,
-    /// The answer is the safe end of an interval in which noise decides. This is the other end.
+    /// The nearest value that fails beyond doubt. Between it and the answer, noise decides the verdict.
     pub clearly_bad: Option<i64>,
     /// The answer as one sentence.
     pub sentence: String,
@@ -87,6 +87,7 @@ impl Answer {
             boundary = None;
             sentence = format!("there is no answer: {objection}.");
         }
+        // The sentence starts in lower case, so that it can follow the `--by` values.
         if search.by_settings.is_empty() {
             sentence[..1].make_ascii_uppercase();
         } else {
@@ -151,7 +152,7 @@ impl Analysis<'_> {
         let key = self.experiment.varied.path();
         let required: Vec<&str> = self.checks.iter().map(|check| check.requirement.text.as_str()).collect();
         let required = required.join(" and ");
-        let (adjective, values) = match &self.experiment.values {
+        let (qualifier, values) = match &self.experiment.values {
             Values::Range { low, high } => {
                 ("", format!("from {} to {}", self.readable(*low), self.readable(*high)))
             }
@@ -170,11 +171,12 @@ impl Analysis<'_> {
                 // A value can also fail only by its confidence bound, or lie within the safety margin.
                 let failure_was_observed =
                     failed.fails_clearly() || self.checks.iter().any(|check| !check.holds(&failed.metrics));
+                // It is not certain either if a later trial of the same value passed.
                 let is_certain = failure_was_observed && !self.last_trial(bad).passed();
                 let bad_outcome = if is_certain { "fails" } else { "may fail" };
                 let [good, bad] = [good, bad].map(|value| self.readable(value));
                 format!(
-                    "the {extreme} {adjective}{key} that meets {required} is {good}; {bad} {bad_outcome}."
+                    "the {extreme} {qualifier}{key} that meets {required} is {good}; {bad} {bad_outcome}."
                 )
             }
             (Status::AllPass, _) => format!("every tested {key} {values} meets {required}: {UNBRACKETED}."),
@@ -202,6 +204,7 @@ impl Analysis<'_> {
                 "{interval}. The answer is the safe end, which holds with 99% confidence over {seeds}."
             ));
         }
+        // A worst case has no confidence bound. Its answer may instead keep a margin, in which values passed.
         let between = good.min(bad) + 1..good.max(bad);
         let has_margin = self.trials.iter().any(|trial| trial.passed() && between.contains(&trial.value));
         let margin = if has_margin { " It keeps a margin from the last value that passed." } else { "" };
@@ -286,7 +289,7 @@ impl Analysis<'_> {
             return None;
         }
         self.trials.iter().find_map(|trial| {
-            let (kind, _) = trial.metrics.met_traffic.iter().find(|(_, has_met)| !**has_met)?;
+            let (kind, _) = trial.metrics.met_traffic.iter().find(|(_, touched)| !**touched)?;
             Some(format!(
                 "At {}, no {} touched the measured traffic.",
                 self.readable(trial.value),
@@ -311,10 +314,9 @@ impl Analysis<'_> {
         // Inside the interval, noise is expected to reverse verdicts.
         if let Some((answer, clearly_bad)) = finding.decisive().boundary().zip(finding.clearly_bad) {
             let interval = answer.good.min(clearly_bad)..=answer.good.max(clearly_bad);
-            if boundaries
-                .iter()
-                .all(|boundary| interval.contains(&boundary.good) || interval.contains(&boundary.bad))
-            {
+            let touches_interval =
+                |boundary: &Boundary| interval.contains(&boundary.good) || interval.contains(&boundary.bad);
+            if boundaries.iter().all(touches_interval) {
                 return None;
             }
         }

@@ -70,6 +70,7 @@ fn describe_arrivals(scenario: &Scenario) -> &'static str {
     if max_value(scenario, "traffic.in_flight") > 0 {
         "A closed loop, whose senders slow down with the receiver."
     } else if max_value(scenario, "traffic.arrivals") > 0 {
+        // A keyword is stored as its index, and 0 is `constant`.
         "Poisson arrivals."
     } else if max_value(scenario, "traffic.jitter_us") > 0 {
         "Evenly spaced messages with jitter."

@@ -16,7 +16,7 @@ const WARMUP_KEY: &str = "traffic.warmup_ms";
 const DURATION_KEY: &str = "traffic.duration_ms";
 const LOSS_DAYS_KEY: &str = "mail.lost_for_days";
 
-/// Whether the scenario has steady traffic.
+/// Whether the scenario has steady traffic, which any of the keys for its amount turns on.
 pub fn has_traffic(scenario: &Scenario) -> bool {
     AMOUNT_KEYS.iter().any(|key| max_value(scenario, key) > 0)
 }
@@ -39,13 +39,14 @@ pub fn length_settings(scenario: &Scenario, settings: &[Setting], checks: &[Chec
         let requested_us = max_value(scenario, DURATION_KEY).unsigned_abs() * 1_000;
         // The measured time may already have been lengthened to fit the faults.
         let duration_ms = (fitted_duration_us(scenario, requested_us) / 1_000).cast_signed();
-        // Faults at random times would also fall in a longer warm-up, which would dilute ratios over the
-        // whole run.
+        // A longer warm-up makes the question easier in two cases: faults that are not *placed* in the
+        // measured time would be spread over it, and a ratio over the whole run would include it.
         let warmup_dilutes_result = Series::all(scenario).iter().any(|series| !series.is_placed())
             || checks.iter().any(|check| check.column.is_whole_run_ratio());
         if !has_counts_per_run(scenario) {
             lengths.extend([(DURATION_KEY, 2 * duration_ms), (WARMUP_KEY, 2 * warmup_ms)]);
         } else if !warmup_dilutes_result {
+            // The warm-up grows by the whole original length, so the run still doubles.
             lengths.push((WARMUP_KEY, 2 * warmup_ms + duration_ms));
         }
     }

@@ -48,7 +48,7 @@ pub struct Experiment<'a> {
     pub show: Vec<String>,
     pub sampling: Sampling,
     pub options: Options,
-    /// Whether the scenario's bound on refusals is checked as a requirement instead of an invariant.
+    /// Whether trials raise the scenario's bound on refusals to 100 %, because it has become a requirement.
     lifts_refusal_bound: bool,
     plan_options: &'a PlanOptions,
     first_seed: u64,
@@ -258,15 +258,17 @@ fn read_values(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) -> R
             values.push(value);
         }
     }
+    if !vary.is_range {
+        return Ok((varied, Values::List(values)));
+    }
     match values[..] {
-        _ if !vary.is_range => Ok((varied, Values::List(values))),
         [low, high] if low < high => Ok((varied, Values::Range { low, high })),
         _ => Err(format!("--vary {}: LO must be less than HI", vary.key).into()),
     }
 }
 
-/// The scenario's bound on refused new messages as a requirement, if it sets one.
-/// A search has to cross it, so it must not count as a violation.
+/// The scenario's bound on refused new messages as a requirement, if it sets one. Exceeding the bound
+/// normally violates an invariant, but a search has to exceed it in order to find the first failing value.
 fn refusal_bound(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) -> Result<Option<Requirement>> {
     // Any trial will do, so take the first value of each axis.
     let settings: Vec<Setting> = by.iter().chain([vary]).flat_map(|axis| axis.settings().take(1)).collect();
@@ -275,6 +277,7 @@ fn refusal_bound(name: &str, arguments: &Arguments, vary: &Axis, by: &[Axis]) ->
     let Some(key) = key_of(scenario, REFUSAL_BOUND) else { return Ok(None) };
     let is_varied = settings.iter().any(|setting| setting.key == REFUSAL_BOUND);
     match scenario.draw(key) {
+        // A `Draw` is a key's value, which is either fixed or sampled for each seed.
         Draw::Fixed(bound) if !is_varied && bound == key.default => Ok(None),
         Draw::Fixed(bound) if !is_varied => {
             Ok(Some(Requirement::parse(&format!("{REFUSED_NEW}<={}%", key.format(bound)))?))

@@ -101,7 +101,9 @@ fn describe(metrics: &Metrics, name: &str, glossary: &[Term]) -> String {
             None => format!("{what_is_counted} of the kind `{part}`."),
         };
     }
-    if let ("latency", Some((class, statistic))) = (id, part.rsplit_once('.')) {
+    if id == "latency"
+        && let Some((class, statistic)) = part.rsplit_once('.')
+    {
         let statistic = if statistic == "max" { "highest" } else { statistic };
         return format!("The {statistic} latency of the class `{class}`.");
     }

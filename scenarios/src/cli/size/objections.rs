@@ -81,17 +81,9 @@ fn weakens_question(
     let varied = experiment.varied.path();
     let has_traffic = has_traffic(&trial.scenario);
     let Some(applied) = *applied else {
-        // The key had no effect at all.
-        if key == varied && *requested != 0 {
-            return true;
-        }
-        // A fault's other keys are expected to be unused in a trial where its count is zero.
-        let mut axes = search.by_settings.iter().map(|setting| setting.key.as_str()).chain([varied]);
-        let is_switched_off =
-            axes.any(|axis| axis != key && is_fault_key(axis) && max_value(&trial.scenario, axis) == 0);
-        // Under steady traffic, the scenario's own faults are part of the question too.
-        let is_part_of_question = experiment.sets_key(key) || (has_traffic && !key.starts_with("load."));
-        return is_fault_key(key) && is_part_of_question && !is_switched_off;
+        // The key had no effect at all. That matters for the varied key, and for the question's faults.
+        let is_varied_and_nonzero = key == varied && *requested != 0;
+        return is_varied_and_nonzero || is_requested_fault(experiment, search, trial, key);
     };
     match key.as_str() {
         // Some planned faults did not take effect. That matters only if none did. Under steady traffic,
@@ -113,8 +105,22 @@ fn weakens_question(
     }
 }
 
+/// Whether `key` describes a fault that the question expects to occur in this trial.
+fn is_requested_fault(experiment: &Experiment<'_>, search: &SearchTrials, trial: &Trial, key: &str) -> bool {
+    // If `--vary` or `--by` has set a fault's count to zero, its other keys are expected to be unused.
+    let mut axis_keys =
+        search.by_settings.iter().map(|setting| setting.key.as_str()).chain([experiment.varied.path()]);
+    let is_switched_off =
+        axis_keys.any(|axis| axis != key && is_fault_key(axis) && max_value(&trial.scenario, axis) == 0);
+    // Under steady traffic, the scenario's own faults are part of the question too, but not its bursts.
+    let is_scenario_fault = has_traffic(&trial.scenario) && !key.starts_with("load.");
+    let is_part_of_question = experiment.sets_key(key) || is_scenario_fault;
+    is_fault_key(key) && is_part_of_question && !is_switched_off
+}
+
 /// Objects if some kind of fault affected the measured traffic in none of the passing `trials`.
 fn missed_traffic(experiment: &Experiment<'_>, trials: &[&Trial]) -> Option<String> {
+    // `met_traffic` maps each planned kind of fault to whether it touched the measured traffic.
     let touched_traffic =
         |kind: &str| trials.iter().any(|trial| trial.metrics.met_traffic.get(kind) == Some(&true));
     let mut planned_faults = trials
@@ -142,6 +148,7 @@ fn missed_traffic(experiment: &Experiment<'_>, trials: &[&Trial]) -> Option<Stri
 fn unsteady(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Finding) -> Option<String> {
     let boundary = finding.decisive().boundary()?;
     let clearly_bad = finding.clearly_bad?;
+    // Without a length setting, the confirmation was no longer than the search.
     let length_setting = search.passing_trial(boundary.good).length_settings.first()?;
     // The answer before the confirmation: the good side of its boundary, or else the last passing value.
     let verdict_by_value = &finding.searched.passed_by_value;
@@ -155,6 +162,7 @@ fn unsteady(experiment: &Experiment<'_>, search: &SearchTrials, finding: &Findin
     let allowed_percent = noise_percent + u128::from(experiment.options.precision_percent);
     let is_within_noise =
         shift.unsigned_abs() * 100 <= u128::from(unconfirmed_answer.unsigned_abs()) * allowed_percent;
+    // A shift of one is the smallest step of the key, and so is never evidence.
     if shift <= 1 || is_within_noise {
         return None;
     }

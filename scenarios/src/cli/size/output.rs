@@ -36,6 +36,7 @@ impl<'a> Results<'a> {
         for search in all_trials {
             let answer = Answer::new(experiment, &checks, &search);
             match answer.status {
+                // `Slow` is the verdict for any missed requirement, with exit code 5.
                 Status::NonePass => failures.push(Failure::new(Exit::Slow, "requirements", &answer.sentence)),
                 Status::Inconclusive => {
                     failures.push(Failure::new(Exit::NothingChecked, "question", &answer.sentence))
@@ -126,6 +127,7 @@ impl<'a> Results<'a> {
             }
             for column in &self.columns {
                 let mut cell = column.format(&trial.metrics);
+                // A percentile is sparse if too few samples are above it.
                 if column.is_sparse(&trial.metrics) {
                     cell.insert(0, '~');
                     footnote = "  ~ fewer than ten samples are above it\n";

@@ -71,9 +71,10 @@ impl<'a> Runner<'a> {
         let repeat = |seed| run_command(name, settings, &format!(" --seed {seed}"));
         let is_stopped = self.monitor.is_stopped();
         let mut trial_failures = failures::target_failures(target_results, is_stopped, &repeat);
-        for cause in
-            causes::group_by_cause(std::slice::from_ref(target_results), /* preferred invariant */ None)
-        {
+        // Seeds that fail in the same way have one cause, which is reported once.
+        let causes =
+            causes::group_by_cause(std::slice::from_ref(target_results), /* preferred invariant */ None);
+        for cause in causes {
             trial_failures.push(failures::add_other_violations(
                 failures::violation_failure(&cause.violation, repeat(cause.seed)),
                 &cause.other_invariants,

@@ -37,6 +37,7 @@ pub struct Randomness {
 impl Randomness {
     pub fn of(scenario: &Scenario, is_swarm: bool) -> Self {
         let series = Series::all(scenario);
+        // Whether a key is a chance for each message, such as `links.loss_per_mille`.
         let is_probability = |(path, draw): (&&str, &Draw)| {
             // In these sections, a share selects nodes instead of being a chance for each message.
             let is_share_of_nodes = ["machines.", "clocks."].iter().any(|section| path.starts_with(section));
@@ -46,16 +47,18 @@ impl Randomness {
         let is_burst_or_flood =
             |path: &str| ["load.", "adversaries."].iter().any(|section| path.starts_with(section));
         let random_timing_keys = ["traffic.arrivals", "traffic.jitter_us", "network.losses"];
+        let has_random_timing = random_timing_keys.iter().any(|key| max_value(scenario, key) > 0);
+        let skews_random_clocks =
+            || keyword_value(scenario, "clocks.target").is_some_and(|target| target == "any");
+        // `is_anywhere` means that the affected node or link is chosen at random.
+        let faults_can_coincide =
+            || series.len() > 1 || series.iter().any(|series| series.is_poisson() || series.is_anywhere());
+        let has_sampled_keys = || scenario.draws.values().any(|draw| !matches!(draw, Draw::Fixed(_)));
         Self {
-            per_message: random_timing_keys.iter().any(|key| max_value(scenario, key) > 0)
-                || scenario.draws.iter().any(is_probability),
+            per_message: has_random_timing || scenario.draws.iter().any(is_probability),
             has_series: !series.is_empty(),
             has_faults: series.iter().any(|series| !is_burst_or_flood(series.key().path)),
-            has_outliers: is_swarm
-                || keyword_value(scenario, "clocks.target").is_some_and(|target| target == "any")
-                || series.len() > 1
-                || series.iter().any(|series| series.is_poisson() || series.is_anywhere())
-                || scenario.draws.values().any(|draw| !matches!(draw, Draw::Fixed(_))),
+            has_outliers: is_swarm || skews_random_clocks() || faults_can_coincide() || has_sampled_keys(),
         }
     }
 
@@ -106,6 +109,7 @@ impl Sampling {
         let seeds = self.seeds.unwrap_or(1);
         match (self.seeds, self.confirm_seeds) {
             (Some(_), Some(confirm_seeds)) => seeds.max(confirm_seeds),
+            // A number that is not given is chosen by `range`.
             (_, confirm_seeds) => MAX_SEEDS.max(confirm_seeds.unwrap_or(2 * seeds)),
         }
     }

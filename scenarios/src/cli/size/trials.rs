@@ -73,6 +73,8 @@ impl Trial {
             || self.assessments.iter().any(|verdict| verdict.fails_clearly)
     }
 
+    /// Whether the verdict is still open, and `range` allows more seeds. An assessment is *settled* if more
+    /// seeds are not needed to decide it.
     fn needs_more_seeds(&self, range: SeedRange) -> bool {
         let has_settled_failure = self.assessments.iter().any(|verdict| !verdict.holds && verdict.is_settled);
         let is_in_doubt =
@@ -264,7 +266,7 @@ impl Simulation<'_> {
     fn next_seeds(&self, trial: &Trial) -> std::ops::Range<u64> {
         let decides_answer =
             self.experiment.is_decisive(trial.phase) && !self.experiment.requirements.is_empty();
-        let checks = decides_answer.then_some(&self.measurements.checks[..]);
+        let checks = if decides_answer { Some(&self.measurements.checks[..]) } else { None };
         let range = self.experiment.sampling.range(trial.phase, trial.randomness, checks);
         if !trial.needs_more_seeds(range) {
             return trial.seeds..trial.seeds;
@@ -335,6 +337,7 @@ impl Simulation<'_> {
         trial.seeds = totals.seeds;
         trial.metrics = Metrics::of(totals);
         trial.adjustments = totals.adjustments();
+        // `causes` groups the failing seeds by the invariant that they violated.
         trial.violated = totals.causes.keys().next().copied();
         trial.violating_seeds = totals.causes.values().map(|cause| cause.seeds).sum();
         trial.is_overloaded = trial.metrics.is_overloaded
@@ -371,6 +374,7 @@ impl Simulation<'_> {
 impl Oracle for Simulation<'_> {
     type Error = Stop;
 
+    /// Runs one trial for each value, and returns whether each passed.
     fn test(&mut self, values: &[i64], phase: Phase) -> Result<Vec<bool>, Stop> {
         let open_trials = values.iter().map(|value| self.prepare_trial(*value, phase));
         let mut open_trials: Vec<OpenTrial> = open_trials.collect::<Result<_>>().map_err(Stop::Invalid)?;
@@ -384,19 +388,17 @@ impl Oracle for Simulation<'_> {
     /// The peak use, in the trial of `value`, of a gauge whose limit equals the varied value in every trial.
     fn peak_use(&self, value: i64) -> Option<i64> {
         let trials = &self.search.trials;
-        let limit_follows_key = |name: &str| {
-            trials.iter().all(|trial| {
-                trial
-                    .metrics
-                    .gauges()
-                    .any(|(gauge, used)| gauge == name && used.limit.cast_signed() == trial.value)
-            })
+        let limit_equals_value = |trial: &Trial, name: &str| {
+            let mut gauges = trial.metrics.gauges();
+            gauges.any(|(gauge, used)| gauge == name && used.limit.cast_signed() == trial.value)
         };
+        let limit_follows_key = |name: &str| trials.iter().all(|trial| limit_equals_value(trial, name));
         let trial = trials.iter().find(|trial| trial.value == value)?;
         let gauges = trial.metrics.gauges().filter(|(name, _)| limit_follows_key(name));
         gauges.map(|(_, used)| used.most.cast_signed()).max()
     }
 
+    /// Whether `value` fails by more than noise can explain. Runs a trial unless an earlier one shows that.
     fn fails_clearly(&mut self, value: i64, phase: Phase) -> Result<bool, Stop> {
         // A trial of another phase is enough if it failed without randomness.
         let is_conclusive =
@@ -410,6 +412,8 @@ impl Oracle for Simulation<'_> {
         Ok(self.search.trials.last().is_some_and(Trial::fails_clearly))
     }
 
+    /// The number of seeds with which `good` passed, if `bad` misses a requirement on a worst case, such as
+    /// a peak. The search derives its safety margin from that number.
     fn worst_case_seeds(&self, Boundary { good, bad }: Boundary) -> Option<u64> {
         let mut verdicts = self.measurements.checks.iter().zip(&self.search.failing_trial(bad).assessments);
         let is_worst_case = verdicts.any(|(check, verdict)| !verdict.holds && check.is_worst_case());

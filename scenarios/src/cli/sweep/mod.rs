@@ -146,8 +146,9 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let is_complete = sweep.monitor.enforce_limits(&on_forced_exit, || sweep.run_all_parts())?;
     sweep.progress.finish();
     let reason = sweep.monitor.reason();
-    let shrinks = reason.is_none() && !arguments.no_shrink;
-    let exit = sweep.finish(reason.as_ref(), shrinks.then_some(&on_forced_exit));
+    let should_shrink = reason.is_none() && !arguments.no_shrink;
+    // `finish` shrinks the failing plans only if it gets a handler for a shrinker that hangs.
+    let exit = sweep.finish(reason.as_ref(), should_shrink.then_some(&on_forced_exit));
     if is_complete {
         // All findings are saved now. A leftover journal is harmless.
         let _ = fs::remove_file(&sweep.journal_path);
@@ -194,6 +195,7 @@ impl<'a> Sweep<'a> {
     /// Applies `--down-us` to the crashes that the sweep added to `crashing_plan`. They have the highest
     /// fault ids.
     fn with_downtime(&self, mut crashing_plan: Plan) -> Plan {
+        // This is `None` if the plan had no fault, and then every `Some(id)` is greater.
         let last_original_id = self.plan.faults.iter().map(|fault| fault.id).max();
         for fault in crashing_plan.faults.iter_mut().filter(|fault| Some(fault.id) > last_original_id) {
             if let FaultKind::Crash { down_us, .. } = &mut fault.kind {
@@ -238,10 +240,10 @@ impl<'a> Sweep<'a> {
         self.state().resumed_points = resumed;
         let points_per_part = POINTS_PER_THREAD * self.arguments.jobs.threads() as u64;
         for node in &survey.nodes {
-            let mut from = next_point_by_node.get(&node.node).copied().unwrap_or(node.points.start);
-            while from < node.points.end {
-                let points = from..node.points.end.min(from + points_per_part);
-                from = points.end;
+            let mut next_point = next_point_by_node.get(&node.node).copied().unwrap_or(node.points.start);
+            while next_point < node.points.end {
+                let points = next_point..node.points.end.min(next_point + points_per_part);
+                next_point = points.end;
                 if !self.run_part(&survey, node.node, points, &journal) {
                     return Ok(false);
                 }
@@ -256,7 +258,7 @@ impl<'a> Sweep<'a> {
         let (tally, stopped) =
             sweep::explore(&self.plan, survey, &self.settings, node, points.clone(), &mut runner);
         if stopped.is_some() {
-            // Keep the findings but not the counts, which a resumed sweep would repeat.
+            // Keep the findings but not the counts (`levels`), which a resumed sweep would repeat.
             self.state().tally.add(Tally { levels: Vec::new(), ..tally });
             self.state().stopped = stopped;
             return false;
@@ -305,11 +307,12 @@ impl Runner for &Sweep<'_> {
             return None;
         }
         let run_job = |worker, job: &Job| {
-            // Fingerprints are not needed here.
             let invariants = self.arguments.invariants.selection();
+            // Events are not hashed, because a sweep needs no fingerprints.
             let ledger = LedgerOptions { invariants, unhashed: true, ..LedgerOptions::default() };
             let options =
                 RunOptions { ledger, stop: Arc::clone(&self.monitor.stop), ..RunOptions::default() };
+            // `run_counting` also returns the attacks and faults that the run exercised.
             self.monitor.track_run(worker, /* target */ 0, job.plan.seed, || job.run_counting(options))
         };
         let mut results: Vec<Result<(JobResult, Tested), RunError>> = Vec::with_capacity(jobs.len());

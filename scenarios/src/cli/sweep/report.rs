@@ -4,9 +4,10 @@
 //! and each finding is written as a plan, shrunk and explained. The statistics follow as text or JSON.
 //!
 //! The tally has one *level* for each depth of nested crashes. An *image* is a disk state that a crash can
-//! leave, and a level's `beyond` counts the crashes with more images than `--most-images` allows. In the
-//! simulator's types, `broken` holds violations, `deaths` are crashes, and `saw` is a description of what
-//! went wrong.
+//! leave, and a level's `beyond` counts the crashes with more images than `--most-images` allows.
+//!
+//! In the simulator's types, `broken` holds violations, `deaths` are crashes, and `saw` is a description of
+//! what went wrong.
 
 use super::{Sweep, SweepState};
 use crate::runner::campaign::monitor::{OnForcedExit, Reason};
@@ -68,29 +69,11 @@ impl Sweep<'_> {
         }
         write_errors.append_to(&mut failures);
         let exit = exit(&failures);
+        // A passing sweep lists the attacks and faults that none of its runs exercised.
         let untested = if exit == Exit::Passed { state.tested.untested(Caller::Sweep) } else { Vec::new() };
         print_with_statistics(&failures, self.arguments.json, || {
             if self.arguments.json {
-                let ran_every_image = state.tally.levels.iter().all(|level| level.beyond == 0);
-                let is_complete = ran_every_image
-                    && state.stopped.is_none()
-                    && state.finished_points == state.survey.points();
-                let mut summary = serde_json::json!({
-                    "scenario": self.target.scenario_name(),
-                    "seed": self.plan.seed,
-                    "bugs": self.plan.bugs,
-                    // The old name of `bugs`.
-                    "flaws": self.plan.bugs,
-                    "complete": is_complete,
-                    "verdict": exit,
-                    "exit_code": exit.code(),
-                    "failures": failures,
-                    "points": { "done": state.finished_points, "of": state.survey.points(), "resumed": state.resumed_points },
-                    "nodes": state.survey.nodes,
-                    "depths": state.tally.levels,
-                    "runs": state.tally.runs(),
-                    "real_time_ms": u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX),
-                });
+                let mut summary = self.statistics_json(&state, exit, &failures);
                 if !untested.is_empty() {
                     summary["not_tested"] = serde_json::json!(untested);
                 }
@@ -126,6 +109,7 @@ impl Sweep<'_> {
             };
             violations.iter().map(|violation| violation.invariant).chain([*invariant]).collect()
         };
+        // A group keeps the order of the invariants, so its first one is the most severe.
         let finding = |group: Vec<(&'static str, Location<'a>)>| {
             let (invariant, location) = group[0];
             let mut other_invariants: Vec<_> =
@@ -138,7 +122,8 @@ impl Sweep<'_> {
 
     /// The swept plan with the crashes of a failing point.
     fn plan_with_crashes(&self, point: &SweepFinding) -> Plan {
-        self.with_downtime(struck(&self.plan, &point.deaths))
+        let crashing_plan = struck(&self.plan, &point.deaths);
+        self.with_downtime(crashing_plan)
     }
 
     fn run_settings(&self) -> RunSettings {
@@ -221,6 +206,7 @@ impl Sweep<'_> {
                 (self.plan.clone(), describe_violation(violation), first_found, self.run_command())
             }
             Location::Point(point) => {
+                // `shows` records the violated invariant in the plan's file.
                 let plan = Plan { shows: Some((*invariant).to_owned()), ..self.plan_with_crashes(point) };
                 let written = write_files(folder, &[(format!("sweep-{number}.json"), plan.to_json())]);
                 let repeat = match write_errors.record(written) {
@@ -267,6 +253,28 @@ impl Sweep<'_> {
             Some(ShrinkResult::Flaky(nondeterminism)) => vec![nondeterminism.repeat(repeat), failure],
             _ => vec![failure],
         }
+    }
+
+    fn statistics_json(&self, state: &SweepState, exit: Exit, failures: &[Failure]) -> serde_json::Value {
+        let ran_every_image = state.tally.levels.iter().all(|level| level.beyond == 0);
+        let is_complete =
+            ran_every_image && state.stopped.is_none() && state.finished_points == state.survey.points();
+        serde_json::json!({
+            "scenario": self.target.scenario_name(),
+            "seed": self.plan.seed,
+            "bugs": self.plan.bugs,
+            // The old name of `bugs`.
+            "flaws": self.plan.bugs,
+            "complete": is_complete,
+            "verdict": exit,
+            "exit_code": exit.code(),
+            "failures": failures,
+            "points": { "done": state.finished_points, "of": state.survey.points(), "resumed": state.resumed_points },
+            "nodes": state.survey.nodes,
+            "depths": state.tally.levels,
+            "runs": state.tally.runs(),
+            "real_time_ms": u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX),
+        })
     }
 
     fn statistics_text(&self, state: &SweepState, verdict: &str) -> String {

@@ -84,7 +84,8 @@ pub fn calibrate(directory: &Path, rounds: u32, stop: &Arc<AtomicBool>) -> Resul
         samples.replace_ns = probe.replace().await?;
         Ok(samples)
     });
-    let mut profile = fit::disk_profile(&runtime.block_on(measuring)??)?;
+    let samples = runtime.block_on(measuring)??;
+    let mut profile = fit::disk_profile(&samples)?;
     cpu::measure(&mut profile);
     // Building a machine checks that every value is within the range of its key.
     SimulatedMachine::new(&profile.settings())

@@ -84,8 +84,9 @@ pub fn rerun_and_compare(
         None => return Err(child_error(&output.status, String::from_utf8_lossy(&output.stderr).trim())),
     };
     if fingerprint == hex(&outcome.fingerprint) {
-        return Ok(first_difference(&outcome.values(), &figures)
-            .map(|difference| metric_failure(&run_name, difference)));
+        // The events are identical, so compare the metrics (`figures`).
+        let difference = first_difference(&outcome.values(), &figures);
+        return Ok(difference.map(|difference| metric_failure(&run_name, difference)));
     }
     for _ in 0..MAX_PAIRS {
         let difference = event_by_event(&program, plan, run_settings)?;
@@ -158,6 +159,7 @@ pub fn event_by_event(
     let stop_requested = Arc::clone(&run_settings.stop);
     let stop_local_run = Arc::new(AtomicBool::new(false));
     let local_settings = RunSettings { stop: Arc::clone(&stop_local_run), ..run_settings.clone() };
+    // `gather` runs the plan and passes each event to the closure, which compares it with the child's next.
     let run = simulate::gather(plan, &local_settings, Lockstep::beside(events), move |lockstep, line| {
         let is_identical = lockstep.event(line);
         if !is_identical || stop_requested.load(Ordering::Relaxed) {
@@ -166,9 +168,10 @@ pub fn event_by_event(
     });
     // Whether the child's output ended first, because its run finished or it crashed.
     let mut child_ended_first = false;
+    let is_interrupted = run_settings.stop.load(Ordering::Relaxed);
     let difference = match run {
-        _ if run_settings.stop.load(Ordering::Relaxed) => None,
-        Ok((_, lockstep)) => lockstep.end().map(|divergence| {
+        _ if is_interrupted => None,
+        Ok((_outcome, lockstep)) => lockstep.end().map(|divergence| {
             child_ended_first = divergence.right.is_none();
             with_usual_causes(divergence_failure(&run_name(plan), &divergence))
         }),
@@ -279,7 +282,8 @@ fn missing_outcome_failure(run_name: &str, error: String) -> Failure {
     with_usual_causes(failure.detail("here", "an outcome").detail("there", error))
 }
 
-/// Reports identical events with different metrics, which is a bug in the ledger.
+/// Reports identical events with different metrics, which is a bug in the ledger, the part of the
+/// simulator that derives the metrics from the events.
 fn metric_failure(run_name: &str, Difference { name, left, right }: Difference) -> Failure {
     let value = |value: Option<String>| value.unwrap_or_else(|| "nothing".to_owned());
     let description = format!("{run_name}: identical events, but different metrics");

@@ -71,8 +71,9 @@ fn panic_failure(scenario: &str, seed: u64, panic: &(dyn Any + Send)) -> Failure
     Failure::new(Exit::Incomplete, "groundhog itself", description)
 }
 
-/// Without madsim, third-party code can read real time and entropy unnoticed. In that case the first call
-/// prints a note and returns true, so that one run is checked for determinism.
+/// Whether this run must be checked for determinism because the build lacks madsim, the executor that
+/// intercepts the standard library's clocks and entropy. Third-party code could then read them unnoticed.
+/// Only the first call returns true, and it prints a note.
 fn claim_check_without_madsim() -> bool {
     static CLAIMED: AtomicBool = AtomicBool::new(false);
     let runs_third_party_rust = !external::is_active() && REGISTERED.get().is_some();
@@ -97,8 +98,8 @@ impl Campaign {
         progress: impl Fn() + Sync,
     ) -> bool {
         let cut_short = AtomicBool::new(false);
-        // Also records that the stop request prevented a run.
-        let is_stopped = || {
+        // Whether a stop was requested. If so, records that it prevented a run.
+        let must_skip_run = || {
             let is_stopped = self.run_settings.stop.load(Ordering::Relaxed);
             cut_short.fetch_or(is_stopped, Ordering::Relaxed);
             is_stopped
@@ -106,7 +107,7 @@ impl Campaign {
         let keep_run = tally.lock().is_ok_and(|tally| tally.keep_single_run);
         // Returns `None` if the time limit prevented a complete run.
         let run_seed = |worker, seed: u64, target: usize| {
-            if is_stopped() {
+            if must_skip_run() {
                 return None;
             }
             let plan = self.targets[target].plan(seed, &self.bugs);
@@ -134,12 +135,13 @@ impl Campaign {
         let is_decided = || tally.lock().is_ok_and(|tally| needs_no_more_seeds(&tally));
         pool::run(
             self.jobs,
-            runs.take_while(|_| !is_stopped() && !is_decided()),
+            runs.take_while(|_| !must_skip_run() && !is_decided()),
             work,
             |(seed, target), result| {
                 let mut tally = tally.lock().expect("the tally's holders do not panic");
                 match result {
                     Ok(Some((plan_seed, summary))) => tally.add_summary(target, plan_seed, summary),
+                    // Leave the seed for a resumed campaign.
                     Ok(None) => tally.by_target[target].postpone(seed),
                     Err(panic) => {
                         let failure = panic_failure(self.targets[target].scenario_name(), seed, &*panic);

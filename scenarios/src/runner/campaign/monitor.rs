@@ -90,9 +90,9 @@ fn is_stuck(
     let mut requested_at: Option<Instant> = None;
     while work_ended.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
         match requested_at {
-            None => requested_at = poll_stop().then(Instant::now),
+            None if poll_stop() => requested_at = Some(Instant::now()),
             Some(since) if since.elapsed() >= grace || interrupt_count() > 1 => return true,
-            Some(_) => {}
+            _ => {}
         }
     }
     false
@@ -255,7 +255,8 @@ impl Monitor {
         };
         // Work whose time is already over must not get a head start on the first poll.
         poll_stop();
-        run_with_watcher(Duration::MAX, poll_stop, on_forced_exit, work)
+        let unlimited_grace = Duration::MAX;
+        run_with_watcher(unlimited_grace, poll_stop, on_forced_exit, work)
     }
 
     /// Requests a stop if there is a reason to, and returns whether it did.

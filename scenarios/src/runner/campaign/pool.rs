@@ -38,6 +38,7 @@ pub fn run<J: Send, T: Send>(
     let jobs = jobs.fuse().enumerate();
     let queue = Mutex::new(Queue { jobs, delivered: 0, waiting: BTreeMap::new(), sink, panic: None });
     let changed = Condvar::new();
+    // A worker takes no new job while the reorder buffer is full.
     let must_wait = |queue: &mut Queue<_, _, _, _>| {
         queue.panic.is_none() && queue.waiting.len() >= BUFFERED_PER_WORKER * workers
     };

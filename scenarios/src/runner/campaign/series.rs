@@ -21,8 +21,9 @@ impl Seeds {
     pub fn runs(self, shares: Vec<u64>) -> impl Iterator<Item = (u64, usize)> {
         let first = self.first;
         let last = self.count.map_or(u64::MAX, |count| first.saturating_add(count.saturating_sub(1)));
-        let gets_no_seed =
-            |target: &usize| selected_count(shares[*target], first, self.count.unwrap_or(1)) == 0;
+        // A time-limited series can rely only on its first seed.
+        let certain_seeds = self.count.unwrap_or(1);
+        let gets_no_seed = |target: &usize| selected_count(shares[*target], first, certain_seeds) == 0;
         let unselected_targets: Vec<usize> = (0..shares.len()).filter(gets_no_seed).collect();
         let extra_runs = unselected_targets.into_iter().map(move |target| (first, target));
         let first_seed_runs = runs_of_seed(&shares, first).into_iter().chain(extra_runs);
@@ -45,7 +46,8 @@ pub fn runs_of_seed(shares: &[u64], seed: u64) -> Vec<(u64, usize)> {
 
 /// How many of the `count` seeds from `first` on a share selects.
 fn selected_count(share: u64, first: u64, count: u64) -> u64 {
-    // The number of selected seeds below `seed` is `seed * share / 1000`, rounded down.
+    // The number of selected seeds below `seed` is `seed * share / 1000`, rounded down. Whole thousands
+    // and the remainder are multiplied separately, which keeps the products small.
     let selected_below = |seed: u128| {
         seed / PER_THOUSAND * u128::from(share) + seed % PER_THOUSAND * u128::from(share) / PER_THOUSAND
     };

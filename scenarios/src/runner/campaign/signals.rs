@@ -68,6 +68,7 @@ fn handles_sighup(status: &str) -> Option<bool> {
 /// `nohup`.
 fn child_handles_sighup() -> bool {
     let status = std::process::Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).status();
+    // A process that a signal killed has no exit code.
     status.is_ok_and(|status| status.code().is_none())
 }
 

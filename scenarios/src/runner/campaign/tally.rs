@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The results of one target.
 #[derive(Clone, Serialize, Deserialize)]
+// Failures hold `&'static str` labels, which can only be borrowed from input that is never freed.
 #[serde(bound(deserialize = "'de: 'static"))]
 pub struct TargetResults {
     /// The totals over all seeds, with the first violation of each invariant.
@@ -112,6 +113,7 @@ impl Tally {
         self.add_summary(target, seed, RunSummary::new(plan, run_result, self.keep_single_run));
     }
 
+    /// Like [`Self::add`], for a run that a worker has already summarised.
     pub(super) fn add_summary(
         &mut self,
         target: usize,

@@ -1,13 +1,15 @@
 //! `groundhog size custody`: measures when relay custody stalls, and for how long, with production limits.
 //!
-//! A node keeps a custody entry for each mail that it has admitted but that its application has not taken. If
-//! every carrier loses such mail, the entry stays until it is spent. Once all entries are used, the node
-//! *stalls*: its periodic *drain pass* over the carriers can admit no new mail.
+//! A message for a node that is down becomes *mail*, which other nodes, its *carriers*, hold. The node
+//! collects its mail in a periodic *drain pass*, and keeps a custody entry for each mail that it has admitted
+//! but that its application has not taken. If every carrier loses such mail, the entry stays until it is
+//! *spent*, which is when no copy can be valid any more. Once all entries are used, the node *stalls*: it can
+//! admit no new mail.
 //!
 //! Each run loses a given number of mails, and then sends one new message a day. The result is compared with
 //! a formula that shares no code with the engine.
 
-use super::ramp::{Output, load_failure};
+use super::ramp::{RampOptions, load_failure};
 use crate::support::Result;
 use groundhog_engine::streams::RELAY_INBOX_MAX_MS;
 use groundhog_engine::streams::key::Class;
@@ -61,7 +63,7 @@ pub struct Arguments {
         value_parser = clap::value_parser!(u64).range(1..=6_000))]
     lifetimes: Vec<u64>,
     #[command(flatten)]
-    output: Output,
+    output: RampOptions,
 }
 
 /// The result of one run, beside the formula's prediction. Times count from when the first lost mail was
@@ -84,19 +86,21 @@ struct Point {
 pub fn main(arguments: &Arguments) -> Result<Exit> {
     let options = &arguments.output;
     let seed = options.seed;
-    let run = |lifetime_s, lost| Ok(Point::run(seed, lost, lifetime_s * 1_000)?);
-    let (_folder, points) = options.run_all("--lifetimes", &arguments.lifetimes, &arguments.lost, run)?;
+    let measure = |lifetime_s, lost| Ok(Point::run(seed, lost, lifetime_s * 1_000)?);
+    let (_folder_lock, points) =
+        options.run_all("--lifetimes", &arguments.lifetimes, &arguments.lost, measure)?;
     let answer = answer_sentence(&points);
     // Subtract the seven days that all stalls share, so that the chart distinguishes the lifetimes.
     let excess_s = |ms: Option<u64>| ms.unwrap_or(0).saturating_sub(RELAY_INBOX_MAX_MS) / 1_000;
+    // The chart has one curve for each lifetime.
     let curve = |points: &[Point]| {
-        let point = |point: &Point| {
+        let coordinates = |point: &Point| {
             let measured_s = excess_s(point.admits_again_after_ms);
             let predicted_s = excess_s(point.admits_again_after_ms_by_the_formula);
             (u64::from(point.lost), measured_s, predicted_s)
         };
         let name = format!("lifetime {} s", count(points[0].lifetime_ms / 1_000));
-        (name, points.iter().map(point).collect())
+        (name, points.iter().map(coordinates).collect())
     };
     let sizing = Sizing {
         title: "How much lost mail does relay custody hold?",
@@ -138,6 +142,7 @@ fn formula(lost: u32, lifetime_ms: u64, tolerance_ms: u64) -> Prediction {
         // Each day's message gets one more entry, and is then taken.
         return Prediction { peak_entries: lost + 1, stall_end_ms: None };
     }
+    // Carriers may hold mail for `RELAY_INBOX_MAX_MS`, which is seven days.
     let spent_after_ms = lifetime_ms + RELAY_INBOX_MAX_MS + 2 * tolerance_ms;
     Prediction { peak_entries: capacity, stall_end_ms: Some(spent_after_ms) }
 }
@@ -158,7 +163,8 @@ impl Point {
             .clock_tolerance_ms;
         let predicted = formula(lost, lifetime_ms, tolerance_ms);
         // A stall that lasts until the end of the run has no measured end.
-        let ended_stall = stall.filter(|stall| stall.until < outcome.covered);
+        let run_end = outcome.covered;
+        let ended_stall = stall.filter(|stall| stall.until < run_end);
         let mut point = Self {
             lifetime_ms,
             lost,
@@ -246,7 +252,10 @@ fn answer_sentence(points: &[Point]) -> String {
 
 /// The plan for one load. It has no other traffic or faults, and all clocks are accurate.
 fn plan(seed: u64, lost: u32, lifetime_ms: u64) -> Plan {
-    let mut plan = benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, 1, Crypto::KeyedHash);
+    // Start from a benchmark's plan. Its load is removed below.
+    let messages_per_stream = 1;
+    let mut plan =
+        benchmark_plans::admissions(benchmark_plans::FEWEST_NODES, messages_per_stream, Crypto::KeyedHash);
     "size custody".clone_into(&mut plan.scenario);
     plan.seed = seed;
     plan.schedule_seed = seed;
@@ -278,6 +287,7 @@ fn add_lost_mail(plan: &mut Plan, lost: u32) {
     add_crash(plan, BEGIN_US, DOWNTIME_US);
     add_crash(plan, crash_us, RESTART_US);
 
+    // The application takes no mail until that second crash, and the carriers lose it 1 ms before.
     let stop_taking = MailAct::Taking { after_us: None };
     let resume_taking = MailAct::Taking { after_us: Some(TAKE_DELAY_US) };
     add_action(plan, BEGIN_US, NODE, Act::Mail(stop_taking));

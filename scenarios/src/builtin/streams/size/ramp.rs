@@ -19,7 +19,7 @@ const MAX_CURVES: usize = 4;
 
 /// Options common to both commands.
 #[derive(Args)]
-pub struct Output {
+pub struct RampOptions {
     /// The seed of every run.
     #[arg(long, value_name = "N", default_value_t = 0)]
     pub seed: u64,
@@ -39,15 +39,18 @@ pub fn load_failure(
     load: &str,
     mismatch: Option<String>,
 ) -> Option<Failure> {
-    let (exit, subject, message) = match (outcome.violations.first(), &outcome.cut, mismatch) {
-        (Some(violation), ..) => (Exit::Broken, violation.invariant, violation.saw.clone()),
-        (None, Some(cut), _) => (Exit::Incomplete, command, format!("the run was stopped early: {cut:?}")),
-        (None, None, mismatch) => (Exit::Slow, command, mismatch?),
+    let (exit, subject, message) = if let Some(violation) = outcome.violations.first() {
+        (Exit::Broken, violation.invariant, violation.saw.clone())
+    } else if let Some(cut) = &outcome.cut {
+        (Exit::Incomplete, command, format!("the run was stopped early: {cut:?}"))
+    } else {
+        // `Slow` is the verdict for any metric that misses its expected value.
+        (Exit::Slow, command, mismatch?)
     };
     Some(Failure::new(exit, subject, format!("{load}: {message}")).repeat(current_command_line()))
 }
 
-impl Output {
+impl RampOptions {
     /// Locks the output folder, then calls `run(curve, load)` for each distinct pair in ascending order.
     /// Returns the folder's lock, if there is a folder, and the results. `option` is the flag that selects
     /// the curves, for error messages.
@@ -64,14 +67,15 @@ impl Output {
             let limit = format!("the chart supports at most {MAX_CURVES}");
             return Err(format!("{option}: got {} different values, but {limit}", curves.len()).into());
         }
-        let folder = self.out.as_ref().map(|folder| claim_folder(folder, None)).transpose()?;
+        let folder =
+            self.out.as_ref().map(|folder| claim_folder(folder, /* kept file */ None)).transpose()?;
         let progress = Progress::new(Some((curves.len() * loads.len()) as u64), "runs");
         let run_series = || -> Result<Vec<Point>> {
             let mut points = Vec::new();
             for &curve in &curves {
                 for &load in &loads {
                     points.push(run(*curve, *load)?);
-                    progress.step(|| 0);
+                    progress.step(/* failed */ || 0);
                 }
             }
             Ok(points)
@@ -80,7 +84,8 @@ impl Output {
         Ok((folder, points))
     }
 
-    /// Prints an answer, and writes it if `--out` is given. `note` explains the columns.
+    /// Prints an answer, and writes it if `--out` is given. `sizing` holds the answer, its table and its
+    /// chart, `note` explains the columns, and `data` is the body of the JSON summary.
     pub fn print_and_write(
         &self,
         sizing: &Sizing<'_>,

@@ -5,7 +5,7 @@
 //! beyond that. In a *rotation*, the flooder reconnects to get other slots and their floors. The number of
 //! streams that it opens is compared with a formula.
 
-use super::ramp::{Output, load_failure};
+use super::ramp::{RampOptions, load_failure};
 use crate::support::{Result, target};
 use groundhog_engine::streams::slots::{DEFAULT_SUCCESSORS, SlotLimits};
 use groundhog_reports::{Exit, Failure, Sizing, count};
@@ -48,7 +48,7 @@ pub struct Arguments {
         value_parser = clap::value_parser!(u64).range(0..=6))]
     rotations: Vec<u64>,
     #[command(flatten)]
-    output: Output,
+    output: RampOptions,
 }
 
 /// The result of one run.
@@ -77,12 +77,15 @@ pub fn main(arguments: &Arguments) -> Result<Exit> {
     let limits = SlotLimits { floor, pool, ..defaults };
     let table_limit = limits.max_streams();
     let options = &arguments.output;
-    let run = |rotations, slots| run_point(options.seed, &limits, slots, rotations);
-    let (_folder, points) = options.run_all("--rotations", &arguments.rotations, &arguments.slots, run)?;
+    let measure = |rotations, slots| run_point(options.seed, &limits, slots, rotations);
+    let (_folder_lock, points) =
+        options.run_all("--rotations", &arguments.rotations, &arguments.slots, measure)?;
     let answer = answer_sentence(&limits, &points);
+    // The chart has one curve for each number of rotations.
     let curve = |points: &[Point]| {
-        let point = |point: &Point| (point.slots, point.streams_taken, point.streams_taken_by_the_formula);
-        (format!("{} rotations", points[0].rotations), points.iter().map(point).collect())
+        let coordinates =
+            |point: &Point| (point.slots, point.streams_taken, point.streams_taken_by_the_formula);
+        (format!("{} rotations", points[0].rotations), points.iter().map(coordinates).collect())
     };
     let cells = |point: &Point| {
         let values = [
@@ -131,28 +134,30 @@ fn formula(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
     slots_used(limits, slots, rotations) * u64::from(limits.floor) + u64::from(limits.pool)
 }
 
-/// The fewest streams that the flooder must open; `formula` is the upper bound. Honest peers with more
-/// streams than their floor take some of the pool, and each of them lowers the fair claim of the flooder's
-/// slots. The table's hard capacity may also be reached first.
+/// The fewest streams that the flooder must open; [`formula`] is the upper bound.
 fn min_streams_taken(limits: &SlotLimits, slots: u64, rotations: u64) -> u64 {
     let floor = u64::from(limits.floor);
     let mut pooled = u64::from(limits.pool);
     if floor < STREAMS_PER_PEER {
+        // The honest peers exceed their floor, so they compete for the pool. The flooder can then count only
+        // on an equal share for each of its slots, and on no more than the honest peers leave.
         let fair_shares = slots * pooled.div_ceil(slots + HONEST_PEERS);
         let left_by_honest_peers = pooled.saturating_sub(HONEST_PEERS * (STREAMS_PER_PEER - floor));
         pooled = fair_shares.min(left_by_honest_peers);
     }
-    (slots_used(limits, slots, rotations) * floor + pooled).min(MAX_STREAMS - HONEST_PEERS * STREAMS_PER_PEER)
+    let room_in_table = MAX_STREAMS - HONEST_PEERS * STREAMS_PER_PEER;
+    (slots_used(limits, slots, rotations) * floor + pooled).min(room_in_table)
 }
 
 /// Simulates a flooder that holds `slots` slots at a time.
 fn run_point(seed: u64, limits: &SlotLimits, slots: u64, rotations: u64) -> Result<Point> {
     let SlotLimits { slots: total_slots, floor, pool, inbox, self_share, .. } = limits;
     // Each of the flooder's slots tries to open a few more streams than it can get.
-    let keys = u64::from(*floor) + u64::from(*pool).div_ceil(slots) + 20;
+    let attempts_per_slot = u64::from(*floor) + u64::from(*pool).div_ceil(slots) + 20;
     // Leave room in the table, so that the slot limits are reached first.
     let capacity = (limits.max_streams() + 100).min(MAX_STREAMS);
-    // One wave on the first connections, and one after each rotation. They share `time.chaos_ms`.
+    // One wave on the first connections, and one after each rotation. They share the 16 s of
+    // `time.chaos_ms` in `FLOOD_SETTINGS`.
     let waves = rotations + 1;
     let wave_ms = 16_000 / waves;
     // One node for each of the flooder's slots, and enough others for the receiver and its honest peers.
@@ -160,12 +165,13 @@ fn run_point(seed: u64, limits: &SlotLimits, slots: u64, rotations: u64) -> Resu
     let settings = format!(
         "{FLOOD_SETTINGS} nodes={nodes} links.spokes={HONEST_PEERS} config.slots={total_slots} config.slot_floor={floor} config.slot_pool={pool} \
          config.inbox_share={inbox} config.self_share={self_share} config.stream_capacity={capacity} \
-         adversaries.party_slots={slots} adversaries.flood_keys={keys} adversaries.rotations={rotations} \
+         adversaries.party_slots={slots} adversaries.flood_keys={attempts_per_slot} adversaries.rotations={rotations} \
          adversaries.flood_waves={waves} adversaries.flood_wave_ms={wave_ms}"
     );
     let settings = settings.split(' ').map(target::parse_setting).collect::<Result<Vec<_>, _>>()?;
     let plan = target::find("origin-flood", &settings)?[0].plan(seed, &[]);
     let outcome = run(&plan, RunOptions::default())?;
+    // The metric `attackers` is a table, whose columns are read by name.
     let attack_count = |column| outcome.counted("attackers", column);
     let taken = attack_count("streams opened");
     let predicted = formula(limits, slots, rotations);
@@ -190,7 +196,7 @@ fn answer_sentence(limits: &SlotLimits, points: &[Point]) -> String {
     let largest =
         points.iter().max_by_key(|point| (point.streams_taken, point.slots)).expect("a ramp has a load");
     let sum = |field: fn(&Point) -> u64| points.iter().map(field).sum::<u64>();
-    let holds = match sum(|point| point.honest_refused_below_floor) {
+    let floor_verdict = match sum(|point| point.honest_refused_below_floor) {
         0 => "held".to_owned(),
         below => format!("did not hold ({} honest streams were refused below it)", count(below)),
     };
@@ -201,7 +207,7 @@ fn answer_sentence(limits: &SlotLimits, points: &[Point]) -> String {
     let formula = count(largest.streams_taken_by_the_formula);
     let limit = count(limits.max_streams());
     format!(
-        "A floor of {} streams per slot {holds}, and {above} honest streams were refused above it. The \
+        "A floor of {} streams per slot {floor_verdict}, and {above} honest streams were refused above it. The \
          largest flood used {used} of {} slots, {slots} at a time, and opened {taken} streams (formula: \
          {formula}, table limit: {limit}).",
         limits.floor, limits.slots,
