@@ -18,8 +18,9 @@ struct CachedKey {
 
 /// A direct-mapped cache: the first two bytes of a secret select its slot.
 ///
-/// Deriving a key costs as much as a signature. A run needs each of its keys several times, and the runs of a shrink or a
-/// sweep all need the same ones. A key depends only on its secret, so sharing it cannot make one run affect another.
+/// Deriving a key costs as much as a signature. A run needs each of its keys several times, and the runs of a
+/// shrink or a sweep all need the same ones. A key depends only on its secret, so sharing it cannot make one
+/// run affect another.
 static KEY_CACHE: [Mutex<Option<CachedKey>>; CACHED_KEYS] = [const { Mutex::new(None) }; CACHED_KEYS];
 
 /// The key pair whose secret is the hash of `parts`.

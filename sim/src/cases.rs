@@ -49,8 +49,9 @@ pub fn figures(counts: &[(&'static str, CaseCounts)]) -> [(&'static str, Figure)
 
 /// Adds the counts of one more invariant to an outcome.
 pub(crate) fn add_to_outcome(outcome: &mut Outcome, invariant: &'static str, counts: CaseCounts) {
-    let [checked, skipped] = figures(&[]);
-    for ((id, empty_figure), count) in [(checked, counts.checked), (skipped, counts.skipped)] {
+    // The outcome may not have the two metrics yet, so prepare empty ones.
+    let empty_figures = figures(&[]);
+    for ((id, empty_figure), count) in empty_figures.into_iter().zip([counts.checked, counts.skipped]) {
         let figure = outcome.figures.entry(id).or_insert(empty_figure);
         if let Shape::Counts(by_invariant) = &mut figure.shape {
             by_invariant.insert(invariant, count);

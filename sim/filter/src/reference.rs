@@ -130,11 +130,13 @@ impl<'a> Reference<'a> {
             if age_ms > lifetime_ms && self.promise.refuses_expired {
                 return Expected::Refused(Reason::Expired);
             }
+            // The filter may forget an item whose lifetime has ended, unless a duplicate has renewed it.
             if age_ms >= lifetime_ms && item.now_ms >= renewed_until_ms {
                 return Expected::Either;
             }
         }
-        if accepted_offer > 0 {
+        let was_accepted = accepted_offer > 0;
+        if was_accepted {
             return match self.promise.memory {
                 // Enough other items have been offered for the log to have evicted this one.
                 Memory::Capacity(capacity, Full::Forgets)
@@ -193,6 +195,7 @@ impl<'a> Reference<'a> {
             _ => return true,
         };
         let future_ms = self.promise.future_ms;
+        // An item that was dated into the future stays valid for that much longer.
         let retention_ms = self.promise.lifetime.map_or(u64::MAX, |lifetime| lifetime.ms + future_ms);
         while matches!(self.log.front(), Some(oldest) if now_ms - oldest.offered_ms > retention_ms) {
             self.log.pop_front();
@@ -209,6 +212,7 @@ impl<'a> Reference<'a> {
         let offer = self.offer_count;
         let history = self.items.entry(sender, item);
         if matches!(self.promise.memory, Memory::Capacity(_, Full::Forgets)) {
+            // Move the item's mark from its previous offer to this one.
             if history.last_offer > 0 {
                 self.latest_offers.add(history.last_offer, -1);
             }
@@ -221,7 +225,8 @@ impl<'a> Reference<'a> {
                 if is_accepted || item.now_ms < history.renewed_until_ms {
                     history.renewed_until_ms = item.now_ms + lifetime.ms;
                 }
-                // The filter may also have renewed an entry that it was free to drop.
+                // A duplicate moves its entry to the end of the log. That includes an expired entry, because
+                // the filter may not have dropped it yet.
                 if let Ok(index) = self.log.binary_search_by_key(&previous_offer, |entry| entry.offer) {
                     self.log.remove(index);
                     occupies_log = true;

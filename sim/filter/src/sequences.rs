@@ -104,7 +104,8 @@ fn interleaved(promise: &Promise, seed: u64) -> Vec<Step> {
 
 /// The outline of a systematic sequence.
 struct Pattern {
-    /// The positions to offer in each phase.
+    /// The positions to offer in each phase. For a window, the phases fill it, jump, and scan it twice. For a
+    /// log, they offer a batch, replay it, offer a second batch, and replay both.
     phases: [Vec<u64>; 4],
     variation: Variation,
     /// The index of the phase that the restart follows, if the variation is a restart.
@@ -242,6 +243,7 @@ fn start_positions(promise: &Promise, length: u64, jump: u64, variation: Variati
     if variation == Variation::Plain {
         // Both return `None` if the pattern would have to start below 0.
         let start_to_reach = |end: u64| end.checked_sub(length - 1);
+        // The jump lands half of its length past `boundary`.
         let start_to_jump_across = |boundary: u64| start_to_reach(boundary + 1 + jump / 2);
         if promise.wraps {
             starts.extend(start_to_jump_across(promise.last));
@@ -331,6 +333,8 @@ fn random_sequence(promise: &Promise, seed: u64, sender: u32) -> Vec<Step> {
     let mut offered = vec![(newest_epoch, start)];
     for _ in 0..RANDOM_STEPS {
         builder.randomize_times(&mut rng);
+        // The distance from the highest position: at a boundary, anywhere in or just beyond the window, or,
+        // in half of the steps, small.
         let distance = match rng.below(4) {
             0 => rng.pick(&boundaries),
             1 => rng.below(size.saturating_add(BELOW_WINDOW)),

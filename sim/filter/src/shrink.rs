@@ -1,7 +1,8 @@
 //! Shrinks a failing sequence to a minimal one.
 //!
 //! The shrinker alternates between removing steps and lowering the values in them. It adopts each candidate
-//! that fails in the same way, until nothing changes or its budget is spent.
+//! that fails in the same way, until nothing changes or its budget is spent. An item's *position* is its
+//! sequence number before any wraparound.
 
 use crate::promise::Promise;
 use crate::run::{run, Failure, MakeFilter, Step};
@@ -82,6 +83,7 @@ impl Shrinker<'_, '_, '_> {
             let mut steps = steps_of(&self.best);
             steps.drain(start..end);
             if self.try_adopt(&steps) {
+                // A failure keeps only the steps that ran, so the new best may be shorter than `steps`.
                 end = start.min(self.best.steps.len());
                 chunk_length *= 2;
             } else if chunk_length > 1 {
@@ -109,9 +111,9 @@ impl Shrinker<'_, '_, '_> {
     fn renumber(&mut self) -> bool {
         let mut arrival_order = Vec::new();
         let steps = self.map_items(|_, item| {
-            let index =
-                arrival_order.iter().position(|known| *known == item.position).unwrap_or(arrival_order.len());
-            if index == arrival_order.len() {
+            let known_index = arrival_order.iter().position(|known| *known == item.position);
+            let index = known_index.unwrap_or(arrival_order.len());
+            if known_index.is_none() {
                 arrival_order.push(item.position);
             }
             self.promise.with_position(item, self.promise.first + index as u64)
@@ -146,6 +148,7 @@ impl Shrinker<'_, '_, '_> {
     fn try_lower(&mut self, field: Field, value: u64, max_units: u64, unit: u64) -> bool {
         let mut units = max_units;
         while units > 0 {
+            // First lower all higher values with it, which keeps their distances, and then the value alone.
             for range in [value..=u64::MAX, value..=value] {
                 let candidate = self.lowered(field, range, units * unit);
                 if self.try_adopt(&candidate) {

@@ -58,7 +58,8 @@ fn longest_testable_jump(promise: &Promise, make: &MakeFilter<'_, '_>) -> u64 {
         Some(baseline) => (baseline * SLOW_FACTOR).max(MIN_SLOW_TIME),
         None => Duration::MAX,
     };
-    // Each jump is eight times the previous one, so a slow filter is noticed before a jump takes very long.
+    // Try 2^20, 2^23 and so on. These steps are small enough to notice a slow filter before a jump takes very
+    // long.
     let jumps = (20..62).step_by(3).map(|power| 1 << power).take_while(|jump| *jump <= longest_possible);
     for jump in jumps {
         match time_jump(promise, make, jump) {
@@ -80,7 +81,7 @@ fn time_jump(promise: &Promise, make: &MakeFilter<'_, '_>, jump: u64) -> Option<
         let start = Instant::now();
         run(promise, make, &steps).ok().map(|_| start.elapsed())
     };
-    // `None` is less than any `Some`.
+    // `None` is less than any `Some`, so one failed run makes the minimum `None`.
     (0..3).map(time_one_run).min().flatten()
 }
 
@@ -101,7 +102,7 @@ fn check_refusal_rate(promise: &Promise, make: &MakeFilter<'_, '_>) -> Result<St
         Memory::Capacity(n, Full::Refuses) => n.min(MAX_ITEMS_PER_FILTER),
         _ => sample_size,
     };
-    // So is a filter that has had every number of the promised range.
+    // A filter is also replaced once it has had every number of the promised range.
     let highest_offset = promise.last - promise.first;
     let items_per_filter = items_per_filter.min(highest_offset.saturating_add(1));
     let mut offered = 0;

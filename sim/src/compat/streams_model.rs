@@ -17,6 +17,8 @@ impl ReferenceCustody {
         self.observe(event, interner);
         let Event::World(World::FaultBegan { fault }) = event else { return };
         let Some(change) = store_acts.get(fault) else { return };
+        // The model tracks which deliveries the node's receiver records hold in custody. `delivery.memory` is
+        // whether the record still holds this one.
         for (_, delivery) in self.deliveries_mut(change.node) {
             let stream = interner.key(delivery.stream);
             let is_forgotten = change.forgets(change.node, stream, Table::Receiver);

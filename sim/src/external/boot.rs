@@ -56,13 +56,15 @@ pub struct Boot {
 
 impl Boot {
     pub fn new(peer: Peer, role: Role) -> Self {
-        let follows_crash = peer.life() > Life(0);
+        let first_boot = Life(0);
+        let follows_crash = peer.life() > first_boot;
         Self { mirror: Mirror::new(peer.clone()), has_met_fault: follows_crash, peer, role, is_ready: false }
     }
 
     /// Starts the process on the node's disk. `port` is the value of `{port}`.
     pub fn start(&self, port: Option<u16>) -> Result<(), String> {
         let program = ExternalProgram::installed().ok_or("no command was given")?;
+        // The files of `--image` are put on the disk at the first boot only.
         if let Some(image) = program.image(self.role) {
             let was_copied = self.with_session(|session| std::mem::replace(&mut session.has_image, true));
             if !was_copied {
@@ -71,6 +73,7 @@ impl Boot {
         }
         let contents = self.mirror.start();
         let now = self.now();
+        // Only a server needs its random bytes seeded. A program gets a seed in its `open` request.
         let random_seed = (self.role == Role::Server).then(|| self.peer.random(SEED_PURPOSE));
         let started =
             self.with_session(|session| session.start(program, self.role, port, now, random_seed, &contents));

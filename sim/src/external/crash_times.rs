@@ -11,7 +11,7 @@ use crate::units::NodeId;
 use std::ops::RangeInclusive;
 
 /// Moves the start of each crash that has a trigger into a burst that its node receives, after the first
-/// packet.
+/// packet. `draft` is the plan that is being generated.
 pub fn spread(draft: &mut Draft) {
     // A crash must strike by this time, so that its node restarts before the faults end. It starts waiting
     // within the first 80% of that period, which leaves time for an operation before the deadline at 95%.
@@ -26,6 +26,7 @@ pub fn spread(draft: &mut Draft) {
         if trigger.after.is_some() || fault.until_us.is_some() {
             continue;
         }
+        // Each crash has its own seeded random stream.
         let mut dice = draft.dice("exec-crash-start", trigger.fault.0.into());
         let spans = spans_after_first_packet(draft, node, latest_start_us);
         let Some(span) = dice.pick(&spans) else { continue };

@@ -2,9 +2,9 @@
 //!
 //! An [`Investigation`] reads the timeline of a run, one [`Line`] per event, and keeps a [`History`] of each
 //! node's crashes and of the actions that it must not repeat. At the first violation it selects the crashes
-//! that can explain it, and [`account`] turns those into sentences.
+//! that can explain it, and [`cause`] turns those into sentences.
 
-use super::account::{self, Crash, FirstTime};
+use super::cause::{self, Crash, FirstRequest};
 use super::directory::Directory;
 use super::event::{ProgramEvent, Step};
 use super::invariants::NoExit;
@@ -44,6 +44,7 @@ pub struct Diagnosis {
     /// If the node accepted a message twice: the kind of the second packet, and how many newer ones it had
     /// accepted by then.
     pub repetition: Option<String>,
+    /// The files that the most relevant crash left.
     pub(super) files: Option<Arc<Directory>>,
 }
 
@@ -69,11 +70,12 @@ enum AtMostOnceAction {
     },
 }
 
-/// One occurrence of a [`AtMostOnceAction`].
+/// One occurrence of an [`AtMostOnceAction`].
 struct Occurrence {
     /// The number of crashes before it, which is also the index of the next one in [`History::crashes`].
     crashes_before: usize,
-    first_time: FirstTime,
+    /// The request that performed it, which is the first request if the action is later repeated.
+    first_request: FirstRequest,
 }
 
 /// One node's history up to the violation.
@@ -102,14 +104,14 @@ impl History {
                 self.crashes_when_ready = self.crashes.len();
                 self.stderr.clear();
             }
-            Event::Died { death, fault, .. } => {
+            Event::Died { death: kind, fault, .. } => {
                 let interrupted = std::mem::take(&mut self.unanswered);
                 let is_fault = fault.is_some();
-                self.crashes.push(Crash::new(node, line.at, death, is_fault, interrupted));
+                self.crashes.push(Crash::new(node, line.at, kind, is_fault, interrupted));
             }
             _ => {}
         }
-        if let Some(NodeEvent::Acted { message, .. }) = line.event.seen() {
+        if let Some(NodeEvent::Acted { message, .. }) = line.event.seen::<NodeEvent>() {
             self.record_action(AtMostOnceAction::Acceptance(message), ACCEPTED);
         }
         let Some((_, step)) = ProgramEvent::node_and_step(line.event) else { return };
@@ -131,9 +133,9 @@ impl History {
     }
 
     fn record_action(&mut self, action: AtMostOnceAction, description: &'static str) {
-        let first_time = FirstTime { action: description, work: Arc::clone(&self.latest_request) };
+        let first_request = FirstRequest { action: description, work: Arc::clone(&self.latest_request) };
         self.repeated =
-            self.occurrences.insert(action, Occurrence { crashes_before: self.crashes.len(), first_time });
+            self.occurrences.insert(action, Occurrence { crashes_before: self.crashes.len(), first_request });
     }
 
     fn has_repeated_without_crash(&self) -> bool {
@@ -143,21 +145,23 @@ impl History {
     /// Explains a violation at this point of the history. Considers only the crashes since the node was last
     /// known to be correct. If that time is unknown, it blames none.
     fn diagnosis(&self, invariant: &str) -> Diagnosis {
+        // This slice is empty if the node has never crashed.
         let latest_crash = &self.crashes[self.crashes.len().saturating_sub(1)..];
         let diagnosis = match &self.repeated {
             // These two invariants are not about a repetition, so there is no first request.
             _ if invariant == READY.id => {
-                account::describe_crashes(&self.crashes[self.crashes_when_ready..], None)
+                cause::describe_crashes(&self.crashes[self.crashes_when_ready..], None)
             }
-            _ if invariant == NoExit::ID => account::describe_crashes(latest_crash, None),
+            _ if invariant == NoExit::ID => cause::describe_crashes(latest_crash, None),
             _ if self.has_repeated_without_crash() => {
                 Diagnosis { needs_no_crash: true, ..Diagnosis::default() }
             }
             Some(earlier) => {
                 // Without tracing, it is unknown what the request wrote.
-                let first_time = is_traced().then_some(&earlier.first_time);
-                account::describe_crashes(&self.crashes[earlier.crashes_before..], first_time)
+                let first_request = is_traced().then_some(&earlier.first_request);
+                cause::describe_crashes(&self.crashes[earlier.crashes_before..], first_request)
             }
+            // The violation is not a repeated action, so no crash is blamed.
             None => Diagnosis {
                 files: latest_crash.first().and_then(|crash| crash.files.clone()),
                 ..Diagnosis::default()
@@ -171,7 +175,9 @@ impl History {
 pub struct Investigation {
     invariant: String,
     histories: SortedMap<NodeId, History>,
+    /// Describes the second packet of a message that is accepted twice.
     repetitions: Repetitions,
+    /// Follows the calls of replicas, if the run has a shared server.
     server_use: ServerUse,
     /// The diagnosis of the first violation, once that has happened.
     first_diagnosis: Option<Diagnosis>,
@@ -199,25 +205,20 @@ impl Investigation {
         if let Some(node) = line.node {
             self.histories.entry(node).or_default().record_event(node, line);
         }
-        let acceptance = self.server_use.record_event(line);
-        if let Some((server, acceptance)) = self.server_use.server.zip(acceptance.as_ref()) {
-            // The record of the message is on the server's disk, so the acceptance belongs to the server's
-            // history.
-            let history = self.histories.entry(server).or_default();
-            let first_time = FirstTime { action: ACCEPTED, work: Arc::clone(&acceptance.work) };
-            let occurrence = Occurrence { crashes_before: acceptance.server_crashes, first_time };
-            history.repeated =
-                history.occurrences.insert(AtMostOnceAction::Acceptance(acceptance.message), occurrence);
+        let replica_acceptance = self.server_use.record_event(line);
+        if let Some(acceptance) = &replica_acceptance {
+            self.record_at_server(acceptance);
         }
         let violations = line.broken.iter();
         for violation in violations.filter(|violation| violation.invariant == self.invariant) {
             if self.first_diagnosis.is_none() {
                 let server_diagnosis =
-                    acceptance.as_ref().and_then(|acceptance| self.diagnosis_at_server(acceptance));
+                    replica_acceptance.as_ref().and_then(|acceptance| self.diagnosis_at_server(acceptance));
                 let diagnosis = server_diagnosis.unwrap_or_else(|| self.diagnosis_at_node(violation));
                 self.first_diagnosis = Some(Diagnosis { repetition: repetition.clone(), ..diagnosis });
             }
-            if acceptance.is_none()
+            // The crashes of a replica do not matter, because its state is on the server.
+            if replica_acceptance.is_none()
                 && self.history(violation).is_some_and(History::has_repeated_without_crash)
             {
                 self.repeated_without_crash_at.get_or_insert(violation.at);
@@ -225,7 +226,17 @@ impl Investigation {
         }
     }
 
-    /// Explains why replicas have accepted a message twice.
+    /// Adds a replica's acceptance to the history of the server, whose disk holds the record of the message.
+    fn record_at_server(&mut self, acceptance: &Acceptance) {
+        let Some(server) = self.server_use.server else { return };
+        let history = self.histories.entry(server).or_default();
+        let first_request = FirstRequest { action: ACCEPTED, work: Arc::clone(&acceptance.work) };
+        let occurrence = Occurrence { crashes_before: acceptance.server_crashes, first_request };
+        history.repeated =
+            history.occurrences.insert(AtMostOnceAction::Acceptance(acceptance.message), occurrence);
+    }
+
+    /// Explains why replicas have accepted a message twice. `None` if this is its first acceptance.
     fn diagnosis_at_server(&self, acceptance: &Acceptance) -> Option<Diagnosis> {
         let history = self.histories.get(&self.server_use.server?)?;
         let earlier = history.repeated.as_ref()?;
@@ -241,7 +252,7 @@ impl Investigation {
             return diagnosis_with(vec![format!("the server did not crash in between; {advice}")]);
         }
         let mut diagnosis = history.diagnosis(&self.invariant);
-        if account::has_request_survived(&history.crashes[earlier.crashes_before..], &earlier.first_time) {
+        if cause::has_request_survived(&history.crashes[earlier.crashes_before..], &earlier.first_request) {
             diagnosis.crashes =
                 vec![format!("no crash of the server lost what it wrote for the first acceptance; {advice}")];
         }

@@ -109,7 +109,8 @@ impl Directory {
         if from != to && self.entries.contains_key(to) {
             self.remove(to)?;
         }
-        self.add_file(to, self.id(from).ok_or_else(|| unknown_path_error(from))?, &[]);
+        let id = self.id(from).ok_or_else(|| unknown_path_error(from))?;
+        self.add_file(to, id, &[]);
         Ok(())
     }
 

@@ -30,10 +30,12 @@ impl Judge for NumberOnce {
 
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         let Some((node, Step::Numbered { to, number })) = ProgramEvent::node_and_step(event) else { return };
+        // Count this number as a case that the invariant has checked.
         found.checked();
         let previous_use = self.last_used_at.insert(PacketNumber { from: node, to, number }, found.at);
         if let Some(first_at) = previous_use {
-            // What faults did to the sender's files since the first use may explain the reuse.
+            // The subject supplies the `cause` lines of the report. The sender's latest crash, and what
+            // faults did to its files, may explain the reuse if they came after the first use.
             let first_boot = Life(0);
             let mut effects = found.view.effects(node, first_boot);
             effects.retain(|effect| effect.at >= first_at);
@@ -57,6 +59,7 @@ impl Judge for NoExit {
     fn event(&mut self, event: &Event<'_>, found: &mut Found<'_>) {
         match ProgramEvent::node_and_step(event) {
             Some((_, Step::Started(_))) => self.starts += 1,
+            // `found.view` knows what faults did to each node. A program may exit if its data is corrupt.
             Some((node, Step::Exited { status, was_ready: true, .. }))
                 if !has_read_corruption(found.view, node) =>
             {

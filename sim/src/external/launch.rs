@@ -59,6 +59,8 @@ impl Launch<'_> {
             random_seed.map(|seed| SharedGenerator::new(home, seed, program.user(role))).transpose()?;
         let mut environment: Vec<_> = clock.iter().flat_map(SharedClock::environment).collect();
         environment.extend(generator.as_ref().map(SharedGenerator::variable));
+
+        // With tracing, the command is strace, and the executable becomes its argument.
         let mut command = Command::new(&command_line.executable);
         let mut recorder = None;
         if program.is_traced {
@@ -66,16 +68,19 @@ impl Launch<'_> {
             // `-E` sets a variable for the program alone. The preloaded library must not affect strace
             // itself.
             for (name, value) in environment {
-                strace_options
-                    .extend(["-E".into(), [name.as_ref(), value.as_os_str()].join(OsStr::new("="))]);
+                let assignment = [name.as_ref(), value.as_os_str()].join(OsStr::new("="));
+                strace_options.extend(["-E".into(), assignment]);
             }
             if let Some(user) = program.user(role) {
                 strace_options.extend(["-u".into(), user.name.clone().into()]);
             }
             let trace_path = descriptor_path(trace)?;
+            // strace skips real flushes to save time, unless the directory is on a tmpfs.
             let flushes_are_free = workspace::is_in_memory(&disk);
             command = trace::strace(&trace_path, flushes_are_free, &strace_options);
             command.arg(&command_line.executable);
+
+            // The paths outside the working directory that the program may write to.
             let mut allowed = AllowedPaths { listed: program.allowed.to_vec() };
             allowed.listed.push(home.join(SCRATCH));
             allowed.listed.extend(generator.map(|generator| generator.path));

@@ -33,7 +33,7 @@ pub struct RequestWork {
 }
 
 impl RequestWork {
-    /// The work of both, and of whatever happened in between.
+    /// Combines this work with `later` work. The range of operations includes any that happened in between.
     pub fn followed_by(&self, later: &Self) -> Self {
         // If the earlier work changed nothing, the range starts with the later work.
         let start = if self.changed.is_empty() { later.operations.start } else { self.operations.start };
@@ -73,7 +73,7 @@ pub struct LossTracker {
     mapped_files: SortedSet<String>,
     /// The latest false flush of each path.
     false_flushes: SortedMap<String, FalseFlush>,
-    /// The number of the latest effect that has been described.
+    /// Effects are numbered too. This is the latest one that has been described.
     last_described_effect: u64,
 }
 
@@ -137,21 +137,22 @@ impl LossTracker {
         let is_mapped = changes_content && self.mapped_files.contains(path);
         // Until it answers, a program may still be about to fsync.
         let is_answered = lost.number <= self.answered_operations;
-        let describe = |change: String, missing_flush: &str| {
+        let describe_change = |change: String, missing_flush: &str| {
             if is_answered {
                 format!("{change}{missing_flush} before the answer")
             } else {
                 format!("{change} was lost before its request was answered")
             }
         };
-        let describe_content_change = |change| describe(change, " was not fsynced");
-        let describe_name_change = |change| describe(change, ": its directory was not fsynced");
+        let describe_content_change = |change| describe_change(change, " was not fsynced");
+        let describe_name_change = |change| describe_change(change, ": its directory was not fsynced");
         let mut description = match &lost.kind {
             _ if is_mapped => format!("change to the mapped file {path}, which is never flushed"),
             LostKind::Write { .. } => describe_content_change(format!("write to {path}")),
             LostKind::SetLen { .. } => describe_content_change(format!("new length of {path}")),
             LostKind::Create => describe_name_change(format!("creation of {path}")),
             LostKind::Remove => describe_name_change(format!("removal of {path}")),
+            // Only a file opened with `O_TMPFILE` is kept outside the program's directory.
             LostKind::Rename { .. } if old_path.is_empty() => {
                 describe_name_change(format!("link of an unnamed file to {path}"))
             }

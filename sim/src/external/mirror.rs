@@ -65,8 +65,8 @@ impl Mirror {
         let node = self.peer.id();
         let contents = Arc::new(self.peer.inspect_disk(contents));
         self.report(Step::Started(Arc::clone(&contents)));
-        // Every restart records this event, even without losses. They can depend on random file contents,
-        // which must not affect the fingerprint.
+        // Every restart records `Step::Lost`, even if nothing was lost. Losses can depend on random file
+        // contents, which must not affect the fingerprint.
         let is_restart = self.boot_number() > 0;
         if is_restart {
             let losses = with_world(&self.peer, |world| {
@@ -89,13 +89,14 @@ impl Mirror {
         let mut last_number = self.peer.inspect_disk(Disk::operations);
         let mut first_number = last_number + 1;
         let mut changed = SortedSet::new();
+        let background_count = batch.before_request.unwrap_or(0);
         for (index, operation) in batch.operations.iter().enumerate() {
             self.report(Step::File(operation.clone()));
             let applied = self.apply_one(operation).await;
             applied.map_err(|error| format!("the simulated disk rejected `{operation}`: {error}"))?;
             last_number = self.peer.inspect_disk(Disk::operations);
             sessions::with(node, |session| session.losses.record_operation(operation, last_number));
-            if index < batch.before_request.unwrap_or(0) {
+            if index < background_count {
                 // This is background work from before the program read the request.
                 first_number = last_number + 1;
             } else {

@@ -19,10 +19,10 @@
 //! | Real processes | `launch`, `process`, `threads`, `clock`, `random`, `workspace`, `watchdog` |
 //! | From system calls to the simulated disk | `trace`, `operation`, `directory`, `mirror` |
 //! | A shared server | `gate`, `port` |
-//! | Finding and explaining violations | `invariants`, `diagnosis`, `account`, `losses`, `server_use` |
+//! | Finding and explaining violations | `invariants`, `diagnosis`, `cause`, `losses`, `server_use` |
 
-mod account;
 mod boot;
+mod cause;
 mod clock;
 mod command;
 mod crash_times;

@@ -51,6 +51,7 @@ pub async fn run(peer: Peer, has_server: bool) {
 }
 
 impl Program {
+    /// Starts the program and handles its work until it stops.
     async fn serve(&mut self, has_server: bool) -> Result<Infallible, Stop> {
         // The port stays reserved for as long as this value exists.
         let _own_port = self.start(has_server).await?;
@@ -96,6 +97,7 @@ impl Program {
         }
     }
 
+    /// Sends `open`, and returns what the program declares in its answer.
     async fn open(&mut self) -> Result<Opened, Stop> {
         let request = Request::Open {
             protocol: VERSION,
@@ -136,6 +138,7 @@ impl Program {
     async fn send(&mut self, mut message: Message, declarations: &Opened) -> Result<(), Stop> {
         let stamp_ms = self.now_ms();
         let from = self.peer.id().0;
+        // A program that declares retries gets an id that is the same in every retry of the message.
         let stable_id = declarations
             .retries
             .then(|| self.boot.with_session(|session| session.numbering.stable_id(message.id)));
@@ -153,10 +156,11 @@ impl Program {
             }
             return Ok(());
         };
-        // The program has not raised its counter as requested, so the packet does not count as a skip.
+        // `skip_to` asks the sender to raise its counter. If it has not, the packet does not count as a skip.
         if message.skip_to().is_some_and(|skip_to| number < skip_to) {
             message = message.without_skip();
         }
+        // The packet as it travels on the simulated network.
         let wire = Wire {
             from,
             to: message.to.0,
@@ -184,6 +188,7 @@ impl Program {
         stable_id: Option<u64>,
         declarations: &Opened,
     ) -> Result<Option<u64>, Stop> {
+        // For a retry, this is the `reply` from the receiver's earlier verdict, if it had one.
         let reply = self.peer.take_reply(message);
         let request = Request::Send {
             at_ms: self.now_ms(),
@@ -236,7 +241,7 @@ impl Program {
     }
 
     /// Returns the program's answer once the simulated disk has completed the operations that preceded it.
-    /// `message` is that of the packet to decide, unless it is forged.
+    /// `message` identifies the packet to decide, and is `None` for a forged packet and for other requests.
     async fn ask<A: Answer>(&mut self, request: &Request<'_>, message: Option<MessageId>) -> Result<A, Stop> {
         let line = match &mut self.replica {
             Some(replica) => replica.ask(&mut self.boot, request, message).await?,

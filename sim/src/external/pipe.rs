@@ -74,13 +74,12 @@ impl Pipe {
     }
 }
 
-/// A limit on real time. `Instant` is simulated during a run, so this asks the kernel. On platforms where
-/// that call is simulated too, the time spent waiting still counts.
+/// A limit on real time. `Instant` is simulated during a run, so this reads the kernel's clock. On some
+/// platforms that call is simulated too, so it also counts down the time spent waiting.
 pub struct Deadline {
     /// When the limit expires, on the kernel's monotonic clock.
     end: Duration,
-    /// The limit minus all waits in [`read_ready`] that timed out. It expires even if that clock is
-    /// simulated.
+    /// The limit minus all waits in [`read_ready`] that timed out.
     wait_left: Duration,
 }
 

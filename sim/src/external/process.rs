@@ -2,8 +2,8 @@
 //!
 //! The program runs in *turns*. Groundhog gives it some input, and reads its trace and its output until it
 //! answers, exits, times out or is *asleep*, which means that all of its threads are blocked. A [`Turn`]
-//! holds the file operations up to that point. These methods block in real time, during which no simulated
-//! time passes.
+//! holds the file operations up to that point. The methods of [`Process`] block in real time, during which no
+//! simulated time passes.
 
 use super::clock::{self, ClockReading, SharedClock, WaitSteps};
 use super::command::Role;
@@ -62,7 +62,7 @@ pub struct Process {
     trace: Pipe,
     /// strace opens this descriptor through `/proc`.
     _trace_writer: PipeWriter,
-    /// `None` if tracing is off.
+    /// Turns the lines of `trace` into file operations and output. `None` if tracing is off.
     recorder: Option<Recorder>,
     /// `None` if the program sees the real clocks.
     clock: Option<SharedClock>,
@@ -181,7 +181,8 @@ impl Process {
         }
     }
 
-    /// Runs one turn without moving the clocks. After an answer, it also waits until the program is asleep.
+    /// Runs one turn without moving the clocks. After an answer, it also waits until the program is asleep,
+    /// so that only one process runs at a time.
     pub fn take_turn(&mut self) -> Result<Turn, String> {
         let end = self.await_turn_end()?;
         let turn = self.end_turn(end)?;
@@ -278,6 +279,7 @@ impl Process {
     /// Processes the next buffered line of the trace, or all buffered output if tracing is off. Returns false
     /// if there is none.
     fn process_buffered_input(&mut self) -> Result<bool, String> {
+        // What the program has written to standard output, or `None` if there was nothing to process.
         let output = match &mut self.recorder {
             Some(recorder) => {
                 let line = self.trace.lines.next_line();
@@ -288,7 +290,7 @@ impl Process {
             None if self.stdout.lines.pending().is_empty() => None,
             None => Some(self.stdout.lines.pending().to_vec()),
         };
-        // The output has just been copied, or it comes from the trace.
+        // Empty the buffer of the pipe: its bytes have just been copied, or they also appear in the trace.
         self.stdout.lines.keep_last(0);
         let Some(output) = output else { return Ok(false) };
         self.answers.extend(&output);

@@ -28,6 +28,7 @@ use std::sync::Arc;
 /// The protection `exec`, whose nodes run the [installed](super::ExternalProgram::install) program.
 pub fn protection() -> Protected {
     let inner = protected(Proxy);
+    // The vocabulary includes the sections that a scenario may have. Add `[server]` to them.
     let mut vocabulary = inner.vocabulary().clone();
     vocabulary.sections.push(ServerKeys::SECTION);
     Supervised { inner, vocabulary }.into()
@@ -52,6 +53,7 @@ impl Program for Proxy {
         wire::altered(packet)
     }
 
+    /// Finds a scenario key that cannot work with an external program, and returns it with the reason.
     fn conflict(&self, scenario: &Scenario) -> Option<(&'static str, String)> {
         settings::conflict(scenario)
     }
@@ -98,6 +100,7 @@ impl Protection for Supervised {
         replays::generate(draft);
         crash_times::spread(draft);
         let timed_boots: u8 = settings::sample(draft, &TIMING.timed_boots);
+        // `own` holds the fields that a protection adds to a plan.
         draft.own.change(|fields: &mut PlanFields| fields.instant_boots = timed_boots == 0);
     }
 
@@ -113,10 +116,11 @@ impl Protection for Supervised {
     }
 
     /// Describes a fault for reports.
-    fn told_fault(&self, plan: &Plan, fault: &Fault, own: &Entry) -> FaultDescription {
-        faults::describe(plan, own).unwrap_or_else(|| self.inner.told_fault(plan, fault, own))
+    fn told_fault(&self, plan: &Plan, fault: &Fault, json: &Entry) -> FaultDescription {
+        faults::describe(plan, json).unwrap_or_else(|| self.inner.told_fault(plan, fault, json))
     }
 
+    /// Activates a fault of the gate, which connects the replicas to their server.
     fn begin_fault(&self, world: &mut World, index: usize) -> bool {
         faults::begin(world, index);
         // The world is to end the fault at its planned time.
@@ -155,10 +159,6 @@ impl Protection for Supervised {
         &self.vocabulary
     }
 
-    fn at_rest_us(&self, plan: &Plan) -> u64 {
-        self.inner.at_rest_us(plan)
-    }
-
     /// Describes an action for reports, with the declaration that an attack depends on.
     fn told(&self, node: NodeId, act: &Entry) -> String {
         let description = self.inner.told(node, act);
@@ -172,6 +172,10 @@ impl Protection for Supervised {
     }
 
     // The remaining methods only delegate.
+
+    fn at_rest_us(&self, plan: &Plan) -> u64 {
+        self.inner.at_rest_us(plan)
+    }
 
     fn set_up(&self, plan: &Arc<Plan>, invariants: &InvariantSelection) -> Result<Setup, PlanError> {
         self.inner.set_up(plan, invariants)
@@ -189,16 +193,16 @@ impl Protection for Supervised {
         self.inner.live(node)
     }
 
-    fn first_due_us(&self, world: &World, index: u32) -> u64 {
-        self.inner.first_due_us(world, index)
+    fn first_due_us(&self, world: &World, action_index: u32) -> u64 {
+        self.inner.first_due_us(world, action_index)
     }
 
-    fn act(&self, world: &mut World, index: u32, ordinal: u32) {
-        self.inner.act(world, index, ordinal);
+    fn act(&self, world: &mut World, action_index: u32, repetition: u32) {
+        self.inner.act(world, action_index, repetition);
     }
 
-    fn due(&self, world: &mut World, number: u32) {
-        self.inner.due(world, number);
+    fn due(&self, world: &mut World, timer_number: u32) {
+        self.inner.due(world, timer_number);
     }
 
     fn unfinished(&self, world: &World) -> u64 {

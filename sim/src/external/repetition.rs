@@ -8,19 +8,21 @@ use crate::sorted::{SortedMap, SortedSet};
 use crate::units::REPLAYED;
 use crate::words::{count, counted};
 
-/// One acceptance of a message, with the numbers of packets that the node had accepted up to and including
-/// it.
+/// One acceptance of a message by a node.
 #[derive(Clone, Copy)]
 struct Acceptance {
     /// 0 for the original, [`REPLAYED`] for a replay, and otherwise the number of the retry.
     copy: u32,
+    /// The number of packets that the node had accepted from the message's sender, including this one.
     from_sender: u64,
+    /// The same count over all senders.
     from_anyone: u64,
 }
 
 /// Follows the acceptances of all nodes.
 #[derive(Default)]
 pub struct Repetitions {
+    /// The sender of each message.
     senders: SortedMap<MessageId, NodeId>,
     /// The messages of which a copy other than the original was sent.
     retried: SortedSet<MessageId>,

@@ -1,5 +1,8 @@
 //! Adds replay attacks to a plan, aimed at the packets that a crash or an expiry is most likely to lose. Real
 //! processes are too slow to rely on random replays.
+//!
+//! A [`ReplaySelection`] chooses among the packets that a node has accepted: the `latest` N of each sender,
+//! optionally also `older` ones, and optionally `altered` in a field that no signature covers.
 
 use super::settings::{EXEC, sample};
 use crate::plan::check::MAX_RUN_US;
@@ -43,8 +46,8 @@ pub fn generate(draft: &mut Draft) {
 }
 
 /// After the workload, repeatedly sends one message and replays it just within `guarantee.horizon_ms`. This
-/// finds a store that drops all of its ids at once, as an expiry of a whole set does. Otherwise such a store
-/// would hold only expired ids by then.
+/// finds a store that drops all of its ids at once, as an expiry of a whole set does. Without these messages,
+/// every id would be beyond the horizon when the store drops it, and the bug would not show.
 fn add_horizon_replays(draft: &mut Draft) {
     let horizon_ms: u64 = sample(draft, &GUARANTEE.horizon_ms);
     let first_burst = draft.actions.iter().find_map(|action| match action.act.read() {

@@ -87,6 +87,11 @@ impl ServerUse {
             }
             _ => {}
         }
+        self.record_request_end(line)
+    }
+
+    /// Forgets a replica's request if the line ends it. Returns the acceptance, if it ends with one.
+    fn record_request_end(&mut self, line: &Line<'_>) -> Option<Acceptance> {
         // Without a server there is nothing to explain.
         self.server?;
         match (*line.event, line.event.seen::<NodeEvent>()) {
@@ -121,8 +126,7 @@ impl ServerUse {
     }
 }
 
-/// Explains two acceptances of one message without a crash of the server. Empty if nothing else explains
-/// them.
+/// The explanations for two acceptances of one message that need no crash of the server. There may be none.
 fn causes_without_crash(first: &AcceptingRequest, second: &AcceptingRequest) -> Vec<String> {
     let mut causes = Vec::new();
     for AcceptingRequest { replica, at, request } in [first, second] {

@@ -29,7 +29,9 @@ pub struct Session {
     home: Option<NodeDirectory>,
     /// Whether the initial files have been put on its disk.
     pub has_image: bool,
+    /// The numbers of the packets that it has sent.
     pub numbering: Numbering,
+    /// What is needed to describe the writes that its crashes lose.
     pub losses: LossTracker,
 }
 

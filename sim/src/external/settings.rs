@@ -84,6 +84,7 @@ const TRACED_ONLY: &[&str] = &[
     "stores.put_backs",
 ];
 
+/// Whether the program runs under strace, which is the default if none is installed.
 pub fn is_traced() -> bool {
     ExternalProgram::installed().is_none_or(|program| program.is_traced)
 }
@@ -94,12 +95,15 @@ pub fn has_server() -> bool {
 
 /// Samples a key that has one value per plan. Every call returns the same value.
 pub fn sample<T: TryFrom<i64>>(draft: &Draft, key: &Key) -> T {
-    draft.roll(key, &mut draft.dice(key.path, 0))
+    // Each call starts the key's own seeded random stream from the beginning.
+    let mut random_stream = draft.dice(key.path, 0);
+    draft.roll(key, &mut random_stream)
 }
 
 /// Whether the key is above 0 for some seed.
 pub fn can_be_positive(scenario: &Scenario, key: &Key) -> bool {
-    let (_, greatest) = scenario.draw(key).bounds();
+    let distribution = scenario.draw(key);
+    let (_, greatest) = distribution.bounds();
     greatest > 0
 }
 
@@ -119,6 +123,7 @@ pub fn conflict(scenario: &Scenario) -> Option<(&'static str, String)> {
 /// Checks the server's node and the faults of its gate. Returns the plan without those faults, or `None` if
 /// it has no server.
 pub fn check_server(plan: &Plan) -> Result<Option<Plan>, PlanError> {
+    // `own` holds the fields that a protection adds to a plan.
     let PlanFields { server, call_latency_us, .. } =
         plan.own.read().map_err(|error| PlanError::wrong("plan", error))?;
     let Some(server) = server else {
@@ -138,6 +143,7 @@ pub fn check_server(plan: &Plan) -> Result<Option<Plan>, PlanError> {
     without_gate_faults.faults.clear();
     for fault in &plan.faults {
         match &fault.kind {
+            // The only faults that `exec` defines itself are those of the gate.
             FaultKind::Own(entry) => faults::check(plan, fault, entry)?,
             _ => without_gate_faults.faults.push(fault.clone()),
         }

@@ -34,7 +34,7 @@ pub enum SharedObject {
 
 impl SharedObject {
     /// The entry of `/dev/shm` that is or contains `path`. Unusual names are rejected, because the watchdog
-    /// passes them through a shell.
+    /// process, which cleans up if Groundhog is killed, passes them through a shell.
     pub fn containing(path: &Path) -> Option<Self> {
         let name = path.strip_prefix(DIRECTORY).ok()?.iter().next()?.to_str()?;
         let is_plain =
@@ -83,8 +83,8 @@ impl SharedMemory {
         self.owned.contains(object)
     }
 
-    /// Takes an object that the program has created or opened, unless it is older than the command or belongs
-    /// to another node.
+    /// Takes ownership of an object that the program has created or opened, unless it existed before
+    /// Groundhog started or belongs to another node.
     pub fn claim(&mut self, object: SharedObject) {
         if !self.owns(&object) && workspace::claim(&object) {
             self.owned.insert(object);

@@ -67,10 +67,10 @@ impl Threads {
     /// Whether there was an instant during this call at which every thread was blocked. One scan could miss a
     /// thread that wakes another and then blocks, so two must agree.
     pub fn are_asleep(&mut self) -> bool {
-        let Some(first) = self.scan() else { return false };
-        // The first status is that of the leader.
-        self.processes = first.iter().skip(1).map(|status| status.process).collect();
-        !self.processes.is_empty() && self.scan().is_some_and(|second| second == first)
+        let Some(first_scan) = self.scan() else { return false };
+        // Skip the status of the leader, which may be strace.
+        self.processes = first_scan.iter().skip(1).map(|status| status.process).collect();
+        !self.processes.is_empty() && self.scan().is_some_and(|second_scan| second_scan == first_scan)
     }
 
     /// The status of the leader and of each thread, or `None` if one of them can run.

@@ -1,4 +1,5 @@
-//! Shrinks a failing plan for as long as it violates the same invariant under the same assumptions.
+//! Shrinks a failing plan for as long as it violates the same invariant and keeps the original's assumptions,
+//! such as that its clocks stay within the tolerance.
 //!
 //! A *pass* is a function that proposes simpler plans (*candidates*) of one kind to a [`Search`], which keeps
 //! the best plan so far. The passes are in `remove`, `merge`, `nodes`, `times` and `values`; this file
@@ -208,6 +209,7 @@ pub fn shrink(
     // If the passes finish before the deadline, no single removal is left to try.
     let one_minimal = reduce(&mut search).is_ok();
     if one_minimal && may_be_local_minimum(&search) {
+        // Start again from the original, remove in the opposite order, and keep the simpler result.
         search.retry_earliest_first(start, |search| {
             search.run_pass(values::set_periods_to_one)?;
             reduce(search)
@@ -291,6 +293,8 @@ fn may_be_local_minimum(search: &Search<'_>) -> bool {
 /// Makes large removals first, then repeats all passes until none makes progress.
 fn reduce(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     search.run_pass(remove::coarse_pass)?;
+    // `run_pass` returns whether the pass made progress. A plan is costly if its runs are too slow for the
+    // hundreds that `refine` needs.
     while search.is_costly() && search.run_pass(remove_expensive_work)? {}
     // An external program has one task per node, so other schedules rarely justify their cost.
     if search.best.protection.is_external() {
@@ -329,7 +333,8 @@ fn refine(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     values::simplify_all(search)
 }
 
-/// Other schedules multiply the cost, so they are tried last, and only to remove something.
+/// Tries removals under other schedule seeds, which change the order in which tasks are polled. That
+/// multiplies the cost, so it comes last, and values are not simplified this way.
 fn remove_under_other_schedules(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     search.try_small_schedule_seeds()?;
     if !search.is_costly() {

@@ -172,6 +172,7 @@ pub(super) fn remove_unused(search: &mut Search<'_>) -> Result<(), OutOfTime> {
         let fewer_nodes: Vec<Plan> = orders.iter().map(|order| renumbered(&search.best, order)).collect();
         let with_seed = |seed: u64| fewer_nodes.iter().map(move |plan| Plan { seed, ..plan.clone() });
         let reseeded = (0..OTHER_SEEDS).flat_map(with_seed).take(MAX_RESEEDED_PLANS).collect();
+        // Try the plan's own seed, then other seeds, and as a last resort move one node at a time.
         if search.try_any(fewer_nodes.clone())?.is_none() && search.try_any(reseeded)?.is_none() {
             move_last_to_unused_id(search)?;
         }
@@ -191,6 +192,7 @@ fn move_last_to_unused_id(search: &mut Search<'_>) -> Result<(), OutOfTime> {
         for unused in ids_up_to_last().filter(|id| !used.contains(id)) {
             let order: Vec<NodeId> =
                 ids_up_to_last().map(|id| if id == unused { last } else { id }).collect();
+            // Leave out the old place of `last`, which is at the end.
             candidates.push(renumbered(plan, &order[..last.index()]));
         }
         if search.try_any(candidates)?.is_none() {
@@ -232,7 +234,8 @@ fn with_nodes_merged(plan: &Plan, removed: NodeId, kept: NodeId) -> Option<Plan>
         }
     }
     merged.links = links.into_values().collect();
-    // Drop the faults of the link that joined the two nodes.
+    // A fault of the link that joined the two nodes now leads from `kept` to itself. Drop it, unless the plan
+    // has such a link.
     merged.faults.retain(|fault| match fault.kind {
         FaultKind::Link { from, to, .. } if from == to => {
             merged.links.iter().any(|link| link.a == from && link.b == to)

@@ -31,7 +31,9 @@ pub fn shrink_observed(
         to: Size::of(&search.best),
         runs: search.runs,
         one_minimal,
+        // If the original passes without its injected bugs, the search ensures that the result does too.
         holds_without_bugs: search.needs_bugs.then_some(true),
+        // `shows` marks the plan as a minimal case of this invariant.
         plan: Plan { shows: Some(invariant.to_owned()), regression: None, ..search.best },
     })
 }

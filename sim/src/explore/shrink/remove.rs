@@ -65,9 +65,10 @@ fn candidates_without(plan: &Plan, run: &CandidateResult, removed: &SortedSet<It
     reduced.faults.retain(|fault| !removed.contains(&Item::Fault(fault.id)));
     // A run continues past `end_us` while its backlog drains. If the violation comes in that time, an item
     // could seem necessary only because it prolongs the run, so move the end past the violation.
+    let run_end = run.covered;
     if let Some(violation) = &run.broken
         && SimTime::from_us(plan.end_us) < violation.at
-        && violation.at < run.covered
+        && violation.at < run_end
         && !removed.is_empty()
     {
         reduced.end_us = violation.at.as_us() + SLACK_US;
@@ -110,6 +111,8 @@ pub(super) fn coarse_pass(search: &mut Search<'_>) -> Result<(), OutOfTime> {
         search.try_one(Plan { crypto: Crypto::KeyedHash, ..search.best.clone() })?;
     }
     times::end_after_failure(search)?;
+
+    // Remove the faults that never struck, then all that does not involve the node of the violation.
     let never_began =
         search.best.faults.iter().filter(|fault| !search.best_run.began.contains_key(&fault.id));
     let never_began = never_began.map(|fault| Item::Fault(fault.id)).collect();
@@ -123,6 +126,8 @@ pub(super) fn coarse_pass(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     if search.best.protection.is_external() {
         return remove_in_few_runs(search);
     }
+
+    // Remove all faults, then each kind of action as a whole, then ever smaller chunks of what is left.
     let faults = all_faults(&search.best);
     try_without(search, &faults)?;
     for kind in actions_by_kind(&search.best) {
@@ -134,8 +139,8 @@ pub(super) fn coarse_pass(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     times::end_after_failure(search)
 }
 
-/// Shrinks in few runs, assuming that the failure needs about one item of each kind. Faults go first, because
-/// every crash starts another process.
+/// Shrinks the plan of an external program, whose runs are slow. It halves each kind of item repeatedly,
+/// assuming that the failure needs about one of each. Faults go first, because every crash starts a process.
 fn remove_in_few_runs(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let faults = all_faults(&search.best);
     for group in std::iter::once(faults).chain(actions_by_kind(&search.best).into_iter().rev()) {
@@ -194,6 +199,7 @@ pub(super) fn single_parts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
 fn actions_by_kind(plan: &Plan) -> Vec<SortedSet<Item>> {
     let mut kinds: SortedMap<Option<String>, SortedSet<Item>> = SortedMap::new();
     for action in &plan.actions {
+        // An action is JSON, whose field `do` holds its kind.
         let kind = action.act.fields().get("do").map(ToString::to_string);
         kinds.entry(kind).or_default().insert(Item::Action(action.id));
     }
@@ -250,8 +256,8 @@ fn remove_chunks_once(search: &mut Search<'_>, size: usize) -> Result<bool, OutO
     Ok(has_removed)
 }
 
-/// Removes the first messages of each burst, such as those sent before any node was ready. The value passes
-/// remove the last ones by lowering the count.
+/// Removes the first messages of each burst, such as those sent before any node was ready. A burst sends
+/// `count` messages, `every_us` apart. The passes in `values` remove the last ones by lowering the count.
 fn trim_burst_starts(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     if search.best.actions.len() > MAX_ITEMS_FOR_COSTLY_PASSES {
         return Ok(());
@@ -288,6 +294,7 @@ fn remove_and_retarget(search: &mut Search<'_>) -> Result<(), OutOfTime> {
         let reduced = candidates_without(&search.best, &search.best_run, &SortedSet::from([item]));
         let mut retargeted: Vec<Plan> =
             reduced.iter().flat_map(|plan| times::with_shifted_triggers(plan, &search.best_run)).collect();
+        // A replay names its packet by number, so it must also follow the removal of earlier packets.
         if let Some(action) = search.best.actions.iter().find(|action| item == Item::Action(action.id)) {
             let removed_packets = action.act.number("count");
             retargeted.extend(

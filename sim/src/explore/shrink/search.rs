@@ -2,9 +2,13 @@
 //! violate the same invariant. The *passes* in the sibling modules propose the candidates.
 //!
 //! An accepted candidate has a lower [`Weight`] than its predecessor and keeps the original's assumptions:
-//! its clocks stay within the tolerance, and its run does not end too early. If the original passes without
-//! its injected bugs, so does the result of every pass, because it would otherwise show another failure. A
-//! candidate that passed is not run again with the same schedule seed.
+//! its clocks stay within the tolerance, and its run does not end too early.
+//!
+//! A plan *needs its bugs* if it violates the invariant only with its injected bugs enabled. If the original
+//! needs them, the minimal case must too, because it would otherwise show an unrelated failure.
+//!
+//! A candidate can be tried with several *schedule seeds*, which decide the order in which tasks are polled.
+//! One that did not fail is not run again with the same seed.
 
 use super::values::{Size, Weight};
 use super::{CONFIRMATION_RUNS, CandidateResult, OutOfTime, Runner, SCHEDULE_SEEDS, schedule_seeds};
@@ -117,12 +121,14 @@ impl<'r> Search<'r> {
             accepted_steps: 0,
             best_run: run,
         };
+        // Drop the notes about settings that the plan's generator had to change. They do not affect a run.
         search.best.clear_adjustments();
         search.needs_bugs = !plan.bugs.is_empty() && search.fails_without_bugs(plan) == Ok(false);
         let run_end = search.best_run.covered;
         let fails_at_end = search.best_run.broken.as_ref().is_some_and(|violation| violation.at >= run_end);
-        // Merely shortening such a run can violate the invariant, so candidates must leave as much time as
-        // the original. If they must pass without the injected bugs, that check already proves that they do.
+        // A violation at the end of a run, such as an undelivered message, can also come from ending too
+        // early. Candidates must therefore keep the original's margins, or else each prove that it has enough
+        // time by passing without the injected bugs.
         if fails_at_end && !search.needs_bugs {
             search.min_margins = Some(EndMargins::of(plan));
         }
@@ -161,8 +167,8 @@ impl<'r> Search<'r> {
         self.trigger_rounds.clear();
     }
 
-    /// Repeats `attempt` from `start` in the opposite order, and keeps its result if it finishes with a
-    /// lighter plan.
+    /// Runs `attempt` from `start`, removing the earliest actions and faults first instead of the latest.
+    /// Keeps its result if it finishes with a lighter plan.
     pub(super) fn retry_earliest_first(
         &mut self,
         start: Checkpoint,
@@ -209,6 +215,7 @@ impl<'r> Search<'r> {
     /// Accepts the first candidate that violates the invariant, and returns its index. All candidates are
     /// tried with the plan's own schedule before any is tried with another.
     pub(super) fn try_any(&mut self, candidates: Vec<Plan>) -> Result<Option<usize>, OutOfTime> {
+        // The index and digest of each eligible candidate, without duplicates.
         let mut digests = SortedSet::new();
         let mut distinct = Vec::new();
         for (index, plan) in candidates.iter().enumerate().filter(|(_, plan)| self.is_eligible(plan)) {
@@ -250,7 +257,8 @@ impl<'r> Search<'r> {
     ) -> Result<bool, OutOfTime> {
         let eligible =
             |index| candidate(index).filter(|plan| self.is_eligible(plan)).map(|plan| (index, plan));
-        // `rejected` and `accepted` are the indices between which the bisection searches.
+        // Begin with the first and the last eligible candidate. If the first is rejected and the last is
+        // accepted, the bisection narrows the range between these two indices.
         let Some((mut rejected, largest_change)) = (0..count).find_map(eligible) else { return Ok(false) };
         let Some((mut accepted, smallest_change)) = (rejected + 1..count).rev().find_map(eligible) else {
             return Ok(self.try_any(vec![largest_change])?.is_some());

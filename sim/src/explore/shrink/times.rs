@@ -1,14 +1,12 @@
 //! Shrinking passes for times and fault triggers.
 //!
-//! The run is ended at the violation, and idle gaps are shortened. `quiesce_us` is the time by which all
-//! faults of a plan have ended.
+//! The first passes end the run at the violation and shorten its idle gaps. They edit the plan's *instants*:
+//! the times of its actions and faults, `quiesce_us`, by which all faults have ended, and `end_us`.
 //!
-//! A fault's *trigger* ([`When`]) is a time, or a numbered disk operation, task poll or engine step in one
-//! incarnation (`Life`) of a node. An operation or poll number means nothing to a reader, so it is replaced
-//! with a step or a time. Triggers are also shifted to follow the removal of earlier work.
-//!
-//! A crash with both a start time and a deadline (`can_have_trigger`) may also wait in between for the Nth
-//! occurrence of some event, which `Plan::trigger` returns.
+//! The others edit a fault's *trigger* ([`When`]), which decides when it strikes. That is a time, or the Nth
+//! disk operation, task poll or engine step in one incarnation (`Life`) of a node. An operation or poll
+//! number means nothing to a reader, so it is replaced with a step or a time. The numbers are also shifted to
+//! follow the removal of earlier work.
 
 use super::search::Search;
 use super::{CandidateResult, OutOfTime, remove};
@@ -39,7 +37,8 @@ pub(super) fn end_after_failure(search: &mut Search<'_>) -> Result<(), OutOfTime
     let plan = &search.best;
     let mut candidates =
         vec![remove::truncated_at(plan, violation_us), remove::truncated_at(plan, just_after_us)];
-    let is_found_before_run_ends = violation.at < search.best_run.covered;
+    let run_end = search.best_run.covered;
+    let is_found_before_run_ends = violation.at < run_end;
     if is_found_before_run_ends && just_after_us >= plan.end_us {
         // The plan has no time to spare after the violation.
         return search.try_any(candidates).map(drop);
@@ -97,8 +96,8 @@ fn moved_earlier(plan: &Plan, from_us: u64, earlier_us: u64) -> Plan {
 fn sped_up(plan: &Plan, factor: u64) -> Plan {
     let mut faster = plan.clone();
     let first_us = plan.actions.iter().map(|action| action.at_us).min().unwrap_or(0);
-    let scale_instant = |us: u64| first_us.min(us) + us.saturating_sub(first_us) / factor;
-    // All other times in an action are durations.
+    let scale_instant = |us: u64| if us <= first_us { us } else { first_us + (us - first_us) / factor };
+    // The protection lists the fields of its actions that are instants. Their other times are durations.
     let instant_fields = plan.protection.vocabulary().instants;
     for_each_instant(&mut faster, |us| *us = scale_instant(*us));
     for action in &mut faster.actions {
@@ -138,6 +137,7 @@ pub(super) fn shorten_gaps(search: &mut Search<'_>) -> Result<(), OutOfTime> {
         let shorter =
             |index: usize| Some(moved_earlier(plan, gap_end_us, gap_us - gap_us / GAP_DIVISORS[index]));
         search.bisect(GAP_DIVISORS.len(), shorter)?;
+        // The next gap starts where this one now ends.
         gap_start_us = next_instant(&search.best, gap_start_us).unwrap_or(u64::MAX);
     }
     Ok(())
@@ -152,8 +152,9 @@ const MAX_INCARNATIONS: usize = 4;
 /// How far the number in a trigger is shifted after something before it has been removed.
 const MAX_SHIFT: i32 = 4;
 
-/// A crash has dozens of possible triggers, so they are tried only before and after times are first
-/// simplified.
+/// How often triggers are simplified while the number of actions and faults stays the same. A crash has
+/// dozens of possible triggers, so they are tried only once before times are first simplified, and once
+/// after.
 const TRIGGER_ROUNDS: u32 = 2;
 
 /// Tries simpler triggers for every fault.
@@ -167,9 +168,8 @@ pub(super) fn simplify_triggers(search: &mut Search<'_>) -> Result<(), OutOfTime
     for index in 0..search.best.faults.len() {
         let fault = &search.best.faults[index];
         let began = search.best_run.began.get(&fault.id).copied();
-        let with_trigger = |at| with_trigger(&search.best, index, at);
-        let candidates =
-            alternative_triggers(&search.best, fault, began).into_iter().map(with_trigger).collect();
+        let triggers = alternative_triggers(&search.best, fault, began);
+        let candidates = triggers.into_iter().map(|at| with_trigger(&search.best, index, at)).collect();
         search.try_any(candidates)?;
     }
     Ok(())
@@ -180,7 +180,8 @@ fn with_trigger(plan: &Plan, index: usize, at: When) -> Plan {
     let mut plan = plan.clone();
     let fault = &mut plan.faults[index];
     if fault.can_have_trigger() {
-        // Without its deadline, the crash strikes at `at` and waits for no further event.
+        // This is a crash that waits for some event between its start time and a deadline. Without the
+        // deadline, it strikes at `at`.
         fault.until_us = None;
     }
     fault.at = at;
@@ -191,7 +192,7 @@ fn with_trigger(plan: &Plan, index: usize, at: When) -> Plan {
 /// informative than a time and stays valid when times change.
 fn alternative_triggers(plan: &Plan, fault: &Fault, began: Option<SimTime>) -> Vec<When> {
     let mut triggers = Vec::new();
-    // The same step, whichever table it touches.
+    // The same step without its restriction to one table of the store, at the same or a low count.
     if let When::Step { node, life, step, table: Some(_), count } = fault.at {
         triggers.extend([count, 1, 2, 3].map(|count| When::Step { node, life, step, table: None, count }));
     }
@@ -214,7 +215,9 @@ fn alternative_triggers(plan: &Plan, fault: &Fault, began: Option<SimTime>) -> V
         triggers.extend([Phase::After, Phase::Before].map(in_phase));
     }
     // The time at which the fault struck, unless it is a plain time already.
-    if fault.at.life().is_some() || fault.can_have_trigger() {
+    let is_in_incarnation = fault.at.life().is_some();
+    let may_wait_for_event = fault.can_have_trigger();
+    if is_in_incarnation || may_wait_for_event {
         triggers.extend(began.into_iter().flat_map(time_triggers));
     }
     triggers
@@ -251,7 +254,7 @@ pub(super) fn with_shifted_triggers(plan: &Plan, run: &CandidateResult) -> Vec<P
     candidates
 }
 
-/// The plan in which the trigger of a crash waits for another occurrence.
+/// The plan in which a crash that waits for an event strikes at occurrence number `count` instead.
 fn with_trigger_count(plan: &Plan, crash: &Fault, count: u32) -> Plan {
     let mut plan = plan.clone();
     plan.change_crash_model(|model| {

@@ -57,6 +57,7 @@ fn world_default(field: &str) -> Option<Value> {
 /// The default values of a plan's fields.
 struct Defaults<'v> {
     vocabulary: &'v Vocabulary,
+    /// The protection's default configuration.
     config: Map<String, Value>,
 }
 
@@ -81,7 +82,8 @@ impl<'v> Defaults<'v> {
     }
 }
 
-/// Visits a value and then its descendants, in a fixed order.
+/// Calls `visit` with a value and the name of its field, and then with its descendants in a fixed order.
+/// Descendants in fields that `skip` selects are left out.
 fn visit_tree(
     field: &str,
     value: &mut Value,
@@ -175,11 +177,11 @@ pub(super) fn with_lower_packet_numbers(plan: &Plan, removed: u64) -> Option<Pla
 
 /// Simplifies, one at a time, the values whose field name satisfies `is_wanted`.
 fn simplify_fields(search: &mut Search<'_>, is_wanted: fn(&str) -> bool) -> Result<(), OutOfTime> {
-    let mut required = SortedSet::new();
+    let mut required_fields = SortedSet::new();
     let mut values = values_of(&search.best);
     let mut index = 0;
     while let Some((field, value)) = values.get(index) {
-        if is_wanted(field) && simplify_value(search, index, field, value, &mut required)? {
+        if is_wanted(field) && simplify_value(search, index, field, value, &mut required_fields)? {
             values = values_of(&search.best);
         }
         index += 1;
@@ -188,22 +190,23 @@ fn simplify_fields(search: &mut Search<'_>, is_wanted: fn(&str) -> bool) -> Resu
 }
 
 /// Tries to drop, reset, lower or round the value at `index` in [`values_of`], and returns whether the plan
-/// changed. `required` collects the fields that cannot be dropped.
+/// changed. `required_fields` collects the fields that cannot be dropped.
 fn simplify_value(
     search: &mut Search<'_>,
     index: usize,
     field: &str,
     value: &Value,
-    required: &mut SortedSet<String>,
+    required_fields: &mut SortedSet<String>,
 ) -> Result<bool, OutOfTime> {
     let plan = search.best.clone();
     let default = Defaults::of(&plan).default_of(field, value);
     let plan_with = |other: &Value| with_value_replaced(&plan, index, other);
     let mut candidates = Vec::new();
-    if !value.is_null() && !required.contains(field) {
-        candidates.extend(plan_with(&Value::Null));
-        if candidates.is_empty() {
-            required.insert(field.to_owned());
+    if !value.is_null() && !required_fields.contains(field) {
+        // A null drops the value. If the plan then no longer parses, the field is not optional.
+        match plan_with(&Value::Null) {
+            Some(without_value) => candidates.push(without_value),
+            None => _ = required_fields.insert(field.to_owned()),
         }
     }
     if default != *value {
@@ -231,11 +234,15 @@ fn simplify_number(
     let (mut lower, rounded_up): (Vec<i128>, Vec<i128>) =
         simpler_than(value, default).into_iter().partition(|other| other.abs() < value.abs());
     lower.sort_by_key(|other| other.abs());
-    if default == 1 && value <= MAX_EXACT_REPETITIONS {
+    let is_repetition_count = default == 1;
+    if is_repetition_count && value <= MAX_EXACT_REPETITIONS {
         return lower_repetitions(search, value, &lower, plan_with);
     }
-    Ok(search.bisect(lower.len(), |index| plan_with(lower[index]))?
-        || search.try_any(rounded_up.into_iter().filter_map(plan_with).collect())?.is_some())
+    if search.bisect(lower.len(), |index| plan_with(lower[index]))? {
+        return Ok(true);
+    }
+    let candidates = rounded_up.into_iter().filter_map(plan_with).collect();
+    Ok(search.try_any(candidates)?.is_some())
 }
 
 /// Searches for the lowest number of repetitions that still fails. Fewer repetitions make a cheaper run, so
@@ -271,18 +278,22 @@ pub(super) fn lower_recent_replays(search: &mut Search<'_>) -> Result<(), OutOfT
     search.try_any([0, 1, 2].map(plan_with).into()).map(drop)
 }
 
-/// Resets whole groups of values to their defaults: the configuration, the ids, the replays after a crash,
-/// and the machines and links.
+/// Resets whole groups of values to their defaults: the configuration with the ceilings of tolerated
+/// deviations, the ids, the replays after a crash, and the machines and links.
 fn reset_groups(search: &mut Search<'_>) -> Result<(), OutOfTime> {
     let plan = &search.best;
     let mut default = Plan { config: plan.protection.vocabulary().config.clone(), ..plan.clone() };
     default.deviations.clear();
     search.try_one(default)?;
+
     let mut renumbered = search.best.clone();
     renumbered.actions.iter_mut().zip(0..).for_each(|(action, index)| action.id = ActionId(index));
     renumbered.renumber_faults();
     search.try_one(renumbered)?;
+
     lower_recent_replays(search)?;
+
+    // Reset the machine profile, the nodes and the links together, and then each alone.
     for group in [&["profile", "nodes", "links"][..], &["profile"], &["nodes"], &["links"]] {
         let plan = &search.best;
         let defaults = Defaults::of(plan);
@@ -310,11 +321,12 @@ fn values_of(plan: &Plan) -> Vec<(String, Value)> {
 /// The plan with the value at `index` in [`values_of`] replaced. `None` if the result does not parse.
 fn with_value_replaced(plan: &Plan, index: usize, replacement: &Value) -> Option<Plan> {
     let mut tree = to_tree(plan);
-    let mut indices = 0..;
+    let mut current_index = 0;
     visit_values(&mut tree, plan.protection.vocabulary(), &mut |_, value| {
-        if indices.next() == Some(index) {
+        if current_index == index {
             value.clone_from(replacement);
         }
+        current_index += 1;
     });
     parse_tree(plan, tree)
 }
@@ -473,8 +485,8 @@ fn detail_costs(plan: &Plan) -> DetailCosts {
     costs
 }
 
-/// The cost of a fault's trigger, in the unit of [`DetailCosts::values`]. A step of the engine is simplest
-/// for a crash, and a time for any other fault. Operation and poll numbers mean little to a reader.
+/// The cost of a fault's trigger, counted as a number of extra values in the plan. A step of the engine is
+/// simplest for a crash, and a time for any other fault. Operation and poll numbers mean little to a reader.
 fn trigger_cost(fault: &Fault) -> u64 {
     let is_crash = matches!(fault.kind, FaultKind::Crash { .. });
     match fault.at {

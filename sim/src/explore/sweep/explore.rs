@@ -1,4 +1,5 @@
-//! Crashes a node at a range of points in its first incarnation, and sweeps the recoveries that follow.
+//! Crashes a node at a range of points in its first incarnation (boot), and sweeps the recoveries that
+//! follow.
 //!
 //! The search is breadth-first. A run with a [`Probe`] lists crash points and the disk states (*images*) that
 //! a crash at each can leave. Each state becomes a [`Branch`], whose own run probes the recovery for the
@@ -34,7 +35,7 @@ pub struct SweptCrash {
     pub at: When,
     /// The kind of crash.
     pub death: Death,
-    /// The disk changes that survive.
+    /// The number of unflushed disk changes, and which of them survive.
     pub survivors: Survivors,
     /// The disk state that the probe predicted.
     pub state: State,
@@ -148,11 +149,13 @@ impl Explorer<'_> {
 
     /// One branch for each disk state that either kind of crash can leave at each of the points.
     fn first_crashes(&mut self, node: NodeId, points: Range<u64>) -> Result<Vec<Branch>, SweepError> {
+        // One run without added crashes lists all points, and computes the disk states of the selected ones.
         let probed =
             ProbedIncarnation { images_of: points.clone(), ..probe_first_incarnation(node, self.settings) };
         let job = Job { plan: self.plan.clone(), probe: Probe { life: Some(probed) } };
-        let result = self.runner.run(vec![job]).ok_or(SweepError::Interrupted)?.pop();
-        let all_points = require_complete(result.expect("a job has a result")?)?.probed.points;
+        let mut results = self.runner.run(vec![job]).ok_or(SweepError::Interrupted)?;
+        let result = results.pop().expect("a job has a result")?;
+        let all_points = require_complete(result)?.probed.points;
         let point_count = (points.end - points.start) as usize;
         let selected = all_points.into_iter().skip(points.start as usize).take(point_count);
         let mut branches = Vec::new();
@@ -184,8 +187,9 @@ impl Explorer<'_> {
         let (node, Life(first_boot)) = branch.crashes[0].incarnation();
         let recovery = ProbedIncarnation {
             life: Life(first_boot + branch.crashes.len() as u32),
-            // Stop once the engines are open, and report each disk state at its first point only.
+            // List crash points only until the node has recovered.
             opening: true,
+            // Report each disk state only at the first point that can leave it.
             once: true,
             ..probe_first_incarnation(node, self.settings)
         };
@@ -228,6 +232,7 @@ impl Explorer<'_> {
             let description = "a planned crash did not occur, or left an unexpected disk image".to_owned();
             tally.failed.get_or_insert_with(|| finding(description)).runs += 1;
         } else if violated.is_empty() {
+            // `late` means that the recovery outlasted the period with faults, so its end cannot be swept.
             tally.level_mut(depth).late += u64::from(probed.late);
             return probed.points;
         }
@@ -257,9 +262,10 @@ impl Explorer<'_> {
         let level = self.tally.level_mut(depth);
         level.points += 1;
         let first_point = parent.first_point;
+        let output_before_point = point.given_out;
         // The rotation makes the digest depend on which incarnation produced the output.
         let output_digest =
-            if depth == 0 { 0 } else { parent.output_digest.rotate_left(1) ^ point.given_out };
+            if depth == 0 { 0 } else { parent.output_digest.rotate_left(1) ^ output_before_point };
         for (kind, crash_images) in [(Death::Process, point.process), (Death::Power, point.power)] {
             let CrashImages { seen: image_count, images, more: exceeds_limit } = crash_images;
             level.images += image_count;

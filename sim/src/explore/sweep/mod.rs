@@ -3,26 +3,27 @@
 //! [`Survey::of`] lists the crash points, [`explore()`] runs a range of them, and a [`Tally`] adds up the
 //! results. The sweep uses no threads or real time; the caller supplies a [`Runner`].
 //!
-//! The crash points are each phase of each disk operation and each step of the engines. Both a process crash
-//! and a power failure are tried at each. Every distinct disk state (*image*) that they can leave gets one
-//! run to the end of the plan, with all invariants enabled. Anything that is skipped is counted.
+//! There is a crash point before, within and after each disk operation, and at each step that the node's code
+//! reports. Both a process crash and a power failure are tried at each. Every distinct disk state (*image*)
+//! that they can leave gets one run to the end of the plan, with all invariants enabled. Anything that is
+//! skipped is counted.
 //!
 //! # Crashes during recovery
 //!
-//! The recovery in each run, from boot until the engines are open, is swept in the same way, recursively up
-//! to [`Settings::depth`]. There, a run is skipped if another one with the same first crash point has already
-//! started from the same disk state. The two runs would give the same verdict for three reasons, each of
-//! which is checked rather than assumed:
-//! - *Same history.* Both runs have identical events up to the first crash point, so the node has exposed,
-//!   answered, dispatched and staged the same things.
-//! - *No output during recovery.* An incarnation's externally visible events are hashed into
-//!   [`Point::given_out`]. One that produced output before it was open is never merged with one that did not.
+//! The recovery in each run, from the restart until the node is ready, is swept in the same way, recursively
+//! up to [`Settings::depth`]. There, a run is skipped if another one with the same first crash point has
+//! already started from the same disk state. The two runs would give the same verdict for three reasons, each
+//! of which is checked rather than assumed:
+//! - *Same history.* Both runs have identical events up to the first crash point, so the node has sent,
+//!   accepted and promised the same things.
+//! - *Same output during recovery.* The externally visible events of a boot are hashed into
+//!   [`Point::given_out`], and a run is skipped only if these hashes are equal.
 //! - *Same state.* Disks with the same [`State`](crate::world::disk::State) read the same and have the same
 //!   crash states after any operations, apart from files that are deleted unread. The last crashes are also
 //!   of the same kind, which matters to the clocks.
 //!
-//! The two runs therefore differ only in when the node is up again, which no invariant can hold against it.
-//! First crashes are never merged: every state of every point is run.
+//! The two runs therefore differ only in when the node is up again, which cannot violate an invariant. First
+//! crashes are never skipped: every state of every point is run.
 
 mod explore;
 mod survey;
@@ -147,8 +148,8 @@ pub struct Level {
     pub points: u64,
     /// The total number of distinct states that their crashes could leave.
     pub images: u64,
-    /// The number of runs: one per state at depth 0, and below that one per state not yet run from the same
-    /// first point.
+    /// The number of runs. At depth 0 there is one per state. At greater depths, states that were already run
+    /// from the same first point are skipped.
     pub runs: u64,
     /// The number of crashes that could leave more states than the limit.
     pub beyond: u64,
@@ -156,7 +157,7 @@ pub struct Level {
     pub late: u64,
 }
 
-/// A finding, and the runs that showed it.
+/// A problem that a sweep found, with the number of runs that had it and one example.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SweepFinding {
     /// The number of runs.
@@ -190,20 +191,23 @@ impl Tally {
 
     /// Adds the tally of a later part of the same sweep.
     pub fn add(&mut self, later: Tally) {
-        for (depth, Level { points, images, runs, beyond, late }) in later.levels.into_iter().enumerate() {
+        for (depth, counts) in later.levels.into_iter().enumerate() {
             let level = self.level_mut(depth);
-            level.points += points;
-            level.images += images;
-            level.runs += runs;
-            level.beyond += beyond;
-            level.late += late;
+            level.points += counts.points;
+            level.images += counts.images;
+            level.runs += counts.runs;
+            level.beyond += counts.beyond;
+            level.late += counts.late;
         }
-        for (invariant, SweepFinding { runs, deaths, saw }) in later.broken {
-            self.broken.entry(invariant).or_insert(SweepFinding { runs: 0, deaths, saw }).runs += runs;
+        // Each finding keeps its earlier example, and the numbers of runs add up.
+        for (invariant, finding) in later.broken {
+            let runs = finding.runs;
+            self.broken.entry(invariant).or_insert(SweepFinding { runs: 0, ..finding }).runs += runs;
         }
         for (own_finding, later_finding) in [(&mut self.cut, later.cut), (&mut self.failed, later.failed)] {
-            if let Some(SweepFinding { runs, deaths, saw }) = later_finding {
-                own_finding.get_or_insert(SweepFinding { runs: 0, deaths, saw }).runs += runs;
+            if let Some(finding) = later_finding {
+                let runs = finding.runs;
+                own_finding.get_or_insert(SweepFinding { runs: 0, ..finding }).runs += runs;
             }
         }
     }

@@ -11,7 +11,7 @@ use crate::world::probe::Point;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
-/// The crash points in a node's first incarnation.
+/// The crash points in a node's first incarnation (boot).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SweptNode {
     /// The node.
@@ -22,7 +22,7 @@ pub struct SweptNode {
     pub operations: u64,
     /// The number of points at operations, one per phase.
     pub at_operations: u64,
-    /// The number of points at steps of the engines.
+    /// The number of points at steps that the node's code reports, such as those of a commit.
     pub at_steps: u64,
 }
 
@@ -50,8 +50,9 @@ impl Survey {
         let nodes = if settings.nodes.is_empty() { &all_nodes } else { &settings.nodes };
         let probe_job = |node: &NodeId| {
             // Only list the points: compute the disk states of none of them.
-            let life = ProbedIncarnation { images_of: 0..0, ..probe_first_incarnation(*node, settings) };
-            Job { plan: plan.clone(), probe: Probe { life: Some(life) } }
+            let first_boot =
+                ProbedIncarnation { images_of: 0..0, ..probe_first_incarnation(*node, settings) };
+            Job { plan: plan.clone(), probe: Probe { life: Some(first_boot) } }
         };
         let results = runner.run(nodes.iter().map(probe_job).collect()).ok_or(SweepError::Interrupted)?;
         let mut survey = Self::default();
@@ -103,10 +104,11 @@ pub(super) fn probe_first_incarnation(node: NodeId, settings: &Settings) -> Prob
     ProbedIncarnation {
         node,
         life: Life(0),
-        // Continue after the engines are open.
+        // Cover the whole incarnation, and not only its startup.
         opening: false,
-        // Compute the possible disk states at every point, even those that an earlier point could leave.
+        // Compute the possible disk states (images) at every point.
         images_of: 0..u64::MAX,
+        // Report a state even if a crash at an earlier point could leave it too.
         once: false,
         most_images: settings.most_images,
     }

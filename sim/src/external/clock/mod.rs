@@ -24,6 +24,7 @@ const LIBRARY_NAME: &str = "groundhog-clock.so";
 /// starts years away from both 1970 and today.
 const MONOTONIC_START: Duration = Duration::from_secs(100_000_000);
 
+/// Whether this platform can simulate the clocks of a process.
 pub const IS_SUPPORTED: bool = !LIBRARY.is_empty();
 
 /// Writes the library into `root`, the parent of all node directories.
@@ -154,8 +155,8 @@ fn is_go(process: u32) -> bool {
     const SEARCHED_BYTES: u64 = 8 << 10;
     let mut start = Vec::new();
     let executable = File::open(threads::proc_path(process, "exe"));
-    executable.and_then(|file| file.take(SEARCHED_BYTES).read_to_end(&mut start)).is_ok()
-        && contains(&start, GO_NOTE)
+    let read = executable.and_then(|file| file.take(SEARCHED_BYTES).read_to_end(&mut start));
+    read.is_ok() && contains(&start, GO_NOTE)
 }
 
 fn contains(bytes: &[u8], part: &[u8]) -> bool {

@@ -101,6 +101,7 @@ pub fn end(world: &World, index: usize) {
 /// Counts a reply to a replica, and returns whether it is lost. That ends the fault.
 pub(super) fn loses_reply(world: &mut World, replica: NodeId) -> bool {
     let Some(index) = with_gate(world, |gate| gate.count_reply(replica)) else { return false };
+    // The fault has now had an effect, so it belongs in the outcome.
     let is_without_effect = false;
     world.set_fault_without_effect(world.plan.faults[index].id, is_without_effect);
     world.end_fault(index);

@@ -1,7 +1,10 @@
 //! The `[server]` section of a scenario, and the node, the attacks and the faults that it adds to a plan.
 //!
 //! Each attack or fault is aimed at one message of the workload, its [`Target`], so that it meets a call to
-//! the server. `Dice` is a seeded random stream, and `draft.chaos_us` is the end of the period with faults.
+//! the server.
+//!
+//! The [`Draft`] is the plan being generated, and its `chaos_us` is the end of the period with faults.
+//! [`Dice`] is a seeded random stream, with which `draft.roll` samples a scenario key.
 
 use super::faults::GateFault;
 use crate::external::settings::{can_be_positive, sample};
@@ -42,7 +45,7 @@ const TOTAL_OUTAGES_PER_MILLE: u64 = 600;
 /// The reply to lose is chosen among this many next ones, which covers the calls of a short transaction.
 const REPLIES_AHEAD: u64 = 4;
 
-/// What is replayed to a replica during an outage.
+/// During an outage, the two latest accepted packets of each sender are replayed unchanged.
 const REPLAYED_IN_OUTAGE: ReplaySelection = ReplaySelection { latest: 2, older: false, altered: false };
 
 /// A message of the workload, at which an attack or a fault is aimed.
@@ -88,6 +91,7 @@ pub fn add_attacks_and_faults(draft: &mut Draft) {
         add_race(draft, target, &mut dice);
     }
     for (target, mut dice) in pick_targets(draft, &SERVER.outages) {
+        // An outage of the server's node affects every replica.
         let node = if dice.per_mille(TOTAL_OUTAGES_PER_MILLE) { server } else { target.to };
         let from_us = add_lasting_fault(draft, target, GateFault::Outage { node }, &mut dice);
         add_action(draft, from_us + 1, target.to, &Attack::ReplayAccepted(REPLAYED_IN_OUTAGE));
@@ -95,11 +99,8 @@ pub fn add_attacks_and_faults(draft: &mut Draft) {
     }
     for (target, mut dice) in pick_targets(draft, &SERVER.lost_replies) {
         let fault = GateFault::LostReply { node: target.to, skip: dice.below(REPLIES_AHEAD) as u32 };
-        draft.fault(
-            When::Time { us: target.sent_us },
-            Some(draft.chaos_us),
-            FaultKind::Own(Entry::of(&fault)),
-        );
+        let until_us = Some(draft.chaos_us);
+        draft.fault(When::Time { us: target.sent_us }, until_us, FaultKind::Own(Entry::of(&fault)));
     }
     for (target, mut dice) in pick_targets(draft, &SERVER.slow_calls) {
         let fault =
@@ -132,8 +133,10 @@ fn pick_targets(draft: &Draft, key: &Key) -> Vec<(Target, Dice)> {
         let sent_us = action.at_us.saturating_add(offset_us).min(draft.chaos_us - 1);
         Some((Target { from: action.node, to: burst.to, sent_us }, dice))
     };
-    let count = draft.count(key, key.path);
-    let random_streams = draft.each(count, key.path);
+    // The purpose keeps these random streams independent of those of other keys.
+    let purpose = key.path;
+    let count = draft.count(key, purpose);
+    let random_streams = draft.each(count, purpose);
     random_streams.into_iter().filter_map(pick).collect()
 }
 

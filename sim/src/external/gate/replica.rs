@@ -25,8 +25,8 @@ use std::net::TcpListener;
 use std::pin::pin;
 use std::time::Duration;
 
-/// After a replica has been blocked for this long, its broken connections are closed. It may be reading one
-/// on which it has made no call.
+/// A broken connection is normally closed when the replica makes a call on it. A replica that only reads from
+/// one would wait forever, so they are also closed once it has been blocked for this long.
 const BLOCKED_BEFORE_RESET: Duration = Duration::from_millis(100);
 
 /// How much faster than real time a replica's sleep passes. It is not skipped, because other threads may be
@@ -119,7 +119,8 @@ impl Replica {
         }
     }
 
-    /// Returns the answer to a request. `message` is that of a genuine packet or of its copy.
+    /// Sends a request to the program, and runs it in turns until it answers. `message` identifies the packet
+    /// to decide, and is `None` for a forged packet and for other requests.
     pub async fn ask(
         &mut self,
         boot: &mut Boot,
@@ -187,6 +188,8 @@ impl Replica {
         let step = blocked.next_step();
         let waits_for_server = self.unanswered_call().is_some();
         boot.with_process(|process| {
+            // Only the pause counts towards the timeout. Once the wait exceeds the timeout, the pause is no
+            // longer shortened, so that a program that sleeps forever is stopped soon.
             let is_sleeping = !waits_for_server && blocked.total < process.timeout && process.has_sleeper();
             process.pause(if is_sleeping { step / SLEEP_SPEED_UP } else { step });
             Ok(())
@@ -203,6 +206,7 @@ impl Replica {
                 self.clients.retain(|_, client| !client.is_broken);
                 self.report_connection_fault(boot, Step::Disconnected);
             }
+            // Only time has passed, so let the program run the timers that are due.
             None => boot.with_process(|process| {
                 process.interrupt_event_loops();
                 Ok(())

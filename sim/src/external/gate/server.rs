@@ -33,6 +33,7 @@ struct PendingReply {
     position: usize,
     connection: ConnectionId,
     bytes: Vec<u8>,
+    /// Whether the server has closed its side of the connection.
     is_last: bool,
 }
 
@@ -87,6 +88,7 @@ impl Server {
     /// Passes a call to the server, which listens on `port`, unless its connection has broken meanwhile.
     async fn execute_call(&mut self, call: Call, port: u16) -> Result<(), Stop> {
         let Call { connection, bytes, is_last, message } = call;
+        // Timers that are due, such as an expiry, must run before the call.
         self.run_timers().await?;
         let peer = &self.boot.peer;
         if !with_peer_gate(peer, |gate| gate.intact.contains(&connection)) {
@@ -107,8 +109,8 @@ impl Server {
         if !self.upstreams.contains_key(&connection) {
             let refused = |error| format!("127.0.0.1:{{port}} does not accept connections: {error}");
             self.upstreams.insert(connection, connect(port).map_err(refused)?);
-            // Otherwise real time would decide whether the bytes arrive before the server has accepted the
-            // connection.
+            // Let the server accept the connection first. Otherwise real time would decide whether the bytes
+            // arrive before or after that.
             self.take_turn().await?;
         }
         if let Some(upstream) = self.upstreams.get_mut(&connection) {
@@ -168,6 +170,7 @@ impl Server {
         // No reply follows the remaining operations.
         let is_answered = false;
         self.boot.mirror.apply(&batch, is_answered).await?;
+        // Forget the connections that both sides have closed.
         for (connection, _) in self.upstreams.remove_matching(|_, upstream| upstream.socket.is_finished()) {
             with_peer_gate(&self.boot.peer, |gate| gate.intact.remove(&connection));
         }

@@ -33,13 +33,14 @@ pub struct Crash {
 }
 
 /// The request that first performed an action that the node later repeated.
-pub struct FirstTime {
+pub struct FirstRequest {
     /// The action in the past tense, such as "accepted the message".
     pub action: &'static str,
+    /// The file operations of the request.
     pub work: Arc<RequestWork>,
 }
 
-/// How a loss is related to a [`FirstTime`], closest first.
+/// How a loss is related to a [`FirstRequest`], closest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Relation {
     /// It is damage to a file of that request which no fsync would have prevented.
@@ -63,14 +64,15 @@ struct LossRank {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct CrashRank {
     closest_loss: Relation,
-    /// False only if the crash interrupted a change and no loss is related to a known first request.
+    /// If no loss is related to the first request, a crash that interrupted a change to a file is suspicious,
+    /// because it may have left the files half updated.
     is_unsuspicious: bool,
     has_no_losses: bool,
 }
 
 impl Loss {
-    fn relation(&self, first_time: Option<&FirstTime>) -> Relation {
-        let Some(FirstTime { work, .. }) = first_time else { return Relation::Other };
+    fn relation(&self, first_request: Option<&FirstRequest>) -> Relation {
+        let Some(FirstRequest { work, .. }) = first_request else { return Relation::Other };
         let is_same_file = work.changed.iter().any(|path| is_within(path, &self.path));
         if is_same_file && self.is_unavoidable {
             Relation::UnavoidableDamage
@@ -83,8 +85,8 @@ impl Loss {
         }
     }
 
-    fn rank(&self, first_time: Option<&FirstTime>) -> LossRank {
-        LossRank { is_mapped: self.is_mapped, relation: self.relation(first_time) }
+    fn rank(&self, first_request: Option<&FirstRequest>) -> LossRank {
+        LossRank { is_mapped: self.is_mapped, relation: self.relation(first_request) }
     }
 }
 
@@ -98,13 +100,13 @@ impl Crash {
         Self { description, is_fault, interrupted, losses: Arc::default(), files: None }
     }
 
-    fn rank(&self, first_time: Option<&FirstTime>) -> CrashRank {
+    fn rank(&self, first_request: Option<&FirstRequest>) -> CrashRank {
         let unmapped_losses = self.losses.iter().filter(|loss| !loss.is_mapped);
         let closest_loss =
-            unmapped_losses.map(|loss| loss.relation(first_time)).min().unwrap_or(Relation::Other);
+            unmapped_losses.map(|loss| loss.relation(first_request)).min().unwrap_or(Relation::Other);
         let interrupted_change =
             self.interrupted.iter().any(|operation| !operation.changed_paths().is_empty());
-        let is_suspicious = interrupted_change && closest_loss == Relation::Other && first_time.is_some();
+        let is_suspicious = interrupted_change && closest_loss == Relation::Other && first_request.is_some();
         CrashRank { closest_loss, is_unsuspicious: !is_suspicious, has_no_losses: self.losses.is_empty() }
     }
 
@@ -119,12 +121,12 @@ impl Crash {
     }
 
     /// Describes the losses, the most relevant first.
-    fn ordered_losses(&self, first_time: Option<&FirstTime>) -> Vec<String> {
+    fn ordered_losses(&self, first_request: Option<&FirstRequest>) -> Vec<String> {
         let mut losses: Vec<&Loss> = self.losses.iter().collect();
-        losses.sort_by_key(|loss| loss.rank(first_time));
-        let describe = |loss: &Loss| match first_time {
-            Some(FirstTime { action, .. })
-                if !loss.is_mapped && loss.relation(first_time) == Relation::OwnOperation =>
+        losses.sort_by_key(|loss| loss.rank(first_request));
+        let describe = |loss: &Loss| match first_request {
+            Some(FirstRequest { action, .. })
+                if !loss.is_mapped && loss.relation(first_request) == Relation::OwnOperation =>
             {
                 format!("{} (in the request that first {action})", loss.description)
             }
@@ -135,34 +137,38 @@ impl Crash {
 }
 
 /// If no loss is related to the first request, returns a sentence that reports this.
-fn describe_unrelated_request(crashes: &[Crash], first_time: &FirstTime) -> Option<String> {
-    let FirstTime { action, work } = first_time;
+fn describe_unrelated_request(crashes: &[Crash], first_request: &FirstRequest) -> Option<String> {
+    let FirstRequest { action, work } = first_request;
     if work.changed.is_empty() {
         return Some(format!("the request that first {action} wrote nothing before its answer"));
     }
     let mut losses = crashes.iter().flat_map(|crash| &*crash.losses);
-    let is_intact = losses.all(|loss| loss.relation(Some(first_time)) == Relation::Other);
+    let is_intact = losses.all(|loss| loss.relation(Some(first_request)) == Relation::Other);
     is_intact.then(|| format!("no write of the request that first {action} was lost"))
 }
 
 /// Whether the first request wrote something, and no crash undid or damaged it.
-pub fn has_request_survived(crashes: &[Crash], first_time: &FirstTime) -> bool {
+pub fn has_request_survived(crashes: &[Crash], first_request: &FirstRequest) -> bool {
     let mut losses = crashes.iter().flat_map(|crash| &*crash.losses);
-    !first_time.work.changed.is_empty()
-        && losses.all(|loss| loss.relation(Some(first_time)) > Relation::OwnOperation)
+    let harms_request = |loss: &Loss| {
+        matches!(loss.relation(Some(first_request)), Relation::UnavoidableDamage | Relation::OwnOperation)
+    };
+    !first_request.work.changed.is_empty() && !losses.any(harms_request)
 }
 
-/// Describes the crashes since the node was last known to be correct.
-pub fn describe_crashes(crashes: &[Crash], first_time: Option<&FirstTime>) -> Diagnosis {
+/// Describes the crashes since the node was last known to be correct. `first_request` is `None` if the
+/// violation is not a repeated action, or if tracing is off.
+pub fn describe_crashes(crashes: &[Crash], first_request: Option<&FirstRequest>) -> Diagnosis {
     let mut suspects: Vec<&Crash> = crashes.iter().collect();
     // A program that cannot start exits repeatedly. Omit such exits unless they may explain something.
-    suspects.retain(|crash| crash.is_fault || first_time.is_some() || !crash.losses.is_empty());
-    suspects.sort_by_key(|crash| crash.rank(first_time));
-    let opening_line = first_time.and_then(|first_time| describe_unrelated_request(crashes, first_time));
+    suspects.retain(|crash| crash.is_fault || first_request.is_some() || !crash.losses.is_empty());
+    suspects.sort_by_key(|crash| crash.rank(first_request));
+    let opening_line =
+        first_request.and_then(|first_request| describe_unrelated_request(crashes, first_request));
     let mut summary = Vec::from_iter(opening_line);
     let mut lost = summary.clone();
     for (index, crash) in suspects.iter().enumerate() {
-        let losses = crash.ordered_losses(first_time);
+        let losses = crash.ordered_losses(first_request);
         if index < MAX_CRASHES {
             summary.push(crash.headline());
             summary.extend(losses.iter().take(MAX_LOSSES).cloned());
@@ -207,9 +213,9 @@ mod tests {
     }
 
     /// A first request that changed these paths, with the operations numbered 10 to 19.
-    fn first_request(changed: &[&str]) -> FirstTime {
+    fn first_request(changed: &[&str]) -> FirstRequest {
         let changed = changed.iter().map(|path| (*path).to_owned()).collect();
-        FirstTime { action: "acted", work: Arc::new(RequestWork { operations: 10..20, changed }) }
+        FirstRequest { action: "acted", work: Arc::new(RequestWork { operations: 10..20, changed }) }
     }
 
     #[test]
